@@ -83,6 +83,7 @@ export interface ChannelInfoResult {
   epoch: number;
   missing: number;
   missing_for_ms?: number;
+  first_sync?: boolean;
   carry?: boolean;
   only_here: number;
   listening: boolean;
@@ -261,6 +262,10 @@ export interface ChannelSettleResult {
   upto: number;
 }
 
+export interface ChannelSyncResult {
+  synced: boolean;
+}
+
 export interface ChannelVerifyResult {
   ok: boolean;
   lists: number;
@@ -308,6 +313,7 @@ export interface ChannelVerifyResultProblems {
 
 export interface ChannelWaitResult {
   reached: boolean;
+  first_sync?: boolean;
 }
 
 export interface CountAddResult {
@@ -1064,6 +1070,10 @@ export interface SqlRollbackResult {
   ended: boolean;
 }
 
+export interface SqlUnlockResult {
+  client: string;
+}
+
 export interface SystemBackupResult {
   files: number;
   bytes: number;
@@ -1260,6 +1270,8 @@ export interface Methods<Long = bigint> {
     set(channel: string, more?: { history_ms?: number; keep_ms?: number; tombstone_ms?: number }): Promise<ChannelSetResult>;
     /** Resolve a forked list by accepting one branch. */
     settle(channel: string, list: string, more?: { upto?: number }): Promise<ChannelSettleResult>;
+    /** Wait until this replica has what its reachable members have. */
+    sync(channel: string, more?: { timeout_ms?: number }): Promise<ChannelSyncResult>;
     /** Verify a channel's integrity, locally and in Kubo. */
     verify(channel: string, more?: { repair?: boolean }): Promise<ChannelVerifyResult>;
     /** Wait until writes have been replicated. */
@@ -1438,6 +1450,8 @@ export interface Methods<Long = bigint> {
     query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number }): Promise<SqlQueryResult<ResultValue<Long>>>;
     /** Roll back a transaction. */
     rollback(tx: string): Promise<SqlRollbackResult>;
+    /** Roll back the transaction that holds a database's write lock. */
+    unlock(channel: string, more?: { partition?: string }): Promise<SqlUnlockResult>;
   };
   system: {
     /** Back up the data folder while the daemon runs. */

@@ -12,6 +12,7 @@ Result<rpc::BackupDone> back_up(const store::DataFolder& folder, store::RocksSto
   store::BackupOptions options{
       .keep = wanted.keep, .check_source = backend.disk.check, .force = wanted.force};
   PTWOP_TRY(options.awaits_lost_writes, engine::has_loss_records(store));
+  PTWOP_TRY(options.accepted_loss_ms, engine::last_accepted_loss_ms(store));
   const auto channels = backend.directory->all();
   for (const auto& [name, channel] : channels) {
     store::BackupChannel& its = options.channels[store::backup_channel_id(channel->address)];

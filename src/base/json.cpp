@@ -333,8 +333,8 @@ Result<Value> parse(std::string_view text, size_t depth_max, size_t first_line) 
   return read_document(text, std::min(depth_max, kDepthMax), first_line, true);
 }
 
-Result<void> validate(std::string_view text) {
-  PTWOP_CHECK(read_document(text, limits::kRequestDepthMax, 1, false));
+Result<void> validate(std::string_view text, size_t depth_max, size_t first_line) {
+  PTWOP_CHECK(read_document(text, std::min(depth_max, kDepthMax), first_line, false));
   return {};
 }
 

@@ -4,13 +4,15 @@
 #include <string_view>
 #include <vector>
 
+#include "base/limits.h"
 #include "base/result.h"
 
 namespace ptwop::json {
 
 /// Returns the error that parse() would return for any `text`, without building a tree. It is
 /// defined beside parse().
-Result<void> validate(std::string_view text);
+Result<void> validate(std::string_view text, size_t depth_max = limits::kRequestDepthMax,
+                      size_t first_line = 1);
 
 /// Returns the JSON text of each element of `array`.
 std::vector<std::string_view> element_texts(std::string_view array);

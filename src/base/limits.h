@@ -10,6 +10,8 @@ inline constexpr size_t kRequestBytesMax = 4 << 20;
 inline constexpr size_t kRequestDepthMax = 64;
 inline constexpr size_t kBatchRequestsMax = 100;
 inline constexpr size_t kInFlightMax = 64;
+/// Requests that wait, on one connection.
+inline constexpr size_t kWaitingMax = 1024, kWaitingBytesMax = 8 << 20;
 inline constexpr size_t kUnreadReplyBytesMax = 1 << 20;
 inline constexpr size_t kUnreadTotalBytesMax =
     64 << 20;  ///< On all connections; beyond it each gets one answer at a time.

@@ -308,12 +308,13 @@ constexpr std::array kExtras = {
         "With --follow, JSON Lines from an endless pipe are stored in batches as they arrive,\n"
         "each line once, even if the daemon restarts. A bad line is reported and left out.\n\n"
         "See manual/load.md."},
-    Extra{"dump", run_dump, Operands::channel, "dump CHANNEL [--csv|--spreadsheet]",
+    Extra{"dump", run_dump, Operands::channel, "dump CHANNEL [--csv|--spreadsheet] [--stale]",
           "Print a kv, owned, doc, log or count channel as JSON Lines or CSV",
           "JSON Lines is the default, and `load` restores it exactly, with expiry times. Log\n"
           "entries get new IDs. In CSV, each field of the values is a column.\n\n"
           "A dump is not a snapshot: it may include writes that are made while it runs. If it is\n"
-          "incomplete, the exit code is not 0. See manual/load.md."},
+          "incomplete, the exit code is not 0. After a join, it waits for the first sync;\n"
+          "--stale prints what has arrived so far. See manual/load.md."},
     Extra{"page", connected<open_page>, Operands::nothing, "page",
           "Open the web console in a browser, signed in",
           "Prints a single-use link that is valid for one minute, and opens it if a desktop is\n"

@@ -57,8 +57,9 @@ class Request {
     if (consent == Consent::declined) return kFailed;
     std::optional<Progress> progress;
     if (const json::Value* channel = call_.params.find("channel");
-        (call_.method == "channel.wait" || call_.method.ends_with(".index")) && channel &&
-        channel->is(json::Kind::string)) {
+        (call_.method == "channel.wait" || call_.method == "channel.sync" ||
+         call_.method.ends_with(".index")) &&
+        channel && channel->is(json::Kind::string)) {
       json::Value params = object_value();
       set(params, "channel", *channel);
       if (call_.method.ends_with(".index"))
@@ -76,6 +77,8 @@ class Request {
     progress.reset();
     if (!outcome) return kFailed;
     if (consent == Consent::given && says(*outcome, Code::would_lose_data)) {
+      if (options_.yes)
+        warn("no other member is known to have all of this replica's data. --yes deletes it.");
       json::Value forced = call_.params;
       set(forced, "force", boolean_value(true));
       outcome = connection_.call(call_.method, forced);
@@ -96,6 +99,11 @@ class Request {
     if (const json::Value* ok = answer->body.find("ok");
         ok && ok->is(json::Kind::boolean) && !ok->boolean)
       return kFailed;
+    if (options_.sync && call_.method == "channel.join") {
+      const int code = wait_for_members(options_, connection_, member_text(answer->body, "name"));
+      if (code != kDone) note("The channel is joined. To wait again, use ptwopctl channel sync.");
+      return code;
+    }
     if (options_.sync && answer->body.find("at"))
       return wait_for_peer(options_, connection_, *call_.params.find("channel"),
                            member_text(answer->body, "at"));
@@ -285,9 +293,10 @@ std::string misfit(const Options& options, const Call& call) {
   if (options.all && !schemas.has_pages(call.method))
     return fmt::format("--all cannot be used with {}: its result is not paginated.", call.method);
   if (options.all && call.params.is(json::Kind::array)) return "--all needs parameters by name.";
-  if (options.sync && !schemas.is_write(call.method))
+  const bool waits_for_peer = options.sync && call.method != "channel.join";
+  if (waits_for_peer && !schemas.is_write(call.method))
     return fmt::format("--sync cannot be used with {}: it writes nothing.", call.method);
-  if (options.sync && !call.params.find("channel")) return "--sync needs the channel by name.";
+  if (waits_for_peer && !call.params.find("channel")) return "--sync needs the channel by name.";
   if (options.sync && options.csv)
     return fmt::format("--sync cannot be used with {}.", csv_flag(options));
   if (options.fallback &&

@@ -1,15 +1,21 @@
 #include "ctl/sync.h"
 
 #include <fmt/format.h>
+#include <utility>
 
 #include "ctl/output.h"
+#include "ctl/progress.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
+namespace {
+
+constexpr uint64_t kSyncDefaultMs = 10'000, kMembersDefaultMs = 30'000, kSyncGraceMs = 5'000;
+
+}  // namespace
 
 int wait_for_peer(const Options& options, Connection& connection, const json::Value& channel,
                   std::string_view token) {
-  constexpr uint64_t kSyncDefaultMs = 10'000, kSyncGraceMs = 5'000;
   const uint64_t limit_ms = options.timeout_ms.value_or(kSyncDefaultMs);
   json::Value params = object_value();
   set(params, "channel", channel);
@@ -28,6 +34,31 @@ int wait_for_peer(const Options& options, Connection& connection, const json::Va
   note(
       "It will replicate automatically once the replicas are connected. Run ptwopctl doctor to "
       "check the connection.");
+  return answer ? kFailed : kUnreachable;
+}
+
+int wait_for_members(const Options& options, Connection& connection, std::string_view channel) {
+  const uint64_t patience_ms = options.timeout_ms.value_or(kMembersDefaultMs);
+  json::Value params = object_value();
+  set(params, "channel", text_value(std::string(channel)));
+  const std::string of_channel = to_json(params);
+  set(params, "timeout_ms", integer_value(static_cast<int64_t>(patience_ms)));
+  const auto nodes = [&] {
+    const auto info = connection.client().call("channel.info", of_channel, in_ms(kSyncGraceMs));
+    return info ? member_integer(info->body, "nodes") : 0;
+  };
+  const auto answer = [&] {
+    const Progress progress(connection.client().path(), "channel.info", of_channel, nodes_line);
+    for (int64_t before = nodes();;) {
+      auto synced = connection.client().call("channel.sync", to_json(params),
+                                             in_ms(patience_ms + kSyncGraceMs));
+      if (!says(synced, Code::not_reached) && !says(synced, Code::no_majority)) return synced;
+      if (const int64_t now = nodes(); std::exchange(before, now) >= now) return synced;
+    }
+  }();
+  if (answer && answer->ok) return kDone;
+  complain(answer ? member_text(answer->body, "message")
+                  : std::string_view(answer.error().message));
   return answer ? kFailed : kUnreachable;
 }
 

@@ -1,4 +1,4 @@
-// The flag --sync.
+// The flag --sync: waits for a peer after a write, or for the members' data after a join.
 #pragma once
 #include <string_view>
 
@@ -10,5 +10,9 @@ namespace ptwop::ctl {
 /// error. Returns the exit code.
 int wait_for_peer(const Options& options, Connection& connection, const json::Value& channel,
                   std::string_view token);
+
+/// Waits until the channel has what its reachable members have, for as long as nodes keep arriving.
+/// Shows progress, and reports a failure, on standard error. Returns the exit code.
+int wait_for_members(const Options& options, Connection& connection, std::string_view channel);
 
 }  // namespace ptwop::ctl

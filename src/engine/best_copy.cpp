@@ -33,12 +33,11 @@ bool has_only_nodes(const Channel& channel, const World& world) {
   return has_others && (all_reported || std::ranges::any_of(channel.lists().all(), is_unsent));
 }
 
-/// Returns the local groups whose writes no other leader is known to have.
-std::vector<Group*> groups_without_other_leader(RaftChannel& channel) {
+/// Returns the local groups that have writes, and other members.
+std::vector<Group*> shared_groups(RaftChannel& channel) {
   std::vector<Group*> groups;
   const auto add = [&](Group& group) {
-    if ((group.is_leader() || !group.leader()) && is_better(group.own_copy(), {}) &&
-        !group.copies().readers().empty())
+    if (is_better(group.own_copy(), {}) && !group.copies().readers().empty())
       groups.push_back(&group);
   };
   add(channel.group());
@@ -47,10 +46,13 @@ std::vector<Group*> groups_without_other_leader(RaftChannel& channel) {
 }
 
 Error copy_not_fetched(const list::PublicKey& from) {
-  return fail(Code::not_reached,
-              fmt::format("{} has not supplied its copy, so nothing was changed. Check that it may "
-                          "read the channel, and run ptwopctl doctor on its machine.",
-                          access::did_from(from)));
+  return fail(
+      Code::not_reached,
+      fmt::format(
+          "{} has not supplied its copy, so nothing was changed. Check that it is connected, may "
+          "read the channel and has this version of ptwopd, and run ptwopctl doctor on its "
+          "machine.",
+          access::did_from(from)));
 }
 
 }  // namespace
@@ -64,17 +66,18 @@ void Engine::Impl::await(const Channel& channel, Waiters::Condition holds, uint6
 }
 
 void Engine::Impl::compare_copies(RaftChannel& channel, const std::vector<Group*>& groups,
-                                  std::function<void()> then) {
+                                  std::function<void()> then, bool until_equal) {
   std::vector<list::ListId> logs;
   for (Group* group : groups) {
     group->compare_copies();
     if (group->copies().is_comparing()) logs.push_back(group->applied().list);
   }
   if (logs.empty()) return then();
-  const auto have_reported = [logs](const Channel& now) {
+  const auto have_reported = [logs, until_equal](const Channel& now) {
     return std::ranges::none_of(logs, [&](const list::ListId& log) {
       const Group* group = as_raft(&now)->loaded(log);
-      return group && group->copies().is_comparing();
+      return group && group->copies().is_comparing() &&
+             !(until_equal && group->copies().has_equal(group->own_copy()));
     });
   };
   await(channel, have_reported, kCompareMs, std::move(then));
@@ -141,9 +144,8 @@ void Engine::check_leaving(const std::string& name, LossDone done) {
     Channel* const channel = at_risk();
     std::optional<Loss> loss;
     if (RaftChannel* raft = as_raft(channel)) {
-      for (const Group* group : groups_without_other_leader(*raft))
-        if (!loss)
-          loss = group->copies().loss_by_leaving(group->own_copy(), group->is_sole_voter());
+      for (const Group* group : shared_groups(*raft))
+        if (!loss) loss = group->copies().loss_by_leaving(group->own_copy(), group->voters());
     } else if (channel && has_only_nodes(*channel, e.world)) {
       const std::string& local_name = channel->view()->name;
       loss = {fmt::format("No other member has received all writes of {}.", local_name),
@@ -155,7 +157,7 @@ void Engine::check_leaving(const std::string& name, LossDone done) {
   };
   Channel* const channel = at_risk();
   if (RaftChannel* raft = as_raft(channel))
-    return e.compare_copies(*raft, groups_without_other_leader(*raft), conclude);
+    return e.compare_copies(*raft, shared_groups(*raft), conclude, true);
   const auto is_safe = [&e](const Channel& now) { return !has_only_nodes(now, e.world); };
   if (!channel || is_safe(*channel) || !e.world.kubo.connected) return conclude();
   e.await(*channel, is_safe, kCompareMs, conclude);  // A confirmation may be on its way.

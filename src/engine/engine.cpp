@@ -157,7 +157,12 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
   if (e.channels.find(name)) return e.refuse(done, name_taken(name));
   Channel& channel = e.add_channel({.name = std::move(name), .cid = *cid});
   if (ticket) channel.set_ticket(std::move(ticket));
-  if (!options.carry) channel.keep_own_lists_only();
+  if (options.carry) {
+    e.world.turn.txn.put(Table::meta, meta_key('F', channel.view()->number), {});
+    e.begin_first_sync(channel);
+  } else {
+    channel.keep_own_lists_only();
+  }
   channel.contacts().add(invited, via);
   e.fetch_manifest(channel);
   e.world.turn.reply<ChannelRef>(std::move(done), channel.view());
@@ -178,6 +183,7 @@ void Engine::import_channel(Bytes manifest, std::string name, Done<ChannelRef> d
     channel = &e.add_channel({.name = std::move(name), .cid = read->cid});
   }
   e.touch(*channel).take_manifest(manifest);
+  e.end_first_sync(*channel->view());
   e.world.turn.reply<ChannelRef>(std::move(done), channel->view());
 }
 

@@ -213,6 +213,12 @@ class Engine {
   /// tokens too. The wait ends early once `left` returns true.
   void wait(const std::string& channel, std::vector<std::string> tokens, uint64_t timeout_ms,
             std::string peer, Done<bool> done, std::function<bool()> left = nullptr);
+  /// Waits until this replica has what its reachable members hold, which ends its first sync.
+  void sync(const std::string& channel, uint64_t timeout_ms, Done<bool> done,
+            std::function<bool()> left = nullptr, std::optional<list::PublicKey> inviter = {});
+  /// During the first sync, returns the admin whose grant or invitation is among the tokens.
+  std::optional<list::PublicKey> inviter_to_await(const std::string& channel,
+                                                  const std::vector<list::At>& tokens);
   void clock(const std::string& channel, Done<std::vector<std::string>> done);
   /// The channel as it is durably, once it is another one than `since`, or at `until_ms` (mono).
   /// Who waits is told of places whose names start with `prefix` only. `left`: nobody awaits the

@@ -94,9 +94,14 @@ struct Engine::Impl {
   /// a waiter, it may use the engine.
   void await(const Channel& channel, Waiters::Condition holds, uint64_t timeout_ms,
              std::function<void()> then);
-  /// Asks the members about their copies of the groups, and then calls `then`.
+  /// Asks the members about their copies of the groups, and then calls `then`. With
+  /// `until_equal`, one copy that is as good as ours ends the wait.
   void compare_copies(RaftChannel& channel, const std::vector<Group*>& groups,
-                      std::function<void()> then);
+                      std::function<void()> then, bool until_equal = false);
+  /// Marks the channel as incomplete until it has caught up. The caller stores the mark.
+  void begin_first_sync(const Channel& channel);
+  void end_first_sync(ChannelView& channel);
+  void finish_sync(const ChannelRef& view, uint64_t timeout_ms, const Done<bool>& done);
   void govern(Channel& channel, const Result<std::vector<Bytes>>& ops, Done<std::string> done);
 
   Result<void> commit();

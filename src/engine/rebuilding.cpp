@@ -143,8 +143,8 @@ void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
     if (channel->aside()) continue;
     ChannelInfo losses;
     if (channel->membership()) channel->add_losses(losses);
-    if (!losses.lost.empty()) channel->recovery().accept_lost_lists();
     if (losses.lost.empty() && !channel->recovery().has_loss()) continue;
+    channel->recovery().accept_lost_lists();
     impl_->touch(*channel).recovery().accept_loss();
     names.push_back(channel->view()->name);
   }

@@ -40,6 +40,9 @@ Result<bool> Engine::open(bool restored) {
     PTWOP_CHECK(impl_->load());
   }
   impl_->show_channels(false);
+  for (const auto& [number, channel] : impl_->channels)
+    if (const auto mark = world.ports.store.get(Table::meta, meta_key('F', number)); mark && *mark)
+      impl_->begin_first_sync(*channel);
   return !impl_->anew_due;
 }
 

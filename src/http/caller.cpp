@@ -16,9 +16,8 @@ void Caller::call(const rpc::Method& method, const json::Value& params, Then the
   std::string response;
   response.reserve(kResponseBytesUsual);
   const std::shared_ptr<rpc::Caller> self(peer_.connection().shared_from_this(), this);
-  if (services_.rpc.dispatcher.start(method, params, kId, self, response) ==
-      rpc::Dispatcher::Outcome::answered)
-    on_answer(0, rpc::AnswerSize::small, std::move(response));
+  if (!services_.rpc.dispatcher.start(method, params, kId, self, response))
+    on_answer({.text = std::move(response)});
 }
 
 void Caller::wait(const json::Value& params, std::function<void()> then) {
@@ -36,7 +35,8 @@ engine::ChannelRef Caller::find_channel(const Target& target) const {
   return channel && token()->sees(channel->address) ? channel : nullptr;
 }
 
-void Caller::on_answer(uint64_t, rpc::AnswerSize, std::string text) {
+void Caller::on_answer(const rpc::Answer& answer) {
+  const std::string& text = answer.text;
   const std::string_view result = rpc::result_in(text, kId);
   const std::string_view error = result.empty() ? json::member_text(text, "error") : "";
   std::exchange(then_, nullptr)({result, error});

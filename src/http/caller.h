@@ -36,7 +36,7 @@ class Caller : public Exchange, protected rpc::Caller {
   const Services& services_;
 
  private:
-  void on_answer(uint64_t tag, rpc::AnswerSize size, std::string text) override;
+  void on_answer(const rpc::Answer& answer) override;
   void on_answers_end() override { peer_.resume(); }
   bool left() const override { return !peer_.connection().open(); }
   bool behind() const override { return false; }

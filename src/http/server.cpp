@@ -84,7 +84,9 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
         state(std::make_shared<ServerState>(ServerState{.services = {rpc.part(), rpc_backend}})),
         timer(io),
         tcp(io, [this](int fd) { accept(fd); }),
-        socket(io, [this](int fd, const net::Peer&) { accept(fd); }) {}
+        socket(io, [this](int fd, const net::Peer&) { accept(fd); }) {
+    state->services.rpc.waiting_sessions_max = limit - limit / 8;
+  }
 
   void accept(int fd) {
     if (connections.size() >= connections_max && !evict()) return net::close_fd(fd);

@@ -161,6 +161,7 @@ Peer peer_of(int fd, std::optional<gid_t> group) {
     return {UINT32_MAX, {}, false, false};
   Peer peer;
   peer.uid = credentials.uid;
+  peer.pid = credentials.pid;
   peer.gids = groups_of(fd, credentials.gid);
   peer.own = credentials.uid == geteuid() || credentials.uid == 0;
   peer.of_group = group && std::ranges::find(peer.gids, *group) != peer.gids.end();

@@ -25,6 +25,7 @@ struct Peer {
   bool own = false;            ///< Our own uid, or root.
   /// The socket's folder is open to a group, and this is a member of the socket's group.
   bool of_group = false;
+  int pid = 0;  ///< 0 if it is in another PID namespace.
 };
 
 /// All on the loop's thread. When descriptors run out it waits a moment and goes on.

@@ -63,14 +63,6 @@ std::string_view fault(const Envelope& envelope, bool usable_id) {
   return {};
 }
 
-/// Like bind_params, also for a folded list, whose items `positional` then holds.
-Result<Bound> bind_any(const Method& method, const json::Value* params, json::Value& positional) {
-  if (!params || !params->is(Kind::array) || json::count(*params) > method.params.size())
-    return bind_params(method, params);
-  positional = json::with_items(*params);
-  return bind_params(method, &positional);
-}
-
 bool is_visitor(const Caller& caller) { return caller.token() && caller.token()->visitor; }
 
 }  // namespace
@@ -85,22 +77,28 @@ void Dispatcher::refuse(Code code, std::string message, std::string& out) {
   append_error(out, "null", fail(code, std::move(message)));
 }
 
+void Dispatcher::refuse(const json::Value& request, std::string_view source, const Error& error,
+                        std::string& out) {
+  ++stats_.requests;
+  refused(error, id_text(request, source), out);
+}
+
 Dispatcher::Outcome Dispatcher::start(const json::Value& request, std::string_view source,
-                                      const std::shared_ptr<Caller>& caller, uint64_t tag,
+                                      const std::shared_ptr<Caller>& caller, Tag tag,
                                       std::string& out) {
   if (request.is(Kind::object) && json::folded(request))
     return start(known_members(request), source, caller, tag, out);
   ++stats_.requests;
   if (!request.is(Kind::object)) {
     refuse(Code::invalid_request, "A request must be an object.", out);
-    return Outcome::answered;
+    return std::nullopt;
   }
   const Envelope envelope = open(request);
   const std::optional<std::string> id = envelope.id ? id_text(request, source) : std::nullopt;
   if (const std::string_view wrong = fault(envelope, !envelope.id || id); !wrong.empty()) {
     stats_.refuse(Code::invalid_request);
     append_error(out, id.value_or("null"), fail(Code::invalid_request, std::string(wrong)));
-    return Outcome::answered;
+    return std::nullopt;
   }
   if (!id) ++stats_.notifications;
   const Method* method = find_method(envelope.method->text);
@@ -115,19 +113,19 @@ Dispatcher::Outcome Dispatcher::start(const Method& method, const json::Value& p
                                       std::string_view id, const std::shared_ptr<Caller>& caller,
                                       std::string& out) {
   ++stats_.requests;
-  return run(method, &params, std::string(id), caller, 0, out);
+  return run(method, &params, std::string(id), caller, {}, out);
 }
 
 Dispatcher::Outcome Dispatcher::refused(const Error& error, const std::optional<std::string>& id,
                                         std::string& out) {
   stats_.refuse(error.code);
   if (id) append_error(out, *id, error);
-  return Outcome::answered;
+  return std::nullopt;
 }
 
 Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* params,
                                     const std::optional<std::string>& id,
-                                    const std::shared_ptr<Caller>& caller, uint64_t tag,
+                                    const std::shared_ptr<Caller>& caller, Tag tag,
                                     std::string& out) {
   if (is_visitor(*caller)) return run_for_visitor(method, params, id, caller, tag, out);
   if (caller->role() < method.role)
@@ -161,7 +159,7 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
 /// from a missing one.
 Dispatcher::Outcome Dispatcher::run_for_visitor(const Method& method, const json::Value* params,
                                                 const std::optional<std::string>& id,
-                                                const std::shared_ptr<Caller>& caller, uint64_t tag,
+                                                const std::shared_ptr<Caller>& caller, Tag tag,
                                                 std::string& out) {
   const std::shared_ptr<Visitor>& visitor = caller->token()->visitor;
   ++visitor->calls;
@@ -194,20 +192,19 @@ Dispatcher::Outcome Dispatcher::call(const Method& method, const Bound& bound,
   const Result<void> outcome = handler_of(method).run(request, bound);
   if (const auto size = request.taken_later()) {
     ++stats_.in_flight;
-    return *size == AnswerSize::small   ? Outcome::later
-           : *size == AnswerSize::large ? Outcome::later_large
-                                        : Outcome::later_waits;
+    return size;
   }
   if (!outcome.ok()) {
     out.resize(mark);
-    return refused(context.visit ? context.visit->public_error(outcome.error()) : outcome.error(),
-                   id, out);
+    const Error error =
+        request.is_in_first_sync() ? during_first_sync(outcome.error()) : outcome.error();
+    return refused(context.visit ? context.visit->public_error(error) : error, id, out);
   }
   if (id)
     out += '}';
   else
     out.resize(mark);
-  return Outcome::answered;
+  return std::nullopt;
 }
 
 /// A token is worth less than a user of this machine, and may be for some channels only.

@@ -14,25 +14,29 @@ class Dispatcher {
  public:
   Dispatcher(Backend& backend, std::shared_ptr<Mailbox> mailbox, Stats& stats);
 
-  enum class Outcome { answered, later, later_large, later_waits };
-  /// Starts one request; `source` is its JSON text. answered: the answer (for a notification
-  /// nothing) was appended to `out`. later… (by the size foretold):
-  /// `caller->on_answer(tag, …)` follows, through the mailbox.
+  /// The size of a response that follows through the mailbox. Nothing if the response (for a
+  /// notification none) was appended to `out`.
+  using Outcome = std::optional<AnswerSize>;
+  /// Starts one request; `source` is its JSON text.
   Outcome start(const json::Value& request, std::string_view source,
-                const std::shared_ptr<Caller>& caller, uint64_t tag, std::string& out);
+                const std::shared_ptr<Caller>& caller, Tag tag, std::string& out);
   /// The same for a method that is known; the answer has this id.
   Outcome start(const Method& method, const json::Value& params, std::string_view id,
                 const std::shared_ptr<Caller>& caller, std::string& out);
 
   /// Appends an error of the protocol (id null) and counts it.
   void refuse(Code code, std::string message, std::string& out);
+  /// Responds to a valid request with `error`, without running it.
+  void refuse(const json::Value& request, std::string_view source, const Error& error,
+              std::string& out);
+  const Backend& backend() const { return backend_; }
 
  private:
   Outcome run(const Method& method, const json::Value* params, const std::optional<std::string>& id,
-              const std::shared_ptr<Caller>& caller, uint64_t tag, std::string& out);
+              const std::shared_ptr<Caller>& caller, Tag tag, std::string& out);
   Outcome run_for_visitor(const Method& method, const json::Value* params,
                           const std::optional<std::string>& id,
-                          const std::shared_ptr<Caller>& caller, uint64_t tag, std::string& out);
+                          const std::shared_ptr<Caller>& caller, Tag tag, std::string& out);
   Outcome call(const Method& method, const Bound& bound, const std::optional<std::string>& id,
                const Request::Context& context, std::string& out);
   Outcome refused(const Error& error, const std::optional<std::string>& id, std::string& out);

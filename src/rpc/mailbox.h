@@ -26,6 +26,13 @@ namespace ptwop::rpc {
 /// nothing is done for it until something happens.
 enum class AnswerSize : uint8_t { small, large, waits };
 
+/// Identifies a request to its caller. Each member is 0 if the request belongs to none.
+struct Tag {
+  uint64_t batch = 0, queue = 0;
+};
+
+struct Answer;
+
 /// Whoever sent requests. Lives on the loop's thread.
 class Caller {
  public:
@@ -40,9 +47,7 @@ class Caller {
   /// Its token was removed: it gets nothing any more. From any thread.
   bool barred() const { return token_ && *token_->removed; }
   virtual ~Caller() = default;
-  /// The answer to the request that was started under `tag`: one JSON object, or empty for a
-  /// notification. `size` is what was foretold when it was started.
-  virtual void on_answer(uint64_t tag, AnswerSize size, std::string text) = 0;
+  virtual void on_answer(const Answer& answer) = 0;
   /// After the last on_answer of a turn of the loop: send.
   virtual void on_answers_end() = 0;
 
@@ -53,6 +58,9 @@ class Caller {
   }
   /// It has. True: somebody asked for `ended`.
   bool end() { return ended_ && !ended_->exchange(true); }
+  /// The client's process, or 0 if that is unknown.
+  int pid() const { return pid_; }
+  void set_pid(int pid) { pid_ = pid; }
   /// Call before any request.
   void set_probe(std::shared_ptr<const ClientProbe> probe) { probe_ = std::move(probe); }
 
@@ -70,6 +78,7 @@ class Caller {
   friend class Mailbox;
   ClientRole role_ = ClientRole::read;
   std::shared_ptr<const AccessToken> token_;
+  int pid_ = 0;
   bool answered_ = false;  ///< In this turn.
   std::shared_ptr<const ClientProbe> probe_;
   std::shared_ptr<std::atomic<bool>> ended_;
@@ -77,9 +86,9 @@ class Caller {
 
 struct Answer {
   std::shared_ptr<Caller> caller;
-  uint64_t tag = 0;
-  AnswerSize size = AnswerSize::small;
-  std::string text;
+  Tag tag;
+  AnswerSize size = AnswerSize::small;  ///< As announced when the request started.
+  std::string text;                     ///< One JSON object, or empty for a notification.
   std::optional<Code> refused;  ///< The code of an error: to be counted.
 };
 

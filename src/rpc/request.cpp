@@ -106,6 +106,13 @@ Result<Bound> bind_params(const Method& method, const json::Value* params) {
   return bound;
 }
 
+Result<Bound> bind_any(const Method& method, const json::Value* params, json::Value& positional) {
+  if (!params || !params->is(Kind::array) || json::count(*params) > method.params.size())
+    return bind_params(method, params);
+  positional = json::with_items(*params);
+  return bind_params(method, &positional);
+}
+
 const json::Value* bound_param(const Method& method, const Bound& bound, std::string_view name) {
   const size_t index = index_of(method, name);
   return index < method.params.size() ? bound[index] : nullptr;
@@ -113,12 +120,21 @@ const json::Value* bound_param(const Method& method, const Bound& bound, std::st
 
 // --- Later ---------------------------------------------------------------------------------------
 
+Error during_first_sync(Error error) {
+  if (error.code != Code::not_found) return error;
+  error.message +=
+      " The data may not have arrived yet: this replica's first sync has not ended. channel.sync "
+      "waits for it.";
+  error.data += error.data.empty() ? R"("first_sync":true)" : R"(,"first_sync":true)";
+  return error;
+}
+
 Error token_removed() {
   return fail(Code::not_permitted, "This token was removed, or it has expired.");
 }
 
 struct Later::State {
-  State(std::shared_ptr<Mailbox> mailbox_in, std::shared_ptr<Caller> caller_in, uint64_t tag_in,
+  State(std::shared_ptr<Mailbox> mailbox_in, std::shared_ptr<Caller> caller_in, Tag tag_in,
         AnswerSize size_in, std::optional<std::string> id_in, std::shared_ptr<Visit> visit_in)
       : mailbox(std::move(mailbox_in)),
         caller(std::move(caller_in)),
@@ -138,6 +154,7 @@ struct Later::State {
     if (!answered.exchange(true)) refuse(error);
   }
   void refuse(Error error) {
+    if (first_sync) error = during_first_sync(std::move(error));
     if (visit) error = std::exchange(visit, nullptr)->public_error(std::move(error));
     std::string text;
     if (id) append_error(text, *id, error);
@@ -162,17 +179,21 @@ struct Later::State {
 
   std::shared_ptr<Mailbox> mailbox;
   std::shared_ptr<Caller> caller;
-  uint64_t tag;
+  Tag tag;
   AnswerSize size;
   std::optional<std::string> id;  ///< Nothing: a notification.
   std::shared_ptr<Visit> visit;   ///< Released with the response.
+  bool first_sync = false;
   std::atomic<bool> answered{false};
 };
 
-Later::Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, uint64_t tag,
-             AnswerSize size, std::optional<std::string> id, std::shared_ptr<Visit> visit)
+Later::Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, Tag tag,
+             AnswerSize size, std::optional<std::string> id, std::shared_ptr<Visit> visit,
+             bool first_sync)
     : state_(std::make_shared<State>(std::move(mailbox), std::move(caller), tag, size,
-                                     std::move(id), std::move(visit))) {}
+                                     std::move(id), std::move(visit))) {
+  state_->first_sync = first_sync;
+}
 void Later::result(std::string_view object) const { state_->result(object); }
 bool Later::left() const {
   return state_->caller->left() || (state_->visit && state_->visit->ended());
@@ -205,7 +226,22 @@ void Request::take_back() { out_.resize(mark_); }
 
 Later Request::later(AnswerSize size) {
   later_ = size;
-  return {context_.mailbox, context_.caller, context_.tag, size, id_, context_.visit};
+  return {context_.mailbox, context_.caller,   context_.tag, size, id_,
+          context_.visit,   is_in_first_sync()};
+}
+
+std::string Request::client() const {
+  const Caller& caller = *context_.caller;
+  if (caller.token())
+    return fmt::format("an HTTP client with the token \"{}\"", caller.token()->name);
+  return caller.pid() ? fmt::format("process {}", caller.pid()) : "a process in another container";
+}
+
+bool Request::is_in_first_sync() const {
+  const json::Value* const name = bound_param(method_, bound_, "channel");
+  if (!name || backend.phase != Phase::ready || bound_param(method_, bound_, "tx")) return false;
+  const engine::ChannelRef found = backend.directory->find(name->text);
+  return found && found->first_sync;
 }
 
 }  // namespace ptwop::rpc

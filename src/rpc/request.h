@@ -27,9 +27,14 @@ using Bound = std::array<const json::Value*, kParamsMax>;
 /// invalid_params for unknown names, too many, missing ones and wrong types. A null counts as
 /// absent but for the type `value`.
 Result<Bound> bind_params(const Method& method, const json::Value* params);
+/// Like bind_params, also for a folded list, whose items `positional` then holds.
+Result<Bound> bind_any(const Method& method, const json::Value* params, json::Value& positional);
 
 /// Returns the value of the parameter `name`, or null if it is absent or the method has none.
 const json::Value* bound_param(const Method& method, const Bound& bound, std::string_view name);
+
+/// Adds to a not_found error that the data may not have arrived yet.
+Error during_first_sync(Error error);
 
 Error token_removed();  ///< What its user is told.
 
@@ -38,8 +43,9 @@ Error token_removed();  ///< What its user is told.
 /// any more.
 class Later {
  public:
-  Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, uint64_t tag,
-        AnswerSize size, std::optional<std::string> id, std::shared_ptr<Visit> visit = nullptr);
+  Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, Tag tag, AnswerSize size,
+        std::optional<std::string> id, std::shared_ptr<Visit> visit = nullptr,
+        bool first_sync = false);
 
   void result(std::string_view object) const;  ///< One JSON object.
   void fail(const Error& error) const;
@@ -80,7 +86,7 @@ class Request {
     const Stats& stats;
     const std::shared_ptr<Mailbox>& mailbox;
     const std::shared_ptr<Caller>& caller;
-    uint64_t tag;
+    Tag tag;
     std::shared_ptr<Visit> visit = nullptr;
   };
   Request(const Context& context, const Method& method, const Bound& bound,
@@ -111,8 +117,13 @@ class Request {
   const std::shared_ptr<Visit>& visit() const { return context_.visit; }
   /// The thread for this caller's reads from the store.
   Backend::Reader reader() const;
+  /// The caller as an operator can find it, such as "process 1234".
+  std::string client() const;
   /// See Caller::ended.
   auto ended() const { return context_.caller->ended(); }
+
+  /// Whether the request names a channel whose first sync has not ended.
+  bool is_in_first_sync() const;
 
   std::string& result();
   void take_back();  ///< Undoes `result()`.

@@ -35,7 +35,8 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
 
   void accept(int fd, const net::Peer& peer) {
     auto connection = std::make_shared<UnixConnection>(
-        loop, fd, peer, SessionPart{dispatcher, stats, pending_of_all, budget->started}, budget);
+        loop, fd, peer, SessionPart{dispatcher, stats, pending_of_all, after_tick, budget->started},
+        budget);
     if (!admit(*connection)) return;
     if (connections.size() >= connections_max) return turn_away(*connection);
     UnixConnection* key = connection.get();
@@ -125,6 +126,11 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
     for (const auto& connection : connections) sum += connection->session.pending();
     return sum;
   };
+  const std::function<void(std::function<void()>)> after_tick = [&loop = loop](auto job) {
+    const auto timer = std::make_shared<boost::asio::steady_timer>(
+        loop, std::chrono::milliseconds(WaitQueues::kTickMs));
+    timer->async_wait([timer, job](boost::system::error_code) { job(); });
+  };
   net::UnixServer listener;
 };
 
@@ -144,7 +150,7 @@ void Server::together(const std::function<void()>& answering) {
 void Server::stop_listening() { impl_->listener.close(); }
 void Server::close() { impl_->close(); }
 SessionPart Server::part() const {
-  return {impl_->dispatcher, impl_->stats, impl_->pending_of_all};
+  return {impl_->dispatcher, impl_->stats, impl_->pending_of_all, impl_->after_tick};
 }
 size_t Server::connections() const { return impl_->connections.size(); }
 size_t Server::in_flight() const { return impl_->stats.in_flight; }

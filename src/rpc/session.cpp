@@ -6,6 +6,7 @@
 
 #include "base/json_lazy.h"
 #include "base/json_text.h"
+#include "rpc/input_budget.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -13,10 +14,12 @@ namespace {
 // From here on a batch's answers are handed on while the rest is still under way, so that they need
 // not all be in memory.
 constexpr size_t kStreamBytes = 256 << 10;
-// What is being read for a client cannot be counted as unread yet: each may become a page. A few at
-// a time hide the way to the reader's thread and back.
-constexpr size_t kLargeInFlightMax = 4;
-constexpr size_t kWaitingFree = 16;  ///< So many that wait do not count as in flight.
+/// While too many requests wait, reading pauses. After this long without a response they may be
+/// waiting for a request that is still unread, so reading resumes and the excess is refused.
+constexpr uint64_t kStallMs = 500;
+/// Parked requests keep starting until this much is held back for batches, because a batch may be
+/// waiting for them.
+constexpr size_t kHeldBytesMax = 16 << 20;
 // A client that leaves at most this much unread is always served, also when the answers of all
 // clients together have reached their bound.
 constexpr size_t kUnreadFloorBytes = 64 << 10;
@@ -69,6 +72,8 @@ bool Session::has_room() const {
 
 bool Session::ready() {
   behind_ = !has_room();
+  start_parked();
+  schedule_tick();
   while (batch_left()) {
     if (!room_for(batches_.rbegin()->second)) return false;
     start_next_of_batch();
@@ -84,9 +89,26 @@ bool Session::batch_left() const {
 bool Session::crowded() const { return part_.pending_of_all() >= limits::kUnreadTotalBytesMax; }
 
 bool Session::all_in_flight() const {
-  const size_t waiting = waiting_ - std::min(waiting_, kWaitingFree);
-  return in_flight_ + waiting >= limits::kInFlightMax || large_in_flight_ >= kLargeInFlightMax ||
-         (large_in_flight_ > 0 && crowded());
+  return in_flight_ >= limits::kInFlightMax || large_in_flight_ >= kLargeInFlightMax ||
+         (large_in_flight_ > 0 && crowded()) || (too_many_wait() && stalled_ms_ < kStallMs);
+}
+
+/// Waiting requests leave part of the InputBudget free, for the requests that end their wait.
+bool Session::too_many_wait() const {
+  const size_t bytes = started_bytes();
+  return queues_.size() >= limits::kWaitingMax ||
+         (queues_.size() > 0 && (bytes >= limits::kWaitingBytesMax ||
+                                 (bytes > InputBudget::kFreeBytes &&
+                                  *part_.started_of_all >= 2 * limits::kWaitingBytesMax)));
+}
+
+bool Session::client_reads() {
+  const auto full = [this] {
+    const size_t unsent = connection_.unsent();
+    return unsent >= limits::kUnreadReplyBytesMax || (unsent >= kUnreadFloorBytes && crowded());
+  };
+  if (full()) connection_.flush();
+  return connection_.open() && !full();
 }
 
 bool Session::room_for_document() {
@@ -98,13 +120,7 @@ bool Session::room_for_document() {
 
 /// Held and kept answers wait for the streaming batch, so they must not keep that one back.
 bool Session::room_for(const Batch& batch) {
-  if (all_in_flight()) return false;
-  const auto full = [this] {
-    const size_t unsent = connection_.unsent();
-    return unsent >= limits::kUnreadReplyBytesMax || (unsent >= kUnreadFloorBytes && crowded());
-  };
-  if (full()) connection_.flush();
-  if (!connection_.open() || full()) return false;
+  if (all_in_flight() || !client_reads()) return false;
   return batch.streaming || held_.size() + kept_ < limits::kUnreadReplyBytesMax;
 }
 
@@ -117,22 +133,82 @@ void Session::start(std::string_view source) {
     return;
   }
   if (document->is(json::Kind::array)) return start_batch(*document, source);
-  const size_t mark = out.size();
-  if (!took(part_.dispatcher.start(*document, source, caller(source.size()), 0, out)) &&
-      out.size() > mark)
-    out += '\n';
+  admit(*document, source, 0);
 }
 
-/// Counts what is answered later; false for what was answered at once.
-bool Session::took(Dispatcher::Outcome outcome) {
-  if (outcome == Dispatcher::Outcome::answered) return false;
-  if (outcome == Dispatcher::Outcome::later_waits) {
-    ++waiting_;
-    return true;
+/// Runs, parks or refuses a request.
+void Session::admit(const json::Value& request, std::string_view source, uint64_t batch) {
+  const auto wait = wait_of(part_.dispatcher.backend(), request);
+  if (!wait) return run(request, source, {batch});
+  const bool has_place = queues_.has_place(*wait, queues_.large_started() > 0 && crowded());
+  const bool is_exempt = wait->ends_wait && queues_.size() < 2 * limits::kWaitingMax &&
+                         (has_place || started_bytes() < 2 * limits::kWaitingBytesMax);
+  const bool is_excess =
+      (stalled_ms_ >= kStallMs && too_many_wait()) ||
+      (queues_.size() == 0 && *part_.waiting_sessions >= part_.waiting_sessions_max);
+  if (is_excess && !is_exempt)
+    return refuse(request, source, batch,
+                  fail(Code::overloaded,
+                       "Too many requests are waiting. This one was not run. "
+                       "Send it again later."));
+  has_place ? run(request, source, {batch, wait->queue}) : queues_.park(source, batch, *wait);
+  schedule_tick();
+}
+
+void Session::run(const json::Value& request, std::string_view source, Tag tag) {
+  std::string own;
+  std::string& out = tag.batch == 0 ? answer_out() : own;
+  const size_t mark = out.size();
+  const auto later = part_.dispatcher.start(request, source, caller(source.size()), tag, out);
+  if (!later) {
+    if (tag.batch != 0) return respond(tag.batch, own);
+    if (out.size() > mark) out += '\n';
+  } else if (tag.queue != 0) {
+    if (queues_.started() == 0) ++*part_.waiting_sessions;
+    queues_.on_started(tag.queue, *later);
+  } else {
+    ++in_flight_;
+    if (later == AnswerSize::large) ++large_in_flight_;
   }
-  ++in_flight_;
-  if (outcome == Dispatcher::Outcome::later_large) ++large_in_flight_;
-  return true;
+}
+
+void Session::refuse(const json::Value& request, std::string_view source, uint64_t batch,
+                     const Error& error) {
+  std::string answer;
+  part_.dispatcher.refuse(request, source, error, answer);
+  respond(batch, answer);
+}
+
+void Session::start_parked() {
+  const auto has_room = [this](const WaitQueues::Parked& request) {
+    return (streaming_ != 0 && request.batch == streaming_) || held_.size() + kept_ < kHeldBytesMax;
+  };
+  while (queues_.parked() > 0 && client_reads()) {
+    const auto next = queues_.unpark(crowded(), has_room);
+    if (!next) return;
+    run(json::outline(next->source), next->source, {next->batch, next->wait.queue});
+  }
+}
+
+void Session::schedule_tick() {
+  if ((queues_.parked() == 0 && !too_many_wait()) || std::exchange(tick_scheduled_, true)) return;
+  part_.after_tick([this, weak = connection_.weak_from_this()] {
+    if (const auto alive = weak.lock(); alive && alive->open()) tick();
+  });
+}
+
+/// Time passes only while the client reads its responses.
+void Session::tick() {
+  tick_scheduled_ = false;
+  if (!client_reads()) return schedule_tick();
+  if (too_many_wait()) stalled_ms_ += WaitQueues::kTickMs;
+  for (const WaitQueues::Parked& request : queues_.tick())
+    refuse(json::outline(request.source), request.source, request.batch,
+           {Code::timed_out,
+            "The request timed out behind earlier ones of this connection, which wait for a lock, "
+            "a quorum or a slow query. It was not run.",
+            R"("locked":true)"});
+  on_answers_end();
 }
 
 void Session::start_batch(const json::Value& document, std::string_view source) {
@@ -158,14 +234,8 @@ void Session::start_next_of_batch() {
   Batch& batch = at->second;
   const std::string source = std::move(batch.sources[batch.next++]);
   unstarted_bytes_ -= source.size();
-  const json::Value request = json::outline(source);
-  std::string answer;
-  if (took(part_.dispatcher.start(request, source, caller(source.size()), at->first, answer))) {
-    ++batch.waiting;
-  } else {
-    add_to_batch(at, answer);
-    end_batch_if_done(at);
-  }
+  ++batch.waiting;
+  admit(json::outline(source), source, at->first);
 }
 
 /// Where an answer of its own goes: not into the middle of a batch's.
@@ -215,20 +285,27 @@ void Session::end_batch_if_done(Batches::iterator at) {
   if (next != batches_.end()) stream(next);
 }
 
-void Session::on_answer(uint64_t tag, AnswerSize size, std::string text) {
-  --(size == AnswerSize::waits ? waiting_ : in_flight_);
-  if (size == AnswerSize::large) --large_in_flight_;
-  if (!connection_.open()) return;
-  if (tag == 0) {
-    if (text.empty()) return;
-    std::string& target = answer_out();
-    target += text;
-    target += '\n';
+void Session::on_answer(const Answer& answer) {
+  if (answer.tag.queue != 0) {
+    queues_.on_answer(answer);
+    if (queues_.started() == 0) --*part_.waiting_sessions;
+  } else {
+    --in_flight_;
+    if (answer.size == AnswerSize::large) --large_in_flight_;
+  }
+  // Once stalled, the session refuses the excess without pausing until its queues are empty.
+  if (stalled_ms_ < kStallMs || queues_.size() == 0) stalled_ms_ = 0;
+  if (connection_.open()) respond(answer.tag.batch, answer.text);
+}
+
+void Session::respond(uint64_t batch, std::string_view answer) {
+  if (batch == 0) {
+    if (!answer.empty()) answer_out().append(answer) += '\n';
     return;
   }
-  const auto at = batches_.find(tag);
+  const auto at = batches_.find(batch);
   --at->second.waiting;
-  add_to_batch(at, text);
+  add_to_batch(at, answer);
   end_batch_if_done(at);
 }
 

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "net/connection.h"
 #include "rpc/dispatcher.h"
+#include "rpc/wait_queues.h"
 
 namespace ptwop::rpc {
 
@@ -20,33 +21,41 @@ struct SessionPart {
   Dispatcher& dispatcher;
   Stats& stats;
   const std::function<size_t()>& pending_of_all;  ///< Sum of pending() over the sessions.
+  /// Runs a function on the event loop after WaitQueues::kTickMs.
+  std::function<void(std::function<void()>)> after_tick;
   /// Sum of started_bytes() over the sessions.
   std::shared_ptr<std::atomic<size_t>> started_of_all = std::make_shared<std::atomic<size_t>>(0);
+  /// Over HTTP, each waiting session takes a connection, and some must stay free for the requests
+  /// that end a wait.
+  std::shared_ptr<size_t> waiting_sessions = std::make_shared<size_t>(0);
+  size_t waiting_sessions_max = SIZE_MAX;
 };
 
 /// A member of its connection, which a shared_ptr holds. Ask `ready` again at `on_room`.
 class Session final : public Caller {
  public:
   Session(net::Connection& connection, const SessionPart& part)
-      : connection_(connection), part_(part) {}
+      : connection_(connection), part_(part), queues_(part.started_of_all) {}
 
-  /// Goes on with the batch that was begun last. True: another document may be started.
+  /// Starts parked requests, and continues the last batch. True: another document may be started.
   bool ready();
   /// A request or a batch. Each answer ends with a newline.
   void start(std::string_view source);
   /// All that was started is answered.
-  bool idle() const { return in_flight_ + waiting_ == 0 && batches_.empty(); }
+  bool idle() const { return in_flight_ + queues_.size() == 0 && batches_.empty(); }
   /// Bytes of answers that are made and not sent, and of pages that are being made.
-  size_t pending() const { return unread() + large_in_flight_ * limits::kPageBytesMax; }
+  size_t pending() const {
+    return unread() + (large_in_flight_ + queues_.large_started()) * limits::kPageBytesMax;
+  }
   size_t unread() const { return connection_.unsent() + held_.size() + kept_; }
   /// Bytes of requests that have no response yet. Small requests are not counted.
-  size_t started_bytes() const { return started_bytes_; }
+  size_t started_bytes() const { return started_bytes_ + queues_.parked_bytes(); }
   /// Bytes of a batch's requests that are not started yet.
   size_t unstarted_bytes() const { return unstarted_bytes_; }
   /// Gives one error of the protocol and ends the connection.
   void refuse(Code code, std::string message);
-  /// A batch has elements that were not started yet.
-  bool batch_left() const;
+  /// Some requests that were received have not started yet.
+  bool has_unstarted() const { return batch_left() || queues_.parked() > 0; }
   /// The client has closed its socket. Its reads and waits are abandoned; its writes complete.
   void hang_up() { hung_up_ = true; }
   bool hung_up() const { return hung_up_; }
@@ -56,26 +65,36 @@ class Session final : public Caller {
   struct Batch {
     std::vector<std::string> sources;  ///< The elements' texts. Each is parsed when it starts.
     size_t next = 0;                   ///< The first element that was not started.
-    size_t waiting = 0;                ///< Started and not answered.
+    size_t waiting = 0;                ///< Started or parked, and not answered.
     std::string answers;               ///< Those not handed on yet.
     bool streaming = false;            ///< Its first answers are on their way already.
     bool exhausted() const { return next == sources.size(); }
   };
   using Batches = std::map<uint64_t, Batch>;
 
-  void on_answer(uint64_t tag, AnswerSize size, std::string text) override;
+  void on_answer(const Answer& answer) override;
   void on_answers_end() override;
   bool left() const override { return hung_up_ || !connection_.open(); }
   bool cancelled() const override { return !connection_.open() && !hung_up_; }
   bool behind() const override { return behind_; }
 
-  bool took(Dispatcher::Outcome outcome);
+  void admit(const json::Value& request, std::string_view source, uint64_t batch);
+  void run(const json::Value& request, std::string_view source, Tag tag);
+  void refuse(const json::Value& request, std::string_view source, uint64_t batch,
+              const Error& error);
+  void respond(uint64_t batch, std::string_view answer);
+  void start_parked();
+  void schedule_tick();
+  void tick();
+  bool batch_left() const;
   void start_batch(const json::Value& document, std::string_view source);
   void start_next_of_batch();
 
   bool has_room() const;  ///< Not so much is unread that nothing more is to be made for it.
   bool crowded() const;
   bool all_in_flight() const;
+  bool too_many_wait() const;
+  bool client_reads();
   bool room_for_document();
   bool room_for(const Batch& batch);
   std::string& answer_out();
@@ -87,8 +106,10 @@ class Session final : public Caller {
 
   net::Connection& connection_;
   SessionPart part_;
-  size_t in_flight_ = 0;
-  size_t waiting_ = 0;
+  WaitQueues queues_;
+  bool tick_scheduled_ = false;
+  uint64_t stalled_ms_ = 0;     ///< How long too many requests have waited without any response.
+  size_t in_flight_ = 0;        ///< Started requests that are in no queue.
   size_t large_in_flight_ = 0;  ///< Those of them whose answers may be large.
   std::atomic<size_t> started_bytes_ = 0;
   size_t unstarted_bytes_ = 0;

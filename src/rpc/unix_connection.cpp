@@ -38,7 +38,7 @@ void UnixConnection::on_room() {
   const bool reads = may_read(ready && !ended_);
   if (ended_ && input().empty() && session.idle()) return finish();
   // A client that closed its socket gets no responses, but every request that it sent is started.
-  if (ended_ && input().empty() && session.hung_up() && !session.batch_left()) return close();
+  if (ended_ && input().empty() && session.hung_up() && !session.has_unstarted()) return close();
   if (!reads) watch_for_hang_up();  // no read is pending to detect it
   pause_reading(!reads);
 }

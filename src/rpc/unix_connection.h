@@ -17,7 +17,9 @@ class UnixConnection final : public net::UnixStream, private InputBudget::Client
       : UnixStream(loop, fd),
         peer(std::move(who)),
         session(*this, part),
-        budget_(std::move(budget)) {}
+        budget_(std::move(budget)) {
+    session.set_pid(peer.pid);
+  }
 
   const net::Peer peer;
   Session session;

@@ -1,6 +1,6 @@
 // What Databases needs of the object that runs the transactions of one database.
 #pragma once
-#include "sqldb/task.h"
+#include "sqldb/open_transaction.h"
 
 namespace ptwop::sqldb {
 
@@ -18,6 +18,9 @@ class DatabaseWriter {
   virtual bool idle() { return true; }
   /// Whether the interactive transaction is open or waiting.
   virtual bool is_using(const std::string& tx) = 0;
+  virtual std::optional<LockHolder> lock_holder() = 0;
+  /// Rolls the open transaction back soon. Returns its client, or nothing if none is open.
+  virtual std::optional<std::string> end_transaction() = 0;
   virtual std::string migration_error() { return {}; }
   /// See Databases::release_snapshots().
   virtual void release_snapshots() = 0;

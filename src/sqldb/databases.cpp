@@ -170,4 +170,20 @@ std::string Databases::migration_error(uint32_t channel, const std::string& part
   return writer == writers_.end() ? "" : writer->second->migration_error();
 }
 
+std::map<std::string, LockHolder> Databases::lock_holders(uint32_t channel) {
+  const std::scoped_lock lock(mutex_);
+  std::map<std::string, LockHolder> holders;
+  for (const auto& [name, writer] : writers_)
+    if (auto holder = name.first == channel ? writer->lock_holder() : std::nullopt)
+      holders[name.second] = std::move(*holder);
+  return holders;
+}
+
+std::optional<std::string> Databases::end_transaction(uint32_t channel,
+                                                      const std::string& partition) {
+  const std::scoped_lock lock(mutex_);
+  const auto writer = writers_.find({channel, partition});
+  return writer == writers_.end() ? std::nullopt : writer->second->end_transaction();
+}
+
 }  // namespace ptwop::sqldb

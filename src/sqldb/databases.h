@@ -47,6 +47,10 @@ class Databases {
   /// Returns why the partition's last schema migration failed on this daemon; empty if no failure
   /// is known.
   std::string migration_error(uint32_t channel, const std::string& partition);
+  /// The holders of a channel's write locks that others have waited for, by partition.
+  std::map<std::string, LockHolder> lock_holders(uint32_t channel);
+  /// See DatabaseWriter::end_transaction.
+  std::optional<std::string> end_transaction(uint32_t channel, const std::string& partition);
 
  private:
   void query(SqlTask task);

@@ -17,6 +17,7 @@ using ipld::CborReader;
 using ipld::CborWriter;
 
 constexpr std::string_view kQuery = "ask", kExec = "exec";
+constexpr std::string_view kUnknownRequest = "The question is not strict DAG-CBOR";
 constexpr uint64_t kRowsServedMax = 100'000;
 constexpr uint64_t kApplyWaitMs = 5'000;
 constexpr size_t kStatementsServedMax = 1000;
@@ -24,12 +25,21 @@ constexpr size_t kStatementsServedMax = 1000;
 constexpr std::array kLocalErrors = {Code::shutting_down, Code::no_read_key, Code::disk_full,
                                      Code::corrupt, Code::outdated};
 
+/// Whether the request carries `busy_ms`, as a last item that released daemons do not accept.
+bool sends_busy_ms(const SqlTask& task) { return task.busy_ms && !task.holder_is_older; }
+
 Bytes encode_request(const SqlTask& task) {
   CborWriter out;
+  const size_t extra = sends_busy_ms(task) ? 1 : 0;
   if (task.kind == SqlTask::Kind::query)
-    out.array(4).text(kQuery).text(task.statements).unsigned_integer(task.rows).boolean(task.stale);
+    out.array(4 + extra)
+        .text(kQuery)
+        .text(task.statements)
+        .unsigned_integer(task.rows)
+        .boolean(task.stale);
   else
-    out.array(3).text(kExec).text(task.statements).text(task.request);
+    out.array(3 + extra).text(kExec).text(task.statements).text(task.request);
+  if (extra > 0) out.unsigned_integer(task.busy_ms);
   return out.take();
 }
 
@@ -86,11 +96,17 @@ CursorOwner owner_of(const engine::IncomingRequest& call) {
   return {CursorOwner::Kind::daemon, Bytes(call.from.view()) + call.channel->address};
 }
 
-/// A forwarded request has one timeout, so the first attempt gets only the task's time for waiting.
-/// Returns true if that was too short for its statements to run.
-bool needs_more_time(const SqlTask& task, const Result<std::string>& response) {
-  return task.busy_ms && !response && response.error().code == Code::timed_out &&
-         !response.error().data.starts_with(kLockedData);
+/// Returns the task to send next if the holder is a released daemon. That takes only one timeout,
+/// so the first attempt gets the task's time for waiting, which may be too short for its
+/// statements.
+std::optional<SqlTask> for_older_holder(SqlTask task, const Result<std::string>& response) {
+  if (!task.busy_ms || response) return std::nullopt;
+  const Error& error = response.error();
+  if (!std::exchange(task.holder_is_older, true))
+    return error.message.starts_with(kUnknownRequest) ? std::optional(task) : std::nullopt;
+  if (error.code != Code::timed_out || error.data.starts_with(kLockedData)) return std::nullopt;
+  task.busy_ms = 0;
+  return task;
 }
 
 bool is_page_request(BytesView request) {
@@ -102,9 +118,10 @@ bool is_page_request(BytesView request) {
 
 engine::ForwardRequest Forwarding::request_for(const SqlTask& task) const {
   const bool writes = task.kind == SqlTask::Kind::exec;
+  const uint64_t now_ms = ports_.clock.mono_ms();
   return {.partition = task.partition,
           .bytes = encode_request(task),
-          .timeout_ms = task.response_ms(ports_.clock.mono_ms()),
+          .timeout_ms = sends_busy_ms(task) ? task.left_ms(now_ms) : task.response_ms(now_ms),
           .writes = writes,
           .again = !writes || !task.request.empty(),
           .abandoned = writes ? nullptr : task.abandoned};
@@ -125,11 +142,10 @@ void Forwarding::run(SqlTask task) const {
                          }
                          ports_.run([this, task, response = **answer] {
                            const auto result = result_for(task, response);
-                           if (!needs_more_time(task, result)) return task.done(result);
-                           SqlTask longer = task;
-                           longer.busy_ms = 0;
-                           longer.start_waiting(ports_.clock.mono_ms());
-                           run(std::move(longer));
+                           auto again = for_older_holder(task, result);
+                           if (!again) return task.done(result);
+                           again->start_waiting(ports_.clock.mono_ms());
+                           run(std::move(*again));
                          });
                        });
       });
@@ -146,7 +162,7 @@ void Forwarding::run_on_leader(const SqlTask& task, LeaderDone done) const {
     if (!response) return done(Result<std::string>(response.error()));
     ports_.run([this, task, done, bytes = (*response)->bytes] {
       auto text = text_from(bytes);
-      if (needs_more_time(task, text)) return done(std::nullopt);
+      if (for_older_holder(task, text)) return done(std::nullopt);
       text ? await_commit(task, std::move(*text), done) : done(text);
     });
   };
@@ -244,7 +260,11 @@ Result<SqlTask> Forwarding::task_of(const engine::IncomingRequest& call) const {
   } else {
     task.request = in.text();
   }
-  const bool known = (kind == kQuery && items == 4) || (kind == kExec && items == 3);
+  const size_t required = kind == kQuery ? 4 : 3;
+  if (items == required + 1) task.busy_ms = std::min(in.unsigned_integer(), call.timeout_ms);
+  task.start_waiting(ports_.clock.mono_ms());
+  const bool known =
+      (kind == kQuery || kind == kExec) && (items == required || items == required + 1);
   if (!known || task.request.size() > limits::kRequestIdBytesMax) in.fail();
   PTWOP_CHECK(in.finish("question"));
   if (task.kind == SqlTask::Kind::exec && !call.may_write)

@@ -52,6 +52,20 @@ void Lease::update(uint64_t number, const Result<engine::LeaseStatus>& status) {
   // After any other error the task runs without the lease, and its proposal reports the cause.
   status_ = status ? *status : engine::LeaseStatus{.state = State::unavailable};
   changed_ms_ = ports_.clock.mono_ms();
+  if (!is_waiting()) holder_.clear();
+}
+
+void Lease::note_holder() {
+  if (!is_waiting() || status_.holder.empty()) return;
+  if (!other_holder() || holder_ != status_.holder) holder_since_ms_ = ports_.clock.mono_ms();
+  holder_ = status_.holder;
+  holder_seen_ms_ = ports_.clock.mono_ms();
+}
+
+std::optional<LockHolder> Lease::other_holder() const {
+  constexpr uint64_t kRecentMs = 30'000;
+  if (holder_.empty() || ports_.clock.mono_ms() > holder_seen_ms_ + kRecentMs) return std::nullopt;
+  return LockHolder{"", holder_, holder_seen_ms_ - holder_since_ms_};
 }
 
 bool Lease::has_no_leader() const {

@@ -1,7 +1,7 @@
 // This daemon's side of a partition's write lease, and the mark in transaction IDs that makes all
 // writers request it. README.md explains both. Not thread-safe.
 #pragma once
-#include "sqldb/task.h"
+#include "sqldb/open_transaction.h"
 
 namespace ptwop::sqldb {
 
@@ -25,6 +25,10 @@ class Lease {
   bool has_no_leader() const;
   bool is_held() const { return status_.state == State::held; }
   const engine::LeaseStatus& status() const { return status_; }
+  /// Call periodically while tasks wait.
+  void note_holder();
+  /// The daemon that has had the lease whenever this one wanted it, until recently.
+  std::optional<LockHolder> other_holder() const;
 
   /// Lets `task` run under the current request. Other tasks wait for the next one.
   void cover(SqlTask& task) const { task.lease = number_; }
@@ -46,6 +50,8 @@ class Lease {
   uint64_t number_ = 0, changed_ms_ = 0;
   std::shared_ptr<std::atomic<bool>> released_;
   engine::LeaseStatus status_;
+  std::string holder_;
+  uint64_t holder_since_ms_ = 0, holder_seen_ms_ = 0;
 };
 
 }  // namespace ptwop::sqldb

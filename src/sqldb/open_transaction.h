@@ -9,6 +9,13 @@ namespace ptwop::sqldb {
 /// The time limit of a transaction that changes the schema or much data.
 inline constexpr uint64_t kBulkMs = 600'000;
 
+/// Who keeps the other writers of a database waiting.
+struct LockHolder {
+  std::string client;  ///< A client of this daemon (SqlTask::client), or empty.
+  std::string member;  ///< Otherwise the did:key of the daemon.
+  uint64_t held_ms = 0;
+};
+
 class OpenTransaction {
  public:
   /// See SqlPorts::transaction_limit_ms.
@@ -23,6 +30,7 @@ class OpenTransaction {
   /// kIdleMs without a statement. For a bulk transaction, kBulkMs replaces both kOpenMsMax and
   /// kOpenMs.
   bool is_expired(uint64_t now_ms, bool is_running, bool others_wait) const {
+    if (is_ended) return true;
     const bool is_idle = !is_running && now_ms >= used_ms_ + kIdleMs;
     if (begun_by.is_immediate)
       return (limit_ms_ && age_ms(now_ms) >= limit_ms_) ||
@@ -32,10 +40,17 @@ class OpenTransaction {
     if (others_wait && is_idle) return true;
     return age_ms(now_ms) >= (is_bulk ? kBulkMs : others_wait ? kOpenMs : kOpenMsMax);
   }
+  /// Returns nothing if nobody has waited for it, or if the next waiter would end it.
+  std::optional<LockHolder> as_holder(uint64_t now_ms, bool is_running) const {
+    if (!has_blocked || is_expired(now_ms, is_running, true)) return std::nullopt;
+    return LockHolder{begun_by.client, "", age_ms(now_ms)};
+  }
 
   const SqlTask begun_by;
   std::deque<SqlTask> queued;
   bool is_bulk = false;      ///< See sql::Connection::is_bulk().
+  bool has_blocked = false;  ///< Another writer has waited for it.
+  bool is_ended = false;     ///< By sql.unlock.
   bool has_yielded = false;  ///< It gave up the lease, so it must not commit.
   engine::ClosedFlag client_closed = begun_by.client_closed;  ///< Of the latest request.
 

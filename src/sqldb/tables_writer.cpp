@@ -75,6 +75,18 @@ bool TablesWriter::is_using(const std::string& tx) {
          std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
 }
 
+std::optional<LockHolder> TablesWriter::lock_holder() {
+  const std::scoped_lock lock(mutex_);
+  return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), task_.has_value()) : std::nullopt;
+}
+
+std::optional<std::string> TablesWriter::end_transaction() {
+  const std::scoped_lock lock(mutex_);
+  if (!tx_) return std::nullopt;
+  tx_->is_ended = true;
+  return tx_->begun_by.client;
+}
+
 /// See Writer::enqueue(). The caller must hold `mutex_`.
 void TablesWriter::enqueue(SqlTask task) {
   if (task.kind == SqlTask::Kind::commit || task.kind == SqlTask::Kind::recall)
@@ -105,11 +117,15 @@ void TablesWriter::start() {
 void TablesWriter::check_timeouts() {
   const std::scoped_lock lock(mutex_);
   timer_set_ = false;
+  if (tx_) tx_->has_blocked |= !waiting_.empty();
   const auto is_late = [this](const SqlTask& task) {
     if (task.wait_left_ms(ports_.clock.mono_ms()) > 0) return false;
-    task.done(Error{Code::timed_out,
-                    "The write lock is held by another client of this daemon. Nothing was written.",
-                    std::string(kLockedData)});
+    task.done(
+        Error{Code::timed_out,
+              fmt::format(
+                  "The write lock is held by another client of this daemon{}. Nothing was written.",
+                  tx_ ? " (" + tx_->begun_by.client + ')' : ""),
+              std::string(kLockedData)});
     return true;
   };
   std::erase_if(waiting_, is_late);

@@ -71,6 +71,7 @@ struct SqlTask {
   bool is_immediate = false;  ///< The transaction holds the Lease from its beginning.
   /// An immediate transaction expires like any other if it is idle while others wait.
   bool yields_when_idle = false;
+  std::string client = {};  ///< For `begin`: who sent it, such as "process 1234".
   /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
   engine::ClosedFlag client_closed = nullptr;
   /// Returns true once nobody reads the response. Null unless a client of this daemon sent the
@@ -80,6 +81,7 @@ struct SqlTask {
   std::shared_ptr<const ClientProbe> probe_client = {};
   /// If not 0, limits each wait for the lock or a quorum. See start_waiting().
   uint64_t busy_ms = 0, busy_until_ms = UINT64_MAX;
+  bool holder_is_older = false;  ///< The daemon that it was forwarded to knows no `busy_ms`.
 
   // For Kind::query only.
   size_t rows = 0;

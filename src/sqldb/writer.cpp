@@ -300,6 +300,8 @@ void Writer::arm_timer() {
 void Writer::check_timeouts() {
   const std::scoped_lock lock(mutex_);
   timer_set_ = false;
+  if (tx_) tx_->has_blocked |= others_wait();
+  lease_.note_holder();
   const uint64_t now = ports_.clock.mono_ms();
   const auto late = [&](const SqlTask& task) {
     if (task.wait_left_ms(now) > 0) return false;
@@ -329,9 +331,9 @@ Error Writer::timeout_error(const SqlTask& task) const {
               std::string(kLockedData)};
   if (tx_) {
     error.message = fmt::format(
-        "The write lock is held by another client of {}, whose transaction has been open for {} "
-        "ms.",
-        task.local ? "the daemon that ran this request" : "this daemon",
+        "The write lock is held by another client of {} ({}), whose transaction has been open for "
+        "{} ms.",
+        task.local ? "the daemon that ran this request" : "this daemon", tx_->begun_by.client,
         tx_->age_ms(ports_.clock.mono_ms()));
   } else if (!holder.empty()) {
     error.message = fmt::format("The write lock is held by a client of the daemon {}.", holder);

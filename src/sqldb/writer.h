@@ -46,6 +46,8 @@ class Writer final : public DatabaseWriter, public std::enable_shared_from_this<
     return migration_error_;
   }
 
+  std::optional<LockHolder> lock_holder() override;
+  std::optional<std::string> end_transaction() override;
   void release_snapshots() override;
 
   void add(SqlTask task) override {
@@ -97,6 +99,7 @@ class Writer final : public DatabaseWriter, public std::enable_shared_from_this<
   void exec_in_tx(SqlTask task);
   void keep_alive(const std::string& tx);
   bool is_open(const std::string& tx) const { return tx_ && tx_->begun_by.tx == tx; }
+  bool others_wait() const;
   bool tx_expired() const;
   void close();
   void arm_timer();

@@ -98,11 +98,27 @@ void Writer::run_in_tx(SqlTask task) {
   pages_->end();
 }
 
+/// The caller must hold `mutex_`, and a transaction must be open.
+bool Writer::others_wait() const {
+  return (tx_->begun_by.is_immediate && lease_.status().others_wait) ||
+         !std::ranges::all_of(waiting_, &SqlTask::background);
+}
+
 /// The caller must hold `mutex_`.
 bool Writer::tx_expired() const {
-  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), running_,
-                                (tx_->begun_by.is_immediate && lease_.status().others_wait) ||
-                                    !std::ranges::all_of(waiting_, &SqlTask::background));
+  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), running_, others_wait());
+}
+
+std::optional<LockHolder> Writer::lock_holder() {
+  const std::scoped_lock lock(mutex_);
+  return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), running_) : lease_.other_holder();
+}
+
+std::optional<std::string> Writer::end_transaction() {
+  const std::scoped_lock lock(mutex_);
+  if (!tx_) return std::nullopt;
+  tx_->is_ended = true;
+  return tx_->begun_by.client;
 }
 
 /// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must

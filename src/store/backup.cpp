@@ -188,15 +188,14 @@ class Backup {
         own_key && !was_passed_over_by_restore(*old.list) ? Origin::own : Origin::other_history;
     const auto loss = loss_by_backup(to_, *old.list, origin, options, list_.keep);
     PTWOP_CHECK(refuse_loss(loss, options.force));
-    if (!loss && origin == Origin::own) return {};
+    if (!loss && origin == Origin::own && old.list->made_ms >= options.accepted_loss_ms) return {};
     new_aside_ = aside_list_name(*old.list);
     aside_.insert_or_assign(new_aside_, old.list);
     expired_.push_back(old.name);
     old_.erase(number);
     done_.warning = fmt::format(
         "The earlier backup may hold data that this daemon lacks. It is kept as {} until you "
-        "delete "
-        "that file.",
+        "delete that file.",
         in(new_aside_));
     return {};
   }
@@ -408,7 +407,8 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
     if (!error.message.ends_with('.')) error.message += '.';
     error.message += " Nothing was backed up, and any earlier backup is unchanged.";
     if (error.code == Code::disk_full)
-      error.message += " To free its space, delete older BACKUP-* lists, and back up again.";
+      error.message +=
+          " Free space there, for example by deleting older BACKUP-* lists, and back up again.";
     return error;
   };
   auto done = run();

@@ -55,6 +55,7 @@ struct BackupOptions {
   std::function<Result<void>()> check_source = {};
   BackupChannels channels = {};
   bool awaits_lost_writes = false;  ///< A repair has not brought everything back yet.
+  uint64_t accepted_loss_ms = 0;    ///< A generation from before this time is set aside.
   /// Go on even if the previous generation is the better copy (backup_order.h).
   bool force = false;
 };

@@ -716,6 +716,8 @@ Result<std::unique_ptr<RocksStore>> open_store_on(const std::shared_ptr<rocksdb:
       return fail(errno == ENOSPC ? Code::disk_full : Code::internal,
                   fmt::format("cannot make {}: {}", path, std::strerror(errno)));
   }
+  if (const auto denied = denied_database_file(folder.in("rocksdb")))
+    PTWOP_CHECK(files::check_permitted(*denied));
   std::error_code ignored;
   fs::remove_all(folder.in(kSnapshot), ignored);  // it would keep files that are needed no more
   auto impl = std::make_unique<RocksStore::Impl>(disk, folder, options);

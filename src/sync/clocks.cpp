@@ -125,6 +125,9 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     if (wanted.asked_any && !named.contains(list) &&
         peer_has(message.sender, {list, {held(list) + 1, 0}}))
       ++wanted.unanswered;
+  if (std::exchange(peer.reported_as_member, member) != member) peer.reported_parts = 0;
+  if (!overtaken && !peer.has_reported() && (member || !holds_nothing))
+    peer.reported_parts |= parts_reported_by(clock);
   if (overtaken && !clock.ask) return;
   if (lacking.empty() || took || clock.ask) {
     peer.stuck_ms = 0;
@@ -162,6 +165,29 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     clock_at_ms_ = now_ms + quiet_ms(now_ms);
     changed_.clear();  // the digest says it
   }
+}
+
+uint64_t Replicator::parts_reported_by(const ClockMessage& clock) const {
+  static_assert(kDigestParts == 64);
+  if (!clock.has_manifest || clock.digest == kOwnListsOnly) return 0;
+  uint64_t unreported = 0;
+  Holdings named;
+  for (const ClockEntry& entry : clock.entries) {
+    const list::ListId& list = entry.at.list;
+    named[list] = {entry.at.position, entry.cut};
+    if (entry.at.position.number > held(list) && !wanted_.contains(list) &&
+        !ignored_.contains(list) && (given_up_.contains(list) || !holdings_.contains(list)))
+      unreported |= uint64_t{1} << part_of(list);
+  }
+  if (!clock.digest || !carries_) return ~unreported;
+  // The entries of a part are complete if they add up to its hash. Erased lists have no entries.
+  for (const auto& [list, mine] : holdings_)
+    if (is_erased(mine)) named.emplace(list, mine);
+  const Digest ours = digest_of(holdings_), of_named = digest_of(named);
+  for (size_t part = 0; part < kDigestParts; ++part)
+    if ((*clock.digest)[part] != ours[part] && (*clock.digest)[part] != of_named[part])
+      unreported |= uint64_t{1} << part;
+  return ~unreported;
 }
 
 void Replicator::add_unnamed(const ClockMessage& clock, const std::set<list::ListId>& named,

@@ -237,6 +237,7 @@ void Replicator::ignore(const list::ListId& list) {
 }
 
 void Replicator::ask(uint64_t now_ms) {
+  for (auto& [key, peer] : peers_) peer.reported_parts = 0;
   ask_ = true;
   clock_within(now_ms, 1);
 }
@@ -295,6 +296,8 @@ void Replicator::give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t 
   if (given_up_.size() >= kWantedMax) given_up_.clear();
   given_up_[it->first] = {now_ms + (it->second.by_member ? kGivenUpMs : kGivenUpStrangerMs),
                           it->second.since_ms, it->second.by_member};
+  for (auto& [key, peer] : peers_)
+    if (it->second.by_member || !peer.reported_as_member) peer.reported_parts = 0;
   if (!holdings_.contains(it->first) && !PTWOP_MUTANT(keep_what_was_told))
     for (auto& [key, peer] : peers_) peer.clock.erase(it->first);
   if (it->second.by_member && (channels_ > kChannelsFree || backs_off(now_ms))) {

@@ -40,6 +40,11 @@ struct Peer {
   int64_t wall_lead_ms = 0;  ///< The peer's wall clock minus ours, when its last clock came.
   bool has_manifest = false;
   std::map<list::ListId, ClockEntry> clock;
+  /// One bit for each part of the digest whose lists it has all named since our last `ask`.
+  uint64_t reported_parts = 0;
+  bool reported_as_member = false;
+  /// True once everything that it holds is held or wanted here.
+  bool has_reported() const { return reported_parts == UINT64_MAX; }
   uint64_t told_version = 0;   ///< What we held when its clock was last answered with ours…
   uint64_t told_ms = 0;        ///< …and when that was.
   uint64_t same_version = 0;   ///< What we held at its last digest, if that equalled ours.
@@ -217,6 +222,8 @@ class Replicator {
   /// Adds the parts with a list that the sender of `clock` should have, and has not named.
   void add_unnamed(const ClockMessage& clock, const std::set<list::ListId>& named,
                    std::set<size_t>& lacking) const;
+  /// See Peer::reported_parts.
+  uint64_t parts_reported_by(const ClockMessage& clock) const;
   bool room_for_peer(bool member);
   uint64_t held(const list::ListId& list) const { return number_held(holdings_, list); }
   bool compare(const Digest& theirs, bool member, Peer& peer, std::set<size_t>& differing);

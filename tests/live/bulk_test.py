@@ -572,6 +572,17 @@ class Follow(Bulk):
         rows = [{"k": "a", "n": n} for n in (2**63 - 2, 2, 1, 1, -5)]
         self.follows("count", lines_of(rows), {"a": 2**63 - 6}, [2, 4], "--key", "k", "--value", "n")
 
+    def test_long_lines_need_little_memory(self):
+        name = self.channel("kv")
+        wide = {f"f{number}": 0 for number in range(20_000)}
+        values = [[0] * 1_900_000, {f"{number:x}": 0 for number in range(380_000)}, [[0] * 800_000], wide]
+        lines = "".join(json.dumps({"at": {"id": str(n)}, "v": value}, separators=(",", ":")) + "\n" for n, value in enumerate(values))
+        command = [PTWOPCTL, "--socket", self.daemon.socket_path, "load", name, "-", "--follow", "--key", "at.id", "--value", "v"]
+        limit = ["prlimit", f"--data={100 << 20}"]
+        done = subprocess.run([*limit, *command], input=lines, capture_output=True, text=True)
+        self.assertEqual(re.findall(r"line (\d+) is not stored: the value is larger", done.stderr), ["1", "2"])
+        self.assertEqual(self.contents("kv", name), {"2": values[2], "3": wide})
+
     def test_the_first_line_does_not_decide_for_the_others(self):
         rows = [{"id": "a", "value": 1}, {"key": "b", "n": 2}, {"key": "a", "value": 3, "expires_ms": 1}]
         self.follows("kv", lines_of(rows), {"a": 1, "b": {"n": 2}}, [])

@@ -415,7 +415,7 @@ class Outcomes(Live):
         for asking, skipping in (
             (revoke, (*revoke, "--yes")),
             (leave, (*leave, "--yes")),
-            (leave, ("call", "channel.leave", '{"channel":"team"}')),
+            (leave, ("call", "channel.leave", '{"channel":"team","force":true}')),
         ):
             self.ctl("channel", "create", "team", "kv")
             self.ctl("channel", "grant", "team", member, "write")

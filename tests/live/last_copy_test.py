@@ -228,9 +228,22 @@ class WithReader(fixtures.FolderCase):
         mishaps.restore(one, self.backup)
         (command,) = advice.commands(advice.problem(one, "restored")["advice"])
         self.assertIn(f"from={identity(two)}", command)
+        self.assertEqual(two.refusal("channel.leave", channel="seats").data["kind"], LOSS)
         advice.run(one, [*command, "timeout_ms=1"])
         self.assertEqual(one.call("raft.get", channel="seats", key="k")["value"], 2)
         put(3)
+        two.call("channel.leave", channel="seats")
+
+    @slow
+    def test_a_restore_from_a_member_that_has_gone_fails(self):
+        one, two = self.one, self.two
+        fixtures.share("seats", "raft", one, two, role="read")
+        one.call("system.backup", to=str(self.backup))
+        fixtures.wait_for(two, "seats", one.call("raft.put", channel="seats", key="k", value=1, timeout_ms=60_000)["at"])
+        mishaps.restore(one, self.backup)
+        (command,) = advice.commands(advice.problem(one, "restored")["advice"])
+        two.kill()
+        self.assertIn("has not supplied its copy", one.ctl(*command, "timeout_ms=1", "--timeout", "60").stderr)
 
     def test_an_absent_reader_keeps_the_databases_that_a_restore_replaces(self):
         one, two = self.one, self.two

@@ -91,9 +91,10 @@ class Alone(fixtures.FolderCase):
         self.assertIn("earlier backup", one.refusal("system.backup", to=str(backup)).message)
 
         one.call("system.repair", accept_loss=True)
-        self.assertEqual(damage.problems(one), set())
-        one.call("system.backup", to=str(backup))
-        self.assertEqual(contents(one), KEYS)
+        self.assertEqual(damage.problems(one), {"backup_failed"})
+        self.assertEqual(len(one.call("system.backup", to=str(backup))["aside"]), 1)
+        self.assertEqual(len(one.call("system.backup", to=str(backup))["aside"]), 1)
+        self.assertEqual((damage.problems(one), contents(one)), (set(), KEYS))
 
     def test_a_power_cut_is_not_damage(self):
         """The last write is torn, as if the power had failed before its sync."""
@@ -175,7 +176,7 @@ class Alone(fixtures.FolderCase):
                 damage.flip(one.data / name, 0.5)
                 self.assertEqual(one.ctl("channel", "verify", "kv").returncode, 1)
                 self.assertIn(f"the file {name} is corrupt", one.ctl("doctor").stdout)
-                self.assertEqual(one.ctl("identity", "export", self.folder / name, "clear=true").returncode, int(name == "identity"))
+                self.assertEqual(one.ctl("identity", "export", self.folder / name, "clear=true").returncode, 0)
                 self.assertEqual(one.ctl("repair").returncode, 0)
                 self.assertEqual((one.data / name).read_bytes(), before)
         self.assertIn('ptwop_problems{kind="damaged"} 0', self.metrics())
@@ -214,7 +215,7 @@ class Alone(fixtures.FolderCase):
         self.one.wait_ready()
         self.one.restart()
         self.assertEqual(self.one.refusal("raft.put", channel="raft", key="k", value=1, timeout_ms=100).data["kind"], "no_majority")
-        self.assertIn("raft.restore", self.one.ctl("doctor").stdout)
+        self.assertIn("ptwopctl raft restore", self.one.ctl("doctor").stdout)
         self.one.call("raft.restore", channel="raft", timeout_ms=1)
         self.assertGreater(self.lock(), token)
 

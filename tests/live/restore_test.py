@@ -186,6 +186,8 @@ class Together(fixtures.TrioCase):
 
         for number in range(5):
             mishaps.restore(self.a, self.a.folder / "backup")
+            if number > 0:  # The reader has the write of the last round.
+                self.a.call("raft.restore", channel=self.name, timeout_ms=1, force=True)
             self.a.call("raft.put", channel=self.name, key="k", value=number)
             wait_until(lambda: read() == number)  # noqa: B023
 

@@ -181,7 +181,8 @@ class Shop(ThreeCase):
         for partition in ("main", "north", "south"):
             run(c, partition, "insert into stock values (1)")
         self.assertEqual(c.refusal("channel.leave", channel="shop", only_if_safe=True).code, NO_MAJORITY)
-        self.assertIn('the channel, partition "north"', c.call("channel.leave", channel="shop")["warning"])
+        self.assertEqual(c.refusal("channel.leave", channel="shop").data["kind"], "would_lose_data")
+        self.assertIn('the channel, partition "north"', c.call("channel.leave", channel="shop", force=True)["warning"])
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from ptwop.values import Value
 Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
-READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.wait", "count.get", "count.list", "doc.conflicts", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.names", "owned.blocked", "owned.count", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
+READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.sync", "channel.wait", "count.get", "count.list", "doc.conflicts", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.names", "owned.blocked", "owned.count", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
 ONCE = frozenset(["channel.revert", "count.add", "count.batch", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "log.batch", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
@@ -95,6 +95,7 @@ class ChannelInfoResult(TypedDict):
     epoch: int
     missing: int
     missing_for_ms: NotRequired[int]
+    first_sync: NotRequired[bool]
     carry: NotRequired[bool]
     only_here: int
     listening: bool
@@ -270,6 +271,10 @@ class ChannelSetResult(TypedDict):
 ChannelSettleResult = TypedDict("ChannelSettleResult", {"at": "str", "from": "int", "upto": "int"})
 
 
+class ChannelSyncResult(TypedDict):
+    synced: bool
+
+
 class ChannelVerifyResult(TypedDict):
     ok: bool
     lists: int
@@ -317,6 +322,7 @@ class ChannelVerifyResultProblems(TypedDict):
 
 class ChannelWaitResult(TypedDict):
     reached: bool
+    first_sync: NotRequired[bool]
 
 
 class CountAddResult(TypedDict):
@@ -1070,6 +1076,10 @@ class SqlRollbackResult(TypedDict):
     ended: bool
 
 
+class SqlUnlockResult(TypedDict):
+    client: str
+
+
 class SystemBackupResult(TypedDict):
     files: int
     bytes: int
@@ -1305,6 +1315,10 @@ class Channel:
     def settle(self, channel: str, list: str, *, upto: int | None = None) -> ChannelSettleResult:
         """Resolve a forked list by accepting one branch."""
         return cast("ChannelSettleResult", self._call("channel.settle", {"channel": channel, "list": list, "upto": upto}))
+
+    def sync(self, channel: str, *, timeout_ms: int | None = None) -> ChannelSyncResult:
+        """Wait until this replica has what its reachable members have."""
+        return cast("ChannelSyncResult", self._call("channel.sync", {"channel": channel, "timeout_ms": timeout_ms}))
 
     def verify(self, channel: str, *, repair: bool | None = None) -> ChannelVerifyResult:
         """Verify a channel's integrity, locally and in Kubo."""
@@ -1674,6 +1688,10 @@ class Sql:
         """Roll back a transaction."""
         return cast("SqlRollbackResult", self._call("sql.rollback", {"tx": tx}))
 
+    def unlock(self, channel: str, *, partition: str | None = None) -> SqlUnlockResult:
+        """Roll back the transaction that holds a database's write lock."""
+        return cast("SqlUnlockResult", self._call("sql.unlock", {"channel": channel, "partition": partition}))
+
 
 class System:
     def __init__(self, call: Call) -> None:
@@ -1831,6 +1849,10 @@ class AsyncChannel:
     async def settle(self, channel: str, list: str, *, upto: int | None = None) -> ChannelSettleResult:
         """Resolve a forked list by accepting one branch."""
         return cast("ChannelSettleResult", await self._call("channel.settle", {"channel": channel, "list": list, "upto": upto}))
+
+    async def sync(self, channel: str, *, timeout_ms: int | None = None) -> ChannelSyncResult:
+        """Wait until this replica has what its reachable members have."""
+        return cast("ChannelSyncResult", await self._call("channel.sync", {"channel": channel, "timeout_ms": timeout_ms}))
 
     async def verify(self, channel: str, *, repair: bool | None = None) -> ChannelVerifyResult:
         """Verify a channel's integrity, locally and in Kubo."""
@@ -2199,6 +2221,10 @@ class AsyncSql:
     async def rollback(self, tx: str) -> SqlRollbackResult:
         """Roll back a transaction."""
         return cast("SqlRollbackResult", await self._call("sql.rollback", {"tx": tx}))
+
+    async def unlock(self, channel: str, *, partition: str | None = None) -> SqlUnlockResult:
+        """Roll back the transaction that holds a database's write lock."""
+        return cast("SqlUnlockResult", await self._call("sql.unlock", {"channel": channel, "partition": partition}))
 
 
 class AsyncSystem:

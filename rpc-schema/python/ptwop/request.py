@@ -84,7 +84,7 @@ class Request:
             self.lane = Lane.HELD
         elif "tx" in given:
             self.lane = Lane.TRANSACTION
-        elif given.get("wait_ms") or method == "channel.wait":
+        elif given.get("wait_ms") or method in ("channel.wait", "channel.sync"):
             self.lane = Lane.WAITING
         else:
             self.lane = Lane.ORDINARY

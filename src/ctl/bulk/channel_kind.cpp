@@ -60,7 +60,8 @@ std::optional<BulkChannel> open_bulk_channel(const Options& options, int& exit_c
       kKindNames, info->body.find("noun") ? member_text(info->body, "noun") : type);
   if (kind != kKindNames.end() && !(loading && has_feature(info->body, "signatures")))
     return BulkChannel{std::move(*connection), name,
-                       static_cast<ChannelKind>(kind - kKindNames.begin())};
+                       static_cast<ChannelKind>(kind - kKindNames.begin()),
+                       member_true(info->body, "first_sync")};
   if (type.empty())
     complain(
         fmt::format("The type of {} is not known yet. {}", name, next_step(Code::no_manifest)));

@@ -21,6 +21,7 @@ struct BulkChannel {
   Connection connection;
   std::string name;
   ChannelKind kind;
+  bool first_sync = false;  ///< See channel.info.
 
   /// For the response to a request that is sent now.
   Time deadline() const { return in_ms(connection.limit_ms(0)); }

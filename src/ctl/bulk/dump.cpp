@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "ctl/bulk/dump_columns.h"
 #include "ctl/progress.h"
+#include "ctl/sync.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -123,6 +124,12 @@ int run_dump(const Options& options, Output& out) {
   int code = kDone;
   auto channel = open_bulk_channel(options, code);
   if (!channel) return code;
+  if (channel->first_sync && !options.stale)
+    code = wait_for_members(options, channel->connection, channel->name);
+  if (code != kDone) {
+    note("Nothing was dumped. --stale dumps what has arrived so far.");
+    return code;
+  }
   ChannelDump dump(*channel, out);
   return options.csv ? dump.write_csv(*options.csv) : dump.write_json_lines();
 }

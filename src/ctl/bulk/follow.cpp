@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "ctl/bulk/json_rows.h"
 #include "ctl/bulk/line_splitter.h"
 #include "ctl/bulk/operations.h"
 #include "ctl/bulk/retrying_sender.h"
@@ -99,7 +100,7 @@ class Follower {
 
   Result<RowEntry> entry_of(const StreamLine& line) {
     if (line.too_long) return wrong("it is longer than 4 MiB.");
-    PTWOP_TRY(json::Value row, json::parse(line.text, kDepthMax, line.number));
+    PTWOP_TRY(json::Value row, parse_row_text(line.text, line.number));
     PTWOP_TRY(const RowForm form, choose_row_form(row, options_, kind_));
     if (!form.warning.empty() && !std::exchange(warned_of_key_, true))
       warn(fmt::format("line {}: {}", line.number, form.warning));

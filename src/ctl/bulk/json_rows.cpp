@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "base/json_lazy.h"
+#include "base/json_text.h"
 #include "base/limits.h"
 #include "ctl/bulk/text_cursor.h"
 #include "ctl/values.h"
@@ -46,7 +48,7 @@ Result<json::Value> parse_row(const TextCursor& in, const RowText& row, std::str
   if (row.too_long())
     return csv_error(in.path(), row.line,
                      fmt::format("the row does not end within 4 MiB.{}", advice));
-  auto value = json::parse(row.text, kDepthMax, row.line);
+  auto value = parse_row_text(row.text, row.line);
   if (value) return value;
   // On the row's first line, the parser counts columns from the start of the row.
   std::string message = value.error().message;
@@ -67,7 +69,33 @@ std::string_view format_advice(std::string_view line) {
   return line.ends_with('}') ? "" : " Each line must hold one row, as `jq -c` prints them.";
 }
 
+/// Unfolds the objects that options such as --key can look into, up to `members_left`.
+void unfold_objects(json::Value& value, size_t& members_left) {
+  if (!value.is(json::Kind::object)) return;
+  const size_t count = json::count(value);
+  if (count > members_left) return;
+  members_left -= count;
+  if (json::folded(value)) {
+    json::Value whole = object_value();
+    whole.members.reserve(count);
+    for (const json::Member& field : json::Members(value)) whole.members.push_back(field);
+    value = std::move(whole);
+  }
+  for (json::Member& field : value.members) unfold_objects(field.value, members_left);
+}
+
 }  // namespace
+
+Result<json::Value> parse_row_text(std::string_view text, size_t line) {
+  constexpr size_t kWholeBytesMax = 64 << 10;
+  if (text.size() <= kWholeBytesMax) return json::parse(text, kDepthMax, line);
+  PTWOP_CHECK(json::validate(text, kDepthMax, line));
+  json::Value row = json::outline(text);
+  // No value with more members is within the size limit.
+  size_t members_left = limits::kValueBytesMax / 5;
+  unfold_objects(row, members_left);
+  return row;
+}
 
 JsonShape detect_json_shape(const CsvSource& source) {
   TextCursor in(source);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ctl/bulk/field_path.h"
 #include "ctl/text.h"
@@ -23,8 +24,8 @@ constexpr size_t kOperationBytesMax = limits::kRequestBytesMax - 1024;
 
 size_t nesting_depth(const json::Value& value) {
   size_t below = 0;
-  for (const json::Value& item : value.items) below = std::max(below, nesting_depth(item));
-  for (const json::Member& field : value.members)
+  for (const json::Value& item : json::Items(value)) below = std::max(below, nesting_depth(item));
+  for (const json::Member& field : json::Members(value))
     below = std::max(below, nesting_depth(field.value));
   return value.is(json::Kind::array) || value.is(json::Kind::object) ? below + 1 : 0;
 }

@@ -27,6 +27,7 @@ struct ChannelView {
   std::atomic<bool> readable{false};
   std::atomic<bool> writable{false};
   std::atomic<bool> revoked{false};       ///< Our role was, and none was given since.
+  std::atomic<bool> first_sync{false};    ///< It was joined, and has never caught up.
   std::atomic<uint64_t> nodes{0};         ///< Applied, over all lists.
   std::atomic<uint64_t> since_ms{0};      ///< It can be read as it was at any time since then.
   std::atomic<uint64_t> traceless_ms{0};  ///< Applier::traceless_ms.

@@ -44,6 +44,7 @@ struct HealthProblem {
     sum_differs,
     cut_off,
     data_lost,
+    lock_held,
   };
   static constexpr auto kKindNames =
       std::to_array<std::string_view>({"no_leader",     "restored",          "voter_away",
@@ -56,7 +57,8 @@ struct HealthProblem {
                                        "outbox_stuck",  "relayed",           "clock_skew",
                                        "no_manifest",   "no_role",           "revoked",
                                        "no_peers",      "sync_stuck",        "unconfirmed",
-                                       "sum_differs",   "cut_off",           "data_lost"});
+                                       "sum_differs",   "cut_off",           "data_lost",
+                                       "lock_held"});
   static std::string_view name_of(Kind kind) { return kKindNames[static_cast<size_t>(kind)]; }
 
   Kind kind = Kind::no_leader;

@@ -209,6 +209,15 @@ Result<bool> has_loss_records(const StoreReader& store) {
   return !none;
 }
 
+Result<uint64_t> last_accepted_loss_ms(const StoreReader& store) {
+  uint64_t last_ms = 0;
+  PTWOP_CHECK(store.scan(Table::meta, "N", "O", false, [&](BytesView, BytesView row) {
+    if (row.size() == sizeof last_ms) last_ms = std::max(last_ms, read_be64(row));
+    return true;
+  }));
+  return last_ms;
+}
+
 Bytes encode(const RequestRecord& record) {
   CborWriter w;
   const auto& [id, value] = record.written.result;

@@ -9,8 +9,9 @@
 //   outbox  channel list                      → what Kubo has of this list: its newest root, and
 //                                               what stands in it (blocks/outbox.cpp)
 //   meta    "O" channel                       → nothing: it was joined with carry=false
+//           "F" channel                       → nothing: its first sync has not ended
 //           "L" channel                       → LossRecord
-//           "N" channel                       → when the operator last accepted lost lists (wall)
+//           "N" channel                       → when the operator last accepted a loss (wall)
 //           "B" channel state                 → the partition of a kept database (databases.h)
 //           "U" channel partition             → why its database is corrupt (databases.h)
 //           "R" number                        → nothing: see Group::begin_anew
@@ -91,7 +92,7 @@ inline constexpr size_t kPieceBytes = 1 << 20;
 
 inline constexpr size_t kNumberBytes = 4;
 /// The kinds of rows in `meta` that go with their channel: one row each, or many.
-inline constexpr std::string_view kSingleRowKinds = "LNORcdeghosyz",
+inline constexpr std::string_view kSingleRowKinds = "FLNORcdeghosyz",
                                   kManyRowKinds = "ABCDGHKSUVXYaiklfmqrtu";
 
 /// Returns the id under which a Raft log is stored, in place of a list id. By default that is the
@@ -186,6 +187,8 @@ struct LossRecord {
 Bytes encode(const LossRecord& record);
 Result<LossRecord> decode_loss(BytesView bytes);
 Result<bool> has_loss_records(const StoreReader& store);
+/// 0 if the operator has never accepted one.
+Result<uint64_t> last_accepted_loss_ms(const StoreReader& store);
 
 struct RequestRecord {
   uint64_t wall_ms = 0;  ///< When it was carried out.

@@ -162,6 +162,9 @@ class Assessment {
     }
   }
 
+  static constexpr const char* kAskOnlyVoter =
+      "It is the only voter. On its machine, ptwopctl doctor names the member with the best copy, "
+      "and the command that continues from it.";
   static constexpr const char* kNoKubo =
       "This daemon is not connected to Kubo. Start Kubo, and check ptwopd's --kubo.";
 
@@ -183,6 +186,7 @@ class Assessment {
       case ProblemKind::disk_full:
         return kFreeSpaceThere;
       case ProblemKind::voter_catching_up:
+        if (group_.members.voters.size() == 1) return kAskOnlyVoter;
         return "Keep the other voters running; it then catches up automatically.";
       default:
         return "If this persists, run ptwopctl doctor on that machine and check its log.";
@@ -248,6 +252,8 @@ class Assessment {
                   restore)
         : voters.size() - count(ProblemKind::voter_catching_up) >= quorum_
             ? "Repair those disks; writes then resume automatically."
+        : voters.size() == 1
+            ? kAskOnlyVoter
             : fmt::format(
                   "Too few voters have their state to recover by themselves. Connect all members, "
                   "so that the best copy is found. Then one admin runs: {}.",

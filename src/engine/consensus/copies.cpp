@@ -10,7 +10,7 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr uint64_t kCopyQueryMs = 400;
+constexpr uint64_t kCopyQueryMs = 400, kRespondsMs = 20'000;
 
 }  // namespace
 
@@ -72,7 +72,7 @@ void Copies::on_report(const list::PublicKey& from, BytesView payload) {
   const CopyStatus copy{
       {in.unsigned_integer(), in.unsigned_integer()}, in.unsigned_integer(), in.boolean()};
   if (!in.finish("copy report")) return world_.refuse("malformed_message");
-  reports_[from] = {copy, true};
+  reports_[from] = {copy, world_.now_ms(), true};
 }
 
 std::optional<CopyStatus> Copies::of(const list::PublicKey& member) const {
@@ -113,13 +113,26 @@ std::optional<Loss> Copies::loss_by_forcing(const CopyStatus& own) const {
               fmt::format("Connect that member, and update its ptwopd. Then run: {}.", command)};
 }
 
-std::optional<Loss> Copies::loss_by_leaving(const CopyStatus& own, bool only_voter) const {
-  const std::vector<list::PublicKey> others = readers();
-  const auto lacks_writes = [&](const list::PublicKey& id) {
+bool Copies::responds(const list::PublicKey& member) const {
+  const auto report = reports_.find(member);
+  return report != reports_.end() && world_.now_ms() < report->second.at_ms + kRespondsMs;
+}
+
+bool Copies::has_equal(const CopyStatus& own) const {
+  return std::ranges::any_of(reports_, [&](const auto& report) {
+    return report.second.is_current && !is_better(own, report.second.copy);
+  });
+}
+
+std::optional<Loss> Copies::loss_by_leaving(const CopyStatus& own,
+                                            const std::vector<list::PublicKey>& voters) const {
+  const auto may_have_all = [&](const list::PublicKey& id) {
     const auto theirs = of(id);
-    return theirs ? is_better(own, *theirs) : only_voter && is_better(own, {});
+    return theirs ? !is_better(own, *theirs)
+                  : id != world_.me.key() && std::ranges::count(voters, id) > 0;
   };
-  if (others.empty() || !std::ranges::all_of(others, lacks_writes)) return std::nullopt;
+  if (std::ranges::any_of(readers(), may_have_all) || std::ranges::any_of(voters, may_have_all))
+    return std::nullopt;
   const std::string name = shell_quoted(record_.name);
   return Loss{fmt::format("No other member is known to have all writes of {}.", subject()),
               fmt::format("Let another member catch up, or save the data first: {}.",

@@ -48,12 +48,18 @@ class Copies : GroupPart {
   std::optional<list::PublicKey> better_than(const CopyStatus& own) const;
   /// What a new group that starts from `own` would destroy.
   std::optional<Loss> loss_by_forcing(const CopyStatus& own) const;
-  /// What would be lost with `own`. A silent member counts as having a copy, unless `only_voter`.
-  std::optional<Loss> loss_by_leaving(const CopyStatus& own, bool only_voter) const;
+  /// True if a member has reported a copy that is as good as `own`, since `compare`.
+  bool has_equal(const CopyStatus& own) const;
+  /// What would be lost with `own`. A voter that has not reported counts as having a copy.
+  std::optional<Loss> loss_by_leaving(const CopyStatus& own,
+                                      const std::vector<list::PublicKey>& voters) const;
+  /// True if the member has reported within the last seconds.
+  bool responds(const list::PublicKey& member) const;
 
  private:
   struct Report {
     CopyStatus copy;
+    uint64_t at_ms = 0;
     bool is_current = false;  ///< It has arrived since `compare`.
   };
   std::vector<list::PublicKey> silent() const;

@@ -74,7 +74,7 @@ class Group : GroupPart {
   void on_copy_notice(const list::PublicKey& from, const Notice& notice);
   /// Replaces this replica's state with a snapshot from `member`, whose copy must be better.
   void fetch_copy(const list::PublicKey& member);
-  /// False once that has succeeded, or has made no progress for two minutes.
+  /// False once that has succeeded, has made no progress for two minutes, or the member is gone.
   bool is_fetching_copy() const { return source_.has_value(); }
   bool has_fetched_copy() const { return has_fetched_copy_; }
 

@@ -85,13 +85,14 @@ void Group::tick_copies() {
   const uint64_t now = world_.now_ms();
   // A group that waits for its operator keeps asking, so that `doctor` can name the best copy.
   if (copies_.is_comparing() || awaits_resume()) copies_.tick();
-  if (source_ && transfer_.receiving()) {
-    source_->until_ms = now + kSourceMs;
-  } else if (source_ && (now >= source_->until_ms || raft_->has_leader())) {
+  if (source_ && transfer_.receiving()) source_->until_ms = now + kSourceMs;
+  if (source_ &&
+      (now >= source_->until_ms || raft_->has_leader() || !copies_.responds(source_->id)))
     source_.reset();
-  } else if (source_ && now >= source_->ask_at_ms) {
+  if (source_ && now >= source_->ask_at_ms) {
     source_->ask_at_ms = now + kResendMs;
-    outgoing_.emplace_back(source_->id, 'w', "");
+    Notice{Notice::Kind::copy_query, home_.order, {}}.send(core_, source_->id);
+    if (!transfer_.receiving()) outgoing_.emplace_back(source_->id, 'w', "");
   }
   if (!resumes_by_itself_ || copies_.is_comparing() || !can_store()) return;
   set_resumes_by_itself(false);

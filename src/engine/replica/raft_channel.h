@@ -36,6 +36,7 @@ class RaftChannel final : public MemberChannel {
   /// Deletes the discarded writes and the kept databases.
   Result<void> dismiss_discarded();
   Group& group() { return group_; }
+  const Group& group() const { return group_; }
   /// Returns the group with this log id, if it is loaded.
   const Group* loaded(const list::ListId& log) const {
     return log == home_.order ? &group_ : partitions_.loaded(log);

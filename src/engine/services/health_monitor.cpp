@@ -29,7 +29,7 @@ std::optional<HealthProblem> damage_problem(Channel& channel) {
                        .blocks_writes = true,
                        .channel = channel.view()->name,
                        .cause = "the channel is quarantined, because its local data is damaged",
-                       .advice = "Run ptwopctl repair."};
+                       .advice = "To rebuild it, run: ptwopctl repair."};
 }
 
 }  // namespace

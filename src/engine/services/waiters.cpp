@@ -22,6 +22,16 @@ void Waiters::add(const Channel& channel, Condition holds, uint64_t timeout_ms, 
   waiters_.back().holds = std::move(holds);
 }
 
+void Waiters::add_background(const Channel& channel, Condition holds, Done<bool> done) {
+  waiters_.push_back({.channel = channel.view()->number,
+                      .deadline_ms = UINT64_MAX,
+                      .ask_at_ms = world_.now_ms() + kBackgroundAskMs,
+                      .done = std::move(done),
+                      .ask_again_ms = kBackgroundAskMs,
+                      .holds = std::move(holds),
+                      .background = true});
+}
+
 Result<bool> Waiters::reached(Waiter& waiter) const {
   const Channel* channel = channels_.at(waiter.channel);
   Result<bool> all = channel && (!waiter.holds || waiter.holds(*channel));
@@ -47,7 +57,9 @@ void Waiters::check(const std::set<uint32_t>& changed) {
     if (all && !*all && now < waiter.deadline_ms) {
       if (now >= waiter.ask_at_ms) {
         waiter.ask_at_ms = now + waiter.ask_again_ms;
-        waiter.ask_again_ms = std::min(2 * waiter.ask_again_ms, kAskMsMax);
+        waiter.ask_again_ms = waiter.background
+                                  ? std::min(4 * waiter.ask_again_ms, kBackgroundAskMsMax)
+                                  : std::min(2 * waiter.ask_again_ms, kAskMsMax);
         Channel& channel = *channels_.at(waiter.channel);
         for (const list::At& at : waiter.tokens) channel.pursue(waiter.peer, at);
         ask_(channel);

@@ -1,6 +1,7 @@
 // Pending `channel.wait` requests. Each waits until this replica, and optionally a peer, has
 // reached a set of position tokens.
 #pragma once
+#include <algorithm>
 #include <functional>
 #include <set>
 #include <string>
@@ -23,6 +24,8 @@ class Waiters {
   using Condition = std::function<bool(const Channel&)>;
   void add(const Channel& channel, Condition holds, uint64_t timeout_ms, Done<bool> done,
            std::function<bool()> left = nullptr);
+  /// The same for the daemon itself: the wait has no end, and rarely asks the peers.
+  void add_background(const Channel& channel, Condition holds, Done<bool> done);
   /// Completes the requests whose tokens are reached or whose timeout has expired. Checks only
   /// requests that are new, are due, or belong to a channel in `changed`.
   void check(const std::set<uint32_t>& changed);
@@ -31,10 +34,13 @@ class Waiters {
   std::vector<Done<bool>> take_lost();
   /// Monotonic time at which `check` next has work.
   uint64_t due_ms() const;
-  size_t count() const { return waiters_.size(); }
+  size_t count() const {
+    return static_cast<size_t>(std::ranges::count(waiters_, false, &Waiter::background));
+  }
 
  private:
   static constexpr uint64_t kAskMs = 500, kAskMsMax = 4'000;
+  static constexpr uint64_t kBackgroundAskMs = 2'000, kBackgroundAskMsMax = 1'800'000;
   struct Waiter {
     uint32_t channel = 0;
     std::vector<list::At> tokens;
@@ -46,6 +52,7 @@ class Waiters {
     bool fresh = true;               ///< True until the first check.
     uint64_t ask_again_ms = kAskMs;  ///< Backoff before the poll after that.
     Condition holds = nullptr;
+    bool background = false;
   };
   Result<bool> reached(Waiter& waiter) const;
 

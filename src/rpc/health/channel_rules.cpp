@@ -22,26 +22,27 @@ constexpr size_t kSilentNamedMax = 3;
 
 /// Uses the address, because the channel may have another name on the admin's daemon.
 std::string grant_advice(const Facts& facts, const ChannelInfo& info, std::string_view role) {
-  return fmt::format("Ask an admin of the channel to run: ptwopctl channel grant {} {} {}",
+  return fmt::format("Ask an admin of the channel to run: ptwopctl channel grant {} {} {}.",
                      info.channel->address, facts.identity, role);
 }
 
 void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& report) {
-  std::string advice = grant_advice(facts, info, "read") + " (or write, or send for a hub).";
+  std::string advice =
+      grant_advice(facts, info, "read") + " The role can also be write, or send for a hub.";
   const auto cut = std::ranges::find_if(info.lists, [&](const engine::ListInfo& list) {
     return list.writer == facts.identity && list.cut == "revoked";
   });
   if (cut != info.lists.end())
     advice += fmt::format(
         " Local writes made after the revocation can still be exported: "
-        "ptwopctl channel export {} FILE list={}",
+        "ptwopctl channel export {} FILE list={}.",
         shell_quoted(report.channel), cut->list);
   if (cut != info.lists.end() || info.channel->revoked)
     return report.problem(
         Kind::revoked, "this daemon's role was revoked",
         fmt::format("If identity rotate has replaced this key, it must not get a role again: use "
                     "the daemon with the new key. {} If the revocation is intended: ptwopctl "
-                    "channel leave {}",
+                    "channel leave {}.",
                     advice, shell_quoted(report.channel)));
   if (info.ticket_expires_ms != 0)
     return report.problem(
@@ -157,6 +158,10 @@ void check_peers(const Facts& facts, const ChannelFacts& channel, const Report& 
 }
 
 void check_missing(const ChannelInfo& info, const Report& report) {
+  if (info.channel->first_sync && info.channel->readable && info.missing == 0)
+    report.note("its first sync has not ended, so data may be missing",
+                fmt::format("To wait for it, run: ptwopctl channel sync {}.",
+                            shell_quoted(info.channel->name)));
   if (info.missing == 0) return;
   const bool is_stuck = info.missing_for_ms >= kStuckMs;
   report.problem(
@@ -171,6 +176,29 @@ void check_missing(const ChannelInfo& info, const Report& report) {
       "never arrive, and may be reported for five minutes.");
 }
 
+void check_lock(const std::string& partition, const sqldb::LockHolder& holder,
+                const Report& report) {
+  constexpr uint64_t kLongHeldMs = 20'000;
+  if (holder.held_ms < kLongHeldMs) return;
+  const bool is_main = partition == "main";
+  const std::string unlock =
+      fmt::format("ptwopctl sql unlock channel={}{}", shell_quoted(report.channel),
+                  is_main ? "" : " partition=" + shell_quoted(partition));
+  report.problem(
+      Kind::lock_held,
+      fmt::format("other writers wait for the write lock{}, which {} has held for {}",
+                  is_main ? "" : " of the partition " + partition,
+                  holder.member.empty() ? holder.client + " on this machine"
+                                        : "a client of " + holder.member,
+                  rough_duration(holder.held_ms)),
+      holder.member.empty()
+          ? fmt::format("If that program is stuck, end it, or roll its transaction back: {}.",
+                        unlock)
+          : fmt::format("On that member's machine, ptwopctl doctor names the process, and {} rolls "
+                        "its transaction back.",
+                        unlock));
+}
+
 void check_lists(const ChannelInfo& info, const Report& report) {
   if (info.outdated)
     report.problem(Kind::outdated, "this version of ptwopd is too old to read the data",
@@ -183,18 +211,25 @@ void check_lists(const ChannelInfo& info, const Report& report) {
           "writes take effect once that writer's daemon re-appends them. Run only one copy.");
 }
 
-void check_databases(const ChannelFacts& channel, const Report& report) {
+void check_databases(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  // A repair takes the database from a leader. The only voter's way back is raft.restore.
+  const auto group =
+      std::ranges::find(facts.engine.channels, report.channel, &engine::ChannelHealth::name);
+  const bool has_other_voter = group != facts.engine.channels.end() &&
+                               std::ranges::any_of(group->status.voters, [&](const auto& one) {
+                                 return one.id != facts.identity;
+                               });
   const std::string name = shell_quoted(report.channel);
   for (const auto& [partition, fault] : channel.corrupt_databases)
     report.problem(
         Kind::sql_corrupt,
         fmt::format("partition {} fails SQLite's integrity check, so queries may give wrong "
                     "results: {}",
-                    partition, fault),
+                    partition, fault.substr(0, fault.find_last_not_of('.') + 1)),
         fmt::format("{}estore a backup, or save the readable rows as manual/repair.md describes "
                     "under \"When a database is corrupt\".",
-                    channel.members.size() > 1
-                        ? fmt::format("If another member has an intact copy, run: ptwopctl channel "
+                    has_other_voter
+                        ? fmt::format("If another voter has an intact copy, run: ptwopctl channel "
                                       "verify {} --repair. Otherwise r",
                                       name)
                         : "R"));
@@ -218,7 +253,10 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   const Report report{out, "channel", info.channel->name};
   const size_t before = out.size();
   if (!check_rotations(facts, channel, report)) check_access(facts, channel, report);
-  check_databases(channel, report);
+  check_databases(facts, channel, report);
+  if (const auto held = facts.lock_holders.find(info.channel->number);
+      held != facts.lock_holders.end())
+    for (const auto& [partition, holder] : held->second) check_lock(partition, holder, report);
   check_peers(facts, channel, {out, "peers", report.channel});
   check_dials(facts, *info.channel, {out, "network", report.channel});
   check_missing(info, report);

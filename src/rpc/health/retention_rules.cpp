@@ -21,8 +21,9 @@ constexpr struct {
     {"unconfirmed", Kind::unconfirmed,
      "is kept because a compaction did not cover it, so other replicas may lack those writes",
      "This replica keeps them until their writer or an admin has re-appended or confirmed them. "
-     "Bring one of those daemons online, or run ptwopctl channel export {0} FILE here and ptwopctl "
-     "channel import FILE there. Do not leave the channel before that. A revoked daemon gets no "
+     "Bring one of those daemons online. Or export the channel here: ptwopctl channel export {0} "
+     "FILE. Then import it there: ptwopctl channel import FILE. Do not leave the channel before "
+     "that. A revoked daemon gets no "
      "confirmation, and reports this until it leaves: ptwopctl channel leave {0}."},
     {"sum_differs", Kind::sum_differs,
      "adds up to other totals than the admin's compaction states, so replicas may show different "
@@ -113,14 +114,17 @@ void check_cut_off(const engine::ChannelInfo& info, const Report& report) {
                       cut.needed
                           ? fmt::format("; {} replaced a value that is now erased", cut.needed)
                           : ""),
-          fmt::format("{}On an admin's machine, ptwopctl channel adopt {} {} dry_run=true lists "
-                      "the writes. Without dry_run it accepts them, and the writer gets no role "
-                      "back. discard=true rejects them for good, even if the values that they "
-                      "replaced are erased.",
-                      cut.needed ? "First keep an admin and the writers online for a few minutes: "
-                                   "the admin's daemon restores such keys by itself. "
-                                 : "",
-                      shell_quoted(report.channel), writer));
+          fmt::format(
+              "{0}To list the writes, an admin runs: ptwopctl channel adopt {1} {2} dry_run=true. "
+              "To "
+              "accept them, which gives the writer no role back: ptwopctl channel adopt {1} {2}. "
+              "To "
+              "reject them for good, even if the values that they replaced are erased: ptwopctl "
+              "channel adopt {1} {2} discard=true.",
+              cut.needed ? "First keep an admin and the writers online for a few minutes: "
+                           "the admin's daemon restores such keys by itself. "
+                         : "",
+              shell_quoted(report.channel), writer));
     if (cut.kept > 0)
       report.note(fmt::format("cut-off writes of {} to {} were re-appended, because "
                               "the values that they replaced are erased: {}",

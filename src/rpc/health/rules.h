@@ -4,6 +4,7 @@
 #include "engine/engine.h"
 #include "rpc/backend.h"
 #include "rpc/health/report.h"
+#include "sqldb/open_transaction.h"
 
 namespace ptwop::rpc::health {
 
@@ -26,6 +27,8 @@ struct Facts {
   std::vector<engine::ChannelFacts> channels;
   /// Why the database of a `tables` channel cannot be updated, by the channel's number.
   std::map<uint32_t, std::string> underived;
+  /// By the channel's number, and the partition.
+  std::map<uint32_t, std::map<std::string, sqldb::LockHolder>> lock_holders;
 };
 
 /// Applies all rules, and returns the findings in the order in which they are shown.

@@ -92,6 +92,12 @@ void render_features(json::Writer& w, const types::Type& type) {
   w.end_array();
 }
 
+Result<uint64_t> wait_limit(const Request& request, int64_t timeout_ms) {
+  if (timeout_ms < 0) return fail(Code::invalid_params, "\"timeout_ms\" must not be negative.");
+  return static_cast<uint64_t>(request.on_socket() ? timeout_ms
+                                                   : std::min(timeout_ms, kGuestWaitMsMax));
+}
+
 void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   render_summary(w, *info.channel, info.nodes);
   if (const types::Type* type = info.channel->type) render_features(w, *type);
@@ -118,6 +124,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
         .end_object();
   w.end_array().key("epoch").number(info.epoch).key("missing").number(info.missing);
   if (info.missing > 0) w.key("missing_for_ms").number(info.missing_for_ms);
+  if (info.channel->first_sync) w.key("first_sync").boolean(true);
   if (!info.carries) w.key("carry").boolean(false);
   w.key("only_here").number(info.only_here);
   w.key("listening").boolean(info.listening).key("root").string_or_null(info.root);
@@ -457,21 +464,46 @@ Result<void> channel_members(Request& request, const ChannelMembersParams& param
 Result<void> channel_wait(Request& request, const ChannelWaitParams& params) {
   std::vector<std::string> tokens;
   const json::Value& at = params.at;
-  PTWOP_CHECK(tokens_from(at));
+  PTWOP_TRY(auto positions, tokens_from(at));
   if (at.is(json::Kind::string)) tokens.push_back(at.text);
   for (const json::Value& item : json::Items(at)) tokens.push_back(item.text);
-  int64_t timeout_ms = params.timeout_ms;
-  if (timeout_ms < 0) return fail(Code::invalid_params, "\"timeout_ms\" must not be negative.");
-  if (!request.on_socket()) timeout_ms = std::min(timeout_ms, kGuestWaitMsMax);
-  const std::string_view peer = params.peer.value_or("");
+  PTWOP_TRY(const uint64_t timeout_ms, wait_limit(request, params.timeout_ms));
+  const std::string peer(params.peer.value_or(""));
   if (params.peer && peer != "any") PTWOP_CHECK(access::key_from_did(peer));
-  return with_channel(
-      request, [tokens = std::move(tokens), timeout_ms, peer = std::string(peer)](
-                   engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.wait(channel, tokens, static_cast<uint64_t>(timeout_ms), peer,
-                    later.done<bool>([](json::Writer& w, bool) { w.key("reached").boolean(true); }),
-                    [later] { return later.left(); });
-      });
+  if (!peer.empty()) positions.clear();
+  Backend& backend = request.backend;
+  const uint64_t until_ms = backend.clock->mono_ms() + timeout_ms;
+  return with_channel(request, [=, &backend](engine::Engine& engine, const std::string& channel,
+                                             const Later& later) {
+    const auto left = [later] { return later.left(); };
+    // A newcomer that waits for its invitation expects the older data too. Released programs must
+    // not fail if that takes longer.
+    const auto wait_for_older = [=, &backend](engine::Engine& now) {
+      const auto respond = [later](const Result<bool>& synced) {
+        later.result(synced ? R"({"reached":true})" : R"({"reached":true,"first_sync":true})");
+      };
+      const auto inviter = now.inviter_to_await(channel, positions);
+      if (!inviter) return respond(true);
+      now.sync(channel, until_ms - std::min(until_ms, backend.clock->mono_ms()), respond, left,
+               inviter);
+    };
+    const auto on_reached = [=, &backend](const Result<bool>& reached) {
+      const engine::ChannelRef view = backend.directory->find(channel);
+      if (reached && view && view->first_sync) return backend.submit(wait_for_older);
+      reached ? later.result(R"({"reached":true})") : later.fail(reached.error());
+    };
+    engine.wait(channel, tokens, timeout_ms, peer, on_reached, left);
+  });
+}
+
+Result<void> channel_sync(Request& request, const ChannelSyncParams& params) {
+  PTWOP_TRY(const uint64_t timeout_ms, wait_limit(request, params.timeout_ms));
+  return with_channel(request, [timeout_ms](engine::Engine& engine, const std::string& channel,
+                                            const Later& later) {
+    engine.sync(channel, timeout_ms,
+                later.done<bool>([](json::Writer& w, bool) { w.key("synced").boolean(true); }),
+                [later] { return later.left(); });
+  });
 }
 
 Result<void> channel_clock(Request& request, const ChannelClockParams&) {

@@ -165,10 +165,14 @@ class Examination : public std::enable_shared_from_this<Examination> {
     if (!uninspected_.empty())
       return backend_.submit([self](engine::Engine& next) { self->inspect(next); });
     if (!writes_only_) facts_.stats = engine.stats();
-    for (const engine::ChannelFacts& one : facts_.channels)
-      if (const engine::ChannelRef& channel = one.info.channel; channel->is_derived())
+    for (const engine::ChannelFacts& one : facts_.channels) {
+      const engine::ChannelRef& channel = one.info.channel;
+      if (channel->is_derived() || channel->has(types::Feature::tables))
+        facts_.lock_holders[channel->number] = backend_.databases->lock_holders(channel->number);
+      if (channel->is_derived())
         if (auto why = backend_.databases->deriver(channel)->failure(); !why.empty())
           facts_.underived[channel->number] = std::move(why);
+    }
     engine.health([self](Result<engine::Health> checked) {
       if (!checked) return self->later_.fail(checked.error());
       self->facts_.engine = std::move(*checked);

@@ -358,7 +358,7 @@ Result<void> raft_lock(Request& request, const RaftLockParams& params) {
                           wait_ms = static_cast<uint64_t>(params.wait_ms),
                           id = std::string(params.request.value_or("")),
                           timeout_ms = static_cast<uint64_t>(params.timeout_ms),
-                          later = request.later(AnswerSize::large),
+                          later = request.later(AnswerSize::waits),
                           render](engine::Engine& engine) {
     engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, respond_with(later, render),
                 [later] { return later.left(); });

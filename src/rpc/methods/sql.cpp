@@ -8,6 +8,7 @@
 
 #include "base/json_lazy.h"
 #include "base/json_value.h"
+#include "base/log.h"
 #include "query/query.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
@@ -274,6 +275,7 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
   SqlTask task = task_of(request, wait_ms);
   task.kind = SqlTask::Kind::begin;
   task.is_immediate = params.immediate;
+  task.client = request.client();
   task.yields_when_idle = params.yield_when_idle;
   if (request.on_socket()) task.client_closed = request.ended();
   task.channel = channel;
@@ -324,6 +326,20 @@ Result<void> sql_rollback(Request& request, const SqlRollbackParams& params) {
   task.kind = SqlTask::Kind::rollback;
   task.tx = params.tx;
   request.backend.databases->run(std::move(task));
+  return {};
+}
+
+Result<void> sql_unlock(Request& request, const SqlUnlockParams& params) {
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
+  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
+  const auto client = request.backend.databases->end_transaction(channel->number, partition);
+  if (!client)
+    return fail(Code::not_found,
+                "No client of this daemon has an open transaction on this database. If writes "
+                "still wait, ptwopctl doctor names the member on whose machine to run this.");
+  log::warn("sql", "an admin ended a transaction",
+            {{"channel", channel->name}, {"client", *client}});
+  json::Writer(request.result()).object().key("client").string(*client).end_object();
   return {};
 }
 

@@ -79,6 +79,15 @@ struct ExportOptions {
 };
 
 Result<Exported> read_derived(Backend& backend, const engine::ChannelRef& channel, bool stale) {
+  if (channel->first_sync && !stale) {
+    auto synced = ask_engine<bool>(backend, [channel](Engine& engine, auto done) {
+      engine.sync(channel->address, kBeginMs, done);
+    });
+    if (!synced)
+      return fail(
+          synced.error().code,
+          synced.error().message + " Nothing was exported. stale=true exports what is here.");
+  }
   auto view = backend.databases->current_view(channel, UINT64_MAX, backend.ending);
   if (!view && view.error().code == Code::disk_full && stale)
     if (auto stored = backend.databases->stored_view(channel)) view = std::move(stored);

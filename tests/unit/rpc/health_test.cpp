@@ -156,10 +156,10 @@ TEST_CASE_FIXTURE(Healthy, "health: why a replica has no access") {
   CHECK(found() == "channel/revoked");
   view.revoked = false;
   info.lists = {{.list = "17", .writer = "did:key:me", .cut = "revoked"}};
-  CHECK(found() == "channel/revoked channel/note");
+  CHECK(found() == "channel/revoked");
   CHECK(says("channel export 'my notes' FILE list=17"));
   view.type = nullptr;
-  CHECK(found() == "channel/no_manifest channel/note");
+  CHECK(found() == "channel/no_manifest");
 }
 
 TEST_CASE_FIXTURE(Healthy, "health: limited access by design is a note") {

@@ -57,7 +57,8 @@ struct InMemory : Backing {
   ~InMemory() { mailbox->close(); }
 
   std::shared_ptr<MemoryConnection> connect() {
-    return std::make_shared<MemoryConnection>(rpc::SessionPart{dispatcher, stats, pending_of_all});
+    return std::make_shared<MemoryConnection>(rpc::SessionPart{
+        dispatcher, stats, pending_of_all, [this](auto job) { ticks.push_back(std::move(job)); }});
   }
   /// What waits for the engine's thread and the reader's, and then their answers.
   void turn() {
@@ -90,7 +91,7 @@ struct InMemory : Backing {
   }
 
   std::vector<std::function<void(engine::Engine&)>> for_engine;
-  std::vector<std::function<void()>> for_reader;
+  std::vector<std::function<void()>> for_reader, ticks;
   rpc::Stats stats;
   std::shared_ptr<rpc::Mailbox> mailbox = std::make_shared<rpc::Mailbox>(loop, stats);
   rpc::Dispatcher dispatcher{backend, mailbox, stats};

@@ -191,7 +191,7 @@ TEST_CASE_FIXTURE(Backed, "what is damaged is named, and nothing is restored") {
   fs::remove(path);
   broken("missing");
   fs::create_symlink("/etc/passwd", path);
-  broken("missing");
+  broken("symbolic links");
   fs::remove(path);
   // A backup that lost a file is made whole by the next one.
   REQUIRE(back_up().ok());
@@ -372,7 +372,11 @@ TEST_CASE_FIXTURE(Backed, "places that are none for a backup") {
   CHECK(refused(temp.path + "/no/such/folder") == Code::invalid_params);
   CHECK(refused(temp.path) == Code::exists);  // other things are in it
   REQUIRE(back_up().ok());
-  const auto other = store::back_up(*folder, *store, "did:key:other", to, 1, go_on);
+  auto other_folder = DataFolder::open(again);
+  REQUIRE(other_folder.ok());
+  const auto other_store = open_store(*other_folder, {Bytes(test_key().size(), 'o')});
+  REQUIRE(other_store.ok());
+  const auto other = store::back_up(*other_folder, **other_store, "did:key:other", to, 1, go_on);
   REQUIRE_FALSE(other.ok());
   CHECK(other.error().code == Code::exists);
   CHECK(other.error().message.find("did:key:me") != std::string::npos);

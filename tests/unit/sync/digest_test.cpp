@@ -45,7 +45,7 @@ struct Pair {
           }
       }
   }
-  void say(int who) {
+  void say(int who, bool asks = false) {
     Side &from = sides[who], &to = sides[1 - who];
     Message m;
     m.channel = ipld::Cid::of("c");
@@ -54,6 +54,8 @@ struct Pair {
     m.count = ++from.counts;
     sync::ClockMessage clock;
     clock.wall_ms = now;
+    clock.has_manifest = true;
+    clock.ask = asks;
     from.r.fill(clock, now, [](const list::ListId&) { return Bytes{}; });
     ++from.clocks;
     from.entries += clock.entries.size();
@@ -106,6 +108,28 @@ TEST_CASE("a newcomer hears of all of ten thousand lists") {
   pair.run(60'000);
   CHECK(pair.equal());
   CHECK(pair.sides[1].nodes == 10'000);
+}
+
+TEST_CASE("a peer has reported only once it has named all lists that differ") {
+  Pair pair;
+  for (size_t n = 0; n < 100; ++n)
+    for (int who : {0, 1}) pair.hold(who, n, 5);
+  pair.run(40'000);
+  sync::Replicator& asker = pair.sides[1].r;
+  const auto has_reported = [&] { return asker.peers().at(key(1)).has_reported(); };
+  CHECK(has_reported());
+
+  for (size_t n = 100; n < 10'000; ++n) pair.sides[0].holdings[nth_list(n)].position = {1, 1};
+  asker.ask(pair.now);
+  CHECK_FALSE(has_reported());
+  pair.hold(0, 1, 6);
+  pair.say(0);  // It names only the list that has changed.
+  CHECK_FALSE(has_reported());
+  pair.say(1, true);
+  for (int step = 0; step < 12'000 && !(has_reported() && asker.missing() == 0); ++step)
+    pair.run(5);
+  CHECK(has_reported());
+  CHECK(pair.equal());
 }
 
 TEST_CASE("an equal digest is no word on what came since") {

@@ -1,0 +1,144 @@
+// Engine::sync, and the first sync of a channel that was joined. See README.md.
+#include <fmt/format.h>
+
+#include "engine/impl.h"
+#include "engine/replica/raft_channel.h"
+
+namespace ptwop::engine {
+namespace {
+
+/// Once one member has reported what it holds, the others have this long. A member stays silent if
+/// it is offline, and also if another has reported the same.
+constexpr uint64_t kOthersReportMs = 1'000;
+constexpr uint64_t kFirstBarrierMs = 600'000;
+
+/// Tells whether this replica has what the reachable members hold. For a Raft channel it tells only
+/// whether a read barrier can find that out.
+class SyncCheck {
+ public:
+  /// The report of `inviter` makes the others unnecessary.
+  explicit SyncCheck(const World& world, std::optional<list::PublicKey> inviter = {})
+      : world_(&world), inviter_(inviter) {}
+
+  bool operator()(const Channel& channel) {
+    const access::Membership* membership = channel.membership();
+    const list::PublicKey& me = world_->me.key();
+    if (!membership || channel.aside() || !(membership->readable() || membership->sends(me)))
+      return false;
+    if (as_raft(&channel) && membership->readable()) return true;
+    const sync::Replicator& replicator = channel.talk().replicator();
+    bool has_source = false;
+    for (const auto& [key, peer] : replicator.peers()) {
+      if (!peer.has_reported()) continue;
+      reported_.insert(key);
+      has_source |=
+          peer.reported_as_member || (membership->manifest().is_public && replicator.wanted() == 0);
+    }
+    const bool all_reported = std::ranges::all_of(membership->members(), [&](const auto& member) {
+      return member.id == me || reported_.contains(member.id);
+    });
+    if (!has_source)
+      return all_reported && membership->members().size() == 1 && reported_.empty() &&
+             membership->is_admin(me) && !channel.view()->first_sync;
+    if (!first_report_ms_) first_report_ms_ = world_->now_ms();
+    const auto is_void = [&](const list::ListId& id) { return channel.will_never_arrive(id); };
+    return (all_reported || (inviter_ && reported_.contains(*inviter_)) ||
+            world_->now_ms() >= *first_report_ms_ + kOthersReportMs) &&
+           replicator.missing(is_void) == 0 && !channel.has_local_work();
+  }
+
+ private:
+  const World* world_;
+  std::optional<list::PublicKey> inviter_;
+  std::set<list::PublicKey> reported_;
+  std::optional<uint64_t> first_report_ms_;
+};
+
+Error not_synced(const Channel& channel) {
+  const uint64_t missing = channel.talk().replicator().missing();
+  const std::string why = missing > 0 ? fmt::format("{} nodes are still missing", missing)
+                          : !channel.membership() ? "no other replica has been reached"
+                          : !channel.view()->readable
+                              ? "no grant or key has arrived from an admin"
+                              : "no other member has reported what it holds";
+  return fail(Code::not_reached,
+              fmt::format("This replica has not caught up with the other members: {}. The sync "
+                          "continues. Wait longer, or run ptwopctl doctor.",
+                          why));
+}
+
+}  // namespace
+
+void Engine::Impl::begin_first_sync(const Channel& channel) {
+  const ChannelRef view = channel.view();
+  view->first_sync = true;
+  const auto may_end = [check = SyncCheck(world)](const Channel& now) mutable {
+    const RaftChannel* raft = as_raft(&now);
+    return !now.view()->first_sync || (check(now) && (!raft || raft->group().leader()));
+  };
+  waiters.add_background(channel, may_end, [this, view](const Result<bool>& reached) {
+    if (!reached || !view->first_sync) return;
+    finish_sync(view, kFirstBarrierMs, [this, view](const Result<bool>& ended) {
+      const Channel* still = channels.at(view->number);
+      if (!ended && ended.error().code == Code::no_majority && still && view->first_sync)
+        begin_first_sync(*still);
+    });
+  });
+}
+
+void Engine::Impl::end_first_sync(ChannelView& channel) {
+  if (channel.first_sync.exchange(false))
+    world.turn.txn.erase(Table::meta, meta_key('F', channel.number));
+}
+
+/// Continues in the next turn, because a waiter's callback must not use the engine.
+void Engine::Impl::finish_sync(const ChannelRef& view, uint64_t timeout_ms,
+                               const Done<bool>& done) {
+  const auto finish = [this, view, done](const Result<std::string>& at) {
+    if (!at) return done(at.error());
+    end_first_sync(*view);
+    world.turn.reply<bool>(done, true);
+  };
+  world.turn.replies.emplace_back([=, this](const Error*) {
+    RaftChannel* raft = view->readable ? as_raft(channels.at(view->number)) : nullptr;
+    if (!raft) return finish(std::string());
+    touch(*raft);
+    raft->group().proposals().read(timeout_ms, finish);
+  });
+}
+
+void Engine::sync(const std::string& name, uint64_t timeout_ms, Done<bool> done,
+                  std::function<bool()> left, std::optional<list::PublicKey> inviter) {
+  Impl& e = *impl_;
+  Channel* channel = e.channels.find(name);
+  if (!channel) return e.refuse(done, no_channel(name));
+  if (channel->aside()) return e.refuse(done, *channel->aside());
+  e.talks.ask(*channel);
+  const uint64_t until_ms = e.world.now_ms() + timeout_ms;
+  e.waiters.add(
+      *channel, SyncCheck(e.world, inviter), timeout_ms,
+      [&e, view = channel->view(), until_ms, done](const Result<bool>& reached) {
+        const Channel* still = e.channels.at(view->number);
+        if (!reached) return done(still ? not_synced(*still) : reached.error());
+        e.finish_sync(view, until_ms - std::min(until_ms, e.world.now_ms()), done);
+      },
+      std::move(left));
+}
+
+std::optional<list::PublicKey> Engine::inviter_to_await(const std::string& name,
+                                                        const std::vector<list::At>& tokens) {
+  const Channel* channel = impl_->channels.find(name);
+  if (!channel || !channel->view()->first_sync || !channel->membership() || as_raft(channel))
+    return std::nullopt;
+  const bool expects_access = channel->view()->readable || channel->info().ticket_expires_ms != 0 ||
+                              channel->membership()->role(identity().key()) != access::Role::none;
+  if (!expects_access) return std::nullopt;
+  for (const list::At& at : tokens)
+    if (const auto list = channel->lists().all().find(at.list);
+        list != channel->lists().all().end())
+      if (const auto& its = list->second.record.name; its.control && its.writer != identity().key())
+        return its.writer;
+  return std::nullopt;
+}
+
+}  // namespace ptwop::engine
