@@ -8,8 +8,10 @@ import errno
 import os
 import pathlib
 import secrets
+import sqlite3
 import unittest
 
+import advice
 import fixtures
 import health
 import voters
@@ -28,10 +30,12 @@ def store_bytes(data):
 
 
 class SmallDisk(Daemon):
-    """Its data folder is a file system of DISK_BYTES."""
+    """Its data folder is a file system of `size` bytes."""
+
+    size = DISK_BYTES
 
     def command(self):
-        return fixtures.on_small_disk(self.data, DISK_BYTES, super().command())
+        return fixtures.on_small_disk(self.data, self.size, super().command())
 
     @property
     def seen(self):
@@ -87,6 +91,54 @@ class StartOnFullDisk(fixtures.FolderCase):
         entries = daemon.call("kv.list", channel="kv")["entries"]
         self.assertEqual([entry["key"] for entry in entries], ["after", "before"])
         daemon.stop()
+
+    def test_raft_and_sql_channels_can_be_read_and_saved(self):
+        fixtures.needs_small_disk()
+        before = self.daemon("before", None)
+        before.call("channel.create", name="seats", type="raft")
+        before.call("raft.put", channel="seats", key="k", value=1)
+        before.call("channel.create", name="shop", type="sql")
+        for partition in ("main", "north"):
+            statements = [{"sql": "CREATE TABLE t(n)"}, {"sql": f"INSERT INTO t VALUES ('{partition}')"}]
+            before.call("sql.exec", channel="shop", partition=partition, statements=statements)
+        before.stop()
+        daemon = FullFromTheStart(self.folder / "full", before.data)
+        daemon.data.mkdir()
+        self.stack.callback(daemon.kill)
+        daemon.start()
+        self.assertIn("disk_full", health.problems(daemon))
+        self.assertEqual(daemon.call("raft.get", channel="seats", key="k", stale=True)["value"], 1)
+        self.assertRegex(daemon.ctl("sql", "shop", "--stale", ".dump").stdout, "INSERT INTO .*'main'")
+        for partition in ("main", "north"):
+            where, path = {"channel": "shop", "partition": partition, "stale": True}, self.folder / f"{partition}.db"
+            self.assertEqual(daemon.call("sql.query", sql="SELECT n FROM t", **where)["rows"], [[partition]])
+            daemon.call("sql.export", file=str(path), **where)
+            with contextlib.closing(sqlite3.connect(path)) as file:
+                self.assertEqual(file.execute("SELECT n FROM t").fetchall(), [(partition,)])
+
+        daemon.free()
+        wait_until(lambda: health.problems(daemon) == ["disk_low"], interval_s=0.1)
+        daemon.call("raft.put", channel="seats", key="k", value=2, timeout_ms=60_000)
+        for partition in ("main", "north"):
+            where = {"channel": "shop", "partition": partition, "timeout_ms": 60_000}
+            daemon.call("sql.exec", statements=[{"sql": "INSERT INTO t VALUES ('after')"}], **where)
+            self.assertEqual(daemon.call("sql.query", sql="SELECT n FROM t", **where)["rows"], [[partition], ["after"]])
+
+
+class LowDisk(fixtures.FolderCase):
+    def test_the_problem_ends_once_there_is_space(self):
+        fixtures.needs_small_disk()
+        daemon = SmallDisk(self.folder / "d")
+        daemon.size = (512 << 20) + DISK_BYTES
+        daemon.data.mkdir()
+        self.stack.callback(daemon.kill)
+        daemon.start().call("channel.create", name="kv", type="kv")
+        (daemon.seen / "filler").write_bytes(bytes(DISK_BYTES))
+        self.assertIn("Free some space", advice.problem(daemon, "disk_low")["advice"])
+        daemon.call("kv.put", channel="kv", key="k", value=1)
+        daemon.free()
+        advice.wait_until_ended(daemon, "disk_low")
+        self.assertEqual(daemon.call("kv.get", channel="kv", key="k")["value"], 1)
 
 
 class FullDisk(fixtures.FolderCase):

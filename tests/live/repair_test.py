@@ -14,9 +14,10 @@ import urllib.request
 
 import damage
 import fixtures
+import health
 import released
 import voters
-from daemon import wait_until
+from daemon import PATIENCE_S, wait_until
 from kubo_nodes import free_port
 from slow import slow
 
@@ -95,6 +96,23 @@ class Alone(fixtures.FolderCase):
         self.assertEqual(len(one.call("system.backup", to=str(backup))["aside"]), 1)
         self.assertEqual(len(one.call("system.backup", to=str(backup))["aside"]), 1)
         self.assertEqual((damage.problems(one), contents(one)), (set(), KEYS))
+
+    def test_an_event_stream_ends_with_status_200_while_the_database_is_closed(self):
+        """An EventSource reconnects after that, but gives up for good at any other status."""
+        one = self.one
+        position = one.call("kv.put", channel="kv", key="last", value=1)["at"]
+        headers = {"Authorization": f"Bearer {self.token}", "Accept": "text/event-stream"}
+        one.stop()
+        damage.by_size(one, "MANIFEST-*")[0].unlink()
+        self.assertEqual(damage.problems(one.start(ready=False)), {"damaged"})
+        for target in ("/changes/kv", "/changes/kv?since=now", f"/changes/kv?at={position}"):
+            self.assertEqual(health.get(one, target, **headers), (200, ": the daemon is not ready\n\n"), target)
+        self.assertEqual(health.get(one, "/kv/kv", Authorization=headers["Authorization"])[0], 503)
+        damage.repair(one)
+        one.wait_ready()
+        request = urllib.request.Request(f"http://{self.address}/changes/kv", headers=headers)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as stream:
+            self.assertIn(b"key-000", next(line for line in stream if line.startswith(b"data:")))
 
     def test_a_power_cut_is_not_damage(self):
         """The last write is torn, as if the power had failed before its sync."""
