@@ -4,12 +4,14 @@ Run it when you change `engine/consensus/assessment`, `engine/consensus/health_c
 """
 
 import contextlib
+import itertools
 import os
 import time
 import unittest
 
 import fixtures
 import health
+import kubo_nodes
 import voters
 from daemon import wait_until
 from fixtures import identity
@@ -64,6 +66,14 @@ class WithoutBlocks(HealthCase):
         self.assertEqual((status["can_write"], kinds(status)), (False, ["no_fault_tolerance", "voter_behind"]))
         self.assertEqual([one["id"] for one in status["voters"] if one["problem"]], [self.ids[2]])
         self.assertEqual(health.get(c, "/readyz"), (503, "cannot write: voter_behind\n"))
+
+        for node in self.nodes:  # The advice points to Kubo, which fetches snapshots.
+            node.config("Bitswap.ServerEnabled", True)
+            node.restart()
+        for one, other in itertools.combinations(self.nodes, 2):
+            kubo_nodes.connect(one, other)
+        self.wait_healthy()
+        self.assertEqual(c.call("query.run", sql="SELECT count(*) FROM shop")["rows"], [[14]])
 
 
 class Health(HealthCase):

@@ -8,6 +8,7 @@ import json
 import os
 import unittest
 
+import advice
 import voters
 from daemon import wait_until
 from fixtures import identity, wait_for
@@ -148,6 +149,17 @@ class Routing(NetworkCase):
         (finding,) = (one for one in json.loads(b.ctl("--json", "doctor").stdout) if one["check"] == "network")
         self.assertEqual(finding["verdict"], "problem")
         self.assertIn("hub", finding["remedy"])
+
+        public = self.world.public("hub")
+        hub = public.daemon()
+        hub.call("channel.join", address=address, name="notes")
+        for member, role in ((hub, "send"), (b, "write")):
+            a.call("channel.grant", channel="notes", id=identity(member), role=role)
+        for member in (a, b):
+            member.call("channel.join", address=address, via=public.address)
+        wait_for(b, "notes", a.call("kv.put", channel="notes", key="large", value=LARGE)["at"])
+        for member in (a, b):
+            advice.wait_until_ended(member, "relayed")
 
 
 if __name__ == "__main__":

@@ -242,6 +242,7 @@ class Members(RetentionCase):
         self.carry("c", self.office, self.laptop)
         wait_until(lambda: not self.stays(self.laptop, "c"))
         self.assertEqual(self.values(self.laptop, "c"), expected)
+        self.assertEqual(self.findings(self.laptop, "problem"), "")
 
     def test_a_batch_of_an_absent_writer_is_named(self):
         self.share()
