@@ -286,9 +286,9 @@ class ByFiles(fixtures.FolderCase):
         self.wait_until_quiet(admin.restart())
 
     def adopt(self, finding):
-        (dry_run,) = re.findall(r"ptwopctl (channel adopt .+? dry_run=true)", finding["advice"])
-        advice.run(self.admin, shlex.split(dry_run))
-        advice.run(self.admin, shlex.split(dry_run)[:-1])
+        dry_run, accept, _discard = advice.commands(finding["advice"])
+        advice.run(self.admin, dry_run)
+        advice.run(self.admin, accept)
 
     def wait_until_quiet(self, daemon):
         wait_until(

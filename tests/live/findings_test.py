@@ -6,6 +6,7 @@ Run it when you change `rpc/health`.
 import json
 import unittest
 
+import advice
 import fixtures
 import health
 import voters
@@ -56,8 +57,7 @@ class Findings(fixtures.FolderCase):
             return [one["kind"] for one in problems] == [kind] and problems[0]
 
         def follow_advice(kind):
-            advice = wait_until(lambda: only_problem(kind))["advice"]
-            self.assertEqual(admin.ctl(*advice.split("ptwopctl ")[1].split()[:5]).returncode, 0)
+            advice.run(admin, advice.commands(wait_until(lambda: only_problem(kind))["advice"])[0])
             wait_until(lambda: not member.call("system.health")["problems"])
 
         follow_advice("no_role")

@@ -10,6 +10,7 @@ import contextlib
 import json
 import time
 
+import advice
 from daemon import RpcError, wait_until
 from fixtures import identity
 from retention_case import DAY_MS, RetentionCase, Secret
@@ -237,7 +238,9 @@ class Members(RetentionCase):
         self.assertEqual(self.values(self.laptop.restart(), "c"), expected)
         wait_until(lambda: "a compaction did not cover" in self.findings(self.laptop, "problem"))
 
-        self.carry("c", self.laptop, self.office)
+        export, take, _leave = advice.commands(advice.problem(self.laptop, "unconfirmed")["advice"])
+        advice.run(self.laptop, export, FILE=self.folder / "kept.car")
+        advice.run(self.office, take, FILE=self.folder / "kept.car")
         wait_until(lambda: self.values(self.office, "c") == expected)
         self.carry("c", self.office, self.laptop)
         wait_until(lambda: not self.stays(self.laptop, "c"))
