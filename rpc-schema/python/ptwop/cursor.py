@@ -90,6 +90,7 @@ class Cursor(BaseCursor):
                 raise OperationalError(connection._failure)
             if not connection._tx and connection._level is not None:
                 connection._begin_implicitly()
+            connection._accepts_begin = False
             if connection._trace:
                 parameters = self._reported(statement, parameters)
             self.rowcount = 0

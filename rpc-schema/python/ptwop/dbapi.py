@@ -190,6 +190,8 @@ class Connection(BaseConnection):
         self._functions = Registry(client, self._timeouts)
         self._tx = ""
         self._is_immediate = False  # As the program began it.
+        # The SQLAlchemy dialect has taken the lock, where sqlite3 would have no transaction yet. So the program may still send BEGIN.
+        self._accepts_begin = False
         self._steps: list[Step] = []
         self._inserted = Step([], [{"changed": 0, "last_id": 0}])  # The last step that inserted a row.
         self._savepoints: list[str] = []  # Outermost first. Empty unless a SAVEPOINT began the transaction.
@@ -365,9 +367,14 @@ class Connection(BaseConnection):
         self._report(f"BEGIN {self._level}")
         self._begin(self._level or "")
 
+    def _begin_for_dialect(self, mode: str) -> None:
+        self.execute(f"BEGIN {mode}")
+        self._accepts_begin = self._is_immediate
+
     def _end(self) -> None:
         self._transactions.stop_heartbeats()
         self._tx, self._steps, self._savepoints = "", [], []
+        self._accepts_begin = False
 
     def _fail_transaction(self, why: str) -> None:
         self._end()
@@ -491,6 +498,10 @@ class Connection(BaseConnection):
             self._begin_implicitly()
         if self._trace:
             self._report(statement.expanded(parameters))
+        if self._accepts_begin and (verb in ("begin", "savepoint") or statement.changes):
+            self._accepts_begin = False
+            if verb == "begin":
+                return Step([], [EMPTY_RESULT])
         if verb in ("begin", "commit", "end") or ends:
             if (verb == "begin") == self.in_transaction:
                 raise OperationalError(

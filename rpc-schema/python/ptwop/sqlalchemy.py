@@ -4,12 +4,18 @@ Keyword arguments of `dbapi.connect` go in the query string, such as `?partition
 `?transaction_mode=IMMEDIATE`, each transaction takes the write lock before its first statement.
 """
 
+import traceback
 from typing import Any
 
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite  # type: ignore[import-not-found,unused-ignore]
 from sqlalchemy.util import coerce_kw_type  # type: ignore[import-not-found,unused-ignore]
 
 from ptwop import dbapi
+
+
+def is_called_by_kombu() -> bool:
+    """Whether Celery's broker library is creating the engine. It passes nothing else that identifies it."""
+    return any(frame.f_globals.get("__name__") == "kombu.transport.sqlalchemy" for frame, _ in traceback.walk_stack(None))
 
 
 class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
@@ -27,13 +33,17 @@ class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
 
     def do_begin(self, dbapi_connection: Any) -> None:
         if self._transaction_mode and dbapi_connection.isolation_level is not None and not dbapi_connection.in_transaction:
-            dbapi_connection.execute(f"BEGIN {self._transaction_mode}")
+            dbapi_connection._begin_for_dialect(self._transaction_mode)
 
     def create_connect_args(self, url: Any) -> Any:
         options: dict[str, Any] = dict(url.query)
         self._transaction_mode = options.pop("transaction_mode", "").upper()
         if self._transaction_mode not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
             raise ValueError("transaction_mode must be DEFERRED, IMMEDIATE or EXCLUSIVE")
+        if self._transaction_mode and is_called_by_kombu():
+            # kombu never ends a transaction that has only read, so an idle one would keep the lock
+            # forever. It sends its own BEGIN IMMEDIATE where a write depends on a read.
+            options["isolation_level"], self._transaction_mode = self._transaction_mode, ""
         for name, kind in (("timeout", float), ("statement_timeout", float), ("detect_types", int), ("stale", bool)):
             coerce_kw_type(options, name, kind)
         return [url.database], options
