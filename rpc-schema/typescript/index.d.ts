@@ -205,10 +205,11 @@ export interface Client<Long = LongInteger> extends Methods<Long> {
   mirror(channel: string, options?: MirrorOptions): Promise<Mirror>;
   /**
    * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.
-   * After a write conflict `work` runs again, up to `tries` times in total (default 10).
+   * After a write conflict or a restart of the daemon `work` runs again, up to `tries` times in total (default 10).
    * With `immediate`, and on each retry, it first waits up to `waitMs` (default 5,000) for the write lock.
+   * If an outage interrupts the commit, it tries for `outcomeMs` (default 120,000) to find out whether it took effect.
    */
-  transaction<T>(channel: string, work: (tx: Transaction) => Promise<T>, options?: { partition?: string; tries?: number; immediate?: boolean; waitMs?: number }): Promise<T>;
+  transaction<T>(channel: string, work: (tx: Transaction) => Promise<T>, options?: { partition?: string; tries?: number; immediate?: boolean; waitMs?: number; outcomeMs?: number }): Promise<T>;
   /** Ends every `changes()` loop and mirror, and closes the connection. */
   close(): Promise<void>;
 }

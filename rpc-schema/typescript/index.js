@@ -98,7 +98,7 @@ export class Client {
 
   /**
    * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.
-   * After a write conflict `work` runs again, up to `tries` times in total.
+   * After a write conflict or a restart of the daemon `work` runs again, up to `tries` times in total.
    */
   async transaction(channel, work, options = {}) { return this.#transactions.run(channel, work, options); }
 

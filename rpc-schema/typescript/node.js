@@ -89,6 +89,9 @@ export class Socket {
 
   constructor(path) { this.#path = path; }
 
+  /** Returns a transport with its own connection to the same daemon. */
+  another() { return new Socket(this.#path); }
+
   /** Resolves with the JSON-RPC response to `body`. `signal` stops waiting for it. */
   async send(id, body, signal) {
     if (!this.#opening) {

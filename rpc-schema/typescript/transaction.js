@@ -1,8 +1,8 @@
 // Interactive transactions on `sql` channels.
-import { mayHaveRun, pause } from "./caller.js";
+import { isUnavailable, mayHaveRun, pause } from "./caller.js";
 import { OTHER_VERSION, OUTCOME_UNKNOWN } from "./errors.js";
 
-const HEARTBEAT_MS = 1000, WAIT_MS = 5000, LAST_WAIT_MS = 1000, OUTCOME_MS = 30_000;
+const HEARTBEAT_MS = 1000, WAIT_MS = 5000, LAST_WAIT_MS = 1000, OUTCOME_MS = 120_000, OUTCOME_POLL_MS = 5000, RETRY_PAUSE_MS = 200;
 
 /** Begins a plain transaction instead if the daemon is too old. */
 function beginImmediate(caller, params) {
@@ -21,14 +21,16 @@ export class Transactions {
   /** An immediate transaction has its own connection, so that the requests which wait for it cannot hold it up. */
   callerOf(tx) { return this.#callers.get(tx); }
 
-  async run(channel, work, { partition, tries = 10, immediate = false, waitMs = WAIT_MS } = {}) {
-    const database = { channel, partition };
-    for (let left = tries; ; left--, immediate = true) {
+  async run(channel, work, { partition, tries = 10, immediate = false, waitMs = WAIT_MS, outcomeMs = OUTCOME_MS } = {}) {
+    const database = { channel, partition }, attempt = (tx) => this.#attempt(database, work, tx, outcomeMs);
+    for (let left = tries, losses = 0; ; left--, immediate = true) {
       const { result, failure } = await (immediate
-        ? this.#inOrder(database, waitMs, (leftMs) => this.#attemptLocked(database, work, leftMs))
-        : this.#attempt(database, work, (await this.#client.sql.begin(channel, { partition, wait_ms: waitMs })).tx));
+        ? this.#inOrder(database, waitMs, (leftMs) => this.#attemptLocked(database, attempt, leftMs))
+        : attempt((await this.#client.sql.begin(channel, { partition, wait_ms: waitMs })).tx));
       if (!failure) return result;
-      if (left <= 1) throw failure;
+      // A restart looks like the daemon's `transaction-limit`, which the callback would exceed again on every try.
+      if (immediate && failure.kind === "not_found") losses++;
+      if (left <= 1 || losses > 1) throw failure;
     }
   }
 
@@ -44,15 +46,15 @@ export class Transactions {
     return done;
   }
 
-  async #attemptLocked(database, work, waitMs) {
+  async #attemptLocked(database, attempt, waitMs) {
     const caller = this.#newCaller();
     let tx, heartbeat;
     try {
       ({ tx } = await beginImmediate(caller, { ...database, wait_ms: waitMs }));
       this.#callers.set(tx, caller);
       // Over HTTP, only requests tell the daemon that the client is alive.
-      heartbeat = setInterval(() => this.#client.sql.exec(database.channel, [{ sql: "SELECT 1" }], { tx }).catch(() => {}), HEARTBEAT_MS);
-      return await this.#attempt(database, work, tx);
+      heartbeat = setInterval(() => caller.callOnce("sql.exec", { channel: database.channel, statements: [{ sql: "SELECT 1" }], tx }).catch(() => {}), HEARTBEAT_MS);
+      return await attempt(tx);
     } finally {
       clearInterval(heartbeat);
       this.#callers.delete(tx);
@@ -61,16 +63,20 @@ export class Transactions {
   }
 
   /** Runs `work` in `tx`. `failure` is the error if nothing was written and another attempt may succeed. */
-  async #attempt({ channel, partition }, work, tx) {
+  async #attempt({ channel, partition }, work, tx, outcomeMs) {
     const { sql } = this.#client;
     const rollback = () => sql.rollback(tx).catch(() => {});  // The daemon expires it anyway.
-    let expiry;  // A plain transaction that has expired runs again, with the lock.
-    const noteExpiry = (error) => {
-      if (!this.#callers.has(tx) && (error.kind === "not_found" || error.data?.expired)) expiry = error;
+    const isPlain = !this.#callers.has(tx);
+    let loss;  // The transaction has expired, or the daemon has restarted. It runs again, with the lock.
+    let hasFailed = false;  // One of its own statements has ended it, and would do so again.
+    const isLost = (error) => (error.kind === "not_found" && (isPlain || !hasFailed)) || (isPlain && error.data?.expired);
+    const noteLoss = (error) => {
+      if (isLost(error) || mayHaveRun(error)) loss = error;
+      else hasFailed ||= error.kind === "timed_out" || Boolean(error.data?.rolled_back);
       throw error;
     };
     const exec = async (text, args) => {
-      const [its] = (await sql.exec(channel, [{ sql: text, args }], { tx }).catch(noteExpiry)).results;
+      const [its] = (await sql.exec(channel, [{ sql: text, args }], { tx }).catch(noteLoss)).results;
       if (its.more) throw new RangeError("The result exceeds the response limit (100,000 rows, 4 MiB). Select fewer rows.");
       return its;
     };
@@ -79,18 +85,24 @@ export class Transactions {
       result = await work({ exec });
     } catch (error) {
       await rollback();
-      if (expiry && error === expiry) return { failure: error };
+      if (loss && error === loss) return { failure: error };
       throw error;
     }
     try {
-      await sql.commit(tx).catch(noteExpiry);
+      await sql.commit(tx);
       return { result };
     } catch (error) {
-      if (error.code === OTHER_VERSION || error === expiry) return { failure: error };
+      if (error.code === OTHER_VERSION || isLost(error)) return { failure: error };
       if (!mayHaveRun(error) && error.code !== OUTCOME_UNKNOWN) throw error;
       await rollback();  // Ends the transaction if the commit never arrived.
-      const { committed } = await sql.outcome(channel, tx, { partition, timeout_ms: OUTCOME_MS }).catch(() => Promise.reject(error));
-      return committed ? { result } : { failure: error };
+      for (const until = performance.now() + outcomeMs; ; await pause(RETRY_PAUSE_MS)) {
+        try {
+          const { committed } = await sql.outcome(channel, tx, { partition, timeout_ms: OUTCOME_POLL_MS });
+          return committed ? { result } : { failure: error };
+        } catch (outage) {
+          if (!(isUnavailable(outage) || outage.retryable || outage.code === OUTCOME_UNKNOWN) || performance.now() > until) throw error;
+        }
+      }
     }
   }
 }

@@ -365,7 +365,7 @@ class DbApi(fixtures.FolderCase):
             other.execute("insert into t values (2)")
 
     def test_a_commit_that_nobody_answered(self):
-        db = self.connect()
+        db = self.connect(outcome_timeout=0.3)
         db.execute("create table t(a)")
         db.execute("insert into t values (1)")
         db._client.sql.outcome = unittest.mock.Mock(side_effect=ptwop.Disconnected("Gone", sent=False))

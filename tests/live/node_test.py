@@ -6,6 +6,7 @@ Run it when you change `rpc-schema/`, `src/http`.
 import contextlib
 import json
 import re
+import signal
 import subprocess
 import threading
 import unittest
@@ -13,6 +14,7 @@ import unittest
 import fixtures
 from daemon import PATIENCE_S, REPO, Daemon
 from kubo_nodes import free_port
+from slow import slow
 
 CID = "bafyreigfduauxqelvuthca6ukkz3hl65mtmj5igocekqr4rsteg4uk6ftu"
 SCRIPT = """
@@ -118,7 +120,11 @@ class Scripts(unittest.TestCase):
         }
 
     def run_script(self, script, name):
+        actions = {command: getattr(self.daemon, command) for command in ("stop", "kill", "start")}
+        actions["freeze"] = lambda: self.daemon.process.send_signal(signal.SIGSTOP)
+        actions["thaw"] = lambda: self.daemon.process.send_signal(signal.SIGCONT)
         with contextlib.ExitStack() as stack:
+            stack.callback(actions["thaw"])
             given = json.dumps({**self.input, "folder": str(fixtures.temporary_folder(stack))})
             node = stack.enter_context(
                 subprocess.Popen(
@@ -131,15 +137,19 @@ class Scripts(unittest.TestCase):
             output = ""
             for line in node.stdout:
                 output += line
-                if line.strip() in ("stop", "kill", "start"):
-                    getattr(self.daemon, line.strip())()
+                if action := actions.get(line.strip()):
+                    action()
                     print(file=node.stdin, flush=True)
             self.assertEqual((node.wait(), "passed" in output.splitlines()), (0, True), output[-4000:])
 
 
 for script in (REPO / "tests/live/node").glob("*.mjs"):
     for name in re.findall(r"^  async (\w+)\(\) \{$", script.read_text(), re.MULTILINE):
-        setattr(Scripts, f"test_{name}", lambda self, script=script, name=name: self.run_script(script, name))
+
+        def test(self, script=script, name=name):
+            self.run_script(script, name)
+
+        setattr(Scripts, f"test_{name}", slow(test) if name.startswith("slow_") else test)
 
 
 if __name__ == "__main__":

@@ -134,7 +134,9 @@ class ThreeMachines(Case):
 
         self.b.kill()
         for sql in (READ, ADD, "begin immediate"):
-            self.assertRaises(dbapi.OperationalError, self.connect(self.a, timeout=1, statement_timeout=600).execute, sql)
+            self.assertRaises(
+                dbapi.OperationalError, self.connect(self.a, timeout=1, statement_timeout=600, outcome_timeout=1).execute, sql
+            )
 
     @slow
     def test_the_shell_waits_for_a_quorum_until_its_timeout(self):

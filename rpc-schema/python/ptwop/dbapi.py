@@ -52,10 +52,10 @@ from ptwop.cursor import Cursor
 from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.pragmas import Settings
-from ptwop.sqlite_errors import as_sqlite3, locked
+from ptwop.sqlite_errors import as_sqlite3, locked, with_code
 from ptwop.statements import PLACES_MAX, Statement
 from ptwop.step import EMPTY_RESULT, Result, Step
-from ptwop.timeouts import DEFAULT_TIMEOUT, Timeouts, lacks, within
+from ptwop.timeouts import DEFAULT_TIMEOUT, OUTCOME_S, Timeouts, lacks, within
 from ptwop.timeouts import STATEMENT_MS as STATEMENT_MS  # For released programs, like the next two.
 from ptwop.timeouts import TIMEOUT_MS_MAX as TIMEOUT_MS_MAX
 from ptwop.timeouts import WAIT_MS as WAIT_MS
@@ -571,9 +571,9 @@ class Connection(BaseConnection):
 
     def _exec(self, statements: list[SqlExecStatements], functions: Used = ()) -> list[Result]:
         request = uuid.uuid4().hex
-        for last in (False, True):
-            try:
-                result = self._functions.run(
+        try:
+            result = self._transactions.autocommit(
+                lambda: self._functions.run(
                     functions,
                     writes=True,
                     send=lambda declared: self._timeouts.call(
@@ -586,12 +586,12 @@ class Connection(BaseConnection):
                         functions=declared,
                     ),
                 )
-                self._session = result.get("session", self._session)  # an older daemon that holds the partition returns none
-                return result["results"]
-            except errors.OutcomeUnknown:  # A retry with the same idempotency key returns the outcome.
-                if last:
-                    raise
-        raise AssertionError
+            )
+        except UnknownOutcome as error:
+            failure = OperationalError("It is not known whether the statement was committed. Check before you repeat it.")
+            raise with_code(failure, "SQLITE_IOERR" if isinstance(error.__cause__, Disconnected) else "SQLITE_ERROR") from error.__cause__
+        self._session = result.get("session", self._session)  # an older daemon that holds the partition returns none
+        return result["results"]
 
     def _with_cursor(self, call: Callable[[bool | None], T], wanted: bool = True) -> T:
         """Calls `call` with the value of the parameter `cursor`, or with None if the daemon is too old to have it."""
@@ -700,6 +700,7 @@ def connect(
     token: str = "",
     stale: bool = False,
     statement_timeout: float | None = None,
+    outcome_timeout: float = OUTCOME_S,
 ) -> Connection:
     """Connects to the `sql` channel named `database`.
 
@@ -708,6 +709,7 @@ def connect(
 
     `timeout` is how many seconds to wait for the write lock or a quorum. `statement_timeout` is how many
     a statement may take, up to 600. Its default is 600 or, if `timeout` is given, that but at least 5.
+    `outcome_timeout` is how many to keep checking whether a write has committed, if an outage interrupts it.
 
     `check_same_thread`, `cached_statements` and `uri` are accepted for compatibility with sqlite3
     and ignored.
@@ -716,6 +718,7 @@ def connect(
         Client(url or socket, token=token), os.fspath(database), partition, timeout, isolation_level
     )
     connection.stale, connection._detect_types = stale, detect_types
+    connection._timeouts.outcome_s = outcome_timeout
     if statement_timeout is not None:
         connection._timeouts.statement_ms = within(1, statement_timeout * 1000)
     return connection

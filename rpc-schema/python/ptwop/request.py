@@ -96,6 +96,8 @@ class Request:
         self.repeatable = once or method in READS or method in ("sql.begin", "owned.relay")
         waits = (given.get("wait_ms"), given.get("timeout_ms"))
         self.wait_s = max([0, *(ms for ms in waits if isinstance(ms, (int, float)) and math.isfinite(ms))]) / 1000
+        # A poll of the change feed is short enough to time out, and its many callers would flood the daemon with probes.
+        self.watched = self.wait_s > 0 and method != "channel.changes"
         self.id = next(IDS)
         self.data = encode(
             {"jsonrpc": "2.0", "id": self.id, "method": method, "params": {name: to_json(value) for name, value in given.items()}}

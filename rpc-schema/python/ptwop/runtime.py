@@ -5,6 +5,8 @@ The rest of the client is written once, as coroutines that wait only through a `
 """
 
 import asyncio
+import contextlib
+import selectors
 import socket
 import time
 from collections.abc import Callable, Coroutine
@@ -22,6 +24,9 @@ class Runtime(Protocol):
     async def send(self, sock: socket.socket, data: bytes, timeout_s: float) -> None: ...
 
     async def receive(self, sock: socket.socket, timeout_s: float) -> bytes: ...
+
+    async def wait_ready(self, sock: socket.socket, writing: bool, timeout_s: float) -> bool:
+        """Waits until the socket can be read, or written. Returns False after `timeout_s`, and loses no data."""
 
     async def sleep(self, seconds: float) -> None: ...
 
@@ -41,6 +46,12 @@ class Blocking:
     async def receive(self, sock: socket.socket, timeout_s: float) -> bytes:
         sock.settimeout(timeout_s)
         return sock.recv(RECEIVE_BYTES)
+
+    async def wait_ready(self, sock: socket.socket, writing: bool, timeout_s: float) -> bool:
+        # poll() needs no descriptor of its own, and unlike select() accepts any number.
+        with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
+            selector.register(sock, selectors.EVENT_WRITE if writing else selectors.EVENT_READ)
+            return bool(selector.select(timeout_s))
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
@@ -68,6 +79,21 @@ class Asyncio:
     async def receive(self, sock: socket.socket, timeout_s: float) -> bytes:
         async with asyncio.timeout(timeout_s):
             return await asyncio.get_running_loop().sock_recv(sock, RECEIVE_BYTES)
+
+    async def wait_ready(self, sock: socket.socket, writing: bool, timeout_s: float) -> bool:
+        loop, descriptor, ready = asyncio.get_running_loop(), sock.fileno(), asyncio.Event()
+        add, remove = (loop.add_writer, loop.remove_writer) if writing else (loop.add_reader, loop.remove_reader)
+        try:
+            add(descriptor, ready.set)
+        except NotImplementedError:  # The default event loop on Windows.
+            return True
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(timeout_s):
+                    await ready.wait()
+        finally:
+            remove(descriptor)
+        return ready.is_set()
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

@@ -9,12 +9,13 @@ from typing import Any
 from ptwop import errors
 from ptwop.request import Lane, Request
 from ptwop.runtime import Runtime
-from ptwop.stream import Broken, Stream
+from ptwop.stream import Broken, Stream, Unresponsive, Watch
 from ptwop.values import from_json
 from ptwop.wire import Disconnected, Wire
 
 IDLE_MAX = 8
 PAUSE_S = 0.1
+PATIENCE_MIN_S = 5.0  # However short `timeout_s` is, a busy daemon gets this long to respond to probes.
 
 
 class Pool:
@@ -64,19 +65,22 @@ class Session:
         the daemon to wait, have passed since `started`."""
         limit_s = timeout_s + request.wait_s
         retry_until = started + limit_s
+        watch = Watch(max(timeout_s, PATIENCE_MIN_S), self._probe) if request.watched else None
+        connect_s = min(limit_s, watch.patience_s) if watch else limit_s
         in_doubt = False  # An attempt may have taken effect.
         while True:
             failure: errors.Error | Disconnected
             pool = self._held if request.lane is Lane.HELD else self._shared
             stream = None
             try:
-                stream = pool.take() or await self.wire.connect(self.runtime, limit_s)
+                stream = pool.take() or await self.wire.connect(self.runtime, connect_s)
+                stream.watch = watch
                 response = await self._exchange(stream, pool, request, limit_s)
             except Disconnected as error:
                 failure, transient = Disconnected(error.reason, in_doubt), False
             except Broken as error:
                 in_doubt = in_doubt or stream is not None
-                failure, transient = Disconnected(str(error), in_doubt), True
+                failure, transient = Disconnected(str(error), in_doubt), not isinstance(error, Unresponsive)
                 failure.__cause__ = error.__cause__
             else:
                 if "error" not in response:
@@ -118,6 +122,15 @@ class Session:
             raise
         pool.put(stream)
         return response
+
+    async def _probe(self, timeout_s: float) -> bool:
+        """Whether the daemon responds at all. A refusal is a response too."""
+        try:
+            with contextlib.closing(await self.wire.connect(self.runtime, timeout_s)) as stream:
+                await self.wire.exchange(stream, Request("system.ready", {}).data)
+        except (Broken, Disconnected):
+            return False
+        return True
 
     def _connection_refused(self, failure: errors.Error, response: dict[str, Any]) -> bool:
         """Whether the daemon refused a new connection while this session has others, so the call

@@ -44,6 +44,12 @@ class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
             # kombu never ends a transaction that has only read, so an idle one would keep the lock
             # forever. It sends its own BEGIN IMMEDIATE where a write depends on a read.
             options["isolation_level"], self._transaction_mode = self._transaction_mode, ""
-        for name, kind in (("timeout", float), ("statement_timeout", float), ("detect_types", int), ("stale", bool)):
+        for name, kind in (
+            ("timeout", float),
+            ("statement_timeout", float),
+            ("outcome_timeout", float),
+            ("detect_types", int),
+            ("stale", bool),
+        ):
             coerce_kw_type(options, name, kind)
         return [url.database], options

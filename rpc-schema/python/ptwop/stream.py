@@ -1,5 +1,6 @@
 """A buffered connection, plain or with TLS, that belongs to the process that opened it."""
 
+import dataclasses
 import os
 import socket
 import ssl
@@ -11,10 +12,24 @@ from typing import Any, TypeVar
 from ptwop.runtime import RECEIVE_BYTES, Runtime
 
 T = TypeVar("T")
+CHUNK_BYTES = 8192  # A socket that is ready for writing has room for this much.
 
 
 class Broken(Exception):
     """The connection failed, or the peer sent an invalid response."""
+
+
+class Unresponsive(Broken):
+    """The daemon responds neither to a call nor to probes."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Watch:
+    """Tells a slow call from a daemon that no longer responds."""
+
+    patience_s: float
+    probe: Callable[[float], Awaitable[bool]]
+    """Returns whether the daemon responds on another connection within the given seconds."""
 
 
 class Stream:
@@ -22,6 +37,8 @@ class Stream:
 
     def __init__(self, runtime: Runtime, family: int, timeout_s: float) -> None:
         self.timeout_s = timeout_s
+        self.watch: Watch | None = None
+        """If set, `send` and the reads raise Unresponsive after its `patience_s` without any response from the daemon."""
         self.reusable = True
         self._runtime = runtime
         self._pid = os.getpid()
@@ -39,7 +56,11 @@ class Stream:
         await self._wait(self._runtime.connect(self._socket, address, self.timeout_s))
 
     async def send(self, data: bytes) -> None:
-        await self._wait(self._runtime.send(self._socket, data, self.timeout_s))
+        size = CHUNK_BYTES if self.watch else len(data) + 1
+        for start in range(0, len(data), size):
+            if start:
+                await self._wait_while_alive(writing=True)
+            await self._wait(self._runtime.send(self._socket, data[start : start + size], self.timeout_s))
 
     async def read_line(self) -> bytes:
         """The next line, with its line end."""
@@ -83,7 +104,26 @@ class Stream:
         self._socket.close()
 
     async def _receive(self) -> bytes:
+        await self._wait_while_alive(writing=False)
         return await self._wait(self._runtime.receive(self._socket, self.timeout_s))
+
+    async def _wait_while_alive(self, writing: bool) -> None:
+        if not (watch := self.watch):
+            return
+        started = heard = time.monotonic()
+        misses = 0
+        while not await self._runtime.wait_ready(
+            self._socket, writing, min(watch.patience_s / 6, started + self.timeout_s - time.monotonic())
+        ):
+            if (left_s := started + self.timeout_s - time.monotonic()) <= 0:
+                raise Broken("No answer in time")
+            # One miss proves nothing, because this process may have been suspended during the probe.
+            if misses >= 2 and time.monotonic() - heard >= watch.patience_s:
+                raise Unresponsive(f"The daemon has not responded for {watch.patience_s:g} s")
+            if await watch.probe(min(watch.patience_s / 3, left_s)):
+                heard, misses = time.monotonic(), 0
+            else:
+                misses += 1
 
     async def _fill(self) -> None:
         if not (chunk := await self._receive()):

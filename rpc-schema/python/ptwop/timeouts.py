@@ -10,6 +10,7 @@ from ptwop.pragmas import Settings
 # Minimum timeouts, which leave time for the network: to begin a transaction, for other waits, and to run a statement.
 WAIT_MS, BUSY_MS, STATEMENT_MS = 200, 1000, 5000
 TIMEOUT_MS_MAX = 600_000
+OUTCOME_S = 120.0
 
 T = TypeVar("T")
 
@@ -35,6 +36,8 @@ class Timeouts:
         self._settings = settings
         # A `timeout` that the program chose also limits its statements, because released programs rely on that.
         self.statement_ms = None if isinstance(timeout, Default) else within(STATEMENT_MS, timeout * 1000)
+        self.outcome_s = OUTCOME_S
+        """How long to try to find out whether a write has committed."""
         self._has_busy_timeout = True
 
     def wait_ms(self, least_ms: int) -> int:

@@ -3,18 +3,27 @@
 import contextlib
 import threading
 import time
+from collections.abc import Callable
+from typing import TypeVar
 
 from ptwop import errors
 from ptwop.client import Client
 from ptwop.http_wire import Http
-from ptwop.timeouts import BUSY_MS, STATEMENT_MS, WAIT_MS, Timeouts, lacks
+from ptwop.timeouts import BUSY_MS, STATEMENT_MS, WAIT_MS, Timeouts, lacks, within
 from ptwop.wire import Disconnected
 
 HEARTBEAT_S, RETRY_PAUSE_S = 1, 0.1
 
+T = TypeVar("T")
+
 
 class UnknownOutcome(Exception):
     """A commit may or may not have happened."""
+
+
+def is_in_doubt(error: errors.Error | Disconnected) -> bool:
+    """Whether the write that failed with `error` may have taken effect."""
+    return error.sent if isinstance(error, Disconnected) else isinstance(error, (errors.OutcomeUnknown, errors.ShuttingDown))
 
 
 class Transactions:
@@ -75,12 +84,32 @@ class Transactions:
 
     def _has_committed(self, tx: str) -> bool:
         self.rollback(tx)  # Ends the transaction if the commit never arrived. Like any call, it waits for a daemon that restarts.
-        until = self._timeouts.retry_deadline()
+        wait_ms = within(1, min(STATEMENT_MS, self._timeouts.outcome_s * 1000))
+        return self._resolve(lambda: self._client.sql.outcome(self._channel, tx, partition=self._partition, timeout_ms=wait_ms))[
+            "committed"
+        ]
+
+    def autocommit(self, write: Callable[[], T]) -> T:
+        """Calls `write`, and again while its outcome is unknown. It must always send the same idempotency key."""
+        try:
+            return write()
+        except (errors.Error, Disconnected) as error:
+            if not is_in_doubt(error):
+                raise
+        return self._resolve(write, final=(errors.InvalidParams, errors.TooLarge))
+
+    def _resolve(self, call: Callable[[], T], final: tuple[type[errors.Error], ...] = ()) -> T:
+        """Repeats `call` through an outage. Only the `final` errors reveal the outcome: any other becomes UnknownOutcome."""
+        until = time.monotonic() + self._timeouts.outcome_s
         while True:
             try:
-                wait_ms = self._timeouts.wait_ms(STATEMENT_MS)
-                return self._client.sql.outcome(self._channel, tx, partition=self._partition, timeout_ms=wait_ms)["committed"]
+                return call()
+            except final:
+                raise
             except (errors.Error, Disconnected) as error:
-                if time.monotonic() > until or not isinstance(error, (errors.OutcomeUnknown, errors.ShuttingDown, Disconnected)):
+                is_outage = (
+                    isinstance(error, (Disconnected, errors.OutcomeUnknown, errors.ShuttingDown, errors.TimedOut)) or error.retryable
+                )
+                if not is_outage or time.monotonic() > until:
                     raise UnknownOutcome from error
             time.sleep(RETRY_PAUSE_S)

@@ -14,7 +14,7 @@ export async function run(tests) {
   console.log("passed");  // Node also exits with 0 if nothing is left that could settle a promise.
 }
 
-/** Has node_test.py act on the daemon ("stop", "kill" or "start"), and waits until it has. */
+/** Has node_test.py act on the daemon ("stop", "kill", "start", "freeze" or "thaw"), and waits until it has. */
 export async function daemon(command) {
   console.log(command);
   const lines = createInterface({ input: process.stdin.ref() });
