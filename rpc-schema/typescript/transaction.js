@@ -14,19 +14,20 @@ export class Transactions {
   #client;
   #newCaller;
   #callers = new Map();  // By `tx`.
-  #last = new Map();  // For each partition, a promise for the end of its immediate transactions.
+  #queues = new Map();  // For each partition and mode: a promise for its `last` entry, and when the daemon last `granted` a transaction.
 
   constructor(client, newCaller) { [this.#client, this.#newCaller] = [client, newCaller]; }
 
   /** An immediate transaction has its own connection, so that the requests which wait for it cannot hold it up. */
   callerOf(tx) { return this.#callers.get(tx); }
 
-  async run(channel, work, { partition, tries = 10, immediate = false, waitMs = WAIT_MS, outcomeMs = OUTCOME_MS } = {}) {
+  async run(channel, work, { partition, tries = 10, immediate = false, waitMs, outcomeMs = OUTCOME_MS } = {}) {
+    waitMs = Number(waitMs ?? WAIT_MS);
     const database = { channel, partition }, attempt = (tx) => this.#attempt(database, work, tx, outcomeMs);
     for (let left = tries, losses = 0; ; left--, immediate = true) {
       const { result, failure } = await (immediate
-        ? this.#inOrder(database, waitMs, (leftMs) => this.#attemptLocked(database, attempt, leftMs))
-        : attempt((await this.#client.sql.begin(channel, { partition, wait_ms: waitMs })).tx));
+        ? this.#inOrder({ ...database, immediate }, waitMs, (leftMs, granted) => this.#attemptLocked(database, leftMs, granted, attempt))
+        : attempt(await this.#inOrder(database, waitMs, (leftMs, granted) => this.#begin(database, leftMs, granted))));
       if (!failure) return result;
       // A restart looks like the daemon's `transaction-limit`, which the callback would exceed again on every try.
       if (immediate && failure.kind === "not_found") losses++;
@@ -34,23 +35,40 @@ export class Transactions {
     }
   }
 
-  /** A client's immediate transactions wait for each other here, because the number of connections is limited. */
-  #inOrder(database, waitMs, start) {
-    const key = JSON.stringify(database), earlier = this.#last.get(key), until = performance.now() + waitMs, waited = new AbortController();
-    const done = Promise.race([earlier, pause(waitMs, waited.signal)]).then(() => {
-      waited.abort();
-      return start(Math.max(Math.min(waitMs, LAST_WAIT_MS), Math.round(until - performance.now())));
+  /**
+   * A client's transactions wait for each other here, because the daemon limits connections and waiting requests.
+   * `waitMs` starts again whenever one of them is granted, so a long queue that advances does not time out.
+   */
+  #inOrder(name, waitMs, start) {
+    const key = JSON.stringify(name), queue = this.#queues.get(key) ?? { granted: 0 }, earlier = queue.last;
+    const arrived = performance.now(), leftMs = () => Math.max(arrived, queue.granted) + waitMs - performance.now();
+    let timer;
+    const timeout = new Promise(function check(resolve) {
+      if (leftMs() > 0) timer = setTimeout(check, leftMs(), resolve);
+      else resolve();
     });
-    const last = Promise.allSettled([earlier, done]).then(() => this.#last.get(key) === last && this.#last.delete(key));
-    this.#last.set(key, last);
+    const done = Promise.race([earlier, timeout]).then(() => {
+      clearTimeout(timer);
+      return start(Math.max(Math.min(waitMs, LAST_WAIT_MS), Math.round(leftMs())), () => { queue.granted = performance.now(); });
+    });
+    const last = queue.last = Promise.allSettled([earlier, done]).then(() => queue.last === last && this.#queues.delete(key));
+    this.#queues.set(key, queue);
     return done;
   }
 
-  async #attemptLocked(database, attempt, waitMs) {
+  /** A plain transaction leaves the queue once it has begun. The daemon then sees the next one wait, and can expire this one. */
+  async #begin({ channel, partition }, waitMs, granted) {
+    const { tx } = await this.#client.sql.begin(channel, { partition, wait_ms: waitMs });
+    granted();
+    return tx;
+  }
+
+  async #attemptLocked(database, waitMs, granted, attempt) {
     const caller = this.#newCaller();
     let tx, heartbeat;
     try {
       ({ tx } = await beginImmediate(caller, { ...database, wait_ms: waitMs }));
+      granted();
       this.#callers.set(tx, caller);
       // Over HTTP, only requests tell the daemon that the client is alive.
       heartbeat = setInterval(() => caller.callOnce("sql.exec", { channel: database.channel, statements: [{ sql: "SELECT 1" }], tx }).catch(() => {}), HEARTBEAT_MS);
