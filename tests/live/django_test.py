@@ -3,11 +3,15 @@
 Run it when you change `rpc-schema/python/ptwop/django`, `ptwop.dbapi`.
 """
 
+import concurrent.futures
 import json
+import re
+import subprocess
 
 import fixtures
 import voters
-from web_sites import Sites
+from daemon import REPO
+from web_sites import LIMIT_S, Sites
 
 REBUILD = """
 from django.db import migrations, models
@@ -92,6 +96,23 @@ class Commands(fixtures.FolderCase):
     def test_parallel_tests_with_an_index_that_cannot_be_copied(self):
         (self.sites.folder / "library/migrations/0002_contentless.py").write_text(CONTENTLESS)
         self.library("library.test_clones", "--parallel=2", CONTENTLESS_ROWS="1")
+
+    def test_machines_that_migrate_at_once_take_turns(self):
+        daemons = [self.daemon(f"d{number}", node) for number, node in enumerate(voters.start_nodes(self.stack, self.folder, count=2))]
+        voters.begin(daemons, "shop", "sql")
+        voters.begin(daemons, "locks", "raft")
+        (line,) = re.findall("^ptwopctl lock .*", (REPO / "src/manual/django.md").read_text(), re.MULTILINE)
+        (self.sites.folder / "manage.py").write_text("from django.core import management\nmanagement.execute_from_command_line()\n")
+        self.sites.manage(daemons[0], "makemigrations", "shop")
+
+        def deploy(daemon):
+            environment = self.sites.environment(daemon)
+            environment["PATH"] = f"{self.sites.python.parent}:{environment['PATH']}"
+            return subprocess.check_output(line.split(), cwd=self.sites.folder, env=environment, text=True, timeout=LIMIT_S)
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            outputs = list(pool.map(deploy, daemons))
+        self.assertEqual(sorted("No migrations to apply" in output for output in outputs), [False, True], outputs)
 
     def test_two_machines(self):
         a, b = (self.daemon(f"d{number}", node) for number, node in enumerate(voters.start_nodes(self.stack, self.folder, count=2)))
