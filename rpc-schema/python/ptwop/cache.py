@@ -5,9 +5,13 @@ Keys in the channel, all below `cache:PREFIX/`:
     v/KEY             the entry: {"mac", "data"}, or {"mac", "id", "parts"} if the value is split
     h/HASH            the same, for a key that is too long or not valid UTF-8
     p/HASH/ID/NUMBER  one part of a split value
+    x/HASH            the mark of a deleted session
 
 Each write of a split value has a new ID and stores its parts before its entry, so writers never
 share parts. The MAC covers the key and the whole value.
+
+A write wins over an earlier deletion that its machine has not received yet, which would undo a
+logout. So a deleted session also gets a mark, which hides the entry and which `set` never overwrites.
 """
 
 import contextlib
@@ -30,8 +34,15 @@ KEY_BYTES = 1024
 PART_BYTES = 899 * 1024  # The daemon's limit for a value, less room for an entry's other fields.
 KEYS_PER_CALL = 1000
 PARTS_MAX = 100_000  # Bounds the work that a forged entry can cause.
+# A mark must outlast any write that it hides. It stays for the session's lifetime, but at least
+# SESSION_MS_MIN, and then for the time that replication may take.
+SESSION_MS_MIN, REPLICATION_MS = 31 * 86_400_000, 86_400_000
 
 log = logging.getLogger("ptwop")
+
+
+class SessionKey(str):
+    """The key of a login session. Once deleted, it stays absent whatever is `set` on any machine. Only `add` creates it again."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -129,6 +140,10 @@ class Store:
     def add(self, key: str, data: bytes, ttl_s: float | None) -> bool:
         """Stores the value if the key is absent. Returns whether it did."""
         with self._outages:
+            if self._is_ended(key):
+                self._delete_entry(key)
+                with contextlib.suppress(errors.NotFound):
+                    self._kv.del_(self._channel, self._mark_name(key))
             return self.get(key) is None and (expired(ttl_s) or self._put(key, data, ttl_s, overwrite=False))
         return False
 
@@ -164,18 +179,17 @@ class Store:
 
     def delete(self, key: str) -> bool:
         """Deletes the key and all its parts, including those of interrupted writes. Returns whether it existed."""
-        existed = False
         with self._outages:
-            with contextlib.suppress(errors.NotFound):
-                self._kv.del_(self._channel, self._name(key))
-                existed = True
-            self._delete_prefix(self._parts_prefix(key))
-        return existed
+            if isinstance(key, SessionKey):
+                self._mark_ended(key)
+            return self._delete_entry(key)
+        return False
 
     def clear(self) -> None:
-        """Deletes the keys of this store's prefix that the local replica has."""
+        """Deletes the keys of this store's prefix that the local replica has. The marks of deleted sessions stay."""
         with self._outages:
-            self._delete_prefix(self._root)
+            for kind in "hpv":
+                self._delete_prefix(f"{self._root}{kind}/")
 
     # --- names
 
@@ -188,6 +202,9 @@ class Store:
 
     def _parts_prefix(self, key: str) -> str:
         return f"{self._root}p/{hashlib.sha256(to_bytes(key)).hexdigest()}/"
+
+    def _mark_name(self, key: str) -> str:
+        return f"{self._root}x/{hashlib.sha256(to_bytes(key)).hexdigest()}"
 
     def _part_names(self, key: str, entry: Entry) -> list[str]:
         if not entry.split:
@@ -204,6 +221,9 @@ class Store:
             return Entry()
         return Entry(found["value"], found["version"])
 
+    def _is_ended(self, key: str) -> bool:
+        return isinstance(key, SessionKey) and any(self._read([self._mark_name(key)]))
+
     def _read(self, names: list[str]) -> Iterator[tuple[str, Any]]:
         """Yields the names that exist, in order, with their values."""
         done = 0
@@ -214,7 +234,7 @@ class Store:
 
     def _data(self, key: str, entry: Entry) -> bytes | None:
         """Returns the entry's value if it is complete and correctly signed."""
-        if not isinstance(entry.value, dict):
+        if not isinstance(entry.value, dict) or self._is_ended(key):
             return None
         data, mac = entry.value.get("data"), entry.value.get("mac")
         if names := self._part_names(key, entry):
@@ -262,6 +282,24 @@ class Store:
         for entry in replaced:
             self._delete_parts(key, entry)
         return True
+
+    def _mark_ended(self, key: str) -> None:
+        ttl_ms: int | None = SESSION_MS_MIN + REPLICATION_MS
+        try:
+            found = self._kv.get(self._channel, self._name(key))
+            ttl_ms = max(SESSION_MS_MIN, found["expires_ms"] - found["time_ms"]) + REPLICATION_MS if "expires_ms" in found else None
+        except errors.NotFound:
+            if self._is_ended(key):  # The first mark may last longer.
+                return
+        self._kv.put(self._channel, self._mark_name(key), True, ttl_ms=ttl_ms)
+
+    def _delete_entry(self, key: str) -> bool:
+        existed = False
+        with contextlib.suppress(errors.NotFound):
+            self._kv.del_(self._channel, self._name(key))
+            existed = True
+        self._delete_prefix(self._parts_prefix(key))
+        return existed
 
     def _delete_parts(self, key: str, entry: Entry) -> None:
         if entry.split:

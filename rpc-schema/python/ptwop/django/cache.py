@@ -9,7 +9,9 @@ from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
 
-from ptwop.cache import Store
+from ptwop.cache import SessionKey, Store
+
+SESSION_PREFIX = "django.contrib.sessions.cache"  # Of the engines `cache` and `cached_db`.
 
 
 class Cache(BaseCache):
@@ -22,6 +24,10 @@ class Cache(BaseCache):
         secret = options.pop("secret", None)
         secrets = [secret] if secret else [settings.SECRET_KEY, *settings.SECRET_KEY_FALLBACKS]
         self._store = Store(location or "cache", str(self.key_prefix), secrets, **options)
+
+    def make_and_validate_key(self, key: Any, version: int | None = None) -> Any:
+        made = super().make_and_validate_key(key, version)
+        return SessionKey(made) if isinstance(key, str) and key.startswith(SESSION_PREFIX) else made
 
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
         data = self._store.get(self.make_and_validate_key(key, version))
