@@ -6,11 +6,7 @@ import { fromJson, stringify, toJsonAt, warn } from "./values.js";
 
 const RETRY_PAUSE_MS = 200;
 const TIMER_MAX_MS = 2 ** 31 - 1;  // A longer timer fires at once.
-const PATIENCE_MIN_MS = 5000;  // However short `timeoutMs` is, a busy daemon gets this long to respond to probes.
 const REQUEST_BYTES_MAX = 4 << 20;  // Beyond it the daemon closes the connection, which other calls share.
-
-/** The daemon responds neither to a call nor to probes. */
-class Unresponsive extends Disconnected {}
 
 /** Resolves after `ms`, or as soon as `signal` aborts. */
 export function pause(ms, signal) {
@@ -81,12 +77,6 @@ function longToNumber(digits) {
   return number;
 }
 
-async function importNode() {
-  const node = globalThis.process?.versions?.node ? await import("./node.js") : {};
-  if (!node.Socket) throw new TypeError('The unix socket needs Node. In a browser, give a URL: new Client("https://host", { token }).');
-  return node;
-}
-
 export class Caller {
   #where;
   #http;
@@ -94,7 +84,6 @@ export class Caller {
   #bigint;
   #loaded = null;
   #nextId = 1;
-  #probing = null;
 
   constructor(where, { token = "", timeoutMs = 30_000, bigint = false }) {
     this.#where = where;
@@ -107,7 +96,7 @@ export class Caller {
   async call(method, params, signal) {
     const { reads = false, once = false } = METHODS[method] ?? {};
     const given = encode(method, params);
-    const { transport, crypto } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
+    const { transport, crypto, watchdog } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
     // A statement inside a transaction has no idempotency key, and an ephemeral (`held`) document
     // is deleted with its connection.
     const idempotent = once && (given.tx ?? null) === null && !given.held;
@@ -115,15 +104,13 @@ export class Caller {
     const harmless = reads || method === "sql.begin";  // An unused transaction expires.
     const limitMs = this.#timeoutMs + Math.max(Number(given.wait_ms) || 0, Number(given.timeout_ms) || 0);
     const until = performance.now() + limitMs;
-    // A poll of the change feed is short enough to time out. A browser may queue a probe behind the very calls that it checks.
-    const watched = limitMs > this.#timeoutMs && method !== "channel.changes" && Boolean(globalThis.process?.versions?.node);
     for (let unresolved = false; ; await pause(RETRY_PAUSE_MS, signal)) {
       try {
-        const result = await this.#attempt(transport, method, given, limitMs, signal, watched);
+        const result = await this.#attempt(transport, method, given, limitMs, signal, watchdog);
         // A write has taken effect by now, so its result must not turn into an error.
         return fromJson(result, this.#bigint || !reads ? BigInt : longToNumber);
       } catch (error) {
-        const retry = isUnavailable(error) && !(error instanceof Unresponsive) && (harmless || idempotent || !mayHaveRun(error));
+        const retry = isUnavailable(error) && !watchdog?.raised(error) && (harmless || idempotent || !mayHaveRun(error));
         if (!retry || signal?.aborted || performance.now() > until) {
           if (unresolved && !mayHaveRun(error) && (isUnavailable(error) || isInconclusive(error)))
             throw new Disconnected(`The response to ${method} was lost, and the retry failed too (see \`cause\`)`, true, { cause: error });
@@ -145,58 +132,31 @@ export class Caller {
   }
 
   async #load() {
-    const node = this.#http && globalThis.crypto ? null : await importNode();
-    return { transport: this.#http ?? new node.Socket(this.#where), crypto: globalThis.crypto ?? node.crypto };
+    const node = globalThis.process?.versions?.node ? await import("./node.js") : {};
+    if (!node.Socket && !(this.#http && globalThis.crypto))
+      throw new TypeError('The unix socket needs Node. In a browser, give a URL: new Client("https://host", { token }).');
+    const transport = this.#http ?? new node.Socket(this.#where);
+    return { transport, crypto: globalThis.crypto ?? node.crypto, watchdog: node.Watchdog && new node.Watchdog(transport, this.#timeoutMs) };
   }
 
-  async #attempt(transport, method, params, limitMs, signal, watched = false) {
+  async #attempt(transport, method, params, limitMs, signal, watchdog) {
     const id = this.#nextId++, body = stringify({ jsonrpc: "2.0", id, method, params });
     checkSize(body);
     signal?.throwIfAborted();
     const attempt = new AbortController(), abort = () => attempt.abort();
     const timer = setTimeout(abort, Math.min(limitMs, TIMER_MAX_MS));
     signal?.addEventListener("abort", abort);
-    const unwatch = watched ? this.#watch((error) => attempt.abort(error)) : null;
+    const unwatch = watchdog?.watch(method, limitMs, attempt);
     try {
       const response = await transport.send(id, body, attempt.signal);
       if (response.error) throw new PtwopError(fromJson(response.error));
       return response.result;
     } catch (error) {
-      throw attempt.signal.reason instanceof Unresponsive ? attempt.signal.reason : error;
+      throw watchdog?.raised(attempt.signal.reason) ? attempt.signal.reason : error;
     } finally {
       clearTimeout(timer);
       unwatch?.();
       signal?.removeEventListener("abort", abort);
-    }
-  }
-
-  /** Tells a slow call from a daemon that no longer responds, and then calls `fail`. Returns a function that ends the watch. */
-  #watch(fail) {
-    const patienceMs = Math.min(Math.max(this.#timeoutMs, PATIENCE_MIN_MS), TIMER_MAX_MS);
-    let heard = performance.now(), misses = 0, timer;
-    const check = async () => {
-      // One miss proves nothing, because the event loop may have been blocked during the probe.
-      if (misses >= 2 && performance.now() - heard >= patienceMs) return fail(new Unresponsive(`The daemon has not responded for ${patienceMs} ms`, true));
-      if (await (this.#probing ??= this.#probe(patienceMs / 3))) [heard, misses] = [performance.now(), 0];
-      else misses++;
-      timer &&= setTimeout(check, patienceMs / 6);
-    };
-    timer = setTimeout(check, patienceMs / 6);
-    return () => { timer = clearTimeout(timer); };
-  }
-
-  /** Whether the daemon responds on another connection. A refusal is a response too. */
-  async #probe(timeoutMs) {
-    let transport;
-    try {
-      transport = this.#http ?? (await this.#loaded).transport.another();
-      await this.#attempt(transport, "system.ready", {}, timeoutMs);
-      return true;
-    } catch (error) {
-      return error instanceof PtwopError;
-    } finally {
-      this.#probing = null;
-      transport?.close();
     }
   }
 }

@@ -1,5 +1,5 @@
-// Node-only code: the unix socket transport. Browser bundles omit this file (see "browser" in
-// package.json).
+// Node-only code: the unix socket transport, and the probes of a silent daemon. Browser bundles omit
+// this file (see "browser" in package.json).
 import { webcrypto } from "node:crypto";
 import { createConnection } from "node:net";
 import process from "node:process";
@@ -124,5 +124,55 @@ export class Socket {
     }
     onEnd();
     throw new Disconnected(`No ptwopd answers at ${failures.join(", ")}`, false);
+  }
+}
+
+const PATIENCE_MIN_MS = 5000;  // However short `timeoutMs` is, a busy daemon gets this long to respond to probes.
+const PATIENCE_MAX_MS = 2 ** 31 - 1;  // A longer timer fires at once.
+const PROBE = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "system.ready", params: {} });
+
+class Unresponsive extends Disconnected {}
+
+/** Tells a slow call from a daemon that no longer responds. Browsers have none, because they may queue a probe behind the calls that it checks. */
+export class Watchdog {
+  #transport;
+  #timeoutMs;
+  #probing = null;
+
+  constructor(transport, timeoutMs) { [this.#transport, this.#timeoutMs] = [transport, timeoutMs]; }
+
+  /** Whether `error` is the reason with which `watch` has aborted a call. */
+  raised(error) { return error instanceof Unresponsive; }
+
+  /** Aborts `attempt` once the daemon has not responded for the client's timeout. Returns a function that ends the watch, or null if the call needs none. */
+  watch(method, limitMs, attempt) {
+    // A poll of the change feed is short enough to time out, and its many callers would flood the daemon with probes.
+    if (limitMs <= this.#timeoutMs || method === "channel.changes") return null;
+    const patienceMs = Math.min(Math.max(this.#timeoutMs, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
+    let heard = performance.now(), misses = 0, timer;
+    const check = async () => {
+      // One miss proves nothing, because the event loop may have been blocked during the probe.
+      if (misses >= 2 && performance.now() - heard >= patienceMs) return attempt.abort(new Unresponsive(`The daemon has not responded for ${patienceMs} ms`, true));
+      if (await (this.#probing ??= this.#probe(Math.ceil(patienceMs / 3)).finally(() => { this.#probing = null; }))) [heard, misses] = [performance.now(), 0];
+      else misses++;
+      timer &&= setTimeout(check, patienceMs / 6);
+    };
+    timer = setTimeout(check, patienceMs / 6);
+    return () => { timer = clearTimeout(timer); };
+  }
+
+  /** Whether the daemon responds on another connection. A refusal is a response too. */
+  async #probe(timeoutMs) {
+    const transport = this.#transport.another?.() ?? this.#transport;  // Over HTTP, each request has its own.
+    const probe = new AbortController(), timer = setTimeout(() => probe.abort(), timeoutMs);
+    try {
+      await transport.send(1, PROBE, probe.signal);
+      return true;
+    } catch (error) {
+      return !(error instanceof Disconnected);
+    } finally {
+      clearTimeout(timer);
+      await transport.close();
+    }
   }
 }
