@@ -20,8 +20,10 @@ from daemon import BUILD, REPO
 TIME_LIMIT_S = 1800
 SUITES = ("node", "typed", "dbapi")
 LATER_SUITES = ("author", "sql_functions", "cache", "django", "mirror", "bundle")
-# A commit's outcome now stays unknown only if sql.outcome fails too.
-NO_OUTCOME = {r'(unittest.mock.patch.object\(db._client.sql, )"commit"([^:]*):': r'\1"commit"\2, \1"outcome"\2:'}
+# A commit's outcome now stays unknown only if sql.outcome fails too, for as long as `outcome_timeout`.
+NO_OUTCOME = {
+    r'(unittest.mock.patch.object\(db._client.sql, )"commit"([^:]*):': r'\1"commit"\2, \1"outcome"\2, unittest.mock.patch.object(db._timeouts, "outcome_s", 1):'
+}
 # The deliberate differences, as edits of the released tests: {pattern: replacement}.
 EDITS = {
     ("9542e76", "dbapi_test.py"): {
@@ -43,7 +45,7 @@ EDITS = {
         r'"a": 2\}, 2\]': '"a": 2}, 1]',
         r'length === 4(.*?)\["changed", \{"n": 1\}\], ': r"length === 3\1",
     },
-    ("77dcc7f", "bundle_test.py"): {"20_000": "25_000"},  # The mirror has grown.
+    ("77dcc7f", "bundle_test.py"): {"20_000": "26_000"},  # The mirror has grown.
     # This release refused input that 9542e76 accepted, and that is accepted again.
     ("77dcc7f", "typed_test.py"): {
         r'\(\{1: "a"\}.*?has the key None"\), ': "",
