@@ -253,16 +253,19 @@ def typescript(document: dict[str, Any]) -> tuple[str, str]:
         + "\n".join(types.made.values())
         + f"\nexport interface Methods<Long = bigint> {{\n{nouns}}}\n"
     )
-    table = {
-        method["name"]: {
-            "given": [param["name"] for param in method["params"] if param["required"]],
-            "reads": method["x-role"] == "read",
-            "once": any(param["name"] == "request" for param in method["params"]),
-        }
-        for method in document["methods"]
-    }
-    rows = "".join(f"  {json.dumps(name)}: {json.dumps(row)},\n" for name, row in table.items())
-    return declarations, f"// {HEAD}\nexport const METHODS = {{\n{rows}}};\n"
+    rows = ""
+    for method in document["methods"]:
+        has_key = any(param["name"] == "request" for param in method["params"])
+        kind = "read" if method["x-role"] == "read" else "idempotent" if has_key else "write"
+        given = ", ".join(json.dumps(param["name"]) for param in method["params"] if param["required"]).replace('"channel"', "CHANNEL")
+        rows += f"  {json.dumps(method['name'])}: {kind}({given}),\n"
+    kinds = (
+        'const CHANNEL = "channel";\n'
+        "const write = (...given) => ({ given });\n"
+        "const read = (...given) => ({ given, reads: true });\n"
+        "const idempotent = (...given) => ({ given, once: true });\n"
+    )
+    return declarations, f"// {HEAD}\n{kinds}\nexport const METHODS = {{\n{rows}}};\n"
 
 
 def package_files() -> dict[pathlib.Path, str]:

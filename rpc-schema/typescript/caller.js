@@ -94,9 +94,9 @@ export class Caller {
 
   /** Calls `method` and returns its result. Aborting `signal` makes the call fail at once. */
   async call(method, params, signal) {
-    const { reads = false, once = false } = METHODS[method] ?? {};
+    const { reads, once } = METHODS[method] ?? {};
     const given = encode(method, params);
-    const { transport, crypto, watchdog } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
+    const { transport, crypto } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
     // A statement inside a transaction has no idempotency key, and an ephemeral (`held`) document
     // is deleted with its connection.
     const idempotent = once && (given.tx ?? null) === null && !given.held;
@@ -106,11 +106,11 @@ export class Caller {
     const until = performance.now() + limitMs;
     for (let unresolved = false; ; await pause(RETRY_PAUSE_MS, signal)) {
       try {
-        const result = await this.#attempt(transport, method, given, limitMs, signal, watchdog);
+        const result = await this.#attempt(transport, method, given, limitMs, signal);
         // A write has taken effect by now, so its result must not turn into an error.
         return fromJson(result, this.#bigint || !reads ? BigInt : longToNumber);
       } catch (error) {
-        const retry = isUnavailable(error) && !watchdog?.raised(error) && (harmless || idempotent || !mayHaveRun(error));
+        const retry = isUnavailable(error) && !error.final && (harmless || idempotent || !mayHaveRun(error));
         if (!retry || signal?.aborted || performance.now() > until) {
           if (unresolved && !mayHaveRun(error) && (isUnavailable(error) || isInconclusive(error)))
             throw new Disconnected(`The response to ${method} was lost, and the retry failed too (see \`cause\`)`, true, { cause: error });
@@ -133,29 +133,24 @@ export class Caller {
 
   async #load() {
     const node = globalThis.process?.versions?.node ? await import("./node.js") : {};
-    if (!node.Socket && !(this.#http && globalThis.crypto))
-      throw new TypeError('The unix socket needs Node. In a browser, give a URL: new Client("https://host", { token }).');
-    const transport = this.#http ?? new node.Socket(this.#where);
-    return { transport, crypto: globalThis.crypto ?? node.crypto, watchdog: node.Watchdog && new node.Watchdog(transport, this.#timeoutMs) };
+    const transport = node.transportTo?.(this.#where, this.#http, this.#timeoutMs) ?? this.#http, crypto = globalThis.crypto ?? node.crypto;
+    if (!transport || !crypto) throw new TypeError('The unix socket needs Node. In a browser, give a URL: new Client("https://host", { token }).');
+    return { transport, crypto };
   }
 
-  async #attempt(transport, method, params, limitMs, signal, watchdog) {
+  async #attempt(transport, method, params, limitMs, signal) {
     const id = this.#nextId++, body = stringify({ jsonrpc: "2.0", id, method, params });
     checkSize(body);
     signal?.throwIfAborted();
     const attempt = new AbortController(), abort = () => attempt.abort();
     const timer = setTimeout(abort, Math.min(limitMs, TIMER_MAX_MS));
     signal?.addEventListener("abort", abort);
-    const unwatch = watchdog?.watch(method, limitMs, attempt);
     try {
-      const response = await transport.send(id, body, attempt.signal);
+      const response = await transport.send(id, body, attempt.signal, method, limitMs);
       if (response.error) throw new PtwopError(fromJson(response.error));
       return response.result;
-    } catch (error) {
-      throw watchdog?.raised(attempt.signal.reason) ? attempt.signal.reason : error;
     } finally {
       clearTimeout(timer);
-      unwatch?.();
       signal?.removeEventListener("abort", abort);
     }
   }

@@ -131,21 +131,35 @@ const PATIENCE_MIN_MS = 5000;  // However short `timeoutMs` is, a busy daemon ge
 const PATIENCE_MAX_MS = 2 ** 31 - 1;  // A longer timer fires at once.
 const PROBE = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "system.ready", params: {} });
 
-class Unresponsive extends Disconnected {}
+class Unresponsive extends Disconnected {
+  final = true;  // The call is not retried.
+}
 
-/** Tells a slow call from a daemon that no longer responds. Browsers have none, because they may queue a probe behind the calls that it checks. */
-export class Watchdog {
+/** A transport that tells a slow call from a daemon that no longer responds. Browsers have none, because they may queue a probe behind the calls that it checks. */
+class Watchdog {
   #transport;
   #timeoutMs;
   #probing = null;
 
   constructor(transport, timeoutMs) { [this.#transport, this.#timeoutMs] = [transport, timeoutMs]; }
 
-  /** Whether `error` is the reason with which `watch` has aborted a call. */
-  raised(error) { return error instanceof Unresponsive; }
+  async send(id, body, signal, method, limitMs) {
+    const attempt = new AbortController(), abort = () => attempt.abort(), unwatch = this.#watch(method, limitMs, attempt);
+    if (!unwatch) return this.#transport.send(id, body, signal);
+    signal.addEventListener("abort", abort);
+    try {
+      return await this.#transport.send(id, body, attempt.signal);
+    } catch (error) {
+      throw attempt.signal.reason instanceof Unresponsive ? attempt.signal.reason : error;
+    } finally {
+      unwatch();
+    }
+  }
+
+  close() { return this.#transport.close(); }
 
   /** Aborts `attempt` once the daemon has not responded for the client's timeout. Returns a function that ends the watch, or null if the call needs none. */
-  watch(method, limitMs, attempt) {
+  #watch(method, limitMs, attempt) {
     // A poll of the change feed is short enough to time out, and its many callers would flood the daemon with probes.
     if (limitMs <= this.#timeoutMs || method === "channel.changes") return null;
     const patienceMs = Math.min(Math.max(this.#timeoutMs, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
@@ -176,3 +190,6 @@ export class Watchdog {
     }
   }
 }
+
+/** `http` is the transport for a URL; without it, `path` names the socket. */
+export const transportTo = (path, http, timeoutMs) => new Watchdog(http ?? new Socket(path), timeoutMs);

@@ -2,7 +2,7 @@
 import { isUnavailable, mayHaveRun, pause } from "./caller.js";
 import { OTHER_VERSION, OUTCOME_UNKNOWN } from "./errors.js";
 
-const HEARTBEAT_MS = 1000, WAIT_MS = 5000, LAST_WAIT_MS = 1000, OUTCOME_MS = 120_000, OUTCOME_POLL_MS = 5000, RETRY_PAUSE_MS = 200;
+const HEARTBEAT_MS = 1000, WAIT_MS = 5000, LAST_WAIT_MS = 1000, OUTCOME_MS = 120_000, RETRY_PAUSE_MS = 200;
 
 /** Begins a plain transaction instead if the daemon is too old. */
 function beginImmediate(caller, params) {
@@ -21,17 +21,22 @@ export class Transactions {
   /** An immediate transaction has its own connection, so that the requests which wait for it cannot hold it up. */
   callerOf(tx) { return this.#callers.get(tx); }
 
-  async run(channel, work, { partition, tries = 10, immediate = false, waitMs, outcomeMs = OUTCOME_MS } = {}) {
+  async run(channel, work, { partition, tries = 10, immediate, waitMs, outcomeMs = OUTCOME_MS } = {}) {
     waitMs = Number(waitMs ?? WAIT_MS);
     const database = { channel, partition }, attempt = (tx) => this.#attempt(database, work, tx, outcomeMs);
+    // A plain transaction leaves the queue once it has begun. The daemon then sees the next one wait, and can expire this one.
+    const begin = async (leftMs, granted) => {
+      const { tx } = await this.#client.sql.begin(channel, { partition, wait_ms: leftMs });
+      granted();
+      return tx;
+    };
     for (let left = tries, losses = 0; ; left--, immediate = true) {
       const { result, failure } = await (immediate
         ? this.#inOrder({ ...database, immediate }, waitMs, (leftMs, granted) => this.#attemptLocked(database, leftMs, granted, attempt))
-        : attempt(await this.#inOrder(database, waitMs, (leftMs, granted) => this.#begin(database, leftMs, granted))));
+        : attempt(await this.#inOrder(database, waitMs, begin)));
       if (!failure) return result;
       // A restart looks like the daemon's `transaction-limit`, which the callback would exceed again on every try.
-      if (immediate && failure.kind === "not_found") losses++;
-      if (left <= 1 || losses > 1) throw failure;
+      if (left <= 1 || (immediate && failure.kind === "not_found" && losses++)) throw failure;
     }
   }
 
@@ -42,25 +47,16 @@ export class Transactions {
   #inOrder(name, waitMs, start) {
     const key = JSON.stringify(name), queue = this.#queues.get(key) ?? { granted: 0 }, earlier = queue.last;
     const arrived = performance.now(), leftMs = () => Math.max(arrived, queue.granted) + waitMs - performance.now();
-    let timer;
-    const timeout = new Promise(function check(resolve) {
-      if (leftMs() > 0) timer = setTimeout(check, leftMs(), resolve);
-      else resolve();
-    });
-    const done = Promise.race([earlier, timeout]).then(() => {
-      clearTimeout(timer);
+    const waited = new AbortController(), timeout = async () => {
+      while (leftMs() > 0 && !waited.signal.aborted) await pause(leftMs(), waited.signal);
+    };
+    const done = Promise.race([earlier, timeout()]).then(() => {
+      waited.abort();
       return start(Math.max(Math.min(waitMs, LAST_WAIT_MS), Math.round(leftMs())), () => { queue.granted = performance.now(); });
     });
     const last = queue.last = Promise.allSettled([earlier, done]).then(() => queue.last === last && this.#queues.delete(key));
     this.#queues.set(key, queue);
     return done;
-  }
-
-  /** A plain transaction leaves the queue once it has begun. The daemon then sees the next one wait, and can expire this one. */
-  async #begin({ channel, partition }, waitMs, granted) {
-    const { tx } = await this.#client.sql.begin(channel, { partition, wait_ms: waitMs });
-    granted();
-    return tx;
   }
 
   async #attemptLocked(database, waitMs, granted, attempt) {
@@ -86,11 +82,11 @@ export class Transactions {
     const rollback = () => sql.rollback(tx).catch(() => {});  // The daemon expires it anyway.
     const isPlain = !this.#callers.has(tx);
     let loss;  // The transaction has expired, or the daemon has restarted. It runs again, with the lock.
-    let hasFailed = false;  // One of its own statements has ended it, and would do so again.
+    let hasFailed;  // One of its own statements has ended it, and would do so again.
     const isLost = (error) => (error.kind === "not_found" && (isPlain || !hasFailed)) || (isPlain && error.data?.expired);
     const noteLoss = (error) => {
       if (isLost(error) || mayHaveRun(error)) loss = error;
-      else hasFailed ||= error.kind === "timed_out" || Boolean(error.data?.rolled_back);
+      else hasFailed ||= error.kind === "timed_out" || error.data?.rolled_back;
       throw error;
     };
     const exec = async (text, args) => {
@@ -115,10 +111,10 @@ export class Transactions {
       await rollback();  // Ends the transaction if the commit never arrived.
       for (const until = performance.now() + outcomeMs; ; await pause(RETRY_PAUSE_MS)) {
         try {
-          const { committed } = await sql.outcome(channel, tx, { partition, timeout_ms: OUTCOME_POLL_MS });
+          const { committed } = await sql.outcome(channel, tx, { partition });
           return committed ? { result } : { failure: error };
         } catch (outage) {
-          if (!(isUnavailable(outage) || outage.retryable || outage.code === OUTCOME_UNKNOWN) || performance.now() > until) throw error;
+          if (!(isUnavailable(outage) || outage.retryable) || performance.now() > until) throw error;
         }
       }
     }

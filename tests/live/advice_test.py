@@ -53,6 +53,7 @@ COVERED = {
     "sync_stuck": "advice ByFiles.test_missing_nodes_are_reported_until_they_arrive",
     "unconfirmed": "retention Members.test_an_export_carries_the_writes_that_an_old_image_lost",
     "cut_off": "advice ByFiles.test_a_cut_off_write_that_replaced_an_erased_value_is_adopted",
+    "lock_held": "waiting TwoMachines.test_both_report_a_long_held_lock_and_the_advice_ends_it",
     "data_lost": "advice ByFiles.test_the_loss_of_a_compacted_list_is_accepted",
 }
 UNTESTED = {

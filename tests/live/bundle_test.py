@@ -169,9 +169,9 @@ class Bundles(unittest.TestCase):
         script = "require('./server.cjs').use(process.argv[1]).then((seen) => console.log(JSON.stringify(seen)))"
         self.assertEqual(json.loads(self.command("node", "-e", script, self.daemon.socket_path)), EXPECTED)
 
-    def test_the_whole_client_is_under_26_kb(self):
+    def test_the_whole_client_is_under_25_kb(self):
         self.tool("esbuild", "node_modules/ptwop/index.js", "--bundle", "--format=esm", "--minify", "--outfile=whole.js")
-        self.assertLess(len(gzip.compress((self.app / "whole.js").read_bytes())), 26_000)
+        self.assertLess(len(gzip.compress((self.app / "whole.js").read_bytes())), 25_000)
 
     def test_types(self):
         self.tool("tsc", "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "typed.ts")

@@ -72,8 +72,7 @@ class FirstSync(unittest.TestCase):
         for kind in ("kv", "tables"):
             with self.subTest(kind):
                 address = self.c.call("channel.create", name=kind, type=kind, public=True)["address"]
-                self.c.call("channel.grant", channel=kind, id=fixtures.identity(self.a), role="write")
-                wait_until(lambda: self.c.call("channel.info", channel=kind)["root"])  # noqa: B023
+                self.trio.k1.rpc("block/get", arg=fixtures.cid_of(address))  # It blocks until Kubo has the manifest.
                 self.c.stop()
                 self.a.call("channel.join", address=address, name=kind)
                 wait_until(lambda: self.a.call("channel.info", channel=kind)["type"])  # noqa: B023

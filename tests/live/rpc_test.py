@@ -269,7 +269,10 @@ class Methods(OfflineCase):
             ("sql.migrate", "timed_out"): None,
             ("sql.query", "too_large"): {"channel": "sql", "sql": "select 1", "partition": "k" * 1025},
             ("raft.restore", "not_found"): None,  # partitions_test.cpp
-            ("raft.restore", "not_reached"): None,  # advice_test.py
+            ("raft.restore", "not_reached"): None,  # last_copy_test.py
+            ("channel.sync", "not_reached"): None,  # first_sync_test.py
+            ("sql.export", "not_reached"): None,
+            ("sql.unlock", "not_found"): {"channel": "sql"},
             ("system.dismiss", "not_found"): {"backup": str(self.folder / "never")},
             ("raft.status", "not_found"): {"channel": "sql", "partition": "nothing"},
             ("raft.status", "too_large"): {"channel": "sql", "partition": "k" * 1025},
