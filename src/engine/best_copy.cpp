@@ -77,7 +77,7 @@ void Engine::Impl::compare_copies(RaftChannel& channel, const std::vector<Group*
     return std::ranges::none_of(logs, [&](const list::ListId& log) {
       const Group* group = as_raft(&now)->loaded(log);
       return group && group->copies().is_comparing() &&
-             !(until_equal && group->copies().has_equal(group->own_copy()));
+             !(until_equal && group->copies().has_equal());
     });
   };
   await(channel, have_reported, kCompareMs, std::move(then));
@@ -145,7 +145,7 @@ void Engine::check_leaving(const std::string& name, LossDone done) {
     std::optional<Loss> loss;
     if (RaftChannel* raft = as_raft(channel)) {
       for (const Group* group : shared_groups(*raft))
-        if (!loss) loss = group->copies().loss_by_leaving(group->own_copy(), group->voters());
+        if (!loss) loss = group->copies().loss_by_leaving(group->voters());
     } else if (channel && has_only_nodes(*channel, e.world)) {
       const std::string& local_name = channel->view()->name;
       loss = {fmt::format("No other member has received all writes of {}.", local_name),

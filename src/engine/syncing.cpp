@@ -31,6 +31,7 @@ class SyncCheck {
     for (const auto& [key, peer] : replicator.peers()) {
       if (!peer.has_reported()) continue;
       reported_.insert(key);
+      if (peer.is_partial && channel.view()->first_sync) continue;
       has_source |=
           peer.reported_as_member || (membership->manifest().is_public && replicator.wanted() == 0);
     }
@@ -56,11 +57,12 @@ class SyncCheck {
 
 Error not_synced(const Channel& channel) {
   const uint64_t missing = channel.talk().replicator().missing();
-  const std::string why = missing > 0 ? fmt::format("{} nodes are still missing", missing)
-                          : !channel.membership() ? "no other replica has been reached"
-                          : !channel.view()->readable
-                              ? "no grant or key has arrived from an admin"
-                              : "no other member has reported what it holds";
+  const std::string why =
+      missing > 0             ? fmt::format("{} nodes are still missing", missing)
+      : !channel.membership() ? "no other replica has been reached"
+      : !channel.view()->readable
+          ? "no grant or key has arrived; an expired or used invitation brings none"
+          : "no member that has all the data has reported what it holds";
   return fail(Code::not_reached,
               fmt::format("This replica has not caught up with the other members: {}. The sync "
                           "continues. Wait longer, or run ptwopctl doctor.",
@@ -76,7 +78,12 @@ void Engine::Impl::begin_first_sync(const Channel& channel) {
     const RaftChannel* raft = as_raft(&now);
     return !now.view()->first_sync || (check(now) && (!raft || raft->group().leader()));
   };
-  waiters.add_background(channel, may_end, [this, view](const Result<bool>& reached) {
+  const auto should_ask = [](const Channel& now) {
+    const sync::Replicator& replicator = now.talk().replicator();
+    return (now.view()->readable || now.view()->writable) && !replicator.peers().empty() &&
+           replicator.missing() == 0;
+  };
+  waiters.add_background(channel, may_end, should_ask, [this, view](const Result<bool>& reached) {
     if (!reached || !view->first_sync) return;
     finish_sync(view, kFirstBarrierMs, [this, view](const Result<bool>& ended) {
       const Channel* still = channels.at(view->number);

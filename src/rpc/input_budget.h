@@ -45,8 +45,14 @@ class InputBudget : public std::enable_shared_from_this<InputBudget> {
   /// empty Use before it is destroyed.
   bool may_read(Client& client, const Use& use);
 
-  /// Bytes of started requests on all connections, also on closed ones. Sessions update it.
-  const std::shared_ptr<std::atomic<size_t>> started = std::make_shared<std::atomic<size_t>>(0);
+  /// Shared with the sessions, which may outlive the budget.
+  struct State {
+    std::atomic<size_t> started = 0;  ///< Bytes of all requests that have no response yet.
+    /// Requests that wait have used up the budget. Reading then continues, so that a request can
+    /// end their wait, and sessions refuse further large ones that would wait too.
+    bool is_exhausted = false;
+  };
+  const std::shared_ptr<State> state = std::make_shared<State>();
 
  private:
   void stop_waiting(Client& client);
@@ -60,6 +66,7 @@ class InputBudget : public std::enable_shared_from_this<InputBudget> {
   Client* finishing_ = nullptr;  ///< The waiting client that may complete its request.
   /// How long that client has sent nothing, counted in retries so that a busy loop adds no time.
   std::chrono::milliseconds stalled_{};
+  std::chrono::milliseconds full_{};  ///< How long the started requests have filled the budget.
 };
 
 }  // namespace ptwop::rpc

@@ -35,7 +35,7 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
 
   void accept(int fd, const net::Peer& peer) {
     auto connection = std::make_shared<UnixConnection>(
-        loop, fd, peer, SessionPart{dispatcher, stats, pending_of_all, after_tick, budget->started},
+        loop, fd, peer, SessionPart{dispatcher, stats, pending_of_all, after_tick, budget->state},
         budget);
     if (!admit(*connection)) return;
     if (connections.size() >= connections_max) return turn_away(*connection);

@@ -6,7 +6,6 @@
 
 #include "base/json_lazy.h"
 #include "base/json_text.h"
-#include "rpc/input_budget.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -14,8 +13,8 @@ namespace {
 // From here on a batch's answers are handed on while the rest is still under way, so that they need
 // not all be in memory.
 constexpr size_t kStreamBytes = 256 << 10;
-/// While too many requests wait, reading pauses. After this long without a response they may be
-/// waiting for a request that is still unread, so reading resumes and the excess is refused.
+/// While too many requests wait, reading pauses. If they may be waiting for a request that is still
+/// unread, reading resumes after this long without a response, and the excess is refused.
 constexpr uint64_t kStallMs = 500;
 /// Parked requests keep starting until this much is held back for batches, because a batch may be
 /// waiting for them.
@@ -34,11 +33,11 @@ class Session::StartedRequest {
   StartedRequest(std::shared_ptr<Session> session, size_t bytes)
       : session_(std::move(session)), bytes_(bytes) {
     session_->started_bytes_ += bytes_;
-    *session_->part_.started_of_all += bytes_;
+    session_->part_.input->started += bytes_;
   }
   ~StartedRequest() {
     session_->started_bytes_ -= bytes_;
-    *session_->part_.started_of_all -= bytes_;
+    session_->part_.input->started -= bytes_;
   }
   StartedRequest(const StartedRequest&) = delete;
   StartedRequest& operator=(const StartedRequest&) = delete;
@@ -90,7 +89,10 @@ bool Session::crowded() const { return part_.pending_of_all() >= limits::kUnread
 
 bool Session::all_in_flight() const {
   return in_flight_ >= limits::kInFlightMax || large_in_flight_ >= kLargeInFlightMax ||
-         (large_in_flight_ > 0 && crowded()) || (too_many_wait() && stalled_ms_ < kStallMs);
+         (large_in_flight_ > 0 && crowded()) || (too_many_wait() && stalled_ms_ < kStallMs) ||
+         // Requests that end a wait are never refused, but have a bound too.
+         queues_.size() >= 2 * limits::kWaitingMax ||
+         (queues_.parked() > 0 && started_bytes() >= 2 * limits::kWaitingBytesMax);
 }
 
 /// Waiting requests leave part of the InputBudget free, for the requests that end their wait.
@@ -99,7 +101,7 @@ bool Session::too_many_wait() const {
   return queues_.size() >= limits::kWaitingMax ||
          (queues_.size() > 0 && (bytes >= limits::kWaitingBytesMax ||
                                  (bytes > InputBudget::kFreeBytes &&
-                                  *part_.started_of_all >= 2 * limits::kWaitingBytesMax)));
+                                  part_.input->started >= 2 * limits::kWaitingBytesMax)));
 }
 
 bool Session::client_reads() {
@@ -141,16 +143,16 @@ void Session::admit(const json::Value& request, std::string_view source, uint64_
   const auto wait = wait_of(part_.dispatcher.backend(), request);
   if (!wait) return run(request, source, {batch});
   const bool has_place = queues_.has_place(*wait, queues_.large_started() > 0 && crowded());
-  const bool is_exempt = wait->ends_wait && queues_.size() < 2 * limits::kWaitingMax &&
-                         (has_place || started_bytes() < 2 * limits::kWaitingBytesMax);
   const bool is_excess =
       (stalled_ms_ >= kStallMs && too_many_wait()) ||
-      (queues_.size() == 0 && *part_.waiting_sessions >= part_.waiting_sessions_max);
-  if (is_excess && !is_exempt)
+      (queues_.size() == 0 && *part_.waiting_sessions >= part_.waiting_sessions_max) ||
+      (source.size() > kUncountedRequestBytes && part_.input->is_exhausted);
+  if (is_excess && !wait->ends_wait)
     return refuse(request, source, batch,
                   fail(Code::overloaded,
                        "Too many requests are waiting. This one was not run. "
                        "Send it again later."));
+  holds_ = std::max<int64_t>(0, holds_ + wait->holds);
   has_place ? run(request, source, {batch, wait->queue}) : queues_.park(source, batch, *wait);
   schedule_tick();
 }
@@ -201,7 +203,8 @@ void Session::schedule_tick() {
 void Session::tick() {
   tick_scheduled_ = false;
   if (!client_reads()) return schedule_tick();
-  if (too_many_wait()) stalled_ms_ += WaitQueues::kTickMs;
+  if (too_many_wait() && (holds_ > 0 || queues_.waits_for_event()))
+    stalled_ms_ += WaitQueues::kTickMs;
   for (const WaitQueues::Parked& request : queues_.tick())
     refuse(json::outline(request.source), request.source, request.batch,
            {Code::timed_out,

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "net/connection.h"
 #include "rpc/dispatcher.h"
+#include "rpc/input_budget.h"
 #include "rpc/wait_queues.h"
 
 namespace ptwop::rpc {
@@ -23,8 +24,7 @@ struct SessionPart {
   const std::function<size_t()>& pending_of_all;  ///< Sum of pending() over the sessions.
   /// Runs a function on the event loop after WaitQueues::kTickMs.
   std::function<void(std::function<void()>)> after_tick;
-  /// Sum of started_bytes() over the sessions.
-  std::shared_ptr<std::atomic<size_t>> started_of_all = std::make_shared<std::atomic<size_t>>(0);
+  std::shared_ptr<InputBudget::State> input = std::make_shared<InputBudget::State>();
   /// Over HTTP, each waiting session takes a connection, and some must stay free for the requests
   /// that end a wait.
   std::shared_ptr<size_t> waiting_sessions = std::make_shared<size_t>(0);
@@ -35,7 +35,7 @@ struct SessionPart {
 class Session final : public Caller {
  public:
   Session(net::Connection& connection, const SessionPart& part)
-      : connection_(connection), part_(part), queues_(part.started_of_all) {}
+      : connection_(connection), part_(part), queues_({part.input, &part.input->started}) {}
 
   /// Starts parked requests, and continues the last batch. True: another document may be started.
   bool ready();
@@ -107,6 +107,7 @@ class Session final : public Caller {
   net::Connection& connection_;
   SessionPart part_;
   WaitQueues queues_;
+  int64_t holds_ = 0;  ///< At least the number of its open transactions and locks.
   bool tick_scheduled_ = false;
   uint64_t stalled_ms_ = 0;     ///< How long too many requests have waited without any response.
   size_t in_flight_ = 0;        ///< Started requests that are in no queue.

@@ -53,8 +53,13 @@ std::optional<Wait> wait_of(const Backend& backend, const json::Value& request) 
     const json::Value* const given = bound_param(*method, *bound, param);
     return given && given->is(json::Kind::string) ? std::string_view(given->text) : absent;
   };
+  const auto is = [&](std::string_view one) { return method->name == one; };
+  const int holds = is("sql.begin") || is("raft.lock")                            ? 1
+                    : is("sql.commit") || is("sql.rollback") || is("raft.unlock") ? -1
+                                                                                  : 0;
   const auto wait = [&](std::string_view key, bool ends_wait) {
-    return Wait{std::hash<std::string_view>()(key) | 1, patience_ms(*method, *bound), ends_wait};
+    return Wait{std::hash<std::string_view>()(key) | 1, patience_ms(*method, *bound), ends_wait,
+                holds};
   };
   for (const std::string_view handle : {text("tx"), text("cursor"), text("continuation")})
     if (!handle.empty()) return wait(handle, true);
@@ -68,7 +73,7 @@ std::optional<Wait> wait_of(const Backend& backend, const json::Value& request) 
   const engine::ChannelRef channel = backend.directory->find(text("channel"));
   return wait(
       fmt::format("{} {} {}", kind, channel ? channel->number : 0, text("partition", "main")),
-      method->name == "raft.unlock" || method->name == "raft.renew");
+      is("raft.unlock") || is("raft.renew"));
 }
 
 bool WaitQueues::has_place(size_t large_in_queue, const Wait& wait, bool crowded) const {

@@ -23,6 +23,7 @@ struct Wait {
   uint64_t queue = 0;  ///< Never 0.
   uint64_t timeout_ms = 0;
   bool ends_wait = false;  ///< Other requests may be waiting for this one.
+  int holds = 0;           ///< 1 if it begins a transaction or takes a lock, -1 if it ends one.
 };
 
 /// Returns nothing if the request never waits, or is invalid.
@@ -48,6 +49,8 @@ class WaitQueues {
 
   size_t size() const { return parked_ + started_; }
   size_t started() const { return started_; }
+  /// Whether a request waits for an event, such as a change, instead of for its turn.
+  bool waits_for_event() const { return started_ > large_started_; }
   size_t parked() const { return parked_; }
   size_t parked_bytes() const { return bytes_; }
   size_t large_started() const { return large_started_; }

@@ -8,7 +8,7 @@ Error no_tx() {
               "expires after 60 s or, if other writers are waiting, after 5 s in total or 1 s "
               "without a statement. One that changes the schema or more than 1 MiB may take 10 "
               "minutes in total. An IMMEDIATE one lasts until its client is gone, or for the "
-              "daemon's transaction-limit. An admin can end any with sql.unlock.");
+              "daemon's transaction-limit.");
 }
 
 Error as_expired(const Error& error) {

@@ -19,8 +19,9 @@ class DatabaseWriter {
   /// Whether the interactive transaction is open or waiting.
   virtual bool is_using(const std::string& tx) = 0;
   virtual std::optional<LockHolder> lock_holder() = 0;
-  /// Rolls the open transaction back soon. Returns its client, or nothing if none is open.
-  virtual std::optional<std::string> end_transaction() = 0;
+  /// Rolls the open transaction back soon. Returns the task that began it, or nothing if none is
+  /// open.
+  virtual std::optional<SqlTask> end_transaction() = 0;
   virtual std::string migration_error() { return {}; }
   /// See Databases::release_snapshots().
   virtual void release_snapshots() = 0;

@@ -112,6 +112,14 @@ void Databases::run(SqlTask task) {
   std::shared_ptr<DatabaseWriter> writer;
   {
     std::unique_lock lock(mutex_);
+    // Not not_found, after which the clients would run the transaction again.
+    if (ended_.contains(task.tx) &&
+        (task.kind == SqlTask::Kind::exec || task.kind == SqlTask::Kind::commit)) {
+      lock.unlock();
+      return task.done(
+          fail(Code::not_permitted,
+               "An admin has ended this transaction with sql.unlock. Nothing was written."));
+    }
     const auto begun = task.tx.empty() ? begun_.end() : begun_.find(task.tx);
     if (begun != begun_.end()) {
       if (names_other_database(task, *begun->second.first, begun->second.second)) {
@@ -151,6 +159,7 @@ void Databases::forget_oldest_tx() {
     return writer == writers_.end() || !writer->second->is_using(tx);
   });
   begun_.erase(*oldest);  // At least the newest is not in use yet.
+  ended_.erase(*oldest);
   last_begun_.erase(oldest);
 }
 
@@ -183,7 +192,10 @@ std::optional<std::string> Databases::end_transaction(uint32_t channel,
                                                       const std::string& partition) {
   const std::scoped_lock lock(mutex_);
   const auto writer = writers_.find({channel, partition});
-  return writer == writers_.end() ? std::nullopt : writer->second->end_transaction();
+  const auto begin = writer == writers_.end() ? std::nullopt : writer->second->end_transaction();
+  if (!begin) return std::nullopt;
+  ended_.insert(begin->tx);
+  return begin->client;
 }
 
 }  // namespace ptwop::sqldb

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 
 #include "sqldb/callbacks.h"
@@ -49,7 +50,7 @@ class Databases {
   std::string migration_error(uint32_t channel, const std::string& partition);
   /// The holders of a channel's write locks that others have waited for, by partition.
   std::map<std::string, LockHolder> lock_holders(uint32_t channel);
-  /// See DatabaseWriter::end_transaction.
+  /// Rolls the open transaction back, and returns its client. Its later requests fail for good.
   std::optional<std::string> end_transaction(uint32_t channel, const std::string& partition);
 
  private:
@@ -72,6 +73,7 @@ class Databases {
   /// same IDs oldest first, for eviction.
   std::map<std::string, std::pair<engine::ChannelRef, std::string>> begun_;
   std::deque<std::string> last_begun_;
+  std::set<std::string> ended_;  ///< Those of them that end_transaction() has ended.
 };
 
 }  // namespace ptwop::sqldb

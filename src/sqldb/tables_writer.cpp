@@ -80,11 +80,11 @@ std::optional<LockHolder> TablesWriter::lock_holder() {
   return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), task_.has_value()) : std::nullopt;
 }
 
-std::optional<std::string> TablesWriter::end_transaction() {
+std::optional<SqlTask> TablesWriter::end_transaction() {
   const std::scoped_lock lock(mutex_);
   if (!tx_) return std::nullopt;
   tx_->is_ended = true;
-  return tx_->begun_by.client;
+  return tx_->begun_by;
 }
 
 /// See Writer::enqueue(). The caller must hold `mutex_`.

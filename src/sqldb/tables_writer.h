@@ -19,7 +19,7 @@ class TablesWriter final : public DatabaseWriter,
   void add(SqlTask task) override;
   bool is_using(const std::string& tx) override;
   std::optional<LockHolder> lock_holder() override;
-  std::optional<std::string> end_transaction() override;
+  std::optional<SqlTask> end_transaction() override;
   void release_snapshots() override;
 
  private:

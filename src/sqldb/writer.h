@@ -47,7 +47,7 @@ class Writer final : public DatabaseWriter, public std::enable_shared_from_this<
   }
 
   std::optional<LockHolder> lock_holder() override;
-  std::optional<std::string> end_transaction() override;
+  std::optional<SqlTask> end_transaction() override;
   void release_snapshots() override;
 
   void add(SqlTask task) override {

@@ -114,11 +114,11 @@ std::optional<LockHolder> Writer::lock_holder() {
   return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), running_) : lease_.other_holder();
 }
 
-std::optional<std::string> Writer::end_transaction() {
+std::optional<SqlTask> Writer::end_transaction() {
   const std::scoped_lock lock(mutex_);
   if (!tx_) return std::nullopt;
   tx_->is_ended = true;
-  return tx_->begun_by.client;
+  return tx_->begun_by;
 }
 
 /// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must

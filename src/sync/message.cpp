@@ -35,8 +35,9 @@ void write_body(CborWriter& w, const ClockMessage& c) {
     w.unsigned_integer(e.cut);
     if (e.root) w.unsigned_integer(e.root_number).bytes(e.root.bytes());
   }
-  w.key("roots").array(c.roots.size());
+  w.key("roots").array(c.roots.size() + (c.is_partial ? 1 : 0));
   for (const Bytes& root : c.roots) w.bytes(root);
+  if (c.is_partial) w.bytes({});
   Bytes digest;
   for (const uint64_t part : c.digest.value_or(Digest{})) append_be64(digest, part);
   w.key("digest").bytes(c.digest ? digest : Bytes{});
@@ -113,6 +114,8 @@ ClockMessage read_clock(CborReader& r) {
   const size_t roots = r.array();
   if (roots > kRootsMax) r.fail();
   for (size_t i = 0; i < roots && r.ok(); ++i) c.roots.emplace_back(r.bytes());
+  c.is_partial = !c.roots.empty() && c.roots.back().empty();
+  if (c.is_partial) c.roots.pop_back();
   r.expect_key("digest");
   if (const BytesView digest = r.bytes(); digest.size() == kDigestParts * 8) {
     c.digest.emplace();

@@ -50,6 +50,9 @@ struct ClockMessage {
   std::string peer;  ///< The sender's Kubo's peer id if that takes p2p streams; else empty.
   /// Root blocks that `entries` name, for one who holds nothing yet: Kubo takes 40 ms to bring one.
   std::vector<Bytes> roots;
+  /// The sender's first sync has not ended. Released daemons refuse new fields, so this is sent as
+  /// a last, empty root.
+  bool is_partial = false;
 };
 
 struct Range {

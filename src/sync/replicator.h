@@ -39,6 +39,7 @@ struct Peer {
   uint64_t clock_boot = 0, clock_count = 0;  ///< Of its latest clock.
   int64_t wall_lead_ms = 0;  ///< The peer's wall clock minus ours, when its last clock came.
   bool has_manifest = false;
+  bool is_partial = false;  ///< See ClockMessage.
   std::map<list::ListId, ClockEntry> clock;
   /// One bit for each part of the digest whose lists it has all named since our last `ask`.
   uint64_t reported_parts = 0;

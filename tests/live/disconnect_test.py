@@ -37,10 +37,10 @@ class Disconnect(HttpCase):
         held = self.daemon.call("raft.lock", **lock)["token"]
         calls = (CHANGES, WAIT, ("raft.lock", {**lock, "wait_ms": HOUR_MS}), ("query.run", {"sql": ENDLESS, "timeout_ms": 600_000}))
         clients = [self.client(request(*call, id=1)) for call in calls]
-        clients.append(self.client(request(*WAIT, id=1) * 200))  # the daemon stops reading after 64
+        clients.append(self.client(request(*WAIT, id=1) * 1100))  # at most 1,024 may wait
         clients.append(self.client(request(*CHANGES, id=1)))
         clients[-1].shut_down_sending()
-        self.wait_for(in_flight=len(calls) + 64 + 1)
+        self.wait_for(in_flight=len(calls) + 1024 + 1)
         for one in clients:
             one.close()
         self.wait_for(connections=1, in_flight=0, waiters=0)

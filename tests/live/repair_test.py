@@ -233,7 +233,7 @@ class Alone(fixtures.FolderCase):
         self.one.wait_ready()
         self.one.restart()
         self.assertEqual(self.one.refusal("raft.put", channel="raft", key="k", value=1, timeout_ms=100).data["kind"], "no_majority")
-        self.assertIn("ptwopctl raft restore", self.one.ctl("doctor").stdout)
+        self.assertIn("ptwopctl raft restore", " ".join(self.one.ctl("doctor").stdout.split()))
         self.one.call("raft.restore", channel="raft", timeout_ms=1)
         self.assertGreater(self.lock(), token)
 

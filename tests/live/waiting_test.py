@@ -1,6 +1,7 @@
 """Requests that wait: many on one connection, and behind a program that holds the write lock."""
 
 import collections
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -10,7 +11,7 @@ import unittest
 
 import advice
 import fixtures
-from daemon import PATIENCE_S, wait_until
+from daemon import PATIENCE_S, RpcError, wait_until
 from http_case import JSON, HttpCase
 from slow import slow
 
@@ -123,6 +124,27 @@ class OneConnection(Case):
         self.shared.call("sql.commit", tx=tx)
         self.assertEqual(self.shared.outcomes(waiting), {"ok": 9, "overloaded": 3})
 
+    def test_a_bulk_load_behind_another_clients_lock_is_not_refused(self):
+        tx = self.begin()
+        with self.one.connect() as connection:
+            calls = [("sql.exec", {"channel": "sql", "statements": INSERT, "timeout_ms": LONG_MS})] * 1100
+            with concurrent.futures.ThreadPoolExecutor() as threads:
+                load = threads.submit(connection.pipeline, calls, window=len(calls))
+                self.one.refusal("sql.exec", channel="sql", statements=INSERT, timeout_ms=1000)  # Longer than a stall.
+                self.shared.call("sql.commit", tx=tx)
+                self.assertEqual([one for one in load.result() if isinstance(one, RpcError)], [])
+
+    @slow
+    def test_large_waiting_requests_of_many_connections_do_not_hold_up_others(self):
+        tx, large = self.begin(), [{"sql": "INSERT INTO jobs VALUES (length(?))", "args": ["x" * 1_000_000]}]
+        others = [Shared(self.stack.enter_context(self.one.connect())) for _ in range(30)]
+        waiting = [other.send("sql.exec", channel="sql", statements=large, timeout_ms=LONG_MS) for other in others]
+        self.one.call("kv.put", channel="kv", key="k", value="x" * 200_000)
+        self.shared.call("sql.exec", channel="sql", tx=tx, statements=large)
+        self.shared.call("sql.commit", tx=tx)
+        outcomes = sum((other.outcomes([number]) for other, number in zip(others, waiting, strict=True)), collections.Counter())
+        self.assertEqual(set(outcomes), {"ok", "overloaded"})
+
     def test_a_parked_request_keeps_its_timeout(self):
         tx = self.begin()
         patient = [self.insert() for _ in range(4)]
@@ -182,7 +204,7 @@ class LockHolder(Case):
                 waiting = self.insert(channel)
                 self.assertEqual(self.one.call("sql.unlock", channel=channel), {"client": f"process {os.getpid()}"})
                 self.assertEqual(self.shared.outcomes([waiting]), {"ok": 1})
-                self.assertEqual(self.shared.outcomes([self.shared.send("sql.commit", tx=tx)]), {"not_found": 1})
+                self.assertEqual(self.shared.outcomes([self.shared.send("sql.commit", tx=tx)]), {"not_permitted": 1})
 
 
 @slow

@@ -2387,6 +2387,8 @@ std::string Checker::rows(size_t replica) const {
   there.erase('w');  // where others were
   if (there['e'] > expected['c']) return "the meta table knows of channels that are none";
   there.erase('e');  // only where something went
+  if (there['F'] > expected['c']) return "the meta table has a first sync of no channel";
+  there.erase('F');
   there.erase('m');  // only of lists that began anew
   if (there['q'] > expected['l'] || there['o'] > expected['c'])
     return "the meta table has compaction records of lists or channels that do not exist";

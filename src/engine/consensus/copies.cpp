@@ -42,7 +42,8 @@ std::vector<list::PublicKey> Copies::silent() const {
   return out;
 }
 
-void Copies::compare() {
+void Copies::compare(const CopyStatus& own) {
+  compared_ = own;
   for (auto& [id, report] : reports_) report.is_current = false;
   until_ms_ = world_.now_ms() + (world_.ports.has_kubo ? kCompareMs : 0);
   ask_at_ms_ = 0;
@@ -118,17 +119,16 @@ bool Copies::responds(const list::PublicKey& member) const {
   return report != reports_.end() && world_.now_ms() < report->second.at_ms + kRespondsMs;
 }
 
-bool Copies::has_equal(const CopyStatus& own) const {
+bool Copies::has_equal() const {
   return std::ranges::any_of(reports_, [&](const auto& report) {
-    return report.second.is_current && !is_better(own, report.second.copy);
+    return report.second.is_current && !is_better(compared_, report.second.copy);
   });
 }
 
-std::optional<Loss> Copies::loss_by_leaving(const CopyStatus& own,
-                                            const std::vector<list::PublicKey>& voters) const {
+std::optional<Loss> Copies::loss_by_leaving(const std::vector<list::PublicKey>& voters) const {
   const auto may_have_all = [&](const list::PublicKey& id) {
     const auto theirs = of(id);
-    return theirs ? !is_better(own, *theirs)
+    return theirs ? !is_better(compared_, *theirs)
                   : id != world_.me.key() && std::ranges::count(voters, id) > 0;
   };
   if (std::ranges::any_of(readers(), may_have_all) || std::ranges::any_of(voters, may_have_all))

@@ -33,7 +33,7 @@ class Copies : GroupPart {
   /// Returns the other members that may read, and so may have a copy.
   std::vector<list::PublicKey> readers() const;
   /// Begins to ask the readers. Earlier reports stay valid until they are replaced.
-  void compare();
+  void compare(const CopyStatus& own = {});
   /// True until all readers have reported, but for kCompareMs at most.
   bool is_comparing() const;
   /// Repeats the query to the readers that have not reported since `compare`.
@@ -48,11 +48,11 @@ class Copies : GroupPart {
   std::optional<list::PublicKey> better_than(const CopyStatus& own) const;
   /// What a new group that starts from `own` would destroy.
   std::optional<Loss> loss_by_forcing(const CopyStatus& own) const;
-  /// True if a member has reported a copy that is as good as `own`, since `compare`.
-  bool has_equal(const CopyStatus& own) const;
-  /// What would be lost with `own`. A voter that has not reported counts as having a copy.
-  std::optional<Loss> loss_by_leaving(const CopyStatus& own,
-                                      const std::vector<list::PublicKey>& voters) const;
+  /// True if a member has reported a copy that is as good as the one given to `compare`. This
+  /// replica's may have advanced since.
+  bool has_equal() const;
+  /// What would be lost with that copy. A voter that has not reported counts as having it.
+  std::optional<Loss> loss_by_leaving(const std::vector<list::PublicKey>& voters) const;
   /// True if the member has reported within the last seconds.
   bool responds(const list::PublicKey& member) const;
 
@@ -66,6 +66,7 @@ class Copies : GroupPart {
   std::string subject() const;
 
   std::map<list::PublicKey, Report> reports_;
+  CopyStatus compared_;
   uint64_t until_ms_ = 0, ask_at_ms_ = 0;
 };
 

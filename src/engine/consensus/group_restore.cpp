@@ -66,7 +66,7 @@ CopyStatus Group::own_copy() const {
 }
 
 void Group::compare_copies() {
-  copies_.compare();
+  copies_.compare(own_copy());
   wake();
   next_tick_ms_ = 0;
 }

@@ -197,6 +197,7 @@ void MemberChannel::show() {
 
 void MemberChannel::publish() {
   for (Bytes& block : writer_.take_fresh()) core_.talk.announce(std::move(block));
+  core_.talk.set_partial(core_.view->first_sync);
   core_.talk.flush(core_.membership.has_value(), [this](const list::ListId& list) {
     auto root = stored_root(core_.world.ports.store, core_.outbox.items(), core_.number,
                             core_.record.cid, list);

@@ -22,14 +22,15 @@ void Waiters::add(const Channel& channel, Condition holds, uint64_t timeout_ms, 
   waiters_.back().holds = std::move(holds);
 }
 
-void Waiters::add_background(const Channel& channel, Condition holds, Done<bool> done) {
+void Waiters::add_background(const Channel& channel, Condition holds, Condition should_ask,
+                             Done<bool> done) {
   waiters_.push_back({.channel = channel.view()->number,
                       .deadline_ms = UINT64_MAX,
                       .ask_at_ms = world_.now_ms() + kBackgroundAskMs,
                       .done = std::move(done),
                       .ask_again_ms = kBackgroundAskMs,
                       .holds = std::move(holds),
-                      .background = true});
+                      .should_ask = std::move(should_ask)});
 }
 
 Result<bool> Waiters::reached(Waiter& waiter) const {
@@ -55,9 +56,12 @@ void Waiters::check(const std::set<uint32_t>& changed) {
       continue;
     auto all = reached(waiter);
     if (all && !*all && now < waiter.deadline_ms) {
+      if (now >= waiter.ask_at_ms && waiter.is_background() &&
+          !waiter.should_ask(*channels_.at(waiter.channel)))
+        waiter.ask_at_ms = now + kBackgroundAskMs;
       if (now >= waiter.ask_at_ms) {
         waiter.ask_at_ms = now + waiter.ask_again_ms;
-        waiter.ask_again_ms = waiter.background
+        waiter.ask_again_ms = waiter.is_background()
                                   ? std::min(4 * waiter.ask_again_ms, kBackgroundAskMsMax)
                                   : std::min(2 * waiter.ask_again_ms, kAskMsMax);
         Channel& channel = *channels_.at(waiter.channel);

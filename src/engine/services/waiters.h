@@ -24,8 +24,10 @@ class Waiters {
   using Condition = std::function<bool(const Channel&)>;
   void add(const Channel& channel, Condition holds, uint64_t timeout_ms, Done<bool> done,
            std::function<bool()> left = nullptr);
-  /// The same for the daemon itself: the wait has no end, and rarely asks the peers.
-  void add_background(const Channel& channel, Condition holds, Done<bool> done);
+  /// The same for the daemon itself: the wait has no end, and asks the peers rarely, while
+  /// `should_ask`.
+  void add_background(const Channel& channel, Condition holds, Condition should_ask,
+                      Done<bool> done);
   /// Completes the requests whose tokens are reached or whose timeout has expired. Checks only
   /// requests that are new, are due, or belong to a channel in `changed`.
   void check(const std::set<uint32_t>& changed);
@@ -35,7 +37,7 @@ class Waiters {
   /// Monotonic time at which `check` next has work.
   uint64_t due_ms() const;
   size_t count() const {
-    return static_cast<size_t>(std::ranges::count(waiters_, false, &Waiter::background));
+    return static_cast<size_t>(std::ranges::count(waiters_, false, &Waiter::is_background));
   }
 
  private:
@@ -52,7 +54,8 @@ class Waiters {
     bool fresh = true;               ///< True until the first check.
     uint64_t ask_again_ms = kAskMs;  ///< Backoff before the poll after that.
     Condition holds = nullptr;
-    bool background = false;
+    Condition should_ask = nullptr;  ///< Set for a wait in the background.
+    bool is_background() const { return should_ask != nullptr; }
   };
   Result<bool> reached(Waiter& waiter) const;
 

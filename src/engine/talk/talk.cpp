@@ -180,6 +180,8 @@ sync::ClockMessage Talk::clock(bool has_manifest, const sync::Replicator::RootOf
   clock.peer = reach_.lane.own_id();
   clock.ask = std::exchange(ask_due_, false);
   replicator_.fill(clock, world_.now_ms(), root_of);
+  clock.is_partial = is_partial_;
+  if (is_partial_) clock.roots.clear();  // The mark must not exceed their limit.
   return clock;
 }
 

@@ -72,6 +72,7 @@ class Talk {
   /// To whoever hears it.
   void redeem(std::vector<sync::Redeem> claims) { claims_ = std::move(claims); }
 
+  void set_partial(bool is_partial) { is_partial_ = is_partial; }  ///< See sync::ClockMessage.
   /// Sends what may be sent now.
   void flush(bool has_manifest, const sync::Replicator::RootOf& root_of);
   /// Time passed: queues clocks and wants that are due.
@@ -135,6 +136,7 @@ class Talk {
   const std::optional<access::Membership>& membership_;
   Aliases aliases_;
   sync::Replicator replicator_;
+  bool is_partial_ = false;
   std::deque<Bytes> fresh_;
   size_t fresh_bytes_ = 0;
   std::vector<sync::LargeNode> fresh_large_;
