@@ -142,7 +142,8 @@ TEST_CASE_FIXTURE(Streaming, "without pubsub everything does, and members are lo
 
 TEST_CASE_FIXTURE(Streaming, "who does not hear the topic is told over the stream") {
   open(false);
-  run_ms(2'000);
+  for (; !published.empty(); published.pop_back()) engine->on_published(manifest.cid, true);
+  clock("", true);
   CHECK(said<sync::ClockMessage>().size() >= 1);
   CHECK(published.size() >= 1);
 }
