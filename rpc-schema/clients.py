@@ -257,8 +257,8 @@ def typescript(document: dict[str, Any]) -> tuple[str, str]:
     for method in document["methods"]:
         has_key = any(param["name"] == "request" for param in method["params"])
         kind = "read" if method["x-role"] == "read" else "idempotent" if has_key else "write"
-        given = ", ".join(json.dumps(param["name"]) for param in method["params"] if param["required"]).replace('"channel"', "CHANNEL")
-        rows += f"  {json.dumps(method['name'])}: {kind}({given}),\n"
+        required = ", ".join(json.dumps(param["name"]) for param in method["params"] if param["required"]).replace('"channel"', "CHANNEL")
+        rows += f"  {json.dumps(method['name'])}: {kind}({required}),\n"
     kinds = (
         'const CHANNEL = "channel";\n'
         "const write = (...given) => ({ given });\n"
