@@ -273,6 +273,7 @@ class Methods(OfflineCase):
             ("channel.sync", "not_reached"): None,  # first_sync_test.py
             ("sql.export", "not_reached"): None,
             ("sql.unlock", "not_found"): {"channel": "sql"},
+            ("sql.unlock", "too_large"): {"channel": "sql", "partition": "k" * 1025},
             ("system.dismiss", "not_found"): {"backup": str(self.folder / "never")},
             ("raft.status", "not_found"): {"channel": "sql", "partition": "nothing"},
             ("raft.status", "too_large"): {"channel": "sql", "partition": "k" * 1025},
