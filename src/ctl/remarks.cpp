@@ -18,7 +18,7 @@ std::string about_backup(const json::Value& result) {
     for (const json::Value& generation : older->items)
       if (member_true(generation, "damaged"))
         paths += "\n  " + clean(member_text(generation, "path"));
-  const std::string warning = clean(member_text(result, "warning"));
+  std::string warning = clean(member_text(result, "warning"));
   if (paths.empty()) return warning;
   return warning + (warning.empty() ? "" : "\n") +
          "The new backup is intact, but check its disk. These older generations are damaged:" +

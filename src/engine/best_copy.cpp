@@ -102,7 +102,7 @@ void Engine::check_forcing(const GroupRef& of, const std::optional<list::PublicK
       done(best && best == from ? std::nullopt : group.copies().loss_by_forcing(own));
     });
   };
-  const auto fetch = [=, &e](RaftChannel& channel, Group& group) {
+  const auto fetch = [=, &e, done = std::move(done)](RaftChannel& channel, Group& group) {
     const auto theirs = from ? group.copies().of(*from) : CopyStatus();
     if (!theirs) return done(copy_not_fetched(*from));
     if (!is_better(*theirs, group.own_copy())) return conclude({});
@@ -122,7 +122,7 @@ void Engine::check_resuming(const std::string& name, LossDone done) {
   Impl& e = *impl_;
   const auto channel = e.raft_channel(name);
   if (!channel || !e.governed(name)) return done(std::optional<Loss>());  // `set_voter` fails
-  e.compare_copies(**channel, (*channel)->groups_to_resume(), [&e, name, done] {
+  e.compare_copies(**channel, (*channel)->groups_to_resume(), [&e, name, done = std::move(done)] {
     const auto now = e.raft_channel(name);
     if (!now) return done(now.error());
     for (const Group* group : (*now)->groups_to_resume())
@@ -140,7 +140,7 @@ void Engine::check_leaving(const std::string& name, LossDone done) {
       return nullptr;
     return channel->view()->saved_nodes == channel->view()->nodes ? nullptr : &e.touch(*channel);
   };
-  const auto conclude = [&e, at_risk, done] {
+  const auto conclude = [&e, at_risk, done = std::move(done)] {
     Channel* const channel = at_risk();
     std::optional<Loss> loss;
     if (RaftChannel* raft = as_raft(channel)) {

@@ -72,7 +72,7 @@ Error not_synced(const Channel& channel) {
 }  // namespace
 
 void Engine::Impl::begin_first_sync(const Channel& channel) {
-  const ChannelRef view = channel.view();
+  const ChannelRef& view = channel.view();
   view->first_sync = true;
   const auto may_end = [check = SyncCheck(world)](const Channel& now) mutable {
     const RaftChannel* raft = as_raft(&now);

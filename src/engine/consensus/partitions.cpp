@@ -52,7 +52,7 @@ Result<void> Partitions::load() {
         names_[held.home.order] = name;
         return true;
       }));
-  PTWOP_CHECK(damage);
+  if (!damage) return damage;
   for (auto& [name, held] : held_) {  // See Group::begin_anew.
     PTWOP_TRY(const auto resumes,
               world_.ports.store.get(Table::meta, meta_key('R', held.home.number)));
