@@ -18,7 +18,7 @@
 #include "base/spare_file.h"
 #include "engine/engine.h"
 #include "kubo/look.h"
-#include "sqldb/integrity.h"
+#include "sql/common/integrity.h"
 #include "store/salvage.h"
 #include "store/spare_ends.h"
 #include "store/spare_rows.h"

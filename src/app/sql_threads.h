@@ -8,8 +8,8 @@
 #include <memory>
 #include <semaphore>
 
-#include "sql/watchdog.h"
-#include "sqldb/databases.h"
+#include "sql/sqlite/watchdog.h"
+#include "sql/databases/databases.h"
 
 namespace ptwop::app {
 

@@ -158,7 +158,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
   Channel& channel = e.add_channel({.name = std::move(name), .cid = *cid});
   if (ticket) channel.set_ticket(std::move(ticket));
   if (options.carry) {
-    e.world.turn.txn.put(Table::meta, meta_key('F', channel.view()->number), {});
+    e.world.turn.txn.put(Table::meta, meta_key(Meta::first_sync, channel.view()->number), {});
     e.begin_first_sync(channel);
   } else {
     channel.keep_own_lists_only();
@@ -249,9 +249,9 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
     for (const Table table : {Table::nodes, Table::state, Table::index, Table::outbox})
       if (!PTWOP_MUTANT(leave_keeps_nodes) || table != Table::nodes)
         world.turn.txn.erase_prefix(table, channel_prefix(its));
-    for (const char kind : kManyRowKinds)
+    for (const Meta kind : kManyRowKinds)
       world.turn.txn.erase_prefix(Table::meta, meta_key(kind, its));
-    for (const char kind : kSingleRowKinds) world.turn.txn.erase(Table::meta, meta_key(kind, its));
+    for (const Meta kind : kSingleRowKinds) world.turn.txn.erase(Table::meta, meta_key(kind, its));
   }
   world.turn.sync_with_commit();
   e.left.push_back(number);

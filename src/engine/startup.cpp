@@ -10,13 +10,13 @@ namespace ptwop::engine {
 Changes boot_records(World& world) {
   Bytes boot;
   append_be64(boot, world.boot);
-  return {{Change::Kind::put, Table::meta, "b", boot},
-          {Change::Kind::put, Table::meta, "j", world.trusted_clock.save()}};
+  return {{Change::Kind::put, Table::meta, meta_key(Meta::boot), boot},
+          {Change::Kind::put, Table::meta, meta_key(Meta::trusted_clock), world.trusted_clock.save()}};
 }
 
 Result<bool> Engine::open(bool restored) {
   World& world = impl_->world;
-  PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, "b"));
+  PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, meta_key(Meta::boot)));
   // At least 2, so that a purge finds a free stamp below each deletion.
   world.stamp_tail = std::max<uint64_t>(2, 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff));
   // Using the wall clock keeps the boot number increasing even if the data folder is an older copy.
@@ -24,7 +24,7 @@ Result<bool> Engine::open(bool restored) {
   const uint64_t last_boot = boot && boot->size() == 8 ? read_be64(*boot) : 0;
   world.boot = world.wall_ms() > last_boot ? world.wall_ms() : last_boot + world.stamp_tail;
   // Older versions saved no trusted clock, but their boot number is the time of their last start.
-  PTWOP_TRY(const auto clock, world.ports.store.get(Table::meta, "j"));
+  PTWOP_TRY(const auto clock, world.ports.store.get(Table::meta, meta_key(Meta::trusted_clock)));
   world.trusted_clock.load(clock.value_or(Bytes()), last_boot ? last_boot : world.wall_ms());
   if (PTWOP_MUTANT(same_boot)) world.boot = 1;
   // On a full disk the daemon still serves reads. Until the number can be saved, only the clock
@@ -41,7 +41,7 @@ Result<bool> Engine::open(bool restored) {
   }
   impl_->show_channels(false);
   for (const auto& [number, channel] : impl_->channels)
-    if (const auto mark = world.ports.store.get(Table::meta, meta_key('F', number)); mark && *mark)
+    if (const auto mark = world.ports.store.get(Table::meta, meta_key(Meta::first_sync, number)); mark && *mark)
       impl_->begin_first_sync(*channel);
   return !impl_->anew_due;
 }
@@ -50,15 +50,15 @@ Result<bool> Engine::open(bool restored) {
 // state cannot be trusted.
 Result<void> Engine::Impl::load() {
   channels.clear();
-  PTWOP_TRY(const auto next, world.ports.store.get(Table::meta, "n"));
+  PTWOP_TRY(const auto next, world.ports.store.get(Table::meta, meta_key(Meta::next_number)));
   world.next_number = next && next->size() == 4 ? read_be32(*next) : 1;
-  PTWOP_TRY(const auto restored, world.ports.store.get(Table::meta, "v"));
+  PTWOP_TRY(const auto restored, world.ports.store.get(Table::meta, meta_key(Meta::restored)));
   world.restored_ms = restored && restored->size() == 8 ? read_be64(*restored) : 0;
   PTWOP_CHECK(in_kubo.open());
   std::map<uint32_t, ChannelRecord> records;
   Result<void> result;
   PTWOP_CHECK(
-      world.ports.store.scan(Table::meta, "c", "d", false, [&](BytesView key, BytesView value) {
+      scan_meta(world.ports.store, Meta::channel, [&](BytesView key, BytesView value) {
         auto record = decode_channel(value);
         if (key.size() != 5 || !record) {
           result = fail(Code::corrupt,
@@ -99,7 +99,7 @@ void Engine::Impl::begin_anew() {
   world.restored_ms = world.wall_ms();
   Bytes restored;
   append_be64(restored, world.restored_ms);
-  world.turn.txn.put(Table::meta, "v", restored);
+  world.turn.txn.put(Table::meta, meta_key(Meta::restored), restored);
   world.turn.sync_with_commit();
 }
 

@@ -95,7 +95,7 @@ void Engine::Impl::begin_first_sync(const Channel& channel) {
 
 void Engine::Impl::end_first_sync(ChannelView& channel) {
   if (channel.first_sync.exchange(false))
-    world.turn.txn.erase(Table::meta, meta_key('F', channel.number));
+    world.turn.txn.erase(Table::meta, meta_key(Meta::first_sync, channel.number));
 }
 
 /// Continues in the next turn, because a waiter's callback must not use the engine.

@@ -1,6 +1,37 @@
 # What ptwopctl needs too. It does not use SQLite.
-sql_text_dep = declare_dependency(link_with: static_library('sql_text', 'pragmas.cpp', 'tokens.cpp', dependencies: [base_dep]))
+sql_text_dep = declare_dependency(link_with: static_library('sql_text', 'sqlite/pragmas.cpp', 'sqlite/tokens.cpp', dependencies:
+  [base_dep]))
 
-sql_lib = static_library('sql', 'blocks.cpp', 'changed_rows.cpp', 'client_functions.cpp', 'connection.cpp', 'django_functions.cpp', 'django_values.cpp', 'files.cpp', 'free_pages.cpp', 'functions.cpp', 'json_patch.cpp', 'orphans.cpp', 'overlay.cpp', 'plain.cpp', 'regexp.cpp', 'rights.cpp', 'schema_calls.cpp', 'spool.cpp', 'statement.cpp', 'time_zones.cpp', 'watchdog.cpp',
+sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 'sqlite/client_functions.cpp',
+  'sqlite/connection.cpp', 'sqlite/django_functions.cpp', 'sqlite/django_values.cpp', 'sqlite/files.cpp', 'sqlite/free_pages.cpp',
+  'sqlite/functions.cpp', 'sqlite/json_patch.cpp', 'sqlite/orphans.cpp', 'sqlite/overlay.cpp', 'sqlite/plain.cpp',
+  'sqlite/regexp.cpp', 'sqlite/rights.cpp', 'sqlite/schema_calls.cpp', 'sqlite/spool.cpp', 'sqlite/statement.cpp',
+  'sqlite/time_zones.cpp', 'sqlite/watchdog.cpp',
   dependencies: [cctz_dep, ipld_dep, re2_dep, sodium_dep, sqlite_dep, sql_text_dep])
 sql_dep = declare_dependency(link_with: sql_lib, dependencies: [ipld_dep, sql_text_dep])
+
+tables_lib = static_library('tables',
+  'tables/cell.cpp', 'tables/conflicts.cpp', 'tables/conflicts_table.cpp', 'tables/ddl.cpp', 'tables/definition.cpp',
+  'tables/derivation.cpp', 'tables/feed.cpp', 'tables/generated_keys.cpp',
+  'tables/row.cpp', 'tables/row_changes.cpp', 'tables/schema.cpp', 'tables/schema_change.cpp', 'tables/sqlite.cpp',
+  'tables/transaction.cpp', 'tables/view.cpp',
+  cpp_args: '-DSQLITE_ENABLE_PREUPDATE_HOOK',  # sqlite3.h declares its functions only with this.
+  dependencies: [engine_dep, sql_dep, sqlite_dep])
+tables_dep = declare_dependency(link_with: tables_lib, dependencies: [engine_dep, sql_dep])
+
+sqldb_lib = static_library('sqldb',
+  'common/attempts.cpp', 'common/callbacks.cpp', 'partitions/contention.cpp', 'common/cursors.cpp', 'common/database_writer.cpp',
+  'databases/databases.cpp', 'derived/deriver.cpp', 'remote/forwarding.cpp', 'common/integrity.cpp', 'partitions/lease.cpp',
+  'common/migrations.cpp', 'common/pages.cpp', 'databases/readers.cpp', 'remote/remote_cursor.cpp', 'common/rows_now.cpp',
+  'remote/served_rows.cpp', 'partitions/staging.cpp',
+  'common/statements.cpp', 'remote/table_kind.cpp', 'derived/tables_writer.cpp', 'remote/value.cpp', 'partitions/write_lock.cpp',
+  'partitions/writer.cpp', 'partitions/writer_interactive.cpp', 'partitions/writer_proposals.cpp',
+  dependencies: [sqlite_dep, tables_dep])
+sqldb_dep = declare_dependency(link_with: sqldb_lib, dependencies: [tables_dep])
+
+query_lib = static_library('query',
+  'query/channel_table.cpp', 'query/condition.cpp', 'query/key_ranges.cpp', 'query/partition_table.cpp',
+  'query/partitions.cpp', 'query/path_columns.cpp', 'query/query.cpp', 'query/rows.cpp', 'query/sql_text.cpp',
+  'query/view_columns.cpp', 'query/channel_scan.cpp', 'query/lookup.cpp',
+  dependencies: [sqldb_dep, sqlite_dep])
+query_dep = declare_dependency(link_with: query_lib, dependencies: [sqldb_dep])

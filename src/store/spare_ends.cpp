@@ -29,7 +29,7 @@ Bytes slot_of(Bytes key, uint64_t end) {
 }
 
 void note_end(engine::ListEnds& ends, BytesView key, BytesView record) {
-  if (key.size() != 1 + kEndKeyBytes || key[0] != 'l') return;
+  if (key.size() != 1 + kEndKeyBytes || !engine::is_meta(key, engine::Meta::list)) return;
   const auto list = engine::decode_list(record);
   ends[Bytes(key.substr(1))] = list ? list->countable() : 0;
 }
@@ -50,7 +50,7 @@ engine::ListEnds SpareEnds::changed_by(const engine::Changes& changes) {
 void SpareEnds::open(const engine::StoreReader& store) {
   std::optional<engine::ListEnds> ends(std::in_place);
   const auto scanned =
-      store.scan(engine::Table::meta, "l", "m", false, [&](BytesView key, BytesView record) {
+      engine::scan_meta(store, engine::Meta::list, [&](BytesView key, BytesView record) {
         note_end(*ends, key, record);
         return true;
       });

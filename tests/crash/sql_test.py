@@ -10,7 +10,7 @@ in which order they came. At the end a model goes through them in that order: ea
 transaction has to stand between those that ended before it began and those that began after its end, and what was answered as
 not written may not be there. PTWOP_KILLS and PTWOP_SEED choose how often and with which chance.
 
-Run it when you change `sqldb/databases`, `types/sql`, `types/consensus_type`, `sql`.
+Run it when you change `sql/databases/databases`, `types/sql`, `types/consensus_type`, `sql`.
 """
 
 import collections

@@ -14,7 +14,7 @@
 #include "memory_store.h"
 #include "ports.h"
 #include "rpc/server.h"
-#include "sqldb/databases.h"
+#include "sql/databases/databases.h"
 
 namespace ptwop::fuzz {
 

@@ -1,8 +1,8 @@
 // Arbitrary bytes as a table definition and as SQL values from another daemon. Whatever is accepted
 // survives being encoded and decoded again.
 #include "fuzz.h"
-#include "sqldb/table_kind.h"
-#include "sqldb/value.h"
+#include "sql/remote/table_kind.h"
+#include "sql/remote/value.h"
 
 using namespace ptwop;
 

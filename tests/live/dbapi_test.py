@@ -1,6 +1,6 @@
 """A program written for `sqlite3` gets the same results on a `sql` channel. So does SQLAlchemy.
 
-Run it when you change `rpc-schema/`, `sqldb/databases`, `sql`.
+Run it when you change `rpc-schema/`, `sql/databases/databases`, `sql`.
 """
 
 import contextlib

@@ -1,6 +1,6 @@
 """Requests for remote partitions are forwarded, without fetching the partitions. Three daemons with real Kubos.
 
-Run it when you change `engine/consensus/forwarder`, `sqldb/forwarding`, `query/partition_table`.
+Run it when you change `engine/consensus/forwarder`, `sql/remote/forwarding`, `sql/query/partition_table`.
 """
 
 import contextlib

@@ -1,7 +1,7 @@
 """A daemon of release 0.2.0 (b), built from git history, works with current ones: Raft snapshots, and queries that are forwarded to
 a daemon without cursors.
 
-Run it when you change `engine/consensus`, `sqldb/forwarding`.
+Run it when you change `engine/consensus`, `sql/remote/forwarding`.
 """
 
 import contextlib

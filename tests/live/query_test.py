@@ -1,6 +1,6 @@
 """SQL queries can read channels, and can do nothing else.
 
-Run it when you change `query`, `sql/statement`.
+Run it when you change `query`, `sql/sqlite/statement`.
 """
 
 import itertools

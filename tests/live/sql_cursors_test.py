@@ -2,7 +2,7 @@
 
 Results that take several responses come from one execution and snapshot, also in a transaction, in the shell and in a dump.
 
-Run it when you change `sqldb/cursors`, `sqldb/readers`, `sql/spool`, `ctl/sql/shell`, `ctl/sql/dump`.
+Run it when you change `sql/common/cursors`, `sql/databases/readers`, `sql/sqlite/spool`, `ctl/sql/shell`, `ctl/sql/dump`.
 """
 
 import json

@@ -3,7 +3,7 @@
 User-defined functions give the same results as in `sqlite3`, stay out of schemas and other connections, and cannot hold a writer.
 `REGEXP`.
 
-Run it when you change `sql/client_functions`, `sql/schema_calls`, `sql/regexp`, `sqldb/callbacks`, `rpc-schema/python`.
+Run it when you change `sql/sqlite/client_functions`, `sql/sqlite/schema_calls`, `sql/sqlite/regexp`, `sql/common/callbacks`, `rpc-schema/python`.
 """
 
 import re

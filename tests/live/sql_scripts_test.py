@@ -1,6 +1,6 @@
 """Scripts, dumps and Alembic migrations give the same result as with `sqlite3`.
 
-Run it when you change `ctl/sql/shell`, `ctl/sql/dump`, `sql/orphans`.
+Run it when you change `ctl/sql/shell`, `ctl/sql/dump`, `sql/sqlite/orphans`.
 """
 
 import contextlib

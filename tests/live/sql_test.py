@@ -1,6 +1,6 @@
 """`sql` channels: atomic transactions, many writers, SQLite files, and three daemons with real Kubos.
 
-Run it when you change `sql`, `sqldb/databases`, `types/sql`.
+Run it when you change `sql`, `sql/databases/databases`, `types/sql`.
 """
 
 import contextlib

@@ -1435,7 +1435,7 @@ std::set<const list::Node*> Checker::find_orphans(size_t replica, uint32_t numbe
                                                   std::set<Spot>& spots) {
   std::set<const list::Node*> arrived;
   const auto& meta = subjects_[replica].disk->table(engine::Table::meta);
-  const Bytes prefix = engine::meta_key('a', number);
+  const Bytes prefix = engine::meta_key(engine::Meta::copy, number);
   std::set<ipld::Cid> gone = std::exchange(mirror.orphans, {});
   for (auto row = meta.lower_bound(prefix); row != meta.end() && row->first.starts_with(prefix);
        ++row) {
@@ -1574,7 +1574,7 @@ void Checker::on_published(size_t replica, const ipld::Cid& channel, BytesView b
         return fail("durable", name(replica) + " sends a node that it never stored");
       const list::Node& node = it->second.node;
       const Bytes key = engine::node_key(number, node.id, node.number);
-      const Bytes proof = engine::meta_key('f', number, node.id.view());
+      const Bytes proof = engine::meta_key(engine::Meta::fork, number, node.id.view());
       const Bytes* held = disk.find(engine::Table::nodes, key);
       const Bytes* other = disk.find(engine::Table::meta, proof);
       const Bytes* durable = disk.durable(engine::Table::nodes, key);
@@ -1599,7 +1599,7 @@ void Checker::on_published(size_t replica, const ipld::Cid& channel, BytesView b
   } else if (const auto* clock = std::get_if<sync::ClockMessage>(&message->body)) {
     for (const sync::ClockEntry& entry : clock->entries) {
       const auto here = mirror->lists.find(entry.at.list);
-      const Bytes key = engine::meta_key('l', number, entry.at.list.view());
+      const Bytes key = engine::meta_key(engine::Meta::list, number, entry.at.list.view());
       const Bytes* durable = disk.durable(engine::Table::meta, key);
       const auto record = durable ? engine::decode_list(*durable)
                                   : Result<engine::ListRecord>(ptwop::fail(Code::not_found, ""));
@@ -1890,7 +1890,7 @@ void Checker::on_opened(size_t replica, Reopened how) {
     const Bytes prefix = engine::channel_prefix(number);
     const auto& nodes = disk.table(Table::nodes);
     std::vector<Step> steps;
-    const Bytes lists = engine::meta_key('l', number);
+    const Bytes lists = engine::meta_key(engine::Meta::list, number);
     for (auto at = meta.lower_bound(lists); at != meta.end() && at->first.starts_with(lists); ++at)
       if (const auto list = engine::decode_list(at->second))
         take_compacted(replica, mirror, list::ListId::from(BytesView(at->first).substr(5)), *list,

@@ -13,7 +13,7 @@
 #include "../support/replicas.h"
 #include "moments.h"
 #include "random.h"
-#include "sqldb/databases.h"
+#include "sql/databases/databases.h"
 
 namespace ptwop::sim {
 

@@ -7,7 +7,7 @@
 
 #include "../support/replicas.h"
 #include "moments.h"
-#include "sqldb/databases.h"
+#include "sql/databases/databases.h"
 
 namespace ptwop::sim {
 

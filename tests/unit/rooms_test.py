@@ -7,11 +7,11 @@ import unittest
 
 SRC = pathlib.Path(__file__).resolve().parents[2] / "src"
 INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]', re.MULTILINE)
-ROW = re.compile(r"^\| `(\w+)/` \| (\w+|–) \|.*\| ([^|]+) \|$", re.MULTILINE)
-INNER = re.compile(r"^\| `(\w+)/(\w+)/` \|.*\| ([^|]+) \|$", re.MULTILINE)
+ROW = re.compile(r"^\| `([\w/]+)/` \| (\w+|–) \|.*\| ([^|]+) \|$", re.MULTILINE)
+INNER = re.compile(r"^\| `(engine)/(\w+)/` \|.*\| ([^|]+) \|$", re.MULTILINE)
 
 # Which rooms may include what is not ours.
-LIBRARY_HOMES = {"rocksdb/": {"store"}, "curl/": {"net", "kubo"}, "sqlite3.h": {"query", "sql", "sqldb", "tables"}}
+LIBRARY_HOMES = {"rocksdb/": {"store"}, "curl/": {"net", "kubo"}, "sqlite3.h": {"sql/query", "sql/remote", "sql/sqlite", "sql/tables"}}
 # The domain is deterministic: no I/O, no threads, no random source (src/README.md says why).
 DOMAIN_FORBIDDEN = re.compile(r"^(boost/asio|curl/|rocksdb/|systemd/|sys/|unistd\.h|poll\.h|fstream|filesystem|thread|random)")
 
@@ -22,9 +22,15 @@ def table(text):
     rows = ROW.findall(text)
     for room, layer, cell in rows:
         layers[room] = layer
-        listed = [row[0] for row in rows] if cell.strip() == "all" else re.findall(r"`(\w+)`", cell) + ["base"]
+        listed = [row[0] for row in rows] if cell.strip() == "all" else re.findall(r"`([\w/]+)`", cell) + ["base"]
         may_use[room] = set(listed) - {room}
     return layers, may_use
+
+
+def room_of(name):
+    """The module of a file in src/. Each subfolder of sql/ is one."""
+    parts = str(name).split("/")
+    return "/".join(parts[: 2 if parts[0] == "sql" else 1])
 
 
 def reachable(start, successors):
@@ -45,7 +51,7 @@ def includes_of(name):
 def complaints(room, name, text, layers, may_use):
     """What is wrong with the includes of one file."""
     for include in INCLUDE.findall(text):
-        target = include.split("/")[0] if "/" in include else None
+        target = room_of(include) if "/" in include else None
         if target in may_use and target != room and target not in may_use[room]:
             yield f"{name}: {include}: {room} may not use {target}"
         for library, homes in LIBRARY_HOMES.items():
@@ -65,7 +71,7 @@ class Rooms(unittest.TestCase):
                 yield path.relative_to(SRC)
 
     def test_every_room_has_a_row(self):
-        folders = {path.parts[0] for path in self.files()}
+        folders = {room_of(path) for path in self.files()}
         self.assertTrue(folders)
         self.assertEqual(folders - set(self.layers), set())
 
@@ -80,7 +86,7 @@ class Rooms(unittest.TestCase):
     def test_every_listed_room_is_included(self):
         unused = {(room, other) for room, listed in self.may_use.items() if room != "app" for other in listed - {"base"}}
         for path in self.files():
-            unused -= {(path.parts[0], include.split("/")[0]) for include in includes_of(path)}
+            unused -= {(room_of(path), room_of(include)) for include in includes_of(path)}
         self.assertEqual(unused, set())
 
     def test_the_lower_folders_of_the_engine_do_not_include_engine_h(self):
@@ -92,7 +98,7 @@ class Rooms(unittest.TestCase):
         found = []
         for path in self.files():
             text = (SRC / path).read_text()
-            found += complaints(path.parts[0], path, text, self.layers, self.may_use)
+            found += complaints(room_of(path), path, text, self.layers, self.may_use)
         self.assertEqual(found, [], "\n" + "\n".join(found))
 
     def test_rooms_within_a_room(self):

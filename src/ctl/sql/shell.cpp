@@ -19,7 +19,7 @@
 #include "ctl/sql/line_editor.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
-#include "sql/pragmas.h"
+#include "sql/sqlite/pragmas.h"
 
 namespace ptwop::ctl {
 namespace {

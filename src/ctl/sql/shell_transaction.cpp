@@ -7,7 +7,7 @@
 #include "ctl/sql/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
-#include "sql/tokens.h"
+#include "sql/sqlite/tokens.h"
 
 namespace ptwop::ctl {
 

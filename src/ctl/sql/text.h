@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sql/tokens.h"
+#include "sql/sqlite/tokens.h"
 
 namespace ptwop::ctl {
 

@@ -18,7 +18,7 @@ class Archive {
       : store_(store), channel_(channel), of_(of), take_(take) {}
 
   Result<ArchiveDone> read() {
-    PTWOP_TRY(const auto bytes, store_.get(Table::meta, meta_key('c', channel_.number)));
+    PTWOP_TRY(const auto bytes, store_.get(Table::meta, meta_key(Meta::channel, channel_.number)));
     if (!bytes) return channel_left(channel_.name);
     PTWOP_TRY(const ChannelRecord record, decode_channel(*bytes));
     if (record.manifest.empty())
@@ -34,7 +34,7 @@ class Archive {
         if (list.name.control == control && (control || !of_.only || *of_.only == id))
           PTWOP_CHECK(read_list(id, list));
     PTWOP_CHECK(read_orphans());
-    const Bytes cut_off = meta_key('X', channel_.number, of_.only ? of_.only->view() : BytesView());
+    const Bytes cut_off = meta_key(Meta::cut_off, channel_.number, of_.only ? of_.only->view() : BytesView());
     PTWOP_CHECK(each_row(store_, Table::meta, cut_off, [this](BytesView, BytesView item) {
       ++done_.nodes;
       return take_(wrap_orphan(item));
@@ -69,7 +69,7 @@ class Archive {
     if (next > first) ++done_.lists;
     if (!list.cut) return {};
     // The fork's other node, so that whoever reads this knows of it too.
-    PTWOP_TRY(const auto other, store_.get(Table::meta, meta_key('f', channel_.number, id.view())));
+    PTWOP_TRY(const auto other, store_.get(Table::meta, meta_key(Meta::fork, channel_.number, id.view())));
     if (!other) return {};
     ++done_.nodes;
     return take_(*other);
@@ -78,7 +78,7 @@ class Archive {
   /// Returns the error for a node that is not in the store. It may have been erased meanwhile.
   Result<void> fail_for_missing(const list::ListId& id, uint64_t number) const {
     PTWOP_TRY(const auto lists, read_lists(store_, channel_.number));
-    PTWOP_TRY(const auto record, store_.get(Table::meta, meta_key('c', channel_.number)));
+    PTWOP_TRY(const auto record, store_.get(Table::meta, meta_key(Meta::channel, channel_.number)));
     if (!record) return channel_left(channel_.name);
     const auto now = lists.find(id);
     if (now == lists.end() || number <= now->second.compacted.number ||
@@ -93,7 +93,7 @@ class Archive {
 
   Result<void> read_orphans() {
     PTWOP_TRY(const auto keys, Again::orphan_keys(store_, channel_.number));
-    const Bytes prefix = meta_key('a', channel_.number, of_.only ? of_.only->view() : BytesView());
+    const Bytes prefix = meta_key(Meta::copy, channel_.number, of_.only ? of_.only->view() : BytesView());
     for (const Bytes& key : keys) {
       PTWOP_TRY(const auto block, store_.get(Table::meta, key));
       if (!block || !key.starts_with(prefix)) continue;

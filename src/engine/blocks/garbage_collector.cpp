@@ -21,7 +21,7 @@ constexpr unsigned kAttemptsMax = 6;
 constexpr uint64_t kBusyMs = 1'000, kPauseTimes = 100, kPauseMsMin = 10'000;
 
 // Row format: "x" + CID → wall-clock time at which the block was queued (8 bytes).
-Bytes replaced_key(const ipld::Cid& cid) { return "x" + Bytes(cid.bytes()); }
+Bytes replaced_key(const ipld::Cid& cid) { return meta_key(Meta::unlinked_block, cid.bytes()); }
 
 }  // namespace
 
@@ -29,7 +29,7 @@ Result<void> GarbageCollector::open() {
   waiting_.clear();
   due_.clear();
   const uint64_t wall = world_.trusted_ms(), now = world_.now_ms();
-  return world_.ports.store.scan(Table::meta, "x", "y", false, [&](BytesView key, BytesView value) {
+  return scan_meta(world_.ports.store, Meta::unlinked_block, [&](BytesView key, BytesView value) {
     const auto cid = ipld::Cid::from_bytes(key.substr(1));
     if (!cid || value.size() != 8 || removing_.contains(*cid)) return true;
     // If the wall clock was set back, the block's age is unknown and its grace period restarts.

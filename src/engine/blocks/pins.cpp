@@ -60,7 +60,7 @@ Result<PinBlock> read_pin_block(BytesView block) {
 }
 
 Result<ipld::Cid> stored_pin(const StateStore& store, uint32_t channel) {
-  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key('p', channel)));
+  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key(Meta::pins, channel)));
   if (!bytes) return ipld::Cid{};
   PTWOP_TRY(const auto pins, read_record(*bytes));
   return pins.empty() ? ipld::Cid{} : pins.back();
@@ -93,7 +93,7 @@ Result<void> Pins::open() {
   by_due_.clear();
   left_.clear();
   prepared_.clear();
-  return world_.ports.store.scan(Table::meta, "p", "q", false,
+  return scan_meta(world_.ports.store, Meta::pins,
                                  [this](BytesView key, BytesView value) {
                                    auto stored = read_record(value);
                                    if (!stored || key.size() != 5) return true;
@@ -156,7 +156,7 @@ size_t Pins::count() const {
 void Pins::record(uint32_t channel, const Pin& pin) {
   std::vector<ipld::Cid> all = pin.old;
   all.push_back(pin.next);
-  world_.turn.txn.put(Table::meta, meta_key('p', channel), encode_pins(all));
+  world_.turn.txn.put(Table::meta, meta_key(Meta::pins, channel), encode_pins(all));
 }
 
 void Pins::drop(const ipld::Cid& cid) {
@@ -263,7 +263,7 @@ void Pins::release_left() {
     const Pin& pin = pins_.at(channel);
     for (const ipld::Cid& cid : pin.old) drop(cid);
     if (pin.next) drop(pin.next);
-    world_.turn.txn.erase(Table::meta, meta_key('p', channel));
+    world_.turn.txn.erase(Table::meta, meta_key(Meta::pins, channel));
     drop_wish(channel);
     pins_.erase(channel);
   }

@@ -19,7 +19,7 @@ constexpr size_t kLackingMax = 100;
 constexpr unsigned kDepthMax = list::kLevelsMax + 2;
 
 Result<ChannelRecord> channel_record(const StateStore& store, const ChannelView& channel) {
-  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key('c', channel.number)));
+  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key(Meta::channel, channel.number)));
   if (!bytes) return channel_left(channel.name);
   return decode_channel(*bytes);
 }
@@ -28,7 +28,7 @@ Result<ChannelRecord> channel_record(const StateStore& store, const ChannelView&
 Result<std::map<list::ListId, ListRecord>> read_records(const StateStore& store, uint32_t channel,
                                                         std::set<list::ListId>& damaged) {
   std::map<list::ListId, ListRecord> lists;
-  const Bytes prefix = meta_key('l', channel);
+  const Bytes prefix = meta_key(Meta::list, channel);
   PTWOP_CHECK(store.scan(Table::meta, prefix, after_prefix(prefix), false,
                          [&](BytesView key, BytesView value) {
                            if (key.size() != prefix.size() + list::ListId::kSize) return true;
@@ -83,7 +83,7 @@ class Lookup {
   }
 
   Result<std::optional<ListRecord>> read_record(const list::ListId& id) const {
-    PTWOP_TRY(const auto bytes, store_.get(Table::meta, meta_key('l', channel_.number, id.view())));
+    PTWOP_TRY(const auto bytes, store_.get(Table::meta, meta_key(Meta::list, channel_.number, id.view())));
     if (!bytes) return std::optional<ListRecord>();
     PTWOP_TRY(ListRecord record, decode_list(*bytes));
     return std::optional(std::move(record));
@@ -221,7 +221,7 @@ class Lookup {
       PTWOP_TRY(const auto record, read_record(id));
       if (!record || record->cut == 0) return {};
       PTWOP_TRY(const auto proof,
-                store_.get(Table::meta, meta_key('f', channel_.number, id.view())));
+                store_.get(Table::meta, meta_key(Meta::fork, channel_.number, id.view())));
       PTWOP_TRY(const auto held,
                 store_.get(Table::nodes, node_key(channel_.number, id, record->cut)));
       const auto node =

@@ -226,7 +226,7 @@ void Applier::replace(const list::Node& node, std::vector<Bytes> ops,
 }
 
 Result<void> Applier::load() {
-  PTWOP_TRY(const auto until, world_.ports.store.get(Table::meta, meta_key('e', core_.number)));
+  PTWOP_TRY(const auto until, world_.ports.store.get(Table::meta, meta_key(Meta::traceless, core_.number)));
   if (until && until->size() >= 8) traceless_ms_ = read_be64(*until);
   if (until && until->size() == 16) reset_ms_ = read_be64(until->substr(8));
   return {};
@@ -234,7 +234,7 @@ Result<void> Applier::load() {
 
 // The row names the first operation that was not undone. A bitmap of those that stayed follows.
 Result<void> Applier::restore_partly_undone() {
-  const Bytes key = meta_key('d', core_.number);
+  const Bytes key = meta_key(Meta::partly_erased, core_.number);
   PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, key));
   const auto next = row ? types::op_id_from(row->substr(0, types::kOpIdBytes)) : std::nullopt;
   if (!next || !membership_) return {};

@@ -22,7 +22,7 @@ void Applier::save_traceless() {
   Bytes row;
   append_be64(row, traceless_ms_);
   append_be64(row, reset_ms_);
-  turn_.txn.put(Table::meta, meta_key('e', core_.number), row);
+  turn_.txn.put(Table::meta, meta_key(Meta::traceless, core_.number), row);
 }
 
 // After the clock was set back, cursors carry a later time than the present.

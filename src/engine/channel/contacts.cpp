@@ -88,7 +88,7 @@ std::vector<Contacts::Entry> Contacts::read(ipld::CborReader& in) const {
 }
 
 Result<void> Contacts::load() {
-  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key('h', core_.number)));
+  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key(Meta::contacts, core_.number)));
   if (stored) {
     ipld::CborReader in(*stored);
     entries_ = read(in);
@@ -106,7 +106,7 @@ void Contacts::save() {
   });
   ipld::CborWriter out;
   write_entries(out, false);
-  turn_.txn.put(Table::meta, meta_key('h', core_.number), out.take());
+  turn_.txn.put(Table::meta, meta_key(Meta::contacts, core_.number), out.take());
   changed_ = true;
 }
 

@@ -25,11 +25,11 @@ ChannelCore::ChannelCore(const Shared& shared, uint32_t its_number, ChannelRecor
 }
 
 void ChannelCore::save_record() {
-  world.turn.txn.put(Table::meta, meta_key('c', number), encode(record));
+  world.turn.txn.put(Table::meta, meta_key(Meta::channel, number), encode(record));
 }
 
 void ChannelCore::save_marks() {
-  world.turn.txn.put(Table::meta, meta_key('o', number), encode(marks));
+  world.turn.txn.put(Table::meta, meta_key(Meta::retention_marks, number), encode(marks));
 }
 
 void ChannelCore::break_turn(const Error& error) {

@@ -13,7 +13,7 @@ namespace {
 /// Returns an empty record for a list that is unknown here.
 Result<ListRecord> stored_list(const StoreReader& store, uint32_t channel,
                                const list::ListId& list) {
-  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key('l', channel, list.view())));
+  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key(Meta::list, channel, list.view())));
   return bytes ? decode_list(*bytes) : ListRecord{};
 }
 
@@ -76,12 +76,12 @@ Result<uint64_t> History::last(const list::ListId& list, uint64_t number) const 
 }
 
 Result<uint64_t> History::restored_ms() const {
-  PTWOP_TRY(const auto stored, store_->get(Table::meta, "v"));
+  PTWOP_TRY(const auto stored, store_->get(Table::meta, meta_key(Meta::restored)));
   return stored && stored->size() == 8 ? read_be64(*stored) : 0;
 }
 
 Result<uint64_t> History::reset_ms() const {
-  PTWOP_TRY(const auto stored, store_->get(Table::meta, meta_key('e', channel_)));
+  PTWOP_TRY(const auto stored, store_->get(Table::meta, meta_key(Meta::traceless, channel_)));
   return stored && stored->size() == 16 ? read_be64(stored->substr(8)) : 0;
 }
 
@@ -90,7 +90,7 @@ Result<uint64_t> History::reset_ms() const {
 // it or is reset. Applier resets all clients where a copy differs from what they have read.
 Result<bool> History::is_redundant(const list::Node& copy,
                                    const std::optional<list::Node>& held) const {
-  PTWOP_TRY(const auto bytes, store_->get(Table::meta, meta_key('l', channel_, copy.id.view())));
+  PTWOP_TRY(const auto bytes, store_->get(Table::meta, meta_key(Meta::list, channel_, copy.id.view())));
   if (!bytes) return false;
   PTWOP_TRY(const ListRecord list, decode_list(*bytes));
   if (copy.number <= list.compacted.number) return !type_.is_sum();  // Sums replace, not copies.

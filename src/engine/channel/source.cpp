@@ -14,7 +14,7 @@ DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint3
       [channel, store = std::move(store), carriers = CarrierReader()](
           const Place& place, const Epochs& epochs) mutable -> Result<std::optional<list::Node>> {
         PTWOP_TRY(const auto record,
-                  store->get(Table::meta, meta_key('l', channel, place.list.view())));
+                  store->get(Table::meta, meta_key(Meta::list, channel, place.list.view())));
         PTWOP_TRY(const auto block,
                   store->get(Table::nodes, node_key(channel, place.list, place.number)));
         if (record && block) {

@@ -41,11 +41,11 @@ void Stamps::save() {
   Bytes row;
   append_be64(row, stamp_max_);
   row += static_cast<char>(types::StateVersion::current);
-  turn_.txn.put(Table::meta, meta_key('s', core_.number), row);
+  turn_.txn.put(Table::meta, meta_key(Meta::stamps, core_.number), row);
 }
 
 Result<bool> Stamps::load() {
-  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key('s', core_.number)));
+  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key(Meta::stamps, core_.number)));
   const bool known = row && row->size() >= 8;
   version_ = static_cast<types::StateVersion>(row && row->size() == 9 ? row->back() : 0);
   if (known)

@@ -9,6 +9,7 @@
 
 #include "engine/common/cut_off_report.h"
 #include "engine/common/directory.h"
+#include "engine/common/retained.h"
 
 namespace ptwop::engine {
 
@@ -104,7 +105,7 @@ struct RetainedList {
   std::string list;    ///< the list's id, hex
   std::string writer;  ///< did:key
   uint64_t bytes = 0;  ///< On the disk, about.
-  std::string why;     ///< As in channel.info.
+  std::string why;     ///< See retained.h.
 };
 /// A compacted list that never arrived here, and whose copies no member has.
 struct LostList {

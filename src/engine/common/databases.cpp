@@ -18,7 +18,7 @@ Result<Bytes> copy_id(const StoreReader& store, uint32_t channel, const std::str
 }
 
 Change integrity_row(uint32_t channel, const Integrity& checked) {
-  const Bytes key = meta_key('U', channel, checked.partition);
+  const Bytes key = meta_key(Meta::corrupt_database, channel, checked.partition);
   if (checked.fault.empty()) return {Change::Kind::erase, Table::meta, key, {}};
   ipld::CborWriter row;
   row.array(2).bytes(checked.copy).bytes(checked.fault);
@@ -28,7 +28,7 @@ Change integrity_row(uint32_t channel, const Integrity& checked) {
 Result<std::map<std::string, std::string>> corrupt_databases(const StoreReader& store,
                                                              uint32_t channel) {
   std::map<std::string, std::string> faults;
-  const Bytes prefix = meta_key('U', channel);
+  const Bytes prefix = meta_key(Meta::corrupt_database, channel);
   const auto add = [&](BytesView key, BytesView row) -> Result<void> {
     const std::string partition(key.substr(prefix.size()));
     ipld::CborReader in(row);
@@ -44,12 +44,12 @@ Result<std::map<std::string, std::string>> corrupt_databases(const StoreReader& 
 }
 
 Bytes kept_database_key(uint32_t channel, uint32_t state) {
-  return meta_key('B', channel, channel_prefix(state));
+  return meta_key(Meta::kept_database, channel, channel_prefix(state));
 }
 
 Result<std::map<uint32_t, std::string>> kept_databases(const StoreReader& store, uint32_t channel) {
   std::map<uint32_t, std::string> kept;
-  const Bytes prefix = meta_key('B', channel);
+  const Bytes prefix = meta_key(Meta::kept_database, channel);
   PTWOP_CHECK(each_row(store, Table::meta, prefix, [&](BytesView key, BytesView partition) {
     if (key.size() == prefix.size() + kNumberBytes)
       kept.emplace(read_be32(key.substr(prefix.size())), partition);

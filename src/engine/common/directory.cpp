@@ -43,7 +43,7 @@ void Directory::remove(const ChannelRef& channel) {
 
 Result<bool> has_channels(const StateStore& store) {
   bool found = false;
-  PTWOP_CHECK(store.scan(Table::meta, "c", "d", false, [&](BytesView, BytesView) {
+  PTWOP_CHECK(scan_meta(store, Meta::channel, [&](BytesView, BytesView) {
     found = true;
     return false;
   }));
@@ -86,7 +86,7 @@ void StateView::omit_gone(const types::Type& type, uint64_t now_ms,
 }
 
 Result<void> check_joined(const StoreReader& store, uint32_t channel, ReadMode mode) {
-  PTWOP_TRY(const auto record, store.get(Table::meta, meta_key('c', channel), mode));
+  PTWOP_TRY(const auto record, store.get(Table::meta, meta_key(Meta::channel, channel), mode));
   if (record) return {};
   return fail(Code::no_channel, "this replica left the channel during the request");
 }
@@ -119,7 +119,7 @@ Result<void> LatestState::scan(types::Space space, BytesView from, BytesView unt
 
 Result<std::optional<uint32_t>> partition_number(const StoreReader& store, uint32_t channel,
                                                  std::string_view partition) {
-  PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key('t', channel, partition)));
+  PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key(Meta::partition, channel, partition)));
   if (!stored) return std::optional<uint32_t>();
   PTWOP_TRY(const PartitionRecord record, decode_partition(*stored));
   return std::optional(record.state);
@@ -127,7 +127,7 @@ Result<std::optional<uint32_t>> partition_number(const StoreReader& store, uint3
 
 Result<std::vector<std::string>> partitions_held(const StoreReader& store, uint32_t channel) {
   std::vector<std::string> out;
-  const Bytes prefix = meta_key('t', channel);
+  const Bytes prefix = meta_key(Meta::partition, channel);
   PTWOP_CHECK(
       store.scan(Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
         if (key.size() > prefix.size()) out.emplace_back(key.substr(prefix.size()));

@@ -109,7 +109,7 @@ Result<ListRecord> decode_list(BytesView bytes) {
 
 Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel) {
   std::map<list::ListId, ListRecord> lists;
-  const Bytes prefix = meta_key('l', channel);
+  const Bytes prefix = meta_key(Meta::list, channel);
   Result<void> decoded;
   PTWOP_CHECK(store.scan(
       Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView value) {
@@ -205,13 +205,13 @@ Result<LossRecord> decode_loss(BytesView bytes) {
 Result<bool> has_loss_records(const StoreReader& store) {
   bool none = true;
   PTWOP_CHECK(
-      store.scan(Table::meta, "L", "M", false, [&](BytesView, BytesView) { return none = false; }));
+      scan_meta(store, Meta::loss, [&](BytesView, BytesView) { return none = false; }));
   return !none;
 }
 
 Result<uint64_t> last_accepted_loss_ms(const StoreReader& store) {
   uint64_t last_ms = 0;
-  PTWOP_CHECK(store.scan(Table::meta, "N", "O", false, [&](BytesView, BytesView row) {
+  PTWOP_CHECK(scan_meta(store, Meta::loss_accepted, [&](BytesView, BytesView row) {
     if (row.size() == sizeof last_ms) last_ms = std::max(last_ms, read_be64(row));
     return true;
   }));
@@ -252,7 +252,7 @@ Result<RequestRecord> decode_request(BytesView bytes) {
 }
 
 Bytes request_key(uint32_t channel, std::string_view request) {
-  return meta_key('r', channel, BytesView(ipld::sha256(request)).substr(0, 16));
+  return meta_key(Meta::request, channel, BytesView(ipld::sha256(request)).substr(0, 16));
 }
 
 Bytes channel_prefix(uint32_t channel) {
@@ -273,8 +273,12 @@ Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number) {
   return key;
 }
 
-Bytes meta_key(char kind, uint32_t channel, BytesView rest) {
-  Bytes key(1, kind);
+Result<void> scan_meta(const StoreReader& store, Meta kind, const types::Visit& visit) {
+  return store.scan(Table::meta, meta_key(kind), after_prefix(meta_key(kind)), false, visit);
+}
+
+Bytes meta_key(Meta kind, uint32_t channel, BytesView rest) {
+  Bytes key = meta_key(kind);
   append_be32(key, channel);
   key += rest;
   return key;

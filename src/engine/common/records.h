@@ -8,65 +8,7 @@
 //           channel "D" …                     → a derived database (derived.h)
 //   outbox  channel list                      → what Kubo has of this list: its newest root, and
 //                                               what stands in it (blocks/outbox.cpp)
-//   meta    "O" channel                       → nothing: it was joined with carry=false
-//           "F" channel                       → nothing: its first sync has not ended
-//           "L" channel                       → LossRecord
-//           "N" channel                       → when the operator last accepted a loss (wall)
-//           "B" channel state                 → the partition of a kept database (databases.h)
-//           "U" channel partition             → why its database is corrupt (databases.h)
-//           "R" number                        → nothing: see Group::begin_anew
-//           "D" channel list number(8)        → a detached node (repair/recovery.h); an orphan has
-//                                               the longer key that it had under "a"
-//           "S" channel row                   → the row's hash, and a write that salvages its value
-//           "C" channel operation ID          → a claim (compaction/claims.h)
-//           "K" channel operation ID          → the erased copies of that operation's node
-//           "G" channel entry ID              → an operation that was dated by a guess. Without an
-//                                               ID, the correction in progress (channel/redating.h)
-//           "H" channel ~time(8) list         → the tags of its nodes (compaction/summed_nodes.h)
-//           "V" channel list                  → when it was erased without all of its copies
-//           "X" channel list number(8) tag(8) → a cut-off node (rescue/cut_off_item.h)
-//           "Y" the same                      → how that node ended (CutOffNodes::End)
-//           "A" channel writer key            → when a cut-off write was re-appended automatically
-//           "c" channel                       → ChannelRecord
-//           "l" channel list                  → ListRecord
-//           "f" channel list                  → the other node of the lowest fork known
-//           "a" channel list number(8) time(8) digest(32) list number(8)
-//                                             → a node's block: the node that the latter two name
-//                                               wrote it again (lists/again.h). Of an excerpt
-//                                               its rank (40) stands before the digest. If that
-//                                               carrier is in a side list, only the node's index
-//                                               in it (4 bytes)
-//           "d" channel                       → only from older versions: a partly erased node
-//                                               (Applier::restore_partly_undone)
-//           "e" channel                       → what others saw until then (wall, 8 bytes) may have
-//                                               gone without a trace; then History::reset_ms
-//           "g" channel                       → what is decided of one order (consensus/group.cpp)
-//           "h" channel                       → its members' addresses (channel/contacts.h)
-//           "i" number                        → the descriptor of a group's kept snapshot
-//           "i" number CID                    → the size of its chunk (4 bytes). The chunk is in
-//                                               `nodes` (consensus/kept_snapshot.h)
-//           "k" channel key                   → what a group wrote that was replaced meanwhile, as
-//                                               in `state`; empty: it was deleted
-//           "m" channel list                  → up to where a list that began anew had been
-//                                               compacted (8 bytes)
-//           "o" channel                       → RetentionMarks
-//           "p" channel                       → CIDs of the blocks that may be pinned, newest last
-//           "q" channel list                  → ScanRecord
-//           "r" channel sha256(request)[0:16] → RequestRecord
-//           "s" channel                       → the last stamp that an operation carries (8 bytes),
-//                                               and the state's version (1 byte)
-//           "t" channel partition             → PartitionRecord
-//           "u" number state                  → nothing: a state that is still coming; "r": one
-//                                               that a snapshot has replaced
-//           "v"                               → when it last came from a backup (wall, 8 bytes)
-//           "w" identity                      → where its Kubo was (talk/lane.cpp)
-//           "y" number                        → a group's clock (consensus/group_clock.cpp)
-//           "z" channel                       → the last version that its Raft group may have seen
-//                                               before it lost its state (8 bytes)
-//           "j"                               → the trusted clock (turn/trusted_clock.cpp)
-//           "x" block                         → since when nothing links it
-//           (blocks/garbage_collector.cpp) "b" → boot counter (8 bytes)      "n" → the next number
-//           (4 bytes)
+//   meta    see meta_rows.h
 #pragma once
 #include <algorithm>
 #include <map>
@@ -76,6 +18,7 @@
 #include "engine/common/done.h"
 #include "engine/common/ports.h"
 #include "list/node.h"
+#include "engine/common/meta_rows.h"
 
 namespace ptwop::engine {
 
@@ -91,9 +34,6 @@ struct KeptKey {
 inline constexpr size_t kPieceBytes = 1 << 20;
 
 inline constexpr size_t kNumberBytes = 4;
-/// The kinds of rows in `meta` that go with their channel: one row each, or many.
-inline constexpr std::string_view kSingleRowKinds = "FLNORcdeghosyz",
-                                  kManyRowKinds = "ABCDGHKSUVXYaiklfmqrtu";
 
 /// Returns the id under which a Raft log is stored, in place of a list id. By default that is the
 /// channel's main log.
@@ -200,11 +140,10 @@ Result<RequestRecord> decode_request(BytesView bytes);
 Bytes channel_prefix(uint32_t channel);
 Bytes list_prefix(uint32_t channel, const list::ListId& list);
 Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number);
-Bytes meta_key(char kind, uint32_t channel, BytesView rest = {});
 /// The key of the RequestRecord for an idempotency key.
 Bytes request_key(uint32_t channel, std::string_view request);
 inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
-  return meta_key('q', channel, list.view());
+  return meta_key(Meta::scan, channel, list.view());
 }
 
 /// The first key after all that start with `prefix`; empty when there is none.

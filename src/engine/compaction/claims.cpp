@@ -74,7 +74,7 @@ Result<NodeClaims> decode_claims(BytesView bytes) {
 }
 
 Bytes Claims::key(const types::OpId& id) const {
-  return meta_key('C', core_.number, types::op_id_bytes(id));
+  return meta_key(Meta::claim, core_.number, types::op_id_bytes(id));
 }
 
 Result<NodeClaims> Claims::of(const list::Node& node) const {
@@ -152,7 +152,7 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
 }
 
 Bytes Claims::copies_key(const list::Node& node) const {
-  return meta_key('K', core_.number, types::op_id_bytes(id_in(node, 0)));
+  return meta_key(Meta::erased_copies, core_.number, types::op_id_bytes(id_in(node, 0)));
 }
 
 // A revocation cuts off a writer's later copies first, so its first one is enough.

@@ -85,9 +85,9 @@ Result<void> Compactor::scan(Job& job) {
   const auto done = job.scan ? job.scan->advance(throttle_) : job.totals->advance(throttle_);
   if (!done && done.error().code != Code::no_read_key) return done.error();
   if (job.totals && job.totals->size() > access::kSumsMax) {
-    finish("many_keys");
+    finish(retained::kManyKeys);
   } else if (!done || (job.totals && job.totals->has_carrier())) {
-    finish("unread");
+    finish(retained::kUnread);
   } else if (*done && job.scan) {
     return decide(job);
   } else if (*done) {
@@ -146,11 +146,11 @@ std::string_view Compactor::excerpt_obstacle(const Job& job) const {
   for (const auto& [key, peer] : replicator.peers()) {
     if (peer.release < sync::since::kCompaction && core_.is_member(key) &&
         !replicator.peer_has(key, job.end) && !PTWOP_MUTANT(excerpts_beside_older))
-      return "older_member";
+      return retained::kOlderMember;
     admin_responded |= peer.last_seen_ms >= job.asked_ms && membership_->is_admin(key);
   }
-  if (!admin_responded) return "admin_away";
-  return !is_admin() && (replicator.missing() > 0 || applier_.behind()) ? "pending" : "";
+  if (!admin_responded) return retained::kAdminAway;
+  return !is_admin() && (replicator.missing() > 0 || applier_.behind()) ? retained::kPending : "";
 }
 
 template <class T, class Make>
@@ -218,7 +218,7 @@ Result<void> Compactor::write_copies(Job& job) {
   for (const list::At& at : wanted) {
     PTWOP_TRY(const auto carriers, again_.writers(at));
     if (std::ranges::any_of(carriers, is_new)) continue;
-    finish("unsigned");  // The writer leaves out a node without a valid signature of its own.
+    finish(retained::kUnsigned);  // The writer leaves out a node without a valid signature of its own.
     return {};
   }
   if (PTWOP_MUTANT(no_tombstone)) found.tombstones.clear();
@@ -300,7 +300,7 @@ void Compactor::finish(std::string_view why) {
   ScanRecord& scans = job_->scans;
   if (job_->pass == Pass::sweep) scans.interval_ms = 0;
   if (job_->pass != Pass::space) scans.swept_ms = job_->window.since_ms;
-  const uint64_t most_ms = why == "admin_away" ? kAdminRetryMsMax : period_ms(*membership_) / 4;
+  const uint64_t most_ms = why == retained::kAdminAway ? kAdminRetryMsMax : period_ms(*membership_) / 4;
   scans.interval_ms = std::clamp(2 * scans.interval_ms, kRescanMsMin, most_ms);
   scans.next_ms = world_.trusted_ms() + scans.interval_ms;
   scans.number = job_->end.position.number;

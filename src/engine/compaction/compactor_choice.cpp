@@ -103,9 +103,9 @@ bool Compactor::is_admin_away() const {
 }
 
 std::string_view Compactor::obstacle(const ListRecord& list) const {
-  if (eraser_.pending().any_in_future()) return "future_compaction";
-  if (is_admin_away()) return "admin_away";
-  return membership_->readable() && list.applied.number < list.countable() ? "unread" : "";
+  if (eraser_.pending().any_in_future()) return retained::kFutureCompaction;
+  if (is_admin_away()) return retained::kAdminAway;
+  return membership_->readable() && list.applied.number < list.countable() ? retained::kUnread : "";
 }
 
 std::optional<Compactor::Pass> Compactor::due_pass(const list::ListId& id, const ListRecord& list,
@@ -148,7 +148,7 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
     // An admin compacts a list again if the copies of an earlier compaction do not arrive.
     if (const auto pending = eraser_.obstacle(id);
         pending &&
-        (!is_admin() || *pending != "copies_missing" || world_.trusted_ms() < scans.next_ms))
+        (!is_admin() || *pending != retained::kCopiesMissing || world_.trusted_ms() < scans.next_ms))
       continue;
     Job job{{id, list.applied}, list, *pass, std::move(scans)};
     if (!next || order(job) < order(*next)) next = std::move(job);
@@ -193,7 +193,7 @@ std::vector<RetainedList> Compactor::staying() const {
       out.push_back({hex(id.view()), access::did_from(writer), bytes, std::string(why)});
   };
   for (const auto& [id, size] : again_.orphan_sizes())
-    add(id, size.writer, size.bytes, "unconfirmed");
+    add(id, size.writer, size.bytes, retained::kUnconfirmed);
   const bool forgets = membership_->kept().forgets();
   const uint64_t purge_ms = last_purge_ms(*membership_, world_.trusted_ms());
   const bool may_have_dead_data =
@@ -211,16 +211,16 @@ std::vector<RetainedList> Compactor::staying() const {
       why = *pending;
     } else if (list.time >> 16 < purge_ms || (forgets && is_over(id, list, window_ms()))) {
       if (list.cut || list.limit < list.held.number)
-        why = list.cut ? "fork" : "revoked";
+        why = list.cut ? retained::kFork : retained::kRevoked;
       else if (const std::string_view other = obstacle(list);
-               !other.empty() && (may_have_dead_data || other == "unread"))
+               !other.empty() && (may_have_dead_data || other == retained::kUnread))
         why = other;
     }
     if (!why.empty()) add(id, list.name.writer, lists_.stored_bytes(id), why);
   }
   // Writes that exist only here matter more than space.
   std::ranges::sort(out, std::greater(), [](const RetainedList& list) {
-    return std::pair(list.why == "unconfirmed", list.bytes);
+    return std::pair(list.why == retained::kUnconfirmed, list.bytes);
   });
   if (out.size() > kStayingMax) out.resize(kStayingMax);
   return out;

@@ -16,7 +16,6 @@ namespace {
 constexpr uint64_t kFollowersMs = 2 * limits::kFutureMs;
 constexpr uint64_t kRecheckMs = 1'000, kJumpRecheckMs = 5'000;
 constexpr size_t kListCost = 4;  ///< For the throttle, in operations.
-constexpr std::string_view kUnconfirmed = "unconfirmed";
 
 }  // namespace
 
@@ -91,7 +90,7 @@ std::optional<std::string_view> Eraser::obstacle(const list::ListId& id) const {
   const bool ready = std::ranges::any_of(pending_.all(), [&](const Entry& entry) {
     return entry.list == id && is_ready(entry, covered);
   });
-  return ready ? "" : "copies_missing";
+  return ready ? "" : retained::kCopiesMissing;
 }
 
 Result<void> Eraser::erase_ready() {
@@ -196,7 +195,7 @@ Result<bool> Eraser::erase_list(const Job& job) {
   if (core_.is_sum()) {
     const uint64_t proven = job.has_end ? op.number : std::min(job.proven, op.number - 1);
     PTWOP_TRY(const Sums::Progress progress, sums_.replace(op, id, proven, throttle_));
-    if (progress == Sums::Progress::differs) stalls_[id] = {"sum_differs"};
+    if (progress == Sums::Progress::differs) stalls_[id] = {retained::kSumDiffers};
     if (progress != Sums::Progress::done) return false;
   } else if (list) {
     PTWOP_TRY(const bool done, erase_proven(job, *list));
@@ -231,7 +230,7 @@ Result<bool> Eraser::erase_unproven(const Job& job, ListState& state) {
     }
     PTWOP_TRY(const bool done,
               retire(job, list, node, false, [&] { lists_.drop_from(state, node, time_before); }));
-    if (!done) stalls_[node.id] = {kUnconfirmed, node.number, job.proven + 1};
+    if (!done) stalls_[node.id] = {retained::kUnconfirmed, node.number, job.proven + 1};
     if (!done) return false;
   }
   return true;
@@ -246,7 +245,7 @@ Result<bool> Eraser::erase_proven(const Job& job, ListState& state) {
     PTWOP_TRY(const list::Node node, lists_.node(job.entry.list, list.compacted.number + 1));
     PTWOP_TRY(const bool done,
               retire(job, list, node, true, [&] { lists_.drop_first(state, node); }));
-    if (!done) stalls_[node.id] = {kUnconfirmed, node.number, last};
+    if (!done) stalls_[node.id] = {retained::kUnconfirmed, node.number, last};
     if (!done) return false;
   }
   return true;
@@ -300,7 +299,7 @@ void Eraser::note_skipped(const Job& job) {
 std::vector<list::ListId> Eraser::unconfirmed_lists() const {
   std::vector<list::ListId> out;
   for (const auto& [id, stall] : stalls_)
-    if (stall.why == kUnconfirmed) out.push_back(id);
+    if (stall.why == retained::kUnconfirmed) out.push_back(id);
   return out;
 }
 

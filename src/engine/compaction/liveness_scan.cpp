@@ -80,7 +80,7 @@ void LivenessScan::keep_hiding_deletions() {
     }
     surviving_rows_.insert(deletion.rows.begin(), deletion.rows.end());
     if (result_.copies.emplace(part, deletion.size).second) result_.remaining += deletion.size;
-    if (deletion.frees_values && result_.lingering.empty()) result_.lingering = "pending";
+    if (deletion.frees_values && result_.lingering.empty()) result_.lingering = retained::kPending;
   }
 }
 
@@ -100,7 +100,7 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
   PTWOP_TRY(const bool applied, can_judge(node));
   if (!applied) {
     // It may hold dead values once the larger form of the node is erased.
-    if (result_.lingering.empty()) result_.lingering = "pending";
+    if (result_.lingering.empty()) result_.lingering = retained::kPending;
     copy_whole(node, SIZE_MAX);
     return true;
   }
@@ -126,7 +126,7 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
       if (!named) verdict.fate = Fate::needed;
     }
     if (PTWOP_MUTANT(compacts_too_much)) verdict.fate = Fate::dead;
-    if (verdict.fate == Fate::needed && verdict.has_dead_value) result_.lingering = "pending";
+    if (verdict.fate == Fate::needed && verdict.has_dead_value) result_.lingering = retained::kPending;
     if (verdict.fate == Fate::needed || verdict.fate == Fate::reduced)
       findings_.excerpt.needed.push_back(index);
     if (verdict.fate == Fate::needed) continue;
@@ -181,7 +181,7 @@ Result<void> LivenessScan::conclude(const Applier::Part& part) {
   if (const ListState* list = lists_.find(node.id); list && list->record.cut &&
                                                     node.number >= list->record.cut &&
                                                     !PTWOP_MUTANT(fork_copies_go)) {
-    note_survivors(part.ops, "fork");
+    note_survivors(part.ops, retained::kFork);
     copy_whole(node, SIZE_MAX);
     return {};
   }
@@ -219,7 +219,7 @@ Result<void> LivenessScan::conclude(const Applier::Part& part) {
   }
   // Only one excerpt would apply in its place. If that one lacks something, no other helps.
   const bool can_shrink = !next && node.excerpt != 1 && !findings_.dead.empty();
-  note_survivors(part.ops, can_shrink ? "writer_away" : "pending");
+  note_survivors(part.ops, can_shrink ? retained::kWriterAway : retained::kPending);
   PTWOP_TRY(const bool copied, use_carrier(node));
   if (copied) return {};
   const size_t least = can_shrink ? excerpt_size(part, findings_.excerpt) : SIZE_MAX;

@@ -172,12 +172,12 @@ void PendingCompactions::note_lost(const Entry& entry) {
             {{"channel", core_.view->address}, {"list", hex(entry.list.view())}});
   Bytes time;
   append_be64(time, world_.wall_ms());
-  turn_.txn.put(Table::meta, meta_key('V', core_.number, entry.list.view()), time);
+  turn_.txn.put(Table::meta, meta_key(Meta::lost_list, core_.number, entry.list.view()), time);
 }
 
 std::vector<LostList> PendingCompactions::lost() const {
   std::vector<LostList> out;
-  const Bytes prefix = meta_key('V', core_.number);
+  const Bytes prefix = meta_key(Meta::lost_list, core_.number);
   // The store reports its own read errors.
   (void)turn_.txn.scan(
       Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView time) {

@@ -50,7 +50,7 @@ bool SummedNodes::is_last_to_ask(const list::ListId& id) const {
 }
 
 Bytes SummedNodes::key(const list::ListId& id, const access::CompactOp& op) const {
-  Bytes out = meta_key('H', core_.number);
+  Bytes out = meta_key(Meta::summed_tags, core_.number);
   append_be64(out, ~op.time);
   return out.append(id.view());
 }
@@ -66,7 +66,7 @@ Result<void> SummedNodes::record(const list::ListId& id, const access::CompactOp
   for (const uint32_t tag : tags) append_be32(row, tag);
   size_t bytes = row.size();
   std::vector<Bytes> oldest;
-  const Bytes all = meta_key('H', core_.number);
+  const Bytes all = meta_key(Meta::summed_tags, core_.number);
   PTWOP_CHECK(turn_.txn.scan(Table::meta, all, after_prefix(all), false,
                              [&](BytesView other, BytesView its_tags) {
                                if (bytes >= kRecordedBytesMax) oldest.emplace_back(other);

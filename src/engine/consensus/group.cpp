@@ -71,7 +71,7 @@ void Group::save() {
   const GroupRecord record{
       core.persistent(), std::move(members),        core.committed(), core.log().last_time_ms(),
       core.log().base(), state_machine_.position(), core.lost_log()};
-  turn_.txn.put(Table::meta, meta_key('g', home_.number), encode(record));
+  turn_.txn.put(Table::meta, meta_key(Meta::group, home_.number), encode(record));
 }
 
 void Group::hand_over(const list::PublicKey& next) {
@@ -88,7 +88,7 @@ Result<void> Group::load() {
   raft::Config start{
       .me = world_.me.key(), .persistent = {}, .members = {}, .applied = 0, .log = raft::Log()};
   start.seed = read_be64(world_.ports.entropy.bytes(8));
-  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key('g', home_.number)));
+  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key(Meta::group, home_.number)));
   start.lost_log = true;  // without stored state: this identity may have been a voter before
   if (stored) {
     PTWOP_TRY(const GroupRecord record, decode_group(*stored));
@@ -103,7 +103,7 @@ Result<void> Group::load() {
   PTWOP_CHECK(clock_.load(*raft_));
   PTWOP_CHECK(load_forgotten_version());
   if (is_sole_voter() && can_store()) raft_->campaign();
-  PTWOP_TRY(const auto resumes, world_.ports.store.get(Table::meta, meta_key('R', home_.number)));
+  PTWOP_TRY(const auto resumes, world_.ports.store.get(Table::meta, meta_key(Meta::resumes, home_.number)));
   resumes_by_itself_ = resumes.has_value();
   if (awaits_resume() && membership_) copies_.compare();
   PTWOP_CHECK(transfer_.load());

@@ -34,7 +34,7 @@ Result<GroupRecord> decode_group(BytesView bytes) {
 }
 
 Result<GroupRecord> read_group(const StoreReader& store, uint32_t number) {
-  PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key('g', number)));
+  PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key(Meta::group, number)));
   if (!stored) return fail(Code::corrupt, "a partition's Raft state is missing");
   return decode_group(*stored);
 }
@@ -42,7 +42,7 @@ Result<GroupRecord> read_group(const StoreReader& store, uint32_t number) {
 Result<std::map<std::string, GroupHome>> read_group_homes(const StoreReader& store,
                                                           uint32_t channel, const ipld::Cid& cid) {
   std::map<std::string, GroupHome> homes{{"", {channel, channel, raft_log_id(cid)}}};
-  const Bytes prefix = meta_key('t', channel);
+  const Bytes prefix = meta_key(Meta::partition, channel);
   const auto add = [&](BytesView key, BytesView value) -> Result<void> {
     const std::string name(key.substr(prefix.size()));
     PTWOP_TRY(const PartitionRecord row, decode_partition(value));

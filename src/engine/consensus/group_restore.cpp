@@ -50,7 +50,7 @@ bool Group::awaits_resume() const {
 
 void Group::set_resumes_by_itself(bool resumes) {
   if (std::exchange(resumes_by_itself_, resumes) == resumes) return;
-  const Bytes key = meta_key('R', home_.number);
+  const Bytes key = meta_key(Meta::resumes, home_.number);
   resumes ? turn_.txn.put(Table::meta, key, {}) : turn_.txn.erase(Table::meta, key);
   turn_.sync_with_commit();
 }
@@ -167,7 +167,7 @@ bool Group::handle_earlier_restore(const raft::Message& message) {
 }
 
 Result<void> Group::load_forgotten_version() {
-  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key('z', home_.number)));
+  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key(Meta::forgotten_version, home_.number)));
   if (stored && stored->size() != 8) return fail(Code::corrupt, "the Raft state is corrupt");
   forgotten_version_ = stored ? read_be64(*stored) : 0;
   return {};
@@ -186,7 +186,7 @@ void Group::track_forgotten_version() {
   }
   Bytes row;
   append_be64(row, forgotten_version_);
-  turn_.txn.put(Table::meta, meta_key('z', home_.number), std::move(row));
+  turn_.txn.put(Table::meta, meta_key(Meta::forgotten_version, home_.number), std::move(row));
 }
 
 }  // namespace ptwop::engine

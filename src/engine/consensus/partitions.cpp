@@ -32,7 +32,7 @@ bool Partitions::lists_me(const types::Placement& placement) const {
 }
 
 Result<void> Partitions::load() {
-  const Bytes prefix = meta_key('t', core_.number);
+  const Bytes prefix = meta_key(Meta::partition, core_.number);
   Result<void> damage;
   PTWOP_CHECK(world_.ports.store.scan(
       Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView value) {
@@ -55,7 +55,7 @@ Result<void> Partitions::load() {
   if (!damage) return damage;
   for (auto& [name, held] : held_) {  // See Group::begin_anew.
     PTWOP_TRY(const auto resumes,
-              world_.ports.store.get(Table::meta, meta_key('R', held.home.number)));
+              world_.ports.store.get(Table::meta, meta_key(Meta::resumes, held.home.number)));
     if (resumes) PTWOP_CHECK(wake(held));
   }
   return {};
@@ -78,7 +78,7 @@ Partitions::Held& Partitions::hold(const std::string& name, const types::Placeme
 
 void Partitions::save(const std::string& name, Held& held) {
   held.stored = held.home.state;
-  turn_.txn.put(Table::meta, meta_key('t', core_.number, name),
+  turn_.txn.put(Table::meta, meta_key(Meta::partition, core_.number, name),
                 encode(PartitionRecord{held.home.number, held.home.state, held.made}));
 }
 
@@ -118,9 +118,9 @@ void Partitions::drop(const std::string& name, bool keeps_database) {
       turn_.txn.erase_prefix(table, channel_prefix(number));
   }
   const uint32_t number = held->second.home.number;
-  for (const char kind : {'R', 'g', 'y'}) turn_.txn.erase(Table::meta, meta_key(kind, number));
-  for (const char kind : {'i', 'u'}) turn_.txn.erase_prefix(Table::meta, meta_key(kind, number));
-  turn_.txn.erase(Table::meta, meta_key('t', core_.number, name));
+  for (const Meta kind : {Meta::resumes, Meta::group, Meta::group_clock}) turn_.txn.erase(Table::meta, meta_key(kind, number));
+  for (const Meta kind : {Meta::kept_snapshot, Meta::spare_state}) turn_.txn.erase_prefix(Table::meta, meta_key(kind, number));
+  turn_.txn.erase(Table::meta, meta_key(Meta::partition, core_.number, name));
   turn_.sync_with_commit();
   names_.erase(held->second.home.order);
   awake_.erase(name);

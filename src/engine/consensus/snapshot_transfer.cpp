@@ -70,12 +70,12 @@ void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Out
 Bytes SnapshotTransfer::marker_key(uint32_t number) const {
   Bytes rest;
   append_be32(rest, number);
-  return meta_key('u', home_.number, rest);
+  return meta_key(Meta::spare_state, home_.number, rest);
 }
 
 Result<void> SnapshotTransfer::load() {
   PTWOP_CHECK(kept_.load());
-  const Bytes prefix = meta_key('u', home_.number);
+  const Bytes prefix = meta_key(Meta::spare_state, home_.number);
   return world_.ports.store.scan(Table::meta, prefix, after_prefix(prefix), false,
                                  [&](BytesView key, BytesView value) {
                                    interrupted_ |= value != kReplacedMarker;
@@ -229,7 +229,7 @@ void SnapshotTransfer::save_discarded(uint64_t applied) {
       incoming_->comparison.next(state_now(), ChannelState(turn_.txn, incoming_->number));
   if (!discarded) return core_.break_turn(discarded.error());
   for (const auto& [key, entry] : *discarded)
-    turn_.txn.put(Table::meta, meta_key('k', home_.number, key), entry);
+    turn_.txn.put(Table::meta, meta_key(Meta::discarded_write, home_.number, key), entry);
   incoming_->discarded += discarded->size();
   incoming_->progressed = true;
   incoming_->until_ms = world_.now_ms() + kSnapshotMs;
@@ -240,7 +240,7 @@ Result<DiscardedWrites> SnapshotTransfer::discarded_writes(const std::string& af
   DiscardedWrites out;
   size_t bytes = 0;
   Result<void> damage;
-  const Bytes prefix = meta_key('k', home_.number);
+  const Bytes prefix = meta_key(Meta::discarded_write, home_.number);
   PTWOP_CHECK(world_.ports.store.scan(Table::meta, prefix + after, after_prefix(prefix), false,
                                       [&](BytesView row, BytesView stored) {
                                         std::string key(row.substr(prefix.size()));

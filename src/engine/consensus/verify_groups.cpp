@@ -10,7 +10,7 @@ namespace ptwop::engine {
 namespace {
 
 Result<void> check_log(const StoreReader& store, const GroupHome& home) {
-  PTWOP_TRY(const auto row, store.get(Table::meta, meta_key('g', home.number)));
+  PTWOP_TRY(const auto row, store.get(Table::meta, meta_key(Meta::group, home.number)));
   if (!row) return {};  // No leader has contacted this replica yet.
   PTWOP_TRY(const GroupRecord group, decode_group(*row));
   for (uint64_t index = group.base.index + 1; index <= group.committed; ++index) {

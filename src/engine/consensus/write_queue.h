@@ -1,6 +1,6 @@
 // The leader's queue for a group's write lease, which one daemon holds at a time, in the order of
 // the requests. It exists only in memory, and starts empty in each term. The lease is advisory: it
-// avoids conflicts (sqldb/README.md), and correctness never depends on it.
+// avoids conflicts (sql/partitions/README.md), and correctness never depends on it.
 #pragma once
 #include <deque>
 #include <vector>

@@ -5,7 +5,6 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr char kKind = 'a';
 
 constexpr size_t kCidHeadBytes = 4;  // the same in all of our CIDs; the digest follows
 constexpr size_t kDigestBytes = 32;
@@ -13,7 +12,7 @@ constexpr size_t kDigestBytes = 32;
 const Bytes kNobody(list::ListId::kSize + 8, '\0');
 
 list::ListId list_in(BytesView key) {
-  return list::ListId::from(key.substr(meta_key(kKind, 0).size()));
+  return list::ListId::from(key.substr(meta_key(Meta::copy, 0).size()));
 }
 
 }  // namespace
@@ -29,7 +28,7 @@ bool Again::is_key_of(BytesView key, const ipld::Cid& cid) {
 }
 
 Bytes Again::place_key(uint32_t channel, const Place& place) {
-  Bytes key = meta_key(kKind, channel, place.list.view());
+  Bytes key = meta_key(Meta::copy, channel, place.list.view());
   append_be64(key, place.number);
   append_be64(key, PTWOP_MUTANT(again_by_number) ? 0 : place.time);
   return key;
@@ -39,7 +38,7 @@ Result<void> Again::load() {
   lists_.clear();
   carried_.clear();
   orphans_.clear();
-  const Bytes prefix = meta_key(kKind, channel_);
+  const Bytes prefix = meta_key(Meta::copy, channel_);
   return world_.ports.store.scan(
       Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView block) {
         if (key.size() < prefix.size() + list::ListId::kSize + kNobody.size()) return true;
@@ -60,12 +59,12 @@ std::vector<list::ListId> Again::carried_by(const list::ListId& list) const {
   return out;
 }
 
-Bytes Again::prefix() const { return meta_key(kKind, channel_); }
+Bytes Again::prefix() const { return meta_key(Meta::copy, channel_); }
 
 Result<void> Again::refresh(const list::ListId& list) {
   if (!any(list)) return {};
   bool none = true;
-  const Bytes prefix = meta_key(kKind, channel_, list.view());
+  const Bytes prefix = meta_key(Meta::copy, channel_, list.view());
   PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
                                    [&](BytesView, BytesView) { return none = false; }));
   if (none) lists_.erase(list);
@@ -120,7 +119,7 @@ Result<std::vector<access::Repeated>> Again::orphans(Bytes& cursor, size_t bytes
 }
 
 Result<std::vector<access::Repeated>> Again::orphans(const list::ListId& list) const {
-  Bytes cursor = meta_key(kKind, channel_, list.view());
+  Bytes cursor = meta_key(Meta::copy, channel_, list.view());
   const auto first = orphans_.lower_bound(cursor);
   if (first == orphans_.end() || list_in(first->first) != list)
     return std::vector<access::Repeated>();
@@ -138,7 +137,7 @@ std::map<list::ListId, Again::OrphanSize> Again::orphan_sizes() const {
 
 Result<std::vector<Bytes>> Again::orphan_keys(const StoreReader& store, uint32_t channel) {
   std::vector<Bytes> keys;
-  const Bytes prefix = meta_key(kKind, channel);
+  const Bytes prefix = meta_key(Meta::copy, channel);
   PTWOP_CHECK(
       store.scan(Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
         if (key.ends_with(kNobody)) keys.emplace_back(key);
@@ -172,7 +171,7 @@ Result<std::optional<list::At>> Again::writer(const Place& place) const {
 Result<std::vector<list::At>> Again::writers(const list::At& at) const {
   std::vector<list::At> found;
   if (!any(at.list)) return found;
-  Bytes prefix = meta_key(kKind, channel_, at.list.view());
+  Bytes prefix = meta_key(Meta::copy, channel_, at.list.view());
   append_be64(prefix, at.position.number);
   PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
                                    [&](BytesView key, BytesView) {
@@ -207,19 +206,19 @@ Result<std::optional<list::Node>> Again::node(const list::At& at) const {
 
 Result<void> Again::each(const list::ListId& list,
                          const std::function<void(list::Node)>& use) const {
-  return each_under(meta_key(kKind, channel_, list.view()), list, use);
+  return each_under(meta_key(Meta::copy, channel_, list.view()), list, use);
 }
 
 Result<void> Again::each(const list::ListId& list, uint64_t number,
                          const std::function<void(list::Node)>& use) const {
-  Bytes prefix = meta_key(kKind, channel_, list.view());
+  Bytes prefix = meta_key(Meta::copy, channel_, list.view());
   append_be64(prefix, number);
   return each_under(prefix, list, use);
 }
 
 Result<bool> Again::is_control(const list::ListId& list) const {
   bool control = false;
-  const Bytes prefix = meta_key(kKind, channel_, list.view());
+  const Bytes prefix = meta_key(Meta::copy, channel_, list.view());
   PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
                                    [&](BytesView, BytesView value) {
                                      const auto node = list::decode_copy(value);

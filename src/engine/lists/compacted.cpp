@@ -48,7 +48,7 @@ void Lists::take_compacted(const access::CompactOp& op, const access::Membership
   if (counts && record.applied.number <= op.number) record.applied = op.last();
   if (record.cut && (record.cut <= op.number || !has_tail)) {
     record.cut = 0;
-    world_.turn.txn.erase(Table::meta, meta_key('f', channel_, id.view()));
+    world_.turn.txn.erase(Table::meta, meta_key(Meta::fork, channel_, id.view()));
     unapplied_.insert(id);
     events_.grown.insert(id);
   }
@@ -74,11 +74,11 @@ void Lists::forget(const list::ListId& id, bool copied) {
     number = std::max(number, lists_.at(id).record.compacted.number);
     Bytes row;
     append_be64(row, number);
-    world_.turn.txn.put(Table::meta, meta_key('m', channel_, id.view()), row);
+    world_.turn.txn.put(Table::meta, meta_key(Meta::restarted_list, channel_, id.view()), row);
   }
   const Bytes nodes = channel_prefix(channel_) + Bytes(id.view());
   world_.turn.txn.erase_prefix(Table::nodes, nodes);
-  for (const char kind : {'l', 'f', 'q'})
+  for (const Meta kind : {Meta::list, Meta::fork, Meta::scan})
     world_.turn.txn.erase(Table::meta, meta_key(kind, channel_, id.view()));
   lists_.erase(id);
   present_.erase(id);

@@ -33,7 +33,7 @@ Result<void> Lists::load() {
     if (state.record.applied.number < state.record.countable()) unapplied_.insert(id);
     if (!state.record.is_gone()) present_.insert(id);
   }
-  const Bytes anew = meta_key('m', channel_);
+  const Bytes anew = meta_key(Meta::restarted_list, channel_);
   return world_.ports.store.scan(Table::meta, anew, after_prefix(anew), false,
                                  [&](BytesView key, BytesView number) {
                                    const BytesView id = key.substr(anew.size());
@@ -413,7 +413,7 @@ void Lists::fork(ListState& state, const Arrived& other) {
   note_changed(node.id);
   (void)tell(node.id, state);  // what cannot be read now is told at the next start
   to_pack_.try_emplace(node.id, UINT64_MAX);
-  world_.turn.txn.put(Table::meta, meta_key('f', channel_, node.id.view()), other.block);
+  world_.turn.txn.put(Table::meta, meta_key(Meta::fork, channel_, node.id.view()), other.block);
   if (!PTWOP_MUTANT(promise_unsynced))
     world_.turn.sync_before_sending();  // others are given it as the proof
   events_.cut.insert(node.id);
@@ -446,7 +446,7 @@ Result<std::vector<Bytes>> Lists::range(const sync::Range& range, size_t bytes_m
   if (const uint64_t cut = held->second.cut;
       cut && !PTWOP_MUTANT(proof_kept_back) && range.from <= cut && cut <= range.to) {
     PTWOP_TRY(const auto other,
-              world_.turn.txn.get(Table::meta, meta_key('f', channel_, range.list.view())));
+              world_.turn.txn.get(Table::meta, meta_key(Meta::fork, channel_, range.list.view())));
     if (other) out.push_back(*other);
   }
   return out;
@@ -518,7 +518,7 @@ std::vector<std::pair<list::ListId, uint64_t>> Lists::take_packable(
 void Lists::save() {
   for (const list::ListId& id : dirty_) {
     const ListRecord& record = lists_.at(id).record;
-    world_.turn.txn.put(Table::meta, meta_key('l', channel_, id.view()), encode(record));
+    world_.turn.txn.put(Table::meta, meta_key(Meta::list, channel_, id.view()), encode(record));
     if (record.is_gone() && present_.erase(id)) std::ranges::fill(gone_nodes_, std::nullopt);
   }
   dirty_.clear();

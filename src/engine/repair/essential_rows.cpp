@@ -6,7 +6,7 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr std::string_view kEssentialKinds = "cOht";
+constexpr std::array kEssentialKinds{Meta::channel, Meta::own_lists_only, Meta::contacts, Meta::partition};
 
 bool is_control_record(BytesView value) {
   const auto list = decode_list(value);
@@ -17,7 +17,7 @@ bool is_control_record(BytesView value) {
 
 Result<std::set<uint32_t>> stored_channels(const StoreReader& store) {
   std::set<uint32_t> numbers;
-  PTWOP_CHECK(store.scan(Table::meta, "c", "d", false, [&](BytesView key, BytesView) {
+  PTWOP_CHECK(scan_meta(store, Meta::channel, [&](BytesView key, BytesView) {
     if (key.size() == 1 + kNumberBytes) numbers.insert(read_be32(key.substr(1)));
     return true;
   }));
@@ -42,7 +42,7 @@ Result<Changes> essential_rows(const StateStore& store, uint32_t channel) {
       return {};
     });
   };
-  for (const char kind : kEssentialKinds) {
+  for (const Meta kind : kEssentialKinds) {
     PTWOP_CHECK(add(Table::meta, meta_key(kind, channel)));
     if (rows.empty()) return rows;
   }
@@ -62,8 +62,8 @@ std::set<uint32_t> channels_with_new_essentials(const Changes& changes) {
     if (change.table == Table::index &&
         std::ranges::count(types::kDocIndexSettings, key.substr(kNumberBytes)) > 0)
       channels.insert(read_be32(key));
-    if (change.table == Table::meta && (std::ranges::count(kEssentialKinds, key[0]) > 0 ||
-                                        (key[0] == 'l' && is_control_record(change.value))))
+    if (change.table == Table::meta && (std::ranges::count(kEssentialKinds, Meta{key[0]}) > 0 ||
+                                        (is_meta(key, Meta::list) && is_control_record(change.value))))
       channels.insert(read_be32(key.substr(1)));
   }
   return channels;

@@ -17,16 +17,16 @@ constexpr size_t kRowHashBytes = 32;
 }  // namespace
 
 Result<void> Recovery::load() {
-  PTWOP_TRY(const auto accepted, world_.ports.store.get(Table::meta, meta_key('N', core_.number)));
+  PTWOP_TRY(const auto accepted, world_.ports.store.get(Table::meta, meta_key(Meta::loss_accepted, core_.number)));
   if (accepted && accepted->size() == sizeof accepted_ms_) accepted_ms_ = read_be64(*accepted);
-  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key('L', core_.number)));
+  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key(Meta::loss, core_.number)));
   if (!row) return {};
   PTWOP_TRY(loss_, decode_loss(*row));
   has_detached_ = busy_ = true;
   return {};
 }
 
-void Recovery::save() { turn_.txn.put(Table::meta, meta_key('L', core_.number), encode(*loss_)); }
+void Recovery::save() { turn_.txn.put(Table::meta, meta_key(Meta::loss, core_.number), encode(*loss_)); }
 
 void Recovery::advance() {
   if (!loss_ || applier_.behind() || turn_.broken) return;
@@ -43,8 +43,8 @@ Result<void> Recovery::step() {
   }
   if (busy_ || (!loss_->accepted && (loss_->uncertain || missing_nodes() > 0))) return {};
   loss_.reset();
-  turn_.txn.erase(Table::meta, meta_key('L', core_.number));
-  for (const char kind : {'D', 'S'})
+  turn_.txn.erase(Table::meta, meta_key(Meta::loss, core_.number));
+  for (const Meta kind : {Meta::detached, Meta::salvage})
     turn_.txn.erase_prefix(Table::meta, meta_key(kind, core_.number));
   return {};
 }
@@ -65,11 +65,11 @@ void Recovery::accept_loss() {
 void Recovery::accept_lost_lists() {
   Bytes row;
   append_be64(row, accepted_ms_ = world_.wall_ms());
-  turn_.txn.put(Table::meta, meta_key('N', core_.number), std::move(row));
+  turn_.txn.put(Table::meta, meta_key(Meta::loss_accepted, core_.number), std::move(row));
   turn_.sync_with_commit();
 }
 
-Result<std::vector<std::pair<Bytes, Bytes>>> Recovery::first_rows(char kind) const {
+Result<std::vector<std::pair<Bytes, Bytes>>> Recovery::first_rows(Meta kind) const {
   std::vector<std::pair<Bytes, Bytes>> rows;
   size_t bytes = 0;
   const Bytes prefix = meta_key(kind, core_.number);
@@ -86,12 +86,12 @@ Result<std::vector<std::pair<Bytes, Bytes>>> Recovery::first_rows(char kind) con
 Result<bool> Recovery::adopt_detached() {
   const list::PublicKey& me = world_.me.key();
   if (!membership_->readable() && !membership_->sends(me)) return false;
-  PTWOP_TRY(auto rows, first_rows('D'));
+  PTWOP_TRY(auto rows, first_rows(Meta::detached));
   std::vector<access::Repeated> own;
   for (auto& [key, block] : rows) {
     turn_.txn.erase(Table::meta, key);
     PTWOP_TRY(list::Node node, list::decode_copy(block));
-    const bool is_orphan = key != 'D' + node_key(core_.number, node.id, node.number);
+    const bool is_orphan = key != meta_key(Meta::detached, node_key(core_.number, node.id, node.number));
     if (!is_orphan && (membership_->is_compacted(node.at()) || !membership_->may_write(me) ||
                        !core_.may_reappend(node) || node.list.control))
       continue;
@@ -123,7 +123,7 @@ Result<bool> Recovery::save_lost_values(const types::StateReader& old, Bytes& fr
               types::restate_row(*core_.type(), old, applier_.state(), row, world_.wall_ms()));
     if (!op.empty()) {
       PTWOP_TRY(const Bytes hash, hash_of_row(row));
-      turn_.txn.put(Table::meta, meta_key('S', core_.number, row), hash + op);
+      turn_.txn.put(Table::meta, meta_key(Meta::salvage, core_.number, row), hash + op);
       ++loss_->saved_values;
     }
     from = row + '\0';
@@ -146,7 +146,7 @@ Result<bool> Recovery::write_saved_values() {
       log::warn("engine", "cannot write a salvaged value again",
                 {{"channel", name}, {"why", written.error().message}});
   };
-  PTWOP_TRY(const auto rows, first_rows('S'));
+  PTWOP_TRY(const auto rows, first_rows(Meta::salvage));
   for (const auto& [key, value] : rows) {
     turn_.txn.erase(Table::meta, key);
     PTWOP_TRY(const Bytes hash, hash_of_row(key.substr(1 + kNumberBytes)));

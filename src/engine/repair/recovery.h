@@ -42,7 +42,7 @@ class Recovery : ChannelPart {
   /// These two return true if rows are left.
   Result<bool> adopt_detached();
   Result<bool> write_saved_values();
-  Result<std::vector<std::pair<Bytes, Bytes>>> first_rows(char kind) const;
+  Result<std::vector<std::pair<Bytes, Bytes>>> first_rows(Meta kind) const;
   Result<Bytes> hash_of_row(BytesView row) const;
   Result<void> step();
   void save();

@@ -30,7 +30,7 @@ Result<std::vector<RepairedChannel>> RowRepair::run() {
     if (touched) repaired.push_back(std::move(channels[i]));
   }
   PTWOP_CHECK(erase_unowned());
-  if (!repaired.empty()) PTWOP_CHECK(rows_.put(Table::meta, "v", time_row(world_.wall_ms())));
+  if (!repaired.empty()) PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::restored), time_row(world_.wall_ms())));
   PTWOP_CHECK(rows_.flush());
   return repaired;
 }
@@ -38,7 +38,7 @@ Result<std::vector<RepairedChannel>> RowRepair::run() {
 Result<void> RowRepair::restore_spare_rows() {
   for (const Change& row : input_.spare_rows) {
     // After lost commits, a partition's record could name a state that is lost with them.
-    const bool is_partition = row.table == Table::meta && row.key.starts_with('t');
+    const bool is_partition = row.table == Table::meta && is_meta(row.key, Meta::partition);
     if (damage_.touches(row.table, row.key) || (damage_.commits_lost && !is_partition))
       PTWOP_CHECK(rows_.add(row));
   }
@@ -53,14 +53,14 @@ Result<void> RowRepair::recover_channel_records() {
   PTWOP_TRY(const auto prefixes, parts_after(Table::nodes, {}, kNumberBytes));
   for (const Bytes& prefix : prefixes) {
     const uint32_t number = read_be32(prefix);
-    if (known.contains(number) || !(damage_.commits_lost || is_meta_damaged("c", number))) continue;
+    if (known.contains(number) || !(damage_.commits_lost || is_meta_damaged({Meta::channel}, number))) continue;
     ChannelRecord record{.name = recovered_name(number)};
     PTWOP_CHECK(store_.scan(Table::nodes, prefix, after_prefix(prefix), false,
                             [&](BytesView, BytesView block) {
                               if (const auto node = list::decode(block)) record.cid = node->channel;
                               return !record.cid;
                             }));
-    if (record.cid) PTWOP_CHECK(rows_.put(Table::meta, meta_key('c', number), encode(record)));
+    if (record.cid) PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::channel, number), encode(record)));
   }
   return rows_.flush();
 }
@@ -72,7 +72,7 @@ Result<std::vector<RepairedChannel>> RowRepair::read_channels() {
   std::set<std::string> names;
   std::set<ipld::Cid> addresses;
   for (auto number = numbers.rbegin(); number != numbers.rend(); ++number) {
-    PTWOP_TRY(const auto row, store_.get(Table::meta, meta_key('c', *number)));
+    PTWOP_TRY(const auto row, store_.get(Table::meta, meta_key(Meta::channel, *number)));
     PTWOP_TRY(ChannelRecord record, decode_channel(row.value_or(Bytes())));
     if (!addresses.insert(record.cid).second) continue;
     if (!names.insert(record.name).second) record.name = recovered_name(*number);
@@ -85,7 +85,7 @@ Result<std::vector<RepairedChannel>> RowRepair::read_channels() {
 Result<bool> RowRepair::repair_channel(RepairedChannel& channel) {
   const uint32_t number = channel.number;
   owned_.insert(number);
-  PTWOP_TRY(const auto earlier, store_.get(Table::meta, meta_key('L', number)));
+  PTWOP_TRY(const auto earlier, store_.get(Table::meta, meta_key(Meta::loss, number)));
   if (earlier) {
     PTWOP_TRY(channel.loss, decode_loss(*earlier));
   }
@@ -100,16 +100,16 @@ Result<bool> RowRepair::repair_channel(RepairedChannel& channel) {
   // As after a restore: other replicas may hold more of this daemon's lists, so it starts new ones.
   for (list::Incarnation* own : {&channel.record.data, &channel.record.control})
     world_.ports.entropy.fill(own->raw.data(), list::Incarnation::kSize);
-  PTWOP_CHECK(rows_.put(Table::meta, meta_key('c', number), encode(channel.record)));
-  PTWOP_CHECK(rows_.put(Table::meta, meta_key('L', number), encode(channel.loss)));
-  PTWOP_CHECK(rows_.put(Table::meta, meta_key('e', number), time_row(world_.wall_ms())));
+  PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::channel, number), encode(channel.record)));
+  PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::loss, number), encode(channel.loss)));
+  PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::traceless, number), time_row(world_.wall_ms())));
   return true;
 }
 
 /// Erases the rows that belong to no channel, and makes sure that no number is used again.
 Result<void> RowRepair::erase_unowned() {
   PTWOP_CHECK(rows_.flush());
-  PTWOP_TRY(const auto stored, store_.get(Table::meta, "n"));
+  PTWOP_TRY(const auto stored, store_.get(Table::meta, meta_key(Meta::next_number)));
   uint32_t next = stored && stored->size() == kNumberBytes ? read_be32(*stored) : 1;
   if (!owned_.empty()) next = std::max(next, *owned_.rbegin() + 1);
   const auto erase_below = [&](Table table, const Bytes& prefix) -> Result<void> {
@@ -123,11 +123,11 @@ Result<void> RowRepair::erase_unowned() {
   };
   for (const Table table : {Table::nodes, Table::state, Table::index, Table::outbox})
     PTWOP_CHECK(erase_below(table, {}));
-  for (const std::string_view kinds : {kSingleRowKinds, kManyRowKinds})
-    for (const char kind : kinds) PTWOP_CHECK(erase_below(Table::meta, Bytes(1, kind)));
+  for (const Meta kind : kSingleRowKinds) PTWOP_CHECK(erase_below(Table::meta, meta_key(kind)));
+  for (const Meta kind : kManyRowKinds) PTWOP_CHECK(erase_below(Table::meta, meta_key(kind)));
   // These name states that were just erased. An outdated one could name a state that is in use.
-  PTWOP_CHECK(rows_.erase_prefix(Table::meta, "u"));
-  return rows_.put(Table::meta, "n", channel_prefix(next));
+  PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key(Meta::spare_state)));
+  return rows_.put(Table::meta, meta_key(Meta::next_number), channel_prefix(next));
 }
 
 Result<std::vector<Bytes>> RowRepair::parts_after(Table table, const Bytes& prefix,
@@ -147,9 +147,9 @@ Result<std::vector<Bytes>> RowRepair::parts_after(Table table, const Bytes& pref
   return parts;
 }
 
-bool RowRepair::is_meta_damaged(std::string_view kinds, uint32_t number) const {
+bool RowRepair::is_meta_damaged(std::initializer_list<Meta> kinds, uint32_t number) const {
   return std::ranges::any_of(
-      kinds, [&](char kind) { return damage_.touches(Table::meta, meta_key(kind, number)); });
+      kinds, [&](Meta kind) { return damage_.touches(Table::meta, meta_key(kind, number)); });
 }
 
 bool RowRepair::is_state_damaged(uint32_t number) const {

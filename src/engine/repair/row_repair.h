@@ -43,7 +43,7 @@ class RowRepair {
   Result<void> erase_unowned();
   /// Returns the distinct strings of `size` bytes that follow `prefix` in the keys of a table.
   Result<std::vector<Bytes>> parts_after(Table table, const Bytes& prefix, size_t size) const;
-  bool is_meta_damaged(std::string_view kinds, uint32_t number) const;
+  bool is_meta_damaged(std::initializer_list<Meta> kinds, uint32_t number) const;
   bool is_state_damaged(uint32_t number) const;
   Result<void> erase_state(uint32_t number);
 

@@ -51,12 +51,12 @@ Result<bool> RowRepair::repair_group(RepairedChannel& channel, const GroupHome& 
   const bool suspect = input_.suspects.contains(channel.number);
   const bool state_damaged = suspect || is_state_damaged(home.state);
   const bool record_damaged =
-      suspect || is_meta_damaged("gz", home.number) || is_meta_damaged("t", channel.number);
+      suspect || is_meta_damaged({Meta::group, Meta::forgotten_version}, home.number) || is_meta_damaged({Meta::partition}, channel.number);
   const bool log_damaged = damage_.touches(Table::nodes, channel_prefix(home.number));
-  const bool chunks_damaged = log_damaged || is_meta_damaged("i", home.number);
+  const bool chunks_damaged = log_damaged || is_meta_damaged({Meta::kept_snapshot}, home.number);
   if (!damage_.commits_lost && !state_damaged && !record_damaged && !chunks_damaged) return false;
 
-  PTWOP_TRY(const auto row, store_.get(Table::meta, meta_key('g', home.number)));
+  PTWOP_TRY(const auto row, store_.get(Table::meta, meta_key(Meta::group, home.number)));
   const auto stored = decode_group(row.value_or(Bytes()));
   GroupRecord group = stored ? *stored : GroupRecord{.members = {std::move(voters), {}}};
   const auto key_of = [&](uint64_t index) { return node_key(home.number, home.log, index); };
@@ -99,10 +99,10 @@ Result<bool> RowRepair::repair_group(RepairedChannel& channel, const GroupHome& 
         return key > base_key && key <= last_key ? Result<void>() : rows_.erase(Table::nodes, key);
       }));
   if (chunks_damaged || group.lost_log) {
-    PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key('i', home.number)));
+    PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key(Meta::kept_snapshot, home.number)));
     PTWOP_CHECK(rows_.erase_prefix(Table::nodes, list_prefix(home.number, kept_chunks_id())));
   }
-  PTWOP_CHECK(rows_.put(Table::meta, meta_key('g', home.number), encode(group)));
+  PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::group, home.number), encode(group)));
   return true;
 }
 

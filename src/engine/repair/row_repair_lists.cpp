@@ -41,7 +41,7 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
   const Bytes prefix = channel_prefix(number);
   const bool is_crdt = !type || type->is_crdt(), suspect = input_.suspects.contains(number);
   // True if the list records say exactly which nodes there should be.
-  const bool exact = !damage_.commits_lost && !suspect && !is_meta_damaged("acdflms", number);
+  const bool exact = !damage_.commits_lost && !suspect && !is_meta_damaged({Meta::copy, Meta::channel, Meta::partly_erased, Meta::fork, Meta::list, Meta::restarted_list, Meta::stamps}, number);
   const bool state_intact = exact && !(is_crdt && is_state_damaged(number));
   const bool lacks_nodes = damage_.commits_lost || damage_.touches(Table::nodes, prefix);
   if (state_intact && !lacks_nodes && !damage_.touches(Table::outbox, prefix)) return false;
@@ -74,7 +74,7 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
   for (auto& [id, list] : now) {
     // The sums that replace a compacted list are not applied yet either.
     list.applied = type && type->is_sum() ? list::Position{} : list.compacted;
-    const Bytes fork = meta_key('f', number, id.view());
+    const Bytes fork = meta_key(Meta::fork, number, id.view());
     PTWOP_TRY(const auto proof, store_.get(Table::meta, fork));
     const auto other = list::decode(proof.value_or(Bytes()));
     const bool forked =
@@ -82,7 +82,7 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
     list.cut = forked ? other->number : 0;
     if (proof && !forked) PTWOP_CHECK(rows_.erase(Table::meta, fork));
     if (list.held.number > 0)
-      PTWOP_CHECK(rows_.put(Table::meta, meta_key('l', number, id.view()), encode(list)));
+      PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::list, number, id.view()), encode(list)));
   }
   return true;
 }
@@ -109,7 +109,7 @@ Result<std::vector<ipld::Cid>> RowRepair::roots_in_kubo(const RepairedChannel& c
     pins.push_back(pin->second.cid);
   }
   if (!pins.empty())
-    PTWOP_CHECK(rows_.put(Table::meta, meta_key('p', channel.number), encode_pins(pins)));
+    PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::pins, channel.number), encode_pins(pins)));
   PTWOP_TRY(const auto stored, stored_roots(store_, channel.number));
   for (const Rooted& rooted : stored)
     if (std::ranges::count(roots, rooted.root) == 0) roots.push_back(rooted.root);
@@ -162,7 +162,7 @@ Result<ListRecord> RowRepair::keep_chain(const RepairedChannel& channel, const l
     last_seen = std::max(last_seen, node->number);
     if (list.held != list::Position{node->number - 1, node->prev ? node->prev.tag() : 0}) {
       if (node->list.writer == world_.me.key() && node->number <= old.limit && signature_ok(*node))
-        PTWOP_CHECK(rows_.put(Table::meta, 'D' + Bytes(key), block));
+        PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::detached, key), block));
       return rows_.erase(Table::nodes, key);
     }
     if (node->number == 1) list.grant = node->grant;
@@ -183,13 +183,13 @@ Result<void> RowRepair::erase_derived(uint32_t number, bool with_state) {
   PTWOP_TRY(const auto orphans, Again::orphan_keys(store_, number));
   for (const Bytes& key : orphans) {
     PTWOP_TRY(const auto block, store_.get(Table::meta, key));
-    PTWOP_CHECK(rows_.put(Table::meta, 'D' + key.substr(1), block.value_or(Bytes())));
+    PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::detached, key.substr(1)), block.value_or(Bytes())));
   }
-  for (const char kind : {'a', 'd', 'l', 'q'})
+  for (const Meta kind : {Meta::copy, Meta::partly_erased, Meta::list, Meta::scan})
     PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key(kind, number)));
   if (!with_state) return {};
   // A channel whose manifest is lost may turn out to have a Raft group, which then starts empty.
-  for (const char kind : {'g', 'i', 't'})
+  for (const Meta kind : {Meta::group, Meta::kept_snapshot, Meta::partition})
     PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key(kind, number)));
   PTWOP_TRY(const Changes settings, index_settings(store_, number));
   PTWOP_CHECK(erase_state(number));

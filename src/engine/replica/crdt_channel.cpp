@@ -69,7 +69,7 @@ uint64_t CrdtChannel::purge_time_ms() const {
 bool CrdtChannel::is_purged(uint64_t before_ms) const {
   constexpr uint64_t kExcerptWaitMs = 15'000;
   const auto goes_soon = [](const RetainedList& list) {
-    return list.why == "writer_away" || list.why == "pending";
+    return list.why == retained::kWriterAway || list.why == retained::kPending;
   };
   return compactor_.has_swept(before_ms) &&
          (!core_.talk.online() || core_.world.wall_ms() >= before_ms + kExcerptWaitMs ||

@@ -87,7 +87,7 @@ void DerivedStore::purge(uint64_t purged_ms) {
     turn_.txn.put(Table::meta, Bytes(key), encode(record));
     return {};
   };
-  const Bytes requests = meta_key('r', core_.number);
+  const Bytes requests = meta_key(Meta::request, core_.number);
   if (const auto ok = each_row(world_.ports.store, Table::meta, requests, drop_rows); !ok)
     core_.break_turn(ok.error());
   world_.ports.store.reclaim(Table::meta, requests);

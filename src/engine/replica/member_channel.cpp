@@ -25,7 +25,7 @@ Result<void> MemberChannel::load() {
   PTWOP_CHECK(core_.again.load());
   PTWOP_CHECK(applier_.load());
   PTWOP_TRY(const auto marks,
-            core_.world.ports.store.get(Table::meta, meta_key('o', core_.number)));
+            core_.world.ports.store.get(Table::meta, meta_key(Meta::retention_marks, core_.number)));
   if (marks) {
     PTWOP_TRY(core_.marks, decode_marks(*marks));
   }

@@ -153,8 +153,8 @@ Result<void> RaftChannel::dismiss_discarded() {
   for (const auto& [state, partition] : kept)
     for (const Table table : {Table::state, Table::index})
       turn.txn.erase_prefix(table, channel_prefix(state));
-  turn.txn.erase_prefix(Table::meta, meta_key('B', core_.number));
-  for (const uint32_t number : numbers()) turn.txn.erase_prefix(Table::meta, meta_key('k', number));
+  turn.txn.erase_prefix(Table::meta, meta_key(Meta::kept_database, core_.number));
+  for (const uint32_t number : numbers()) turn.txn.erase_prefix(Table::meta, meta_key(Meta::discarded_write, number));
   turn.sync_with_commit();
   return {};
 }
@@ -196,7 +196,7 @@ void RaftChannel::apply() {
   group_.advance();
   if (home_.state != stored_) {
     stored_ = home_.state;
-    core_.world.turn.txn.put(Table::meta, meta_key('t', core_.number),
+    core_.world.turn.txn.put(Table::meta, meta_key(Meta::partition, core_.number),
                              encode(PartitionRecord{core_.number, stored_, 0}));
   }
   if (auto roles = group_.state_machine().take_roles(); !roles.empty()) {

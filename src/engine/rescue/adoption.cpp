@@ -76,7 +76,7 @@ Result<void> Adoption::end_pass() {
   nodes_.note_reviewed(reviewed_version_, std::exchange(digest_, 0));
   if (std::ranges::none_of(report_, [](const auto& one) { return one.second.needed > 0; }))
     acts_at_ms_.reset();
-  const Bytes prefix = meta_key('A', core_.number);
+  const Bytes prefix = meta_key(Meta::auto_adopted, core_.number);
   std::vector<Bytes> expired;
   const auto add_kept = [&](BytesView key, BytesView time) {
     if (read_be64(time) + kReportKeptMs < world_.wall_ms()) expired.emplace_back(key);
@@ -275,7 +275,7 @@ void Adoption::note_kept(const Applier::Part& part, uint32_t index) {
   append_be64(time, world_.wall_ms());
   turn_.txn.put(
       Table::meta,
-      meta_key('A', core_.number, part.node.list.writer.view()) + describe(part, index).key, time);
+      meta_key(Meta::auto_adopted, core_.number, part.node.list.writer.view()) + describe(part, index).key, time);
 }
 
 Result<void> Adoption::adopt(const AdoptRequest& request, Adopted& state) {

@@ -15,7 +15,7 @@ constexpr uint64_t kStoredBytesMax = 256 << 20;
 
 }  // namespace
 
-Bytes CutOffNodes::key(char kind, const list::Node& node) const {
+Bytes CutOffNodes::key(Meta kind, const list::Node& node) const {
   Bytes out = kind + node_key(core_.number, node.id, node.number);
   append_be64(out, node.cid.tag());
   return out;
@@ -76,7 +76,7 @@ Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node)
 }
 
 Result<void> CutOffNodes::add(const list::Node& node) {
-  PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key('Y', node)));
+  PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key(Meta::cut_off_end, node)));
   return closed || !has_role() ? Result<void>() : put(node);
 }
 
@@ -91,9 +91,9 @@ Result<void> CutOffNodes::put(const list::Node& node) {
   // No admin acts on a reader's claims, and the signature would name the reader to outsiders.
   if (!membership_->may_write(world_.me.key())) claims.clear();
   Bytes item = encode_item(node, claims, world_.me);
-  PTWOP_TRY(const auto stored, turn_.txn.get(Table::meta, key('X', node)));
+  PTWOP_TRY(const auto stored, turn_.txn.get(Table::meta, key(Meta::cut_off, node)));
   if (stored == item || (!stored && !signature_ok(node))) return {};
-  turn_.txn.put(Table::meta, key('X', node), std::move(item));
+  turn_.txn.put(Table::meta, key(Meta::cut_off, node), std::move(item));
   ++version_;
   return {};
 }
@@ -114,7 +114,7 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
       !item.claims.empty() && (!is_old || (from && *from == item.signer)) &&
       (needs_admin ? membership_->is_admin(item.signer) : membership_->may_write(item.signer));
   const bool from_writer = from && membership_->may_write(*from);
-  const Bytes all = meta_key('X', core_.number);
+  const Bytes all = meta_key(Meta::cut_off, core_.number);
   const bool is_plausible = needs_admin
                                 ? had_role(node.list.writer, access::Role::admin)
                                 : from_writer || had_role(node.list.writer, access::Role::send);
@@ -122,7 +122,7 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
       (from && !from_writer &&
        world_.ports.store.bytes_in(Table::meta, all, after_prefix(all)) > kStoredBytesMax))
     return true;
-  PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key('Y', node)));
+  PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key(Meta::cut_off_end, node)));
   if (closed && closed->starts_with(static_cast<char>(End::decided))) return false;
   if (const SummedNodes summed(core_); summed.may_include(node)) {
     PTWOP_TRY(const auto verdict, summed.judge(node));
@@ -136,14 +136,14 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
 }
 
 void CutOffNodes::remove(const list::Node& node, End end) {
-  turn_.txn.erase(Table::meta, key('X', node));
+  turn_.txn.erase(Table::meta, key(Meta::cut_off, node));
   ++version_;
   if (end == End::decided || (end == End::closed && !SummedNodes(core_).may_include(node)))
-    turn_.txn.put(Table::meta, key('Y', node), Bytes(1, static_cast<char>(end)));
+    turn_.txn.put(Table::meta, key(Meta::cut_off_end, node), Bytes(1, static_cast<char>(end)));
 }
 
 Result<std::vector<Bytes>> CutOffNodes::read(Bytes& cursor, size_t bytes_max) const {
-  const Bytes prefix = meta_key('X', core_.number);
+  const Bytes prefix = meta_key(Meta::cut_off, core_.number);
   const Bytes from = std::max(prefix, std::exchange(cursor, {}));
   std::vector<Bytes> items;
   size_t bytes = 0;
@@ -169,7 +169,7 @@ bool CutOffNodes::is_beyond_revocation(const list::Node& node) const {
 bool CutOffNodes::is_void(const list::ListId& id) const {
   if (!membership_ || lists_.find(id)) return false;
   bool found = false;
-  for (const char kind : {'X', 'Y'}) {
+  for (const Meta kind : {Meta::cut_off, Meta::cut_off_end}) {
     const Bytes prefix = meta_key(kind, core_.number, id.view());
     (void)turn_.txn.scan(
         Table::meta, prefix, after_prefix(prefix), false, [&](BytesView, BytesView row) {

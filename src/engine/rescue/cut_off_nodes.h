@@ -56,7 +56,7 @@ class CutOffNodes : ChannelPart {
   bool had_role(const list::PublicKey& writer, access::Role role) const;
   /// True for a member, also while its role has yet to move to a new key.
   bool has_role() const;
-  Bytes key(char kind, const list::Node& node) const;
+  Bytes key(Meta kind, const list::Node& node) const;
   Result<void> collect(const ListState& list, const list::Node& node);
 
   const Applier& applier_;

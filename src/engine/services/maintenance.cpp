@@ -35,7 +35,7 @@ void Maintenance::update_clock() {
 }
 
 void Maintenance::save_clock() {
-  world_.turn.txn.put(Table::meta, "j", world_.trusted_clock.save());
+  world_.turn.txn.put(Table::meta, meta_key(Meta::trusted_clock), world_.trusted_clock.save());
 }
 
 void Maintenance::sweep_requests() {
@@ -44,9 +44,10 @@ void Maintenance::sweep_requests() {
   sweep_at_ms_ = now + kRequestSweepMs;
   const uint64_t wall = world_.trusted_ms();
   size_t seen = 0;
+  const Bytes requests = meta_key(Meta::request);
   Bytes last;
   const auto ok = world_.ports.store.scan(
-      Table::meta, sweep_from_.empty() ? "r" : sweep_from_, "s", false,
+      Table::meta, sweep_from_.empty() ? requests : sweep_from_, after_prefix(requests), false,
       [&](BytesView key, BytesView value) {
         const auto expired = [wall](BytesView bytes) {
           const auto record = decode_request(bytes);

@@ -23,7 +23,7 @@ constexpr size_t kTicketBytes = 64 << 10;
 constexpr size_t kIdBytesMax = 128;
 constexpr uint64_t kStrangerMs = 10'000;
 
-Bytes key_of(const list::PublicKey& peer) { return "w" + Bytes(peer.view()); }
+Bytes key_of(const list::PublicKey& peer) { return meta_key(Meta::peer_address, peer.view()); }
 
 Bytes twin_message(char kind, BytesView note) {
   return kChannel + Bytes(kTagBytes, '\0') + kind + Bytes(note);
@@ -43,7 +43,7 @@ void each_tag(BytesView tags, Use use) {
 
 Result<void> Lane::open() {
   known_.clear();
-  return world_.ports.store.scan(Table::meta, "w", "x", false, [&](BytesView key, BytesView value) {
+  return scan_meta(world_.ports.store, Meta::peer_address, [&](BytesView key, BytesView value) {
     CborReader r(value);
     r.array(3);
     Known known;

@@ -10,6 +10,7 @@
 #include "engine/turn/turn.h"
 #include "engine/turn/twin_detector.h"
 #include "engine/turn/voter_reports.h"
+#include "engine/common/meta_rows.h"
 
 namespace ptwop::engine {
 
@@ -52,7 +53,7 @@ struct World {
   uint32_t take_number() {
     Bytes next;
     append_be32(next, next_number + 1);
-    turn.txn.put(Table::meta, "n", next);
+    turn.txn.put(Table::meta, meta_key(Meta::next_number), next);
     turn.sync_with_commit();
     return next_number++;
   }

@@ -18,51 +18,51 @@ constexpr struct {
   std::optional<Kind> problem;
   std::string_view text, remedy;
 } kStayReasons[] = {
-    {"unconfirmed", Kind::unconfirmed,
+    {engine::retained::kUnconfirmed, Kind::unconfirmed,
      "is kept because a compaction did not cover it, so other replicas may lack those writes",
      "This replica keeps them until their writer or an admin has re-appended or confirmed them. "
      "Bring one of those daemons online. Or export the channel here: ptwopctl channel export {0} "
      "FILE. Then import it there: ptwopctl channel import FILE. Do not leave the channel before "
      "that. A revoked daemon gets no "
      "confirmation, and reports this until it leaves: ptwopctl channel leave {0}."},
-    {"sum_differs", Kind::sum_differs,
+    {engine::retained::kSumDiffers, Kind::sum_differs,
      "adds up to other totals than the admin's compaction states, so replicas may show different "
      "sums",
      "This replica keeps those lists. Compare ptwopctl count list {0} with an admin's replica, and "
      "run ptwopctl channel verify {0} on both. To take the admin's sums, export the channel, and "
      "then leave it and join it again."},
-    {"admin_away",
+    {engine::retained::kAdminAway,
      {},
      "cannot be reclaimed until an admin's daemon has been online",
      "That daemon re-appends their live data. If all admins are gone for good, move to a new "
      "channel (manual/recover.md). To list the admins: ptwopctl channel members {0}"},
-    {"copies_missing",
+    {engine::retained::kCopiesMissing,
      {},
      "cannot be reclaimed until the copies of their live data have arrived",
      "An admin's daemon re-appended that data. A replica of {0} that has it must be online."},
-    {"writer_away",
+    {engine::retained::kWriterAway,
      {},
      "cannot be reclaimed until the writers' daemons have separated dead values from live ones",
      "Those values share a batch or document. Update the writer's ptwopd and bring it online "
      "together with an admin's. If the writer is gone or has the send role, rewrite or delete what "
      "is still live of its writes to {0}."},
-    {"older_member",
+    {engine::retained::kOlderMember,
      {},
      "cannot be reclaimed until a member with an older daemon has received them",
      "Bring that member online, update its ptwopd, or revoke it. To list the members: ptwopctl "
      "channel members {0}"},
-    {"unsigned",
+    {engine::retained::kUnsigned,
      {},
      "cannot be reclaimed until the writes that lack a valid signature are replaced",
      "No correct daemon makes such writes, so revoke that member. Then rewrite or delete what is "
      "still live of its writes to {0}."},
-    {"future_compaction",
+    {engine::retained::kFutureCompaction,
      {},
      "cannot be reclaimed until the time of a compaction that is stamped in the future has come",
      "If this machine's clock is behind, correct it. If it was ahead when {0} was compacted, let "
      "another admin's daemon compact, or leave the channel and join it again. Leaving discards "
      "the writes that no other member has."},
-    {"unread",
+    {engine::retained::kUnread,
      {},
      "cannot be reclaimed until they can be read here",
      "Update ptwopd if a newer version writes to {0}. Otherwise this replica lacks a key, and "

@@ -4,7 +4,7 @@
 #include "engine/engine.h"
 #include "rpc/backend.h"
 #include "rpc/health/report.h"
-#include "sqldb/open_transaction.h"
+#include "sql/common/open_transaction.h"
 
 namespace ptwop::rpc::health {
 

@@ -2,8 +2,8 @@
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
-#include "tables/row.h"
-#include "tables/schema.h"
+#include "sql/tables/row.h"
+#include "sql/tables/schema.h"
 
 namespace ptwop::rpc {
 namespace {

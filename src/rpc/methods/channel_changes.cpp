@@ -11,9 +11,9 @@
 #include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
-#include "sqldb/databases.h"
-#include "sqldb/rows_now.h"
-#include "tables/feed.h"
+#include "sql/databases/databases.h"
+#include "sql/common/rows_now.h"
+#include "sql/tables/feed.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {

@@ -12,8 +12,8 @@
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
-#include "sqldb/databases.h"
-#include "sqldb/integrity.h"
+#include "sql/databases/databases.h"
+#include "sql/common/integrity.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {

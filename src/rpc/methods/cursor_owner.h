@@ -1,7 +1,7 @@
 // Identifies the client that may continue a cursor.
 #pragma once
 #include "rpc/request.h"
-#include "sqldb/task.h"
+#include "sql/common/task.h"
 
 namespace ptwop::rpc {
 

@@ -11,7 +11,7 @@
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
 #include "rpc/reply.h"
-#include "sqldb/databases.h"
+#include "sql/databases/databases.h"
 
 namespace ptwop::rpc {
 namespace {

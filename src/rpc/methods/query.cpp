@@ -2,10 +2,10 @@
 
 #include "base/json_lazy.h"
 #include "base/json_value.h"
-#include "query/query.h"
+#include "sql/query/query.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/cursor_owner.h"
-#include "sqldb/databases.h"
+#include "sql/databases/databases.h"
 
 namespace ptwop::rpc {
 namespace {

@@ -8,7 +8,7 @@
 #include "base/json_lazy.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/cursor_owner.h"
-#include "sqldb/databases.h"
+#include "sql/databases/databases.h"
 
 namespace ptwop::rpc {
 namespace {

@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "rpc/request.h"
-#include "sql/client_functions.h"
-#include "sqldb/task.h"
+#include "sql/sqlite/client_functions.h"
+#include "sql/common/task.h"
 
 namespace ptwop::rpc {
 

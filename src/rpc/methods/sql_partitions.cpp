@@ -10,8 +10,8 @@
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
 #include "rpc/methods/work.h"
-#include "sqldb/databases.h"
-#include "sqldb/pages.h"
+#include "sql/databases/databases.h"
+#include "sql/common/pages.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {

@@ -7,7 +7,7 @@
 
 #include "base/answers.h"
 #include "base/json_value.h"
-#include "sqldb/databases.h"
+#include "sql/databases/databases.h"
 
 namespace ptwop::rpc {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "engine/common/directory.h"
 #include "rpc/backend.h"
-#include "sql/pages.h"
+#include "sql/sqlite/pages.h"
 
 namespace ptwop::rpc {
 

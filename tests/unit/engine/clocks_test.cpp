@@ -192,7 +192,7 @@ TEST_CASE("what an older version took for void counts once this one reads its da
   // An older version passes over such a node: it holds it, and its state is that of before.
   const uint32_t number = c.refs[2]->number;
   engine::Changes changes{
-      {engine::Change::Kind::erase, engine::Table::meta, engine::meta_key('s', number), {}}};
+      {engine::Change::Kind::erase, engine::Table::meta, engine::meta_key(engine::Meta::stamps, number), {}}};
   for (const auto table : {engine::Table::state, engine::Table::index}) {
     changes.push_back(
         {engine::Change::Kind::erase_prefix, table, engine::channel_prefix(number), {}});
@@ -222,7 +222,7 @@ TEST_CASE("what expires is known by its time, also in the data of an older versi
   REQUIRE(rows.size() == 1);  // the write of "k" and "l" left no other
   test::MemoryStore older;
   older.copy_from(c.net[0].store());
-  const Bytes stamps = engine::meta_key('s', number);
+  const Bytes stamps = engine::meta_key(engine::Meta::stamps, number);
   REQUIRE(older
               .commit({{engine::Change::Kind::erase_prefix,
                         engine::Table::index,

@@ -501,7 +501,7 @@ TEST_CASE("a node that an older version had partly erased applies in full again"
   for (; next.id.index < 10; ++next.id.index)
     if (next.id.index != 3)
       REQUIRE(types::kv_type().undo(state, next, ops[next.id.index], *source).ok());
-  const Bytes key = engine::meta_key('d', number);
+  const Bytes key = engine::meta_key(engine::Meta::partly_erased, number);
   txn.put(engine::Table::meta, key, types::op_id_bytes(next.id) + "\x08");
   REQUIRE(store.commit(txn.take(), true).ok());
   REQUIRE(rows() != before);

@@ -15,7 +15,7 @@ struct Waiting {
   access::Ticket ticket{alone.manifest.cid,     "c",   access::Role::write,
                         alone.wall + 3'600'000, false, access::Secret::drawn(32, chance)};
 
-  Bytes key() const { return engine::meta_key('c', channel->number); }
+  Bytes key() const { return engine::meta_key(engine::Meta::channel, channel->number); }
   Bytes record() const { return **alone.disk.get(engine::Table::meta, key()); }
   uint64_t expires_ms() {
     uint64_t out = 0;

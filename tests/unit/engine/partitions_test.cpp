@@ -142,7 +142,7 @@ TEST_CASE("a follower drops a partition in the commit that stores the partition'
     }
     CHECK(!net.at(1)
                .store()
-               .get(engine::Table::meta, engine::meta_key('t', number, "paris"))
+               .get(engine::Table::meta, engine::meta_key(engine::Meta::partition, number, "paris"))
                ->has_value());
   }
 }

@@ -41,7 +41,7 @@ struct Five : Alone {
     deliver(nodes);
     engine->turn();
     REQUIRE(ref->nodes == 5);
-    record_key = engine::meta_key('l', ref->number, nodes[0].id.view());
+    record_key = engine::meta_key(engine::Meta::list, ref->number, nodes[0].id.view());
   }
   Bytes key(uint64_t number) const { return engine::node_key(ref->number, nodes[0].id, number); }
   void set(Table table, const Bytes& at, const Bytes& value) {
@@ -232,7 +232,7 @@ TEST_CASE_FIXTURE(Five, "records that are no records") {
     CHECK(found() == "record 0+0");
   }
   SUBCASE("the manifest") {
-    const Bytes at = engine::meta_key('c', ref->number);
+    const Bytes at = engine::meta_key(engine::Meta::channel, ref->number);
     auto channel = *engine::decode_channel(**disk.get(Table::meta, at));
     channel.manifest.back() ^= 1;
     set(Table::meta, at, encode(channel));
@@ -248,7 +248,7 @@ TEST_CASE_FIXTURE(Five, "a fork needs its proof") {
   engine->turn();
   REQUIRE(record().cut == 4);
   CHECK(found() == "");
-  const Bytes at = engine::meta_key('f', ref->number, nodes[0].id.view());
+  const Bytes at = engine::meta_key(engine::Meta::fork, ref->number, nodes[0].id.view());
   SUBCASE("gone") { erase(Table::meta, at); }
   SUBCASE("spoiled") { set(Table::meta, at, "x"); }
   SUBCASE("the very node that is held") { set(Table::meta, at, list::encode(nodes[3])); }
@@ -261,7 +261,7 @@ TEST_CASE_FIXTURE(Five, "a fork needs its proof") {
 }
 
 TEST_CASE_FIXTURE(Five, "a channel that was left, and one that is to be given up") {
-  erase(Table::meta, engine::meta_key('c', ref->number));
+  erase(Table::meta, engine::meta_key(engine::Meta::channel, ref->number));
   const auto none = engine::check_lists(disk, *ref, [](uint64_t) { return Result<void>(); });
   REQUIRE(!none.ok());
   CHECK(none.error().code == Code::no_channel);

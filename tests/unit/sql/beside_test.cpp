@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <random>
 
-#include "sql/statement.h"
+#include "sql/sqlite/statement.h"
 #include "stored.h"
 #include "support/seeds.h"
 

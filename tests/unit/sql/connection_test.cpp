@@ -1,11 +1,11 @@
-#include "sql/connection.h"
+#include "sql/sqlite/connection.h"
 
 #include <sqlite3.h>
 
 #include <map>
 #include <thread>
 
-#include "sql/free_pages.h"
+#include "sql/sqlite/free_pages.h"
 #include "stored.h"
 #include "support/temp_folder.h"
 

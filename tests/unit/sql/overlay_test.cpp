@@ -1,4 +1,4 @@
-#include "sql/overlay.h"
+#include "sql/sqlite/overlay.h"
 
 #include <doctest/doctest.h>
 

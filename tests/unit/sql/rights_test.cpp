@@ -1,4 +1,4 @@
-#include "sql/rights.h"
+#include "sql/sqlite/rights.h"
 
 #include "stored.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "sql/connection.h"
+#include "sql/sqlite/connection.h"
 
 namespace ptwop::test {
 

@@ -1,4 +1,4 @@
-#include "sqldb/cursors.h"
+#include "sql/common/cursors.h"
 
 #include <doctest/doctest.h>
 

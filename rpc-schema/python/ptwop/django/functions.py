@@ -5,7 +5,7 @@ from django.db.backends.sqlite3 import _functions
 
 from ptwop import dbapi
 
-# With their arities. src/sql/django_functions.cpp has the same list.
+# With their arities. src/sql/sqlite/django_functions.cpp has the same list.
 BUILT_IN = {
     "django_date_extract": 2,
     "django_time_extract": 2,

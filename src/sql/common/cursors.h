@@ -1,0 +1,65 @@
+// Queries that stay open between calls, so that a client can read all rows page by page.
+#pragma once
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "sql/sqlite/bounds.h"
+#include "sql/common/task.h"
+
+namespace ptwop::sqldb {
+
+/// A page ends once its rows take this many bytes.
+inline constexpr size_t kPageOfRowsBytes = 4 << 20;
+
+/// A query that has rows left to read. One thread at a time may use it.
+class OpenQuery {
+ public:
+  virtual ~OpenQuery() = default;
+  /// Appends the next rows as `"columns":[…],"rows":[[…],…],"more":…` and returns `more`. Must not
+  /// be called again after false or an error: timed_out, too_large, invalid_params, the store's.
+  virtual Result<bool> append_page(const sql::Bounds& bounds, std::string& out) = 0;
+  /// Called when the client closes the cursor before its last row. Does not block.
+  virtual void close() {}
+};
+
+/// Thread-safe. An open query may hold a snapshot of the store, SQLite's memory and temporary
+/// space, but no thread.
+class Cursors {
+ public:
+  explicit Cursors(const SqlPorts& ports) : ports_(ports) {}
+
+  /// Keeps `query` for a minute, and adds a new, random `cursor` as the last member of the JSON
+  /// object `response`. At the limit, closes the oldest cursors of the same kind of owner.
+  void add(const CursorOwner& owner, std::unique_ptr<OpenQuery> query, std::string& response);
+  /// Removes the cursor and returns its query, or not_found. A cursor works once, so a client that
+  /// repeats a call after a lost response cannot skip a page unnoticed.
+  Result<std::unique_ptr<OpenQuery>> take(const CursorOwner& owner, const std::string& cursor);
+  /// Returns the next page of `query` as a JSON object, with a cursor if rows remain.
+  Result<std::string> page(const CursorOwner& owner, std::unique_ptr<OpenQuery> query,
+                           const sql::Bounds& bounds);
+  /// Closes all cursors. Must be called before the store closes.
+  void clear();
+
+  /// Removes the member that add() put into `response`, and returns the cursor; empty if none.
+  static std::string remove_from(std::string& response);
+
+ private:
+  struct Entry {
+    CursorOwner owner;
+    std::unique_ptr<OpenQuery> query;
+    uint64_t expires_ms = 0;  ///< On the monotonic clock.
+    uint64_t sequence = 0;
+  };
+  bool close_oldest_if_full(CursorOwner::Kind kind);
+  void close_expired();
+
+  const SqlPorts& ports_;
+  std::mutex mutex_;
+  std::map<std::string, Entry> open_;
+  uint64_t added_ = 0;
+  bool timer_set_ = false;
+};
+
+}  // namespace ptwop::sqldb

@@ -1,0 +1,116 @@
+#include "sql/databases/readers.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/json_lazy.h"
+#include "sql/common/callbacks.h"
+#include "sql/common/spooled_cursor.h"
+#include "sql/tables/conflicts_table.h"
+
+namespace ptwop::sqldb {
+namespace {
+
+/// Idle connections over all partitions; each holds up to 2 MiB.
+constexpr size_t kReadersKept = 4;
+constexpr uint64_t kWithoutEngineMs = 60'000;
+
+/// A query that keeps its connection, and with it the snapshot, until its last row.
+class PartitionCursor final : public OpenQuery {
+ public:
+  explicit PartitionCursor(std::unique_ptr<sql::Connection> connection)
+      : connection_(std::move(connection)) {}
+
+  Result<bool> append_page(const sql::Bounds& bounds, std::string& out) override {
+    PTWOP_CHECK(connection_->continue_query(bounds, out));
+    return connection_->has_open_query();
+  }
+
+ private:
+  const std::unique_ptr<sql::Connection> connection_;
+};
+
+}  // namespace
+
+Readers::Reader Readers::take(const SqlTask& task) {
+  const std::scoped_lock lock(mutex_);
+  const auto found = std::ranges::find_if(idle_, [&](const Reader& reader) {
+    return reader.channel == task.channel->number && reader.partition == task.partition;
+  });
+  if (found == idle_.end())
+    return {.channel = task.channel->number,
+            .partition = task.partition,
+            .connection = std::make_unique<sql::Connection>(ports_.clock, false)};
+  Reader reader = std::move(*found);
+  idle_.erase(found);
+  return reader;
+}
+
+Result<std::string> Readers::query(const SqlTask& task, const std::string& at) {
+  PTWOP_TRY(const auto pages,
+            stored_pages(ports_.store.as_now(), task.channel->number, task.partition));
+  Reader reader = take(task);
+  reader.at = at;
+  reader.until_ms = ports_.clock.mono_ms() + kWithoutEngineMs;
+  return run_on(std::move(reader), pages, pages->head().id, task);
+}
+
+Result<std::string> Readers::query(const SqlTask& task, std::shared_ptr<const tables::View> view) {
+  Reader reader = take(task);
+  reader.connection->set_setup([&connection = *reader.connection](sqlite3* handle) {
+    return tables::add_conflicts_table(handle, connection);
+  });
+  reader.at = view->head().at;
+  Bytes version;
+  append_be64(version, view->head().version);
+  return run_on(std::move(reader), std::move(view), version, task);
+}
+
+std::optional<Result<std::string>> Readers::query_cached(const SqlTask& task) {
+  Reader reader = take(task);
+  if (reader.seen.empty() || ports_.clock.mono_ms() >= reader.until_ms) return std::nullopt;
+  const auto pages = stored_pages(ports_.store.as_now(), task.channel->number, task.partition);
+  if (!pages || (*pages)->head().id != reader.seen) return std::nullopt;
+  return run_on(std::move(reader), *pages, (*pages)->head().id, task);
+}
+
+/// `last` identifies the content of `pages`.
+Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const sql::Pages> pages,
+                                    const Bytes& last, const SqlTask& task) {
+  PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
+  const json::Value& one = statements.items.front();
+  sql::Bounds bounds{task.rows, kPageOfRowsBytes, task.until_ms, task.abandoned};
+  std::unique_ptr<SpooledCursor> rest;
+  if (task.conversation) {
+    task.conversation->set_empty_result(
+        fmt::format(R"("columns":[],"rows":[],"more":true,"at":"{}")", reader.at));
+    bounds.functions = task.conversation.get();
+    // query.next cannot call the client, so the query runs to its end now.
+    if (task.cursor) rest = std::make_unique<SpooledCursor>(ports_.temp_folder);
+    if (rest) bounds.spool = &rest->spool;
+  }
+  reader.connection->set_capacity(task.cursor ? sql::Capacity::for_cursors(ports_.temp_folder)
+                                              : sql::Capacity());
+  PTWOP_CHECK(reader.connection->begin(std::move(pages), !last.empty() && last == reader.seen));
+  if (const json::Value* const session = one.find("session")) reader.connection->resume(*session);
+  std::string out;
+  PTWOP_CHECK(reader.connection->run_query(one.find("sql")->text, one.find("args"), bounds, out,
+                                           task.cursor && !rest));
+  out.back() = ',';
+  out += fmt::format(R"("at":"{}"}})", reader.at);
+  if (rest && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
+  if (task.cursor && reader.connection->has_open_query()) {
+    cursors_.add(*task.cursor, std::make_unique<PartitionCursor>(std::move(reader.connection)),
+                 out);
+    return out;
+  }
+  reader.connection->rollback();  // releases the store's snapshot
+  reader.seen = last;
+  const std::scoped_lock lock(mutex_);
+  idle_.push_front(std::move(reader));
+  if (idle_.size() > kReadersKept) idle_.pop_back();
+  return out;
+}
+
+}  // namespace ptwop::sqldb

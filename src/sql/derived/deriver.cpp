@@ -1,0 +1,175 @@
+#include "sql/derived/deriver.h"
+
+#include "base/log.h"
+#include "base/mutant.h"
+#include "engine/engine.h"
+
+namespace ptwop::sqldb {
+namespace {
+
+constexpr uint64_t kWaiterPollMs = 50, kDeriveRetryMs = 10'000;
+
+}  // namespace
+
+SharedView Deriver::current() const {
+  auto view = view_of(ports_.store.as_now());
+  if (!view || !view->is_current() || is_damaged_) return nullptr;
+  return std::make_shared<tables::View>(std::move(*view));
+}
+
+void Deriver::rebuild(std::string_view why) {
+  if (!is_damaged_.exchange(true))
+    log::warn("sqldb", "building a channel's tables again from its rows",
+              {{"channel", channel_->address}, {"why", why}});
+  wake();
+}
+
+std::string Deriver::failure() {
+  const std::scoped_lock lock(mutex_);
+  return failure_;
+}
+
+void Deriver::catch_up(uint64_t until_ms, Ready ready) {
+  const std::scoped_lock lock(mutex_);
+  waiters_.push_back({until_ms, std::move(ready)});
+  if (!std::exchange(is_polling_, true))
+    ports_.after(kWaiterPollMs, [self = shared_from_this()] { self->expire_waiters(); });
+  start();
+}
+
+void Deriver::wake(uint64_t in_ms) {
+  const std::scoped_lock lock(mutex_);
+  if (!std::exchange(is_woken_, true)) wake_at(ports_.clock.mono_ms() + in_ms);
+}
+
+// In short steps, because a daemon that stops waits for its timers.
+void Deriver::wake_at(uint64_t at_ms) {
+  ports_.after(kWaiterPollMs, [self = shared_from_this(), at_ms] {
+    if (self->ports_.clock.mono_ms() < at_ms) return self->wake_at(at_ms);
+    const std::scoped_lock lock(self->mutex_);
+    self->is_woken_ = false;
+    self->start();
+  });
+}
+
+void Deriver::expire_waiters() {
+  std::vector<Ready> late;
+  {
+    const std::scoped_lock lock(mutex_);
+    std::erase_if(waiters_, [&](const Waiter& waiter) {
+      const bool is_late = ports_.clock.mono_ms() >= waiter.until_ms;
+      if (is_late) late.push_back(waiter.ready);
+      return is_late;
+    });
+    is_polling_ = !waiters_.empty();
+    if (is_polling_)
+      ports_.after(kWaiterPollMs, [self = shared_from_this()] { self->expire_waiters(); });
+  }
+  for (const Ready& ready : late)
+    ready(Error{Code::timed_out,
+                "This replica is still building its tables from the merged rows, and continues in "
+                "the background. Nothing was written. Retry, or increase the timeout.",
+                std::string(kLockedData)});
+}
+
+/// The caller must hold `mutex_`.
+void Deriver::start() {
+  is_requested_ = true;
+  if (!std::exchange(is_running_, true)) later([this] { return derive(); });
+}
+
+void Deriver::later(std::function<Result<void>()> work) {
+  ports_.run([self = shared_from_this(), work = std::move(work)] {
+    if (const auto done = work(); !done) self->finish(done.error());
+  });
+}
+
+Result<void> Deriver::derive() {
+  {
+    const std::scoped_lock lock(mutex_);
+    is_requested_ = false;
+    for (Waiter& waiter : waiters_) waiter.is_covered = true;
+  }
+  PTWOP_TRY(tables::View view, view_of(ports_.store.as_now()));
+  if (is_damaged_) view.discard_pages();
+  if (view.is_current()) {
+    finish(SharedView(std::make_shared<tables::View>(std::move(view))));
+    return {};
+  }
+  indexes_first_ |= is_damaged_;
+  auto result = tables::derive_step(
+      view, {ports_.derived_rows_per_step, indexes_first_, ports_.temp_folder}, ports_.clock);
+  if (!result && !is_damaged_ &&
+      (result.error().code == Code::corrupt || result.error().code == Code::too_large)) {
+    rebuild(result.error().message);
+    return derive();
+  }
+  if (!result) return result.error();
+  step_.emplace(Step{view, std::move(*result), view.head().version});
+  return store_part();
+}
+
+// A large step is stored in several turns. Until the last one the pages are invalid, so a crash in
+// between causes a rebuild.
+Result<void> Deriver::store_part() {
+  const auto& [status, replaces, changes] = step_->result;
+  engine::PageUpdate update{step_->version, read_be64(ports_.entropy.bytes(8)), status,
+                            replaces && step_->sent_pages == 0};
+  for (size_t& next = step_->sent_pages;
+       next < changes.written.size() && update.pages.size() < ports_.derived_pages_per_turn;
+       ++next) {
+    PTWOP_TRY(Bytes page, changes.database->page(changes.written[next]));
+    update.pages.emplace_back(changes.written[next], std::move(page));
+  }
+  const bool is_last = step_->sent_pages == changes.written.size();
+  if (!is_last && !PTWOP_MUTANT(torn_pages_count))
+    update.status.stage = engine::DerivedStatus::Stage::invalid;
+  step_->version = update.version;
+  const auto on_stored = [self = shared_from_this(), is_last](const Result<bool>& stored) {
+    self->later([deriver = self.get(), stored, is_last]() -> Result<void> {
+      if (!stored) return stored.error();
+      return *stored && !is_last ? deriver->store_part() : deriver->end_step();
+    });
+  };
+  ports_.submit([channel = channel_, update = std::move(update), on_stored](auto& engine) mutable {
+    engine.update_derived(channel, std::move(update), on_stored);
+  });
+  return {};
+}
+
+// More writes may have arrived during the step. Waiting for those too could take forever.
+Result<void> Deriver::end_step() {
+  const Step step = *std::exchange(step_, std::nullopt);
+  PTWOP_TRY(tables::View view, view_of(ports_.store.as_now()));
+  view.use_documents_of(step.view);
+  if (view.head().version == step.version && step.result.replaces) is_damaged_ = false;
+  if (view.head().version == step.version && view.is_current())
+    finish(SharedView(std::make_shared<tables::View>(std::move(view))));
+  else
+    later([this] { return derive(); });
+  return {};
+}
+
+void Deriver::finish(const Result<SharedView>& outcome) {
+  step_.reset();
+  has_left_ = !outcome && outcome.error().code == Code::no_channel;
+  const bool has_failed = !outcome && !has_left_;
+  if (has_failed) wake(kDeriveRetryMs);
+  std::vector<Ready> covered;
+  {
+    const std::scoped_lock lock(mutex_);
+    if (has_failed && failure_.empty())
+      log::warn("sqldb", "cannot update a channel's tables; retrying",
+                {{"channel", channel_->address}, {"why", outcome.error().message}});
+    failure_ = has_failed ? outcome.error().message : "";
+    std::erase_if(waiters_, [&](const Waiter& waiter) {
+      if (waiter.is_covered) covered.push_back(waiter.ready);
+      return waiter.is_covered;
+    });
+    is_running_ = false;
+    if (is_requested_) start();
+  }
+  for (const Ready& ready : covered) ready(outcome);
+}
+
+}  // namespace ptwop::sqldb

@@ -1,0 +1,83 @@
+// Keeps the derived database of one `tables` channel up to date, and hands out views of it.
+#pragma once
+#include <memory>
+#include <mutex>
+
+#include "sql/common/task.h"
+#include "sql/tables/derivation.h"
+
+namespace ptwop::sqldb {
+
+using SharedView = std::shared_ptr<const tables::View>;
+
+/// Thread-safe. Runs one step at a time, on the threads of SqlPorts::run.
+class Deriver : public std::enable_shared_from_this<Deriver> {
+ public:
+  Deriver(const SqlPorts& ports, engine::ChannelRef channel)
+      : ports_(ports), channel_(std::move(channel)) {}
+
+  /// Returns a view of `store`, whose pages may be behind. Reads the disk.
+  Result<tables::View> view_of(tables::View::Store store) const {
+    return tables::View::open(std::move(store), channel_, schemas_);
+  }
+  /// Returns a view of the store if its pages are current, and otherwise null. Reads the disk.
+  SharedView current() const;
+  /// Calls `ready` with a current view that includes every write applied before this call. Fails
+  /// with timed_out at `until_ms`. A view is passed only on a thread of SqlPorts::run.
+  using Ready = std::function<void(const Result<SharedView>&)>;
+  void catch_up(uint64_t until_ms, Ready ready);
+  /// Catches up soon, so that the next client need not wait.
+  void wake(uint64_t in_ms = 100);
+
+  /// Takes the outcome of a request on a view. If it has found damage, the pages are built again.
+  void note(const Result<std::string>& outcome) {
+    if (!outcome && outcome.error().code == Code::corrupt) rebuild(outcome.error().message);
+  }
+  void rebuild(std::string_view why);
+  /// Returns why the last step failed, or an empty string.
+  std::string failure();
+
+  bool has_left() const { return has_left_; }
+  /// See Databases::release_snapshots().
+  void release_snapshots() { step_.reset(); }
+
+ private:
+  struct Waiter {
+    uint64_t until_ms;
+    Ready ready;
+    bool is_covered = false;  ///< It was waiting before the current step took its snapshot.
+  };
+  /// A step whose pages are being stored.
+  struct Step {
+    tables::View view;
+    tables::DerivationStep result;
+    uint64_t version = 0;  ///< Of the head, after the parts that were sent.
+    size_t sent_pages = 0;
+  };
+
+  void wake_at(uint64_t at_ms);
+  void start();
+  void later(std::function<Result<void>()> work);
+  Result<void> derive();
+  Result<void> store_part();
+  Result<void> end_step();
+  void finish(const Result<SharedView>& outcome);
+  void expire_waiters();
+
+  const SqlPorts& ports_;
+  const engine::ChannelRef channel_;
+  const std::shared_ptr<tables::SchemaCache> schemas_ = std::make_shared<tables::SchemaCache>();
+  std::atomic<bool> has_left_ = false, is_damaged_ = false;
+
+  std::mutex mutex_;
+  std::vector<Waiter> waiters_;
+  bool is_running_ = false, is_woken_ = false, is_polling_ = false;
+  bool is_requested_ = false;  ///< Another step must follow the current one.
+  std::string failure_;
+
+  // These belong to the thread that runs the step.
+  std::optional<Step> step_;
+  bool indexes_first_ = false;
+};
+
+}  // namespace ptwop::sqldb

@@ -1,0 +1,263 @@
+#include "sql/derived/tables_writer.h"
+
+#include <fmt/format.h>
+
+#include "engine/common/records.h"
+#include "engine/engine.h"
+#include "sql/common/attempts.h"
+#include "sql/common/statements.h"
+#include "types/sql.h"
+
+namespace ptwop::sqldb {
+namespace {
+
+constexpr uint64_t kTimeoutPollMs = 50;
+
+/// `response` is a JSON object without its last member and its closing brace.
+std::string with_token(std::string_view response, const std::string& at) {
+  return fmt::format(R"({}"at":"{}"}})", response, at);
+}
+
+int64_t fingerprint_of(const SqlTask& task) {
+  return static_cast<int64_t>(read_be64(ipld::sha256(task.statements)));
+}
+
+Result<std::optional<engine::Written>> recorded(const engine::StoreReader& store,
+                                                const SqlTask& task, const std::string& key) {
+  PTWOP_TRY(const auto row,
+            store.get(engine::Table::meta, engine::request_key(task.channel->number, key)));
+  if (!row) return std::optional<engine::Written>();
+  PTWOP_TRY(engine::RequestRecord record, engine::decode_request(*row));
+  return std::optional(std::move(record.written));
+}
+
+/// Returns the response to a request whose idempotency key has the record `earlier`.
+Result<std::string> replay(const SqlTask& task, const engine::Written& earlier) {
+  const std::string response = earlier.result.id.value_or("");
+  if (response == kFailedRequest) return failed_before();
+  if (earlier.result.value != fingerprint_of(task))
+    return fail(Code::invalid_params,
+                "This \"request\" was used for other statements, so nothing was written.");
+  if (response.empty())
+    return fail(Code::too_large,
+                "This request has already committed, but its response was too large to store, or "
+                "has been purged.");
+  return with_token(response, earlier.at);
+}
+
+}  // namespace
+
+TablesWriter::TablesWriter(const SqlPorts& ports, Cursors& cursors,
+                           std::shared_ptr<Deriver> deriver)
+    : ports_(ports),
+      cursors_(cursors),
+      deriver_(std::move(deriver)),
+      transaction_(ports.clock, ports.entropy, transaction_capacity(ports, 0)) {}
+
+void TablesWriter::add(SqlTask task) {
+  const std::scoped_lock lock(mutex_);
+  if (is_open(task.tx) && task.kind != SqlTask::Kind::recall)
+    tx_->queued.push_back(std::move(task));
+  else
+    enqueue(std::move(task));
+  start();
+}
+
+void TablesWriter::release_snapshots() {
+  const std::scoped_lock lock(mutex_);
+  transaction_.rollback();
+  view_.reset();
+}
+
+bool TablesWriter::is_using(const std::string& tx) {
+  const std::scoped_lock lock(mutex_);
+  return is_open(tx) || (task_ && task_->tx == tx) ||
+         std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
+}
+
+std::optional<LockHolder> TablesWriter::lock_holder() {
+  const std::scoped_lock lock(mutex_);
+  return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), task_.has_value()) : std::nullopt;
+}
+
+std::optional<SqlTask> TablesWriter::end_transaction() {
+  const std::scoped_lock lock(mutex_);
+  if (!tx_) return std::nullopt;
+  tx_->is_ended = true;
+  return tx_->begun_by;
+}
+
+/// See Writer::enqueue(). The caller must hold `mutex_`.
+void TablesWriter::enqueue(SqlTask task) {
+  if (task.kind == SqlTask::Kind::commit || task.kind == SqlTask::Kind::recall)
+    return recalls_.push_back(std::move(task));
+  if (!task.tx.empty() && task.kind != SqlTask::Kind::begin) return task.done(no_tx());
+  waiting_.push_back(std::move(task));
+}
+
+/// Starts the tasks that can run. The caller must hold `mutex_`.
+void TablesWriter::start() {
+  const auto self = shared_from_this();
+  std::erase_if(recalls_, [&](const SqlTask& task) {
+    if (is_open(task.tx) || (task_ && task_->tx == task.tx)) return false;
+    ports_.run([self, task] { self->recall(task); });
+    return true;
+  });
+  if (std::deque<SqlTask>& queue = tx_ ? tx_->queued : waiting_; !task_ && !queue.empty()) {
+    task_ = std::move(queue.front());
+    queue.pop_front();
+    if (tx_) tx_->client_closed = task_->client_closed;
+    ports_.run([self, in_tx = tx_.has_value()] { in_tx ? self->run_in_tx() : self->catch_up(); });
+  }
+  if ((tx_ || !waiting_.empty()) && !std::exchange(timer_set_, true))
+    ports_.after(kTimeoutPollMs, [self] { self->check_timeouts(); });
+}
+
+/// Fails the queued tasks whose deadline has passed, and rolls back an expired transaction.
+void TablesWriter::check_timeouts() {
+  const std::scoped_lock lock(mutex_);
+  timer_set_ = false;
+  if (tx_) tx_->has_blocked |= !waiting_.empty();
+  const auto is_late = [this](const SqlTask& task) {
+    if (task.wait_left_ms(ports_.clock.mono_ms()) > 0) return false;
+    task.done(
+        Error{Code::timed_out,
+              fmt::format(
+                  "The write lock is held by another client of this daemon{}. Nothing was written.",
+                  tx_ ? " (" + tx_->begun_by.client + ')' : ""),
+              std::string(kLockedData)});
+    return true;
+  };
+  std::erase_if(waiting_, is_late);
+  std::erase_if(recalls_, is_late);
+  if (!task_ && tx_expired()) {
+    SqlTask end = tx_->begun_by;
+    end.kind = SqlTask::Kind::rollback;
+    end.done = [](const Result<std::string>&) {};
+    tx_->queued.push_front(std::move(end));
+  }
+  start();
+}
+
+/// The caller must hold `mutex_`.
+bool TablesWriter::tx_expired() const {
+  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), task_.has_value(), !waiting_.empty());
+}
+
+void TablesWriter::recall(const SqlTask& task) {
+  const auto earlier = recorded(ports_.store, task, task.tx);
+  if (!earlier || !*earlier) return task.done(earlier ? no_tx() : earlier.error());
+  task.done(with_token("{", (*earlier)->at));
+}
+
+void TablesWriter::finish(const Result<std::string>& response) {
+  std::unique_lock lock(mutex_);
+  const SqlTask task = *std::exchange(task_, std::nullopt);
+  if (tx_) tx_->keep_alive(ports_.clock.mono_ms());
+  if (tx_ && !transaction_.connection().in_transaction()) {
+    std::deque<SqlTask> late = std::move(tx_->queued);
+    tx_.reset();
+    for (SqlTask& one : late) enqueue(std::move(one));
+  }
+  if (!tx_) view_.reset();
+  start();
+  lock.unlock();
+  deriver_->note(response);
+  task.done(response);
+}
+
+void TablesWriter::catch_up() {
+  const uint64_t now_ms = ports_.clock.mono_ms();
+  if (task_->abandoned() || now_ms >= task_->until_ms)
+    return finish(Error{Code::timed_out,
+                        "The transaction timed out, possibly because other members kept changing "
+                        "its rows. Nothing was written.",
+                        std::string(kLockedData)});
+  if (const SharedView view = deriver_->current()) return begin(view);
+  deriver_->catch_up(task_->until_ms, [self = shared_from_this()](const Result<SharedView>& view) {
+    self->ports_.run([self, view] { view ? self->begin(*view) : self->finish(view.error()); });
+  });
+}
+
+void TablesWriter::begin(const SharedView& view) {
+  const SqlTask& task = *task_;
+  if (!task.request.empty()) {
+    const auto earlier = recorded(ports_.store, task, task.request);
+    if (!earlier || *earlier) return finish(earlier ? replay(task, **earlier) : earlier.error());
+  }
+  if (const auto begun = transaction_.begin(view); !begun) return finish(begun.error());
+  {
+    const std::scoped_lock lock(mutex_);
+    view_ = view;
+    if (task.kind == SqlTask::Kind::begin)
+      tx_.emplace(task, ports_.clock.mono_ms(), ports_.transaction_limit_ms);
+  }
+  if (task.kind == SqlTask::Kind::begin) return finish(fmt::format(R"({{"tx":"{}"}})", task.tx));
+  const auto response = run_all(task, transaction_.connection(),
+                                std::bind_front(&tables::Transaction::run, &transaction_));
+  if (response) return commit(*response + ',');
+  transaction_.rollback();
+  submit({}, response);
+}
+
+void TablesWriter::run_in_tx() {
+  if (task_->kind == SqlTask::Kind::commit) return commit("{");
+  if (task_->kind == SqlTask::Kind::rollback) {
+    transaction_.rollback();
+    return finish(std::string(R"({"ended":true})"));
+  }
+  const auto is_expired = [this] {
+    const std::scoped_lock lock(mutex_);
+    tx_->is_bulk |= transaction_.connection().is_bulk();
+    return tx_expired();
+  };
+  SqlTask task = *task_;
+  task.abandoned = [&] { return is_expired() || task_->abandoned(); };
+  const auto keep_alive = [writer = weak_from_this(), tx = task.tx] {
+    const auto self = writer.lock();
+    if (!self) return;
+    const std::scoped_lock lock(self->mutex_);
+    if (self->is_open(tx)) self->tx_->keep_alive(self->ports_.clock.mono_ms());
+  };
+  const auto response = run_interactive(task, transaction_.connection(),
+                                        std::bind_front(&tables::Transaction::run, &transaction_),
+                                        cursors_, ports_.temp_folder, keep_alive);
+  finish(is_expired() && !response ? as_expired(response.error()) : response);
+}
+
+void TablesWriter::commit(std::string response) {
+  auto commit = transaction_.commit(bounds_of(*task_));
+  if (!commit) return submit({}, commit.error());
+  submit(std::move(*commit), std::move(response));
+}
+
+/// Has the engine store the transaction, and its outcome if a client may ask for that again.
+void TablesWriter::submit(engine::RowCommit commit, Result<std::string> response) {
+  const SqlTask& task = *task_;
+  if (response) {
+    commit.request = task.tx.empty() || commit.ops.empty() ? task.request : task.tx;
+    commit.response = {response->size() > types::kSqlAnswerBytesMax ? "" : *response,
+                       fingerprint_of(task)};
+  } else if (response.error().code == Code::invalid_params && !task.request.empty() &&
+             records_failure(task.request)) {
+    commit.request = task.request;
+    commit.response.id = kFailedRequest;
+  } else {
+    return finish(response);
+  }
+  const auto self = shared_from_this();
+  const auto respond = [self, response](const Result<std::string>& at) {
+    if (!at && at.error().code == Code::other_version) {
+      if (self->task_->tx.empty()) return self->ports_.run([self] { self->catch_up(); });
+      self->transaction_.repeat_keys();
+    }
+    if (!at || !response) return self->finish(at ? response : at);
+    self->finish(with_token(*response, *at));
+  };
+  ports_.submit(
+      [channel = task.channel, commit = std::move(commit), respond](auto& engine) mutable {
+        engine.commit_rows(channel, std::move(commit), respond);
+      });
+}
+
+}  // namespace ptwop::sqldb

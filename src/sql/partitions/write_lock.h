@@ -1,0 +1,43 @@
+// Makes the writers on other daemons wait while this daemon runs a transaction that would otherwise
+// lose every conflict, because it is large or the leader is far away. It is an ordinary lock in the
+// partition's Raft group, so it expires if its holder dies. The lock is advisory: released daemons
+// ignore it, and correctness never depends on it.
+#pragma once
+#include <memory>
+#include <mutex>
+
+#include "sql/common/pages.h"
+#include "sql/common/task.h"
+
+namespace ptwop::sqldb {
+
+/// This daemon's side of one partition's lock. Thread-safe.
+class WriteLock : public std::enable_shared_from_this<WriteLock> {
+ public:
+  explicit WriteLock(const SqlPorts& ports) : ports_(ports) {}
+
+  /// Acquires the lock in the background, and keeps it while a copy of the result exists.
+  LockClaim claim(const SqlTask& task);
+  /// Whether this daemon holds the lock, and the writes that others had in flight have had time to
+  /// arrive. Fails if the lock cannot be acquired for a reason other than a timeout.
+  Result<bool> held() const;
+  bool is_claimed() const;
+  /// Whether another daemon holds the lock in the snapshot `pages`.
+  Result<bool> held_by_other(const StoredPages& pages) const;
+
+ private:
+  void poll();
+  void send(Bytes op);
+  void on_outcome(const Result<engine::ProposalResult>& result);
+
+  const SqlPorts& ports_;
+  mutable std::mutex mutex_;
+  engine::GroupRef group_{""};
+  std::weak_ptr<const void> claim_;
+  bool polling_ = false, pending_ = false, held_ = false;
+  uint64_t token_ = 0;  ///< The fencing token of the latest acquisition.
+  uint64_t settled_at_ms_ = 0, send_at_ms_ = 0, sent_ms_ = 0;
+  std::optional<Error> failure_;
+};
+
+}  // namespace ptwop::sqldb

@@ -1,0 +1,167 @@
+// Runs and proposes this daemon's transactions on one partition, with optimistic concurrency
+// control. A transaction runs on this replica's pages. It commits unless a transaction from another
+// daemon precedes it in the Raft log; in that case it runs again. Later transactions do not wait
+// for the outcome, but run on top of the pending changes.
+#pragma once
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "sql/sqlite/connection.h"
+#include "sql/partitions/contention.h"
+#include "sql/common/database_writer.h"
+#include "sql/remote/forwarding.h"
+#include "sql/partitions/lease.h"
+#include "sql/common/open_transaction.h"
+#include "sql/common/pages.h"
+#include "sql/partitions/staging.h"
+#include "sql/partitions/unknown_outcomes.h"
+
+namespace ptwop::sqldb {
+
+Error lost_conflict();
+
+/// Whether two transaction IDs of a partition are equal, or only background vacuum steps lie
+/// between them. Such a step keeps the first half of its base's ID.
+bool same_content(BytesView id, BytesView other);
+
+class Writer final : public DatabaseWriter, public std::enable_shared_from_this<Writer> {
+ public:
+  Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors);
+
+  /// Whether no recent request has an unknown outcome. A writer must stay cached while one has.
+  bool idle() override {
+    const std::scoped_lock lock(mutex_);
+    return unknown_.expire(ports_.clock.mono_ms());
+  }
+  bool is_using(const std::string& tx) override {
+    const std::scoped_lock lock(mutex_);
+    return is_open(tx) || std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
+  }
+  std::string migration_error() override {
+    const std::scoped_lock lock(mutex_);
+    return migration_error_;
+  }
+
+  std::optional<LockHolder> lock_holder() override;
+  std::optional<SqlTask> end_transaction() override;
+  void release_snapshots() override;
+
+  void add(SqlTask task) override {
+    const std::scoped_lock lock(mutex_);
+    if (task.kind == SqlTask::Kind::begin) task.claim = contention_.reserved();
+    if (is_open(task.tx) && task.kind != SqlTask::Kind::recall)
+      tx_->queued.push_back(std::move(task));
+    else
+      enqueue(std::move(task));
+    start();
+  }
+
+ private:
+  /// A transaction that was proposed to the Raft group and awaits its outcome.
+  struct Proposal {
+    SqlTask task;
+    uint64_t number = 0;
+    Bytes id;
+    /// The response or SQL error. It is valid only if no other write came first.
+    Result<std::string> answer;
+    size_t bytes = 0;  ///< Total size of the proposed operations.
+    /// It changes the schema or much data. After a conflict it runs again under the WriteLock.
+    bool bulk = false;
+    uint64_t schema = 0;       ///< The schema version after it.
+    bool vacuum_next = false;  ///< A background vacuum step follows its commit.
+    /// If its idempotency key has another fingerprint, the one to look up next (attempts.h).
+    Bytes other_fingerprint = {};
+  };
+
+  void enqueue(SqlTask task);
+  const SqlTask* next_task() const;
+  bool must_drain() const;
+  void update_lease();
+  bool wait_for_lease(SqlTask& task);
+  void retry(SqlTask task);
+  void start();
+  void run();
+  bool begin(SqlTask& task, uint64_t applied);
+  Result<bool> may_start(const SqlTask& task) const;
+  void pause(SqlTask task);
+  void resume(const Result<std::string>& caught_up);
+  Result<bool> migrate(SqlTask& task);
+  bool has_failed_before(const SqlTask& task) const;
+  void execute(SqlTask task);
+  void propose_empty(SqlTask task);
+  void start_recalls();
+  void open(SqlTask task);
+  void run_in_tx(SqlTask task);
+  void exec_in_tx(SqlTask task);
+  void keep_alive(const std::string& tx);
+  bool is_open(const std::string& tx) const { return tx_ && tx_->begun_by.tx == tx; }
+  bool others_wait() const;
+  bool tx_expired() const;
+  void close();
+  void arm_timer();
+  void check_timeouts();
+  void yield_lease_if_due();
+  Error timeout_error(const SqlTask& task) const;
+  Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
+  void propose(Proposal proposal, const sql::Changes& changes) {
+    propose(std::move(proposal), changes, pages_->schema());
+  }
+  void propose(Proposal proposal, const sql::Changes& changes, uint64_t schema);
+  void propose_staged(Proposal proposal, types::SqlWrite write,
+                      std::shared_ptr<const sql::Pages> database);
+  using OnOutcome = std::function<void(const Result<engine::ProposalResult>&)>;
+  enum class IfMissing : uint8_t { create, fail };  ///< What to do if there is no such partition.
+  static IfMissing if_missing(const SqlTask& task);
+  void submit(const SqlTask& task, std::vector<Bytes> ops, IfMissing missing, OnOutcome done);
+  void check(const SqlTask& task, const types::SqlWrite& empty, IfMissing missing, OnOutcome done,
+             std::function<void()> proceed);
+  void look_up(const SqlTask& task, Bytes key, Bytes fingerprint, OnOutcome done);
+  void on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
+  void on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
+  void vacuum_after(const SqlTask& task);
+  bool forward_if_contended(SqlTask& task);
+  void on_forwarded(SqlTask task, std::optional<Result<std::string>> response);
+
+  const SqlPorts& ports_;
+  Forwarding& forwarding_;
+  Cursors& cursors_;
+  const std::shared_ptr<WriteLock> write_lock_;
+  std::mutex mutex_;
+  std::deque<SqlTask> waiting_;
+  std::optional<OpenTransaction> tx_;
+  std::string last_tx_;  ///< The only interactive transaction that may be open or in flight.
+  std::vector<SqlTask> recalls_;
+  UnknownOutcomes unknown_;
+  Contention contention_{ports_.clock, *write_lock_};
+  Lease lease_{ports_};
+  bool paused_ = false;  ///< The next task waits for the lock.
+  /// The schema version whose migration lost a conflict; it runs again under the lock.
+  uint64_t contested_version_ = 0;
+  /// The schema version whose staged commit failed, and the error. migrate() takes it.
+  std::optional<std::pair<uint64_t, Error>> staging_error_;
+  /// Tasks that lost a conflict and must run again, in their original order.
+  std::vector<SqlTask> retries_;
+  bool running_ = false, timer_set_ = false;
+  /// The proposals in flight cannot commit. No task starts until all of them have returned.
+  bool conflicted_ = false;
+  size_t in_flight_ = 0, in_flight_bytes_ = 0;
+  uint64_t applied_ = 0;
+
+  // The members below belong to the thread that executes run().
+  sql::Connection connection_{ports_.clock, true};
+  std::shared_ptr<PendingPages> pages_ = std::make_shared<PendingPages>();
+  bool cache_valid_ = false;  ///< The connection's cache is consistent with `pages_`.
+  std::weak_ptr<Staging> staging_;
+  uint64_t last_number_ = 0;
+  Bytes migration_;  ///< ID of the last transaction on kMigrations that migrate() has handled.
+  /// The last failed migration: the transaction ID of kMigrations then, and the version.
+  std::pair<Bytes, uint64_t> failed_;
+  bool failure_may_pass_ = false;  ///< The error of `failed_` is retryable.
+  std::string migration_error_;
+};
+
+}  // namespace ptwop::sqldb

@@ -1,0 +1,132 @@
+// The part of Writer that runs a transaction of several requests, from sql.begin to its end.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "sql/common/statements.h"
+#include "sql/partitions/writer.h"
+
+namespace ptwop::sqldb {
+
+Error lost_conflict() {
+  return fail(Code::other_version,
+              "Another transaction committed first, so nothing was written. Begin the transaction "
+              "again. With BEGIN IMMEDIATE (immediate=true), it waits for other writers instead.");
+}
+
+void Writer::open(SqlTask task) {
+  std::unique_lock lock(mutex_);
+  const bool needs_fence = task.is_immediate && (lease_.needs_fence(pages_->stored().head().id) ||
+                                                 lease_.needs_fence(pages_->last()));
+  lock.unlock();
+  if (needs_fence) {
+    propose_empty(std::move(task));
+    return pages_->end();
+  }
+  const auto begun = connection_.begin(pages_, std::exchange(cache_valid_, true));
+  if (!begun) {
+    pages_->end();
+    return task.done(begun.error());
+  }
+  lock.lock();
+  last_tx_ = task.tx;
+  tx_.emplace(task, ports_.clock.mono_ms(), ports_.transaction_limit_ms);
+  arm_timer();
+  lock.unlock();
+  task.done(fmt::format(R"({{"tx":"{}"}})", task.tx));
+}
+
+/// Writers on other daemons do not end a plain transaction. When its time is up they go first, and
+/// its commit is a conflict. The caller must hold `mutex_`.
+void Writer::yield_lease_if_due() {
+  if (!tx_ || tx_->begun_by.is_immediate || !lease_.status().others_wait ||
+      !tx_->is_expired(ports_.clock.mono_ms(), running_, true))
+    return;
+  tx_->has_yielded = true;
+  lease_.release();
+}
+
+void Writer::exec_in_tx(SqlTask task) {
+  task.abandoned = [this, left = std::move(task.abandoned)] {
+    const std::scoped_lock lock(mutex_);
+    if (tx_) tx_->is_bulk |= connection_.is_bulk();
+    return tx_expired() || left();
+  };
+  auto done = run_interactive(task, connection_, nullptr, cursors_, ports_.temp_folder,
+                              [writer = weak_from_this(), tx = task.tx] {
+                                if (const auto self = writer.lock()) self->keep_alive(tx);
+                              });
+  const std::scoped_lock lock(mutex_);
+  tx_->is_bulk |= connection_.is_bulk();
+  if (!done && tx_expired()) done = as_expired(done.error());
+  tx_->keep_alive(ports_.clock.mono_ms());
+  if (!connection_.in_transaction()) close();
+  task.done(done);
+}
+
+/// A transaction is not idle while its client reads the rows of a statement.
+void Writer::keep_alive(const std::string& tx) {
+  const std::scoped_lock lock(mutex_);
+  if (is_open(tx)) tx_->keep_alive(ports_.clock.mono_ms());
+}
+
+void Writer::run_in_tx(SqlTask task) {
+  if (task.kind == SqlTask::Kind::exec) return exec_in_tx(std::move(task));
+  Result<sql::Changes> changes = sql::Changes{};
+  if (task.kind == SqlTask::Kind::commit)
+    changes = connection_.commit(bounds_of(task));
+  else
+    connection_.rollback();
+  {
+    const std::scoped_lock lock(mutex_);
+    task.channel = tx_->begun_by.channel;
+    task.partition = tx_->begun_by.partition;
+    task.claim = tx_->begun_by.claim;
+    task.is_immediate = tx_->begun_by.is_immediate;
+    if (tx_->has_yielded && task.kind == SqlTask::Kind::commit) {
+      changes = lost_conflict();
+      cache_valid_ = false;
+    }
+    close();
+  }
+  if (!changes || task.kind == SqlTask::Kind::rollback)
+    task.done(changes ? Result<std::string>(R"({"ended":true})") : changes.error());
+  else
+    propose({std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
+             std::string("{ ")},
+            *changes);
+  pages_->end();
+}
+
+/// The caller must hold `mutex_`, and a transaction must be open.
+bool Writer::others_wait() const {
+  return (tx_->begun_by.is_immediate && lease_.status().others_wait) ||
+         !std::ranges::all_of(waiting_, &SqlTask::background);
+}
+
+/// The caller must hold `mutex_`.
+bool Writer::tx_expired() const {
+  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), running_, others_wait());
+}
+
+std::optional<LockHolder> Writer::lock_holder() {
+  const std::scoped_lock lock(mutex_);
+  return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), running_) : lease_.other_holder();
+}
+
+std::optional<SqlTask> Writer::end_transaction() {
+  const std::scoped_lock lock(mutex_);
+  if (!tx_) return std::nullopt;
+  tx_->is_ended = true;
+  return tx_->begun_by;
+}
+
+/// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must
+/// hold `mutex_`.
+void Writer::close() {
+  std::deque<SqlTask> late = std::move(tx_->queued);
+  tx_.reset();
+  for (SqlTask& task : late) enqueue(std::move(task));
+}
+
+}  // namespace ptwop::sqldb

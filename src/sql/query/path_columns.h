@@ -1,0 +1,56 @@
+// Makes each path that a query names, such as "/port", a column of its `doc` and `log` channels,
+// whether or not this replica has an index for it. `SELECT *` includes the indexed paths of a table
+// and those that the query names for it.
+#pragma once
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sql/query/channel_table.h"
+#include "sql/sqlite/handle.h"
+
+namespace ptwop::query {
+
+class PathColumns {
+ public:
+  explicit PathColumns(QueryContext& context) : context_(context) {}
+
+  /// Records a channel with paths that the connection has as the table `name`.
+  Result<void> note_table(const std::string& name, const engine::ChannelRef& channel);
+  /// The authorizer calls this for every column that a statement reads.
+  void note_read(const std::string& table, const std::string& column);
+
+  /// Whether the query has both paths and tables for them.
+  bool needed() const { return !tables_.empty() && !context_.text.paths.empty(); }
+  /// Declares the tables again with the paths as columns, and prepares the query. No statement of
+  /// the connection may be open.
+  Result<sql::Statement> prepare(sqlite3* connection, std::string_view sql);
+  /// Says, once, how prepare() read the names that could be both a log's path and a string.
+  std::string take_warning() { return std::exchange(warning_, {}); }
+
+ private:
+  enum class Among : uint8_t { docs, logs, all };
+  struct DocTable {
+    engine::ChannelRef channel;
+    std::vector<std::string> indexed;
+    std::set<std::string> read;
+    bool is_log() const { return channel->has(types::Feature::sequence); }
+  };
+  bool is_indexed(const std::string& path) const;
+  Result<bool> has_values(sqlite3* connection, const std::string& path, Among among);
+  Result<bool> is_string_in_a_log(sqlite3* connection, const std::string& text);
+  Result<std::vector<std::string>> named_paths(sqlite3* connection, Among among);
+  Result<sql::Statement> prepare_with(sqlite3* connection, std::string_view sql,
+                                      std::vector<std::string> paths, bool in_logs);
+  /// A path is left out of `*` unless `all_visible`, or the last statement read it in that table.
+  void declare(sqlite3* connection, const std::vector<std::string>& paths, bool all_visible,
+               bool in_logs);
+
+  QueryContext& context_;
+  std::map<std::string, DocTable> tables_;
+  std::string warning_;
+};
+
+}  // namespace ptwop::query

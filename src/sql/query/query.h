@@ -1,0 +1,48 @@
+// Read-only SQL queries over channels. SQLite runs them on virtual tables (channel_table.h,
+// partition_table.h). A query reads all local data from one snapshot of the store.
+#pragma once
+#include <map>
+#include <memory>
+#include <string>
+
+#include "base/clock.h"
+#include "base/json.h"
+#include "engine/common/directory.h"
+#include "sql/common/cursors.h"
+
+namespace ptwop::sqldb {
+class Databases;
+class Forwarding;
+}  // namespace ptwop::sqldb
+
+namespace ptwop::query {
+
+/// The snapshot and the channels that a query may read.
+struct Channels {
+  std::shared_ptr<const engine::StoreReader> store;
+  std::map<std::string, engine::ChannelRef> by_name;  ///< The readable channels, by name.
+  /// Reaches remote partitions. If null, they are left out.
+  const sqldb::Forwarding* forwarding = nullptr;
+  /// Supplies the databases of `tables` channels. If null, they have no tables.
+  sqldb::Databases* databases = nullptr;
+};
+
+using sql::Bounds;
+using sqldb::OpenQuery;
+
+/// Prepares a query. `args` is an array, an object or null. Fails with invalid_params (an SQL
+/// error, with its offset), timed_out, too_large or an error of the store.
+Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::string_view sql,
+                                              const json::Value* args, const Bounds& bounds,
+                                              const Clock& clock);
+
+/// Queries all partitions of a `sql` channel as one database, and appends the first page as a JSON
+/// object. Each table has an extra first column, `partition`. `args` is bound as for a single
+/// partition. If a table differs between partitions, the object also has `differs`. With `stale`,
+/// remote partitions are read without a read barrier. Returns the query if rows remain, else null.
+Result<std::unique_ptr<OpenQuery>> query_partitions(
+    std::shared_ptr<const engine::StoreReader> store, const sqldb::Forwarding* forwarding,
+    bool stale, const engine::ChannelRef& channel, std::string_view sql, const json::Value* args,
+    const Bounds& bounds, const Clock& clock, std::string& out);
+
+}  // namespace ptwop::query

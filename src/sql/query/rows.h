@@ -1,0 +1,69 @@
+// Iterates over the result of a query on one partition, which is local or served by another daemon
+// (sql/remote/served_rows.h). Internal to this module.
+#pragma once
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sql/sqlite/connection.h"
+#include "sql/remote/forwarding.h"
+#include "sql/remote/value.h"
+
+namespace ptwop::query {
+
+/// The no_majority error for a partition none of whose holders is reachable.
+Error partition_unreachable(const std::string& partition);
+
+class Rows {
+ public:
+  virtual ~Rows() = default;
+  /// Starts or restarts the query with these arguments.
+  virtual Result<void> begin(const std::vector<sqlite3_value*>& args) = 0;
+  /// Advances to the next row. Returns false at the end.
+  virtual Result<bool> next() = 0;
+  /// Returns a column of the current row. The value is valid until the next call of next().
+  virtual sqldb::Value value(int column) const = 0;
+};
+
+class LocalRows final : public Rows {
+ public:
+  LocalRows(std::shared_ptr<sql::Connection> connection, sql::Statement statement)
+      : connection_(std::move(connection)), statement_(std::move(statement)) {}
+  Result<void> begin(const std::vector<sqlite3_value*>& args) override;
+  Result<bool> next() override;
+  sqldb::Value value(int column) const override {
+    return sqldb::Value::of(sqlite3_column_value(statement_.get(), column));
+  }
+
+ private:
+  const std::shared_ptr<sql::Connection> connection_;
+  const sql::Statement statement_;  ///< Must be destroyed before `connection_`.
+};
+
+/// Rows of a remote partition. next() blocks while it waits for a page.
+class RemoteRows final : public Rows {
+ public:
+  /// `columns` is the number of values in each row.
+  RemoteRows(const sqldb::RemotePartitions& remote, std::string partition, std::string sql,
+             size_t columns)
+      : remote_(remote), partition_(std::move(partition)), sql_(std::move(sql)), values_(columns) {}
+  Result<void> begin(const std::vector<sqlite3_value*>& args) override;
+  Result<bool> next() override;
+  sqldb::Value value(int column) const override { return values_[static_cast<size_t>(column)]; }
+
+ private:
+  Result<void> take_page();
+
+  const sqldb::RemotePartitions& remote_;
+  const std::string partition_, sql_;
+  sqldb::Forwarding::PendingResponse pending_;  ///< The page request in flight, if any.
+  uint64_t next_ = 0;  ///< The cursor for the next page; 0 after the last page.
+  list::PublicKey from_;
+  Bytes page_;
+  std::optional<ipld::CborReader> rest_;  ///< The unread part of `page_`.
+  size_t left_ = 0;                       ///< Rows remaining in `page_`.
+  std::vector<sqldb::Value> values_;
+};
+
+}  // namespace ptwop::query

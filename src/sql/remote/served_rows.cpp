@@ -1,0 +1,155 @@
+#include "sql/remote/served_rows.h"
+
+#include <algorithm>
+
+#include "sql/common/pages.h"
+#include "sql/remote/table_kind.h"
+#include "sql/remote/value.h"
+
+namespace ptwop::sqldb {
+namespace {
+
+using ipld::CborReader;
+using ipld::CborWriter;
+
+constexpr std::string_view kTable = "table", kRows = "rows", kNext = "next";
+/// The first page is small, because a query may need only a few rows. Each later page is four times
+/// as large, up to the maximum.
+constexpr size_t kFirstPageBytes = 8 << 10, kPageBytesMax = 512 << 10;
+constexpr uint64_t kIdleRowsMs = 20'000;
+constexpr size_t kOpenRowsMax = 64;
+
+}  // namespace
+
+struct ServedRows::Open {
+  explicit Open(const Clock& clock) : connection(clock, false, true) {}
+
+  sql::Bounds bounds;
+  sql::Connection connection;
+  sql::Statement rows;  ///< Must be destroyed before `connection`.
+  size_t page_bytes = kFirstPageBytes;
+  uint64_t used_ms = 0;
+};
+
+ServedRows::ServedRows(const SqlPorts& ports) : ports_(ports) {}
+ServedRows::~ServedRows() = default;
+
+std::optional<bool> ServedRows::stale(BytesView request) {
+  CborReader in(request);
+  in.array();
+  const std::string_view what = in.text();
+  if (what == kNext) return true;
+  if (what != kTable && what != kRows) return std::nullopt;
+  in.item();
+  if (what == kRows) in.item();
+  const bool out = in.boolean();
+  return in.ok() ? std::optional(out) : std::nullopt;
+}
+
+std::unique_ptr<ServedRows::Open> ServedRows::take(const Key& key) {
+  const std::scoped_lock lock(mutex_);
+  auto found = open_.extract(key);
+  return found.empty() ? nullptr : std::move(found.mapped());
+}
+
+sql::Bounds ServedRows::bounds_of(const engine::IncomingRequest& call) const {
+  return {.until_ms = ports_.clock.mono_ms() + call.timeout_ms,
+          .ending = [left = call.left] { return left->load(); }};
+}
+
+Result<std::unique_ptr<ServedRows::Open>> ServedRows::open(
+    const engine::IncomingRequest& call) const {
+  PTWOP_TRY(auto pages, stored_pages(ports_.store.as_now(), call.channel->number, call.partition));
+  auto its = std::make_unique<Open>(ports_.clock);
+  its->bounds = bounds_of(call);
+  PTWOP_CHECK(its->connection.begin(std::move(pages), false));
+  return its;
+}
+
+Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
+  CborReader in(call.question);
+  const size_t items = in.array();
+  const std::string_view what = in.text();
+  if (what == kNext) {
+    const uint64_t number = in.unsigned_integer();
+    PTWOP_CHECK(in.finish("question"));
+    auto its = take({call.from, number});
+    if (!its)
+      return fail(Code::timed_out,
+                  "The cursor on a remote partition has expired. Run the query again.");
+    its->bounds = bounds_of(call);
+    return page(call, std::move(its));
+  }
+  if ((what != kTable || items != 3) && (what != kRows || items != 4)) in.fail();
+  const std::string text(in.text());
+  if (!in.ok()) return in.finish("question").error();
+  PTWOP_TRY(auto its, open(call));
+  if (what == kTable) {
+    PTWOP_TRY(const auto kind, kind_of(its->connection, its->bounds, text));
+    std::set<std::string> names;
+    if (kind) {
+      PTWOP_TRY(names, indexed_columns(its->connection, its->bounds, text));
+    }
+    CborWriter out;
+    write_kind(out, kind, names);
+    return out.take();
+  }
+  PTWOP_TRY(its->rows, its->connection.prepare_query(text, its->bounds));
+  if (!sqlite3_stmt_readonly(its->rows.get()) || sqlite3_column_count(its->rows.get()) == 0)
+    return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
+  const size_t given = in.array();
+  for (size_t i = 1; in.ok() && i <= given; ++i)
+    Value::read(in).bind(its->rows.get(), static_cast<int>(i));
+  in.boolean();
+  PTWOP_CHECK(in.finish("question"));
+  return page(call, std::move(its));
+}
+
+Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_ptr<Open> its) {
+  CborWriter rows;
+  sqlite3_stmt* const statement = its->rows.get();
+  const int columns = sqlite3_column_count(statement);
+  std::vector<Bytes> page;
+  size_t bytes = 0;
+  int code = SQLITE_ROW;
+  while (bytes < its->page_bytes && (code = its->connection.step_query(statement)) == SQLITE_ROW) {
+    CborWriter row;
+    row.array(static_cast<size_t>(columns));
+    for (int i = 0; i < columns; ++i) Value::of(sqlite3_column_value(statement, i)).write(row);
+    bytes += row.out().size();
+    page.push_back(row.take());
+  }
+  if (code != SQLITE_ROW && code != SQLITE_DONE) return its->connection.step_error(code);
+  const std::scoped_lock lock(mutex_);
+  const uint64_t number = code == SQLITE_ROW ? ++last_ : 0;
+  CborWriter out;
+  out.array(2).unsigned_integer(number).array(page.size());
+  for (const Bytes& row : page) out.raw(row);
+  if (number > 0) {
+    its->page_bytes = std::min(4 * its->page_bytes, kPageBytesMax);
+    its->used_ms = ports_.clock.mono_ms();
+    if (open_.size() >= kOpenRowsMax)
+      open_.erase(std::ranges::min_element(open_, {},
+                                           [](const auto& item) { return item.second->used_ms; }));
+    open_[{call.from, number}] = std::move(its);
+    if (!std::exchange(timer_set_, true)) ports_.after(kIdleRowsMs, [this] { close_idle(); });
+  }
+  return out.take();
+}
+
+void ServedRows::clear() {
+  const std::scoped_lock lock(mutex_);
+  open_.clear();
+}
+
+/// Closes idle queries, whose snapshots keep the store from freeing overwritten data.
+void ServedRows::close_idle() {
+  const std::scoped_lock lock(mutex_);
+  const uint64_t now = ports_.clock.mono_ms();
+  std::erase_if(open_,
+                [now](const auto& item) { return now >= item.second->used_ms + kIdleRowsMs; });
+  timer_set_ = !open_.empty();
+  if (timer_set_) ports_.after(kIdleRowsMs, [this] { close_idle(); });
+}
+
+}  // namespace ptwop::sqldb

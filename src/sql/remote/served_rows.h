@@ -1,0 +1,49 @@
+// Serves the tables and rows of local partitions to daemons that query all partitions of a channel
+// (sql/query/rows.h). A query stays open between pages and reads one snapshot. Requests and responses
+// are strict DAG-CBOR:
+//   ["table", name, stale]          the table's description (table_kind.h)
+//   ["rows", sql, [value…], stale]  the first page: [cursor, [[value…]…]]
+//   ["next", cursor]                the next page; the cursor of the last page is 0
+#pragma once
+#include <map>
+#include <memory>
+#include <mutex>
+
+#include "engine/common/forwarding.h"
+#include "sql/sqlite/bounds.h"
+#include "sql/common/task.h"
+
+namespace ptwop::sqldb {
+
+class ServedRows {
+ public:
+  explicit ServedRows(const SqlPorts& ports);
+  ~ServedRows();
+
+  /// Returns whether the request may skip the read barrier, or nullopt if it is not one of the
+  /// requests above.
+  static std::optional<bool> stale(BytesView request);
+  /// Runs the request and returns its result. Blocks while the query runs. Thread-safe.
+  Result<Bytes> answer(const engine::IncomingRequest& call);
+  /// Closes the queries that wait for their next page. Must be called before the store closes.
+  void clear();
+
+ private:
+  struct Open;
+  using Key = std::pair<list::PublicKey, uint64_t>;
+
+  std::unique_ptr<Open> take(const Key& key);
+  sql::Bounds bounds_of(const engine::IncomingRequest& call) const;
+  Result<std::unique_ptr<Open>> open(const engine::IncomingRequest& call) const;
+  Result<Bytes> page(const engine::IncomingRequest& call, std::unique_ptr<Open> its);
+  void close_idle();
+
+  const SqlPorts& ports_;
+  std::mutex mutex_;
+  /// Queries between two pages, by requesting daemon and cursor.
+  std::map<Key, std::unique_ptr<Open>> open_;
+  uint64_t last_ = 0;
+  bool timer_set_ = false;
+};
+
+}  // namespace ptwop::sqldb

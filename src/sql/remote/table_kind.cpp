@@ -1,0 +1,131 @@
+#include "sql/remote/table_kind.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include <array>
+
+#include "sql/sqlite/statement.h"
+
+namespace ptwop::sqldb {
+namespace {
+
+constexpr size_t kColumnsRead = 2000;  ///< SQLite's limit on columns.
+constexpr std::array<std::string_view, 5> kAffinities = {"INT", "TEXT", "BLOB", "REAL", "NUM"};
+constexpr std::array<std::string_view, 3> kCollations = {"binary", "nocase", "rtrim"};
+
+/// Returns the affinity of a declared type (https://sqlite.org/datatype3.html), as a fixed type
+/// name with that affinity. The declared type itself is arbitrary text, and unsafe to put into SQL.
+std::string affinity(const char* declared, bool strict) {
+  const std::string type = lower(std::string(declared ? declared : ""));
+  const auto has = [&](const char* part) { return type.find(part) != std::string::npos; };
+  if (has("int")) return "INT";
+  if (has("char") || has("clob") || has("text")) return "TEXT";
+  if (type.empty() || has("blob") || (strict && type == "any")) return "BLOB";
+  return has("real") || has("floa") || has("doub") ? "REAL" : "NUM";
+}
+
+Result<bool> is_strict(sql::Connection& connection, const sql::Bounds& bounds,
+                       const std::string& table) {
+  PTWOP_TRY(const sql::Statement strict,
+            connection.prepare_query("SELECT 1 FROM pragma_table_list(?) WHERE strict", bounds));
+  sqlite3_bind_text(strict.get(), 1, table.c_str(), -1, SQLITE_TRANSIENT);
+  const int code = connection.step_query(strict.get());
+  if (code != SQLITE_ROW && code != SQLITE_DONE) return connection.step_error(code);
+  return code == SQLITE_ROW;
+}
+
+}  // namespace
+
+bool TableKind::Column::is_valid() const {
+  return (affinity.empty() || std::ranges::find(kAffinities, affinity) != kAffinities.end()) &&
+         std::ranges::find(kCollations, collation) != kCollations.end();
+}
+
+Result<std::optional<TableKind>> kind_of(sql::Connection& connection, const sql::Bounds& bounds,
+                                         const std::string& table) {
+  const auto all = connection.prepare_query("SELECT * FROM " + sql::quote_name(table), bounds);
+  if (!all && all.error().message.ends_with(fmt::format("no such table: {}.", table)))
+    return std::optional<TableKind>();
+  if (!all) return all.error();
+  sqlite3_stmt* const statement = all->get();
+  TableKind kind;
+  std::string key;
+  for (int i = 0; i < sqlite3_column_count(statement); ++i) {
+    const std::string name = sqlite3_column_name(statement, i);
+    const char* const type = sqlite3_column_decltype(statement, i);
+    bool strict = false;
+    if (type && sqlite3_stricmp(type, "any") == 0) {
+      PTWOP_TRY(strict, is_strict(connection, bounds, table));
+    }
+    const char* collation = nullptr;
+    int in_key = 0;
+    sqlite3_table_column_metadata(sqlite3_db_handle(statement), "main", table.c_str(), name.c_str(),
+                                  nullptr, &collation, nullptr, &in_key, nullptr);
+    const std::string order = lower(std::string(collation ? collation : ""));
+    kind.columns.push_back(
+        {name, affinity(type, strict), order == "nocase" || order == "rtrim" ? order : "binary"});
+    if (in_key) key += (key.empty() ? "quote(" : " || ',' || quote(") + sql::quote_name(name) + ")";
+  }
+  for (const char* const name : {"rowid", "_rowid_", "oid"})
+    if (kind.row.empty() && !kind.has(name) &&
+        connection.prepare_query(fmt::format("SELECT {} FROM {}", name, sql::quote_name(table)),
+                                 bounds))
+      kind.row = name;
+  if (kind.row.empty()) kind.row = key;
+  return std::optional(std::move(kind));
+}
+
+Result<std::set<std::string>> indexed_columns(sql::Connection& connection,
+                                              const sql::Bounds& bounds, const std::string& table) {
+  PTWOP_TRY(const sql::Statement names,
+            connection.prepare_query("SELECT name FROM pragma_table_info(?1) WHERE pk = 1 UNION "
+                                     "SELECT c.name FROM pragma_index_list(?1) i "
+                                     "JOIN pragma_index_info(i.name) c WHERE c.seqno = 0",
+                                     bounds));
+  sqlite3_bind_text(names.get(), 1, table.c_str(), -1, SQLITE_TRANSIENT);
+  std::set<std::string> out;
+  int code = SQLITE_ROW;
+  while ((code = connection.step_query(names.get())) == SQLITE_ROW)
+    if (const auto* name = reinterpret_cast<const char*>(sqlite3_column_text(names.get(), 0)))
+      out.insert(lower(std::string(name)));
+  if (code != SQLITE_DONE) return connection.step_error(code);
+  return out;
+}
+
+void write_kind(ipld::CborWriter& out, const std::optional<TableKind>& kind,
+                const std::set<std::string>& indexed_columns) {
+  if (!kind) {
+    out.null();
+    return;
+  }
+  out.array(3).array(kind->columns.size());
+  for (const auto& [name, affinity, collation] : kind->columns)
+    out.array(3).text(name).text(affinity).text(collation);
+  out.text(kind->row).array(indexed_columns.size());
+  for (const std::string& name : indexed_columns) out.text(name);
+}
+
+std::optional<TableKind> read_kind(ipld::CborReader& in, std::set<std::string>& indexed_columns) {
+  if (in.peek() == ipld::CborKind::null) {
+    in.null();
+    return std::nullopt;
+  }
+  TableKind kind;
+  in.array(3);
+  size_t count = in.array();
+  if (count > kColumnsRead) in.fail();
+  for (; in.ok() && count > 0; --count) {
+    in.array(3);
+    TableKind::Column& column = kind.columns.emplace_back();
+    column.name = in.text();
+    column.affinity = in.text();
+    column.collation = in.text();
+    if (!column.is_valid()) in.fail();
+  }
+  kind.row = in.text();
+  for (size_t left = in.array(); in.ok() && left > 0; --left) indexed_columns.emplace(in.text());
+  return kind;
+}
+
+}  // namespace ptwop::sqldb

@@ -1,0 +1,74 @@
+// Records the rows that a transaction changes, using SQLite's pre-update hook. This includes
+// changes by triggers, foreign-key actions and REPLACE. Changes undone by ROLLBACK TO are removed,
+// but those of a failed statement may remain listed.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+#include "sql/sqlite/handle.h"
+
+namespace ptwop::sql {
+
+class ChangedRows {
+ public:
+  /// Resets the record for a new transaction.
+  void begin() { cut(0), savepoints_.clear(); }
+  /// Drops the cached primary keys. Call when the schema may have changed.
+  void forget_tables() { keys_.clear(); }
+  /// Looks up the primary keys of `tables`. Call before running a statement that may write them.
+  void load_keys(sqlite3* connection, const std::set<std::string>& tables);
+
+  /// Records the connection's changes for the lifetime of this object. Do not prepare statements
+  /// meanwhile: the hook would disable SQLite's truncate optimization.
+  class Recording {
+   public:
+    Recording(ChangedRows& rows, sqlite3* connection);
+    ~Recording();
+    Recording(const Recording&) = delete;
+    Recording& operator=(const Recording&) = delete;
+
+   private:
+    sqlite3* const connection_;
+  };
+  /// Counts the row changes that the hook has reported, including repeated ones. Never decreases.
+  uint64_t seen() const { return seen_; }
+  /// Records that any row of `table` may have changed.
+  void add_table(const std::string& table) { add(table, {}); }
+
+  /// Call these after a successful SAVEPOINT, RELEASE and ROLLBACK TO.
+  void savepoint(const std::string& name);
+  void release(const std::string& name);
+  void rollback_to(const std::string& name);
+
+  /// Returns the changed rows, each as DAG-CBOR [table, key]. The key is the array of primary-key
+  /// values, or the rowid if the table has no primary key. [table] means that any row of the table
+  /// may have changed. Returns nullopt if there are too many tables to list.
+  std::optional<std::vector<Bytes>> take() const;
+
+ private:
+  struct Row {
+    std::string table;
+    Bytes key;  ///< Empty for any row of the table.
+    auto operator<=>(const Row&) const = default;
+  };
+  void note(sqlite3* connection, int action, const std::string& table, int64_t before,
+            int64_t after);
+  void add(const std::string& table, Bytes key);
+  void cut(size_t count);
+  size_t find_savepoint(const std::string& name) const;
+
+  std::map<std::string, std::vector<int>> keys_;  ///< The primary-key columns of each table.
+  std::vector<Row> rows_;  ///< In the order in which they were first changed.
+  std::set<Row> known_;
+  size_t bytes_ = 0;
+  uint64_t seen_ = 0;
+  /// Each savepoint's name, and the size of `rows_` when it was set.
+  std::vector<std::pair<std::string, size_t>> savepoints_;
+};
+
+}  // namespace ptwop::sql

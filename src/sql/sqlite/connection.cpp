@@ -1,0 +1,490 @@
+#include "sql/sqlite/connection.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/json_value.h"
+#include "sql/sqlite/django_functions.h"
+#include "sql/sqlite/free_pages.h"
+#include "sql/sqlite/regexp.h"
+#include "sql/sqlite/statement.h"
+#include "sql/sqlite/watchdog.h"
+
+namespace ptwop::sql {
+namespace {
+
+// secure_delete=FAST zeroes deleted content on pages that are written anyway. It also zeroes new
+// pages, so that uninitialized heap bytes are not replicated.
+constexpr const char* kSettings =
+    "PRAGMA cell_size_check=ON;"
+    "PRAGMA secure_delete=FAST;"
+    "PRAGMA synchronous=OFF;"
+    "PRAGMA cache_size=-2000;"
+    "PRAGMA locking_mode=NORMAL;"
+    "PRAGMA temp_store=FILE;"  // these files have a size limit (files.h)
+    "PRAGMA journal_mode=DELETE";
+
+/// Keeps a read-only connection from revalidating its cache for each transaction. The caller of
+/// begin() reports whether the pages have changed.
+constexpr const char* kKeepCache = "PRAGMA locking_mode=EXCLUSIVE";
+
+/// Incremental vacuum moves no pages by itself, but lets a client shrink the database in steps.
+constexpr const char* kNewDatabase = "PRAGMA page_size=4096; PRAGMA auto_vacuum=INCREMENTAL";
+
+/// Rejects a header with another page size or with WAL mode. SQLite would accept both, but the
+/// overlay supports neither.
+Result<void> check_header(const Overlay& pages) {
+  if (pages.count() == 0) return {};
+  PTWOP_TRY(const Bytes first, pages.page(1));
+  using namespace std::literals;
+  if (!first.starts_with("SQLite format 3\0"sv) || first.substr(16, 4) != "\x10\x00\x01\x01"sv)
+    return fail(Code::corrupt,
+                "The database is damaged: its first page is not a SQLite header with 4096-byte "
+                "pages and no WAL.");
+  return {};
+}
+
+}  // namespace
+
+Connection::Connection(const Clock& clock, bool writes, bool low_memory)
+    : clock_(clock), writes_(writes), low_memory_(low_memory), files_(overlay_) {
+  overlay_.late = [this] {
+    update_bulk();
+    return late();
+  };
+}
+
+bool Connection::late() const {
+  return bounds_ &&
+         (clock_.mono_ms() >= bounds_->until_ms || (bounds_->ending && bounds_->ending()));
+}
+
+void Connection::update_bulk() {
+  if (overlay_.written_pages() * kPageBytes >= 1 << 20) bulk_ = true;
+}
+
+/// Runs `work` under a Watch. An interruption is recorded in `overlay_.failed`, so the transaction
+/// ends and the SQLite connection is closed.
+void Connection::watched(const std::function<void()>& work) {
+  Watch watch(handle_.get(), [this] { return late(); });
+  work();
+  if (!watch.finish()) overlay_.failed = sqlite_error(nullptr, SQLITE_INTERRUPT);
+}
+
+Result<void> Connection::open() {
+  PTWOP_CHECK(check_header(overlay_));
+  handle_ = files_.open(writes_);
+  sqlite3* const made = handle_.get();
+  if (!made) return sqlite_error(nullptr, SQLITE_NOMEM);
+  PTWOP_CHECK(apply_limits(made));
+  PTWOP_CHECK(add_regexp(made));
+  PTWOP_CHECK(add_django_functions(made));
+  sqlite3_db_config(made, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
+  for (const char* const settings :
+       {kSettings, writes_ ? "" : kKeepCache,
+        low_memory_ ? "PRAGMA temp_store=MEMORY; PRAGMA cache_size=-400" : "",
+        writes_ && overlay_.count() == 0 ? kNewDatabase : ""})
+    if (const int code = sqlite3_exec(made, settings, nullptr, nullptr, nullptr))
+      return sqlite_error(made, code);
+  if (setup_) PTWOP_CHECK(setup_(made));
+  rights_.attach(made);
+  changed_.forget_tables();
+  // The built-in changes() and total_changes() would reveal other clients' transactions.
+  constexpr int kKind = SQLITE_UTF8 | SQLITE_INNOCUOUS;
+  sqlite3_create_function(
+      made, "changes", 0, kKind, this,
+      [](sqlite3_context* to, int, sqlite3_value**) {
+        sqlite3_result_int64(to, static_cast<Connection*>(sqlite3_user_data(to))->changes());
+      },
+      nullptr, nullptr);
+  sqlite3_create_function(
+      made, "total_changes", 0, kKind, this,
+      [](sqlite3_context* to, int, sqlite3_value**) {
+        sqlite3_result_int64(to, static_cast<Connection*>(sqlite3_user_data(to))->total_changes());
+      },
+      nullptr, nullptr);
+  sqlite3_progress_handler(
+      made, kProgressInterval,
+      [](void* its) {
+        Connection& self = *static_cast<Connection*>(its);
+        const auto left = self.writes_ ? Result<void>() : check_query_memory();
+        if (!left) self.overlay_.failed = left.error();
+        return static_cast<int>(self.overlay_.failed || self.overlay_.late());
+      },
+      this);
+  return {};
+}
+
+void Connection::close() {
+  cached_query_.reset();
+  cached_write_.reset();
+  open_query_.reset();
+  handle_.reset();
+  legacy_alter_table_ = recursive_triggers_ = false;
+  functions_.clear();
+}
+
+Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
+  rollback();
+  // The schema may differ even if its version number is the same, and functions belong to the
+  // previous client.
+  if (!same || !functions_.empty()) close();
+  overlay_.begin(std::move(pages));
+  Result<void> begun = handle_ ? Result<void>() : open();
+  if (begun) {
+    const int code = sqlite3_exec(handle_.get(), writes_ ? "BEGIN IMMEDIATE" : "BEGIN", nullptr,
+                                  nullptr, nullptr);
+    if (code != SQLITE_OK) begun = sqlite_error(handle_.get(), code);
+  }
+  if (!begun) {
+    const Error error = overlay_.failed ? *overlay_.failed : begun.error();
+    close();
+    overlay_.begin(nullptr);
+    return error;
+  }
+  sqlite3_set_last_insert_rowid(handle_.get(), 0);
+  counters_ = {.mark = sqlite3_total_changes64(handle_.get())};
+  set_foreign_keys(true);
+  set_flag("legacy_alter_table", false);
+  set_flag("recursive_triggers", false);
+  declared_types_ = false;
+  orphans_ = {};
+  changed_.begin();
+  cached_write_.reset();
+  in_transaction_ = true;
+  bulk_ = false;
+  return {};
+}
+
+bool Connection::foreign_keys() const {
+  int on = 0;
+  sqlite3_db_config(handle_.get(), SQLITE_DBCONFIG_ENABLE_FKEY, -1, &on);
+  return on != 0;
+}
+
+/// Unlike the PRAGMA, this works inside a transaction. SQLite then recompiles prepared statements.
+void Connection::set_foreign_keys(bool on) {
+  sqlite3_db_config(handle_.get(), SQLITE_DBCONFIG_ENABLE_FKEY, on ? 1 : 0, nullptr);
+}
+
+/// Sets one of the flags that Rights::flag() reports. A failure ends the transaction at its next
+/// statement.
+void Connection::set_flag(std::string_view name, bool on) {
+  if (name == "foreign_keys") return set_foreign_keys(on);
+  bool& flag = name == "recursive_triggers" ? recursive_triggers_ : legacy_alter_table_;
+  if (std::exchange(flag, on) == on) return;
+  rights_.trust();
+  const std::string pragma = fmt::format("PRAGMA {}={}", name, on);
+  if (const int code = sqlite3_exec(handle_.get(), pragma.c_str(), nullptr, nullptr, nullptr))
+    overlay_.failed = sqlite_error(handle_.get(), code);
+}
+
+int64_t Connection::changes() const {
+  const bool any = sqlite3_total_changes64(handle_.get()) != counters_.mark;
+  return any ? sqlite3_changes64(handle_.get()) : counters_.changes;
+}
+
+int64_t Connection::total_changes() const {
+  const int64_t since = sqlite3_total_changes64(handle_.get()) - counters_.mark;
+  return std::min(counters_.total_changes, INT64_MAX - since) + since;
+}
+
+void Connection::resume(const json::Value& session) {
+  sqlite3* const made = handle_.get();
+  cached_write_.reset();  // The flags decide which tables it writes.
+  for (const char* const flag : {"foreign_keys", "legacy_alter_table", "recursive_triggers"})
+    if (const json::Value* const on = session.find(flag)) set_flag(flag, on->boolean);
+  if (const json::Value* const on = session.find("declared_types")) declared_types_ = on->boolean;
+  sqlite3_set_last_insert_rowid(
+      made, json::member_integer(session, "last_insert_rowid", sqlite3_last_insert_rowid(made)));
+  counters_ = {.changes = json::member_integer(session, "changes", changes()),
+               .total_changes = json::member_integer(session, "total_changes", total_changes()),
+               .mark = sqlite3_total_changes64(made)};
+}
+
+std::string Connection::session() const {
+  std::string out = fmt::format(
+      R"({{"foreign_keys":{},"last_insert_rowid":{},"changes":{},"total_changes":{})",
+      foreign_keys(), sqlite3_last_insert_rowid(handle_.get()), changes(), total_changes());
+  // Only if set: the client may pass the session to an older daemon, which refuses these members.
+  if (legacy_alter_table_) out += R"(,"legacy_alter_table":true)";
+  if (recursive_triggers_) out += R"(,"recursive_triggers":true)";
+  if (declared_types_) out += R"(,"declared_types":true)";
+  return out += '}';
+}
+
+Result<void> Connection::guarded(const Bounds& bounds, std::string& out,
+                                 const std::function<Result<void>(std::string&)>& statement) {
+  if (!in_transaction_)
+    return fail(Code::invalid_params,
+                "The transaction has ended, and its changes were rolled back.");
+  bounds_ = &bounds;
+  rights_.distrust();
+  std::string its;
+  Result<void> done;
+  watched([&] { done = statement(its); });
+  functions_.end_statement();
+  update_bulk();
+  rights_.trust();
+  bounds_ = nullptr;
+  if (done && !overlay_.failed) {  // integrity_check succeeds even if a page read fails
+    out += its;
+    return {};
+  }
+  Error error = overlay_.failed ? *overlay_.failed : done.error();
+  if (error.code == Code::invalid_params && !rights_.refused().empty())
+    error = fail(Code::invalid_params, rights_.refused());
+  if (overlay_.failed || sqlite3_get_autocommit(handle_.get()) || error.code == Code::timed_out ||
+      error.code == Code::corrupt)
+    rollback();
+  return error;
+}
+
+/// Runs the statement to its end and records the rows that it changes.
+Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std::string& out) {
+  if (setup_) return append_rows(out, statement, bounds);
+  sqlite3* const made = handle_.get();
+  const std::set<std::string>& written = prepared_.written();
+  const auto& [change, savepoint] = prepared_.savepoint();
+  rights_.trust();
+  changed_.load_keys(made, written);
+  rights_.distrust();
+  const uint64_t seen = changed_.seen();
+  const int64_t before = sqlite3_total_changes64(made);
+  Result<void> done;
+  {
+    const ChangedRows::Recording recording(changed_, made);
+    done = append_rows(out, statement, bounds);
+  }
+  // SQLite's truncate optimization deleted rows without calling the hook.
+  if (changed_.seen() == seen && sqlite3_total_changes64(made) != before)
+    for (const std::string& table : written) changed_.add_table(table);
+  if (prepared_.defines() || change == "ROLLBACK") changed_.forget_tables();
+  if (!done) return done;
+  if (change == "BEGIN") changed_.savepoint(savepoint);
+  if (change == "RELEASE") changed_.release(savepoint);
+  if (change == "ROLLBACK") changed_.rollback_to(savepoint);
+  return {};
+}
+
+Result<void> Connection::drop_table(sqlite3_stmt* statement, const std::string& table,
+                                    const Bounds& bounds) {
+  rights_.trust();
+  PTWOP_TRY(const bool referred_to, orphans_.before_drop(handle_.get(), table));
+  // An unreferenced table is dropped with foreign keys on, so that SQLite clears the table's own
+  // deferred violations.
+  set_foreign_keys(!referred_to);
+  std::string no_rows;
+  Result<void> done = step(statement, bounds, no_rows);
+  set_foreign_keys(true);
+  return done;
+}
+
+/// Sets `prepared_`.
+Result<Statement> Connection::prepare_to_run(std::string_view sql, const Bounds& bounds) {
+  Statement statement = std::exchange(cached_write_, {});
+  if (statement && !bounds.functions && sqlite3_sql(statement.get()) == sql) return statement;
+  statement.reset();
+  PTWOP_CHECK(functions_.begin_statement(handle_.get(), bounds.functions, sql));
+  PTWOP_CHECK(check_no_stored_django_function(sql));
+  PTWOP_TRY(statement, prepare(handle_.get(), sql));
+  prepared_ = rights_;
+  return statement;
+}
+
+Result<void> Connection::check(std::string_view sql, const Bounds& bounds) {
+  std::string nothing;
+  return guarded(bounds, nothing, [&](std::string&) -> Result<void> {
+    PTWOP_CHECK(prepare_to_run(sql, bounds));
+    return {};
+  });
+}
+
+Result<void> Connection::use(const Bounds& bounds,
+                             const std::function<Result<void>(sqlite3*)>& work) {
+  std::string nothing;
+  return guarded(bounds, nothing, [&](std::string&) {
+    rights_.trust();
+    return work(handle_.get());
+  });
+}
+
+Result<void> Connection::run(std::string_view sql, const json::Value* args, const Bounds& bounds,
+                             std::string& out) {
+  return guarded(bounds, out, [&](std::string& its) -> Result<void> {
+    sqlite3* const made = handle_.get();
+    PTWOP_TRY(Statement statement, prepare_to_run(sql, bounds));
+    const bool changes = prepared_.changes_rows(), inserts = prepared_.inserts_rows();
+    const std::optional<std::string>& dropped = prepared_.dropped();
+    const auto& flag = prepared_.flag();
+    const bool writes = !sqlite3_stmt_readonly(statement.get());
+    if (prepared_.defines()) bulk_ = true;
+    orphans_.touch(prepared_.written());
+    PTWOP_CHECK(bind(statement.get(), args, true));
+    const int64_t before = sqlite3_total_changes64(made);
+    std::string rows;
+    // True for EXPLAIN DROP TABLE.
+    const bool has_rows = sqlite3_column_count(statement.get()) > 0;
+    const auto done = dropped && !has_rows && foreign_keys()
+                          ? drop_table(statement.get(), *dropped, bounds)
+                          : step(statement.get(), bounds, rows);
+    if (changes && writes) counters_.changes = 0;  // for a statement that changed no row
+    if (!done) return done.error();
+    if (flag) set_flag(flag->first, flag->second);
+    const int64_t changed =
+        changes && sqlite3_total_changes64(made) != before ? sqlite3_changes64(made) : 0;
+    its = R"({"changed":)" + std::to_string(changed) + R"(,"last_id":)" +
+          (inserts && changed > 0 ? std::to_string(sqlite3_last_insert_rowid(made)) : "null");
+    if (has_rows) its += ',' + rows;
+    if (has_rows && declared_types_) append_declared_types(its, statement.get());
+    its += '}';
+    if (changes && writes && !has_rows && !bounds.functions) {
+      sqlite3_reset(statement.get());
+      sqlite3_clear_bindings(statement.get());
+      cached_write_ = std::move(statement);
+    }
+    return {};
+  });
+}
+
+Result<void> Connection::run_query(std::string_view sql, const json::Value* args,
+                                   const Bounds& bounds, std::string& out, bool keep_open) {
+  return guarded(bounds, out, [&](std::string& its) -> Result<void> {
+    if (bounds.functions) cached_query_.reset();  // it may call an overridden function
+    PTWOP_CHECK(functions_.begin_statement(handle_.get(), bounds.functions, sql));
+    Statement statement = std::exchange(cached_query_, {});
+    if (!statement || sqlite3_sql(statement.get()) != sql) {
+      PTWOP_TRY(statement, prepare(handle_.get(), sql));
+    }
+    // The authorizer cannot enforce this: virtual tables prepare writes even when they are only
+    // read.
+    if (!sqlite3_stmt_readonly(statement.get()) || sqlite3_column_count(statement.get()) == 0)
+      return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
+    PTWOP_CHECK(bind(statement.get(), args, true));
+    its += '{';
+    PTWOP_CHECK(append_rows(its, statement.get(), bounds));
+    if (declared_types_) append_declared_types(its, statement.get());
+    its += '}';
+    if (keep_open && sqlite3_data_count(statement.get()) > 0) {
+      suspend(std::move(statement));
+      return {};
+    }
+    sqlite3_reset(statement.get());
+    sqlite3_clear_bindings(statement.get());
+    cached_query_ = std::move(statement);
+    return {};
+  });
+}
+
+/// Keeps the query for its next page, and frees the page cache for other connections meanwhile.
+void Connection::suspend(Statement query) {
+  open_query_ = std::move(query);
+  sqlite3_db_release_memory(handle_.get());
+}
+
+Result<void> Connection::continue_query(const Bounds& bounds, std::string& out) {
+  return guarded(bounds, out, [&](std::string& its) -> Result<void> {
+    Statement statement = std::exchange(open_query_, {});
+    PTWOP_CHECK(append_rows(its, statement.get(), bounds, true));
+    if (sqlite3_data_count(statement.get()) > 0) suspend(std::move(statement));
+    return {};
+  });
+}
+
+Result<Statement> Connection::prepare_query(std::string_view sql, const Bounds& bounds) {
+  bounds_ = &bounds;
+  rights_.distrust();  // stays on while the caller steps, because the schema is untrusted
+  Result<Statement> made = Statement();
+  watched([&] { made = prepare(handle_.get(), sql); });
+  if (overlay_.failed) return *overlay_.failed;
+  if (made) return made;
+  return rights_.refused().empty() ? made.error() : fail(Code::invalid_params, rights_.refused());
+}
+
+int Connection::step_query(sqlite3_stmt* statement) {
+  int code = SQLITE_OK;
+  if (!overlay_.failed) watched([&] { code = sqlite3_step(statement); });
+  return overlay_.failed ? SQLITE_ABORT : code;
+}
+
+Error Connection::step_error(int code) const {
+  return overlay_.failed ? *overlay_.failed : sqlite_error(handle_.get(), code);
+}
+
+Result<Changes> Connection::take_changes() {
+  PTWOP_TRY(const bool schema_changed, overlay_.schema_changed());
+  uint32_t free_pages = 0;
+  if (schema_changed) {
+    PTWOP_TRY(free_pages, free_page_count(overlay_));
+  }
+  PTWOP_TRY(Changes changes, overlay_.take_changes());
+  changes.schema_changed = schema_changed;
+  changes.free_pages = free_pages;
+  if (!schema_changed && !setup_) changes.rows = changed_.take();
+  return changes;
+}
+
+Result<Changes> Connection::commit(const Bounds& bounds) {
+  if (!in_transaction_)
+    return fail(Code::invalid_params,
+                "The transaction has ended, and its changes were rolled back.");
+  sqlite3* const made = handle_.get();
+  if (orphans_.needed()) {
+    std::string nothing;
+    const auto verified = guarded(bounds, nothing, [&](std::string&) -> Result<void> {
+      rights_.trust();
+      Connection before(clock_, false);
+      PTWOP_CHECK(before.begin(overlay_.base(), false));
+      before.bounds_ = &bounds;
+      const auto checked = orphans_.verify(made, before.handle_.get());
+      return before.overlay_.failed ? *before.overlay_.failed : checked;
+    });
+    if (!verified) {
+      rollback();
+      return verified.error();
+    }
+  }
+  const auto end = [&] {
+    // Virtual tables flush buffered writes at commit.
+    std::optional<ChangedRows::Recording> recording;
+    if (!setup_) recording.emplace(changed_, made);
+    return sqlite3_exec(made, "COMMIT", nullptr, nullptr, nullptr);
+  };
+  if (const int code = end()) {
+    const Error error = overlay_.failed ? *overlay_.failed : sqlite_error(made, code);
+    rollback();
+    return error;
+  }
+  in_transaction_ = false;
+  auto changes = take_changes();
+  if (!changes) close();  // SQLite's cache holds changes that will not be stored
+  overlay_.begin(nullptr);
+  return changes;
+}
+
+void Connection::rollback() {
+  if (!in_transaction_) return;
+  in_transaction_ = false;
+  open_query_.reset();
+  changed_.forget_tables();
+  rights_.trust();
+  bounds_ = nullptr;
+  sqlite3* const made = handle_.get();
+  if (overlay_.failed || (!sqlite3_get_autocommit(made) &&
+                          sqlite3_exec(made, "ROLLBACK", nullptr, nullptr, nullptr) != SQLITE_OK))
+    close();
+  overlay_.begin(nullptr);
+}
+
+Result<void> run_query(std::shared_ptr<const Pages> pages, std::string_view sql,
+                       const json::Value* args, const Bounds& bounds, const Clock& clock,
+                       std::string& out) {
+  Connection connection(clock, false);
+  PTWOP_CHECK(connection.begin(std::move(pages), false));
+  return connection.run_query(sql, args, bounds, out);
+}
+
+}  // namespace ptwop::sql

@@ -1,0 +1,123 @@
+#include "sql/sqlite/orphans.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include <algorithm>
+#include <map>
+
+#include "base/bytes.h"
+#include "sql/sqlite/statement.h"
+
+namespace ptwop::sql {
+namespace {
+
+/// For each table, the tables that its foreign keys refer to. All names are in lower case.
+using Parents = std::map<std::string, std::set<std::string>>;
+
+std::string text_column(sqlite3_stmt* row, int column) {
+  const auto* const text = reinterpret_cast<const char*>(sqlite3_column_text(row, column));
+  return text ? text : "";
+}
+
+/// Steps a query. Returns false at its end.
+Result<bool> next_row(const Statement& query) {
+  const int code = sqlite3_step(query.get());
+  if (code != SQLITE_ROW && code != SQLITE_DONE)
+    return sqlite_error(sqlite3_db_handle(query.get()), code);
+  return code == SQLITE_ROW;
+}
+
+Result<Parents> read_parents(sqlite3* connection) {
+  PTWOP_TRY(const Statement keys,
+            prepare(connection,
+                    "SELECT t.name, k.\"table\" FROM sqlite_schema t LEFT JOIN"
+                    " pragma_foreign_key_list(t.name) k WHERE t.type = 'table'"));
+  for (Parents parents;;) {
+    PTWOP_TRY(const bool found, next_row(keys));
+    if (!found) return parents;
+    std::set<std::string>& of_table = parents[lower(text_column(keys.get(), 0))];
+    if (sqlite3_column_type(keys.get(), 1) != SQLITE_NULL)
+      of_table.insert(lower(text_column(keys.get(), 1)));
+  }
+}
+
+/// The rows are (table, rowid, parent table, key), ordered by rowid. A WITHOUT ROWID table gives
+/// NULL for it, so there only the number of orphans can be compared.
+Result<Statement> orphans_of(sqlite3* connection, const std::string& table) {
+  return prepare(connection, "PRAGMA foreign_key_check(" + quote_name(table) + ")");
+}
+
+/// Consumes `orphans` up to `rowid`. Returns whether that row was among them.
+Result<bool> skip_to(const Statement& orphans, int64_t rowid) {
+  for (;;) {
+    PTWOP_TRY(const bool found, next_row(orphans));
+    if (!found) return false;
+    const int64_t next = sqlite3_column_int64(orphans.get(), 1);
+    if (next >= rowid) return next == rowid;
+  }
+}
+
+Error orphan_error(std::string_view problem) {
+  Error error = fail(
+      Code::invalid_params,
+      fmt::format("FOREIGN KEY constraint failed after DROP TABLE: {} Nothing was written. To "
+                  "rebuild a table, drop it and create its replacement in one transaction. To "
+                  "remove it, delete the referring rows first, or set PRAGMA foreign_keys=OFF.",
+                  problem));
+  error.data = R"("constraint":"foreign_key")";
+  return error;
+}
+
+Result<void> verify_table(sqlite3* now, sqlite3* before, const std::string& table) {
+  // This fails if the table is new or had a malformed foreign key. Then every orphan is new.
+  const Result<Statement> old = orphans_of(before, table);
+  if (!old && old.error().code != Code::invalid_params) return old.error();
+  const Result<Statement> orphans = orphans_of(now, table);
+  if (!orphans && orphans.error().code != Code::invalid_params) return orphans.error();
+  if (!orphans)
+    return orphan_error(
+        fmt::format("table {} cannot be checked. {}", quote_name(table), orphans.error().message));
+  for (;;) {
+    PTWOP_TRY(const bool found, next_row(*orphans));
+    if (!found) return {};
+    sqlite3_stmt* const row = orphans->get();
+    PTWOP_TRY(const bool was_orphan,
+              old ? skip_to(*old, sqlite3_column_int64(row, 1)) : Result<bool>(false));
+    if (!was_orphan)
+      return orphan_error(fmt::format("table {} has rows that refer to missing rows of {}.",
+                                      quote_name(text_column(row, 0)),
+                                      quote_name(text_column(row, 2))));
+  }
+}
+
+}  // namespace
+
+void OrphanCheck::touch(const std::set<std::string>& tables) {
+  for (const std::string& table : tables) touched_.insert(lower(table));
+}
+
+Result<bool> OrphanCheck::before_drop(sqlite3* connection, const std::string& table) {
+  PTWOP_TRY(const Parents parents, read_parents(connection));
+  const bool referred_to = std::ranges::any_of(
+      parents, [name = lower(table)](const auto& child) { return child.second.contains(name); });
+  needed_ = needed_ || referred_to;
+  return referred_to;
+}
+
+// Checking the dropped table's children is not enough. Refilling that table also lowers SQLite's
+// count of deferred violations, which can hide a violation in any table that the transaction
+// changed.
+Result<void> OrphanCheck::verify(sqlite3* now, sqlite3* before) const {
+  PTWOP_TRY(const Parents tables, read_parents(now));
+  PTWOP_TRY(const Parents old_tables, read_parents(before));
+  const auto changed = [&](const std::string& table) {
+    return touched_.contains(table) || (tables.contains(table) && !old_tables.contains(table));
+  };
+  for (const auto& [table, parents] : tables)
+    if (!parents.empty() && (changed(table) || std::ranges::any_of(parents, changed)))
+      PTWOP_CHECK(verify_table(now, before, table));
+  return {};
+}
+
+}  // namespace ptwop::sql

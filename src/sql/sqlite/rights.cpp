@@ -1,0 +1,146 @@
+#include "sql/sqlite/rights.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include <algorithm>
+#include <string_view>
+
+#include "base/bytes.h"
+
+namespace ptwop::sql {
+namespace {
+
+/// Pragmas that are allowed without an argument. SQLite's own virtual tables use some of them.
+constexpr std::string_view kReadPragmas[] = {
+    "auto_vacuum",       "collation_list",   "compile_options", "data_version",  "encoding",
+    "foreign_key_check", "foreign_key_list", "freelist_count",  "function_list", "index_info",
+    "index_list",        "index_xinfo",      "integrity_check", "page_count",    "page_size",
+    "quick_check",       "schema_version",   "table_info",      "table_list",    "table_xinfo"};
+/// Read-only pragmas that are also allowed with an argument.
+constexpr std::string_view kReadPragmasWithArgument[] = {
+    "foreign_key_check", "foreign_key_list", "index_info", "index_list", "index_xinfo",
+    "integrity_check",   "quick_check",      "table_info", "table_list", "table_xinfo"};
+/// Pragmas that may be read and set: their effect is stored in the database, or ends with the
+/// transaction.
+constexpr std::string_view kWritePragmas[] = {"application_id", "defer_foreign_keys",
+                                              "incremental_vacuum", "optimize", "user_version"};
+/// Flags of a client's connection, which travel in its `session`.
+constexpr std::string_view kFlagPragmas[] = {"foreign_keys", "legacy_alter_table",
+                                             "recursive_triggers"};
+constexpr std::string_view kOn[] = {"1", "on", "true", "yes"}, kOff[] = {"0", "off", "false", "no"};
+constexpr std::string_view kModules[] = {"fts5", "fts5vocab", "rtree", "rtree_i32"};
+/// The first three are not built in, but some programs add them to SQLite.
+constexpr std::string_view kForbiddenFunctions[] = {"edit", "readfile", "writefile",
+                                                    "fts3_tokenizer", "load_extension"};
+
+bool among(const auto& names, const std::string& name) {
+  return std::find(std::begin(names), std::end(names), name) != std::end(names);
+}
+
+std::string named(const char* name) { return lower(std::string(name ? name : "")); }
+
+}  // namespace
+
+void Rights::attach(sqlite3* connection) {
+  sqlite3_set_authorizer(
+      connection,
+      [](void* self, int action, const char* first, const char* second, const char*,
+         const char* trigger) {
+        Rights& rights = *static_cast<Rights*>(self);
+        const bool allowed = rights.allows(action, first, second, trigger);
+        // SQLite would set a flag while it prepares the statement, even one that is then refused.
+        if (allowed && action == SQLITE_PRAGMA && second && !rights.trusted_ &&
+            among(kFlagPragmas, named(first)))
+          return SQLITE_IGNORE;
+        // SQLITE_IGNORE allows the DELETE but disables the truncate optimization, so that every row
+        // that a trigger deletes is recorded (changed_rows.h).
+        if (allowed && action == SQLITE_DELETE && trigger) return SQLITE_IGNORE;
+        return allowed ? SQLITE_OK : SQLITE_DENY;
+      },
+      this);
+}
+
+bool Rights::allows(int action, const char* first, const char* second, bool inner) {
+  if (trusted_) return true;
+  const auto refuse = [this](std::string why) {
+    if (refused_.empty()) refused_ = std::move(why);
+    return false;
+  };
+  switch (action) {
+    case SQLITE_SELECT:
+    case SQLITE_READ:
+    case SQLITE_RECURSIVE:
+      return true;
+    case SQLITE_SAVEPOINT:
+      savepoint_ = {first, second};
+      return true;
+    case SQLITE_FUNCTION:
+      if (!among(kForbiddenFunctions, named(second))) return true;
+      return refuse(fmt::format("The function {} is not available.", named(second)));
+    case SQLITE_PRAGMA: {
+      const std::string name = named(first);
+      if (among(kWritePragmas, name)) return true;
+      if (among(kFlagPragmas, name)) {
+        if (!second) return true;
+        flag_ = {name, among(kOn, named(second))};
+        return flag_->second || among(kOff, named(second)) ||
+               refuse(fmt::format("PRAGMA {} takes ON or OFF.", name));
+      }
+      if (second ? among(kReadPragmasWithArgument, name) : among(kReadPragmas, name)) return true;
+      return refuse(fmt::format("PRAGMA {} is not available{}.", name.substr(0, 64),
+                                second && among(kReadPragmas, name) ? " with a value" : ""));
+    }
+    case SQLITE_INSERT:
+      inserts_ |= !inner;
+      [[fallthrough]];
+    case SQLITE_UPDATE:
+    case SQLITE_DELETE:
+      data_ = true;
+      if (action == SQLITE_UPDATE) assigned_.emplace(first, second);
+      if (!std::string_view(first).starts_with("sqlite_")) written_.insert(first);
+      return true;
+    case SQLITE_DROP_TABLE:
+      dropped_ = first;
+      [[fallthrough]];
+    case SQLITE_ALTER_TABLE:
+      written_.insert(action == SQLITE_DROP_TABLE ? first : second);
+      definitions_ = true;
+      return true;
+    case SQLITE_CREATE_VTABLE:
+      if (!among(kModules, named(second)))
+        return refuse(fmt::format("Virtual tables must use fts5 or rtree, not {}.",
+                                  named(second).substr(0, 64)));
+      [[fallthrough]];
+    case SQLITE_ANALYZE:
+    case SQLITE_CREATE_INDEX:
+    case SQLITE_CREATE_TABLE:
+    case SQLITE_CREATE_TRIGGER:
+    case SQLITE_CREATE_VIEW:
+    case SQLITE_DROP_INDEX:
+    case SQLITE_DROP_TRIGGER:
+    case SQLITE_DROP_VIEW:
+    case SQLITE_DROP_VTABLE:
+    case SQLITE_REINDEX:
+      definitions_ = true;
+      return true;
+    case SQLITE_TRANSACTION:
+      return refuse(
+          "BEGIN, COMMIT and ROLLBACK are not available, because the statements already run in a "
+          "transaction. Use SAVEPOINT, RELEASE and ROLLBACK TO.");
+    case SQLITE_ATTACH:
+    case SQLITE_DETACH:
+      return refuse("ATTACH and DETACH are not available.");
+    case SQLITE_CREATE_TEMP_INDEX:
+    case SQLITE_CREATE_TEMP_TABLE:
+    case SQLITE_CREATE_TEMP_TRIGGER:
+    case SQLITE_CREATE_TEMP_VIEW:
+      return refuse(
+          "Temporary tables, views, indexes and triggers are not available. Use WITH to name a "
+          "subquery.");
+    default:
+      return refuse("This kind of statement is not available.");
+  }
+}
+
+}  // namespace ptwop::sql

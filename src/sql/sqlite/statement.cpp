@@ -1,0 +1,355 @@
+#include "sql/sqlite/statement.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <set>
+
+#include "base/json_lazy.h"
+#include "ipld/dag_cbor.h"
+#include "ipld/dag_json.h"
+#include "sql/sqlite/functions.h"
+#include "sql/sqlite/spool.h"
+
+namespace ptwop::sql {
+namespace {
+
+/// Limits on SQLite's heap, over all connections. Queries abort at the lower one, which reserves
+/// the rest for transactions.
+constexpr sqlite3_int64 kMemoryMax = 64 << 20, kQueryMemoryMax = 48 << 20;
+
+/// JSON has no infinity. As in SQLite's own JSON, it is written as a number too large for a double.
+constexpr std::string_view kInfinity = "9e999", kMinusInfinity = "-9e999";
+
+/// A longer declared type is reported as null, because a result can repeat it in 2,000 columns.
+constexpr size_t kDeclaredTypeBytesMax = 256;
+
+Error no_memory() {
+  return fail(Code::too_large,
+              "The statement needs more memory than is left of the 64 MiB that all SQL statements "
+              "share. Select fewer rows, or sort by an indexed column.");
+}
+
+Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool exact) {
+  const auto text = [&](std::string_view what) {
+    return sqlite3_bind_text64(to, index, what.data(), what.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
+  };
+  int code = SQLITE_OK;
+  switch (value.kind) {
+    case json::Kind::null:
+      break;
+    case json::Kind::boolean:
+      code = sqlite3_bind_int(to, index, value.boolean);
+      break;
+    case json::Kind::integer:
+      code = sqlite3_bind_int64(to, index, value.integer);
+      break;
+    case json::Kind::real:
+      code = sqlite3_bind_double(to, index, value.real);
+      break;
+    case json::Kind::string:
+      code = text(value.text);
+      break;
+    case json::Kind::out_of_range: {
+      if (value.text != kInfinity && value.text != kMinusInfinity)
+        return fail(Code::invalid_params,
+                    fmt::format("Argument {} is out of range: integers have 64 bits, and infinity "
+                                "is written 9e999 or -9e999.",
+                                index));
+      constexpr double kReal = std::numeric_limits<double>::infinity();
+      code = sqlite3_bind_double(to, index, value.text == kInfinity ? kReal : -kReal);
+      break;
+    }
+    default: {  // an array or object, bound as the JSON text that a `value` column shows
+      const auto cbor = ipld::cbor_from_json(value);
+      if (!cbor)
+        return fail(Code::invalid_params,
+                    fmt::format("Argument {}: {}", index, cbor.error().message));
+      if (ipld::CborReader in(*cbor); exact && in.peek() == ipld::CborKind::bytes) {
+        const BytesView blob = in.bytes();
+        code = sqlite3_bind_blob64(to, index, blob.data(), blob.size(), SQLITE_TRANSIENT);
+        break;
+      }
+      std::string json;
+      PTWOP_CHECK(ipld::append_json_from_cbor(json, *cbor));
+      code = text(json);
+    }
+  }
+  return code == SQLITE_OK ? Result<void>() : sqlite_error(sqlite3_db_handle(to), code);
+}
+
+/// Names the violated constraint, so that a client can tell a duplicate key from other errors.
+std::string_view constraint_of(int extended_code) {
+  switch (extended_code) {
+    case SQLITE_CONSTRAINT_UNIQUE:
+    case SQLITE_CONSTRAINT_PRIMARYKEY:
+    case SQLITE_CONSTRAINT_ROWID:
+      return "unique";
+    case SQLITE_CONSTRAINT_NOTNULL:
+      return "not_null";
+    case SQLITE_CONSTRAINT_CHECK:
+      return "check";
+    case SQLITE_CONSTRAINT_FOREIGNKEY:
+      return "foreign_key";
+    case SQLITE_CONSTRAINT_TRIGGER:
+      return "trigger";
+    default:
+      return "other";
+  }
+}
+
+}  // namespace
+
+void Closing::operator()(sqlite3* connection) const { sqlite3_close_v2(connection); }
+void Closing::operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
+
+Result<void> apply_limits(sqlite3* connection) {
+  static const bool bounded = sqlite3_hard_heap_limit64(kMemoryMax) >= 0;
+  if (!bounded) return sqlite_error(connection, SQLITE_ERROR);
+  sqlite3_limit(connection, SQLITE_LIMIT_ATTACHED, 0);
+  sqlite3_limit(connection, SQLITE_LIMIT_WORKER_THREADS, 0);
+  sqlite3_limit(connection, SQLITE_LIMIT_LENGTH, kTextBytesMax);
+  sqlite3_limit(connection, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, kPatternBytesMax);
+  // Otherwise a view or trigger could not search an FTS5 table or read pragma_table_info. SQLite
+  // still bars the functions and tables that it marks as dangerous from every schema.
+  sqlite3_db_config(connection, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, nullptr);
+  const int code = replace_slow_functions(connection);
+  return code == SQLITE_OK ? Result<void>() : sqlite_error(connection, code);
+}
+
+Result<void> check_query_memory() {
+  return sqlite3_memory_used() < kQueryMemoryMax ? Result<void>() : no_memory();
+}
+
+Error sqlite_error(sqlite3* connection, int code, std::string_view sql) {
+  const char* const reason = connection ? sqlite3_errmsg(connection) : sqlite3_errstr(code);
+  switch (code & 0xff) {
+    case SQLITE_INTERRUPT:
+      return fail(Code::timed_out,
+                  "The statement took too long. Narrow it, or increase \"timeout_ms\".");
+    case SQLITE_NOMEM:
+      return no_memory();
+    case SQLITE_TOOBIG:
+      return fail(Code::too_large, "A SQL value or table row must not exceed 1 MiB.");
+    case SQLITE_CORRUPT:
+    case SQLITE_NOTADB:
+      return fail(Code::corrupt, fmt::format("The database is damaged. SQLite says: {}.", reason));
+    default:
+      break;
+  }
+  Error error = fail(Code::invalid_params, fmt::format("SQLite says: {}.", reason));
+  if (connection && (code & 0xff) == SQLITE_CONSTRAINT)
+    error.data =
+        fmt::format(R"("constraint":"{}")", constraint_of(sqlite3_extended_errcode(connection)));
+  const int bytes = sql.empty() ? -1 : sqlite3_error_offset(connection);
+  if (bytes >= 0 && static_cast<size_t>(bytes) <= sql.size()) {
+    const auto before = std::count_if(sql.begin(), sql.begin() + bytes,
+                                      // Counts UTF-8 characters.
+                                      [](char c) { return (c & 0xc0) != 0x80; });
+    error.message = fmt::format("At character {}: {}.", before + 1, reason);
+    error.data = fmt::format(R"("offset":{})", before);
+  }
+  return error;
+}
+
+std::string quote_name(std::string_view name) {
+  std::string out = "\"";
+  for (const char c : name) out.append(c == '"' ? 2 : 1, c);
+  return out += '"';
+}
+
+Result<Statement> prepare(sqlite3* connection, std::string_view sql) {
+  sqlite3_stmt* made = nullptr;
+  const char* rest = nullptr;
+  const int code =
+      sqlite3_prepare_v2(connection, sql.data(), static_cast<int>(sql.size()), &made, &rest);
+  Statement statement(made);
+  if (code != SQLITE_OK) return sqlite_error(connection, code, sql);
+  const char* const end = sql.data() + sql.size();
+  bool one = made != nullptr;
+  while (one && rest < end) {  // only empty statements and comments may follow
+    sqlite3_stmt* second = nullptr;
+    const char* const from = rest;
+    one = sqlite3_prepare_v2(connection, from, static_cast<int>(end - from), &second, &rest) ==
+              SQLITE_OK &&
+          !second && rest > from;
+    sqlite3_finalize(second);
+  }
+  if (!one) return fail(Code::invalid_params, "\"sql\" must contain exactly one statement.");
+  return statement;
+}
+
+Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact) {
+  const int wanted = sqlite3_bind_parameter_count(statement);
+  if (!args || !args->is(json::Kind::object)) {
+    const size_t given = args ? json::count(*args) : 0;
+    if (given != static_cast<size_t>(wanted))
+      return fail(
+          Code::invalid_params,
+          fmt::format("\"args\" has {} values, and the statement takes {}.", given, wanted));
+    int index = 0;
+    if (args)
+      for (const json::Value& value : json::Items(*args))
+        PTWOP_CHECK(bind(statement, ++index, value, exact));
+    return {};
+  }
+  std::set<std::string, std::less<>> names;
+  for (const auto& [name, value] : json::Members(*args)) {
+    const int index = sqlite3_bind_parameter_index(statement, (":" + name).c_str());
+    if (index == 0)
+      return fail(Code::invalid_params,
+                  fmt::format("The statement has no parameter :{}.", name.substr(0, 64)));
+    PTWOP_CHECK(bind(statement, index, value, exact));
+    names.insert(name);
+  }
+  for (int i = 1; exact && i <= wanted; ++i) {
+    const char* const name = sqlite3_bind_parameter_name(statement, i);
+    if (!name || !names.contains(name + 1))
+      return fail(Code::invalid_params,
+                  fmt::format("\"args\" has no value for {}.", name ? name : "?"));
+  }
+  return {};
+}
+
+Result<void> append_value(std::string& out, sqlite3_value* value) {
+  const auto bytes = [&](const void* data) {
+    return BytesView(static_cast<const char*>(data),
+                     static_cast<size_t>(sqlite3_value_bytes(value)));
+  };
+  switch (sqlite3_value_type(value)) {
+    case SQLITE_INTEGER:
+      out += std::to_string(sqlite3_value_int64(value));
+      return {};
+    case SQLITE_FLOAT: {
+      const double real = sqlite3_value_double(value);
+      if (std::isnan(real)) break;
+      if (std::isfinite(real))
+        return ipld::append_json_from_cbor(out, ipld::CborWriter().real(real).out());
+      out += real > 0 ? kInfinity : kMinusInfinity;
+      return {};
+    }
+    case SQLITE_TEXT:
+      if (const BytesView text = bytes(sqlite3_value_text(value)); valid_utf8(text)) {
+        json::append_string(out, text);
+        return {};
+      }
+      [[fallthrough]];
+    case SQLITE_BLOB:
+      return ipld::append_json_from_cbor(
+          out, ipld::CborWriter().bytes(bytes(sqlite3_value_blob(value))).out());
+    default:
+      break;
+  }
+  out += "null";
+  return {};
+}
+
+Result<void> set_result(sqlite3_context* to, const json::Value& value) {
+  using json::Kind;
+  if (value.is(Kind::null)) return {};
+  if (value.is(Kind::boolean) || value.is(Kind::integer)) {
+    sqlite3_result_int64(to, value.is(Kind::boolean) ? value.boolean : value.integer);
+  } else if (value.is(Kind::real)) {
+    sqlite3_result_double(to, value.real);
+  } else if (value.is(Kind::string)) {
+    sqlite3_result_text64(to, value.text.data(), value.text.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
+  } else if (value.text == kInfinity || value.text == kMinusInfinity) {
+    constexpr double kReal = std::numeric_limits<double>::infinity();
+    sqlite3_result_double(to, value.text == kInfinity ? kReal : -kReal);
+  } else {
+    const auto cbor = ipld::cbor_from_json(value);
+    ipld::CborReader in(cbor ? BytesView(*cbor) : BytesView());
+    if (!cbor || in.peek() != ipld::CborKind::bytes)
+      return fail(Code::invalid_params,
+                  "a user-defined function must return null, a 64-bit number, text or bytes");
+    const BytesView blob = in.bytes();
+    sqlite3_result_blob64(to, blob.data(), blob.size(), SQLITE_TRANSIENT);
+  }
+  return {};
+}
+
+Result<void> append_object(std::string& out, sqlite3_stmt* row) {
+  out += '{';
+  for (int i = 0; i < sqlite3_column_count(row); ++i) {
+    if (i > 0) out += ',';
+    json::append_string(out, sqlite3_column_name(row, i));
+    out += ':';
+    PTWOP_CHECK(append_value(out, sqlite3_column_value(row, i)));
+  }
+  out += '}';
+  return {};
+}
+
+void append_columns(std::string& out, sqlite3_stmt* statement) {
+  out += R"("columns":[)";
+  for (int i = 0; i < sqlite3_column_count(statement); ++i) {
+    if (i > 0) out += ',';
+    json::append_string(out, sqlite3_column_name(statement, i));
+  }
+  out += ']';
+}
+
+void append_declared_types(std::string& out, sqlite3_stmt* statement) {
+  out += R"(,"declared_types":[)";
+  for (int i = 0; i < sqlite3_column_count(statement); ++i) {
+    if (i > 0) out += ',';
+    const char* const declared = sqlite3_column_decltype(statement, i);
+    const std::string_view type = declared ? declared : "";
+    if (!type.empty() && type.size() <= kDeclaredTypeBytesMax && valid_utf8(type))
+      json::append_string(out, type);
+    else
+      out += "null";
+  }
+  out += ']';
+}
+
+Result<bool> append_row(std::string& out, sqlite3_stmt* row, size_t size_max) {
+  const int columns = sqlite3_column_count(row);
+  out += '[';
+  for (int i = 0; i < columns && out.size() <= size_max; ++i) {
+    if (i > 0) out += ',';
+    PTWOP_CHECK(append_value(out, sqlite3_column_value(row, i)));
+  }
+  out += ']';
+  return out.size() <= size_max;
+}
+
+Error row_too_large() {
+  return fail(Code::too_large,
+              "A single row exceeds the response size limit. Select fewer columns.");
+}
+
+Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& bounds, bool resume) {
+  const bool writes = !sqlite3_stmt_readonly(row);
+  append_columns(out, row);
+  out += R"(,"rows":[)";
+  const size_t begun = out.size();
+  size_t rows = 0;
+  bool more = false;
+  int code = resume ? SQLITE_ROW : sqlite3_step(row);
+  for (; code == SQLITE_ROW; code = sqlite3_step(row)) {
+    more = more || rows == bounds.rows || out.size() - begun >= bounds.bytes;
+    if (!more) {
+      const size_t whole = out.size();
+      if (rows > 0) out += ',';
+      PTWOP_TRY(const bool fits, append_row(out, row, begun + 2 * bounds.bytes));
+      if (fits) {
+        ++rows;
+        continue;
+      }
+      if (rows == 0 && !writes) return row_too_large();
+      out.resize(whole);
+      more = true;
+    }
+    const bool spooled = bounds.spool && bounds.spool->add(row, bounds);
+    if (!spooled && !writes) break;
+  }
+  if (code != SQLITE_ROW && code != SQLITE_DONE) return sqlite_error(sqlite3_db_handle(row), code);
+  out += more ? R"(],"more":true)" : R"(],"more":false)";
+  return {};
+}
+
+}  // namespace ptwop::sql

@@ -1,0 +1,42 @@
+// A cell is one SQL value as DAG-CBOR. Integers, finite reals, UTF-8 text and blobs are themselves.
+// The others are arrays, which a merge patch treats as plain values:
+//   []  NULL        ["real", negative]  infinity        ["text", bytes]  text that is not UTF-8
+#pragma once
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+#include "sql/sqlite/statement.h"
+
+namespace ptwop::tables {
+
+using Cells = std::vector<Bytes>;
+inline constexpr BytesView kNullCell = "\x80";
+
+/// A decoded cell. `bytes` points into the encoded one.
+struct Value {
+  enum class Kind : uint8_t { null, integer, real, text, blob };
+  Kind kind = Kind::null;
+  int64_t integer = 0;
+  double real = 0;
+  BytesView bytes = {};
+};
+
+Bytes encode_cell(const Value& value);
+/// Returns nullopt if `cell` is not a cell, which another member can write.
+std::optional<Value> decode_cell(BytesView cell);
+
+Bytes cell_of(sqlite3_value* value);
+/// Returns the cells of the statement's current row.
+Cells cells_of(sqlite3_stmt* row);
+/// Binds the parameters in order. `cells` must be valid, and outlive the statement's run.
+Result<void> bind_cells(sqlite3_stmt* statement, const Cells& cells);
+/// Sets the result of a function, or the column of a virtual table.
+void result_cell(sqlite3_context* to, BytesView cell);
+/// Appends a cell as in the results of queries.
+void append_cell_json(std::string& out, BytesView cell);
+/// Appends one cell, or an array of several, as in the keys of the change feed.
+void append_key_json(std::string& out, const Cells& key);
+
+}  // namespace ptwop::tables

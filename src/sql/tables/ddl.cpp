@@ -1,0 +1,84 @@
+#include "sql/tables/ddl.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "sql/sqlite/statement.h"
+
+namespace ptwop::tables {
+
+std::vector<sql::Token> terms_of(std::string_view text) {
+  std::vector<sql::Token> terms;
+  for (size_t depth = 0;;) {
+    const sql::Token token = sql::take_token(text);
+    if (token.source.empty()) return terms;
+    if (depth == 0)
+      terms.push_back(token);
+    else
+      terms.back().source = {terms.back().source.data(), text.data()};
+    if (token.source == "(") ++depth;
+    if (token.source == ")" && depth > 0) --depth;
+  }
+}
+
+std::string_view text_of(Terms terms) {
+  if (terms.empty()) return {};
+  return {terms.front().source.begin(), terms.back().source.end()};
+}
+
+std::vector<std::string_view> items_of(const sql::Token& group) {
+  const auto terms = terms_of(group.source.substr(1, group.source.size() - 2));
+  std::vector<std::string_view> items;
+  for (auto from = terms.begin();;) {
+    const auto comma =
+        std::find_if(from, terms.end(), [](const sql::Token& term) { return term.source == ","; });
+    items.push_back(text_of({from, comma}));
+    if (comma == terms.end()) return items;
+    from = comma + 1;
+  }
+}
+
+std::string name_of(const sql::Token& token) {
+  return token.is_quoted() ? token.unquoted() : std::string(token.source);
+}
+
+bool has_term(std::string_view text, std::initializer_list<std::string_view> words) {
+  return std::ranges::any_of(terms_of(text), [&](const auto& term) { return term.is(words); });
+}
+
+std::string normalized(std::string_view text) {
+  std::string out;
+  for (sql::Token token; !(token = sql::take_token(text)).source.empty(); out += ' ')
+    out += token.type == sql::Token::Type::string ? token.source : lower(name_of(token));
+  return out;
+}
+
+size_t count_tokens(std::string_view text) {
+  size_t count = 0;
+  while (!sql::take_token(text).source.empty()) ++count;
+  return count;
+}
+
+std::optional<TableText> split_table(std::string_view sql) {
+  const auto terms = terms_of(sql);
+  if (terms.size() < 4 || !terms[0].is({"create"}) || !terms[1].is({"table"}) ||
+      !is_group(terms[3]))
+    return std::nullopt;
+  TableText text{name_of(terms[2]), {}, {}, std::string(text_of(Terms(terms).subspan(4)))};
+  for (const std::string_view item : items_of(terms[3])) {
+    std::string_view rest = item;
+    const bool is_constraint =
+        sql::take_token(rest).is({"constraint", "primary", "unique", "check", "foreign"});
+    (is_constraint ? text.constraints : text.columns).emplace_back(item);
+  }
+  return text;
+}
+
+std::string join_table(const TableText& text) {
+  return fmt::format("CREATE TABLE {} (\n  {}{}{}\n){}{}", sql::quote_name(text.name),
+                     fmt::join(text.columns, ",\n  "), text.constraints.empty() ? "" : ",\n  ",
+                     fmt::join(text.constraints, ",\n  "), text.options.empty() ? "" : " ",
+                     text.options);
+}
+
+}  // namespace ptwop::tables

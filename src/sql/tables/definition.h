@@ -1,0 +1,56 @@
+// Decides which tables, indexes and views a `tables` channel can hold, and describes them. The same
+// checks apply to local statements and to the definitions of other members, which are untrusted.
+// A refusal is invalid_params, and says what to use instead.
+#pragma once
+#include "sql/tables/cell.h"
+#include "sql/tables/ddl.h"
+#include "sql/tables/sqlite.h"
+
+namespace ptwop::tables {
+
+enum class Affinity : uint8_t { blob, text, numeric, integer, real };
+
+struct Column {
+  std::string name;
+  std::string member;  ///< Its name in a row's document: `name` in lower case.
+  Affinity affinity = Affinity::blob;
+  bool not_null = false;
+  bool in_key = false;
+  Bytes fallback{kNullCell};  ///< Its value in a row that lacks it: its default, if constant.
+};
+
+struct Definition {
+  std::string sql;  ///< Exactly as sqlite_schema stores it.
+  TableText text;
+  /// Begins the ids of the table's rows. It covers the name and the primary key, so that tables
+  /// with one name and different keys do not share rows.
+  std::string prefix;
+  std::vector<Column> columns;
+  std::vector<size_t> key;           ///< Indexes of `columns`, in the order of the primary key.
+  std::vector<size_t> member_order;  ///< The same for all columns, in DAG-CBOR's order of names.
+  bool is_keyed_by_rowid = false;    ///< It has an INTEGER PRIMARY KEY.
+
+  const std::string& name() const { return text.name; }
+  /// The name that it has while another table has taken its own.
+  std::string displaced_name() const;
+  bool is_displaced() const { return lower(name()) == displaced_name(); }
+  /// These return SQL: `"a", "b"` for all columns or for the key, and `"a" = ? AND "b" = ?`.
+  std::string column_list() const;
+  std::string key_list() const;
+  std::string key_condition() const;
+};
+
+/// Ends the table's name in Definition::prefix, and separates the parts of a key in a row's id.
+inline constexpr char kSeparator = '\x1f';
+inline constexpr size_t kKeyHashDigits = 8;
+
+Result<Definition> describe_table(std::string_view sql);
+/// Returns the same table under its displaced_name().
+Result<Definition> displace(const Definition& table);
+
+/// Checks the text of a CREATE INDEX or CREATE VIEW, and returns it as sqlite_schema stores it.
+Result<SchemaObject> describe_object(std::string_view sql);
+/// Checks an index that `connection` has created.
+Result<void> check_index(sqlite3* connection, const std::string& name);
+
+}  // namespace ptwop::tables

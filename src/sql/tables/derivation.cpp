@@ -1,0 +1,275 @@
+#include "sql/tables/derivation.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include <set>
+
+#include "base/mutant.h"
+#include "ipld/dag_cbor.h"
+#include "sql/tables/row.h"
+#include "types/keys.h"
+
+namespace ptwop::tables {
+namespace {
+
+using Stage = engine::DerivedStatus::Stage;
+
+constexpr size_t kStepBytesMax = 16 << 20, kScanBytes = 256 << 10;
+
+/// DerivedStatus::progress. It is empty when both members are.
+struct Progress {
+  /// For each table that is being filled, by prefix, the id at which to continue.
+  std::map<std::string, std::string> filling;
+  /// The NOT NULL columns in which a merged row has NULL, as prefix and member.
+  std::set<std::pair<std::string, std::string>> relaxed;
+
+  static Progress decode(BytesView bytes) {
+    Progress out;
+    ipld::CborReader in(bytes);
+    while (in.ok() && !in.at_end()) {
+      const bool is_filling = in.boolean();
+      const std::pair<std::string, std::string> item{in.bytes(), in.bytes()};
+      is_filling ? void(out.filling.insert(item)) : void(out.relaxed.insert(item));
+    }
+    return out;
+  }
+  Bytes encode() const {
+    ipld::CborWriter out;
+    for (const auto& [prefix, id] : filling) out.boolean(true).bytes(prefix).bytes(id);
+    for (const auto& [prefix, member] : relaxed) out.boolean(false).bytes(prefix).bytes(member);
+    return out.take();
+  }
+};
+
+std::string without_not_null(const std::string& text, const Column& column) {
+  const auto terms = terms_of(text);
+  std::string out;
+  for (size_t i = 0; i < terms.size(); ++i) {
+    if (i + 1 < terms.size() && terms[i].is({"not"}) && terms[i + 1].is({"null"})) {
+      i += i + 2 < terms.size() && terms[i + 2].is({"on"}) ? 4 : 1;  // ON CONFLICT action
+      continue;
+    }
+    // Some literals, such as x'00', are several tokens, which must stay together.
+    if (i > 0 && terms[i - 1].source.end() != terms[i].source.begin()) out += ' ';
+    out += terms[i].source;
+  }
+  return fmt::format("{} CONSTRAINT {} CHECK ({} IS NOT NULL)", out,
+                     sql::quote_name(fmt::format("{} {}", kRelaxedName, column.name)),
+                     sql::quote_name(column.name));
+}
+
+std::string upsert_of(const Definition& table) {
+  std::string values, updates;
+  for (const Column& column : table.columns) {
+    values += values.empty() ? "?" : ", ?";
+    if (column.in_key && table.is_keyed_by_rowid) continue;
+    updates += fmt::format("{0}{1} = excluded.{1}", updates.empty() ? "UPDATE SET " : ", ",
+                           sql::quote_name(column.name));
+  }
+  return fmt::format("INSERT OR ABORT INTO {} AS t ({}) VALUES ({}) ON CONFLICT DO {}",
+                     sql::quote_name(table.name()), table.column_list(), values,
+                     updates.empty() ? "NOTHING" : updates);
+}
+
+/// A step that fails is discarded as a whole, so SQLite needs no journal.
+Result<void> set_up_derivation(sqlite3* connection) {
+  sqlite3_db_config(connection, SQLITE_DBCONFIG_DEFENSIVE, 0, nullptr);
+  sqlite3_limit(connection, SQLITE_LIMIT_LENGTH, 4 * kMergedRowBytesMax);
+  for (const char* const pragma :
+       {"PRAGMA journal_mode=OFF", "PRAGMA secure_delete=ON", "PRAGMA ignore_check_constraints=ON"})
+    PTWOP_CHECK(execute(connection, pragma));
+  return {};
+}
+
+class Derivation {
+ public:
+  Derivation(const View& view, const Schema& schema, const DerivationOptions& options,
+             sqlite3* connection)
+      : view_(view), schema_(schema), options_(options), connection_(connection) {}
+
+  Result<engine::DerivedStatus> run() {
+    engine::DerivedStatus status = view_.head().status;
+    if (status.stage == Stage::invalid) status.position = view_.journal_end();
+    progress_ = Progress::decode(status.progress);
+    PTWOP_CHECK(create_tables());
+    if (options_.indexes_first) PTWOP_CHECK(create_objects());
+    const auto relaxed = progress_.relaxed;
+    PTWOP_CHECK(follow_journal(status.position));
+    while (has_budget() && !progress_.filling.empty()) PTWOP_CHECK(fill_some());
+    const auto is_complete = [&] {
+      return status.position == view_.journal_end() && progress_.filling.empty() &&
+             progress_.relaxed == relaxed;
+    };
+    if (is_complete()) PTWOP_CHECK(tighten());
+    if (is_complete()) PTWOP_CHECK(create_objects());
+    status.stage = is_complete() || PTWOP_MUTANT(half_is_shown) ? Stage::complete : Stage::partial;
+    status.progress = progress_.encode();
+    return status;
+  }
+
+ private:
+  bool has_budget() const { return rows_left_ > 0 && bytes_ < kStepBytesMax; }
+
+  std::string sql_of(const Definition& table) const {
+    TableText text = table.text;
+    for (size_t i = 0; i < table.columns.size(); ++i)
+      if (progress_.relaxed.contains({table.prefix, table.columns[i].member}))
+        text.columns[i] = without_not_null(text.columns[i], table.columns[i]);
+    return text == table.text ? table.sql : join_table(text);
+  }
+
+  /// Drops all that the schema lacks or defines differently. A changed table starts empty, because
+  /// values can arrive before their column.
+  Result<void> create_tables() {
+    std::erase_if(progress_.filling,
+                  [this](const auto& item) { return !schema_.tables.contains(item.first); });
+    std::erase_if(progress_.relaxed, [this](const auto& item) {
+      const Definition* const table = schema_.table_of(item.first);
+      return !table || std::ranges::none_of(table->columns, [&](const Column& column) {
+        return column.member == item.second && column.not_null;
+      });
+    });
+    std::map<std::string, const Definition*> missing;  // By SQL text. Null for other objects.
+    for (const auto& [prefix, table] : schema_.tables) missing[sql_of(table)] = &table;
+    for (const SchemaObject& object : schema_.objects) missing[object.sql] = nullptr;
+    PTWOP_TRY(const auto objects, read_objects(connection_));
+    for (const SchemaObject& object : objects)
+      if (missing.erase(object.sql) == 0)
+        PTWOP_CHECK(execute(connection_, fmt::format("DROP {} IF EXISTS {}", object.type,
+                                                     sql::quote_name(object.name))));
+    for (const auto& [sql, table] : missing) {
+      if (!table) continue;
+      PTWOP_CHECK(execute(connection_, sql));
+      if (!PTWOP_MUTANT(early_rows_lost)) progress_.filling[table->prefix] = table->prefix;
+    }
+    return {};
+  }
+
+  Result<void> create_objects() {
+    PTWOP_TRY(const auto objects, read_objects(connection_));
+    for (const SchemaObject& object : schema_.objects)
+      if (std::ranges::find(objects, object) == objects.end())
+        PTWOP_CHECK(execute(connection_, object.sql));
+    return {};
+  }
+
+  Result<void> follow_journal(uint64_t& position) {
+    std::set<Bytes> ids;
+    for (size_t bytes = 0;
+         position < view_.journal_end() && ids.size() < rows_left_ && bytes < kStepBytesMax / 8;) {
+      PTWOP_TRY(auto more,
+                engine::read_journal(*view_.documents(), view_.channel()->number, ++position));
+      for (Bytes& id : more) bytes += ids.insert(std::move(id)).first->size();
+    }
+    for (const Bytes& id : ids) {
+      const Definition* const table = schema_.table_of(id);
+      if (!table) continue;
+      const auto filling = progress_.filling.find(table->prefix);
+      if (filling != progress_.filling.end() && id >= filling->second) continue;
+      PTWOP_TRY(const auto stored, state_.get(types::Space::state, id));
+      PTWOP_CHECK(write_row(*table, id, stored));
+    }
+    return {};
+  }
+
+  Result<void> fill_some() {
+    auto& [prefix, next] = *progress_.filling.begin();
+    std::vector<std::pair<Bytes, std::optional<Bytes>>> rows;
+    size_t bytes = 0;
+    PTWOP_CHECK(state_.scan(types::Space::state, next, types::after_prefix(prefix), false,
+                            [&](BytesView id, BytesView stored) {
+                              rows.emplace_back(id, stored);
+                              return (bytes += stored.size()) < kScanBytes;
+                            }));
+    const Definition& table = *schema_.table_of(prefix);
+    for (const auto& [id, stored] : rows) {
+      if (!has_budget()) return {};
+      PTWOP_CHECK(write_row(table, id, stored));
+      next = id + '\0';
+    }
+    if (bytes < kScanBytes) progress_.filling.erase(progress_.filling.begin());
+    return {};
+  }
+
+  Result<void> write_row(const Definition& table, const Bytes& id,
+                         const std::optional<Bytes>& stored) {
+    rows_left_ -= rows_left_ > 0;
+    const auto key = key_of(table, id);
+    if (!key) return {};
+    if (&table != std::exchange(prepared_for_, &table)) {
+      PTWOP_TRY(upsert_, sql::prepare(connection_, upsert_of(table)));
+      PTWOP_TRY(delete_, sql::prepare(connection_, fmt::format("DELETE FROM {} WHERE {}",
+                                                               sql::quote_name(table.name()),
+                                                               table.key_condition())));
+    }
+    PTWOP_TRY(const auto object, document_of(state_, id, stored));
+    if (!object) {
+      PTWOP_CHECK(bind_cells(delete_.get(), *key));
+      return run_statement(delete_.get());
+    }
+    bytes_ += object->size();
+    const Cells row = row_from(table, *key, *object);
+    for (size_t i = 0; i < row.size(); ++i)
+      if (table.columns[i].not_null && row[i] == kNullCell &&
+          progress_.relaxed.emplace(table.prefix, table.columns[i].member).second)
+        outdated_.insert(&table);
+    if (outdated_.contains(&table)) return {};
+    PTWOP_CHECK(bind_cells(upsert_.get(), row));
+    return run_statement(upsert_.get());
+  }
+
+  /// Restores NOT NULL where no row violates it any more, so that the schema follows from the
+  /// documents alone.
+  Result<void> tighten() {
+    for (auto column = progress_.relaxed.begin(); column != progress_.relaxed.end();) {
+      bool has_null = false;
+      PTWOP_CHECK(execute(connection_,
+                          fmt::format("SELECT 1 FROM {} WHERE {} IS NULL",
+                                      sql::quote_name(schema_.table_of(column->first)->name()),
+                                      sql::quote_name(column->second)),
+                          [&](sqlite3_stmt*) { return !(has_null = true); }));
+      column = has_null ? std::next(column) : progress_.relaxed.erase(column);
+    }
+    return {};
+  }
+
+  const View& view_;
+  const engine::StateView state_ = view_.state();
+  const Schema& schema_;
+  const DerivationOptions& options_;
+  size_t rows_left_ = options_.rows_max, bytes_ = 0;
+  sqlite3* const connection_;
+  Progress progress_;
+  /// Tables in which this step has relaxed a column. The next step creates and fills them again.
+  std::set<const Definition*> outdated_;
+  const Definition* prepared_for_ = nullptr;
+  sql::Statement upsert_, delete_;
+};
+
+}  // namespace
+
+Result<DerivationStep> derive_step(View view, const DerivationOptions& options,
+                                   const Clock& clock) {
+  DerivationStep step{.replaces = view.head().status.stage == Stage::invalid};
+  if (step.replaces) view.discard_pages();
+  PTWOP_TRY(const auto schema, view.schema());
+  sql::Connection connection(clock, true);
+  connection.set_capacity({.written_pages = UINT32_MAX,
+                           .temp_pages = UINT32_MAX,
+                           .range_pages = 0,
+                           .folder = options.temp_folder});
+  connection.set_setup(set_up_derivation);
+  PTWOP_CHECK(connection.begin(std::make_shared<View>(view), false));
+  PTWOP_CHECK(
+      connection.use({.until_ms = UINT64_MAX, .ending = {}}, [&](sqlite3* handle) -> Result<void> {
+        sqlite3_db_config(handle, SQLITE_DBCONFIG_ENABLE_FKEY, 0, nullptr);
+        PTWOP_TRY(step.status, Derivation(view, *schema, options, handle).run());
+        return {};
+      }));
+  PTWOP_TRY(step.changes, connection.commit());
+  step.status.count = step.changes.count;
+  return step;
+}
+
+}  // namespace ptwop::tables

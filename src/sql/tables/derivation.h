@@ -1,0 +1,29 @@
+// Brings a derived database up to date with the merged documents, one bounded step at a time.
+#pragma once
+#include "sql/sqlite/connection.h"
+#include "sql/tables/view.h"
+
+namespace ptwop::tables {
+
+/// Names the CHECK that replaces a column's NOT NULL while merged rows have NULL there.
+inline constexpr std::string_view kRelaxedName = "ptwop_not_null";
+
+struct DerivationStep {
+  engine::DerivedStatus status;
+  bool replaces = false;  ///< The step began with an empty database.
+  sql::Changes changes;   ///< Its pages are in `database`, unless it wrote none.
+};
+
+struct DerivationOptions {
+  size_t rows_max = 0;  ///< A step reads about this many.
+  /// Creates indexes before their tables are filled. That is slower, but needs no sort, for which
+  /// large values can take too much memory.
+  bool indexes_first = false;
+  std::string temp_folder;
+};
+
+/// The step is the last one if its status is complete. If it fails with too_large or corrupt, begin
+/// again from nothing, with `indexes_first`. No content of the documents can make that fail.
+Result<DerivationStep> derive_step(View view, const DerivationOptions& options, const Clock& clock);
+
+}  // namespace ptwop::tables

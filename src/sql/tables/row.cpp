@@ -1,0 +1,181 @@
+#include "sql/tables/row.h"
+
+#include <fmt/format.h>
+
+#include <bit>
+#include <charconv>
+#include <cmath>
+
+#include "base/limits.h"
+#include "ipld/dag_cbor.h"
+#include "types/document.h"
+
+namespace ptwop::tables {
+namespace {
+
+std::optional<int64_t> exact_integer(double real) {
+  if (real < -0x1p63 || real >= 0x1p63 || real != std::trunc(real)) return std::nullopt;
+  return static_cast<int64_t>(real);
+}
+
+/// Returns an empty string for NULL.
+std::string key_part(BytesView cell) {
+  const auto [kind, integer, real, bytes] = decode_cell(cell).value_or(Value{});
+  if (kind == Value::Kind::null) return {};
+  if (kind == Value::Kind::blob) return 'b' + hex(bytes);
+  if (kind == Value::Kind::text)
+    return valid_utf8(bytes) && bytes.find(kSeparator) == bytes.npos ? 't' + Bytes(bytes)
+                                                                     : 'u' + hex(bytes);
+  const auto whole = kind == Value::Kind::real ? exact_integer(real) : integer;
+  if (!whole) return fmt::format("r{:016x}", std::bit_cast<uint64_t>(real));
+  const std::string digits = fmt::format("{:x}", static_cast<uint64_t>(*whole));
+  return static_cast<char>('@' + (*whole < 0 ? 0 : digits.size())) + digits;
+}
+
+/// The inverse of key_part(). It also accepts other spellings, so the caller must compare.
+Bytes cell_from(std::string_view part) {
+  const char tag = part.empty() ? '\0' : part.front();
+  part.remove_prefix(part.empty() ? 0 : 1);
+  if (tag == 't') return encode_cell({.kind = Value::Kind::text, .bytes = part});
+  if (tag == 'u' || tag == 'b')
+    return encode_cell({.kind = tag == 'u' ? Value::Kind::text : Value::Kind::blob,
+                        .bytes = from_hex(part).value_or("")});
+  uint64_t bits = 0;
+  std::from_chars(part.begin(), part.end(), bits, 16);
+  if (tag != 'r')
+    return encode_cell({.kind = Value::Kind::integer, .integer = static_cast<int64_t>(bits)});
+  const auto real = std::bit_cast<double>(bits);
+  return encode_cell(
+      {.kind = std::isnan(real) ? Value::Kind::null : Value::Kind::real, .real = real});
+}
+
+/// Whether a column with a numeric affinity turns `text` into a number.
+bool is_number(std::string_view text) {
+  constexpr std::string_view kSpaces = " \t\n\v\f\r", kDigits = "0123456789";
+  const auto skip = [&text](std::string_view bytes, size_t most = SIZE_MAX) {
+    const size_t count = std::min({text.find_first_not_of(bytes), text.size(), most});
+    text.remove_prefix(count);
+    return count > 0;
+  };
+  skip(kSpaces);
+  skip("+-", 1);
+  bool has_digits = skip(kDigits);
+  if (skip(".", 1)) has_digits |= skip(kDigits);
+  if (skip("eE", 1)) {
+    skip("+-", 1);
+    has_digits &= skip(kDigits);
+  }
+  skip(kSpaces);
+  return has_digits && text.empty();
+}
+
+/// Whether a key column stores `value` without converting it to an unequal one. Otherwise two ids
+/// could name one row, and the order of their arrival would decide its content.
+bool is_storable(const Definition& table, Affinity affinity, const Value& value) {
+  const bool is_integer = value.kind == Value::Kind::integer;
+  if (table.is_keyed_by_rowid) return is_integer;
+  if (affinity == Affinity::blob || value.kind == Value::Kind::blob) return true;
+  if (value.kind == Value::Kind::text) return affinity == Affinity::text || !is_number(value.bytes);
+  if (affinity == Affinity::real && is_integer)
+    return exact_integer(static_cast<double>(value.integer)) == value.integer;
+  return affinity != Affinity::text;
+}
+
+}  // namespace
+
+Result<std::string> row_id(const Definition& table, const Cells& key) {
+  std::string id = table.prefix;
+  for (const Bytes& cell : key) {
+    if (cell == kNullCell)
+      return Error{
+          Code::invalid_params,
+          fmt::format("The primary key of {} must not be NULL in a tables channel.", table.name()),
+          R"("constraint":"not_null")"};
+    if (&cell != key.data()) id += kSeparator;
+    id += key_part(cell);
+  }
+  if (id.size() <= limits::kKeyBytesMax) return id;
+  return fail(Code::too_large,
+              fmt::format("A primary key of {} takes {} bytes with the table's name, and at most "
+                          "{} are allowed. Use a shorter key, such as a hash.",
+                          table.name(), id.size(), limits::kKeyBytesMax));
+}
+
+std::string_view prefix_of(std::string_view id) {
+  return id.substr(0, std::min(id.find(kSeparator), id.size()) + 1 + kKeyHashDigits);
+}
+
+std::optional<Cells> key_of(const Definition& table, std::string_view id) {
+  Cells key;
+  size_t at = table.prefix.size();
+  for (const size_t index : table.key) {
+    if (at >= id.size()) return std::nullopt;
+    const std::string_view part = id.substr(at, id.find(kSeparator, at) - at);
+    at += part.size() + 1;
+    key.push_back(cell_from(part));
+    if (part.empty() || key_part(key.back()) != part ||
+        !is_storable(table, table.columns[index].affinity, *decode_cell(key.back())))
+      return std::nullopt;
+  }
+  return at > id.size() ? std::optional(std::move(key)) : std::nullopt;
+}
+
+std::string describe_row(std::string_view id) {
+  std::string out = std::string(id.substr(0, id.find(kSeparator))) + ' ';
+  Cells key;
+  for (id.remove_prefix(prefix_of(id).size()); !id.empty();) {
+    const std::string_view part = id.substr(0, id.find(kSeparator));
+    key.push_back(cell_from(part));
+    id.remove_prefix(std::min(id.size(), part.size() + 1));
+  }
+  append_key_json(out, key);
+  return out;
+}
+
+Bytes object_of(const Definition& table, const Cells& row,
+                const std::function<bool(size_t)>& wanted) {
+  ipld::CborWriter out;
+  out.map(static_cast<size_t>(std::ranges::count_if(table.member_order, wanted)));
+  for (const size_t index : table.member_order)
+    if (wanted(index)) out.key(table.columns[index].member).raw(row[index]);
+  return out.take();
+}
+
+Cells row_from(const Definition& table, const Cells& key, BytesView object) {
+  Cells row(table.columns.size());
+  for (size_t i = 0; i < key.size(); ++i) row[table.key[i]] = key[i];
+  ipld::CborReader in(object);
+  auto next = table.member_order.begin();
+  for (size_t left = in.map(); left > 0 && in.ok(); --left) {
+    const std::string_view member = in.key();
+    const BytesView cell = in.item();
+    next = std::find_if_not(next, table.member_order.end(), [&](size_t index) {
+      return ipld::key_in_order(table.columns[index].member, member);
+    });
+    if (next == table.member_order.end()) break;
+    const Column& column = table.columns[*next];
+    const bool fits = column.in_key
+                          ? !table.is_keyed_by_rowid && key_part(cell) == key_part(row[*next])
+                          : decode_cell(cell).has_value();
+    if (column.member == member && fits) row[*next] = cell;
+  }
+  for (size_t i = 0; i < row.size(); ++i)
+    if (row[i].empty()) row[i] = table.columns[i].fallback;
+  return row;
+}
+
+std::string member_at(BytesView path) {
+  const size_t head = types::member_path({}, "").size();
+  return types::path_prefixes(path).size() == 2 ? std::string(path.substr(head)) : "";
+}
+
+Result<std::optional<Bytes>> document_of(const types::StateReader& state, std::string_view id,
+                                         const std::optional<Bytes>& stored) {
+  if (!stored) return std::optional<Bytes>();
+  PTWOP_TRY(const types::DocRow row, types::doc_row_from(*stored));
+  if (row.root == types::Rank{}) return std::optional<Bytes>();
+  PTWOP_TRY(Bytes object, types::Document::value(state, id, row));
+  return object.size() > kMergedRowBytesMax ? std::nullopt : std::optional(std::move(object));
+}
+
+}  // namespace ptwop::tables

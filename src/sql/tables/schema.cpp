@@ -1,0 +1,218 @@
+#include "sql/tables/schema.h"
+
+#include <fmt/format.h>
+
+#include <ranges>
+#include <set>
+
+#include "ipld/cid.h"
+#include "ipld/dag_cbor.h"
+#include "sql/tables/row.h"
+#include "types/doc_row.h"
+
+namespace ptwop::tables {
+namespace {
+
+/// Returns the schema documents, oldest first.
+Result<std::vector<SchemaEntry>> read_entries(const types::StateReader& state) {
+  std::vector<std::pair<Bytes, Bytes>> rows;
+  PTWOP_CHECK(state.scan(types::Space::state, Bytes(1, kSchemaId), Bytes(1, kSchemaId + 1), false,
+                         [&](BytesView id, BytesView stored) {
+                           rows.emplace_back(id, stored);
+                           return true;
+                         }));
+  std::map<types::Rank, size_t> by_rank;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    PTWOP_TRY(const types::DocRow row, types::doc_row_from(rows[i].second));
+    if (row.root != types::Rank{}) by_rank[row.root] = i;
+  }
+  std::vector<SchemaEntry> entries;
+  size_t bytes = 0;
+  for (const auto& [rank, index] : by_rank) {
+    const auto& [id, stored] = rows[index];
+    PTWOP_TRY(const auto object, document_of(state, id, stored));
+    ipld::CborReader in(object ? BytesView(*object) : BytesView());
+    in.map(1);
+    in.expect_key("sql");
+    const std::string_view sql = in.text();
+    if (!in.ok()) continue;
+    bytes += sql.size();
+    entries.push_back({id, std::string(bytes > kSchemaBytesMax ? std::string_view() : sql),
+                       types::doc_row_from(stored)->shown_writer, rank.id.time >> 16});
+  }
+  return entries;
+}
+
+class SchemaMerger {
+ public:
+  Result<Schema> run(const std::vector<SchemaEntry>& entries) {
+    std::vector<const SchemaEntry*> objects;
+    for (const SchemaEntry& entry : entries) {
+      schema_.bytes += entry.sql.size();
+      if (entry.sql.empty())
+        PTWOP_CHECK(unless_refused(entry, schema_too_large()));
+      else if (entry.id == definition_id(entry.sql))
+        PTWOP_CHECK(unless_refused(entry, add_version(entry)));
+      else
+        objects.push_back(&entry);
+    }
+    PTWOP_TRY(scratch_, open_scratch());
+    for (const std::string& prefix : created_ | std::views::reverse)
+      PTWOP_CHECK(unless_refused(*versions_[prefix].back().entry, add_table(versions_[prefix])));
+    for (const SchemaEntry* entry : objects)
+      PTWOP_CHECK(unless_refused(*entry, add_object(*entry)));
+    return std::move(schema_);
+  }
+
+ private:
+  struct Version {
+    Definition table;
+    const SchemaEntry* entry;
+  };
+
+  /// Turns a refusal into a conflict. Other errors, such as a lack of memory, do not happen on all
+  /// replicas, so they must not decide the schema.
+  Result<void> unless_refused(const SchemaEntry& entry, Result<void> outcome) {
+    if (outcome || outcome.error().code != Code::invalid_params) return outcome;
+    schema_.conflicts.push_back({"", "", outcome.error().message, entry});
+    return {};
+  }
+
+  Result<void> spend_tokens(std::string_view sql) {
+    const size_t count = count_tokens(sql);
+    if (count > tokens_left_) return schema_too_large();
+    tokens_left_ -= count;
+    return {};
+  }
+
+  Result<void> add_version(const SchemaEntry& entry) {
+    PTWOP_TRY(Definition table, describe_table(entry.sql));
+    if (table.is_displaced()) return fail(Code::invalid_params, "The table's name is reserved.");
+    std::vector<Version>& versions = versions_[table.prefix];
+    if (versions.empty()) created_.push_back(table.prefix);
+    versions.push_back({std::move(table), &entry});
+    return {};
+  }
+
+  /// Returns the union of the columns and constraints. The newest version of a column wins. Columns
+  /// are ordered by their lowest position in any version, which a later ALTER TABLE preserves.
+  TableText merge(const std::vector<Version>& versions) {
+    TableText merged = versions.back().table.text;
+    struct Part {
+      size_t position;
+      std::string text;
+    };
+    std::map<std::string, Part> columns;
+    std::set<std::string> constraints;
+    for (const std::string& text : merged.constraints) constraints.insert(normalized(text));
+    for (const auto& [table, entry] : versions | std::views::reverse) {
+      for (size_t i = 0; i < table.columns.size(); ++i) {
+        const std::string& text = table.text.columns[i];
+        Part& part = columns.try_emplace(table.columns[i].member, Part{i, text}).first->second;
+        part.position = std::min(part.position, i);
+        if (!table.columns[i].in_key && text != part.text &&
+            normalized(text) != normalized(part.text))
+          schema_.conflicts.push_back({merged.name, table.columns[i].name,
+                                       "The column was also defined as: " + part.text, *entry});
+      }
+      for (const std::string& text : table.text.constraints)
+        if (!has_term(text, {"primary", "unique"}) && constraints.insert(normalized(text)).second)
+          merged.constraints.push_back(text);
+    }
+    std::multimap<size_t, std::string> in_order;
+    for (auto& [member, part] : columns) in_order.emplace(part.position, std::move(part.text));
+    merged.columns.clear();
+    for (auto& [position, text] : in_order) merged.columns.push_back(std::move(text));
+    return merged;
+  }
+
+  /// Of two tables with one name, the one that is added first keeps it.
+  Result<void> add_table(const std::vector<Version>& versions) {
+    const auto& [newest, entry] = versions.back();
+    const TableText text = merge(versions);
+    const auto same = std::ranges::find(versions, text, [](auto& one) { return one.table.text; });
+    auto table = same != versions.end() ? same->table : describe_table(join_table(text));
+    if (table && table->prefix != newest.prefix)
+      table = fail(Code::invalid_params, "The table's definitions disagree on its key.");
+    if (!table) {
+      PTWOP_CHECK(unless_refused(*versions.front().entry, table.error()));
+      table = newest;
+    }
+    if (!names_.insert(lower(table->name())).second) {
+      table = displace(*table);
+      if (!table) return table.error();
+      schema_.conflicts.push_back(
+          {newest.name(), "",
+           fmt::format("A table with this name and another primary key was created later. The rows "
+                       "of this one are in {}.",
+                       table->name()),
+           *entry});
+    }
+    PTWOP_CHECK(spend_tokens(table->sql));
+    PTWOP_CHECK(execute(scratch_.get(), table->sql));
+    schema_.tables.emplace(newest.prefix, std::move(*table));
+    return {};
+  }
+
+  Result<void> add_object(const SchemaEntry& entry) {
+    PTWOP_TRY(SchemaObject object, describe_object(entry.sql));
+    PTWOP_CHECK(spend_tokens(object.sql));
+    PTWOP_CHECK(execute(scratch_.get(), "SAVEPOINT object"));
+    Result<void> added = execute(scratch_.get(), object.sql);
+    std::string stored;
+    if (added)
+      added = execute(
+          scratch_.get(), "SELECT sql FROM sqlite_schema WHERE name = ?",
+          [&](sqlite3_stmt* row) { return (stored = text_at(row, 0)).empty(); }, object.name);
+    if (added && (stored != object.sql || entry.id != object_id(object.name)))
+      added = fail(Code::invalid_params, "The definition is malformed.");
+    if (added && object.type == "index") added = check_index(scratch_.get(), object.name);
+    PTWOP_CHECK(execute(scratch_.get(), added ? "RELEASE object" : "ROLLBACK TO object"));
+    if (added) schema_.objects.push_back(std::move(object));
+    return added;
+  }
+
+  Schema schema_;
+  std::map<std::string, std::vector<Version>> versions_;  ///< By prefix, oldest first.
+  std::vector<std::string> created_;                      ///< Those prefixes, oldest first.
+  std::set<std::string> names_;
+  size_t tokens_left_ = kSchemaTokensMax;
+  sql::Handle scratch_;  ///< Has all that was added to `schema_`.
+};
+
+}  // namespace
+
+Error schema_too_large() {
+  return fail(Code::invalid_params,
+              "The definitions of a tables channel may total 2 MiB, and 100,000 words and symbols. "
+              "Drop views or indexes, or use another channel.");
+}
+
+std::string definition_id(std::string_view sql) {
+  constexpr size_t kHashDigits = 32;
+  return fmt::format("{}t{}", kSchemaId, hex(ipld::sha256(sql)).substr(0, kHashDigits));
+}
+
+std::string object_id(const std::string& name) {
+  return fmt::format("{}o{}", kSchemaId, lower(name));
+}
+
+Bytes schema_document(std::string_view sql) {
+  return ipld::CborWriter().map(1).key("sql").text(sql).take();
+}
+
+const Definition* Schema::table_of(std::string_view id) const {
+  const auto found = tables.find(prefix_of(id));
+  return found == tables.end() ? nullptr : &found->second;
+}
+
+Result<std::shared_ptr<const Schema>> SchemaCache::get(const types::StateReader& state) {
+  PTWOP_TRY(auto entries, read_entries(state));
+  const std::scoped_lock lock(mutex_);
+  if (schema_ && entries == entries_) return schema_;
+  PTWOP_TRY(Schema schema, SchemaMerger().run(entries));
+  entries_ = std::move(entries);
+  return schema_ = std::make_shared<const Schema>(std::move(schema));
+}
+
+}  // namespace ptwop::tables

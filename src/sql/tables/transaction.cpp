@@ -1,0 +1,198 @@
+#include "sql/tables/transaction.h"
+
+#include <sqlite3.h>
+
+#include "base/answers.h"
+#include "sql/tables/conflicts_table.h"
+#include "types/document.h"
+#include "types/tables.h"
+
+namespace ptwop::tables {
+namespace {
+
+/// A transaction that writes more pages commits only its operations.
+constexpr size_t kCommitPagesMax = (16 << 20) / sql::kPageBytes;
+
+Result<uint64_t> version_in(const types::StateReader& state, std::string_view id) {
+  PTWOP_TRY(const auto row, types::Document::row(state, id));
+  return row && row->there() ? row->version() : 0;
+}
+
+Result<void> check_unchanged(const View& view, const types::StateReader& now,
+                             const std::vector<Bytes>& ops) {
+  PTWOP_TRY(const auto stored, now.get(types::Space::index, engine::kJournalEndRow));
+  PTWOP_TRY(const uint64_t end, engine::decode_journal_end(stored));
+  if (end == view.journal_end()) return {};
+  for (const Bytes& bytes : ops) {
+    PTWOP_TRY(const types::Operation op, types::tables_type().read(bytes));
+    PTWOP_TRY(const uint64_t before, version_in(view.state(), op.key));
+    PTWOP_TRY(const uint64_t after, version_in(now, op.key));
+    if (before != after)
+      return fail(Code::other_version,
+                  "Another member's change to one of the transaction's rows has just arrived, so "
+                  "nothing was written. Begin the transaction again.");
+  }
+  return {};
+}
+
+sql::Token first_word(std::string_view sql) {
+  sql::Token first = sql::take_token(sql);
+  while (first.is({";"})) first = sql::take_token(sql);
+  return first;
+}
+
+/// These pragmas write to the database's header, which is not replicated.
+bool sets_header(std::string_view sql) {
+  const auto terms = terms_of(sql);
+  const auto name = std::ranges::find_if(terms, [](const sql::Token& term) {
+    return lower(name_of(term)) == "user_version" || lower(name_of(term)) == "application_id";
+  });
+  return terms.end() - name > 1 && !name[1].is({";"});
+}
+
+}  // namespace
+
+Transaction::Transaction(const Clock& clock, Entropy& entropy, sql::Capacity capacity)
+    : entropy_(entropy), connection_(clock, true) {
+  connection_.set_capacity(std::move(capacity));
+  connection_.set_setup([this](sqlite3* handle) { return set_up(handle); });
+}
+
+// The hook is set before statements are prepared, which also makes DELETE report every row.
+Result<void> Transaction::set_up(sqlite3* handle) {
+  sqlite3_preupdate_hook(
+      handle,
+      [](void* self, sqlite3* its, int action, const char*, const char* table, sqlite3_int64 before,
+         sqlite3_int64 after) {
+        if (auto& open = static_cast<Transaction*>(self)->open_)
+          open->rows.note(its, action, table, before, after);
+      },
+      this);
+  PTWOP_CHECK(execute(handle, "PRAGMA secure_delete=ON"));
+  PTWOP_CHECK(add_key_function(handle, keys_));
+  return add_conflicts_table(handle, connection_);
+}
+
+Result<void> Transaction::begin(std::shared_ptr<const View> view) {
+  PTWOP_TRY(auto schema, view->schema());
+  const uint64_t version = view->head().version;
+  PTWOP_CHECK(connection_.begin(view, std::exchange(cached_version_, version) == version));
+  open_.emplace(std::move(view), std::move(schema));
+  if (!std::exchange(repeats_keys_, false)) keys_.seed = entropy_.bytes(KeySequence::kSeedBytes);
+  keys_.taken = 0;
+  return {};
+}
+
+void Transaction::rollback() {
+  connection_.rollback();
+  open_.reset();
+}
+
+Result<void> Transaction::run(std::string_view sql, const json::Value* args,
+                              const sql::Bounds& bounds, std::string& out) {
+  if (!connection_.in_transaction()) return connection_.run(sql, args, bounds, out);  // It fails.
+  const sql::Token first = first_word(sql);
+  if (first.is({"pragma"}) && sets_header(sql))
+    return fail(Code::invalid_params,
+                "A tables channel does not replicate user_version or application_id. Store the "
+                "value in a table.");
+  Result<void> done = first.is({"create", "alter", "drop"}) ? define(sql, args, bounds, out)
+                                                            : manipulate(sql, args, bounds, out);
+  if (!connection_.in_transaction()) open_.reset();
+  return done;
+}
+
+/// SQLite runs the statement, and its result is then checked.
+Result<void> Transaction::define(std::string_view sql, const json::Value* args,
+                                 const sql::Bounds& bounds, std::string& out) {
+  open_->last_sql.clear();
+  const auto prepare = [this](sqlite3* handle) -> Result<void> {
+    PTWOP_CHECK(open_->schema.remember(handle));
+    return execute(handle, "SAVEPOINT ptwop_define");
+  };
+  PTWOP_CHECK(connection_.use(bounds, prepare));
+  open_->rows.savepoint("ptwop_define");
+  Result<void> done = connection_.run(sql, args, bounds, out);
+  if (done)
+    done =
+        connection_.use(bounds, [this](sqlite3* handle) { return open_->schema.update(handle); });
+  if (!connection_.in_transaction()) return done;
+  open_->rows.roll_back_to("ptwop_define");  // Only a refused statement changes rows.
+  open_->rows.release("ptwop_define");
+  const auto ended = connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
+    if (!done) PTWOP_CHECK(execute(handle, "ROLLBACK TO ptwop_define"));
+    return execute(handle, "RELEASE ptwop_define");
+  });
+  if (!ended) connection_.rollback();
+  return ended ? done : ended;
+}
+
+Result<void> Transaction::manipulate(std::string_view sql, const json::Value* args,
+                                     const sql::Bounds& bounds, std::string& out) {
+  Open& open = *open_;
+  if (sql != open.last_sql || sql.empty()) {
+    open.last_sql = sql;
+    open.rewritten =
+        with_generated_keys(sql, [&](const std::string& name) { return open.schema.named(name); });
+  }
+  Result<void> done = connection_.run(open.rewritten, args, bounds, out);
+  const sql::Rights& statement = connection_.last_statement();
+  Result<void> recorded = open.rows.end_statement(done ? &statement.assigned() : nullptr);
+  if (!done && recorded && open.rewritten != sql && connection_.in_transaction())
+    PTWOP_CHECK(connection_.check(sql, bounds));  // Errors should refer to the client's text.
+  // EXPLAIN prepares a savepoint's statement without running it.
+  const auto& [change, name] = statement.savepoint();
+  if (done && !change.empty() && !first_word(sql).is({"explain"})) {
+    if (change == "BEGIN") open.rows.savepoint(name);
+    if (change == "RELEASE") open.rows.release(name);
+    if (change == "ROLLBACK") {
+      open.rows.roll_back_to(name);
+      open.last_sql.clear();
+      recorded =
+          connection_.use(bounds, [&](sqlite3* handle) { return open.schema.roll_back(handle); });
+    }
+  }
+  if (!recorded) connection_.rollback();
+  return recorded ? done : recorded;
+}
+
+/// Returns nothing if the pages must be derived from the operations instead.
+Result<std::optional<engine::PageUpdate>> Transaction::update_from(const sql::Changes& changes) {
+  const engine::DerivedHead& head = open_->view->head();
+  if (changes.written.empty() || changes.written.size() > kCommitPagesMax ||
+      !open_->schema.ops().empty() || !head.status.progress.empty())
+    return std::optional<engine::PageUpdate>();
+  engine::PageUpdate update{head.version, read_be64(entropy_.bytes(8)), head.status};
+  update.status.count = changes.count;
+  for (const uint32_t number : changes.written) {
+    PTWOP_TRY(Bytes page, changes.database->page(number));
+    update.pages.emplace_back(number, std::move(page));
+  }
+  return std::optional(std::move(update));
+}
+
+Result<engine::RowCommit> Transaction::commit(const sql::Bounds& bounds) {
+  const auto end = [&]() -> Result<engine::RowCommit> {
+    engine::RowCommit commit;
+    PTWOP_CHECK(connection_.use(bounds, [&](sqlite3* handle) {
+      commit.ops = open_->schema.ops();
+      return open_->rows.append_ops(handle, commit.ops);
+    }));
+    const uint64_t version = std::exchange(cached_version_, 0);
+    PTWOP_TRY(const sql::Changes changes, connection_.commit(bounds));
+    PTWOP_TRY(commit.update, update_from(changes));
+    if (changes.written.empty()) cached_version_ = version;
+    if (commit.update) cached_version_ = commit.update->version;
+    commit.admit = [weak = std::weak_ptr(open_->view)](const types::StateReader& now,
+                                                       std::vector<Bytes>& ops) -> Result<void> {
+      const auto view = weak.lock();
+      return view ? check_unchanged(*view, now, ops) : ending();
+    };
+    return commit;
+  };
+  auto commit = end();
+  rollback();
+  return commit;
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,58 @@
+// Runs a client's transaction on a derived database, and turns it into operations.
+#pragma once
+#include "sql/sqlite/connection.h"
+#include "sql/tables/generated_keys.h"
+#include "sql/tables/row_changes.h"
+
+namespace ptwop::tables {
+
+/// Runs one transaction at a time. Not thread-safe.
+class Transaction {
+ public:
+  /// `capacity` needs a `range_pages` of 0.
+  Transaction(const Clock& clock, Entropy& entropy, sql::Capacity capacity);
+
+  /// `view` must be current.
+  Result<void> begin(std::shared_ptr<const View> view);
+  /// Like sql::Connection::run. It also refuses statements whose effect cannot be replicated.
+  Result<void> run(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
+                   std::string& out);
+  /// Ends the transaction. The engine refuses the result with other_version if another member has
+  /// changed one of its rows since `begin`: it would overwrite a value that it has not read.
+  /// The caller must keep the view until the engine has responded.
+  Result<engine::RowCommit> commit(const sql::Bounds& bounds);
+  void rollback();
+  /// Makes the next transaction generate the keys of the last one, which the engine has refused.
+  /// A client that replays it may already have used them in later statements.
+  void repeat_keys() { repeats_keys_ = true; }
+
+  /// For the client's session. Statements must go through run().
+  sql::Connection& connection() { return connection_; }
+
+ private:
+  /// The state of the open transaction.
+  struct Open {
+    Open(std::shared_ptr<const View> its_view, std::shared_ptr<const Schema> base)
+        : view(std::move(its_view)), schema(std::move(base)) {}
+    const std::shared_ptr<const View> view;
+    SchemaChange schema;
+    RowChanges rows{*view, schema};
+    std::string last_sql, rewritten;  ///< A cache for with_generated_keys().
+  };
+
+  Result<void> set_up(sqlite3* handle);
+  Result<void> define(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
+                      std::string& out);
+  Result<void> manipulate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
+                          std::string& out);
+  Result<std::optional<engine::PageUpdate>> update_from(const sql::Changes& changes);
+
+  Entropy& entropy_;
+  KeySequence keys_;
+  bool repeats_keys_ = false;
+  std::optional<Open> open_;
+  sql::Connection connection_;
+  uint64_t cached_version_ = 0;  ///< Of the pages in SQLite's cache, or 0.
+};
+
+}  // namespace ptwop::tables
