@@ -8,8 +8,8 @@
 #include <memory>
 #include <semaphore>
 
-#include "sql/sqlite/watchdog.h"
 #include "sql/databases/databases.h"
+#include "sql/sqlite/watchdog.h"
 
 namespace ptwop::app {
 

@@ -10,8 +10,9 @@ namespace ptwop::engine {
 Changes boot_records(World& world) {
   Bytes boot;
   append_be64(boot, world.boot);
-  return {{Change::Kind::put, Table::meta, meta_key(Meta::boot), boot},
-          {Change::Kind::put, Table::meta, meta_key(Meta::trusted_clock), world.trusted_clock.save()}};
+  return {
+      {Change::Kind::put, Table::meta, meta_key(Meta::boot), boot},
+      {Change::Kind::put, Table::meta, meta_key(Meta::trusted_clock), world.trusted_clock.save()}};
 }
 
 Result<bool> Engine::open(bool restored) {
@@ -41,7 +42,8 @@ Result<bool> Engine::open(bool restored) {
   }
   impl_->show_channels(false);
   for (const auto& [number, channel] : impl_->channels)
-    if (const auto mark = world.ports.store.get(Table::meta, meta_key(Meta::first_sync, number)); mark && *mark)
+    if (const auto mark = world.ports.store.get(Table::meta, meta_key(Meta::first_sync, number));
+        mark && *mark)
       impl_->begin_first_sync(*channel);
   return !impl_->anew_due;
 }
@@ -57,18 +59,17 @@ Result<void> Engine::Impl::load() {
   PTWOP_CHECK(in_kubo.open());
   std::map<uint32_t, ChannelRecord> records;
   Result<void> result;
-  PTWOP_CHECK(
-      scan_meta(world.ports.store, Meta::channel, [&](BytesView key, BytesView value) {
-        auto record = decode_channel(value);
-        if (key.size() != 5 || !record) {
-          result = fail(Code::corrupt,
-                        "a channel record is damaged: nothing was changed; restore the data folder "
-                        "from a backup");
-          return false;
-        }
-        records[read_be32(key.substr(1))] = std::move(*record);
-        return true;
-      }));
+  PTWOP_CHECK(scan_meta(world.ports.store, Meta::channel, [&](BytesView key, BytesView value) {
+    auto record = decode_channel(value);
+    if (key.size() != 5 || !record) {
+      result = fail(Code::corrupt,
+                    "a channel record is damaged: nothing was changed; restore the data folder "
+                    "from a backup");
+      return false;
+    }
+    records[read_be32(key.substr(1))] = std::move(*record);
+    return true;
+  }));
   if (!result) return result;
   for (auto& [number, record] : records) {
     auto made = make_channel(number, std::move(record));

@@ -137,7 +137,7 @@ std::optional<list::PublicKey> Engine::inviter_to_await(const std::string& name,
   const Channel* channel = impl_->channels.find(name);
   if (!channel || !channel->view()->first_sync || !channel->membership() || as_raft(channel))
     return std::nullopt;
-  const bool expects_access = channel->view()->readable || channel->info().ticket_expires_ms != 0 ||
+  const bool expects_access = channel->view()->readable || channel->ticket_expires_ms() != 0 ||
                               channel->membership()->role(identity().key()) != access::Role::none;
   if (!expects_access) return std::nullopt;
   for (const list::At& at : tokens)

@@ -121,6 +121,7 @@ class Replicator {
   void set_duties(Duties duties) { duties_ = duties; }
   /// With false, this replica asks only for the first node of an unknown list, to learn its kind.
   void set_carries(bool carries);
+  bool carries() const { return carries_; }
   /// Never asks for this list again, unless `set_carries(true)` is called.
   void ignore(const list::ListId& list);
   /// This list grew here, or is known to be forked.

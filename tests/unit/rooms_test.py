@@ -11,7 +11,7 @@ ROW = re.compile(r"^\| `([\w/]+)/` \| (\w+|–) \|.*\| ([^|]+) \|$", re.MULTILIN
 INNER = re.compile(r"^\| `(engine)/(\w+)/` \|.*\| ([^|]+) \|$", re.MULTILINE)
 
 # Which rooms may include what is not ours.
-LIBRARY_HOMES = {"rocksdb/": {"store"}, "curl/": {"net", "kubo"}, "sqlite3.h": {"sql/query", "sql/remote", "sql/sqlite", "sql/tables"}}
+LIBRARY_HOMES = {"rocksdb/": {"store"}, "curl/": {"net", "kubo"}, "sqlite3.h": {"sql/common", "sql/query", "sql/remote", "sql/sqlite", "sql/tables"}}
 # The domain is deterministic: no I/O, no threads, no random source (src/README.md says why).
 DOMAIN_FORBIDDEN = re.compile(r"^(boost/asio|curl/|rocksdb/|systemd/|sys/|unistd\.h|poll\.h|fstream|filesystem|thread|random)")
 

@@ -34,7 +34,8 @@ class Archive {
         if (list.name.control == control && (control || !of_.only || *of_.only == id))
           PTWOP_CHECK(read_list(id, list));
     PTWOP_CHECK(read_orphans());
-    const Bytes cut_off = meta_key(Meta::cut_off, channel_.number, of_.only ? of_.only->view() : BytesView());
+    const Bytes cut_off =
+        meta_key(Meta::cut_off, channel_.number, of_.only ? of_.only->view() : BytesView());
     PTWOP_CHECK(each_row(store_, Table::meta, cut_off, [this](BytesView, BytesView item) {
       ++done_.nodes;
       return take_(wrap_orphan(item));
@@ -69,7 +70,8 @@ class Archive {
     if (next > first) ++done_.lists;
     if (!list.cut) return {};
     // The fork's other node, so that whoever reads this knows of it too.
-    PTWOP_TRY(const auto other, store_.get(Table::meta, meta_key(Meta::fork, channel_.number, id.view())));
+    PTWOP_TRY(const auto other,
+              store_.get(Table::meta, meta_key(Meta::fork, channel_.number, id.view())));
     if (!other) return {};
     ++done_.nodes;
     return take_(*other);
@@ -93,7 +95,8 @@ class Archive {
 
   Result<void> read_orphans() {
     PTWOP_TRY(const auto keys, Again::orphan_keys(store_, channel_.number));
-    const Bytes prefix = meta_key(Meta::copy, channel_.number, of_.only ? of_.only->view() : BytesView());
+    const Bytes prefix =
+        meta_key(Meta::copy, channel_.number, of_.only ? of_.only->view() : BytesView());
     for (const Bytes& key : keys) {
       PTWOP_TRY(const auto block, store_.get(Table::meta, key));
       if (!block || !key.starts_with(prefix)) continue;

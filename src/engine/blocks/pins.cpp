@@ -93,17 +93,16 @@ Result<void> Pins::open() {
   by_due_.clear();
   left_.clear();
   prepared_.clear();
-  return scan_meta(world_.ports.store, Meta::pins,
-                                 [this](BytesView key, BytesView value) {
-                                   auto stored = read_record(value);
-                                   if (!stored || key.size() != 5) return true;
-                                   Pin& pin = pins_[read_be32(key.substr(1))];
-                                   if (stored->empty()) return true;
-                                   pin.next = stored->back();
-                                   stored->pop_back();
-                                   pin.old = std::move(*stored);
-                                   return true;
-                                 });
+  return scan_meta(world_.ports.store, Meta::pins, [this](BytesView key, BytesView value) {
+    auto stored = read_record(value);
+    if (!stored || key.size() != 5) return true;
+    Pin& pin = pins_[read_be32(key.substr(1))];
+    if (stored->empty()) return true;
+    pin.next = stored->back();
+    stored->pop_back();
+    pin.old = std::move(*stored);
+    return true;
+  });
 }
 
 void Pins::wish_at(uint32_t channel, Pin& pin, uint64_t at_ms) {

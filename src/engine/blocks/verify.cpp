@@ -83,7 +83,8 @@ class Lookup {
   }
 
   Result<std::optional<ListRecord>> read_record(const list::ListId& id) const {
-    PTWOP_TRY(const auto bytes, store_.get(Table::meta, meta_key(Meta::list, channel_.number, id.view())));
+    PTWOP_TRY(const auto bytes,
+              store_.get(Table::meta, meta_key(Meta::list, channel_.number, id.view())));
     if (!bytes) return std::optional<ListRecord>();
     PTWOP_TRY(ListRecord record, decode_list(*bytes));
     return std::optional(std::move(record));

@@ -42,8 +42,14 @@ bool Applier::apply(bool control) {
   return progress;
 }
 
+void Applier::note_added(const std::vector<Bytes>& ops) {
+  added_.ops += ops.size();
+  for (const Bytes& op : ops) added_.bytes += op.size();
+}
+
 void Applier::end_turn() {
-  applied_bytes_ = applied_ops_ = core_.added_ops = core_.added_bytes = 0;
+  applied_bytes_ = applied_ops_ = 0;
+  added_ = {};
   began_ms_.reset();
   last_carrier_.reset();
   if (lists_.unapplied().empty()) records_.forget_ahead();
@@ -57,14 +63,14 @@ bool Applier::apply_next(const list::ListId& id, ListState& state) {
     core_.break_turn(node.error());
     return false;
   }
-  const size_t ops_before = core_.added_ops;
+  const size_t ops_before = added_.ops;
   if (!node->list.control && !dependencies_met(*node)) return false;
   if (!node->list.control && core_.is_signed())
     records_.check_ahead(*node, state.record.countable());
   if (!apply_node(*node, state)) return false;
   forget_awaited(id, state.record);
   applied_bytes_ += node->body.size() + kNodeBytes;
-  applied_ops_ += core_.added_ops - ops_before;
+  applied_ops_ += added_.ops - ops_before;
   return true;
 }
 
@@ -111,7 +117,7 @@ bool Applier::apply_node(const list::Node& node, ListState& state) {
   if (is_side_list(node.list, node.time)) {
     if (const auto ok = apply_observed(node, *ops, apply); !ok) core_.break_turn(ok.error());
   } else {
-    if (!node.list.control) core_.note_arrival(node);
+    if (!node.list.control) note_arrival(node);
     if (!node.list.control && node.time < core_.marks.dropped_stamp) note_late(node);
     apply();
   }
@@ -176,7 +182,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   unfinished_ |= !quiet_;
   stamps_.note(ops);
   stamps_.note_time(node.time);  // An orphan is in no list.
-  core_.note_added(ops);
+  note_added(ops);
   const types::Causality causality{node.seen, core_.view->since_ms};
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
     for (uint32_t index = 0; index < ops.size(); ++index) {
@@ -186,7 +192,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
                                 quiet_ ? nullptr : &causality};
       if (const auto ok = type.apply(state, at, ops[index]); !ok)
         return core_.break_turn(ok.error());
-      if (!quiet_) core_.note_change(type, at.id, ops[index]);
+      if (!quiet_) note_change(type, at.id, ops[index]);
     }
 }
 
@@ -203,7 +209,7 @@ void Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops) {
     const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
     if (const auto ok = type.undo(state, at, op, *source); !ok) core_.break_turn(ok.error());
     if (quiet_) continue;
-    core_.note_change(type, at.id, op);
+    note_change(type, at.id, op);
     if (const uint64_t expired_ms = type.expires_ms(op); expired_ms <= world_.wall_ms())
       note_traceless(expired_ms);
   }
@@ -226,7 +232,8 @@ void Applier::replace(const list::Node& node, std::vector<Bytes> ops,
 }
 
 Result<void> Applier::load() {
-  PTWOP_TRY(const auto until, world_.ports.store.get(Table::meta, meta_key(Meta::traceless, core_.number)));
+  PTWOP_TRY(const auto until,
+            world_.ports.store.get(Table::meta, meta_key(Meta::traceless, core_.number)));
   if (until && until->size() >= 8) traceless_ms_ = read_be64(*until);
   if (until && until->size() == 16) reset_ms_ = read_be64(until->substr(8));
   return {};

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "engine/channel/authorship.h"
+#include "engine/channel/rescue_guard.h"
 #include "engine/channel/roles.h"
 #include "engine/channel/stamps.h"
 #include "engine/turn/transaction.h"
@@ -45,8 +46,23 @@ class Applier : ChannelPart {
   std::optional<std::vector<Bytes>> open_ops(const list::Node& node) const;
   /// The channel's state, including this turn's uncommitted changes.
   ChannelState state() const {
-    return {turn_.txn, core_.number, keys_.get(), core_.is_derived() ? &core_.journal : nullptr};
+    return {turn_.txn, core_.number, keys_.get(), core_.is_derived() ? &journal_ : nullptr};
   }
+  /// The documents that have changed since the database of a `tables` channel was derived.
+  Journal& journal() { return journal_; }
+  RescueGuard& rescue_guard() { return rescue_guard_; }
+  const RescueGuard& rescue_guard() const { return rescue_guard_; }
+
+  /// The data operations that took effect in this turn, local ones included.
+  struct Added {
+    size_t ops = 0, bytes = 0;
+  };
+  const Added& added() const { return added_; }
+  void note_added(const std::vector<Bytes>& ops);
+  /// Tells the change feed of an operation that took effect.
+  void note_change(const types::CrdtType& type, const types::OpId& id, BytesView op) const;
+  /// Returns the time of the oldest write that has taken effect since the last call.
+  uint64_t take_oldest_arrival_ms() { return std::exchange(oldest_arrival_ms_, UINT64_MAX); }
   /// False if nothing in the channel is overwritten, deleted or due to expire.
   bool may_have_dead_data() const;
   /// Returns a reader of accepted nodes, decrypted. It reads from `store`, or from the current turn
@@ -70,6 +86,13 @@ class Applier : ChannelPart {
   Result<std::vector<access::Repeated>> repeated(const list::Node& node,
                                                  const std::vector<Bytes>& ops,
                                                  std::vector<list::Node>* summed = nullptr) const;
+  /// Like `repeated`, and keeps the copies that it leaves out for `take_summed_copies`.
+  Result<std::vector<access::Repeated>> open_carrier(const list::Node& node,
+                                                     const std::vector<Bytes>& ops) {
+    return repeated(node, ops, &summed_copies_);
+  }
+  /// Returns the copies that were not applied because totals may include them.
+  std::vector<list::Node> take_summed_copies() { return std::exchange(summed_copies_, {}); }
   bool apply_again(const list::Node& node, const std::vector<Bytes>& ops);
   /// A plain node, or one node in a carrier.
   using Part = OpenedNode;
@@ -116,6 +139,9 @@ class Applier : ChannelPart {
   Result<std::vector<access::Repeated>> read_carrier(const list::Node& node,
                                                      const std::vector<Bytes>& ops,
                                                      bool by_admin) const;
+  void note_arrival(const list::Node& node) {
+    oldest_arrival_ms_ = std::min(oldest_arrival_ms_, node.time_ms());
+  }
   void save_traceless();
   std::optional<std::vector<Bytes>> decrypt(const list::Node& node) const;
   bool apply_next(const list::ListId& id, ListState& state);
@@ -145,6 +171,11 @@ class Applier : ChannelPart {
   Roles& roles_;
   Stamps& stamps_;
   RecordChecker records_{core_};
+  mutable Journal journal_{turn_.txn, core_.number};
+  RescueGuard rescue_guard_;
+  std::vector<list::Node> summed_copies_;
+  Added added_;
+  uint64_t oldest_arrival_ms_ = UINT64_MAX;
   mutable std::optional<Carrier> last_carrier_;  ///< Of the current turn.
   /// Keys in the state. Set only if the state was empty when the bulk fetch began.
   std::unique_ptr<KeyFilter> keys_;

@@ -29,7 +29,7 @@ void Applier::save_traceless() {
 void Applier::reset_followers() {
   constexpr uint64_t kReadMs = 1'000;  // A follower reads the clock shortly after it gets its view.
   const uint64_t wall_ms = world_.wall_ms();
-  note_traceless(wall_ms < core_.followed_ms ? core_.followed_ms + kReadMs : wall_ms + 1);
+  note_traceless(wall_ms < core_.feed.read_ms() ? core_.feed.read_ms() + kReadMs : wall_ms + 1);
   if (std::exchange(reset_ms_, traceless_ms_) != traceless_ms_) save_traceless();
 }
 
@@ -43,7 +43,7 @@ Result<void> Applier::apply_observed(const list::Node& node, const std::vector<B
   note_traceless(changes.expired_ms);
   if (!changes.visible) return {};
   reset_followers();
-  core_.note_arrival(node);
+  note_arrival(node);
   return {};
 }
 
@@ -52,6 +52,14 @@ void Applier::note_other_branch(const list::Node& node) {
     if (!is_copy_of(copy, node)) reset_followers();
   });
   if (!scanned) core_.break_turn(scanned.error());
+}
+
+void Applier::note_change(const types::CrdtType& type, const types::OpId& id, BytesView op) const {
+  if (!core_.feed.is_watched()) return;
+  const auto read = type.read(op);
+  if (!read) return;
+  core_.feed.note_changed(type.place_name(type.row_of(id, *read)));
+  if (!type.hidden_prefix(*read).empty()) core_.feed.note_all_changed();
 }
 
 void Applier::note_late(const list::Node& node) {

@@ -190,7 +190,7 @@ bool Applier::is_summed(const list::Node& node) const {
 }
 
 bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops) {
-  const auto all = repeated(node, ops, &core_.summed_copies);
+  const auto all = open_carrier(node, ops);
   // The node is void, and `decrypt` has already counted it as rejected.
   if (!all) return true;
   if (!node.list.control && core_.is_signed()) records_.check_ahead(*all);
@@ -207,13 +207,11 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
     // A node that returns after its erasure was an orphan on another replica. That replica may be
     // ahead, so that the node returns before it is erased here.
     const bool went = lists_.went(inner.node.id, inner.node.number);
-    if (was_orphan || (went && (is_new || is_compacted_here(core_, inner.node)))) {
-      const auto [rescued, is_first] = core_.rescued_ms.try_emplace(inner.node.cid);
-      if (!is_first) rescued->second = world_.trusted_ms();
-    }
+    if (was_orphan || (went && (is_new || is_compacted_here(core_, inner.node))))
+      rescue_guard_.note_returned(inner.node.cid, world_.trusted_ms());
     if (!is_new) continue;
     if (side) reset_followers();
-    core_.note_arrival(inner.node);
+    note_arrival(inner.node);
     if (went && inner.node.time < core_.marks.dropped_stamp) note_late(inner.node);
   }
   return true;

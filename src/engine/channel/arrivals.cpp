@@ -42,7 +42,7 @@ bool may_fork_earlier(const Lists& lists, const sync::ClockEntry& theirs) {
 }  // namespace
 
 void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
-  if (core_.aside) return;
+  if (core_.quarantine) return;
   auto message =
       talk_.receive(from, peer, bytes, [this](const auto& key) { return core_.is_member(key); });
   if (message) take_message(from, std::move(*message), peer != nullptr);
@@ -61,7 +61,7 @@ void Arrivals::take_message(std::string_view from, sync::Message message, bool b
       const ListState* state = lists_.find(large.list);
       const uint64_t held = state ? state->record.held.number : 0;
       const bool stray = fork_recovery_.follows(large.list) && large.number >= state->record.cut;
-      const bool may_open = trusted ? core_.carries || large.number == 1
+      const bool may_open = trusted ? core_.carries() || large.number == 1
                                     : large.number == 1 && replicator.is_fetching(large.list);
       const bool useful =
           stray || lists_.would_fork(large.list, large.number, large.cid) ||
@@ -133,7 +133,7 @@ std::map<list::ListId, list::At> Arrivals::take_nodes(std::vector<Bytes> blocks)
       world_.refuse(node.error().code == Code::too_large ? "oversized" : "not_canonical");
       break;  // Ignore the rest of a message that contains a malformed node.
     }
-    if (!core_.carries && !node->list.control && !lists_.find(node->id)) {
+    if (!core_.carries() && !node->list.control && !lists_.find(node->id)) {
       // A list's ID is the hash of its name, so nobody can pass a control list off as data.
       talk_.replicator().ignore(node->id);
       continue;
@@ -154,7 +154,7 @@ std::map<list::ListId, list::At> Arrivals::take_nodes(std::vector<Bytes> blocks)
 void Arrivals::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
   const bool expected = talk_.fetched(cid);
   core_.bulk.on_block(cid, block);
-  if (core_.aside || !block) return;
+  if (core_.quarantine || !block) return;
   if (cid == record_.cid)
     roles_.take_manifest(*block);
   else if (membership_ && expected)
@@ -214,7 +214,7 @@ void Arrivals::on_stored(const std::vector<sync::LargeNode>& large) {
 Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<void()>& apply,
                                  const std::function<void(list::Node)>& on_revoked) {
   Imported out;
-  if (core_.aside || !membership_) return out;
+  if (core_.quarantine || !membership_) return out;
   writer_.close_node();
   bool control = false;
   for (Bytes& block : blocks) {

@@ -71,7 +71,7 @@ bool Channel::peer_has(std::string_view peer, const list::At& at) const {
 std::vector<list::At> Channel::clock() const {
   std::vector<list::At> out;
   for (const auto& [id, state] : core_.lists.all())
-    if (state.record.applied.number > 0 && !core_.gone->contains(id))
+    if (state.record.applied.number > 0 && !core_.feed.dropped()->contains(id))
       out.push_back({id, state.record.applied});
   return out;
 }
@@ -81,7 +81,7 @@ bool Channel::differs(const list::ClockMap& since) const {
     const auto then = since.find(item.first);
     const uint64_t before = then == since.end() ? 0 : then->second.number;
     const ListRecord& record = item.second.record;
-    if (core_.gone->contains(item.first) || is_side_list(record)) return false;
+    if (core_.feed.dropped()->contains(item.first) || is_side_list(record)) return false;
     // A position in `since` that has not arrived here yet is not a change.
     return before != record.applied.number &&
            before <= std::max(record.held.number, record.applied.number);
@@ -89,21 +89,14 @@ bool Channel::differs(const list::ClockMap& since) const {
 }
 
 WatchView Channel::follow() const {
-  core_.followed_ms = std::max(core_.followed_ms, core_.world.wall_ms());
-  WatchView out{{}, core_.gone, make_history()};
+  core_.feed.note_read(core_.world.wall_ms());
+  WatchView out{{}, core_.feed.dropped(), make_history()};
   for (const list::At& at : clock()) {
     const auto list = core_.lists.all().find(at.list);
     if (list == core_.lists.all().end() || !is_side_list(list->second.record))
       out.clock[at.list] = at.position;
   }
   return out;
-}
-
-void Channel::watch_places(bool on) {
-  core_.places_watched = on;
-  if (on) return;
-  core_.changed_places.clear();
-  core_.all_places_changed = false;
 }
 
 std::optional<uint64_t> Channel::retention_ms() const {
@@ -191,14 +184,14 @@ bool Channel::has_new_forms() const {
 ChannelInfo Channel::info() const {
   ChannelInfo out;
   out.channel = core_.view;
-  if (core_.ticket) out.ticket_expires_ms = core_.ticket->expires_ms;
+  out.ticket_expires_ms = ticket_expires_ms();
   const bool readable = core_.membership && core_.membership->readable();
   for (const bool control : {false, true})
     for (const auto& [id, state] : core_.lists.all()) {
       const ListRecord& r = state.record;
       const uint64_t count =
           readable || r.name.control ? r.applied.number : state.record.countable();
-      if (core_.gone->contains(id)) continue;
+      if (core_.feed.dropped()->contains(id)) continue;
       const char* cut = r.cut ? "fork" : state.revoked ? "revoked" : "";
       if (r.name.control != control || (count == 0 && !*cut)) continue;
       out.nodes += count;
@@ -238,14 +231,14 @@ ChannelInfo Channel::info() const {
   const auto is_void = [this](const list::ListId& id) { return will_never_arrive(id); };
   out.missing = core_.talk.replicator().missing(is_void);
   out.missing_for_ms = core_.talk.replicator().stalled_ms(core_.world.now_ms(), is_void);
-  out.carries = core_.carries;
+  out.carries = core_.carries();
   out.only_here = only_here();
   out.listening = core_.reach.topics.listens(core_.record.cid);
   const sync::Holdings& holdings = core_.lists.holdings();
   if (const auto own = holdings.find(list::list_id(core_.record.cid, core_.own_list(false)));
       own != holdings.end() && own->second.root)
     out.root = own->second.root.text();
-  if (core_.aside) out.damaged = core_.aside->message;
+  if (core_.quarantine) out.damaged = core_.quarantine->message;
   out.outdated = core_.outdated || (core_.membership && !core_.type());
   return out;
 }

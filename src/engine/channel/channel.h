@@ -68,6 +68,8 @@ class Channel {
   virtual std::vector<list::ListId> limited_of(const list::PublicKey& writer,
                                                bool as_admin) const = 0;
   virtual void set_ticket(std::optional<access::Ticket> ticket) = 0;
+  /// Of the ticket that waits to be redeemed, or 0.
+  virtual uint64_t ticket_expires_ms() const = 0;
   /// Transfers this daemon's role to its new key `next`. The store must be opened with that key
   /// from then on.
   virtual Result<void> hand_over(const list::PublicKey& next) = 0;
@@ -106,10 +108,10 @@ class Channel {
   const Talk& talk() const { return core_.talk; }
   Bulk& bulk() { return core_.bulk; }
   Contacts& contacts() { return contacts_; }
-  bool carries() const { return core_.carries; }
+  bool carries() const { return core_.carries(); }
   void keep_own_lists_only() { own_lists_only_.begin(); }
-  void set_aside(std::optional<Error> why) { core_.aside = std::move(why); }
-  const std::optional<Error>& aside() const { return core_.aside; }
+  void set_aside(std::optional<Error> why) { core_.quarantine = std::move(why); }
+  const std::optional<Error>& aside() const { return core_.quarantine; }
 
   /// Returns whether this replica has reached the position `at`. Fails with `unreachable` (303) if
   /// it never will.
@@ -123,10 +125,7 @@ class Channel {
   /// True if nodes were applied or undone since the version vector `since`.
   virtual bool differs(const list::ClockMap& since) const;
   WatchView follow() const;
-  /// Turns the recording of changed keys (`changed_places`) on or off. Turning it off clears them.
-  void watch_places(bool on);
-  const std::set<std::string>& changed_places() const { return core_.changed_places; }
-  bool all_places_changed() const { return core_.all_places_changed; }
+  FeedState& feed() const { return core_.feed; }
   /// The shortest time for which compaction leaves a new node in place, if retention is enabled.
   std::optional<uint64_t> retention_ms() const;
   /// The number of data nodes that no other replica has reported holding.

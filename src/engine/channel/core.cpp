@@ -9,7 +9,6 @@ ChannelCore::ChannelCore(const Shared& shared, uint32_t its_number, ChannelRecor
     : world(shared.world),
       reach(shared.reach),
       outbox(shared.outbox),
-      keepers(shared.keepers),
       number(its_number),
       record(std::move(its_record)),
       view(std::make_shared<ChannelView>()),
@@ -24,31 +23,18 @@ ChannelCore::ChannelCore(const Shared& shared, uint32_t its_number, ChannelRecor
   view->cid = record.cid;
 }
 
-void ChannelCore::save_record() {
+void ChannelCore::save_record() const {
   world.turn.txn.put(Table::meta, meta_key(Meta::channel, number), encode(record));
 }
 
-void ChannelCore::save_marks() {
+void ChannelCore::save_marks() const {
   world.turn.txn.put(Table::meta, meta_key(Meta::retention_marks, number), encode(marks));
 }
 
-void ChannelCore::break_turn(const Error& error) {
+void ChannelCore::break_turn(const Error& error) const {
   if (world.turn.broken) return;
   world.turn.broken = error;
   if (error.code == Code::corrupt) world.turn.damaged = number;
-}
-
-void ChannelCore::note_added(const std::vector<Bytes>& ops) {
-  added_ops += ops.size();
-  for (const Bytes& op : ops) added_bytes += op.size();
-}
-
-void ChannelCore::note_change(const types::CrdtType& type, const types::OpId& id, BytesView op) {
-  if (!places_watched) return;
-  const auto read = type.read(op);
-  if (!read) return;
-  changed_places.insert(type.place_name(type.row_of(id, *read)));
-  all_places_changed |= !type.hidden_prefix(*read).empty();
 }
 
 const types::CrdtType* ChannelCore::type() const {

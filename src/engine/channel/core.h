@@ -2,15 +2,14 @@
 // messaging.
 #pragma once
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "access/membership.h"
-#include "access/ticket.h"
 #include "base/limits.h"
 #include "engine/blocks/bulk.h"
 #include "engine/blocks/outbox.h"
+#include "engine/channel/feed_state.h"
 #include "engine/common/channel_results.h"
 #include "engine/common/records.h"
 #include "engine/lists/again.h"
@@ -30,7 +29,7 @@ struct Shared {
   Transports& reach;
   Outbox& outbox;
   Bulk::Totals& bulk;
-  EphemeralOwners& keepers;  ///< Specific to this channel.
+  EphemeralOwners& owners;  ///< Specific to this channel.
 };
 
 struct ChannelCore {
@@ -41,54 +40,29 @@ struct ChannelCore {
   World& world;
   Transports& reach;
   Outbox& outbox;
-  EphemeralOwners& keepers;
   const uint32_t number;
   ChannelRecord record;
   ChannelRef view;
   /// Set while the channel is quarantined because its stored data is damaged. Reads continue as far
   /// as possible, and all other work stops.
-  std::optional<Error> aside;
+  std::optional<Error> quarantine;
   /// Set if a member wrote an operation that this version does not know and must not skip.
   mutable bool outdated = false;
-  bool carries = true;  ///< False if it stores no data of others (own_lists_only.h).
-  std::optional<uint64_t> imported_ms;  ///< When a file was last imported (monotonic time).
-  std::optional<access::Membership> membership;  ///< Unset until the manifest has arrived.
-  /// Recently re-appended orphans, with the time of the last repeat (0 if there was none).
-  std::map<ipld::Cid, uint64_t> rescued_ms;
-  /// The ticket used to join. Cleared once it is redeemed.
-  std::optional<access::Ticket> ticket;
-  std::vector<access::Identity> former;  ///< This daemon's previous keys, oldest first.
+  /// Unset until the manifest has arrived. Roles keeps it up to date.
+  std::optional<access::Membership> membership;
   Lists lists;
-  /// The lists that compaction has erased. The time of a side list is 0.
-  std::shared_ptr<const DroppedLists> gone = std::make_shared<DroppedLists>();
   RetentionMarks marks;
   Again again;
-  Journal journal{world.turn.txn, number};  ///< Used if `is_derived`.
-  /// Copies that were not applied because totals may include them. They are set aside.
-  std::vector<list::Node> summed_copies;
   Talk talk;
   Bulk bulk;
-  /// Wall-clock time of the last Raft message from each member.
-  std::map<list::PublicKey, uint64_t> heard;
-  bool places_watched = false;
-  mutable uint64_t followed_ms = 0;  ///< The highest wall-clock time at which a follower read.
-  /// Keys changed while `places_watched` is set, named as clients see them.
-  std::set<std::string> changed_places;
-  /// The whole state was replaced while `places_watched` was set.
-  bool all_places_changed = false;
-  /// The time of the oldest write that has taken effect since the compactor last looked.
-  uint64_t oldest_arrival_ms = UINT64_MAX;
-  size_t added_ops = 0, added_bytes = 0;  ///< Data operations added in this turn.
+  mutable FeedState feed;
 
-  void note_added(const std::vector<Bytes>& ops);
-  void note_arrival(const list::Node& node) {
-    oldest_arrival_ms = std::min(oldest_arrival_ms, node.time_ms());
-  }
-  void note_change(const types::CrdtType& type, const types::OpId& id, BytesView op);
-  void save_record();
-  void save_marks();
+  /// False if it stores no data of others (own_lists_only.h).
+  bool carries() const { return talk.replicator().carries(); }
+  void save_record() const;
+  void save_marks() const;
   /// Records a store failure, which discards the current turn.
-  void break_turn(const Error& error);
+  void break_turn(const Error& error) const;
   /// The CRDT rules for the channel's data (types::crdt_of). Null if the manifest has not arrived
   /// or names a type that this version does not know.
   const types::CrdtType* type() const;
@@ -114,32 +88,32 @@ struct ChannelCore {
                                             const list::Node* known = nullptr) const;
 };
 
-/// Base class for a channel's components. Provides shortcuts into ChannelCore.
-class ChannelPart {
+/// The base of a channel's components, with shortcuts into ChannelCore.
+template <class Core>
+class BasicChannelPart {
  public:
-  ChannelPart(const ChannelPart&) = delete;
-  ChannelPart& operator=(const ChannelPart&) = delete;
+  BasicChannelPart(const BasicChannelPart&) = delete;
+  BasicChannelPart& operator=(const BasicChannelPart&) = delete;
 
  protected:
-  explicit ChannelPart(ChannelCore& core)
-      : core_(core),
-        world_(core.world),
-        turn_(core.world.turn),
-        record_(core.record),
-        membership_(core.membership),
-        lists_(core.lists),
-        again_(core.again),
-        talk_(core.talk) {}
-  ~ChannelPart() = default;
+  explicit BasicChannelPart(Core& core) : core_(core) {}
+  ~BasicChannelPart() = default;
 
-  ChannelCore& core_;
-  World& world_;
-  Turn& turn_;
-  ChannelRecord& record_;
-  std::optional<access::Membership>& membership_;
-  Lists& lists_;
-  Again& again_;
-  Talk& talk_;
+  template <class Field>
+  using Access = std::conditional_t<std::is_const_v<Core>, const Field, Field>&;
+
+  Core& core_;
+  World& world_ = core_.world;
+  Turn& turn_ = world_.turn;
+  const ChannelRecord& record_ = core_.record;
+  const std::optional<access::Membership>& membership_ = core_.membership;
+  Access<Lists> lists_ = core_.lists;
+  Access<Again> again_ = core_.again;
+  Access<Talk> talk_ = core_.talk;
 };
+/// A component that may change the channel's lists, copies and messaging.
+using ChannelPart = BasicChannelPart<ChannelCore>;
+/// One that only reads them.
+using ChannelReader = BasicChannelPart<const ChannelCore>;
 
 }  // namespace ptwop::engine

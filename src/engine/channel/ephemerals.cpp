@@ -65,23 +65,23 @@ void Ephemerals::tick() {
   const auto lost = free(now);
   if (!lost) return;
   hold_again(*lost);
-  if (core_.keepers.empty() && !any_) return grown_.clear();
+  if (owners_.empty() && !any_) return grown_.clear();
   check_at_ms_ = now + kCheckMs;
   if (const uint64_t until = reclaim_until_ms_.value_or(0); now < until)
     check_at_ms_ = std::min(check_at_ms_, until);
   core_.reach.topics.keep(record_.cid, now, now + 2 * kCheckMs);
-  if (!core_.keepers.empty()) talk_.say_alive(kHeartbeatMs);
+  if (!owners_.empty()) talk_.say_alive(kHeartbeatMs);
 }
 
 void Ephemerals::drop_closed_owners(uint64_t now) {
   if (!reclaim_until_ms_) reclaim_until_ms_ = now + kReclaimMs;
   const bool reclaiming = now < *reclaim_until_ms_;
   if (!reclaiming) reclaimed_.clear();
-  for (auto& [place, connections] : core_.keepers) {
+  for (auto& [place, connections] : owners_) {
     if (reclaiming && !connections.empty()) reclaimed_.insert(place);
     std::erase_if(connections, [](const ClosedFlag& ended) { return ended->load(); });
   }
-  std::erase_if(core_.keepers, [](const auto& item) { return item.second.empty(); });
+  std::erase_if(owners_, [](const auto& item) { return item.second.empty(); });
 }
 
 /// Releases the documents whose owner is gone. Returns the keys that a local client owns but this
@@ -89,7 +89,7 @@ void Ephemerals::drop_closed_owners(uint64_t now) {
 std::optional<std::vector<std::string>> Ephemerals::free(uint64_t now) {
   const list::PublicKey& me = world_.me.key();
   std::vector<std::string> lost;
-  auto owner = core_.keepers.begin();  // Advances with the scan, which has the same order.
+  auto owner = owners_.begin();  // Advances with the scan, which has the same order.
   std::map<list::PublicKey, bool> gone;
   std::vector<Bytes> freed;
   size_t bytes = 0;
@@ -98,9 +98,8 @@ std::optional<std::vector<std::string>> Ephemerals::free(uint64_t now) {
     any_ = true;
     bool over = false;
     if (holder == me) {
-      for (; owner != core_.keepers.end() && owner->first < place; ++owner)
-        lost.push_back(owner->first);
-      const bool owned = owner != core_.keepers.end() && owner->first == place;
+      for (; owner != owners_.end() && owner->first < place; ++owner) lost.push_back(owner->first);
+      const bool owned = owner != owners_.end() && owner->first == place;
       if (owned) ++owner;
       // While a second daemon has our identity, the document may belong to one of its clients.
       const bool awaited = world_.twins.present() ||
@@ -125,7 +124,7 @@ std::optional<std::vector<std::string>> Ephemerals::free(uint64_t now) {
   }
   for (const auto& [holder, is] : gone)
     if (is) dead_[holder] = {now, checked_wall_ms_};
-  for (; owner != core_.keepers.end(); ++owner) lost.push_back(owner->first);
+  for (; owner != owners_.end(); ++owner) lost.push_back(owner->first);
   return lost;
 }
 
@@ -138,7 +137,7 @@ void Ephemerals::hold_again(const std::vector<std::string>& lost) {
                                   world_.me.key(), world_.wall_ms());
     if (!ops) return core_.break_turn(ops.error());
     if (ops->empty())
-      core_.keepers.erase(place);
+      owners_.erase(place);
     else
       write(std::move(*ops));
   }

@@ -35,6 +35,7 @@ class Ephemerals : ChannelPart {
 
   const Applier& applier_;
   Writer& writer_;
+  EphemeralOwners& owners_ = writer_.ephemeral_owners();
   const types::EphemeralRules* rules_ = nullptr;
   bool any_ = false;      ///< Whether the last check found any ephemeral document.
   uint64_t check_at_ms_;  ///< Monotonic time of the next check.

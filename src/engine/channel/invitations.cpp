@@ -24,8 +24,8 @@ bool has(const access::Membership& membership, const list::PublicKey& id, access
 }  // namespace
 
 Result<void> Invitations::load() {
-  core_.ticket.reset();
-  core_.former.clear();
+  ticket_.reset();
+  std::vector<access::Identity> previous;
   for (const KeptKey& kept : record_.kept) {
     // Old data folders store this key unencrypted. What does not open is for who we will be, or
     // were.
@@ -34,28 +34,27 @@ Result<void> Invitations::load() {
     if (!seed) continue;
     PTWOP_TRY(access::Identity key, access::Identity::from_seed(*seed));
     if (kept.role == access::Role::none)
-      core_.former.push_back(std::move(key));
+      previous.push_back(std::move(key));
     else
-      core_.ticket = access::Ticket{record_.cid, "", kept.role, kept.expires_ms, false, key.seed()};
+      ticket_ = access::Ticket{record_.cid, "", kept.role, kept.expires_ms, false, key.seed()};
   }
-  if (core_.former.size() > kFormerMax)
-    core_.former.erase(core_.former.begin(), core_.former.end() - kFormerMax);
+  if (previous.size() > kFormerMax) previous.erase(previous.begin(), previous.end() - kFormerMax);
+  roles_.set_previous_keys(std::move(previous));
   return {};
 }
 
 // `next`: who we will be, unless that fails.
 void Invitations::save_kept(const list::PublicKey* next) {
-  record_.kept.clear();
+  core_.record.kept.clear();
   const auto keep = [this](const list::PublicKey& reader, const access::Secret& seed,
                            access::Role role = access::Role::none, uint64_t expires_ms = 0) {
     if (auto sealed = access::seal(reader, seed))
-      record_.kept.push_back({std::move(*sealed), role, expires_ms});
+      core_.record.kept.push_back({std::move(*sealed), role, expires_ms});
   };
   for (const list::PublicKey* reader : {&world_.me.key(), next}) {
     if (!reader) continue;
-    for (const access::Identity& old : core_.former) keep(*reader, old.seed());
-    if (core_.ticket)
-      keep(*reader, core_.ticket->seed, core_.ticket->role, core_.ticket->expires_ms);
+    for (const access::Identity& old : roles_.previous_keys()) keep(*reader, old.seed());
+    if (ticket_) keep(*reader, ticket_->seed, ticket_->role, ticket_->expires_ms);
   }
   if (next) keep(*next, world_.me.seed());
   core_.save_record();
@@ -63,14 +62,14 @@ void Invitations::save_kept(const list::PublicKey* next) {
 }
 
 void Invitations::set_ticket(std::optional<access::Ticket> ticket) {
-  core_.ticket = std::move(ticket);
+  ticket_ = std::move(ticket);
   redeem_at_ms_ = 0;
   redeem_after_ms_ = 0;
   save_kept();
 }
 
 Result<void> Invitations::hand_over(const list::PublicKey& next) {
-  if (core_.aside) return *core_.aside;
+  if (core_.quarantine) return *core_.quarantine;
   const list::PublicKey& me = world_.me.key();
   if (membership_ && membership_->is_creator(me)) {
     PTWOP_TRY(const auto ops, access::make_succession(*membership_, next, roles_.accepted_of(me),
@@ -93,23 +92,23 @@ bool Invitations::has_role(const access::Identity& identity) const {
 bool Invitations::asks() const {
   if (!membership_ || !(membership_->manifest().is_public || membership_->current_epoch()))
     return false;
-  return core_.ticket ||
-         std::ranges::any_of(core_.former, [&](const auto& old) { return has_role(old); });
+  return ticket_ || std::ranges::any_of(roles_.previous_keys(),
+                                        [&](const auto& old) { return has_role(old); });
 }
 
 // An old key is kept after its role has moved. It gets that role back if the move is cut off.
 std::optional<access::Ticket> Invitations::own_ticket() {
   if (!asks()) return {};
   // The old key and the ticket take turns, because admins may ignore either.
-  shows_old_key_ = !core_.ticket || !shows_old_key_;
-  for (const access::Identity& old : core_.former)
+  shows_old_key_ = !ticket_ || !shows_old_key_;
+  for (const access::Identity& old : roles_.previous_keys())
     if (shows_old_key_ && has_role(old))
       return access::Ticket{.channel = record_.cid, .seed = old.seed()};
-  const bool expired = world_.trusted_ms() > core_.ticket->expires_ms + limits::kFutureMs;
+  const bool expired = world_.trusted_ms() > ticket_->expires_ms + limits::kFutureMs;
   if (expired)
     log::warn("engine", "a ticket expired before an admin of the channel answered",
               {{"channel", core_.view->address}});
-  if (!expired && !has(*membership_, world_.me.key(), core_.ticket->role)) return core_.ticket;
+  if (!expired && !has(*membership_, world_.me.key(), ticket_->role)) return ticket_;
   set_ticket({});
   return {};
 }
@@ -200,7 +199,7 @@ std::vector<PendingRotation> Invitations::pending_rotations() const {
       out.push_back({access::did_from(old_key), access::did_from(new_key),
                      std::string(access::role_name(role))});
   };
-  for (const access::Identity& old : core_.former) add(old.key(), world_.me.key());
+  for (const access::Identity& old : roles_.previous_keys()) add(old.key(), world_.me.key());
   for (const auto& [old_key, new_key] : new_keys_) add(old_key, new_key.id);
   return out;
 }

@@ -18,6 +18,7 @@ class Invitations : ChannelPart {
   // Requesting a role for this daemon.
   /// Saves a ticket, which is presented until an admin redeems it or it expires.
   void set_ticket(std::optional<access::Ticket> ticket);
+  uint64_t ticket_expires_ms() const { return ticket_ ? ticket_->expires_ms : 0; }
   void redeem();
   void on_admin_heard();
   /// Transfers this daemon's role to its new key `next`. The store must be opened with that key
@@ -56,6 +57,7 @@ class Invitations : ChannelPart {
 
   Roles& roles_;
   Writer& writer_;
+  std::optional<access::Ticket> ticket_;  ///< Until it is redeemed.
   /// Pending requests, by the requester's key.
   std::map<list::PublicKey, Redeemer> redeemers_;
   struct NewKey {

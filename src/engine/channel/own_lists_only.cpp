@@ -10,27 +10,23 @@ constexpr uint64_t kConfirmPauseMsMin = 10'000, kConfirmPauseMsMax = 3'600'000;
 }  // namespace
 
 Result<void> OwnListsOnly::load() {
-  PTWOP_TRY(const auto marked, world_.ports.store.get(Table::meta, meta_key(Meta::own_lists_only, core_.number)));
-  set_carries(!marked);
+  PTWOP_TRY(const auto marked,
+            world_.ports.store.get(Table::meta, meta_key(Meta::own_lists_only, core_.number)));
+  talk_.replicator().set_carries(!marked);
   return {};
 }
 
 void OwnListsOnly::begin() {
   turn_.txn.put(Table::meta, meta_key(Meta::own_lists_only, core_.number), {});
-  set_carries(false);
-}
-
-void OwnListsOnly::set_carries(bool carries) {
-  core_.carries = carries;
-  talk_.replicator().set_carries(carries);
+  talk_.replicator().set_carries(false);
 }
 
 void OwnListsOnly::advance(bool changed) {
-  if (core_.carries) return;
+  if (core_.carries()) return;
   const uint64_t now = world_.now_ms();
   if (membership_->readable()) {
     turn_.txn.erase(Table::meta, meta_key(Meta::own_lists_only, core_.number));
-    set_carries(true);
+    talk_.replicator().set_carries(true);
     ask_at_ms_ = UINT64_MAX;
     return talk_.replicator().ask(now);
   }

@@ -18,7 +18,6 @@ class OwnListsOnly : ChannelPart {
   uint64_t due_ms() const { return ask_at_ms_; }
 
  private:
-  void set_carries(bool carries);
   /// Returns false if an ended list has to stay.
   bool drop_ended();
 

@@ -16,7 +16,9 @@ constexpr size_t kEntriesPerTurn = 256;
 
 }  // namespace
 
-Bytes Redating::key(BytesView entry) const { return meta_key(Meta::guessed_date, core_.number, entry); }
+Bytes Redating::key(BytesView entry) const {
+  return meta_key(Meta::guessed_date, core_.number, entry);
+}
 
 // The uptime after the newest entry is not known after a restart. It counts as downtime, so the
 // corrected times may be too late, but never too early.

@@ -81,7 +81,7 @@ void Roles::take_manifest(BytesView block) {
     return world_.refuse("manifest");
   auto manifest = access::read_manifest(block);
   if (!manifest) return world_.refuse("manifest");
-  record_.manifest = Bytes(block);
+  core_.record.manifest = Bytes(block);
   membership_.emplace(std::move(*manifest));
   core_.save_record();
   log::info("engine", "received the channel's manifest",
@@ -95,14 +95,14 @@ void Roles::apply(const list::Node& node) {
   if (!ops || !membership_->apply(node, *ops, list->record.grant, world_.me))
     return world_.refuse("void");
   // Also collect keys shared with this daemon's previous identities.
-  for (const access::Identity& old : core_.former) membership_->remember(node, *ops, old);
+  for (const access::Identity& old : previous_keys_) membership_->remember(node, *ops, old);
 }
 
 // Collects the encryption keys in a control node. They are usable even if the node is invalid.
 void Roles::remember_keys(const list::Node& node, const std::vector<Bytes>& ops) {
   const auto remember = [this](const list::Node& one, const std::vector<Bytes>& its) {
     membership_->remember(one, its, world_.me);
-    for (const access::Identity& old : core_.former) membership_->remember(one, its, old);
+    for (const access::Identity& old : previous_keys_) membership_->remember(one, its, old);
   };
   if (const auto repeated = access::read_again(node, ops)) {
     for (const access::Repeated& inner : *repeated)

@@ -11,6 +11,10 @@ class Roles : ChannelPart {
  public:
   explicit Roles(ChannelCore& core) : ChannelPart(core) {}
 
+  /// This daemon's keys from before its rotations, oldest first.
+  const std::vector<access::Identity>& previous_keys() const { return previous_keys_; }
+  void set_previous_keys(std::vector<access::Identity> keys) { previous_keys_ = std::move(keys); }
+
   /// Accepts a manifest from any source. One that is not this channel's is rejected and counted.
   void take_manifest(BytesView block);
   /// Applies a valid control node to the membership.
@@ -52,6 +56,9 @@ class Roles : ChannelPart {
   std::vector<list::PublicKey> half_revoked() const;
   bool knows_controls();
 
+  /// Only this class changes the membership, once the channel is loaded.
+  std::optional<access::Membership>& membership_ = core_.membership;
+  std::vector<access::Identity> previous_keys_;
   bool changed_ = false;
   bool stale_ = false;  ///< The membership must be rebuilt from all control nodes.
   bool grew_ = false;   ///< Control nodes were added, so the limits must be updated.

@@ -45,7 +45,8 @@ void Stamps::save() {
 }
 
 Result<bool> Stamps::load() {
-  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key(Meta::stamps, core_.number)));
+  PTWOP_TRY(const auto row,
+            world_.ports.store.get(Table::meta, meta_key(Meta::stamps, core_.number)));
   const bool known = row && row->size() >= 8;
   version_ = static_cast<types::StateVersion>(row && row->size() == 9 ? row->back() : 0);
   if (known)

@@ -10,8 +10,9 @@
 
 namespace ptwop::engine {
 
-Writer::Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier)
-    : ChannelPart(core), roles_(roles), stamps_(stamps), applier_(applier) {
+Writer::Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier,
+               EphemeralOwners& owners)
+    : ChannelPart(core), roles_(roles), stamps_(stamps), applier_(applier), owners_(owners) {
   for (const bool control : {false, true})
     own_[control].id = list::list_id(record_.cid, core.own_list(control));
   own_[false].bytes = lists_.stored_bytes(own_[false].id);
@@ -32,7 +33,7 @@ bool Writer::write(Write&& write) {
     if (const auto ok = admit(state, ops); !ok) return refuse(ok.error());
   if (ops.empty()) return refuse(fail(Code::not_found, "the write contains no operations"));
   if (keeper && ops.size() > 1)  // it begins anew: who held it before holds it no more
-    if (const auto op = type.read(ops.front())) core_.keepers[std::string(op->key)] = {keeper};
+    if (const auto op = type.read(ops.front())) owners_[std::string(op->key)] = {keeper};
   if (type.is_signed())
     if (const auto ok = signer_.complete(state, ops); !ok) return refuse(ok.error());
   size_t bytes = 0;
@@ -62,7 +63,7 @@ bool Writer::write(Write&& write) {
     }
     if (reads)
       if (const auto ok = type.apply(state, at, op); !ok) core_.break_turn(ok.error());
-    core_.note_change(type, at.id, op);
+    applier_.note_change(type, at.id, op);
     if (&op == &ops.front()) {
       auto result = type.result(state, at, op);
       if (result)
@@ -86,9 +87,9 @@ Done<Written> Writer::held_by(const ClosedFlag& keeper, const types::CrdtType& t
                               const std::vector<Bytes>& ops, Done<Written> done) {
   const auto op = type.read(ops.front());
   const std::string place(op ? op->key : "");
-  std::vector<ClosedFlag>& connections = core_.keepers[place];
+  std::vector<ClosedFlag>& connections = owners_[place];
   if (std::ranges::find(connections, keeper) == connections.end()) connections.push_back(keeper);
-  return [&keepers = core_.keepers, place, keeper, done = std::move(done)](Result<Written> result) {
+  return [&keepers = owners_, place, keeper, done = std::move(done)](Result<Written> result) {
     if (const auto known = keepers.find(place); !result && known != keepers.end())
       std::erase(known->second, keeper);
     done(std::move(result));
@@ -194,7 +195,7 @@ void Writer::close_node() {
     if (!pending.request.empty() && !PTWOP_MUTANT(forget_requests))
       turn_.txn.put(Table::meta, pending.request,
                     encode(RequestRecord{world_.trusted_clock.latest_ms(), {at, pending.result}}));
-  core_.note_added(open.ops);
+  applier_.note_added(open.ops);
   redating_.note_written(open.node, open.ops, open.guessed);
   turn_.replies.push_back([at = std::move(at), all = std::move(open.pending)](const Error* failed) {
     for (const Pending& pending : all) {

@@ -12,7 +12,10 @@ namespace ptwop::engine {
 
 class Writer : ChannelPart {
  public:
-  Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier);
+  Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier,
+         EphemeralOwners& owners);
+
+  EphemeralOwners& ephemeral_owners() { return owners_; }
 
   /// Validates and applies a write, and adds it to the open node. The reply is queued in
   /// Turn::replies. Returns false if the write is refused or was made before.
@@ -128,6 +131,7 @@ class Writer : ChannelPart {
   Roles& roles_;
   Stamps& stamps_;
   Applier& applier_;
+  EphemeralOwners& owners_;
   RecordSigner signer_{core_};
   Redating redating_{core_, applier_, *this};
   std::optional<OpenNode> open_;

@@ -97,7 +97,7 @@ bool Writer::is_from_earlier_period(const ListRecord& list) const {
 // few.
 bool Writer::is_full(const ListRecord& list) const {
   if (own_[false].bytes < kFullBytes && list.held.number < kFullNodes) return false;
-  if (!core_.carries) return true;
+  if (!core_.carries()) return true;
   const access::KeepOp kept = membership_->kept();
   if (!kept.forgets() || PTWOP_MUTANT(list_never_full)) return false;
   const uint64_t wall = world_.wall_ms();
@@ -142,7 +142,7 @@ void Writer::renew_own(bool control, bool stamped) {
     found.emplace(read_be64(list::list_id(record_.cid, name).view()) - last, name);
   }
   const list::ListName& next = found.begin()->second;
-  (control ? record_.control : record_.data) = next.incarnation;
+  (control ? core_.record.control : core_.record.data) = next.incarnation;
   own_[control] = {list::list_id(record_.cid, next), true};
   core_.save_record();
 }

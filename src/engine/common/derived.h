@@ -1,5 +1,6 @@
 // The stored form of a derived database: the SQLite pages that a replica computes from the state of
-// a `tables` channel (sql/tables/README.md). The engine stores the pages, and never interprets them.
+// a `tables` channel (sql/tables/README.md). The engine stores the pages, and never interprets
+// them.
 //
 // Its rows are in the channel's index, so they are erased together with the state:
 //   "Dh"             → DerivedHead

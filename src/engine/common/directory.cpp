@@ -119,7 +119,8 @@ Result<void> LatestState::scan(types::Space space, BytesView from, BytesView unt
 
 Result<std::optional<uint32_t>> partition_number(const StoreReader& store, uint32_t channel,
                                                  std::string_view partition) {
-  PTWOP_TRY(const auto stored, store.get(Table::meta, meta_key(Meta::partition, channel, partition)));
+  PTWOP_TRY(const auto stored,
+            store.get(Table::meta, meta_key(Meta::partition, channel, partition)));
   if (!stored) return std::optional<uint32_t>();
   PTWOP_TRY(const PartitionRecord record, decode_partition(*stored));
   return std::optional(record.state);

@@ -9,30 +9,33 @@ namespace ptwop::engine {
 /// Each comment gives the rest of the key, and the value. Sizes are in bytes. A channel and a Raft
 /// group are named by their number (4, big-endian).
 enum class Meta : char {
-  channel = 'c',  ///< channel → ChannelRecord
+  channel = 'c',         ///< channel → ChannelRecord
   own_lists_only = 'O',  ///< channel → nothing: it was joined with carry=false
-  first_sync = 'F',  ///< channel → nothing: its first sync has not ended
-  contacts = 'h',  ///< channel → its members' addresses (channel/contacts.h)
+  first_sync = 'F',      ///< channel → nothing: its first sync has not ended
+  contacts = 'h',        ///< channel → its members' addresses (channel/contacts.h)
   /// channel → the last stamp that an operation carries (8), and the state's version (1)
   stamps = 's',
   /// channel → until when (wall, 8) changes may have gone without a trace; History::reset_ms
   traceless = 'e',
   request = 'r',  ///< channel sha256(request)[0:16] → RequestRecord
-  pins = 'p',  ///< channel → CIDs of the blocks that may be pinned, newest last
-  /// channel entry → an operation dated by a guess; without an entry, the correction in progress (channel/redating.h)
+  pins = 'p',     ///< channel → CIDs of the blocks that may be pinned, newest last
+  /// channel entry → an operation dated by a guess; without an entry, the correction in progress
+  /// (channel/redating.h)
   guessed_date = 'G',
   list = 'l',  ///< channel list → ListRecord
   fork = 'f',  ///< channel list → the other node of the lowest known fork
   /// channel list → up to where a list that began anew had been compacted (8)
   restarted_list = 'm',
-  /// channel list number(8) time(8) [rank(40)] digest(32) list number(8) → a node that the carrier named last has re-appended (lists/again.h). Only an excerpt has a rank. The value is its block or, if the carrier is in a side list, its index there (4)
+  /// channel list number(8) time(8) [rank(40)] digest(32) list number(8) → a node that the carrier
+  /// named last has re-appended (lists/again.h). Only an excerpt has a rank. The value is its block
+  /// or, if the carrier is in a side list, its index there (4)
   copy = 'a',
   /// channel → a node, only from older versions (Applier::restore_partly_undone)
   partly_erased = 'd',
   retention_marks = 'o',  ///< channel → RetentionMarks
-  scan = 'q',  ///< channel list → ScanRecord
-  claim = 'C',  ///< channel operation → a claim (compaction/claims.h)
-  erased_copies = 'K',  ///< channel operation → the erased copies of that operation's node
+  scan = 'q',             ///< channel list → ScanRecord
+  claim = 'C',            ///< channel operation → a claim (compaction/claims.h)
+  erased_copies = 'K',    ///< channel operation → the erased copies of that operation's node
   /// channel ~time(8) list → the tags of its nodes (compaction/summed_nodes.h)
   summed_tags = 'H',
   lost_list = 'V',  ///< channel list → when it was erased without all of its copies
@@ -41,9 +44,10 @@ enum class Meta : char {
   cut_off_end = 'Y',  ///< the same key → how that node ended (CutOffNodes::End)
   /// channel writer key → when a cut-off write was re-appended automatically
   auto_adopted = 'A',
-  loss = 'L',  ///< channel → LossRecord
+  loss = 'L',           ///< channel → LossRecord
   loss_accepted = 'N',  ///< channel → when the operator last accepted a loss (wall, 8)
-  /// channel list number(8) → a detached node (repair/recovery.h). An orphan has the longer key that it had as a `copy`
+  /// channel list number(8) → a detached node (repair/recovery.h). An orphan has the longer key
+  /// that it had as a `copy`
   detached = 'D',
   salvage = 'S',  ///< channel row → the row's hash, and a write that salvages its value
   /// number → the persistent state of a Raft group (consensus/group_record.h)
@@ -51,33 +55,50 @@ enum class Meta : char {
   group_clock = 'y',  ///< number → see consensus/group_clock.h
   /// number → the last version that the group may have seen before it lost its state (8)
   forgotten_version = 'z',
-  resumes = 'R',  ///< number → nothing: see Group::begin_anew
+  resumes = 'R',    ///< number → nothing: see Group::begin_anew
   partition = 't',  ///< channel name → PartitionRecord
-  /// number → the descriptor of a group's kept snapshot; number CID → the size (4) of a chunk in Table::nodes (consensus/kept_snapshot.h)
+  /// number → the descriptor of a group's kept snapshot; number CID → the size (4) of a chunk in
+  /// Table::nodes (consensus/kept_snapshot.h)
   kept_snapshot = 'i',
   /// number state → nothing if that state is still arriving; "r" if a snapshot has replaced it
   spare_state = 'u',
   /// channel key → what a replaced group wrote, as in Table::state; empty for a deletion
   discarded_write = 'k',
-  kept_database = 'B',  ///< channel state → the partition of a kept database (databases.h)
+  kept_database = 'B',     ///< channel state → the partition of a kept database (databases.h)
   corrupt_database = 'U',  ///< channel partition → why its database is corrupt (databases.h)
-  boot = 'b',  ///< → the boot number (8)
-  next_number = 'n',  ///< → the next number for a channel or a state (4)
-  trusted_clock = 'j',  ///< → see turn/trusted_clock.h
-  restored = 'v',  ///< → when the store last came from a backup or a repair (wall, 8)
-  peer_address = 'w',  ///< identity → where its Kubo was (talk/lane.cpp)
-  unlinked_block = 'x',  ///< CID → since when nothing links it (blocks/garbage_collector.h)
+  boot = 'b',              ///< → the boot number (8)
+  next_number = 'n',       ///< → the next number for a channel or a state (4)
+  trusted_clock = 'j',     ///< → see turn/trusted_clock.h
+  restored = 'v',          ///< → when the store last came from a backup or a repair (wall, 8)
+  peer_address = 'w',      ///< identity → where its Kubo was (talk/lane.cpp)
+  unlinked_block = 'x',    ///< CID → since when nothing links it (blocks/garbage_collector.h)
 };
 
 /// The kinds that are erased with their channel: those with one row, and those with many.
-inline constexpr std::array kSingleRowKinds{Meta::first_sync, Meta::loss, Meta::loss_accepted, Meta::own_lists_only, Meta::resumes, Meta::channel, Meta::partly_erased, Meta::traceless, Meta::group, Meta::contacts, Meta::retention_marks, Meta::stamps, Meta::group_clock, Meta::forgotten_version};
-inline constexpr std::array kManyRowKinds{Meta::auto_adopted, Meta::kept_database, Meta::claim, Meta::detached, Meta::guessed_date, Meta::summed_tags, Meta::erased_copies, Meta::salvage, Meta::corrupt_database, Meta::lost_list, Meta::cut_off, Meta::cut_off_end, Meta::copy, Meta::kept_snapshot, Meta::discarded_write, Meta::list, Meta::fork, Meta::restarted_list, Meta::scan, Meta::request, Meta::partition, Meta::spare_state};
+inline constexpr std::array kSingleRowKinds{Meta::first_sync,      Meta::loss,
+                                            Meta::loss_accepted,   Meta::own_lists_only,
+                                            Meta::resumes,         Meta::channel,
+                                            Meta::partly_erased,   Meta::traceless,
+                                            Meta::group,           Meta::contacts,
+                                            Meta::retention_marks, Meta::stamps,
+                                            Meta::group_clock,     Meta::forgotten_version};
+inline constexpr std::array kManyRowKinds{
+    Meta::auto_adopted,  Meta::kept_database, Meta::claim,
+    Meta::detached,      Meta::guessed_date,  Meta::summed_tags,
+    Meta::erased_copies, Meta::salvage,       Meta::corrupt_database,
+    Meta::lost_list,     Meta::cut_off,       Meta::cut_off_end,
+    Meta::copy,          Meta::kept_snapshot, Meta::discarded_write,
+    Meta::list,          Meta::fork,          Meta::restarted_list,
+    Meta::scan,          Meta::request,       Meta::partition,
+    Meta::spare_state};
 
-inline Bytes meta_key(Meta kind, BytesView rest = {}) { return static_cast<char>(kind) + Bytes(rest); }
+inline Bytes meta_key(Meta kind, BytesView rest = {}) {
+  return static_cast<char>(kind) + Bytes(rest);
+}
 Bytes meta_key(Meta kind, uint32_t channel, BytesView rest = {});
 inline bool is_meta(BytesView key, Meta kind) { return key.starts_with(static_cast<char>(kind)); }
 
 /// Visits all rows of a kind, until `visit` returns false.
-Result<void> scan_meta(const StoreReader& store, Meta kind, const types::Visit& visit);
+Result<void> scan_meta(const StoreReader& store, Meta kind, const StoreReader::Visit& visit);
 
 }  // namespace ptwop::engine

@@ -204,8 +204,7 @@ Result<LossRecord> decode_loss(BytesView bytes) {
 
 Result<bool> has_loss_records(const StoreReader& store) {
   bool none = true;
-  PTWOP_CHECK(
-      scan_meta(store, Meta::loss, [&](BytesView, BytesView) { return none = false; }));
+  PTWOP_CHECK(scan_meta(store, Meta::loss, [&](BytesView, BytesView) { return none = false; }));
   return !none;
 }
 
@@ -273,7 +272,7 @@ Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number) {
   return key;
 }
 
-Result<void> scan_meta(const StoreReader& store, Meta kind, const types::Visit& visit) {
+Result<void> scan_meta(const StoreReader& store, Meta kind, const StoreReader::Visit& visit) {
   return store.scan(Table::meta, meta_key(kind), after_prefix(meta_key(kind)), false, visit);
 }
 

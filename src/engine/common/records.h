@@ -16,9 +16,9 @@
 
 #include "access/ticket.h"
 #include "engine/common/done.h"
+#include "engine/common/meta_rows.h"
 #include "engine/common/ports.h"
 #include "list/node.h"
-#include "engine/common/meta_rows.h"
 
 namespace ptwop::engine {
 

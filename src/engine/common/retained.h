@@ -1,5 +1,5 @@
-// Why a list that is due for removal is still stored. These are the values of `why` in channel.info,
-// whose schema describes them, and ScanRecord stores them.
+// Why a list that is due for removal is still stored. These are the values of `why` in
+// channel.info, whose schema describes them, and ScanRecord stores them.
 #pragma once
 #include <string_view>
 

@@ -42,7 +42,7 @@ uint64_t Compactor::due_ms() const {
 
 void Compactor::advance() {
   if (!takes_part() || turn_.broken) return;
-  if (std::exchange(core_.oldest_arrival_ms, UINT64_MAX) < due_purge_ms()) sweep_anew();
+  if (applier_.take_oldest_arrival_ms() < due_purge_ms()) sweep_anew();
   if (!job_ && (world_.wall_ms() > rests_until_ms_ || (awaits_admin_ && !is_admin_away())))
     throttle_.wake();
   // A scan would rely on nodes that the eraser is about to remove.
@@ -218,7 +218,8 @@ Result<void> Compactor::write_copies(Job& job) {
   for (const list::At& at : wanted) {
     PTWOP_TRY(const auto carriers, again_.writers(at));
     if (std::ranges::any_of(carriers, is_new)) continue;
-    finish(retained::kUnsigned);  // The writer leaves out a node without a valid signature of its own.
+    finish(
+        retained::kUnsigned);  // The writer leaves out a node without a valid signature of its own.
     return {};
   }
   if (PTWOP_MUTANT(no_tombstone)) found.tombstones.clear();
@@ -300,7 +301,8 @@ void Compactor::finish(std::string_view why) {
   ScanRecord& scans = job_->scans;
   if (job_->pass == Pass::sweep) scans.interval_ms = 0;
   if (job_->pass != Pass::space) scans.swept_ms = job_->window.since_ms;
-  const uint64_t most_ms = why == retained::kAdminAway ? kAdminRetryMsMax : period_ms(*membership_) / 4;
+  const uint64_t most_ms =
+      why == retained::kAdminAway ? kAdminRetryMsMax : period_ms(*membership_) / 4;
   scans.interval_ms = std::clamp(2 * scans.interval_ms, kRescanMsMin, most_ms);
   scans.next_ms = world_.trusted_ms() + scans.interval_ms;
   scans.number = job_->end.position.number;

@@ -96,7 +96,7 @@ class Compactor : ChannelPart {
   Applier& applier_;
   Writer& writer_;
   const Eraser& eraser_;
-  Throttle throttle_{core_};
+  Throttle throttle_{world_, applier_};
   std::optional<Job> job_;
   uint64_t swept_ms_ = 0;
   std::optional<uint64_t> last_write_ms_;  ///< The latest node that was stored at the start.

@@ -147,8 +147,8 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
     if (!pass || !obstacle(list).empty()) continue;
     // An admin compacts a list again if the copies of an earlier compaction do not arrive.
     if (const auto pending = eraser_.obstacle(id);
-        pending &&
-        (!is_admin() || *pending != retained::kCopiesMissing || world_.trusted_ms() < scans.next_ms))
+        pending && (!is_admin() || *pending != retained::kCopiesMissing ||
+                    world_.trusted_ms() < scans.next_ms))
       continue;
     Job job{{id, list.applied}, list, *pass, std::move(scans)};
     if (!next || order(job) < order(*next)) next = std::move(job);

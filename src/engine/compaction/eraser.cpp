@@ -1,10 +1,12 @@
 #include "engine/compaction/eraser.h"
 
 #include <algorithm>
+#include <cassert>
 #include <functional>
 
 #include "base/limits.h"
 #include "base/mutant.h"
+#include "engine/compaction/retirement.h"
 #include "engine/compaction/summed_nodes.h"
 #include "engine/lists/periods.h"
 #include "engine/lists/side_list.h"
@@ -41,7 +43,7 @@ void Eraser::look() {
 }
 
 void Eraser::note_changed(const list::ListId& id) {
-  if (core_.gone->contains(id)) {
+  if (core_.feed.dropped()->contains(id)) {
     gone_at_ms_ = 0;
     note_gone();
   }
@@ -253,6 +255,9 @@ Result<bool> Eraser::erase_proven(const Job& job, ListState& state) {
 
 Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::Node& node,
                             bool proven, const std::function<void()>& erase) {
+  assert(!turn_.broken);
+  assert(node.number > list.compacted.number && node.number <= list.held.number);
+  assert(proven ? node.number <= job.entry.op.number : node.number > job.proven);
   const bool applied = node.number <= list.applied.number;
   auto ops = applied || membership_->readable() ? applier_.open_ops(node) : std::nullopt;
   const auto parts = ops && !applied ? applier_.parts_of(node, *ops) : NodeCheck::Parts{};
@@ -260,25 +265,31 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   // A revocation covers only the branch that its admin held.
   const bool invalid =
       proven || job.has_last_valid ? node.number > list.limit : list.limit != UINT64_MAX;
-  const bool trusted = proven && job.trusted;
-  const bool unchecked = !ops && !invalid && !trusted && !confirmed_.erase(node.cid);
-  // A key that a reader lacks may be lost everywhere, so that no receipt would ever come.
-  if (unchecked && !membership_->readable()) return false;
-  if (invalid || unchecked) PTWOP_CHECK(set_aside_(node));
+  using enum Retirement;
+  const Retirement fate = retirement_of({.is_invalid = invalid,
+                                         .is_readable = ops.has_value(),
+                                         .is_applied = applied,
+                                         .is_proven = proven,
+                                         .admin_is_trusted = job.trusted,
+                                         .has_receipt = confirmed_.contains(node.cid),
+                                         .channel_is_readable = membership_->readable()});
+  if (fate == wait_for_receipt) return false;
+  if (fate == erase_on_receipt) confirmed_.erase(node.cid);
+  if (fate == set_aside_invalid || fate == set_aside_unread) PTWOP_CHECK(set_aside_(node));
 
   note_skipped(job);
-  const uint64_t keep_from_ms = invalid   ? UINT64_MAX
-                                : trusted ? std::min(job.horizon_ms, core_.marks.skipped_ms)
-                                          : 0;
-  NodeCheck check(core_, applier_, job.horizon_ms,
-                  std::max(world_.trusted_ms(), job.entry.said_ms));
+  const uint64_t keep_from_ms = fate == set_aside_invalid ? UINT64_MAX
+                                : fate == check_since_horizon
+                                    ? std::min(job.horizon_ms, core_.marks.skipped_ms)
+                                    : 0;
+  NodeCheck parts_check(core_, applier_, job.horizon_ms,
+                        std::max(world_.trusted_ms(), job.entry.said_ms));
   if (ops && applied) {
-    PTWOP_CHECK(check.remove(node, *ops, keep_from_ms, erase));
+    PTWOP_CHECK(parts_check.remove(node, *ops, keep_from_ms, erase));
   } else {
-    // Unproven nodes come newest first, and one may matter only together with an older one. Rescue
-    // checks them once all apply.
-    if (ops && !invalid && proven) PTWOP_CHECK(check.add(node, *parts, keep_from_ms));
-    if (ops && !invalid && !proven) PTWOP_CHECK(check.add_unchecked(*parts));
+    if (fate == check || fate == check_since_horizon)
+      PTWOP_CHECK(parts_check.add(node, *parts, keep_from_ms));
+    if (fate == keep_as_orphan) PTWOP_CHECK(parts_check.add_unchecked(*parts));
     erase();
   }
   // After a restart, nothing would show any more that this node was here.
@@ -344,7 +355,7 @@ void Eraser::note_gone() {
     else
       (*gone)[id] = is_side_list(state->record) ? 0 : std::max((*gone)[id], compacted.said_ms);
   }
-  core_.gone = std::move(gone);
+  core_.feed.set_dropped(std::move(gone));
 }
 
 }  // namespace ptwop::engine

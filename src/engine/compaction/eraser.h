@@ -26,6 +26,7 @@ class Eraser : ChannelPart {
   void look();
   /// Call when a list has new nodes, or its valid range has changed.
   void note_changed(const list::ListId& id);
+  void note_imported() { pending_.note_imported(); }
   void advance();
   uint64_t due_ms() const;  ///< Monotonic time.
 
@@ -85,7 +86,7 @@ class Eraser : ChannelPart {
   void note_skipped(const Job& job);
   void wait();
 
-  /// Updates ChannelCore::gone.
+  /// Updates FeedState::dropped.
   void note_gone();
 
   Stamps& stamps_;
@@ -95,7 +96,7 @@ class Eraser : ChannelPart {
   Sums sums_{core_, applier_, set_aside_};
   InvalidCompactions invalid_;
   DiskSpace disk_space_{core_};
-  Throttle throttle_{core_};
+  Throttle throttle_{world_, applier_};
   std::optional<Job> job_;
   std::map<list::ListId, Stall> stalls_;
   std::set<ipld::Cid> confirmed_;
@@ -103,7 +104,7 @@ class Eraser : ChannelPart {
   bool has_news_ = true;  ///< Something may have arrived since readiness was last checked.
   uint64_t since_ms_ = 0;
   uint64_t ready_at_ms_ = 0;  ///< A compaction waits for the clock until this monotonic time.
-  uint64_t gone_at_ms_ = 0;   ///< Wall-clock time of the next change to ChannelCore::gone.
+  uint64_t gone_at_ms_ = 0;   ///< Wall-clock time of the next change to FeedState::dropped.
 };
 
 }  // namespace ptwop::engine

@@ -86,9 +86,7 @@ void LivenessScan::keep_hiding_deletions() {
 
 Result<bool> LivenessScan::can_judge(const list::Node& part) const {
   if (part.id == end_.list) return true;
-  // The eraser has twice disagreed with this scan. A third compaction would start an endless loop.
-  const auto rescued = core_.rescued_ms.find(part.cid);
-  if (rescued != core_.rescued_ms.end() && rescued->second >= since_ms_) return false;
+  if (applier_.rescue_guard().has_returned_again(part.cid, since_ms_)) return false;
   PTWOP_TRY(const auto applied, core_.counted(Place(part)));
   return applied && applied->cid == part.cid;
 }
@@ -126,7 +124,8 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
       if (!named) verdict.fate = Fate::needed;
     }
     if (PTWOP_MUTANT(compacts_too_much)) verdict.fate = Fate::dead;
-    if (verdict.fate == Fate::needed && verdict.has_dead_value) result_.lingering = retained::kPending;
+    if (verdict.fate == Fate::needed && verdict.has_dead_value)
+      result_.lingering = retained::kPending;
     if (verdict.fate == Fate::needed || verdict.fate == Fate::reduced)
       findings_.excerpt.needed.push_back(index);
     if (verdict.fate == Fate::needed) continue;

@@ -48,8 +48,7 @@ bool PendingCompactions::is_unavailable(const Entry& entry, const list::At& at) 
   const ListState* list = lists_.find(at.list);
   if (list && list->record.held.number >= at.position.number) return false;
   // The only member has nobody to hear from, and a file has all that its exporter could offer.
-  const bool imported =
-      core_.imported_ms && *core_.imported_ms + kAskAgainMs >= entry.pending_since_ms;
+  const bool imported = imported_ms_ && *imported_ms_ + kAskAgainMs >= entry.pending_since_ms;
   bool heard = (membership_->members().size() == 1 || imported) &&
                world_.now_ms() >= entry.pending_since_ms + kUnavailableMs;
   for (const auto& [key, peer] : talk_.replicator().peers()) {

@@ -21,6 +21,8 @@ class PendingCompactions : ChannelPart {
 
   /// Call when the control lists have changed, or a compaction was carried out.
   void refresh();
+  /// Call when a file was imported.
+  void note_imported() { imported_ms_ = world_.now_ms(); }
   /// The oldest first.
   const std::vector<Entry>& all() const { return all_; }
   Covered find_covered() const;
@@ -56,6 +58,7 @@ class PendingCompactions : ChannelPart {
 
   std::vector<Entry> all_;
   uint64_t asked_ms_ = 0;
+  std::optional<uint64_t> imported_ms_;
   uint64_t latest_ms_ = 0;  ///< The timestamp of the latest compaction, pending or not.
 };
 

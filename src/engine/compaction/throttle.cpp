@@ -18,7 +18,7 @@ int64_t cost_of(size_t ops, size_t bytes) {
 }  // namespace
 
 bool Throttle::begin() {
-  if (!resting_) budget_ += kCatchUp * cost_of(core_.added_ops, core_.added_bytes);
+  if (!resting_) budget_ += kCatchUp * cost_of(added_.ops, added_.bytes);
   began_ms_ = world_.now_ms();
   if (began_ms_ < due_ms_) return false;
   due_ms_ = began_ms_ + kPauseMs;
@@ -30,7 +30,7 @@ bool Throttle::begin() {
 void Throttle::spend(size_t ops, size_t bytes) { budget_ -= cost_of(ops, bytes); }
 
 bool Throttle::has_budget() const {
-  return budget_ > 0 && !turn_.broken && world_.now_ms() < began_ms_ + kWorkMsMax;
+  return budget_ > 0 && !world_.turn.broken && world_.now_ms() < began_ms_ + kWorkMsMax;
 }
 
 void Throttle::rest(uint64_t ms) {

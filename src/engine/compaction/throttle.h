@@ -1,13 +1,13 @@
 // Limits the compaction work in one turn. The work grows with the writes, so that compaction keeps
 // up with them, but a turn never spends long on it.
 #pragma once
-#include "engine/channel/core.h"
+#include "engine/channel/applier.h"
 
 namespace ptwop::engine {
 
-class Throttle : ChannelPart {
+class Throttle {
  public:
-  explicit Throttle(ChannelCore& core) : ChannelPart(core) {}
+  Throttle(const World& world, const Applier& applier) : world_(world), added_(applier.added()) {}
 
   /// Call once per turn while there is work. Returns true if this turn may do some.
   bool begin();
@@ -21,6 +21,8 @@ class Throttle : ChannelPart {
   uint64_t due_ms() const { return due_ms_; }  ///< Monotonic time.
 
  private:
+  const World& world_;
+  const Applier::Added& added_;
   int64_t budget_ = 0;  ///< In operations. Negative after a large node.
   uint64_t began_ms_ = 0, due_ms_ = 0;
   bool resting_ = true;

@@ -89,8 +89,7 @@ class Assessment {
   }
   std::optional<uint64_t> last_seen(const list::PublicKey& id) const {
     if (id == me_) return world_.wall_ms();
-    const auto heard = channel_.heard.find(id);
-    return heard == channel_.heard.end() ? std::nullopt : std::optional(heard->second);
+    return channel_.talk.raft_heard_ms(id);
   }
   size_t count(std::optional<ProblemKind> kind) const {
     return static_cast<size_t>(std::ranges::count(conditions_, kind));

@@ -88,7 +88,8 @@ Result<void> Group::load() {
   raft::Config start{
       .me = world_.me.key(), .persistent = {}, .members = {}, .applied = 0, .log = raft::Log()};
   start.seed = read_be64(world_.ports.entropy.bytes(8));
-  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key(Meta::group, home_.number)));
+  PTWOP_TRY(const auto stored,
+            world_.ports.store.get(Table::meta, meta_key(Meta::group, home_.number)));
   start.lost_log = true;  // without stored state: this identity may have been a voter before
   if (stored) {
     PTWOP_TRY(const GroupRecord record, decode_group(*stored));
@@ -103,7 +104,8 @@ Result<void> Group::load() {
   PTWOP_CHECK(clock_.load(*raft_));
   PTWOP_CHECK(load_forgotten_version());
   if (is_sole_voter() && can_store()) raft_->campaign();
-  PTWOP_TRY(const auto resumes, world_.ports.store.get(Table::meta, meta_key(Meta::resumes, home_.number)));
+  PTWOP_TRY(const auto resumes,
+            world_.ports.store.get(Table::meta, meta_key(Meta::resumes, home_.number)));
   resumes_by_itself_ = resumes.has_value();
   if (awaits_resume() && membership_) copies_.compare();
   PTWOP_CHECK(transfer_.load());
@@ -134,7 +136,7 @@ void Group::send_to_leader() {
 // --- incoming messages ---------------------------------------------------------------------------
 
 void Group::on_message(const list::PublicKey& from, BytesView message) {
-  if (!raft_ || !membership_ || !core_.carries) return;
+  if (!raft_ || !membership_ || !core_.carries()) return;
   const access::Role role = membership_->role(from);
   if (role == access::Role::none) return world_.refuse("stranger");
   const BytesView rest = message.substr(1);
@@ -281,7 +283,7 @@ bool Group::can_store() const { return world_.ports.store.check_writable().ok();
 void Group::tick() {
   const uint64_t now = world_.now_ms();
   if (raft_) expiry_.save_clock_if_due(quiesced_);
-  if (!raft_ || !core_.carries || now < (quiesced_ ? expiry_.due_ms(is_leader()) : next_tick_ms_))
+  if (!raft_ || !core_.carries() || now < (quiesced_ ? expiry_.due_ms(is_leader()) : next_tick_ms_))
     return;
   if (quiesced_) {
     state_machine_.find_next_expiry();  // the expiring item may have been deleted
@@ -352,7 +354,7 @@ bool Group::asleep() const {
 }
 
 uint64_t Group::due_ms() const {
-  if (!raft_ || !core_.carries) return UINT64_MAX;
+  if (!raft_ || !core_.carries()) return UINT64_MAX;
   if (proposals_.has_unbatched() || transfer_.has_work() || expiry_.can_resume(is_leader()))
     return 0;
   return std::min({quiesced_ ? expiry_.due_ms(is_leader()) : next_tick_ms_, flush_at_ms_,

@@ -18,7 +18,8 @@ constexpr uint64_t kGroupTimeMsMax = uint64_t{1} << 53;
 }  // namespace
 
 Result<void> GroupClock::load(const raft::Core& core) {
-  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key(Meta::group_clock, home_.number)));
+  PTWOP_TRY(const auto stored,
+            world_.ports.store.get(Table::meta, meta_key(Meta::group_clock, home_.number)));
   last_ = {};
   set(0);
   if (stored) {

@@ -167,7 +167,8 @@ bool Group::handle_earlier_restore(const raft::Message& message) {
 }
 
 Result<void> Group::load_forgotten_version() {
-  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, meta_key(Meta::forgotten_version, home_.number)));
+  PTWOP_TRY(const auto stored,
+            world_.ports.store.get(Table::meta, meta_key(Meta::forgotten_version, home_.number)));
   if (stored && stored->size() != 8) return fail(Code::corrupt, "the Raft state is corrupt");
   forgotten_version_ = stored ? read_be64(*stored) : 0;
   return {};

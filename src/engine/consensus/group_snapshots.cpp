@@ -38,7 +38,7 @@ void Group::fetch_snapshot() {
 }
 
 void Group::restore(const Snapshot& snapshot) {
-  core_.all_places_changed = core_.places_watched;
+  core_.feed.note_all_changed();
   if (snapshot.at.index <= raft_->committed() && !raft_->outdated())
     return;  // the log is current; only the state was behind, for lack of a key
   log_store_.erase_for_snapshot(raft_->log(), snapshot.at);

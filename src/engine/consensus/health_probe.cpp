@@ -24,9 +24,8 @@ Result<std::vector<GroupFacts>> HealthProbe::groups() const {
 
 VoterReport& HealthProbe::report_of(const list::PublicKey& voter) {
   VoterReport& report = world_.voter_reports[core_.number].voters[voter];
-  const auto heard = core_.heard.find(voter);
-  if (report.silent_since_ms && heard != core_.heard.end() &&
-      heard->second != report.heard_before) {
+  const auto heard = talk_.raft_heard_ms(voter);
+  if (report.silent_since_ms && heard && *heard != report.heard_before) {
     report.silent_since_ms.reset();
     report.alive_ms = report.probed_ms;
   }
@@ -39,8 +38,7 @@ void HealthProbe::send(const list::PublicKey& voter) {
   if (!report.silent_since_ms || now > report.probed_ms + kSilenceKeptMs)
     report.silent_since_ms = now;
   report.probed_ms = now;
-  const auto heard = core_.heard.find(voter);
-  report.heard_before = heard == core_.heard.end() ? 0 : heard->second;
+  report.heard_before = talk_.raft_heard_ms(voter).value_or(0);
   ipld::CborWriter probe;
   probe.array(1).unsigned_integer(now);
   Notice{Notice::Kind::probe, {}, probe.take()}.send(core_, voter);
@@ -101,7 +99,7 @@ void HealthProbe::on_report(const list::PublicKey& from, BytesView message) {
   report.complete = complete;
   report.answered_ms = report.alive_ms = time;
   report.silent_since_ms.reset();
-  core_.heard[from] = world_.wall_ms();
+  talk_.note_raft_heard(from);
   ++reports.received;
 }
 

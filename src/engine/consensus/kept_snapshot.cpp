@@ -36,7 +36,8 @@ void KeptSnapshot::add_chunk(const ipld::Cid& cid, Bytes chunk) {
   sizes_[cid] = chunk.size();
   Bytes size;
   append_be32(size, static_cast<uint32_t>(chunk.size()));
-  turn_.txn.put(Table::meta, meta_key(Meta::kept_snapshot, home_.number, cid.bytes()), std::move(size));
+  turn_.txn.put(Table::meta, meta_key(Meta::kept_snapshot, home_.number, cid.bytes()),
+                std::move(size));
   turn_.txn.put(Table::nodes, kept_chunk_key(home_.number, cid), std::move(chunk));
 }
 
@@ -44,7 +45,8 @@ void KeptSnapshot::replace(std::optional<Snapshot> snapshot) {
   std::set<ipld::Cid> needed;
   if (snapshot) {
     needed.insert(snapshot->chunks.begin(), snapshot->chunks.end());
-    turn_.txn.put(Table::meta, meta_key(Meta::kept_snapshot, home_.number), sign_snapshot(core_, *snapshot));
+    turn_.txn.put(Table::meta, meta_key(Meta::kept_snapshot, home_.number),
+                  sign_snapshot(core_, *snapshot));
   } else if (snapshot_ || !sizes_.empty()) {
     turn_.txn.erase(Table::meta, meta_key(Meta::kept_snapshot, home_.number));
   }

@@ -118,8 +118,10 @@ void Partitions::drop(const std::string& name, bool keeps_database) {
       turn_.txn.erase_prefix(table, channel_prefix(number));
   }
   const uint32_t number = held->second.home.number;
-  for (const Meta kind : {Meta::resumes, Meta::group, Meta::group_clock}) turn_.txn.erase(Table::meta, meta_key(kind, number));
-  for (const Meta kind : {Meta::kept_snapshot, Meta::spare_state}) turn_.txn.erase_prefix(Table::meta, meta_key(kind, number));
+  for (const Meta kind : {Meta::resumes, Meta::group, Meta::group_clock})
+    turn_.txn.erase(Table::meta, meta_key(kind, number));
+  for (const Meta kind : {Meta::kept_snapshot, Meta::spare_state})
+    turn_.txn.erase_prefix(Table::meta, meta_key(kind, number));
   turn_.txn.erase(Table::meta, meta_key(Meta::partition, core_.number, name));
   turn_.sync_with_commit();
   names_.erase(held->second.home.order);

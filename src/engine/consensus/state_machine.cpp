@@ -97,10 +97,10 @@ bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
       roles_.emplace_back(roles);
     if (const std::string_view placed = types::placement_in(op); !placed.empty())
       placed_.names.emplace(placed);
-    if (core_.places_watched) {
+    if (core_.feed.is_watched()) {
       std::vector<types::Touched> touched;
       type().add_touched({}, op, touched);
-      for (types::Touched& one : touched) core_.changed_places.insert(std::move(one.row));
+      for (types::Touched& one : touched) core_.feed.note_changed(std::move(one.row));
     }
   }
   for (const auto& outcome : outcomes) {

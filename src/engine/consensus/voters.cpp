@@ -61,7 +61,7 @@ void Voters::change(raft::Core& core, const list::PublicKey& id, VoterChange how
 
 void Voters::heard(const raft::Message& message) {
   using Kind = raft::Message::Kind;
-  core_.heard[message.from] = world_.wall_ms();
+  talk_.note_raft_heard(message.from);
   const bool can_vote = message.kind == Kind::append ||
                         (!message.lost_log &&
                          (message.kind == Kind::redirect || message.kind == Kind::append_response));
@@ -162,7 +162,8 @@ void Voters::replace_lost(raft::Core& core, uint64_t group_ms,
                           const std::function<std::vector<list::PublicKey>()>& by) {
   if (!is_leader(core)) return;
   const auto lost = [&](const list::PublicKey& id) {
-    const uint64_t heard = core_.heard.try_emplace(id, world_.wall_ms()).first->second;
+    if (!talk_.raft_heard_ms(id)) talk_.note_raft_heard(id);
+    const uint64_t heard = talk_.raft_heard_ms(id).value_or(0);
     const auto peer = core.peers().find(id);
     return heard + kLostMs < world_.trusted_ms() && peer != core.peers().end() &&
            peer->second.silent_ticks > kSilentTicks;  // and it ignored recent heartbeats

@@ -5,7 +5,6 @@
 namespace ptwop::engine {
 namespace {
 
-
 constexpr size_t kCidHeadBytes = 4;  // the same in all of our CIDs; the digest follows
 constexpr size_t kDigestBytes = 32;
 /// How the key of an orphan ends, in place of who wrote it again.

@@ -6,7 +6,8 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr std::array kEssentialKinds{Meta::channel, Meta::own_lists_only, Meta::contacts, Meta::partition};
+constexpr std::array kEssentialKinds{Meta::channel, Meta::own_lists_only, Meta::contacts,
+                                     Meta::partition};
 
 bool is_control_record(BytesView value) {
   const auto list = decode_list(value);
@@ -62,8 +63,9 @@ std::set<uint32_t> channels_with_new_essentials(const Changes& changes) {
     if (change.table == Table::index &&
         std::ranges::count(types::kDocIndexSettings, key.substr(kNumberBytes)) > 0)
       channels.insert(read_be32(key));
-    if (change.table == Table::meta && (std::ranges::count(kEssentialKinds, Meta{key[0]}) > 0 ||
-                                        (is_meta(key, Meta::list) && is_control_record(change.value))))
+    if (change.table == Table::meta &&
+        (std::ranges::count(kEssentialKinds, Meta{key[0]}) > 0 ||
+         (is_meta(key, Meta::list) && is_control_record(change.value))))
       channels.insert(read_be32(key.substr(1)));
   }
   return channels;

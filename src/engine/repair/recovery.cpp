@@ -17,16 +17,20 @@ constexpr size_t kRowHashBytes = 32;
 }  // namespace
 
 Result<void> Recovery::load() {
-  PTWOP_TRY(const auto accepted, world_.ports.store.get(Table::meta, meta_key(Meta::loss_accepted, core_.number)));
+  PTWOP_TRY(const auto accepted,
+            world_.ports.store.get(Table::meta, meta_key(Meta::loss_accepted, core_.number)));
   if (accepted && accepted->size() == sizeof accepted_ms_) accepted_ms_ = read_be64(*accepted);
-  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, meta_key(Meta::loss, core_.number)));
+  PTWOP_TRY(const auto row,
+            world_.ports.store.get(Table::meta, meta_key(Meta::loss, core_.number)));
   if (!row) return {};
   PTWOP_TRY(loss_, decode_loss(*row));
   has_detached_ = busy_ = true;
   return {};
 }
 
-void Recovery::save() { turn_.txn.put(Table::meta, meta_key(Meta::loss, core_.number), encode(*loss_)); }
+void Recovery::save() {
+  turn_.txn.put(Table::meta, meta_key(Meta::loss, core_.number), encode(*loss_));
+}
 
 void Recovery::advance() {
   if (!loss_ || applier_.behind() || turn_.broken) return;
@@ -91,7 +95,8 @@ Result<bool> Recovery::adopt_detached() {
   for (auto& [key, block] : rows) {
     turn_.txn.erase(Table::meta, key);
     PTWOP_TRY(list::Node node, list::decode_copy(block));
-    const bool is_orphan = key != meta_key(Meta::detached, node_key(core_.number, node.id, node.number));
+    const bool is_orphan =
+        key != meta_key(Meta::detached, node_key(core_.number, node.id, node.number));
     if (!is_orphan && (membership_->is_compacted(node.at()) || !membership_->may_write(me) ||
                        !core_.may_reappend(node) || node.list.control))
       continue;

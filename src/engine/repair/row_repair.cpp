@@ -30,7 +30,8 @@ Result<std::vector<RepairedChannel>> RowRepair::run() {
     if (touched) repaired.push_back(std::move(channels[i]));
   }
   PTWOP_CHECK(erase_unowned());
-  if (!repaired.empty()) PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::restored), time_row(world_.wall_ms())));
+  if (!repaired.empty())
+    PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::restored), time_row(world_.wall_ms())));
   PTWOP_CHECK(rows_.flush());
   return repaired;
 }
@@ -53,14 +54,17 @@ Result<void> RowRepair::recover_channel_records() {
   PTWOP_TRY(const auto prefixes, parts_after(Table::nodes, {}, kNumberBytes));
   for (const Bytes& prefix : prefixes) {
     const uint32_t number = read_be32(prefix);
-    if (known.contains(number) || !(damage_.commits_lost || is_meta_damaged({Meta::channel}, number))) continue;
+    if (known.contains(number) ||
+        !(damage_.commits_lost || is_meta_damaged({Meta::channel}, number)))
+      continue;
     ChannelRecord record{.name = recovered_name(number)};
     PTWOP_CHECK(store_.scan(Table::nodes, prefix, after_prefix(prefix), false,
                             [&](BytesView, BytesView block) {
                               if (const auto node = list::decode(block)) record.cid = node->channel;
                               return !record.cid;
                             }));
-    if (record.cid) PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::channel, number), encode(record)));
+    if (record.cid)
+      PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::channel, number), encode(record)));
   }
   return rows_.flush();
 }
@@ -102,7 +106,8 @@ Result<bool> RowRepair::repair_channel(RepairedChannel& channel) {
     world_.ports.entropy.fill(own->raw.data(), list::Incarnation::kSize);
   PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::channel, number), encode(channel.record)));
   PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::loss, number), encode(channel.loss)));
-  PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::traceless, number), time_row(world_.wall_ms())));
+  PTWOP_CHECK(
+      rows_.put(Table::meta, meta_key(Meta::traceless, number), time_row(world_.wall_ms())));
   return true;
 }
 

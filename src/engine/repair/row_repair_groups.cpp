@@ -51,7 +51,8 @@ Result<bool> RowRepair::repair_group(RepairedChannel& channel, const GroupHome& 
   const bool suspect = input_.suspects.contains(channel.number);
   const bool state_damaged = suspect || is_state_damaged(home.state);
   const bool record_damaged =
-      suspect || is_meta_damaged({Meta::group, Meta::forgotten_version}, home.number) || is_meta_damaged({Meta::partition}, channel.number);
+      suspect || is_meta_damaged({Meta::group, Meta::forgotten_version}, home.number) ||
+      is_meta_damaged({Meta::partition}, channel.number);
   const bool log_damaged = damage_.touches(Table::nodes, channel_prefix(home.number));
   const bool chunks_damaged = log_damaged || is_meta_damaged({Meta::kept_snapshot}, home.number);
   if (!damage_.commits_lost && !state_damaged && !record_damaged && !chunks_damaged) return false;

@@ -41,7 +41,10 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
   const Bytes prefix = channel_prefix(number);
   const bool is_crdt = !type || type->is_crdt(), suspect = input_.suspects.contains(number);
   // True if the list records say exactly which nodes there should be.
-  const bool exact = !damage_.commits_lost && !suspect && !is_meta_damaged({Meta::copy, Meta::channel, Meta::partly_erased, Meta::fork, Meta::list, Meta::restarted_list, Meta::stamps}, number);
+  const bool exact = !damage_.commits_lost && !suspect &&
+                     !is_meta_damaged({Meta::copy, Meta::channel, Meta::partly_erased, Meta::fork,
+                                       Meta::list, Meta::restarted_list, Meta::stamps},
+                                      number);
   const bool state_intact = exact && !(is_crdt && is_state_damaged(number));
   const bool lacks_nodes = damage_.commits_lost || damage_.touches(Table::nodes, prefix);
   if (state_intact && !lacks_nodes && !damage_.touches(Table::outbox, prefix)) return false;
@@ -183,7 +186,8 @@ Result<void> RowRepair::erase_derived(uint32_t number, bool with_state) {
   PTWOP_TRY(const auto orphans, Again::orphan_keys(store_, number));
   for (const Bytes& key : orphans) {
     PTWOP_TRY(const auto block, store_.get(Table::meta, key));
-    PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::detached, key.substr(1)), block.value_or(Bytes())));
+    PTWOP_CHECK(
+        rows_.put(Table::meta, meta_key(Meta::detached, key.substr(1)), block.value_or(Bytes())));
   }
   for (const Meta kind : {Meta::copy, Meta::partly_erased, Meta::list, Meta::scan})
     PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key(kind, number)));

@@ -15,22 +15,23 @@ Result<void> CrdtChannel::load() {
 
 void CrdtChannel::tick() {
   MemberChannel::tick();
-  if (!core_.aside) ephemerals_.tick();
+  if (!core_.quarantine) ephemerals_.tick();
 }
 
 uint64_t CrdtChannel::due_ms() const {
-  if (core_.aside) return UINT64_MAX;
+  if (core_.quarantine) return UINT64_MAX;
   return std::min({MemberChannel::due_ms(), ephemerals_.due_ms(), indexer_.due_ms(),
-                   writer_.redating().due_ms(), core_.carries ? compactor_.due_ms() : UINT64_MAX});
+                   writer_.redating().due_ms(),
+                   core_.carries() ? compactor_.due_ms() : UINT64_MAX});
 }
 
 void CrdtChannel::apply() {
   writer_.close_node();
-  if (!core_.aside)
+  if (!core_.quarantine)
     if (const auto ok = writer_.redating().advance(); !ok) core_.break_turn(ok.error());
   MemberChannel::apply();
-  if (!core_.aside) indexer_.advance();
-  if (core_.aside || !core_.is_derived()) return;
+  if (!core_.quarantine) indexer_.advance();
+  if (core_.quarantine || !core_.is_derived()) return;
   derived_.publish_keys();
   const uint64_t purged_ms = last_purge_ms(*core_.membership, core_.world.trusted_ms());
   if (compactor_.has_swept(purged_ms)) derived_.purge(purged_ms);
@@ -40,7 +41,8 @@ void CrdtChannel::show() {
   if (core_.is_derived()) derived_.publish_keys();
   MemberChannel::show();
   // Once a bulk fetch is applied in full, the rows can be derived in key order, which is faster.
-  if (core_.bulk.jobs() == 0 && !applier_.behind() && std::exchange(core_.journal.has_news, false))
+  if (core_.bulk.jobs() == 0 && !applier_.behind() &&
+      std::exchange(applier_.journal().has_news, false))
     core_.world.on_journal_news(core_.view);
 }
 

@@ -29,7 +29,7 @@ class CrdtChannel final : public MemberChannel {
   }
   /// Called when a client connection has closed that may have owned ephemeral documents here.
   void check_ephemerals() {
-    if (!core_.aside) ephemerals_.check_now();
+    if (!core_.quarantine) ephemerals_.check_now();
   }
   /// Starts to create the index on `path` in a `doc` channel, or drops it.
   Result<void> change_index(const std::string& path, bool drop) {
@@ -51,7 +51,7 @@ class CrdtChannel final : public MemberChannel {
 
   Ephemerals ephemerals_{core_, applier_, writer_};
   Indexer indexer_{core_, applier_};
-  DerivedStore derived_{core_, writer_};
+  DerivedStore derived_{core_, writer_, applier_.journal()};
   Compactor compactor_{core_, stamps_, applier_, writer_, eraser_};
 };
 

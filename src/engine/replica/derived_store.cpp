@@ -54,10 +54,10 @@ void DerivedStore::commit(RowCommit commit, Done<std::string> done) {
     const auto respond = [done = std::move(done)](const Result<Written>& written) {
       written ? done(written->at) : done(written.error());
     };
-    core_.journal.is_paused = has_pages;
+    journal_.is_paused = has_pages;
     const bool is_written =
         writer_.write({*core_.type(), std::move(commit.ops), {}, respond, std::move(commit.admit)});
-    core_.journal.is_paused = false;
+    journal_.is_paused = false;
     if (!is_written) return;
     writer_.close_node();
     const list::ListId own = list::list_id(record_.cid, core_.own_list(false));
@@ -92,7 +92,7 @@ void DerivedStore::purge(uint64_t purged_ms) {
     core_.break_turn(ok.error());
   world_.ports.store.reclaim(Table::meta, requests);
   turn_.sync_with_commit();
-  core_.journal.has_news = true;
+  journal_.has_news = true;
 }
 
 void DerivedStore::publish_keys() {

@@ -7,7 +7,8 @@ namespace ptwop::engine {
 
 class DerivedStore : ChannelPart {
  public:
-  DerivedStore(ChannelCore& core, Writer& writer) : ChannelPart(core), writer_(writer) {}
+  DerivedStore(ChannelCore& core, Writer& writer, Journal& journal)
+      : ChannelPart(core), writer_(writer), journal_(journal) {}
 
   /// Returns false, and changes nothing, if the update's base is not the current version.
   bool update(PageUpdate update);
@@ -27,6 +28,7 @@ class DerivedStore : ChannelPart {
   std::string newest_token() const;
 
   Writer& writer_;
+  Journal& journal_;
   uint64_t purged_ms_ = 0;
   std::optional<size_t> published_keys_;
 };

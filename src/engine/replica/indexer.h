@@ -9,7 +9,7 @@ namespace ptwop::engine {
 class Indexer : ChannelPart {
  public:
   Indexer(ChannelCore& core, const Applier& applier)
-      : ChannelPart(core), applier_(applier), throttle_(core) {}
+      : ChannelPart(core), applier_(applier), throttle_(core.world, applier) {}
 
   /// Resumes the work that was pending when the daemon stopped or a commit failed.
   Result<void> load();

@@ -24,8 +24,8 @@ Result<void> MemberChannel::load() {
   PTWOP_CHECK(core_.lists.load());
   PTWOP_CHECK(core_.again.load());
   PTWOP_CHECK(applier_.load());
-  PTWOP_TRY(const auto marks,
-            core_.world.ports.store.get(Table::meta, meta_key(Meta::retention_marks, core_.number)));
+  PTWOP_TRY(const auto marks, core_.world.ports.store.get(
+                                  Table::meta, meta_key(Meta::retention_marks, core_.number)));
   if (marks) {
     PTWOP_TRY(core_.marks, decode_marks(*marks));
   }
@@ -46,7 +46,7 @@ Result<void> MemberChannel::load() {
   PTWOP_CHECK(contacts_.load());
   PTWOP_CHECK(own_lists_only_.load());
   PTWOP_CHECK(recovery_.load());
-  if (core_.membership && core_.carries) eraser_.look();
+  if (core_.membership && core_.carries()) eraser_.look();
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
   show();
   return {};
@@ -58,7 +58,7 @@ void MemberChannel::save() {
 }
 
 void MemberChannel::apply() {
-  if (core_.aside) return;
+  if (core_.quarantine) return;
   writer_.close_node();
   if (core_.membership) {
     core_.bulk.advance(*core_.membership);
@@ -76,10 +76,10 @@ void MemberChannel::apply() {
       changed = true;
       retry_at_ms_ = 0;
     }
-    const bool carried = core_.carries;
+    const bool carried = core_.carries();
     own_lists_only_.advance(changed);
     if (changed) contacts_.on_members_changed();
-    if (core_.carries && (changed || !carried)) {
+    if (core_.carries() && (changed || !carried)) {
       eraser_.look();
       on_validity_changed();
       adoption_.look_again();
@@ -87,9 +87,9 @@ void MemberChannel::apply() {
     fork_recovery_.repeat(false);
     if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
     invitations_.grant();
-    if (core_.carries) compact();
+    if (core_.carries()) compact();
   }
-  for (const list::Node& copy : std::exchange(core_.summed_copies, {}))
+  for (const list::Node& copy : applier_.take_summed_copies())
     if (const auto ok = cut_off_.add(copy); !ok) core_.break_turn(ok.error());
   recovery_.advance();
   applier_.finish();  // No row may await its rebuild in a commit: a restart would not resume it.
@@ -185,8 +185,8 @@ void MemberChannel::show() {
     const access::PublicKey& me = core_.world.me.key();
     core_.view->is_public = core_.membership->manifest().is_public;
     core_.view->readable = readable;
-    core_.view->writable =
-        !core_.aside && (readable ? core_.membership->may_write(me) : core_.membership->sends(me));
+    core_.view->writable = !core_.quarantine && (readable ? core_.membership->may_write(me)
+                                                          : core_.membership->sends(me));
     core_.view->revoked =
         !(core_.view->readable && core_.view->writable) && core_.membership->revoked(me);
     const std::string& type = core_.membership->manifest().type;
@@ -208,7 +208,7 @@ void MemberChannel::publish() {
 }
 
 uint64_t MemberChannel::due_ms() const {
-  if (core_.aside) return UINT64_MAX;
+  if (core_.quarantine) return UINT64_MAX;
   const uint64_t now = core_.world.now_ms();
   const uint64_t bulk_due_ms = core_.membership ? core_.bulk.due_ms() : UINT64_MAX;
   if (applier_.behind() || recovery_.is_busy()) return now;
@@ -217,8 +217,8 @@ uint64_t MemberChannel::due_ms() const {
   const uint64_t repair_due_ms =
       roles_.repair_due_ms() <= now ? now + kWaitingTickMs : roles_.repair_due_ms();
   const uint64_t compaction_due_ms =
-      core_.carries ? std::min({eraser_.due_ms(), rescue_.due_ms(), adoption_.due_ms()})
-                    : own_lists_only_.due_ms();
+      core_.carries() ? std::min({eraser_.due_ms(), rescue_.due_ms(), adoption_.due_ms()})
+                      : own_lists_only_.due_ms();
   const uint64_t soon = std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms,
                                   repair_due_ms, invitations_.due_ms(), compaction_due_ms});
   if (!core_.talk.online()) return soon;
@@ -226,7 +226,7 @@ uint64_t MemberChannel::due_ms() const {
 }
 
 void MemberChannel::tick() {
-  if (core_.aside) return;
+  if (core_.quarantine) return;
   const auto fetch = [this](const list::ListId& list, const list::PublicKey& peer,
                             const ipld::Cid& root, uint64_t number) {
     return core_.is_member(peer) && core_.bulk.fetch(list, peer, root, number);
@@ -283,10 +283,11 @@ Imported MemberChannel::import_blocks(std::vector<Bytes> blocks) {
   };
   Imported out = arrivals_.import_blocks(
       std::move(blocks), [this] { apply_all(); }, keep_if_cut_off);
-  core_.imported_ms = core_.world.now_ms();
+  eraser_.note_imported();
   if (!kept.empty()) apply_all();
   for (const Bytes& block : kept) out.refused += !rescue_.on_imported(*unwrap_orphan(block));
-  out.behind = applier_.behind() || (core_.carries && !core_.aside && cut_off_.is_collecting());
+  out.behind =
+      applier_.behind() || (core_.carries() && !core_.quarantine && cut_off_.is_collecting());
   return out;
 }
 

@@ -12,7 +12,8 @@ namespace ptwop::engine {
 class MemberChannel : public Channel {
  public:
   MemberChannel(const Shared& shared, uint32_t number, ChannelRecord record)
-      : Channel(shared, number, std::move(record)) {}
+      : Channel(shared, number, std::move(record)),
+        writer_(core_, roles_, stamps_, applier_, shared.owners) {}
 
   Result<void> load() override;
   void save() override;
@@ -48,6 +49,7 @@ class MemberChannel : public Channel {
   void set_ticket(std::optional<access::Ticket> ticket) override {
     invitations_.set_ticket(std::move(ticket));
   }
+  uint64_t ticket_expires_ms() const override { return invitations_.ticket_expires_ms(); }
   Result<void> hand_over(const list::PublicKey& next) override {
     return invitations_.hand_over(next);
   }
@@ -78,9 +80,9 @@ class MemberChannel : public Channel {
   Roles roles_{core_};
   Stamps stamps_{core_};
   Applier applier_{core_, roles_, stamps_};
-  Writer writer_{core_, roles_, stamps_, applier_};
+  Writer writer_;
   ForkRecovery fork_recovery_{core_, stamps_, applier_, writer_};
-  CutOffNodes cut_off_{core_, applier_};
+  CutOffNodes cut_off_{core_, roles_, applier_};
   Eraser eraser_{core_, stamps_, applier_, writer_,
                  [this](const list::Node& node) { return cut_off_.add(node); }};
 

@@ -154,23 +154,25 @@ Result<void> RaftChannel::dismiss_discarded() {
     for (const Table table : {Table::state, Table::index})
       turn.txn.erase_prefix(table, channel_prefix(state));
   turn.txn.erase_prefix(Table::meta, meta_key(Meta::kept_database, core_.number));
-  for (const uint32_t number : numbers()) turn.txn.erase_prefix(Table::meta, meta_key(Meta::discarded_write, number));
+  for (const uint32_t number : numbers())
+    turn.txn.erase_prefix(Table::meta, meta_key(Meta::discarded_write, number));
   turn.sync_with_commit();
   return {};
 }
 
 void RaftChannel::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
   if (peer && Forwarder::is_for(bytes)) {
-    if (!core_.aside) forwarder_.on_message(*peer, bytes);
+    if (!core_.quarantine) forwarder_.on_message(*peer, bytes);
     return;
   }
   if (!peer || !Group::is_for(bytes)) return MemberChannel::on_message(from, peer, bytes);
-  if (!core_.aside) on_direct(*peer, bytes);
+  if (!core_.quarantine) on_direct(*peer, bytes);
 }
 
 void RaftChannel::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
-  if (!core_.aside && group_.transfer().wants(cid)) return group_.transfer().on_block(cid, block);
-  if (!core_.aside && partitions_.on_block(cid, block)) return;
+  if (!core_.quarantine && group_.transfer().wants(cid))
+    return group_.transfer().on_block(cid, block);
+  if (!core_.quarantine && partitions_.on_block(cid, block)) return;
   MemberChannel::on_block(cid, block);
 }
 
@@ -183,7 +185,7 @@ void RaftChannel::on_stored(const std::vector<sync::LargeNode>& large) {
 
 void RaftChannel::tick() {
   MemberChannel::tick();
-  if (core_.aside) return;
+  if (core_.quarantine) return;
   group_.tick();
   partitions_.tick();
   forwarder_.tick();
@@ -192,7 +194,7 @@ void RaftChannel::tick() {
 
 void RaftChannel::apply() {
   MemberChannel::apply();
-  if (core_.aside) return;
+  if (core_.quarantine) return;
   group_.advance();
   if (home_.state != stored_) {
     stored_ = home_.state;
@@ -293,7 +295,7 @@ bool RaftChannel::peer_has(std::string_view peer, const list::At& at) const {
 }
 
 void RaftChannel::pursue(std::string_view peer, const list::At& at) {
-  if (core_.aside || core_.lists.all().contains(at.list)) return;
+  if (core_.quarantine || core_.lists.all().contains(at.list)) return;
   const auto here = reached(at);
   if (here && !*here) confirmations_.catch_up(at);
   if (here && *here && !peer.empty() && !peer_has(peer, at)) confirmations_.ask(peer, at);

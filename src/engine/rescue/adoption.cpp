@@ -128,7 +128,7 @@ Result<std::optional<Adoption::Waiting>> Adoption::review(list::Node node) {
   if (!ops || !parts) return std::optional(Waiting{{std::move(node), {}}});
   if (access::is_again(*ops)) {
     for (const Applier::Part& part : *parts) PTWOP_CHECK(nodes_.put(part.node));
-    PTWOP_CHECK(applier_.repeated(node, *ops, &core_.summed_copies));
+    PTWOP_CHECK(applier_.open_carrier(node, *ops));
     return end_as(closed);
   }
   Waiting waiting{std::move(parts->front())};
@@ -273,9 +273,10 @@ Adopted::Write Adoption::describe(const Applier::Part& part, uint32_t index) con
 void Adoption::note_kept(const Applier::Part& part, uint32_t index) {
   Bytes time;
   append_be64(time, world_.wall_ms());
-  turn_.txn.put(
-      Table::meta,
-      meta_key(Meta::auto_adopted, core_.number, part.node.list.writer.view()) + describe(part, index).key, time);
+  turn_.txn.put(Table::meta,
+                meta_key(Meta::auto_adopted, core_.number, part.node.list.writer.view()) +
+                    describe(part, index).key,
+                time);
 }
 
 Result<void> Adoption::adopt(const AdoptRequest& request, Adopted& state) {

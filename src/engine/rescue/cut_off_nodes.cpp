@@ -16,14 +16,14 @@ constexpr uint64_t kStoredBytesMax = 256 << 20;
 }  // namespace
 
 Bytes CutOffNodes::key(Meta kind, const list::Node& node) const {
-  Bytes out = kind + node_key(core_.number, node.id, node.number);
+  Bytes out = meta_key(kind, node_key(core_.number, node.id, node.number));
   append_be64(out, node.cid.tag());
   return out;
 }
 
 bool CutOffNodes::has_role() const {
   const auto is_member = [this](const access::Identity& one) { return core_.is_member(one.key()); };
-  return is_member(world_.me) || std::ranges::any_of(core_.former, is_member);
+  return is_member(world_.me) || std::ranges::any_of(roles_.previous_keys(), is_member);
 }
 
 void CutOffNodes::note_cut(const list::ListId& id) {

@@ -9,7 +9,8 @@ namespace ptwop::engine {
 
 class CutOffNodes : ChannelPart {
  public:
-  CutOffNodes(ChannelCore& core, const Applier& applier) : ChannelPart(core), applier_(applier) {}
+  CutOffNodes(ChannelCore& core, const Roles& roles, const Applier& applier)
+      : ChannelPart(core), roles_(roles), applier_(applier) {}
 
   /// Call when a list may hold nodes that are not valid.
   void note_cut(const list::ListId& id);
@@ -59,6 +60,7 @@ class CutOffNodes : ChannelPart {
   Bytes key(Meta kind, const list::Node& node) const;
   Result<void> collect(const ListState& list, const list::Node& node);
 
+  const Roles& roles_;
   const Applier& applier_;
   Claims claims_{core_, applier_};
   std::map<list::ListId, uint64_t> to_collect_;  ///< The next node of each list, going down.

@@ -72,8 +72,7 @@ void Rescue::advance() {
   const uint64_t now = world_.now_ms();
   if (now >= prune_at_ms_) {
     prune_at_ms_ = now + kRescuedKeptMs;
-    std::erase_if(core_.rescued_ms,
-                  [this](const auto& one) { return one.second <= eraser_.since_ms(); });
+    applier_.rescue_guard().forget_until(eraser_.since_ms());
   }
   if (known_orphans_ == 0) waiting_since_ms_ = now;
   if (again_.orphan_count() > known_orphans_) copy_due_ms_ = UINT64_MAX;

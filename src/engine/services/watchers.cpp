@@ -30,11 +30,11 @@ bool Watchers::ready(Watcher& watcher, const Channel& channel, uint64_t now_ms) 
   if (now_ms >= watcher.until_ms || (watcher.left && watcher.left())) return true;
   if (watcher.traceless_ms != channel.view()->traceless_ms) return true;
   if (const auto since = std::exchange(watcher.since, {})) return channel.differs(*since);
-  if (channel.all_places_changed()) return true;
+  if (channel.feed().all_changed()) return true;
   if (watcher.nodes != channel.view()->nodes)
     if (const auto retention_ms = channel.retention_ms())
       watcher.until_ms = std::min(watcher.until_ms, now_ms + *retention_ms / 4);
-  return std::ranges::any_of(channel.changed_places(), [&](const std::string& place) {
+  return std::ranges::any_of(channel.feed().changed_keys(), [&](const std::string& place) {
     return place.starts_with(watcher.prefix);
   });
 }
@@ -61,8 +61,8 @@ void Watchers::check_channel(uint32_t number, bool changed, uint64_t now_ms) {
       ++at;
     }
   }
-  if (changed) channel->watch_places(false);
-  if (watchers_.contains(number)) channel->watch_places(true);
+  if (changed) channel->feed().watch(false);
+  if (watchers_.contains(number)) channel->feed().watch(true);
 }
 
 std::vector<Done<WatchView>> Watchers::take_lost() {

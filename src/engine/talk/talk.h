@@ -43,6 +43,13 @@ class Talk {
 
   void announce(Bytes block);  ///< A fresh own node of at most kInlineNodeBytesMax.
   void announce(const sync::LargeNode& large);  ///< A node that is in Kubo already.
+  /// The wall-clock time of the member's last Raft message, of any group of this channel.
+  std::optional<uint64_t> raft_heard_ms(const list::PublicKey& member) const {
+    const auto heard = raft_heard_ms_.find(member);
+    return heard == raft_heard_ms_.end() ? std::nullopt : std::optional(heard->second);
+  }
+  void note_raft_heard(const list::PublicKey& member) { raft_heard_ms_[member] = world_.wall_ms(); }
+
   /// Somebody can hear us: on the topic, or over streams.
   bool heard() const { return (topic() && listens()) || streams(); }
   /// Or we them, at least: Kubo's pubsub may take nothing from us, and bring what others say.
@@ -137,6 +144,7 @@ class Talk {
   Aliases aliases_;
   sync::Replicator replicator_;
   bool is_partial_ = false;
+  std::map<list::PublicKey, uint64_t> raft_heard_ms_;
   std::deque<Bytes> fresh_;
   size_t fresh_bytes_ = 0;
   std::vector<sync::LargeNode> fresh_large_;

@@ -32,7 +32,7 @@ struct VoterReport {
   /// When the first probe was sent that no message has followed.
   std::optional<uint64_t> silent_since_ms;
   uint64_t probed_ms = 0;
-  uint64_t heard_before = 0;  ///< The voter's ChannelCore::heard entry at `probed_ms`.
+  uint64_t heard_before = 0;  ///< Talk::raft_heard_ms at `probed_ms`.
 };
 
 struct VoterReports {

@@ -4,13 +4,13 @@
 
 #include "access/identity.h"
 #include "engine/common/directory.h"
+#include "engine/common/meta_rows.h"
 #include "engine/common/ports.h"
 #include "engine/common/stats.h"
 #include "engine/turn/trusted_clock.h"
 #include "engine/turn/turn.h"
 #include "engine/turn/twin_detector.h"
 #include "engine/turn/voter_reports.h"
-#include "engine/common/meta_rows.h"
 
 namespace ptwop::engine {
 

@@ -11,8 +11,8 @@
 #include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
-#include "sql/databases/databases.h"
 #include "sql/common/rows_now.h"
+#include "sql/databases/databases.h"
 #include "sql/tables/feed.h"
 #include "types/sql.h"
 

@@ -12,8 +12,8 @@
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
-#include "sql/databases/databases.h"
 #include "sql/common/integrity.h"
+#include "sql/databases/databases.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {

@@ -2,10 +2,10 @@
 
 #include "base/json_lazy.h"
 #include "base/json_value.h"
-#include "sql/query/query.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/cursor_owner.h"
 #include "sql/databases/databases.h"
+#include "sql/query/query.h"
 
 namespace ptwop::rpc {
 namespace {

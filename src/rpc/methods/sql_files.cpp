@@ -12,11 +12,11 @@
 #include "rpc/methods/partition.h"
 #include "rpc/methods/tables.h"
 #include "rpc/methods/work.h"
+#include "sql/common/migrations.h"
+#include "sql/databases/databases.h"
 #include "sql/sqlite/connection.h"
 #include "sql/sqlite/overlay.h"
 #include "sql/sqlite/plain.h"
-#include "sql/databases/databases.h"
-#include "sql/common/migrations.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {

@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "rpc/request.h"
-#include "sql/sqlite/client_functions.h"
 #include "sql/common/task.h"
+#include "sql/sqlite/client_functions.h"
 
 namespace ptwop::rpc {
 

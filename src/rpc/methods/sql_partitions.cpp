@@ -10,8 +10,8 @@
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
 #include "rpc/methods/work.h"
-#include "sql/databases/databases.h"
 #include "sql/common/pages.h"
+#include "sql/databases/databases.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {

@@ -7,8 +7,8 @@
 #include <memory>
 #include <mutex>
 
-#include "sql/sqlite/client_functions.h"
 #include "sql/common/task.h"
+#include "sql/sqlite/client_functions.h"
 
 namespace ptwop::sqldb {
 

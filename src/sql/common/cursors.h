@@ -5,8 +5,8 @@
 #include <mutex>
 #include <string>
 
-#include "sql/sqlite/bounds.h"
 #include "sql/common/task.h"
+#include "sql/sqlite/bounds.h"
 
 namespace ptwop::sqldb {
 

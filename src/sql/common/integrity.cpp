@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/json_value.h"
-#include "sql/sqlite/connection.h"
 #include "sql/common/pages.h"
+#include "sql/sqlite/connection.h"
 
 namespace ptwop::sqldb {
 

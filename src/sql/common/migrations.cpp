@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "base/json.h"
-#include "sql/sqlite/connection.h"
 #include "sql/common/pages.h"
+#include "sql/sqlite/connection.h"
 
 namespace ptwop::sqldb {
 

@@ -12,8 +12,8 @@
 #include "base/mutant.h"
 #include "engine/common/consensus_results.h"
 #include "engine/common/directory.h"
-#include "sql/sqlite/pages.h"
 #include "sql/common/migrations.h"
+#include "sql/sqlite/pages.h"
 #include "types/sql.h"
 
 namespace ptwop::sqldb {

@@ -5,8 +5,8 @@
 #include <set>
 
 #include "ipld/dag_json.h"
-#include "sql/sqlite/statement.h"
 #include "sql/common/pages.h"
+#include "sql/sqlite/statement.h"
 
 namespace ptwop::sqldb {
 namespace {

@@ -4,8 +4,8 @@
 #include <functional>
 #include <string>
 
-#include "sql/sqlite/spool.h"
 #include "sql/common/cursors.h"
+#include "sql/sqlite/spool.h"
 
 namespace ptwop::sqldb {
 

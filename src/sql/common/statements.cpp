@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include "base/json_lazy.h"
-#include "sql/sqlite/regexp.h"
-#include "sql/sqlite/tokens.h"
 #include "sql/common/callbacks.h"
 #include "sql/common/spooled_cursor.h"
+#include "sql/sqlite/regexp.h"
+#include "sql/sqlite/tokens.h"
 
 namespace ptwop::sqldb {
 namespace {

@@ -1,7 +1,7 @@
 // Runs the statements of one sql.exec, on either type of channel.
 #pragma once
-#include "sql/sqlite/connection.h"
 #include "sql/common/cursors.h"
+#include "sql/sqlite/connection.h"
 
 namespace ptwop::sqldb {
 

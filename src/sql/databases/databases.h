@@ -9,8 +9,8 @@
 #include <string>
 
 #include "sql/common/callbacks.h"
-#include "sql/derived/deriver.h"
 #include "sql/databases/readers.h"
+#include "sql/derived/deriver.h"
 #include "sql/partitions/writer.h"
 
 namespace ptwop::sqldb {

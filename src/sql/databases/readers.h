@@ -7,10 +7,10 @@
 #include <optional>
 #include <string>
 
-#include "sql/sqlite/connection.h"
 #include "sql/common/cursors.h"
 #include "sql/common/pages.h"
 #include "sql/common/task.h"
+#include "sql/sqlite/connection.h"
 #include "sql/tables/view.h"
 
 namespace ptwop::sqldb {

@@ -5,8 +5,8 @@
 
 #include "sql/common/cursors.h"
 #include "sql/common/database_writer.h"
-#include "sql/derived/deriver.h"
 #include "sql/common/open_transaction.h"
+#include "sql/derived/deriver.h"
 #include "sql/tables/transaction.h"
 
 namespace ptwop::sqldb {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "sql/sqlite/free_pages.h"
 #include "sql/partitions/propose.h"
+#include "sql/sqlite/free_pages.h"
 
 namespace ptwop::sqldb {
 namespace {

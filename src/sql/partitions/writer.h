@@ -10,15 +10,15 @@
 #include <string>
 #include <vector>
 
-#include "sql/sqlite/connection.h"
-#include "sql/partitions/contention.h"
 #include "sql/common/database_writer.h"
-#include "sql/remote/forwarding.h"
-#include "sql/partitions/lease.h"
 #include "sql/common/open_transaction.h"
 #include "sql/common/pages.h"
+#include "sql/partitions/contention.h"
+#include "sql/partitions/lease.h"
 #include "sql/partitions/staging.h"
 #include "sql/partitions/unknown_outcomes.h"
+#include "sql/remote/forwarding.h"
+#include "sql/sqlite/connection.h"
 
 namespace ptwop::sqldb {
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "base/json.h"
+#include "sql/databases/databases.h"
 #include "sql/query/partition_table.h"
 #include "sql/query/view_columns.h"
 #include "sql/sqlite/statement.h"
-#include "sql/databases/databases.h"
 
 namespace ptwop::query {
 namespace {

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "sql/sqlite/connection.h"
 #include "sql/remote/forwarding.h"
 #include "sql/remote/value.h"
+#include "sql/sqlite/connection.h"
 
 namespace ptwop::query {
 

@@ -9,8 +9,8 @@
 #include "base/answers.h"
 #include "engine/common/forwarding.h"
 #include "sql/common/cursors.h"
-#include "sql/remote/served_rows.h"
 #include "sql/common/task.h"
+#include "sql/remote/served_rows.h"
 
 namespace ptwop::sqldb {
 

@@ -1,6 +1,6 @@
 // Serves the tables and rows of local partitions to daemons that query all partitions of a channel
-// (sql/query/rows.h). A query stays open between pages and reads one snapshot. Requests and responses
-// are strict DAG-CBOR:
+// (sql/query/rows.h). A query stays open between pages and reads one snapshot. Requests and
+// responses are strict DAG-CBOR:
 //   ["table", name, stale]          the table's description (table_kind.h)
 //   ["rows", sql, [value…], stale]  the first page: [cursor, [[value…]…]]
 //   ["next", cursor]                the next page; the cursor of the last page is 0
@@ -10,8 +10,8 @@
 #include <mutex>
 
 #include "engine/common/forwarding.h"
-#include "sql/sqlite/bounds.h"
 #include "sql/common/task.h"
+#include "sql/sqlite/bounds.h"
 
 namespace ptwop::sqldb {
 

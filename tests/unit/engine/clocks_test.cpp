@@ -191,8 +191,10 @@ TEST_CASE("what an older version took for void counts once this one reads its da
   REQUIRE(c.value(2) == "2");
   // An older version passes over such a node: it holds it, and its state is that of before.
   const uint32_t number = c.refs[2]->number;
-  engine::Changes changes{
-      {engine::Change::Kind::erase, engine::Table::meta, engine::meta_key(engine::Meta::stamps, number), {}}};
+  engine::Changes changes{{engine::Change::Kind::erase,
+                           engine::Table::meta,
+                           engine::meta_key(engine::Meta::stamps, number),
+                           {}}};
   for (const auto table : {engine::Table::state, engine::Table::index}) {
     changes.push_back(
         {engine::Change::Kind::erase_prefix, table, engine::channel_prefix(number), {}});

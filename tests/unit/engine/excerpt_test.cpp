@@ -346,8 +346,14 @@ TEST_CASE("excerpts that an older version took for void count after the update")
   using Kind = engine::Change::Kind;
   REQUIRE(net[1]
               .store()
-              .commit({{Kind::erase_prefix, engine::Table::meta, engine::meta_key(engine::Meta::copy, number), {}},
-                       {Kind::erase, engine::Table::meta, engine::meta_key(engine::Meta::stamps, number), {}}},
+              .commit({{Kind::erase_prefix,
+                        engine::Table::meta,
+                        engine::meta_key(engine::Meta::copy, number),
+                        {}},
+                       {Kind::erase,
+                        engine::Table::meta,
+                        engine::meta_key(engine::Meta::stamps, number),
+                        {}}},
                       true)
               .ok());
   net[1].restart();

@@ -467,7 +467,8 @@ TEST_CASE("cut off: a former reader that sends under a new key keeps its old key
   net[kShop].rotate();
   REQUIRE(net[kOwner].grant("c", net[kShop].did(), "send").ok());
   net.run_ms(kOneMinuteMs);
-  const Bytes key = engine::meta_key(engine::Meta::channel, net[kShop]->directory().find("c")->number);
+  const Bytes key =
+      engine::meta_key(engine::Meta::channel, net[kShop]->directory().find("c")->number);
   CHECK(!engine::decode_channel(**net[kShop].store().get(engine::Table::meta, key))->kept.empty());
 }
 

@@ -494,8 +494,8 @@ TEST_CASE("a creator who left and joined again grants nothing until the channel'
   const Bytes record = a.disk.dump(engine::Table::nodes, channel->number).begin()->second;
   const auto cid = channel->cid;
   const Bytes manifest =
-      engine::decode_channel(
-          **a.disk.get(engine::Table::meta, engine::meta_key(engine::Meta::channel, channel->number)))
+      engine::decode_channel(**a.disk.get(engine::Table::meta,
+                                          engine::meta_key(engine::Meta::channel, channel->number)))
           ->manifest;
   a.engine->leave("c", [](Result<uint64_t>) {});
   a.engine->turn();

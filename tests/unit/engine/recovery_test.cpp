@@ -13,7 +13,8 @@ TEST_CASE("recovery: a loss cannot be accepted while a member is about to send t
   loss.missing = {*list::At::from_token(net.apply(1, {types::kv_put_op("k", "\x01", {})}).at)};
   loss.saved_values = 1;
   engine::Transaction txn(repaired);
-  txn.put(engine::Table::meta, engine::meta_key(engine::Meta::loss, net.channel->number), encode(loss));
+  txn.put(engine::Table::meta, engine::meta_key(engine::Meta::loss, net.channel->number),
+          encode(loss));
   REQUIRE(repaired.commit(txn.take(), true).ok());
   net[0].restart_from(repaired, true);
   bool accepted = false;

@@ -32,7 +32,8 @@ inline size_t nodes(Replica& replica) {
 /// The number of copies, excerpts and orphans that the replica stores. Counts only those whose key
 /// has more than `key_bytes` after the prefix.
 inline size_t copies(Replica& replica, const char* channel = "c", size_t key_bytes = 0) {
-  const Bytes prefix = engine::meta_key(engine::Meta::copy, replica->directory().find(channel)->number);
+  const Bytes prefix =
+      engine::meta_key(engine::Meta::copy, replica->directory().find(channel)->number);
   size_t count = 0;
   const auto add = [&](BytesView key, BytesView) {
     count += key.size() > prefix.size() + key_bytes;
