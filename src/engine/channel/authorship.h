@@ -14,9 +14,9 @@ namespace ptwop::engine {
 Result<void> check_rights(const list::Node& node, const types::Operation& op);
 
 /// Validates the nodes of an `owned` channel. A node with one invalid operation is void.
-class RecordChecker : ChannelPart {
+class RecordChecker : ChannelReader {
  public:
-  explicit RecordChecker(ChannelCore& core) : ChannelPart(core) {}
+  explicit RecordChecker(const ChannelCore& core) : ChannelReader(core) {}
   /// `ops` are the operations of `node`. Those that the type cannot read are skipped.
   bool is_valid(const list::Node& node, const std::vector<Bytes>& ops) const;
 
@@ -39,9 +39,9 @@ class RecordChecker : ChannelPart {
 };
 
 /// Turns local writes into the operations of an `owned` channel.
-class RecordSigner : ChannelPart {
+class RecordSigner : ChannelReader {
  public:
-  explicit RecordSigner(ChannelCore& core) : ChannelPart(core) {}
+  explicit RecordSigner(const ChannelCore& core) : ChannelReader(core) {}
   /// Replaces each `kv` operation in `ops` with a signed record, or with `hide` if an admin deletes
   /// another author's key, and gives `block` and `unblock` their time. Records stay as they are:
   /// the caller must have verified their signatures.

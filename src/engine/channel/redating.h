@@ -8,10 +8,10 @@ namespace ptwop::engine {
 
 class Writer;
 
-class Redating : ChannelPart {
+class Redating : ChannelReader {
  public:
-  Redating(ChannelCore& core, const Applier& applier, Writer& writer)
-      : ChannelPart(core), applier_(applier), writer_(writer) {}
+  Redating(const ChannelCore& core, const Applier& applier, Writer& writer)
+      : ChannelReader(core), applier_(applier), writer_(writer) {}
 
   Result<void> load();
   /// Call with each node of local writes. `guessed`: its time is that of a clock that is not set.

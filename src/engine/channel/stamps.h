@@ -25,9 +25,9 @@ inline bool is_sound(const types::CrdtType& type, const Bytes& op,
 }
 
 /// The channel's hybrid logical clock. Tracks the latest timestamps of stored nodes and operations.
-class Stamps : ChannelPart {
+class Stamps : ChannelReader {
  public:
-  explicit Stamps(ChannelCore& core) : ChannelPart(core) {}
+  explicit Stamps(const ChannelCore& core) : ChannelReader(core) {}
   /// Loads the saved clock. Returns false if the store was written by a version without stamps.
   Result<bool> load();
   /// The version of the state at `load`. Unless it is the current one, CrdtType::upgrade must run.

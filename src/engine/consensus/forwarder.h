@@ -21,10 +21,10 @@
 
 namespace ptwop::engine {
 
-class Forwarder : ChannelPart {
+class Forwarder : ChannelReader {
  public:
-  Forwarder(ChannelCore& core, Partitions& partitions)
-      : ChannelPart(core), partitions_(partitions) {}
+  Forwarder(const ChannelCore& core, Partitions& partitions)
+      : ChannelReader(core), partitions_(partitions) {}
   /// Fails all pending outgoing requests and cancels the incoming ones.
   ~Forwarder();
 

@@ -7,10 +7,10 @@
 
 namespace ptwop::engine {
 
-class Rebalancer : ChannelPart {
+class Rebalancer : ChannelReader {
  public:
-  Rebalancer(ChannelCore& core, Group& main)
-      : ChannelPart(core), main_(main), check_at_ms_(core.world.now_ms() + kCheckMs) {}
+  Rebalancer(const ChannelCore& core, Group& main)
+      : ChannelReader(core), main_(main), check_at_ms_(core.world.now_ms() + kCheckMs) {}
   void tick();
   uint64_t due_ms() const { return check_at_ms_; }
 

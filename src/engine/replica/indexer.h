@@ -6,10 +6,10 @@
 
 namespace ptwop::engine {
 
-class Indexer : ChannelPart {
+class Indexer : ChannelReader {
  public:
-  Indexer(ChannelCore& core, const Applier& applier)
-      : ChannelPart(core), applier_(applier), throttle_(core.world, applier) {}
+  Indexer(const ChannelCore& core, const Applier& applier)
+      : ChannelReader(core), applier_(applier), throttle_(core.world, applier) {}
 
   /// Resumes the work that was pending when the daemon stopped or a commit failed.
   Result<void> load();

@@ -5,9 +5,9 @@
 
 namespace ptwop::engine {
 
-class Delivery : ChannelPart {
+class Delivery : ChannelReader {
  public:
-  Delivery(ChannelCore& core, CutOffNodes& nodes) : ChannelPart(core), nodes_(nodes) {}
+  Delivery(const ChannelCore& core, CutOffNodes& nodes) : ChannelReader(core), nodes_(nodes) {}
 
   /// Sends an offer, and returns its ID.
   using Send = std::function<uint64_t(const list::PublicKey& to, const std::vector<Bytes>& items)>;
