@@ -1,7 +1,6 @@
 #include "app/daemon.h"
 
 #include <fmt/format.h>
-#include <sodium.h>
 #include <sys/stat.h>
 
 #include <atomic>
@@ -16,11 +15,10 @@
 #include "app/backup.h"
 #include "app/fair_worker.h"
 #include "app/identity_file.h"
-#include "app/inbox.h"
+#include "app/kubo_events.h"
 #include "app/notify.h"
 #include "app/open_files.h"
 #include "app/parallel_loop.h"
-#include "app/passphrase.h"
 #include "app/repair.h"
 #include "app/scrubber.h"
 #include "app/sql_threads.h"
@@ -87,9 +85,7 @@ class Daemon {
   void stop();
   void follow_kubo();
   void beat();
-  kubo::Events kubo_events();
   uint64_t engine_turn();
-  using EngineJob = std::function<void(engine::Engine&)>;
   void to_engine(EngineJob job);
   void hand_over();
   void run_on_engine(std::vector<EngineJob> all);
@@ -147,7 +143,8 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
             {.address = config.kubo,
              .auth_file = config.kubo_auth_file,
              .connects = !config.no_connect},
-            kubo_events()),
+            kubo_events(std::bind_front(&Daemon::to_engine, this), inbox_, adapter_,
+                        [this] { follow_kubo(); })),
       identity_(std::move(identity)),
       engine_worker_("ptwop-engine", [this] { return engine_turn(); }),
       reader_worker_("ptwop-reader", nullptr),
@@ -157,19 +154,12 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   backend_.identity = identity_->did();
   kubo_.open_streams(std::move(*access::Identity::from_seed(identity_->seed())), entropy_);
   backend_.data = config_.data;
-  backend_.uses_kubo = config_.kubo != "none";
   backend_.clients = *rpc::Clients::parse(config_.clients);  // read_config has looked at them
   backend_.submit = [this](EngineJob job) {
     if (loop_.get_executor().running_in_this_thread()) return to_engine(std::move(job));
     asio::post(loop_, [this, job = std::move(job)]() mutable { to_engine(std::move(job)); });
   };
-  backend_.kubo_refused = [this] { return kubo_.snapshot().bad_answers; };
-  backend_.kubo_trouble = [this] { return kubo_.snapshot().last_error; };
-  backend_.relayed_channels = [this] { return kubo_.snapshot().relayed_channels; };
-  backend_.connectivity = [this] { return kubo_.snapshot().connectivity; };
-  backend_.streams_open = [this] { return kubo_.snapshot().streams_open; };
-  backend_.streams_refused = [this] { return kubo_.snapshot().streams_refused; };
-  backend_.messages_dropped = [this] { return inbox_.dropped(); };
+  backend_.kubo = [this] { return to_rpc(kubo_.snapshot(), config_.kubo != "none", inbox_); };
   backend_.read = [this](std::function<void()> job) { reader_worker_.run(std::move(job)); };
   backend_.read_for_visitor = [this](const std::string& client, std::function<void()> job) {
     visitor_worker_.run(client, std::move(job));
@@ -185,24 +175,24 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   };
   backend_.kubo_blocks = &look_;
   backend_.ending = [this] { return ending_.load(); };
-  backend_.backup = [this](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
+  backend_.files.backup = [this](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
     PTWOP_CHECK(disk_.check_accessible());
     PTWOP_TRY(auto done, back_up(folder_, *store_, backend_, wanted));
     note_key_saved();
     return done;
   };
-  backend_.last_backup_ms = [this](const std::string& to) {
+  backend_.files.last_backup_ms = [this](const std::string& to) {
     return store::last_backup_ms(to, backend_.identity).value_or(0);
   };
-  backend_.export_identity = [this](const std::string& to, bool clear) -> Result<void> {
+  backend_.files.export_identity = [this](const std::string& to, bool clear) -> Result<void> {
     PTWOP_CHECK(export_identity(folder_, engine_->identity(), disk_.identity_file(), to, clear));
     note_key_saved();
     return {};
   };
-  backend_.import_identity = [this](const std::string& from, auto done) {
+  backend_.files.import_identity = [this](const std::string& from, auto done) {
     import_identity(from, std::move(done));
   };
-  backend_.rotate_identity = [this] { return rotate_identity(); };
+  backend_.files.rotate_identity = [this] { return rotate_identity(); };
   backend_.stop = [this] { asio::post(loop_, [this] { stop(); }); };
   backend_.disk = {
       .status = [this] { return disk_.status(); },
@@ -247,89 +237,8 @@ uint64_t Daemon::engine_turn() {
   return tick_at_ms_;
 }
 
-kubo::Events Daemon::kubo_events() {
-  kubo::Events events;
-  events.on_state = [this](bool connected, bool pubsub, bool alone) {
-    follow_kubo();
-    to_engine([=](engine::Engine& engine) { engine.on_kubo({connected, pubsub, alone}); });
-  };
-  events.on_message = [this](const ipld::Cid& channel, std::string_view from, Bytes message) {
-    const size_t bytes = message.size();
-    if (!inbox_.enter(bytes)) return;
-    to_engine([this, channel, bytes, from = std::string(from),
-               message = std::move(message)](engine::Engine& engine) {
-      inbox_.leave(bytes);
-      engine.on_message(channel, from, message);
-    });
-  };
-  events.on_streams = [this](bool on, const std::string& peer_id) {
-    follow_kubo();
-    to_engine([=](engine::Engine& engine) { engine.on_streams(on, peer_id); });
-  };
-  events.on_peer = [this](const list::PublicKey& peer, bool up, Bytes binding, uint64_t ms) {
-    to_engine([peer, up, binding = std::move(binding), ms](engine::Engine& engine) {
-      engine.on_peer(peer, up, binding, ms);
-    });
-  };
-  events.on_peer_address = [this](const list::PublicKey& peer, const std::string& id,
-                                  const std::string& address) {
-    to_engine([=](engine::Engine& engine) { engine.on_peer_address(peer, id, address); });
-  };
-  // What the engine has not taken yet its sender may not follow with more: nothing is dropped here.
-  events.on_peer_message = [this](const list::PublicKey& peer, uint64_t link, Bytes message) {
-    to_engine([this, peer, link, message = std::move(message)](engine::Engine& engine) {
-      engine.on_peer_message(peer, message);
-      adapter_.consumed(link, message.size());
-    });
-  };
-  events.on_sent = [this](const list::PublicKey& peer, uint64_t ticket, bool sent) {
-    to_engine([=](engine::Engine& engine) { engine.on_sent(peer, ticket, sent); });
-  };
-  events.on_published = [this](const ipld::Cid& channel, bool ok) {
-    to_engine([=](engine::Engine& engine) { engine.on_published(channel, ok); });
-  };
-  events.on_stored = [this](uint64_t ticket, bool ok) {
-    to_engine([=](engine::Engine& engine) { engine.on_stored(ticket, ok); });
-  };
-  events.on_removed = [this](std::vector<ipld::Cid> gone) {
-    to_engine([gone = std::move(gone)](engine::Engine& engine) { engine.on_removed(gone); });
-  };
-  events.on_pinned = [this](const ipld::Cid& next, bool ok) {
-    to_engine([=](engine::Engine& engine) { engine.on_pinned(next, ok); });
-  };
-  events.on_contact = [this](const engine::Contact& own) {
-    to_engine([own](engine::Engine& engine) { engine.on_contact(own); });
-  };
-  events.on_dialled = [this](const ipld::Cid& channel, const std::string& address) {
-    to_engine([=](engine::Engine& engine) { engine.on_dialled(channel, address); });
-  };
-  events.on_blocks_progress = [this] {
-    to_engine([](engine::Engine& engine) { engine.on_blocks_progress(); });
-  };
-  events.on_peer_progress = [this](const list::PublicKey& peer) {
-    to_engine([peer](engine::Engine& engine) { engine.on_peer_progress(peer); });
-  };
-  events.on_local_block = [this](const ipld::Cid& cid, Result<Bytes> block) {
-    to_engine([cid, block = std::move(block)](engine::Engine& engine) {
-      engine.on_local_block(cid, block);
-    });
-  };
-  events.on_block = [this](const ipld::Cid& cid, Result<Bytes> block) {
-    to_engine(
-        [cid, block = std::move(block)](engine::Engine& engine) { engine.on_block(cid, block); });
-  };
-  return events;
-}
-
 void Daemon::follow_kubo() {
   const kubo::Snapshot now = kubo_.snapshot();
-  const bool known = now.pubsub != kubo::Pubsub::unknown;
-  backend_.kubo = {now.connected,
-                   now.version,
-                   now.peer_id,
-                   known ? std::optional(now.pubsub == kubo::Pubsub::ok) : std::nullopt,
-                   known ? std::optional(now.streams == kubo::Pubsub::ok) : std::nullopt,
-                   now.pubsub == kubo::Pubsub::refusing};
   if (backend_.phase == rpc::Phase::ready)
     notify_status(now.connected ? "serving, connected to Kubo " + now.version
                                 : "serving offline: Kubo is unreachable");
@@ -553,7 +462,7 @@ void Daemon::open_engine() {
                       [this](const engine::IncomingRequest& call) { sql_.serve(call); },
                       SystemClock::id(), config_.trust_clock_after_ms,
                       config_.no_connect ? nullptr : &adapter_, &adapter_, std::ref(verifiers_),
-                      backend_.uses_kubo},
+                      config_.kubo != "none"},
         std::move(*identity_), files_.topics(config_.topics));
     const bool restored = folder_.has(store::kRestored);
     PTWOP_TRY(const bool kept, engine->open(restored));
@@ -700,59 +609,11 @@ void Daemon::stop() {
   });
 }
 
-Result<store::DataFolder> open_folder(const Config& config) {
-  PTWOP_TRY(auto folder, store::DataFolder::lock(config.data));
-  if (config.auto_repair) PTWOP_CHECK(restore_format(folder));
-  PTWOP_CHECK(folder.check_format());
-  return folder;
-}
-
 }  // namespace
 
-int serve(Config config) {
-  std::signal(SIGPIPE, SIG_IGN);
-  ::umask(0077);
-  log::set_level(config.log_level);
-  if (sodium_init() < 0) {
-    log::error("app", "libsodium cannot start");
-    return kExitOther;
-  }
-  auto folder = open_folder(config);
-  if (!folder) {
-    log::error("app", folder.error().message, {{"data", config.data}});
-    return exit_code_of(folder.error());
-  }
-  SystemEntropy entropy;
-  if (!access::Secret::can_be_locked())
-    log::warn(
-        "app",
-        "keys in memory may be swapped out: this process cannot lock memory (RLIMIT_MEMLOCK)");
-  std::optional<access::Secret> passphrase;
-  const AskPassphrase ask = [&,
-                             read = ask_passphrase(config.passphrase_fd)](const std::string& did) {
-    auto answer = read(did);
-    if (answer) passphrase = access::Secret::copy_of(*answer);
-    return answer;
-  };
-  auto identity = load_identity(*folder, entropy, ask);
-  if (identity)
-    if (const auto intact = store::restore_store_key(*folder, *identity); !intact)
-      identity = intact.error();
-  SystemClock clock;
-  if (identity && !is_repair_requested(*folder))
-    identity = succeed(*folder, std::move(*identity), passphrase, clock, entropy);
-  passphrase.reset();
-  if (!identity) {
-    log::error("app", identity.error().message, {{"data", config.data}});
-    return exit_code_of(identity.error());
-  }
-  DiskMonitor disk(*folder);
-  std::optional<int> exit_code;
-  while (!exit_code)
-    exit_code =
-        Daemon(config, *folder, disk, std::move(*access::Identity::from_seed(identity->seed())))
-            .run();
-  return *exit_code;
+std::optional<int> run_daemon(Config& config, const store::DataFolder& folder, DiskMonitor& disk,
+                              access::Identity identity) {
+  return Daemon(config, folder, disk, std::move(identity)).run();
 }
 
 }  // namespace ptwop::app

@@ -43,6 +43,17 @@ struct KuboSnapshot {
   std::optional<bool> pubsub;     ///< Nothing: not known yet.
   std::optional<bool> streams;    ///< The same.
   bool refuses_messages = false;  ///< Pubsub is on, and takes nothing from us.
+  bool is_used = true;            ///< False with --kubo none.
+  /// What keeps Kubo or its pubsub from working, for a person; empty if nothing does.
+  std::string trouble = {};
+  uint64_t relayed_channels = 0;  ///< Their members are connected only through relays.
+  uint64_t streams_open = 0;
+  engine::Connectivity connectivity = {};
+
+  // Counted since the start.
+  uint64_t bad_answers = 0;       ///< Responses and messages of Kubo that were refused.
+  uint64_t messages_dropped = 0;  ///< They came faster than the engine could take them.
+  std::map<std::string, uint64_t> streams_refused = {};  ///< By cause.
 };
 
 struct BackupDone {
@@ -65,6 +76,21 @@ struct Imported {
   std::string id;           ///< did:key
   bool stopping = false;    ///< It is another one; false: nothing changes.
   bool passphrase = false;  ///< The file is under one.
+};
+
+/// The operations on backups and key files. Call them on the files' thread.
+struct Files {
+  std::function<Result<BackupDone>(const BackupRequest&)> backup;
+  /// When this identity's newest backup in a folder was made, or 0.
+  std::function<uint64_t(const std::string& folder)> last_backup_ms = [](const auto&) { return 0; };
+  /// Writes the private key to a new file.
+  std::function<Result<void>(const std::string& to, bool clear)> export_identity;
+  /// Reads a key file, and keeps it for the next start. If it is another key, the daemon then
+  /// stops. `done` runs on any thread.
+  std::function<void(const std::string& from, std::function<void(Result<Imported>)> done)>
+      import_identity;
+  /// Makes the key that replaces the identity at the next start, and returns its did:key.
+  std::function<Result<std::string>()> rotate_identity;
 };
 
 /// How far what takes long has come. Safe from any thread.
@@ -95,21 +121,8 @@ struct Backend {
   MemberNames member_names;
   BackupFolders backup_folders;
   bool serves_http = false;
-  std::string http;       ///< Where the page is: http://127.0.0.1:8421; empty: nowhere.
-  bool uses_kubo = true;  ///< False with --kubo none.
-  KuboSnapshot kubo;
-  /// Answers and messages of Kubo that were refused since start. May be unset.
-  std::function<uint64_t()> kubo_refused;
-  /// Channels whose members are connected only through relays.
-  std::function<uint64_t()> relayed_channels = [] { return 0; };
-  std::function<engine::Connectivity()> connectivity = [] { return engine::Connectivity(); };
-  /// Streams that are open, and connections that led to nothing, by kind (may be unset).
-  std::function<uint64_t()> streams_open = [] { return 0; };
-  std::function<std::map<std::string, uint64_t>()> streams_refused;
-  /// What keeps Kubo or its pubsub from working, for a person; empty where nothing does.
-  std::function<std::string()> kubo_trouble = [] { return ""; };
-  /// Messages of others that came faster than they could be taken. May be unset.
-  std::function<uint64_t()> messages_dropped;
+  std::string http;  ///< Where the page is: http://127.0.0.1:8421; empty: nowhere.
+  std::function<KuboSnapshot()> kubo = [] { return KuboSnapshot(); };
 
   const Clock* clock = nullptr;  ///< From the start. Its functions are safe from any thread.
   uint64_t started_mono_ms = 0;
@@ -140,19 +153,7 @@ struct Backend {
   /// The daemon is to end: what takes long gives up. From any thread.
   std::function<bool()> ending;
   std::shared_ptr<WorkProgress> progress = std::make_shared<WorkProgress>();
-  /// On the files' thread.
-  std::function<Result<BackupDone>(const BackupRequest&)> backup;
-  /// When this identity's newest backup in a folder was made, or 0. On the files' thread.
-  std::function<uint64_t(const std::string& folder)> last_backup_ms = [](const auto&) { return 0; };
-  /// Writes the private key to a new file. On the files' thread.
-  std::function<Result<void>(const std::string& to, bool clear)> export_identity;
-  /// Reads a key file and keeps it for the next start; `done` gets whose it is. If it was taken,
-  /// the daemon then ends. On the files' thread; `done` on any.
-  std::function<void(const std::string& from, std::function<void(Result<Imported>)> done)>
-      import_identity;
-  /// Makes the key that takes the identity's place at the next start; gives its did:key. On the
-  /// files' thread.
-  std::function<Result<std::string>()> rotate_identity;
+  Files files;
   /// Begins to stop the daemon: returns at once, and the answers of this turn of the loop are still
   /// sent.
   std::function<void()> stop;

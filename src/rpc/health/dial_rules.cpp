@@ -7,9 +7,9 @@
 namespace ptwop::rpc::health {
 
 void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report) {
-  const auto failures = facts.connectivity.failures.find(channel.cid);
-  if (failures == facts.connectivity.failures.end()) return;
-  const bool is_alone = !facts.connectivity.connected.contains(channel.cid);
+  const auto failures = facts.kubo.connectivity.failures.find(channel.cid);
+  if (failures == facts.kubo.connectivity.failures.end()) return;
+  const bool is_alone = !facts.kubo.connectivity.connected.contains(channel.cid);
   const auto kind = is_alone ? std::optional(Kind::no_peers) : std::nullopt;
   using Cause = engine::DialFailure::Cause;
   for (const auto& [cause, address, other_peer] : failures->second) {
@@ -53,7 +53,7 @@ void check_dials(const Facts& facts, const engine::ChannelView& channel, const R
 }
 
 std::string connection_advice(const Facts& facts, const engine::ChannelView& channel) {
-  if (!facts.connectivity.connected.contains(channel.cid))
+  if (!facts.kubo.connectivity.connected.contains(channel.cid))
     return fmt::format(
         "Check that another replica is running, and that both Kubo nodes have pubsub or "
         "Libp2pStreamMounting enabled. To connect them, run ipfs id there, and here: ptwopctl "
@@ -61,7 +61,7 @@ std::string connection_advice(const Facts& facts, const engine::ChannelView& cha
         channel.address);
   const std::string_view start =
       "Kubo is connected to a member's Kubo. Check that ptwopd is running there";
-  const bool streams = facts.kubo.streams == true && !facts.connectivity.other_loopback;
+  const bool streams = facts.kubo.streams == true && !facts.kubo.connectivity.other_loopback;
   if (facts.kubo.pubsub == streams) return fmt::format("{}, and run ptwopctl doctor there.", start);
   return fmt::format(
       "{}. If it is, the two have no transport in common: this Kubo has only {}. Enable "

@@ -22,7 +22,7 @@ bool is_vulnerable(std::string_view version) {
 }
 
 void check_connection(const Facts& facts, const Report& report) {
-  if (!facts.uses_kubo)
+  if (!facts.kubo.is_used)
     return report.note("Kubo is disabled (--kubo none), so nothing is replicated",
                        "To replicate, start ptwopd without that setting.");
   if (!facts.kubo.connected)
@@ -30,7 +30,7 @@ void check_connection(const Facts& facts, const Report& report) {
         Kind::kubo_unreachable,
         fmt::format("Kubo is unreachable{}: replication is paused. Local writes are kept ({} "
                     "queued) and are sent when Kubo is back",
-                    facts.kubo_trouble.empty() ? "" : " (" + facts.kubo_trouble + ")",
+                    facts.kubo.trouble.empty() ? "" : " (" + facts.kubo.trouble + ")",
                     counted(facts.stats.outbox, "node")),
         "Start Kubo (ipfs daemon). If it is running, give ptwopd its address with --kubo or "
         "PTWOP_KUBO (see ipfs config Addresses.API). If API.Authorizations is set, pass the "
@@ -80,18 +80,18 @@ void check_pubsub(const KuboSnapshot& kubo, const Report& report) {
 void check_streams(const Facts& facts, const Report& report) {
   const KuboSnapshot& kubo = facts.kubo;
   if (!kubo.connected || !kubo.streams) return report.note("unknown until Kubo reports it");
-  if (*kubo.streams && facts.connectivity.other_loopback)
+  if (*kubo.streams && facts.kubo.connectivity.other_loopback)
     return report.problem(kubo.pubsub == true ? std::nullopt : std::optional(Kind::no_pubsub),
                           "p2p streams cannot open: Kubo and ptwopd do not share a loopback "
                           "interface, as when one of them runs in a container",
                           "Run both in one network namespace, for example with Docker's --network "
                           "host or --network container:NAME.");
   if (*kubo.streams)
-    return report.ok(
-        fmt::format("Kubo's p2p streams are on (open to other replicas: {})", facts.streams_open));
+    return report.ok(fmt::format("Kubo's p2p streams are on (open to other replicas: {})",
+                                 facts.kubo.streams_open));
   // If pubsub works, Kubo's last error is about streams.
-  if (kubo.pubsub == true && !facts.kubo_trouble.empty())
-    return report.note("no p2p streams", facts.kubo_trouble);
+  if (kubo.pubsub == true && !facts.kubo.trouble.empty())
+    return report.note("no p2p streams", facts.kubo.trouble);
   report.note("Kubo's p2p streams are off: replication uses pubsub, which is slower",
               "ipfs config --json Experimental.Libp2pStreamMounting true, then restart Kubo.");
 }
@@ -113,16 +113,16 @@ void check_outbox(const Facts& facts, const Report& report) {
 
 void check_kubo(const Facts& facts, Findings& out) {
   check_connection(facts, {out, "kubo"});
-  check_forbidden(facts.connectivity, {out, "kubo"});
+  check_forbidden(facts.kubo.connectivity, {out, "kubo"});
   check_pubsub(facts.kubo, {out, "pubsub"});
   check_streams(facts, {out, "streams"});
   check_outbox(facts, {out, "outbox"});
-  if (facts.relayed_channels > 0)
+  if (facts.kubo.relayed_channels > 0)
     Report{out, "network"}.problem(
         Kind::relayed,
         fmt::format("in {}, the other members are connected only through a "
                     "relay (/p2p-circuit), which carries no data",
-                    counted(facts.relayed_channels, "channel")),
+                    counted(facts.kubo.relayed_channels, "channel")),
         "Set up a hub: a member on a public address, with the role send (see "
         "manual/networks.md, \"Hubs\"). Or forward Kubo's port 4001 on one side's router.");
 }

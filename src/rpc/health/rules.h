@@ -12,11 +12,7 @@ struct Facts {
   std::string identity, data_folder;
   uint64_t now_ms = 0, uptime_ms = 0, estimated_lead_ms = 0;
   bool is_closed = false;  ///< The database is closed for a repair, so only the disk is known.
-  bool uses_kubo = true;
   KuboSnapshot kubo;
-  std::string kubo_trouble;
-  uint64_t relayed_channels = 0, streams_open = 0;
-  engine::Connectivity connectivity;
   DiskStatus disk;
   std::optional<uint64_t> free_bytes;
   std::vector<std::string> set_aside;

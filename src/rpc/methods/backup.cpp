@@ -31,9 +31,9 @@ Result<BackupDone> back_up_and_record(Backend& backend, const BackupRequest& wan
                                       std::optional<uint64_t> interval_ms) {
   const Shown shown(backend, "system.backup");
   BackupFolders::Attempt attempt{wanted.to, backend.clock->wall_ms(), interval_ms};
-  auto done = backend.backup(wanted);
+  auto done = backend.files.backup(wanted);
   if (!done && done.error().code == Code::shutting_down) return done;
-  attempt.previous_ms = done ? done->previous_ms : backend.last_backup_ms(wanted.to);
+  attempt.previous_ms = done ? done->previous_ms : backend.files.last_backup_ms(wanted.to);
   if (!done) attempt.error = done.error().message;
   if (backend.backup_folders.record(attempt))
     done->warning = fmt::format(

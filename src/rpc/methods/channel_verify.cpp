@@ -345,7 +345,7 @@ Result<void> channel_verify(Request& request, const ChannelVerifyParams& params)
   if (!is_open && !request.backend.is_closed_for_repair()) return request.backend.unready();
   const engine::ChannelRef channel = is_open ? request.backend.directory->find(name) : nullptr;
   if (is_open && !channel) return no_channel(name);
-  const bool online = request.backend.kubo.connected && request.backend.kubo_blocks;
+  const bool online = request.backend.kubo().connected && request.backend.kubo_blocks;
   request.backend.work([&backend = request.backend, later = request.later(), channel, repair,
                         online] { later.answer(Verify(backend, channel, repair, online).run()); });
   return {};

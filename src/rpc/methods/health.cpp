@@ -141,12 +141,7 @@ class Examination : public std::enable_shared_from_this<Examination> {
                .uptime_ms = backend_.clock->mono_ms() - backend_.started_mono_ms,
                .estimated_lead_ms = backend_.clock->estimated_lead_ms(),
                .is_closed = backend_.phase != Phase::ready,
-               .uses_kubo = backend_.uses_kubo,
-               .kubo = backend_.kubo,
-               .kubo_trouble = backend_.kubo_trouble(),
-               .relayed_channels = backend_.relayed_channels(),
-               .streams_open = backend_.streams_open(),
-               .connectivity = backend_.connectivity(),
+               .kubo = backend_.kubo(),
                .engine = {.can_write = false}} {}
 
   void start() {

@@ -28,7 +28,7 @@ Result<void> identity_export(Request& request, const IdentityExportParams& param
   PTWOP_CHECK(check_path(params.to));
   request.backend.work([&backend = request.backend, later = request.later(),
                         to = std::string(params.to), clear = params.clear] {
-    later.answer(backend.export_identity(to, clear), R"({"id":")" + backend.identity + "\"}");
+    later.answer(backend.files.export_identity(to, clear), R"({"id":")" + backend.identity + "\"}");
   });
   return {};
 }
@@ -37,7 +37,7 @@ Result<void> identity_import(Request& request, const IdentityImportParams& param
   PTWOP_CHECK(check_path(params.from));
   request.backend.work(
       [&backend = request.backend, later = request.later(), from = std::string(params.from)] {
-        backend.import_identity(
+        backend.files.import_identity(
             from, later.done<Imported>([](json::Writer& w, const Imported& imported) {
               w.key("id").string(imported.id).key("stopping").boolean(imported.stopping);
               w.key("passphrase").boolean(imported.passphrase);
@@ -52,7 +52,7 @@ Result<void> identity_rotate(Request& request, const IdentityRotateParams& param
   const CatchUp catch_up{me, params.now, params.only_if_safe};
   const Later later = request.later();
   const auto rotate = [&backend, later](const std::string& warning) {
-    const auto next = backend.rotate_identity();
+    const auto next = backend.files.rotate_identity();
     later.done<std::string>([warning](json::Writer& w, const std::string& id) {
       w.key("id").string(id).key("stopping").boolean(true);
       if (!warning.empty()) w.key("warning").string(warning);

@@ -7,6 +7,8 @@
 
 #include "base/files.h"
 #include "base/json.h"
+#include "base/json_lazy.h"
+#include "base/json_text.h"
 #include "engine/engine.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/partition.h"
@@ -255,7 +257,7 @@ class DatabaseImport {
     PTWOP_CHECK(sql::run_query(pages, "select 1 from sqlite_schema limit 1", nullptr,
                                {1, 1000, backend_.clock->mono_ms() + kStepMs, backend_.ending},
                                *backend_.clock, out));
-    return out.find("[[1]]") != std::string::npos;
+    return json::count(json::outline(json::member_text(out, "rows"))) > 0;
   }
 
   /// Checks, before the file is read, that the target has no tables (unless it is to be

@@ -14,7 +14,7 @@ std::string info_head(const Backend& backend, ClientRole role) {
   w.object().key("version").string(PTWOP_VERSION).key("identity");
   w.string_or_null(backend.identity).key("uptime_s").number(uptime_ms / 1000);
   w.key("role").string(role_name(role));
-  const KuboSnapshot& kubo = backend.kubo;
+  const KuboSnapshot kubo = backend.kubo();
   w.key("kubo")
       .object()
       .key("state")
@@ -31,10 +31,9 @@ std::string info_head(const Backend& backend, ClientRole role) {
     w.boolean(*kubo.streams);
   else
     w.null();
-  if (const uint64_t relayed = backend.relayed_channels())
-    w.key("relayed_channels").number(relayed);
+  if (kubo.relayed_channels > 0) w.key("relayed_channels").number(kubo.relayed_channels);
   w.key("refuses_messages").boolean(kubo.connected && kubo.refuses_messages).key("trouble");
-  w.string_or_null(backend.kubo_trouble()).end_object();
+  w.string_or_null(kubo.trouble).end_object();
   w.key("work");
   if (const char* method = backend.progress->method)
     w.object()
@@ -78,13 +77,7 @@ void refused_group(json::Writer& w, const Stats& rpc, uint64_t kubo,
   w.end_object();
 }
 
-/// What was counted outside of the engine.
-struct Outside {
-  uint64_t kubo_refused = 0, messages_dropped = 0, streams_open = 0;
-  std::map<std::string, uint64_t> streams_refused;
-};
-
-std::string render_stats(const Stats& rpc, const Outside& outside,
+std::string render_stats(const Stats& rpc, const KuboSnapshot& kubo,
                          const engine::EngineStats& engine) {
   std::string out;
   json::Writer w(out);
@@ -93,18 +86,18 @@ std::string render_stats(const Stats& rpc, const Outside& outside,
         {{"total", rpc.requests}, {"notifications", rpc.notifications}, {"batches", rpc.batches}});
   group(w, "writes",
         {{"operations", engine.writes}, {"nodes", engine.nodes_written}, {"turns", engine.turns}});
-  refused_group(w, rpc, outside.kubo_refused, engine);
+  refused_group(w, rpc, kubo.bad_answers, engine);
   group(w, "messages",
         {{"sent", engine.messages_sent},
          {"received", engine.messages_received},
          {"nodes", engine.nodes_received},
-         {"dropped", outside.messages_dropped}});
+         {"dropped", kubo.messages_dropped}});
   group(w, "blocks", {{"put", engine.blocks_put}, {"fetched", engine.blocks_fetched}});
   group(w, "bytes", {{"sent", engine.bytes_sent}, {"received", engine.bytes_received}});
   uint64_t refused = 0;
-  for (const auto& [kind, count] : outside.streams_refused) refused += count;
+  for (const auto& [kind, count] : kubo.streams_refused) refused += count;
   group(w, "streams",
-        {{"open", outside.streams_open},
+        {{"open", kubo.streams_open},
          {"refused", refused},
          {"messages_sent", engine.stream_messages_sent},
          {"messages_received", engine.stream_messages_received},
@@ -156,17 +149,10 @@ Result<void> system_ready(Request& request, const SystemReadyParams&) {
 }
 
 Result<void> system_stats(Request& request, const SystemStatsParams&) {
-  const auto count = [](const std::function<uint64_t()>& of) { return of ? of() : 0; };
-  const Backend& backend = request.backend;
-  Outside outside{count(backend.kubo_refused),
-                  count(backend.messages_dropped),
-                  count(backend.streams_open),
-                  {}};
-  if (backend.streams_refused) outside.streams_refused = backend.streams_refused();
-  request.backend.submit(
-      [later = request.later(), rpc = request.stats, outside](engine::Engine& engine) {
-        later.result(render_stats(rpc, outside, engine.stats()));
-      });
+  request.backend.submit([later = request.later(), rpc = request.stats,
+                          kubo = request.backend.kubo()](engine::Engine& engine) {
+    later.result(render_stats(rpc, kubo, engine.stats()));
+  });
   return {};
 }
 

@@ -1,5 +1,7 @@
 #include "sql/common/database_writer.h"
 
+#include <cassert>
+
 namespace ptwop::sqldb {
 
 Error no_tx() {
@@ -14,6 +16,94 @@ Error no_tx() {
 Error as_expired(const Error& error) {
   if (error.code != Code::timed_out) return error;
   return {Code::timed_out, no_tx().message, error.data + R"(,"expired":true)"};
+}
+
+void DatabaseWriter::add(SqlTask task) {
+  const std::scoped_lock lock(mutex_);
+  on_added(task);
+  if (is_open(task.tx) && task.kind != SqlTask::Kind::recall)
+    tx_->queued.push_back(std::move(task));
+  else
+    enqueue(std::move(task));
+  start();
+}
+
+/// A commit of a transaction that is no longer open becomes a lookup of its outcome.
+void DatabaseWriter::enqueue(SqlTask task) {
+  if (task.kind == SqlTask::Kind::commit) task.kind = SqlTask::Kind::recall;
+  if (task.kind == SqlTask::Kind::recall) return recalls_.push_back(std::move(task));
+  if (!task.tx.empty() && task.kind != SqlTask::Kind::begin) return task.done(no_tx());
+  waiting_.push_back(std::move(task));
+}
+
+void DatabaseWriter::close() {
+  assert(tx_);
+  std::deque<SqlTask> late = std::move(tx_->queued);
+  tx_.reset();
+  for (SqlTask& task : late) enqueue(std::move(task));
+}
+
+bool DatabaseWriter::is_using(const std::string& tx) {
+  const std::scoped_lock lock(mutex_);
+  return is_open(tx) || runs_task_of(tx) || std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
+}
+
+std::optional<LockHolder> DatabaseWriter::lock_holder() {
+  const std::scoped_lock lock(mutex_);
+  return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), is_running()) : holder_elsewhere();
+}
+
+std::optional<SqlTask> DatabaseWriter::end_transaction() {
+  const std::scoped_lock lock(mutex_);
+  if (!tx_) return std::nullopt;
+  tx_->is_ended = true;
+  return tx_->begun_by;
+}
+
+std::function<void()> DatabaseWriter::keep_alive_of(const std::string& tx) {
+  return [writer = weak_from_this(), tx] {
+    const auto self = writer.lock();
+    if (!self) return;
+    const std::scoped_lock lock(self->mutex_);
+    if (self->is_open(tx)) self->tx_->keep_alive(self->ports_.clock.mono_ms());
+  };
+}
+
+bool DatabaseWriter::others_wait() const {
+  return !std::ranges::all_of(waiting_, &SqlTask::background);
+}
+
+bool DatabaseWriter::tx_expired() const {
+  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), is_running(), others_wait());
+}
+
+void DatabaseWriter::arm_timer() {
+  if (!std::exchange(timer_set_, true))
+    ports_.after(kPollMs, [self = shared_from_this()] { self->check_timeouts(); });
+}
+
+bool DatabaseWriter::fail_if_late(const SqlTask& task) const {
+  if (task.wait_left_ms(ports_.clock.mono_ms()) > 0) return false;
+  task.done(timeout_error(task));
+  return true;
+}
+
+/// Fails the late tasks, and rolls back an expired transaction, whose client may have gone.
+void DatabaseWriter::check_timeouts() {
+  const std::scoped_lock lock(mutex_);
+  timer_set_ = false;
+  if (tx_) tx_->has_blocked |= others_wait();
+  const auto is_late = std::bind_front(&DatabaseWriter::fail_if_late, this);
+  std::erase_if(waiting_, is_late);
+  on_timer();
+  std::erase_if(recalls_, is_late);
+  if (!is_running() && tx_expired()) {
+    SqlTask end = tx_->begun_by;
+    end.kind = SqlTask::Kind::rollback;
+    end.done = [](const Result<std::string>&) {};
+    tx_->queued.push_front(std::move(end));
+  }
+  start();
 }
 
 }  // namespace ptwop::sqldb

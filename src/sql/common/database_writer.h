@@ -1,5 +1,8 @@
-// What Databases needs of the object that runs the transactions of one database.
+// The queue of one database's transactions, with their timeouts. A subclass runs the tasks.
 #pragma once
+#include <mutex>
+#include <vector>
+
 #include "sql/common/open_transaction.h"
 
 namespace ptwop::sqldb {
@@ -10,21 +13,64 @@ Error no_tx();
 Error as_expired(const Error& error);
 
 /// Thread-safe. Runs one task at a time, on the threads of SqlPorts::run.
-class DatabaseWriter {
+class DatabaseWriter : public std::enable_shared_from_this<DatabaseWriter> {
  public:
   virtual ~DatabaseWriter() = default;
-  virtual void add(SqlTask task) = 0;
+
+  void add(SqlTask task);
+  /// Whether the interactive transaction is open, waiting or being committed.
+  bool is_using(const std::string& tx);
+  std::optional<LockHolder> lock_holder();
+  /// Rolls the open transaction back soon. Returns the task that began it, or nothing if none is open.
+  std::optional<SqlTask> end_transaction();
+
   /// Whether the writer may be destroyed once nothing refers to it.
   virtual bool idle() { return true; }
-  /// Whether the interactive transaction is open or waiting.
-  virtual bool is_using(const std::string& tx) = 0;
-  virtual std::optional<LockHolder> lock_holder() = 0;
-  /// Rolls the open transaction back soon. Returns the task that began it, or nothing if none is
-  /// open.
-  virtual std::optional<SqlTask> end_transaction() = 0;
   virtual std::string migration_error() { return {}; }
   /// See Databases::release_snapshots().
   virtual void release_snapshots() = 0;
+
+ protected:
+  static constexpr uint64_t kPollMs = 50;  ///< The interval at which timeouts are checked.
+
+  explicit DatabaseWriter(const SqlPorts& ports) : ports_(ports) {}
+
+  /// Returns a function that records activity of the transaction, such as reading a cursor.
+  std::function<void()> keep_alive_of(const std::string& tx);
+
+  // The caller of all others must hold `mutex_`.
+  /// Starts the tasks that can run.
+  virtual void start() = 0;
+  virtual bool is_running() const = 0;
+  /// Whether a task of `tx` has left the queues, and is not finished.
+  virtual bool runs_task_of(const std::string& /*tx*/) const { return false; }
+  virtual Error timeout_error(const SqlTask& task) const = 0;
+  virtual void on_added(SqlTask& /*task*/) {}
+  /// Called every kPollMs while the timer is armed.
+  virtual void on_timer() {}
+  /// Whether another writer waits for the open transaction.
+  virtual bool others_wait() const;
+  virtual std::optional<LockHolder> holder_elsewhere() const { return std::nullopt; }
+
+  bool is_open(const std::string& tx) const { return tx_ && tx_->begun_by.tx == tx; }
+  bool tx_expired() const;
+  /// Ends the interactive transaction. Its remaining tasks fail, or look up its outcome.
+  void close();
+  void arm_timer();
+  /// Fails the task, and returns true, if it may wait no longer.
+  bool fail_if_late(const SqlTask& task) const;
+
+  const SqlPorts& ports_;
+  std::mutex mutex_;
+  std::deque<SqlTask> waiting_;
+  std::vector<SqlTask> recalls_;
+  std::optional<OpenTransaction> tx_;
+
+ private:
+  void enqueue(SqlTask task);
+  void check_timeouts();
+
+  bool timer_set_ = false;
 };
 
 }  // namespace ptwop::sqldb

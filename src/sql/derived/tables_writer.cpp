@@ -11,8 +11,6 @@
 namespace ptwop::sqldb {
 namespace {
 
-constexpr uint64_t kTimeoutPollMs = 50;
-
 /// `response` is a JSON object without its last member and its closing brace.
 std::string with_token(std::string_view response, const std::string& at) {
   return fmt::format(R"({}"at":"{}"}})", response, at);
@@ -49,19 +47,10 @@ Result<std::string> replay(const SqlTask& task, const engine::Written& earlier) 
 
 TablesWriter::TablesWriter(const SqlPorts& ports, Cursors& cursors,
                            std::shared_ptr<Deriver> deriver)
-    : ports_(ports),
+    : DatabaseWriter(ports),
       cursors_(cursors),
       deriver_(std::move(deriver)),
       transaction_(ports.clock, ports.entropy, transaction_capacity(ports, 0)) {}
-
-void TablesWriter::add(SqlTask task) {
-  const std::scoped_lock lock(mutex_);
-  if (is_open(task.tx) && task.kind != SqlTask::Kind::recall)
-    tx_->queued.push_back(std::move(task));
-  else
-    enqueue(std::move(task));
-  start();
-}
 
 void TablesWriter::release_snapshots() {
   const std::scoped_lock lock(mutex_);
@@ -69,37 +58,10 @@ void TablesWriter::release_snapshots() {
   view_.reset();
 }
 
-bool TablesWriter::is_using(const std::string& tx) {
-  const std::scoped_lock lock(mutex_);
-  return is_open(tx) || (task_ && task_->tx == tx) ||
-         std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
-}
-
-std::optional<LockHolder> TablesWriter::lock_holder() {
-  const std::scoped_lock lock(mutex_);
-  return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), task_.has_value()) : std::nullopt;
-}
-
-std::optional<SqlTask> TablesWriter::end_transaction() {
-  const std::scoped_lock lock(mutex_);
-  if (!tx_) return std::nullopt;
-  tx_->is_ended = true;
-  return tx_->begun_by;
-}
-
-/// See Writer::enqueue(). The caller must hold `mutex_`.
-void TablesWriter::enqueue(SqlTask task) {
-  if (task.kind == SqlTask::Kind::commit || task.kind == SqlTask::Kind::recall)
-    return recalls_.push_back(std::move(task));
-  if (!task.tx.empty() && task.kind != SqlTask::Kind::begin) return task.done(no_tx());
-  waiting_.push_back(std::move(task));
-}
-
-/// Starts the tasks that can run. The caller must hold `mutex_`.
 void TablesWriter::start() {
-  const auto self = shared_from_this();
+  const auto self = shared();
   std::erase_if(recalls_, [&](const SqlTask& task) {
-    if (is_open(task.tx) || (task_ && task_->tx == task.tx)) return false;
+    if (is_open(task.tx) || runs_task_of(task.tx)) return false;
     ports_.run([self, task] { self->recall(task); });
     return true;
   });
@@ -109,39 +71,15 @@ void TablesWriter::start() {
     if (tx_) tx_->client_closed = task_->client_closed;
     ports_.run([self, in_tx = tx_.has_value()] { in_tx ? self->run_in_tx() : self->catch_up(); });
   }
-  if ((tx_ || !waiting_.empty()) && !std::exchange(timer_set_, true))
-    ports_.after(kTimeoutPollMs, [self] { self->check_timeouts(); });
+  if (tx_ || !waiting_.empty()) arm_timer();
 }
 
-/// Fails the queued tasks whose deadline has passed, and rolls back an expired transaction.
-void TablesWriter::check_timeouts() {
-  const std::scoped_lock lock(mutex_);
-  timer_set_ = false;
-  if (tx_) tx_->has_blocked |= !waiting_.empty();
-  const auto is_late = [this](const SqlTask& task) {
-    if (task.wait_left_ms(ports_.clock.mono_ms()) > 0) return false;
-    task.done(
-        Error{Code::timed_out,
-              fmt::format(
-                  "The write lock is held by another client of this daemon{}. Nothing was written.",
+Error TablesWriter::timeout_error(const SqlTask&) const {
+  return {
+      Code::timed_out,
+      fmt::format("The write lock is held by another client of this daemon{}. Nothing was written.",
                   tx_ ? " (" + tx_->begun_by.client + ')' : ""),
-              std::string(kLockedData)});
-    return true;
-  };
-  std::erase_if(waiting_, is_late);
-  std::erase_if(recalls_, is_late);
-  if (!task_ && tx_expired()) {
-    SqlTask end = tx_->begun_by;
-    end.kind = SqlTask::Kind::rollback;
-    end.done = [](const Result<std::string>&) {};
-    tx_->queued.push_front(std::move(end));
-  }
-  start();
-}
-
-/// The caller must hold `mutex_`.
-bool TablesWriter::tx_expired() const {
-  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), task_.has_value(), !waiting_.empty());
+      std::string(kLockedData)};
 }
 
 void TablesWriter::recall(const SqlTask& task) {
@@ -154,11 +92,7 @@ void TablesWriter::finish(const Result<std::string>& response) {
   std::unique_lock lock(mutex_);
   const SqlTask task = *std::exchange(task_, std::nullopt);
   if (tx_) tx_->keep_alive(ports_.clock.mono_ms());
-  if (tx_ && !transaction_.connection().in_transaction()) {
-    std::deque<SqlTask> late = std::move(tx_->queued);
-    tx_.reset();
-    for (SqlTask& one : late) enqueue(std::move(one));
-  }
+  if (tx_ && !transaction_.connection().in_transaction()) close();
   if (!tx_) view_.reset();
   start();
   lock.unlock();
@@ -174,7 +108,7 @@ void TablesWriter::catch_up() {
                         "its rows. Nothing was written.",
                         std::string(kLockedData)});
   if (const SharedView view = deriver_->current()) return begin(view);
-  deriver_->catch_up(task_->until_ms, [self = shared_from_this()](const Result<SharedView>& view) {
+  deriver_->catch_up(task_->until_ms, [self = shared()](const Result<SharedView>& view) {
     self->ports_.run([self, view] { view ? self->begin(*view) : self->finish(view.error()); });
   });
 }
@@ -213,15 +147,9 @@ void TablesWriter::run_in_tx() {
   };
   SqlTask task = *task_;
   task.abandoned = [&] { return is_expired() || task_->abandoned(); };
-  const auto keep_alive = [writer = weak_from_this(), tx = task.tx] {
-    const auto self = writer.lock();
-    if (!self) return;
-    const std::scoped_lock lock(self->mutex_);
-    if (self->is_open(tx)) self->tx_->keep_alive(self->ports_.clock.mono_ms());
-  };
   const auto response = run_interactive(task, transaction_.connection(),
                                         std::bind_front(&tables::Transaction::run, &transaction_),
-                                        cursors_, ports_.temp_folder, keep_alive);
+                                        cursors_, ports_.temp_folder, keep_alive_of(task.tx));
   finish(is_expired() && !response ? as_expired(response.error()) : response);
 }
 
@@ -245,7 +173,7 @@ void TablesWriter::submit(engine::RowCommit commit, Result<std::string> response
   } else {
     return finish(response);
   }
-  const auto self = shared_from_this();
+  const auto self = shared();
   const auto respond = [self, response](const Result<std::string>& at) {
     if (!at && at.error().code == Code::other_version) {
       if (self->task_->tx.empty()) return self->ports_.run([self] { self->catch_up(); });

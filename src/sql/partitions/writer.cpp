@@ -12,7 +12,6 @@
 namespace ptwop::sqldb {
 namespace {
 
-constexpr uint64_t kPollMs = 50;  ///< The interval at which timeouts are checked.
 /// A migration may run this long, or until the deadline of the task that triggered it.
 constexpr uint64_t kMigrateMs = 60'000;
 constexpr uint64_t kLockBarrierMs = 1'000;
@@ -24,7 +23,7 @@ constexpr int kTasksPerRun = 16;
 }  // namespace
 
 Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
-    : ports_(ports),
+    : DatabaseWriter(ports),
       forwarding_(forwarding),
       cursors_(cursors),
       write_lock_(std::make_shared<WriteLock>(ports)) {
@@ -35,15 +34,6 @@ void Writer::release_snapshots() {
   connection_.rollback();
   pages_->end();
   if (const auto staging = staging_.lock()) staging->release_pages();
-}
-
-/// Queues a task that is not part of the open transaction. A commit of a transaction that is no
-/// longer open becomes a lookup of its outcome. The caller must hold `mutex_`.
-void Writer::enqueue(SqlTask task) {
-  if (task.kind == SqlTask::Kind::commit) task.kind = SqlTask::Kind::recall;
-  if (task.kind == SqlTask::Kind::recall) return recalls_.push_back(std::move(task));
-  if (!task.tx.empty() && task.kind != SqlTask::Kind::begin) return task.done(no_tx());
-  waiting_.push_back(std::move(task));
 }
 
 /// The caller must hold `mutex_`.
@@ -69,7 +59,7 @@ void Writer::update_lease() {
   if (!next || !lease_.is_waiting()) {
     lease_.release();
     if (!next || !next->needs_lease()) return;
-    lease_.request(*next, [writer = weak_from_this()](uint64_t number, const auto& status) {
+    lease_.request(*next, [writer = std::weak_ptr(shared())](uint64_t number, const auto& status) {
       const auto self = writer.lock();
       if (!self) return;
       const std::scoped_lock lock(self->mutex_);
@@ -94,13 +84,13 @@ bool Writer::must_drain() const {
 
 /// Schedules run() if a task can start and run() is not active. The caller must hold `mutex_`.
 void Writer::start() {
-  arm_timer();
+  if (tx_ || next_task() || !recalls_.empty() || contention_.reserved()) arm_timer();
   start_recalls();
   update_lease();
   const bool idle = tx_ ? tx_->queued.empty() : must_drain() || (!conflicted_ && waiting_.empty());
   if (running_ || idle) return;
   running_ = true;
-  ports_.run([self = shared_from_this()] { self->run(); });
+  ports_.run([self = shared()] { self->run(); });
 }
 
 void Writer::run() {
@@ -211,7 +201,7 @@ void Writer::pause(SqlTask task) {
   const std::scoped_lock lock(mutex_);
   paused_ = true;
   waiting_.push_front(std::move(task));
-  ports_.submit([self = shared_from_this(), group](engine::Engine& engine) {
+  ports_.submit([self = shared(), group](engine::Engine& engine) {
     engine.read_barrier(group, kLockBarrierMs, [self](const Result<std::string>& at) {
       self->ports_.after(kPollMs, [self, at] { self->resume(at); });
     });
@@ -286,40 +276,11 @@ Result<bool> Writer::migrate(SqlTask& task) {
   return true;
 }
 
-/// Starts the timer for check_timeouts() if anything can expire. The caller must hold `mutex_`.
-void Writer::arm_timer() {
-  if (timer_set_ ||
-      (!tx_ && waiting_.empty() && recalls_.empty() && retries_.empty() && !contention_.reserved()))
-    return;
-  timer_set_ = true;
-  ports_.after(kPollMs, [self = shared_from_this()] { self->check_timeouts(); });
-}
-
-/// Fails the queued tasks whose deadline has passed, and rolls back an expired interactive
-/// transaction, whose client may have gone.
-void Writer::check_timeouts() {
-  const std::scoped_lock lock(mutex_);
-  timer_set_ = false;
-  if (tx_) tx_->has_blocked |= others_wait();
+void Writer::on_timer() {
   lease_.note_holder();
-  const uint64_t now = ports_.clock.mono_ms();
-  const auto late = [&](const SqlTask& task) {
-    if (task.wait_left_ms(now) > 0) return false;
-    task.done(timeout_error(task));
-    return true;
-  };
-  std::erase_if(waiting_, late);
-  std::erase_if(retries_, late);
-  std::erase_if(recalls_, late);
+  std::erase_if(retries_, [this](const SqlTask& task) { return fail_if_late(task); });
   yield_lease_if_due();
   contention_.expire_reservation();
-  if (!running_ && tx_expired()) {
-    SqlTask end = tx_->begun_by;
-    end.kind = SqlTask::Kind::rollback;
-    end.done = [](const Result<std::string>&) {};
-    tx_->queued.push_front(std::move(end));
-  }
-  start();
 }
 
 /// The caller must hold `mutex_`.

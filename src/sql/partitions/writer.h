@@ -3,7 +3,6 @@
 // daemon precedes it in the Raft log; in that case it runs again. Later transactions do not wait
 // for the outcome, but run on top of the pending changes.
 #pragma once
-#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -11,7 +10,6 @@
 #include <vector>
 
 #include "sql/common/database_writer.h"
-#include "sql/common/open_transaction.h"
 #include "sql/common/pages.h"
 #include "sql/partitions/contention.h"
 #include "sql/partitions/lease.h"
@@ -28,7 +26,7 @@ Error lost_conflict();
 /// between them. Such a step keeps the first half of its base's ID.
 bool same_content(BytesView id, BytesView other);
 
-class Writer final : public DatabaseWriter, public std::enable_shared_from_this<Writer> {
+class Writer final : public DatabaseWriter {
  public:
   Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors);
 
@@ -37,28 +35,12 @@ class Writer final : public DatabaseWriter, public std::enable_shared_from_this<
     const std::scoped_lock lock(mutex_);
     return unknown_.expire(ports_.clock.mono_ms());
   }
-  bool is_using(const std::string& tx) override {
-    const std::scoped_lock lock(mutex_);
-    return is_open(tx) || std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
-  }
   std::string migration_error() override {
     const std::scoped_lock lock(mutex_);
     return migration_error_;
   }
 
-  std::optional<LockHolder> lock_holder() override;
-  std::optional<SqlTask> end_transaction() override;
   void release_snapshots() override;
-
-  void add(SqlTask task) override {
-    const std::scoped_lock lock(mutex_);
-    if (task.kind == SqlTask::Kind::begin) task.claim = contention_.reserved();
-    if (is_open(task.tx) && task.kind != SqlTask::Kind::recall)
-      tx_->queued.push_back(std::move(task));
-    else
-      enqueue(std::move(task));
-    start();
-  }
 
  private:
   /// A transaction that was proposed to the Raft group and awaits its outcome.
@@ -77,13 +59,22 @@ class Writer final : public DatabaseWriter, public std::enable_shared_from_this<
     Bytes other_fingerprint = {};
   };
 
-  void enqueue(SqlTask task);
+  std::shared_ptr<Writer> shared() { return std::static_pointer_cast<Writer>(shared_from_this()); }
+  void start() override;
+  bool is_running() const override { return running_; }
+  Error timeout_error(const SqlTask& task) const override;
+  void on_added(SqlTask& task) override {
+    if (task.kind == SqlTask::Kind::begin) task.claim = contention_.reserved();
+  }
+  void on_timer() override;
+  bool others_wait() const override;
+  std::optional<LockHolder> holder_elsewhere() const override { return lease_.other_holder(); }
+
   const SqlTask* next_task() const;
   bool must_drain() const;
   void update_lease();
   bool wait_for_lease(SqlTask& task);
   void retry(SqlTask task);
-  void start();
   void run();
   bool begin(SqlTask& task, uint64_t applied);
   Result<bool> may_start(const SqlTask& task) const;
@@ -97,15 +88,7 @@ class Writer final : public DatabaseWriter, public std::enable_shared_from_this<
   void open(SqlTask task);
   void run_in_tx(SqlTask task);
   void exec_in_tx(SqlTask task);
-  void keep_alive(const std::string& tx);
-  bool is_open(const std::string& tx) const { return tx_ && tx_->begun_by.tx == tx; }
-  bool others_wait() const;
-  bool tx_expired() const;
-  void close();
-  void arm_timer();
-  void check_timeouts();
   void yield_lease_if_due();
-  Error timeout_error(const SqlTask& task) const;
   Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
   void propose(Proposal proposal, const sql::Changes& changes) {
     propose(std::move(proposal), changes, pages_->schema());
@@ -126,15 +109,10 @@ class Writer final : public DatabaseWriter, public std::enable_shared_from_this<
   bool forward_if_contended(SqlTask& task);
   void on_forwarded(SqlTask task, std::optional<Result<std::string>> response);
 
-  const SqlPorts& ports_;
   Forwarding& forwarding_;
   Cursors& cursors_;
   const std::shared_ptr<WriteLock> write_lock_;
-  std::mutex mutex_;
-  std::deque<SqlTask> waiting_;
-  std::optional<OpenTransaction> tx_;
   std::string last_tx_;  ///< The only interactive transaction that may be open or in flight.
-  std::vector<SqlTask> recalls_;
   UnknownOutcomes unknown_;
   Contention contention_{ports_.clock, *write_lock_};
   Lease lease_{ports_};
@@ -145,7 +123,7 @@ class Writer final : public DatabaseWriter, public std::enable_shared_from_this<
   std::optional<std::pair<uint64_t, Error>> staging_error_;
   /// Tasks that lost a conflict and must run again, in their original order.
   std::vector<SqlTask> retries_;
-  bool running_ = false, timer_set_ = false;
+  bool running_ = false;
   /// The proposals in flight cannot commit. No task starts until all of them have returned.
   bool conflicted_ = false;
   size_t in_flight_ = 0, in_flight_bytes_ = 0;

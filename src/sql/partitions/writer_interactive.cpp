@@ -53,21 +53,13 @@ void Writer::exec_in_tx(SqlTask task) {
     return tx_expired() || left();
   };
   auto done = run_interactive(task, connection_, nullptr, cursors_, ports_.temp_folder,
-                              [writer = weak_from_this(), tx = task.tx] {
-                                if (const auto self = writer.lock()) self->keep_alive(tx);
-                              });
+                              keep_alive_of(task.tx));
   const std::scoped_lock lock(mutex_);
   tx_->is_bulk |= connection_.is_bulk();
   if (!done && tx_expired()) done = as_expired(done.error());
   tx_->keep_alive(ports_.clock.mono_ms());
   if (!connection_.in_transaction()) close();
   task.done(done);
-}
-
-/// A transaction is not idle while its client reads the rows of a statement.
-void Writer::keep_alive(const std::string& tx) {
-  const std::scoped_lock lock(mutex_);
-  if (is_open(tx)) tx_->keep_alive(ports_.clock.mono_ms());
 }
 
 void Writer::run_in_tx(SqlTask task) {
@@ -98,35 +90,9 @@ void Writer::run_in_tx(SqlTask task) {
   pages_->end();
 }
 
-/// The caller must hold `mutex_`, and a transaction must be open.
 bool Writer::others_wait() const {
   return (tx_->begun_by.is_immediate && lease_.status().others_wait) ||
-         !std::ranges::all_of(waiting_, &SqlTask::background);
-}
-
-/// The caller must hold `mutex_`.
-bool Writer::tx_expired() const {
-  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), running_, others_wait());
-}
-
-std::optional<LockHolder> Writer::lock_holder() {
-  const std::scoped_lock lock(mutex_);
-  return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), running_) : lease_.other_holder();
-}
-
-std::optional<SqlTask> Writer::end_transaction() {
-  const std::scoped_lock lock(mutex_);
-  if (!tx_) return std::nullopt;
-  tx_->is_ended = true;
-  return tx_->begun_by;
-}
-
-/// Ends the interactive transaction, and passes its remaining tasks to enqueue(). The caller must
-/// hold `mutex_`.
-void Writer::close() {
-  std::deque<SqlTask> late = std::move(tx_->queued);
-  tx_.reset();
-  for (SqlTask& task : late) enqueue(std::move(task));
+         DatabaseWriter::others_wait();
 }
 
 }  // namespace ptwop::sqldb

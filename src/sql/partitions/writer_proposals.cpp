@@ -152,7 +152,7 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
   }
   const auto its = std::make_shared<Proposal>(std::move(proposal));
   submit(its->task, std::move(ops), if_missing(its->task),
-         [self = shared_from_this(), its](const Result<engine::ProposalResult>& result) {
+         [self = shared(), its](const Result<engine::ProposalResult>& result) {
            self->on_outcome(std::move(*its), result);
          });
 }
@@ -180,7 +180,7 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
       std::make_shared<Staging>(ports_, awaited, proposal.task, write.base, std::move(database));
   staging_ = staging;
   write.from = staging->name();
-  const auto self = shared_from_this();
+  const auto self = shared();
   const auto its = std::make_shared<Proposal>(std::move(proposal));
   const auto finisher = [self, its, weak = staging_]() -> OnOutcome {
     return [self, its, copy = weak.lock()](const Result<engine::ProposalResult>& result) {
@@ -210,7 +210,7 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
 void Writer::check(const SqlTask& task, const types::SqlWrite& empty, IfMissing missing,
                    OnOutcome done, std::function<void()> proceed) {
   submit(task, {types::sql_pages_op(empty)}, missing,
-         [self = shared_from_this(), id = empty.id, request = task.request, done = std::move(done),
+         [self = shared(), id = empty.id, request = task.request, done = std::move(done),
           proceed = std::move(proceed)](const Result<engine::ProposalResult>& result) {
            const auto stored = result ? stored_response(result->outcome) : std::nullopt;
            if (!stored || stored->id != id) return done(result);
@@ -281,7 +281,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
       !proposal.other_fingerprint.empty()) {
     const auto again = std::make_shared<Proposal>(std::move(proposal));
     return look_up(again->task, again->task.request, std::exchange(again->other_fingerprint, {}),
-                   [self = shared_from_this(), again](const auto& recorded) {
+                   [self = shared(), again](const auto& recorded) {
                      self->on_outcome(std::move(*again), recorded);
                    });
   }
@@ -348,7 +348,7 @@ bool Writer::forward_if_contended(SqlTask& task) {
     ++in_flight_;
   }
   const auto sent = std::make_shared<SqlTask>(std::move(task));
-  forwarding_.run_on_leader(*sent, [self = shared_from_this(), sent](const auto& response) {
+  forwarding_.run_on_leader(*sent, [self = shared(), sent](const auto& response) {
     self->on_forwarded(std::move(*sent), response);
   });
   return true;
@@ -386,7 +386,7 @@ void Writer::vacuum_after(const SqlTask& task) {
                .done = [](const Result<std::string>&) {},
                .background = true};
   ports_.after(task.claim ? kVacuumPauseMs : 0,
-               [self = shared_from_this(), step = std::move(step)] { self->add(step); });
+               [self = shared(), step = std::move(step)] { self->add(step); });
 }
 
 }  // namespace ptwop::sqldb

@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/json_lazy.h"
+#include "base/json_text.h"
 #include "base/limits.h"
 #include "engine/engine.h"
 #include "ipld/dag_cbor.h"
@@ -104,7 +105,8 @@ std::optional<SqlTask> for_older_holder(SqlTask task, const Result<std::string>&
   const Error& error = response.error();
   if (!std::exchange(task.holder_is_older, true))
     return error.message.starts_with(kUnknownRequest) ? std::optional(task) : std::nullopt;
-  if (error.code != Code::timed_out || error.data.starts_with(kLockedData)) return std::nullopt;
+  const bool was_waiting = json::member_text('{' + error.data + '}', "locked") == "true";
+  if (error.code != Code::timed_out || was_waiting) return std::nullopt;
   task.busy_ms = 0;
   return task;
 }

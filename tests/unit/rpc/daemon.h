@@ -150,16 +150,16 @@ struct Backing {
     backend.directory = &engine.directory();
     backend.store = &store;
     backend.ending = [this] { return ending.load(); };
-    backend.backup = [](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
+    backend.files.backup = [](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
       const std::string& to = wanted.to;
       std::filesystem::create_directory(to);
       return rpc::BackupDone{9, 41822, 9, 41822, true, 1, {}, {}};
     };
-    backend.export_identity = [](const std::string& to, bool) -> Result<void> {
+    backend.files.export_identity = [](const std::string& to, bool) -> Result<void> {
       std::ofstream(to) << "a key";
       return {};
     };
-    backend.import_identity = [this](const std::string& from, auto done) {
+    backend.files.import_identity = [this](const std::string& from, auto done) {
       if (!std::filesystem::exists(from)) return done(fail(Code::not_found, "no such file"));
       done(rpc::Imported{backend.identity, false, false});
     };

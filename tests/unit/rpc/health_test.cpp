@@ -51,7 +51,7 @@ TEST_CASE_FIXTURE(Healthy, "health: a missing Kubo is a problem unless it is dis
   CHECK(found().empty());
   facts.kubo = {};
   CHECK(found() == "kubo/kubo_unreachable pubsub/note streams/note");
-  facts.uses_kubo = false;
+  facts.kubo.is_used = false;
   info.peers.clear();
   CHECK(found() == "kubo/note pubsub/note streams/note clock/note peers/note");
 }
@@ -74,7 +74,7 @@ TEST_CASE_FIXTURE(Healthy, "health: old Kubo versions and relays") {
   CHECK(found() == "kubo/note");
   CHECK(says("CVE-2026-46679"));
   facts.kubo.version = "1.0.0";
-  facts.relayed_channels = 2;
+  facts.kubo.relayed_channels = 2;
   CHECK(found() == "network/relayed");
 }
 

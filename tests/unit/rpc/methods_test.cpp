@@ -319,9 +319,10 @@ TEST_CASE("what was no good as it came from Kubo is counted") {
   Daemon daemon;
   Client client(daemon);
   CHECK(member(client.call("system.stats"), "refused") == "{}");
-  daemon.on_loop([&] { daemon.backend.kubo_refused = [] { return uint64_t{3}; }; });
+  daemon.on_loop([&] { daemon.backend.kubo = [] { return rpc::KuboSnapshot{.bad_answers = 3}; }; });
   CHECK(member(client.call("system.stats"), "refused") == R"({"kubo":3})");
-  daemon.on_loop([&] { daemon.backend.messages_dropped = [] { return uint64_t{7}; }; });
+  daemon.on_loop(
+      [&] { daemon.backend.kubo = [] { return rpc::KuboSnapshot{.messages_dropped = 7}; }; });
   CHECK(member(client.call("system.stats"), "messages").find(R"("dropped":7)") !=
         std::string::npos);
 }

@@ -67,7 +67,7 @@ struct Verified {
   Verified() {
     kubo.tell = daemon.backend.submit;
     daemon.on_loop([this] {
-      daemon.backend.kubo.connected = true;
+      daemon.backend.kubo = [] { return rpc::KuboSnapshot{.connected = true}; };
       daemon.backend.kubo_blocks = &kubo;
     });
     daemon.backend.submit([](engine::Engine& engine) { engine.on_kubo({true, false}); });
@@ -182,7 +182,7 @@ TEST_CASE_FIXTURE(Verified, "without Kubo, or with one that does not answer") {
   CHECK(member(member(silent, "kubo"), "state") == "offline");
   CHECK(member(member(silent, "kubo"), "pinned") == "null");
   CHECK(verify(true) == "error 201");
-  daemon.on_loop([this] { daemon.backend.kubo.connected = false; });
+  daemon.on_loop([this] { daemon.backend.kubo = [] { return rpc::KuboSnapshot(); }; });
   CHECK(member(verify(), "ok") == "true");
   CHECK(verify(true) == "error 201");
   CHECK(client.call("channel.verify", R"({"channel":"none"})") == "error 101");
