@@ -1,5 +1,6 @@
 // How a turn ends.
 #include <algorithm>
+#include <cassert>
 #include <iterator>
 
 #include "base/log.h"
@@ -101,6 +102,7 @@ void Engine::Impl::conclude(const std::set<uint32_t>& applied, bool sync_now) {
     }
     unsynced_ms.reset();
   }
+  assert(!unsynced_ms);  // Nothing is promised before it is durable.
   const std::set<uint32_t> said = std::exchange(unsaid, {});
   for (const uint32_t number : std::exchange(left, {})) in_kubo.release(number);
   answer(nullptr);

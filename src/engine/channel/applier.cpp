@@ -1,6 +1,7 @@
 #include "engine/channel/applier.h"
 
 #include <algorithm>
+#include <cassert>
 #include <set>
 
 #include "access/excerpt.h"
@@ -106,6 +107,7 @@ bool Applier::dependencies_met(const list::Node& node) {
 // Applies the next node of a list. Returns false if its decryption key is missing or the turn
 // failed.
 bool Applier::apply_node(const list::Node& node, ListState& state) {
+  assert(node.number == state.record.applied.number + 1);
   const auto ops = open_ops(node);
   if (!ops) return false;
   if (access::is_again(*ops)) return apply_contested(node, state, *ops) && !turn_.broken;

@@ -2,6 +2,7 @@
 // one log position (again.h), and the state must follow the winner.
 #include "engine/channel/applier.h"
 
+#include <cassert>
 #include "base/mutant.h"
 #include "engine/lists/side_list.h"
 
@@ -103,6 +104,7 @@ bool Applier::apply_contested(const list::Node& node, ListState& state,
 }
 
 void Applier::undo_beyond(const list::ListId& id, ListState& state, uint64_t last) {
+  assert(last >= state.record.compacted.number);
   while (state.record.applied.number > last && !turn_.broken) {
     const uint64_t number = state.record.applied.number;
     const auto node = lists_.node(id, number);

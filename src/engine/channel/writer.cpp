@@ -1,6 +1,7 @@
 #include "engine/channel/writer.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "base/mutant.h"
 #include "engine/channel/batch_state.h"
@@ -210,6 +211,7 @@ void Writer::close_node() {
 // `key`: of its body, where that is encrypted.
 void Writer::finish_node(list::Node& node, const std::vector<Bytes>& ops, bool one_client,
                          const std::optional<access::Secret>& key) {
+  assert(node.list.writer == world_.me.key());
   node.body = access::frame_ops(ops, one_client);
   if (Own& own = own_[node.list.control]; node.id == own.id) {
     for (const Bytes& op : ops) own.bytes += op.size();

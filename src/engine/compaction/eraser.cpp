@@ -190,6 +190,7 @@ Result<bool> Eraser::erase_list(const Job& job) {
   const access::CompactOp& op = job.entry.op;
   ListState* const list = lists_.find(id);
   const bool had_nodes = list && !list->record.is_gone();
+  assert(membership_->compactions().contains(id));
   if (list) {
     PTWOP_TRY(const bool done, erase_unproven(job, *list));
     if (!done) return false;

@@ -1,6 +1,7 @@
 #include "engine/consensus/partitions.h"
 
 #include <algorithm>
+#include <cassert>
 #include <iterator>
 
 #include "access/identity.h"
@@ -107,6 +108,7 @@ void Partitions::end_turn() {
 
 void Partitions::drop(const std::string& name, bool keeps_database) {
   const auto held = held_.find(name);
+  assert(held != held_.end());
   const uint32_t state = held->second.home.state;
   const auto kept = kept_databases(world_.ports.store, core_.number);
   if (!kept) return core_.break_turn(kept.error());

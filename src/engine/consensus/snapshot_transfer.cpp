@@ -1,6 +1,7 @@
 #include "engine/consensus/snapshot_transfer.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "base/limits.h"
 #include "base/log.h"
@@ -91,6 +92,7 @@ void SnapshotTransfer::drop(uint32_t number) {
 }
 
 void SnapshotTransfer::install(uint32_t number) {
+  assert(number != home_.state);
   const auto discards = types::discards_writes(state_now(), ChannelState(turn_.txn, number));
   turn_.txn.erase(Table::meta, marker_key(number));
   const uint32_t replaced = std::exchange(home_.state, number);

@@ -1,6 +1,7 @@
 #include "engine/consensus/write_queue.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 namespace ptwop::engine {
@@ -38,6 +39,8 @@ std::vector<WriteQueue::Reply> WriteQueue::advance(uint64_t now_ms, uint64_t las
   std::erase_if(entries_, is_expired);
   if (empty()) return {};
   Entry& holder = entries_.front();
+  assert(std::none_of(entries_.begin() + 1, entries_.end(),
+                      [](const Entry& one) { return one.is_granted; }));
   if (!std::exchange(holder.is_granted, true)) {
     holder.needs_reply = true;
     index_ = last_index;

@@ -2,12 +2,16 @@
 #include "engine/lists/lists.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "access/body.h"
 
 namespace ptwop::engine {
 
 void Lists::drop_first(ListState& state, const list::Node& node) {
+  assert(&state == find(node.id));
+  assert(node.number == state.record.compacted.number + 1 &&
+         node.number <= state.record.held.number);
   world_.turn.txn.erase(Table::nodes, node_key(channel_, node.id, node.number));
   state.record.compacted = node.position();
   if (state.record.applied.number < node.number) state.record.applied = node.position();
@@ -18,6 +22,8 @@ void Lists::drop_first(ListState& state, const list::Node& node) {
 
 void Lists::drop_from(ListState& state, const list::Node& node, uint64_t time) {
   ListRecord& record = state.record;
+  assert(&state == find(node.id));
+  assert(node.number > record.compacted.number && node.number <= record.held.number);
   for (uint64_t number = node.number; number <= record.held.number; ++number)
     world_.turn.txn.erase(Table::nodes, node_key(channel_, node.id, number));
   record.held = {node.number - 1, node.prev ? node.prev.tag() : 0};
@@ -43,6 +49,7 @@ void Lists::take_compacted(const access::CompactOp& op, const access::Membership
   ListState& state = find(id) ? lists_[id] : begin(id, op.list, op.grant, membership);
   ListRecord& record = state.record;
   const bool has_tail = record.held.number > op.number;
+  assert(record.compacted.number <= op.number);
   state.frozen = false;
   record.compacted = op.last();
   if (counts && record.applied.number <= op.number) record.applied = op.last();
@@ -69,6 +76,7 @@ void Lists::take_compacted(const access::CompactOp& op, const access::Membership
 }
 
 void Lists::forget(const list::ListId& id, bool copied) {
+  assert(lists_.contains(id));
   if (copied) {
     uint64_t& number = begun_anew_[id];
     number = std::max(number, lists_.at(id).record.compacted.number);

@@ -1,6 +1,7 @@
 #include "engine/lists/lists.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "base/limits.h"
 #include "base/mutant.h"
@@ -61,6 +62,7 @@ void Lists::hold(ListState& state, Arrived arrived) {
   const list::Node& node = arrived.node;
   world_.turn.txn.put(Table::nodes, node_key(channel_, node.id, node.number),
                       std::move(arrived.block));
+  assert(node.number == state.record.held.number + 1);
   state.record.held = node.position();
   state.record.head = node.cid;
   state.record.time = node.time;
@@ -428,7 +430,10 @@ Result<list::Node> Lists::node(const list::ListId& list, uint64_t number) const 
   if (const auto it = fresh_.find({list, number}); it != fresh_.end()) return it->second;
   PTWOP_TRY(const auto block, world_.turn.txn.get(Table::nodes, node_key(channel_, list, number)));
   if (!block) return fail(Code::corrupt, "an expected node is missing from the store");
-  return list::decode(*block);
+  PTWOP_TRY(list::Node stored, list::decode(*block));
+  if (stored.id != list || stored.number != number)
+    return fail(Code::corrupt, "a node is stored in the place of another");
+  return stored;
 }
 
 Result<std::vector<Bytes>> Lists::range(const sync::Range& range, size_t bytes_max) const {
@@ -453,6 +458,8 @@ Result<std::vector<Bytes>> Lists::range(const sync::Range& range, size_t bytes_m
 }
 
 void Lists::set_applied(ListState& state, const list::ListId& id, list::Position position) {
+  assert(&state == find(id));
+  assert(position.number <= state.record.held.number);
   state.record.applied = position;
   note_changed(id);
   if (position.number >= state.record.countable()) unapplied_.erase(id);

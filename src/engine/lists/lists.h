@@ -49,6 +49,10 @@ class Lists {
   /// Nodes of all lists that are applied; of data where it cannot be read: that may count.
   uint64_t count(bool readable) const;
   ListState* find(const list::ListId& list);
+  const ListState* find(const list::ListId& list) const {
+    const auto found = lists_.find(list);
+    return found == lists_.end() ? nullptr : &found->second;
+  }
   /// True if a node with this number and CID would prove a fork that is not known here.
   bool would_fork(const list::ListId& id, uint64_t number, const ipld::Cid& cid) const;
   const sync::Holdings& holdings() const { return holdings_; }

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "base/answers.h"
+#include "base/json_text.h"
 #include "base/json_value.h"
 #include "sql/databases/databases.h"
 
@@ -59,7 +60,7 @@ class RowImport {
          .done = [answers](const Result<std::string>& answer) { answers->bring(0, answer); }});
     PTWOP_TRY(auto all, answers->wait(backend_.ending));
     PTWOP_TRY(const std::string response, std::move(*all[0]));
-    at_ = response.substr(response.rfind(R"("at":)"));
+    at_ = fmt::format(R"("at":{}}})", json::member_text(response, "at"));
     return {};
   }
 
@@ -150,7 +151,7 @@ class RowImport {
   const std::function<void(uint64_t, uint64_t)> on_progress_;
   std::vector<tables::Definition> tables_;
   uint64_t rows_ = 0, all_rows_ = 0;
-  std::string at_;  ///< The end of the last response: its `at` member and the closing brace.
+  std::string at_;  ///< The last response's `at` member, and a closing brace.
 };
 
 }  // namespace

@@ -21,7 +21,8 @@ class DatabaseWriter : public std::enable_shared_from_this<DatabaseWriter> {
   /// Whether the interactive transaction is open, waiting or being committed.
   bool is_using(const std::string& tx);
   std::optional<LockHolder> lock_holder();
-  /// Rolls the open transaction back soon. Returns the task that began it, or nothing if none is open.
+  /// Rolls the open transaction back soon. Returns the task that began it, or nothing if none is
+  /// open.
   std::optional<SqlTask> end_transaction();
 
   /// Whether the writer may be destroyed once nothing refers to it.
