@@ -17,32 +17,32 @@ struct Member {
   std::string id;
   std::string role;
   uint64_t since_ms = 0;
-  std::string version = {};  ///< Of its daemon; empty if that has not been seen.
+  std::string version = {};  ///< The member's daemon version; empty if unknown.
 };
 
-/// One thing that an admin did.
+/// A grant or revocation by an admin.
 struct MemberEvent {
   uint64_t time_ms = 0;
   std::string by, id;
-  std::string role;  ///< Granted; empty: all that `id` had was revoked.
+  std::string role;  ///< The granted role; empty if all roles of `id` were revoked.
 };
 
 /// A ticket that can be redeemed.
 struct Invitation {
-  std::string id, by;  ///< Whoever is told to revoke `id` ends it.
+  std::string id, by;  ///< Revoking `id` invalidates the ticket.
   std::string role;
   uint64_t expires_ms = 0;
   bool once = false;
 };
 
 struct Settled {
-  std::string at;               ///< token of the node that says so
-  uint64_t from = 0, upto = 0;  ///< The numbers that count now.
+  std::string at;               ///< The position token of the last node that re-appends the branch.
+  uint64_t from = 0, upto = 0;  ///< The range of node numbers that is now valid.
 };
 
 struct JoinOptions {
-  /// Addresses of members' Kubo nodes, valid for `peer_of` (base/multiaddr.h). They may be for a
-  /// channel that is here already.
+  /// Addresses of members' Kubo nodes, valid for `peer_of` (base/multiaddr.h). They may also be
+  /// given for a channel that is already joined.
   std::vector<std::string> via;
   bool carry = true;  ///< See channel/own_lists_only.h.
 };
@@ -50,29 +50,29 @@ struct JoinOptions {
 struct Invited {
   std::string ticket;
   std::string invitation;  ///< The ticket with addresses.
-  std::string id;          ///< The ticket's: it can be revoked.
-  std::string at;          ///< token
+  std::string id;          ///< The ticket's ID, by which it can be revoked.
+  std::string at;          ///< The position token of the invitation.
 };
 
 struct Members {
   std::vector<Member> now;
   std::vector<Invitation> invitations;
-  std::vector<MemberEvent> history;  ///< All that counts, oldest first.
+  std::vector<MemberEvent> history;  ///< All valid grants and revocations, oldest first.
 };
 
-/// How long a channel keeps what was (access::KeepOp). Nothing: as it is; in a new one, for ever.
+/// See access::KeepOp. An unset field keeps its current value; a new channel retains everything.
 struct Retention {
   std::optional<uint64_t> history_ms, keep_ms, tombstone_ms;
 };
 
-/// Members whose daemons may keep what the channel forgets (did:key).
+/// Members (did:key) whose daemons may keep data that retention erases.
 struct UnreadyMembers {
-  std::vector<std::string> older;    ///< Of a version that does not say that it can forget.
-  std::vector<std::string> unheard;  ///< Since this daemon's start.
+  std::vector<std::string> older;    ///< Their version reports no support for compaction.
+  std::vector<std::string> unheard;  ///< They have sent no message since this daemon started.
 };
 
 struct RetentionResult {
-  std::string at;  ///< token
+  std::string at;  ///< The position token of the change.
   UnreadyMembers unready;
 };
 
@@ -92,19 +92,19 @@ struct LateWrites {
 };
 
 struct ListInfo {
-  std::string list;    ///< the list's id, hex
+  std::string list;    ///< The list's ID, in hex.
   std::string writer;  ///< did:key
   bool control = false;
   uint64_t count = 0;
   std::string head;  ///< CID
   std::string cut;   ///< "", "fork" or "revoked"
-  std::string root;  ///< CID of the newest in Kubo, or empty
+  std::string root;  ///< The CID of the list's newest root in Kubo, or empty.
 };
-/// A list that is over, and takes room all the same.
+/// A list that is due for removal, but still takes disk space.
 struct RetainedList {
-  std::string list;    ///< the list's id, hex
+  std::string list;    ///< The list's ID, in hex.
   std::string writer;  ///< did:key
-  uint64_t bytes = 0;  ///< On the disk, about.
+  uint64_t bytes = 0;  ///< Approximate size on disk.
   std::string why;     ///< See retained.h.
 };
 /// A compacted list that never arrived here, and whose copies no member has.
@@ -114,64 +114,64 @@ struct LostList {
 };
 struct PeerInfo {
   std::string id;
-  uint64_t last_seen_ms = 0;  ///< Unix time here
-  int64_t clock_lead_ms = 0;  ///< its clock minus ours, when it last told
-  bool stream = false;        ///< A stream to it is open; else there is pubsub only.
+  uint64_t last_seen_ms = 0;  ///< Unix time, by the local clock.
+  int64_t clock_lead_ms = 0;  ///< The peer's clock minus the local one, at its last report.
+  bool stream = false;        ///< True if a peer stream is open; otherwise only pubsub is used.
 };
 /// A member's key rotation whose role has not moved to the new key yet.
 struct PendingRotation {
   std::string old_id, new_id;  ///< did:key
-  std::string role;            ///< Of the old key.
+  std::string role;            ///< The old key's role.
 };
 struct ChannelInfo {
   ChannelRef channel;
   std::vector<ListInfo> lists;
   std::vector<PeerInfo> peers;
   uint64_t epoch = 0;
-  uint64_t nodes = 0;  ///< Applied, over all lists; of the same moment as `missing`.
+  uint64_t nodes = 0;  ///< Applied nodes in all lists, counted at the same time as `missing`.
   uint64_t missing = 0;
   bool carries = true;
   uint64_t missing_for_ms = 0;  ///< How long a list with missing nodes has made no progress.
-  /// Nodes of data that no other replica has said that it holds, since this daemon's start.
+  /// Data nodes that no other replica has confirmed holding since this daemon started.
   uint64_t only_here = 0;
-  uint64_t ticket_expires_ms = 0;  ///< Of the ticket by which we ask to be let in; 0: none.
-  bool listening = true;           ///< To its topic; else its next turn is awaited.
-  std::string root;                ///< CID, or empty
+  uint64_t ticket_expires_ms = 0;  ///< Expiry of this daemon's unredeemed ticket; 0 if none.
+  bool listening = true;           ///< False while the topic waits for a pubsub subscription.
+  std::string root;                ///< The root CID of this daemon's data list, or empty.
   Retention kept;
-  std::vector<std::string> older;             ///< As in Unready, where the channel forgets.
-  uint64_t state_bytes = 0, nodes_bytes = 0;  ///< On the disk, about.
-  uint64_t kubo_bytes = 0;                    ///< Of the nodes, those that are in Kubo.
-  std::vector<RetainedList> staying;          ///< The largest ones.
+  std::vector<std::string> older;             ///< See UnreadyMembers. Empty without retention.
+  uint64_t state_bytes = 0, nodes_bytes = 0;  ///< Approximate sizes on disk.
+  uint64_t kubo_bytes = 0;                    ///< The size of the nodes that are in Kubo.
+  std::vector<RetainedList> staying;          ///< Only the largest retained lists.
   LateWrites late;
   CutOffReport cut_off;
   std::vector<LostList> lost;
   std::vector<PendingRotation> rotations;  ///< This daemon's own, and on an admin those of others.
   bool only_admin = false;     ///< The channel has other members, and no admin but this daemon.
-  std::string damaged;         ///< What is the matter with its part of the store; empty: nothing.
-  bool not_for_older = false;  ///< An older daemon that joins now lacks some of what is shown.
-  bool outdated = false;  ///< This version is too old for some or all of what is written there.
+  std::string damaged;         ///< Why the channel is quarantined; empty if it is not.
+  bool not_for_older = false;  ///< Some values are in a format that older daemons cannot read.
+  bool outdated = false;       ///< Members write data that this version cannot interpret.
 };
 
 /// All known peers of a channel have been silent for minutes.
 struct Silence {
   uint64_t for_ms = 0;
-  uint64_t asked_for_ms = 0;  ///< Since they were first asked to respond.
+  uint64_t asked_for_ms = 0;  ///< Time since the peers were first asked to respond.
 };
-/// What the health rules need to know of a channel.
+/// The input of the health rules for one channel.
 struct ChannelFacts {
   ChannelInfo info;
   std::vector<Member> members;
   std::optional<Silence> silence;
-  std::map<std::string, std::string> corrupt_databases = {};  ///< These two: see databases.h.
+  std::map<std::string, std::string> corrupt_databases = {};  ///< See databases.h for both maps.
   std::map<uint32_t, std::string> kept_databases = {};
   bool has_discarded_writes = false;  ///< See Engine::discarded_writes.
 };
 
 struct Imported {
-  uint64_t here = 0, refused = 0;  ///< Of the blocks given.
-  uint64_t cut_off = 0;  ///< The same: of another's forked list, on a branch that does not count.
-  uint64_t held = 0;     ///< Nodes of the channel now.
-  bool behind = false;   ///< More of them can be applied than the last turn took.
+  uint64_t here = 0, refused = 0;  ///< Blocks that were already stored, and rejected blocks.
+  uint64_t cut_off = 0;  ///< Imported nodes on an invalid branch of another writer's forked list.
+  uint64_t held = 0;     ///< The number of nodes that the channel now holds.
+  bool behind = false;   ///< The last turn left nodes to process.
 };
 
 struct IndexRequest {
@@ -185,18 +185,18 @@ struct IndexStatus {
 };
 
 class History;
-/// A channel as it is now, for who follows it.
-/// Lists of which nothing is left where they stood, and when that was said (wall).
+/// Lists that compaction has erased entirely, each with the wall-clock time of its compaction.
 using DroppedLists = std::map<list::ListId, uint64_t>;
 
+/// A snapshot of a channel for the change feed.
 struct WatchView {
-  list::ClockMap clock;  ///< What of each list is applied, but for…
+  list::ClockMap clock;  ///< The applied position of each list, except side lists.
   std::shared_ptr<const DroppedLists> gone;
   std::shared_ptr<const History> history;
 };
 
-/// The last word on a write, on the channel's state as this turn's writes so far leave it. Not
-/// asked where that cannot be read.
+/// The final check of a write, which may reject it or change `ops`. `state` includes the turn's
+/// earlier writes. Skipped if this daemon cannot read the channel, unless `ops` is empty.
 using Admit = std::function<Result<void>(const types::StateReader& state, std::vector<Bytes>& ops)>;
 
 }  // namespace ptwop::engine

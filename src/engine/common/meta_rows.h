@@ -15,7 +15,7 @@ enum class Meta : char {
   contacts = 'h',        ///< channel → its members' addresses (channel/contacts.h)
   /// channel → the last stamp that an operation carries (8), and the state's version (1)
   stamps = 's',
-  /// channel → until when (wall, 8) changes may have gone without a trace; History::reset_ms
+  /// channel → History::traceless_ms (wall clock, 8), then History::reset_ms
   traceless = 'e',
   request = 'r',  ///< channel sha256(request)[0:16] → RequestRecord
   pins = 'p',     ///< channel → CIDs of the blocks that may be pinned, newest last
@@ -24,7 +24,7 @@ enum class Meta : char {
   guessed_date = 'G',
   list = 'l',  ///< channel list → ListRecord
   fork = 'f',  ///< channel list → the other node of the lowest known fork
-  /// channel list → up to where a list that began anew had been compacted (8)
+  /// channel list → how far the list had been compacted before it was reset (8)
   restarted_list = 'm',
   /// channel list number(8) time(8) [rank(40)] digest(32) list number(8) → a node that the carrier
   /// named last has re-appended (lists/again.h). Only an excerpt has a rank. The value is its block
@@ -70,8 +70,8 @@ enum class Meta : char {
   next_number = 'n',       ///< → the next number for a channel or a state (4)
   trusted_clock = 'j',     ///< → see turn/trusted_clock.h
   restored = 'v',          ///< → when the store last came from a backup or a repair (wall, 8)
-  peer_address = 'w',      ///< identity → where its Kubo was (talk/lane.cpp)
-  unlinked_block = 'x',    ///< CID → since when nothing links it (blocks/garbage_collector.h)
+  peer_address = 'w',      ///< identity → the last known address of its Kubo (talk/lane.cpp)
+  unlinked_block = 'x',    ///< CID → when it became unreferenced (blocks/garbage_collector.h)
 };
 
 /// The kinds that are erased with their channel: those with one row, and those with many.
