@@ -42,7 +42,7 @@ class DiskMonitor {
 
  private:
   bool is_identity_intact() const;
-  /// Returns true if that is news.
+  /// Records a file's damage, or clears it if `cause` is empty. Returns true if its status changed.
   bool set_damage(const std::string& name, const std::string& cause);
 
   const store::DataFolder& folder_;

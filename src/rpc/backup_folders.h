@@ -15,11 +15,11 @@ struct BackupFolder {
   uint64_t first_ms = 0;  ///< The first attempt.
   uint64_t success_ms = 0, error_ms = 0;
   std::string error;
-  bool has_failed = false;   ///< The last attempt has.
+  bool has_failed = false;   ///< The last attempt failed.
   uint64_t interval_ms = 0;  ///< How often a backup is expected; 0 if none is.
   uint64_t vanished_ms = 0;  ///< When the earlier backup was found gone, unless it is back.
 
-  /// True once a quarter of the interval has passed beyond it, since timers spread their runs.
+  /// True after 1.25 intervals without a successful backup. The margin allows for timer jitter.
   bool is_overdue(uint64_t now_ms) const;
 };
 

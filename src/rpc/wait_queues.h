@@ -58,7 +58,7 @@ class WaitQueues {
   /// Whether a new request may start at once. `crowded`: the daemon is short of memory.
   bool has_place(const Wait& wait, bool crowded) const;
   void park(std::string_view source, uint64_t batch, const Wait& wait);
-  /// Removes a request that has a place now, and that `has_room` accepts.
+  /// Removes a parked request that its queue can run now, and that `has_room` accepts.
   std::optional<Parked> unpark(bool crowded, const std::function<bool(const Parked&)>& has_room);
   void on_started(uint64_t queue, AnswerSize size);
   void on_answer(const Answer& answer);

@@ -31,14 +31,14 @@ bool is_hash(std::string_view text) {
   return text.size() == 64 && text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 
-/// It is shown to people.
+/// Validates the characters too, because the identity is displayed to users.
 bool is_did(std::string_view text) {
   return text.starts_with("did:key:") && text.size() <= 256 &&
          std::all_of(text.begin() + 8, text.end(),
                      [](unsigned char c) { return std::isalnum(c) != 0; });
 }
 
-/// What a backup may hold, and so what a restore may write.
+/// True if a backup may contain a file with this name, and so a restore may write it.
 bool is_name(std::string_view name) {
   if (std::find(kSmallFiles.begin(), kSmallFiles.end(), name) != kSmallFiles.end()) return true;
   if (std::find(kExtraFiles.begin(), kExtraFiles.end(), name) != kExtraFiles.end()) return true;
@@ -51,7 +51,7 @@ bool is_name(std::string_view name) {
          });
 }
 
-/// The part up to the next `end`, which is taken off as well.
+/// Removes the text up to and including the next `end`, and returns it without `end`.
 std::string_view cut(std::string_view& text, char end) {
   const size_t at = std::min(text.find(end), text.size());
   const std::string_view part = text.substr(0, at);

@@ -23,7 +23,7 @@ bool is_content(std::string_view name) {
   return name != "LOCK" && name != kReplaced && !is_system_file(name);
 }
 
-/// All that a restore made in a folder that was empty.
+/// Removes every file that a restore has created in an empty folder.
 void take_back(const DataFolder& folder) {
   std::error_code ignored;
   fs::remove_all(folder.in("rocksdb"), ignored);
@@ -35,8 +35,8 @@ void take_back(const DataFolder& folder) {
     fs::remove(folder.in(name), ignored);
 }
 
-/// Moves all that is in a data folder into `kReplaced`, or back. Without `FORMAT` what an
-/// interruption leaves is not taken for data.
+/// Moves a data folder's content into `kReplaced`, or back. `FORMAT` leaves first and returns last,
+/// so that an interrupted move is not mistaken for a data folder.
 Result<void> move_all(const DataFolder& folder, bool back) {
   const std::string replaced = folder.in(kReplaced);
   const std::string& from = back ? replaced : folder.path();
@@ -58,9 +58,9 @@ Result<void> move_all(const DataFolder& folder, bool back) {
   return {};
 }
 
-/// True: what was there had to make room.
+/// Prepares the folder for a restore. Returns true if it moved unused content into `kReplaced`.
 Result<bool> make_empty(const DataFolder& folder, const IsUnused& is_unused) {
-  if (folder.has(kRestoring)) {  // the last one was interrupted
+  if (folder.has(kRestoring)) {  // The previous restore was interrupted.
     take_back(folder);
     PTWOP_CHECK(folder.remove(kRestoring));
   }
@@ -81,7 +81,7 @@ Result<bool> make_empty(const DataFolder& folder, const IsUnused& is_unused) {
   return true;
 }
 
-/// The folder as a restore that failed found it.
+/// Returns the folder to its state before a failed restore.
 void put_back(const DataFolder& folder, bool replaced) {
   take_back(folder);
   if (!replaced) return;
@@ -89,7 +89,7 @@ void put_back(const DataFolder& folder, bool replaced) {
   if (move_all(folder, true)) fs::remove(folder.in(kReplaced), ignored);
 }
 
-/// Copies one file if it is what its hash says; else says what is wrong with it.
+/// Copies one file and verifies its size and hash. Returns the defect, or "" if it is intact.
 Result<std::string> restore_file(const std::string& from, const BackupFile& file,
                                  const std::string& to) {
   const std::string path = from + "/files/" + file.hash;
@@ -124,7 +124,7 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
   std::vector<std::string> wrong;
   RestoreDone done;
   for (const BackupFile& file : list.files) {
-    // What makes it a data folder comes last.
+    // `FORMAT` marks a valid data folder, so it gets its name last.
     const std::string to = folder.in(file.name == "FORMAT" ? "FORMAT.new" : file.name);
     PTWOP_TRY(const std::string why, restore_file(from, file, to));
     if (!why.empty())

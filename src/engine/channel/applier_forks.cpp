@@ -21,7 +21,7 @@ std::optional<access::CompactOp> find_invalid_compact(const Lists& lists, const 
   return std::nullopt;
 }
 
-/// True if the list was admitted on an admin's word alone, through a `compact` or an adoption.
+/// True if the list is valid only because an admin has named it, in a `compact` or an adoption.
 bool lacks_grant(const access::Membership& membership, const ListRecord& list) {
   list::Node first;  // It has no list ID, so no admin has named it.
   first.list = list.name;
@@ -145,7 +145,7 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
       list == lists_.all().end() && !membership_->compactions().contains(node.id);
   auto all = read_carrier(node, ops, is_cut_off || membership_->settles(node.list.writer, grant));
   // Only the grant shows whether the writer was an admin. If it is cut off, it may never arrive.
-  // The word of the admin that has named the list then stands in for it.
+  // The replica then trusts the admin that has named the list.
   if (!all && grant && lacks_grant(*membership_, list->second.record)) {
     all = read_carrier(node, ops, true);
     if (all &&

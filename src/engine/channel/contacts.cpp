@@ -223,7 +223,7 @@ void Contacts::on_message(const list::PublicKey& from, BytesView message) {
     if (!entry) continue;
     if (!told.confirmed.empty()) confirm_address(entry->confirmed, told.confirmed.front());
     entry->confirmed = joined_addresses(entry->confirmed, told.confirmed, kConfirmedAddressesMax);
-    // A member's word on its own Kubo counts for more than what others remember of it.
+    // A member's report of its own Kubo takes precedence over other members' reports.
     const bool is_senders = &told == &theirs.front();
     if (is_senders || (!entry->has_spoken && !told.contact.addresses.empty() &&
                        (entry->contact.addresses.empty() || told.seen_ms > entry->seen_ms))) {

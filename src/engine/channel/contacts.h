@@ -42,7 +42,7 @@ class Contacts : ChannelPart {
     /// Addresses that an operator gave or that have worked. The peer itself may not know them.
     std::vector<std::string> confirmed;
     // The rest is not stored.
-    std::optional<list::PublicKey> member;  ///< Who was last heard from this Kubo.
+    std::optional<list::PublicKey> member;  ///< The member that last sent from this Kubo.
     bool has_spoken = false;                ///< It has sent its own addresses.
     uint64_t ask_at_ms = 0, ask_pause_ms = 0;
 
@@ -64,7 +64,7 @@ class Contacts : ChannelPart {
   Contact shared_;              ///< This Kubo's contact when a member last responded to it.
   std::set<list::PublicKey> requesters_;
   uint64_t ask_at_ms_ = 0;
-  bool changed_ = true;  ///< The port has not been told of `entries_`.
+  bool changed_ = true;  ///< `entries_` has not been passed to the port yet.
 };
 
 }  // namespace ptwop::engine

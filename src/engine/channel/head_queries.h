@@ -1,6 +1,6 @@
-// Asks members which nodes of a writer they hold now. Their clocks cannot tell that: a clock may
+// Queries which nodes of a writer the members hold now. Version vectors cannot show that: one may
 // have been delayed since before the last write, a digest names no positions, and a member stays
-// silent if another has sent the same clock.
+// silent if another has sent the same vector.
 //
 // Both messages are "H" and then a DAG-CBOR array, sealed to the recipient:
 //   request:  [true, nonce, writer]
@@ -23,8 +23,8 @@ class HeadQueries : ChannelPart {
  public:
   HeadQueries(ChannelCore& core, const Roles& roles) : ChannelPart(core), roles_(roles) {}
 
-  /// The query collects responses for as long as the caller keeps it. The caller must ask for
-  /// clocks, because they trigger the requests and their retries.
+  /// The query collects responses for as long as the caller keeps it. The caller must request
+  /// version vectors, because they trigger the requests and their retries.
   std::shared_ptr<const HeadQuery> begin(const list::PublicKey& writer);
   void on_member_clock();
 

@@ -12,9 +12,9 @@ namespace ptwop::engine {
 struct ErasedWrite {
   uint64_t stamp = 0;  ///< See CrdtType::stamp_of.
   types::OpId id;
-  uint64_t size = 0;  ///< Of the operation. It tells the whole one from a reduced form.
-  /// It counts even if a revocation cuts its node off, because an admin had re-appended it or
-  /// because it stands for older writes too.
+  uint64_t size = 0;  ///< The operation's size, which distinguishes it from a reduced form.
+  /// The write stays valid even if a revocation cuts its node off, because an admin had re-appended
+  /// it or because it stands for older writes too.
   bool certain = false;
   /// The number and stamp of the list's first such write.
   uint64_t first = id.number, first_stamp = stamp;
@@ -37,7 +37,7 @@ class Claims : ChannelPart {
   Result<NodeClaims> valid_of(const list::Node& node);
   Result<void> add(const list::Node& node, const NodeClaims& claims);
   void forget(const list::Node& node, const std::vector<uint32_t>& indices);
-  /// Call after one form of a part was erased. Claims the writes that replace what is gone of it.
+  /// Call after one form of a part was erased. Claims the writes that replace its lost operations.
   Result<void> note_erased(const list::Node& node, const std::vector<Bytes>& ops,
                            bool from_carrier);
   /// For a part whose original is erased, and which nothing has replaced.

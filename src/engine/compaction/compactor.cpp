@@ -14,7 +14,7 @@ namespace {
 
 constexpr uint64_t kRescanMsMin = 30'000;  ///< The wait doubles, up to a quarter of a period.
 constexpr uint64_t kAdminRetryMsMax = 3'600'000;
-constexpr uint64_t kResponseMs = 2'000;  ///< Members have this long to say what they hold.
+constexpr uint64_t kResponseMs = 2'000;  ///< Time for members to report their positions.
 /// A smaller list is not compacted for its space alone, because `compact` takes up to 1 KiB.
 constexpr size_t kListBytesMin = 8 << 10, kSumBytesMin = 2 << 10;
 /// Each side list enlarges later nodes, so a sweep merges small ones if there are more than these.

@@ -26,7 +26,7 @@ class Compactor : ChannelPart {
   uint64_t due_ms() const;  ///< Monotonic time.
   /// True if every list has been swept up to `cutoff_ms`, as far as that is possible here.
   bool has_swept(uint64_t cutoff_ms) const { return swept_ms_ >= cutoff_ms && !eraser_.is_busy(); }
-  /// The largest lists that should be gone and cannot go, and why.
+  /// The largest lists that are due for removal but still stored, with the reasons.
   std::vector<RetainedList> staying() const;
 
  private:

@@ -52,7 +52,7 @@ bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord
     return false;
   const bool receives = membership_->readable() || !membership_->revoked(me);
   if (list.limit < list.compacted.number) return list.limit == 0 || receives;
-  // No admin restates totals on the word of a replica that cannot write, or never applied them.
+  // No admin restates totals on the report of a replica that cannot write, or never applied them.
   if (core_.is_sum())
     return (list.is_gone() ? receives : membership_->readable()) &&
            (list.applied < list.compacted || !membership_->may_write(me));

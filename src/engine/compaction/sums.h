@@ -40,7 +40,7 @@ class ListTotals : ChannelPart {
   types::MemoryRows totals_;
 };
 
-/// What a control node says when it compacts a list of sums.
+/// The content of a control node that compacts a list of sums.
 struct SummedList {
   access::CompactOp compact;
   access::SumsOp sums;

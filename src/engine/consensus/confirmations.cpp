@@ -68,7 +68,7 @@ void Confirmations::on_notice(const list::PublicKey& from, const Notice& notice)
   const list::At at{notice.log, {in.unsigned_integer(), in.unsigned_integer()}};
   if (!in.finish("position")) return world_.refuse("malformed_message");
   if (notice.kind == Notice::Kind::confirm) {
-    if (confirmed_.size() >= kConfirmedMax) confirmed_.clear();  // those who still wait ask again
+    if (confirmed_.size() >= kConfirmedMax) confirmed_.clear();  // Pending waits query again.
     uint64_t& index = confirmed_[{at.list, from}];
     index = std::max(index, at.position.number);
   } else if (queries_.size() < kQueriesMax) {

@@ -172,7 +172,7 @@ uint64_t Recovery::missing_nodes() const {
   return sum;
 }
 
-// A clock with a digest may name no list. The one that follows names those that differ.
+// A version vector with a digest may name no list. The next one names those that differ.
 bool Recovery::may_have_missing_nodes(const sync::Peer& peer) const {
   return peer.clock.empty() || std::ranges::any_of(loss_->missing, [&](const list::At& at) {
            const auto theirs = peer.clock.find(at.list);

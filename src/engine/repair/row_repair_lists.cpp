@@ -176,12 +176,12 @@ Result<ListRecord> RowRepair::keep_chain(const RepairedChannel& channel, const l
     return {};
   };
   PTWOP_CHECK(each_row(store_, Table::nodes, list_prefix(channel.number, id), keep));
-  // The head of what is left is not known. Compaction records the list again.
+  // The head of the remaining nodes is unknown. Compaction records the list again.
   if (list.held == old.compacted && list.held != old.held) return ListRecord{};
   return list;
 }
 
-/// Erases all that follows from applying the lists, and their records.
+/// Erases the lists' records, and all state that was derived from the lists.
 Result<void> RowRepair::erase_derived(uint32_t number, bool with_state) {
   PTWOP_TRY(const auto orphans, Again::orphan_keys(store_, number));
   for (const Bytes& key : orphans) {

@@ -28,7 +28,7 @@ class CutOffNodes : ChannelPart {
   /// Stores a node with its current claims, even if it was closed before.
   Result<void> put(const list::Node& node);
 
-  /// `decided`: this admin has adopted or discarded it, so no further offer counts.
+  /// `decided`: this admin has adopted or discarded the node, so further offers are ignored.
   enum class End : char { valid_again, closed = 'c', decided = 'd' };
   void remove(const list::Node& node, End end);
 

@@ -207,7 +207,7 @@ std::vector<list::PublicKey> Rescue::receivers(const list::PublicKey* writer) co
 void Rescue::offer(Nodes nodes) {
   std::vector<list::PublicKey> members = receivers(only_writer(nodes));
   if (PTWOP_MUTANT(kept_not_offered)) return;
-  // An admin stays silent while other members send the same clock. It responds to an empty offer.
+  // An admin is silent while others send the same version vector, but responds to an empty offer.
   if (members.empty()) {
     nodes.clear();
     for (const access::Member& member : membership_->members())

@@ -46,8 +46,8 @@ class BlockExchange {
   enum class Step : uint8_t { reading, queued, requested };
   struct Job {
     ipld::Cid channel;
-    std::optional<list::PublicKey> source;  ///< Whom to ask if the block is not in our Kubo.
-    std::optional<list::PublicKey> holder;  ///< Whom the source may ask in turn.
+    std::optional<list::PublicKey> source;  ///< The peer to ask if the local Kubo lacks the block.
+    std::optional<list::PublicKey> holder;  ///< The member that `source` may ask in turn.
     Step step = Step::reading;
     uint64_t order = 0;
     bool is_wanted_here = false;

@@ -18,10 +18,10 @@ class DialPlan {
   struct Candidate {
     list::PublicKey key;
     bool is_member = false, is_open = false;
-    /// Raft needs its stream, or there is no other way to hear it.
+    /// Raft needs a stream to this peer, or its messages have no other route.
     bool is_required = false;
     uint64_t seen_ms = 0;
-    const std::set<ipld::Cid>* channels = nullptr;  ///< Empty until it is heard after a start.
+    const std::set<ipld::Cid>* channels = nullptr;  ///< Empty after a start, until it sends.
   };
   /// Returns the peers to dial. Those that have not responded stay in the result, but others are
   /// added in their place.

@@ -14,7 +14,7 @@ void check_backup(const BackupFolder& folder, uint64_t now_ms, const Report& rep
       folder.success_ms ? fmt::format("the last successful one was {} ago",
                                       rough_duration(now_ms - std::min(now_ms, folder.success_ms)))
                         : "none has succeeded";
-  // Somebody has seen the error or the warning of a backup that no timer runs.
+  // The operator has already seen the error or warning of a manual backup.
   const bool is_unattended = folder.interval_ms > 0;
   if (folder.has_failed)
     report.problem(

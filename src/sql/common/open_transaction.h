@@ -9,7 +9,7 @@ namespace ptwop::sqldb {
 /// The time limit of a transaction that changes the schema or much data.
 inline constexpr uint64_t kBulkMs = 600'000;
 
-/// Who keeps the other writers of a database waiting.
+/// The client or daemon that blocks a database's other writers.
 struct LockHolder {
   std::string client;  ///< A client of this daemon (SqlTask::client), or empty.
   std::string member;  ///< Otherwise the did:key of the daemon.

@@ -71,7 +71,7 @@ struct SqlTask {
   bool is_immediate = false;  ///< The transaction holds the Lease from its beginning.
   /// An immediate transaction expires like any other if it is idle while others wait.
   bool yields_when_idle = false;
-  std::string client = {};  ///< For `begin`: who sent it, such as "process 1234".
+  std::string client = {};  ///< For `begin`: the sender, such as "process 1234".
   /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
   engine::ClosedFlag client_closed = nullptr;
   /// Returns true once nobody reads the response. Null unless a client of this daemon sent the

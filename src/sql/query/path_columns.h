@@ -27,7 +27,7 @@ class PathColumns {
   /// Declares the tables again with the paths as columns, and prepares the query. No statement of
   /// the connection may be open.
   Result<sql::Statement> prepare(sqlite3* connection, std::string_view sql);
-  /// Says, once, how prepare() read the names that could be both a log's path and a string.
+  /// Returns, once, how prepare() read the names that could be both a log's path and a string.
   std::string take_warning() { return std::exchange(warning_, {}); }
 
  private:

@@ -31,7 +31,7 @@ struct Definition {
   bool is_keyed_by_rowid = false;    ///< It has an INTEGER PRIMARY KEY.
 
   const std::string& name() const { return text.name; }
-  /// The name that it has while another table has taken its own.
+  /// The table's name while another table has taken its original one.
   std::string displaced_name() const;
   bool is_displaced() const { return lower(name()) == displaced_name(); }
   /// These return SQL: `"a", "b"` for all columns or for the key, and `"a" = ? AND "b" = ?`.

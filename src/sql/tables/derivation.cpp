@@ -119,8 +119,8 @@ class Derivation {
     return text == table.text ? table.sql : join_table(text);
   }
 
-  /// Drops all that the schema lacks or defines differently. A changed table starts empty, because
-  /// values can arrive before their column.
+  /// Drops the objects that the schema lacks or defines differently. A changed table starts empty,
+  /// because values can arrive before their column.
   Result<void> create_tables() {
     std::erase_if(progress_.filling,
                   [this](const auto& item) { return !schema_.tables.contains(item.first); });
