@@ -122,7 +122,7 @@ bool take_abbreviated(BytesView in, bool has_ahead, const engine::WatchView& now
   in.remove_prefix(kDigestBytes);
   std::set<list::ListId> known;
   for (const auto& [id, position] : now.clock) known.insert(id);
-  for (const auto& [id, dropped_ms] : *now.gone) known.insert(id);
+  for (const auto& [id, dropped_ms] : *now.dropped) known.insert(id);
   list::ClockMap found;
   auto next = known.begin();
   for (uint64_t prefix = 0; !in.empty(); ++next) {

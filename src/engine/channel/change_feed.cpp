@@ -60,7 +60,7 @@ Result<Lineage> lineage_of(const FeedCursor& at, const WatchView& now, const typ
     const uint64_t here = found == now.clock.end() ? 0 : found->second.number;
     PTWOP_TRY(const auto tag, tag_at(now, id, seen.number));
     // The feed leaves out the partitions that are stored elsewhere.
-    if (here < seen.number && !now.gone->contains(id) &&
+    if (here < seen.number && !now.dropped->contains(id) &&
         (here > 0 || type.is_crdt() || !type.has(types::Feature::tables))) {
       PTWOP_TRY(const bool is_cut_off, now.history->is_cut_off(id, seen.number));
       if (!is_own && !is_cut_off) {
@@ -132,7 +132,7 @@ FeedCursor FeedCursor::nothing(const WatchView& now, uint64_t wall_ms) {
   return {.wall_ms = wall_ms,
           .clock = now.clock,
           .listed = Bytes(),
-          .gone_digest = digest_of_gone(*now.gone),
+          .gone_digest = digest_of_gone(*now.dropped),
           .traceless_ms = now.history->traceless_ms(),
           .replica = now.history->replica(),
           .tag_sum = sum_of_tags(now)};
@@ -172,15 +172,15 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
     return number_in(clock, item.first) < item.second.number && missed(item.first);
   };
   const auto gone = [&](const auto& item) {
-    return now.gone->contains(item.first) && missed(item.first);
+    return now.dropped->contains(item.first) && missed(item.first);
   };
   // A client that never saw a dropped list may have missed deletions that the list contained.
-  if (digest_of_gone(*now.gone, clock) != gone_digest) return true;
+  if (digest_of_gone(*now.dropped, clock) != gone_digest) return true;
   if (has_diverged(*this, now, *channel.type.load(), wall_now_ms)) return true;
   // A position that is missing here usually comes from a replica that is ahead, and will arrive. If
   // it was reported before this daemon was restored from a backup, it may be gone for good.
   const auto missing = [&](const auto& item) {
-    return less(item) && !now.gone->contains(item.first);
+    return less(item) && !now.dropped->contains(item.first);
   };
   if (std::ranges::any_of(clock, missing))
     if (const auto restored_ms = now.history->restored_ms();
@@ -254,8 +254,8 @@ void ChangeFeed::emit_part(const types::Touched& touched) {
 // New writes are emitted first, so that keys already sent by the initial listing stay up to date.
 Result<bool> ChangeFeed::tell(FeedCursor& at) {
   PTWOP_CHECK(update_awaited(at, now_, type_, now_ms_));
-  for (const auto& [id, dropped_ms] : *now_.gone) at.clock.erase(id);
-  at.gone_digest = digest_of_gone(*now_.gone);
+  for (const auto& [id, dropped_ms] : *now_.dropped) at.clock.erase(id);
+  at.gone_digest = digest_of_gone(*now_.dropped);
   at.traceless_ms = now_.history->traceless_ms();
   at.replica = now_.history->replica();
   at.tag_sum = sum_of_tags(now_);

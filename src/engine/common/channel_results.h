@@ -191,7 +191,7 @@ using DroppedLists = std::map<list::ListId, uint64_t>;
 /// A snapshot of a channel for the change feed.
 struct WatchView {
   list::ClockMap clock;  ///< The applied position of each list, except side lists.
-  std::shared_ptr<const DroppedLists> gone;
+  std::shared_ptr<const DroppedLists> dropped;
   std::shared_ptr<const History> history;
 };
 

@@ -27,7 +27,7 @@ void Eraser::look() {
   stalls_.clear();
   busy_ = !pending_.all().empty();
   throttle_.wake();
-  gone_at_ms_ = 0;
+  next_drop_ms_ = 0;
   since_ms_ = last_purge_ms(*membership_, world_.wall_ms() + limits::kFutureMs);
   for (const auto& [id, compacted] : membership_->compactions()) {
     const access::CompactOp& op = compacted.op;
@@ -39,13 +39,13 @@ void Eraser::look() {
   for (const auto& [id, state] : lists_.all())
     if (state.frozen && !membership_->compactions().contains(id)) lists_.find(id)->frozen = false;
   invalid_.look();
-  note_gone();
+  update_dropped();
 }
 
 void Eraser::note_changed(const list::ListId& id) {
   if (core_.feed.dropped()->contains(id)) {
-    gone_at_ms_ = 0;
-    note_gone();
+    next_drop_ms_ = 0;
+    update_dropped();
   }
   if (job_ && job_->entry.list == id) job_.reset();
   stalls_.erase(id);
@@ -59,7 +59,7 @@ uint64_t Eraser::due_ms() const {
 }
 
 void Eraser::advance() {
-  note_gone();
+  update_dropped();
   disk_space_.reclaim(busy_);
   has_news_ = true;
   const bool takes_back = world_.now_ms() >= invalid_.due_ms();
@@ -341,10 +341,10 @@ void Eraser::confirm(const std::vector<access::Repeated>& nodes) {
   throttle_.wake();
 }
 
-void Eraser::note_gone() {
+void Eraser::update_dropped() {
   const uint64_t wall = world_.wall_ms();
-  if (wall < gone_at_ms_) return;
-  gone_at_ms_ = UINT64_MAX;
+  if (wall < next_drop_ms_) return;
+  next_drop_ms_ = UINT64_MAX;
   auto gone = std::make_shared<DroppedLists>();
   for (const auto& [id, compacted] : membership_->compactions()) {
     const ListState* state = lists_.find(id);
@@ -352,7 +352,7 @@ void Eraser::note_gone() {
     if (!state || !state->record.is_gone() || compacted.op.number < state->record.compacted.number)
       continue;
     if (wall < compacted.said_ms + kFollowersMs)
-      gone_at_ms_ = std::min(gone_at_ms_, compacted.said_ms + kFollowersMs);
+      next_drop_ms_ = std::min(next_drop_ms_, compacted.said_ms + kFollowersMs);
     else
       (*gone)[id] = is_side_list(state->record) ? 0 : std::max((*gone)[id], compacted.said_ms);
   }

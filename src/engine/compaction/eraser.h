@@ -87,7 +87,7 @@ class Eraser : ChannelPart {
   void wait();
 
   /// Updates FeedState::dropped.
-  void note_gone();
+  void update_dropped();
 
   Stamps& stamps_;
   Applier& applier_;
@@ -103,8 +103,8 @@ class Eraser : ChannelPart {
   bool busy_ = false;
   bool has_news_ = true;  ///< Something may have arrived since readiness was last checked.
   uint64_t since_ms_ = 0;
-  uint64_t ready_at_ms_ = 0;  ///< A compaction waits for the clock until this monotonic time.
-  uint64_t gone_at_ms_ = 0;   ///< Wall-clock time of the next change to FeedState::dropped.
+  uint64_t ready_at_ms_ = 0;   ///< A compaction waits for the clock until this monotonic time.
+  uint64_t next_drop_ms_ = 0;  ///< Wall-clock time of the next change to FeedState::dropped.
 };
 
 }  // namespace ptwop::engine

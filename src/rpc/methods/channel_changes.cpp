@@ -146,7 +146,7 @@ Result<void> Call::init_cursor(const TimedView& now) {
     if (!anew) at = std::move(*known);
   } else if (since.kind == Since::Kind::tokens) {
     if (std::ranges::none_of(since.clock, [&](const auto& item) {
-          return now.clock.contains(item.first) || now.gone->contains(item.first);
+          return now.clock.contains(item.first) || now.dropped->contains(item.first);
         }))
       return bad_since("belongs to another channel");
     FeedCursor known = FeedCursor::from_tokens(since.clock);

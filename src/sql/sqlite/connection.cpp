@@ -151,7 +151,7 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   set_flag("legacy_alter_table", false);
   set_flag("recursive_triggers", false);
   declared_types_ = false;
-  orphans_ = {};
+  dangling_ = {};
   changed_.begin();
   cached_write_.reset();
   in_transaction_ = true;
@@ -273,7 +273,7 @@ Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std
 Result<void> Connection::drop_table(sqlite3_stmt* statement, const std::string& table,
                                     const Bounds& bounds) {
   rights_.trust();
-  PTWOP_TRY(const bool referred_to, orphans_.before_drop(handle_.get(), table));
+  PTWOP_TRY(const bool referred_to, dangling_.before_drop(handle_.get(), table));
   // An unreferenced table is dropped with foreign keys on, so that SQLite clears the table's own
   // deferred violations.
   set_foreign_keys(!referred_to);
@@ -322,7 +322,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     const auto& flag = prepared_.flag();
     const bool writes = !sqlite3_stmt_readonly(statement.get());
     if (prepared_.defines()) bulk_ = true;
-    orphans_.touch(prepared_.written());
+    dangling_.touch(prepared_.written());
     PTWOP_CHECK(bind(statement.get(), args, true));
     const int64_t before = sqlite3_total_changes64(made);
     std::string rows;
@@ -432,14 +432,14 @@ Result<Changes> Connection::commit(const Bounds& bounds) {
     return fail(Code::invalid_params,
                 "The transaction has ended, and its changes were rolled back.");
   sqlite3* const made = handle_.get();
-  if (orphans_.needed()) {
+  if (dangling_.needed()) {
     std::string nothing;
     const auto verified = guarded(bounds, nothing, [&](std::string&) -> Result<void> {
       rights_.trust();
       Connection before(clock_, false);
       PTWOP_CHECK(before.begin(overlay_.base(), false));
       before.bounds_ = &bounds;
-      const auto checked = orphans_.verify(made, before.handle_.get());
+      const auto checked = dangling_.verify(made, before.handle_.get());
       return before.overlay_.failed ? *before.overlay_.failed : checked;
     });
     if (!verified) {

@@ -10,8 +10,8 @@
 #include "sql/sqlite/bounds.h"
 #include "sql/sqlite/changed_rows.h"
 #include "sql/sqlite/client_functions.h"
+#include "sql/sqlite/dangling_rows.h"
 #include "sql/sqlite/files.h"
-#include "sql/sqlite/orphans.h"
 #include "sql/sqlite/rights.h"
 
 namespace ptwop::sql {
@@ -81,7 +81,7 @@ class Connection {
   Error step_error(int code) const;
 
   /// Commits and returns the changed bytes. Deferred constraints are checked here; on any error the
-  /// transaction is rolled back. `bounds` limit the search for orphans after a DROP TABLE.
+  /// transaction is rolled back. `bounds` limit the search for dangling rows after a DROP TABLE.
   Result<Changes> commit(const Bounds& bounds = {.until_ms = UINT64_MAX, .ending = {}});
   void rollback();
 
@@ -112,7 +112,7 @@ class Connection {
   std::function<Result<void>(sqlite3*)> setup_;
   ChangedRows changed_;
   const Bounds* bounds_ = nullptr;  ///< The limits of the running statement, or null.
-  OrphanCheck orphans_;
+  DanglingRowCheck dangling_;
   ClientFunctions functions_{{.late = [this] { return late(); },
                               .runs_for_client = [this] { return !rights_.trusted(); },
                               .abort =

@@ -33,7 +33,7 @@ class ConflictSearch {
         if (object.type != "table") continue;
         PTWOP_TRY(const Definition table, describe_table(object.sql));
         PTWOP_CHECK(find_failed_checks(table));
-        if (wants("foreign_key")) PTWOP_CHECK(find_orphans(table));
+        if (wants("foreign_key")) PTWOP_CHECK(find_dangling_rows(table));
       }
     }
     if (is_full())
@@ -161,7 +161,7 @@ class ConflictSearch {
   }
 
   // PRAGMA foreign_key_check names rows only by rowid, which not every table has.
-  Result<void> find_orphans(const Definition& table) {
+  Result<void> find_dangling_rows(const Definition& table) {
     struct ForeignKey {
       std::string parent, columns, has_values, matches;
       bool has_parent = true;

@@ -22,7 +22,7 @@ struct ManyLists {
     bytes = rpc::encode_feed_cursor(at, ipld::Cid::of("channel"));
   }
   engine::FeedCursor at{.replica = 7, .tag_sum = 9};
-  engine::WatchView now{.gone = std::make_shared<engine::DroppedLists>()};
+  engine::WatchView now{.dropped = std::make_shared<engine::DroppedLists>()};
   Bytes bytes;
 };
 
@@ -31,7 +31,7 @@ struct ManyLists {
 TEST_CASE_FIXTURE(ManyLists, "a feed cursor with 1,000 lists survives new and erased ones") {
   CHECK(base64url(bytes).size() <= 7'800);
   now.clock.erase(numbered_list(7));
-  now.gone = std::make_shared<engine::DroppedLists>(engine::DroppedLists{{numbered_list(7), 1}});
+  now.dropped = std::make_shared<engine::DroppedLists>(engine::DroppedLists{{numbered_list(7), 1}});
   const auto decoded = rpc::decode_feed_cursor(bytes, now);
   REQUIRE(decoded.has_value());
   CHECK(decoded->clock == at.clock);

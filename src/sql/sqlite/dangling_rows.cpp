@@ -1,4 +1,4 @@
-#include "sql/sqlite/orphans.h"
+#include "sql/sqlite/dangling_rows.h"
 
 #include <fmt/format.h>
 #include <sqlite3.h>
@@ -43,22 +43,22 @@ Result<Parents> read_parents(sqlite3* connection) {
 }
 
 /// The rows are (table, rowid, parent table, key), ordered by rowid. A WITHOUT ROWID table gives
-/// NULL for it, so there only the number of orphans can be compared.
-Result<Statement> orphans_of(sqlite3* connection, const std::string& table) {
+/// NULL for it, so there only the number of dangling rows can be compared.
+Result<Statement> dangling_rows_of(sqlite3* connection, const std::string& table) {
   return prepare(connection, "PRAGMA foreign_key_check(" + quote_name(table) + ")");
 }
 
-/// Consumes `orphans` up to `rowid`. Returns whether that row was among them.
-Result<bool> skip_to(const Statement& orphans, int64_t rowid) {
+/// Consumes `dangling` up to `rowid`. Returns whether that row was among them.
+Result<bool> skip_to(const Statement& dangling, int64_t rowid) {
   for (;;) {
-    PTWOP_TRY(const bool found, next_row(orphans));
+    PTWOP_TRY(const bool found, next_row(dangling));
     if (!found) return false;
-    const int64_t next = sqlite3_column_int64(orphans.get(), 1);
+    const int64_t next = sqlite3_column_int64(dangling.get(), 1);
     if (next >= rowid) return next == rowid;
   }
 }
 
-Error orphan_error(std::string_view problem) {
+Error dangling_error(std::string_view problem) {
   Error error = fail(
       Code::invalid_params,
       fmt::format("FOREIGN KEY constraint failed after DROP TABLE: {} Nothing was written. To "
@@ -70,34 +70,34 @@ Error orphan_error(std::string_view problem) {
 }
 
 Result<void> verify_table(sqlite3* now, sqlite3* before, const std::string& table) {
-  // This fails if the table is new or had a malformed foreign key. Then every orphan is new.
-  const Result<Statement> old = orphans_of(before, table);
+  // This fails if the table is new or had a malformed foreign key. Then every dangling row is new.
+  const Result<Statement> old = dangling_rows_of(before, table);
   if (!old && old.error().code != Code::invalid_params) return old.error();
-  const Result<Statement> orphans = orphans_of(now, table);
-  if (!orphans && orphans.error().code != Code::invalid_params) return orphans.error();
-  if (!orphans)
-    return orphan_error(
-        fmt::format("table {} cannot be checked. {}", quote_name(table), orphans.error().message));
+  const Result<Statement> dangling = dangling_rows_of(now, table);
+  if (!dangling && dangling.error().code != Code::invalid_params) return dangling.error();
+  if (!dangling)
+    return dangling_error(
+        fmt::format("table {} cannot be checked. {}", quote_name(table), dangling.error().message));
   for (;;) {
-    PTWOP_TRY(const bool found, next_row(*orphans));
+    PTWOP_TRY(const bool found, next_row(*dangling));
     if (!found) return {};
-    sqlite3_stmt* const row = orphans->get();
-    PTWOP_TRY(const bool was_orphan,
+    sqlite3_stmt* const row = dangling->get();
+    PTWOP_TRY(const bool was_dangling,
               old ? skip_to(*old, sqlite3_column_int64(row, 1)) : Result<bool>(false));
-    if (!was_orphan)
-      return orphan_error(fmt::format("table {} has rows that refer to missing rows of {}.",
-                                      quote_name(text_column(row, 0)),
-                                      quote_name(text_column(row, 2))));
+    if (!was_dangling)
+      return dangling_error(fmt::format("table {} has rows that refer to missing rows of {}.",
+                                        quote_name(text_column(row, 0)),
+                                        quote_name(text_column(row, 2))));
   }
 }
 
 }  // namespace
 
-void OrphanCheck::touch(const std::set<std::string>& tables) {
+void DanglingRowCheck::touch(const std::set<std::string>& tables) {
   for (const std::string& table : tables) touched_.insert(lower(table));
 }
 
-Result<bool> OrphanCheck::before_drop(sqlite3* connection, const std::string& table) {
+Result<bool> DanglingRowCheck::before_drop(sqlite3* connection, const std::string& table) {
   PTWOP_TRY(const Parents parents, read_parents(connection));
   const bool referred_to = std::ranges::any_of(
       parents, [name = lower(table)](const auto& child) { return child.second.contains(name); });
@@ -108,7 +108,7 @@ Result<bool> OrphanCheck::before_drop(sqlite3* connection, const std::string& ta
 // Checking the dropped table's children is not enough. Refilling that table also lowers SQLite's
 // count of deferred violations, which can hide a violation in any table that the transaction
 // changed.
-Result<void> OrphanCheck::verify(sqlite3* now, sqlite3* before) const {
+Result<void> DanglingRowCheck::verify(sqlite3* now, sqlite3* before) const {
   PTWOP_TRY(const Parents tables, read_parents(now));
   PTWOP_TRY(const Parents old_tables, read_parents(before));
   const auto changed = [&](const std::string& table) {

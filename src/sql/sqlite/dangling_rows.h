@@ -1,5 +1,6 @@
 // DROP TABLE runs no foreign-key actions here, so that a table can be rebuilt without losing the
-// rows that refer to it. This check takes their place: the transaction must leave no new orphans.
+// rows that refer to it. This check takes their place: the transaction must leave no new dangling
+// rows.
 #pragma once
 #include <set>
 #include <string>
@@ -10,7 +11,7 @@
 namespace ptwop::sql {
 
 /// The state of the check for one transaction.
-class OrphanCheck {
+class DanglingRowCheck {
  public:
   /// Records tables that a statement may write, alter or drop.
   void touch(const std::set<std::string>& tables);
@@ -20,7 +21,7 @@ class OrphanCheck {
   /// True once a table that a foreign key refers to was dropped.
   bool needed() const { return needed_; }
   /// Call before the commit. `before` reads the database as the transaction found it. Fails with
-  /// invalid_params, naming the remedy, on the first orphan that was not there before.
+  /// invalid_params, naming the remedy, on the first dangling row that was not there before.
   Result<void> verify(sqlite3* now, sqlite3* before) const;
 
  private:
