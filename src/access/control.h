@@ -108,6 +108,8 @@ struct CompactOp {
   /// Every later deletion of the list has a tombstone. Unset if the admin's version writes none.
   std::optional<uint64_t> horizon_ms = {};
   list::Position last() const { return {number, head.tag()}; }
+  /// True if, judging by its number and timestamp, a node of the list lies in the compacted range.
+  bool covers(const list::Node& node) const { return node.number <= number && node.time <= time; }
 };
 /// Values that were superseded before this time are erased now, whatever the retention.
 struct PurgeOp {

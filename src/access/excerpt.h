@@ -14,6 +14,10 @@
 namespace ptwop::access {
 
 inline constexpr BytesView kLeftOut = "\x81\x61?";
+/// True if the node or excerpt with the operations `ops` has the operation at `index`.
+inline bool holds_op(const std::vector<Bytes>& ops, size_t index) {
+  return index < ops.size() && ops[index] != kLeftOut;
+}
 
 /// Excerpts go into separate lists whose incarnation id starts with this prefix. An older version
 /// either stops at the first excerpt and asks for an upgrade, or treats it as invalid. After an

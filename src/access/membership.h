@@ -23,6 +23,7 @@
 //   every reader; of several the one of the lowest rank.
 #pragma once
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -185,16 +186,23 @@ class Membership {
     PublicKey writer;
   };
   const std::multimap<list::ListId, Compacted>& compactions() const { return compactions_; }
-  bool is_compacted(const list::At& at) const {
-    const auto [first, last] = compactions_.equal_range(at.list);
-    return std::any_of(
-        first, last, [&](const auto& item) { return item.second.op.number >= at.position.number; });
+  /// True if `holds` is true for some valid compaction of the list.
+  template <std::predicate<const Compacted&> Holds>
+  bool any_compaction(const list::ListId& list, Holds holds) const {
+    const auto [first, last] = compactions_.equal_range(list);
+    return std::any_of(first, last, [&](const auto& item) { return holds(item.second); });
+  }
+  /// True if a compaction by an admin for whom `by` is true goes up to this number.
+  bool is_compacted(const list::At& at,
+                    const std::function<bool(const PublicKey&)>& by = {}) const {
+    return any_compaction(at.list, [&](const Compacted& one) {
+      return one.op.number >= at.position.number && (!by || by(one.writer));
+    });
   }
   /// Like `is_compacted`, but false for the end of a branch that ranks above all compacted ones.
   bool compaction_reaches(const list::At& end) const {
-    const auto [first, last] = compactions_.equal_range(end.list);
-    return std::any_of(first, last,
-                       [&](const auto& item) { return item.second.op.last() >= end.position; });
+    return any_compaction(end.list,
+                          [&](const Compacted& one) { return one.op.last() >= end.position; });
   }
   /// What that list comes to up to that node (SumsOp); null: nobody said it, or not to us.
   const std::vector<std::pair<Bytes, Bytes>>* sums(const list::At& end) const {

@@ -42,11 +42,10 @@ class CatchUp {
   /// the control nodes among that. An older daemon can only report with a new version vector.
   bool has_all_of(const Channel& channel, const list::PublicKey& member) const {
     const auto has = [&](const list::At& at) {
-      const auto list = channel.lists().all().find(at.list);
-      if (list == channel.lists().all().end()) return false;
-      const ListRecord& record = list->second.record;
-      if (record.name.writer != query_->writer && !record.name.control) return true;
-      return record.ends_before(record.held.number + 1) || record.held.number >= at.position.number;
+      const ListRecord* list = channel.lists().record(at.list);
+      if (!list) return false;
+      if (list->name.writer != query_->writer && !list->name.control) return true;
+      return list->ends_before(list->held.number + 1) || list->held.number >= at.position.number;
     };
     const auto& peers = channel.talk().replicator().peers();
     const auto found = peers.find(member);

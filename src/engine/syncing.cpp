@@ -39,8 +39,8 @@ class SyncCheck {
       return member.id == me || reported_.contains(member.id);
     });
     if (!has_source)
-      return all_reported && membership->members().size() == 1 && reported_.empty() &&
-             membership->is_admin(me) && !channel.view()->first_sync;
+      return membership->members().size() == 1 && reported_.empty() && membership->is_admin(me) &&
+             !channel.view()->first_sync;
     if (!first_report_ms_) first_report_ms_ = world_->now_ms();
     const auto is_void = [&](const list::ListId& id) { return channel.will_never_arrive(id); };
     return (all_reported || (inviter_ && reported_.contains(*inviter_)) ||

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "kubo/dial_pace.h"
 #include "net/unix_stream.h"
 
 namespace ptwop::kubo {
@@ -16,9 +17,6 @@ constexpr uint64_t kTickMs = 500;
 constexpr size_t kLinksMax = 256;
 constexpr size_t kUnprovenMax = 64;  // of them
 constexpr size_t kCallingMax = 8;
-constexpr uint64_t kPaceMsMin = 500, kPaceMsMax = 60'000;
-/// While Swarm dials, it reports a peer that returns, so our own attempts can be rare.
-constexpr uint64_t kAbsentPaceMsMax = 14'400'000;
 // Of two who know of each other the one with the smaller key calls at once, the other only if that
 // leads to nothing.
 constexpr uint64_t kLetThemMs = 1'000;
@@ -240,13 +238,10 @@ void Peers::call_wanted(uint64_t now) {
     attempt->address = peer.address;
     attempt->done = [this, key = peer.identity](bool ok) {
       const auto tried = paces_.find(key);
-      // However many peers are unreachable, they cost at most two attempts a minute in all.
       const size_t absent = wanted_.size() - std::min(wanted_.size(), open_.size());
       if (tried == paces_.end()) return;
-      const uint64_t pause_ms_max =
-          std::max(kPaceMsMax * (1 + absent / 2),
-                   connects_ && !tried->second.is_present ? kAbsentPaceMsMax : 0);
-      rest(tried->second, ok, kPaceMsMin, pause_ms_max);
+      rest(tried->second, ok, kPaceMsMin,
+           stream_pause_ms_max(absent, connects_ && !tried->second.is_present));
     };
     call(std::move(attempt));
   }

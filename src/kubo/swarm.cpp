@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/multiaddr.h"
+#include "kubo/dial_pace.h"
 
 namespace ptwop::kubo {
 namespace {
@@ -14,10 +15,6 @@ constexpr size_t kMemberConnectionsMax = 128;
 constexpr size_t kDialsAtOnce = 8, kSearchesAtOnce = 2;
 constexpr uint64_t kLookSoonMs = 50, kLookAgainMs = 15'000, kSwarmCallMs = 10'000;
 constexpr uint64_t kDialMs = 15'000;
-/// A peer is dialled again after a quarter of the time that it has been away, within these bounds.
-/// Each dial makes Kubo keep all of the peer's addresses for two more minutes. Only a longer pause
-/// lets it forget those that we leave out.
-constexpr uint64_t kRedialMsMin = 1'000, kRedialUrgentMsMax = 150'000, kRedialMsMax = 900'000;
 constexpr uint64_t kAllTransportsMs = 3'600'000;
 constexpr uint64_t kSearchMsMin = 5'000, kSearchMsMax = 1'800'000;
 /// Pubsub takes up to a second to use a new connection, so the first message may be lost.
@@ -202,9 +199,7 @@ void Swarm::dial(const engine::Contact& contact, bool is_urgent) {
   if (known != dials_.end()) {
     const Dial& last = known->second;
     if (last.busy) return;
-    const uint64_t due_ms =
-        last.last_ms + std::clamp((last.last_ms - last.first_ms) / 4, kRedialMsMin,
-                                  is_urgent ? kRedialUrgentMsMax : kRedialMsMax);
+    const uint64_t due_ms = last.last_ms + redial_pause_ms(last.last_ms - last.first_ms, is_urgent);
     if (now < due_ms) return look_within(due_ms - now);
   }
   if (dialling_ >= kDialsAtOnce) return;

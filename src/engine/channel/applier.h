@@ -14,11 +14,6 @@
 
 namespace ptwop::engine {
 
-/// True if, judging by its number and timestamp, `node` lies in the range that `op` compacted.
-inline bool is_covered(const list::Node& node, const access::CompactOp& op) {
-  return node.number <= op.number && node.time <= op.time;
-}
-
 class Applier : ChannelPart {
  public:
   Applier(ChannelCore& core, Roles& roles, Stamps& stamps)
@@ -157,8 +152,6 @@ class Applier : ChannelPart {
   /// Runs `change`, which may alter which node applies at the position of `node`, and updates the
   /// state to match. Returns true if a different data node applies afterwards.
   bool recount(const list::Node& node, const std::function<void()>& change);
-  /// True if the node's effect is already included in the sum of its compacted list.
-  bool is_summed(const list::Node& node) const;
   bool apply_contested(const list::Node& node, ListState& state, const std::vector<Bytes>& ops);
   void undo_again(const list::Node& node, const std::vector<Bytes>& ops);
   /// Runs `apply`, and resets the followers if it changes a value that `ops` touch.

@@ -4,22 +4,11 @@
 
 #include <cassert>
 #include "base/mutant.h"
+#include "engine/channel/summed_range.h"
 #include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
 namespace {
-
-/// Returns the `compact` whose totals `list` holds, if it lies beyond a fork or a revocation.
-std::optional<access::CompactOp> find_invalid_compact(const Lists& lists, const ListRecord& list) {
-  for (const auto& [id, control] : lists.all()) {
-    const ListRecord& record = control.record;
-    for (uint64_t n = record.held.number; record.name.control && n > record.applied.number; --n)
-      if (auto compact = lists.compact_in(id, n);
-          compact && compact->list == list.name && compact->last() == list.compacted)
-        return compact;
-  }
-  return std::nullopt;
-}
 
 /// True if the list is valid only because an admin has named it, in a `compact` or an adoption.
 bool lacks_grant(const access::Membership& membership, const ListRecord& list) {
@@ -30,10 +19,8 @@ bool lacks_grant(const access::Membership& membership, const ListRecord& list) {
 }
 
 bool is_grant_cut_off(const Lists& lists, const list::At& grant) {
-  const auto found = lists.all().find(grant.list);
-  if (found == lists.all().end()) return false;
-  const ListRecord& list = found->second.record;
-  return grant.position.number > list.limit || (list.cut && grant.position.number >= list.cut);
+  const ListRecord* list = lists.record(grant.list);
+  return list && list->ends_before(grant.position.number);
 }
 
 /// True if a `compact` relies on the list, or if its writer has been an admin under another grant.
@@ -48,11 +35,8 @@ bool is_vouched_for(const access::Membership& membership, const ListRecord& list
 /// True if a copy of the node is in a list that this replica has compacted, but not erased yet.
 bool is_compacted_here(ChannelCore& core, const list::Node& node) {
   const auto is_ours = [&](const list::At& carrier) {
-    const auto [first, last] = core.membership->compactions().equal_range(carrier.list);
-    return std::any_of(first, last, [&](const auto& one) {
-      return one.second.writer == core.world.me.key() &&
-             one.second.op.number >= carrier.position.number;
-    });
+    return core.membership->is_compacted(
+        carrier, [&](const list::PublicKey& admin) { return admin == core.world.me.key(); });
   };
   const auto carriers = core.again.writers(node);
   if (!carriers) core.break_turn(carriers.error());
@@ -138,23 +122,22 @@ Result<std::vector<access::Repeated>> Applier::read_carrier(const list::Node& no
 Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
                                                         const std::vector<Bytes>& ops,
                                                         std::vector<list::Node>* summed) const {
-  const auto list = lists_.all().find(node.id);
-  const auto grant = list == lists_.all().end() ? std::nullopt : list->second.record.grant;
+  const ListRecord* list = lists_.record(node.id);
+  const auto grant = list ? list->grant : std::nullopt;
   // The grant of a list that is cut off as a whole is unknown. Adoption judges its parts singly.
-  const bool is_cut_off =
-      list == lists_.all().end() && !membership_->compactions().contains(node.id);
+  const bool is_cut_off = !list && !membership_->compactions().contains(node.id);
   auto all = read_carrier(node, ops, is_cut_off || membership_->settles(node.list.writer, grant));
   // Only the grant shows whether the writer was an admin. If it is cut off, it may never arrive.
   // The replica then trusts the admin that has named the list.
-  if (!all && grant && lacks_grant(*membership_, list->second.record)) {
+  if (!all && grant && lacks_grant(*membership_, *list)) {
     all = read_carrier(node, ops, true);
-    if (all &&
-        !(is_grant_cut_off(lists_, *grant) && is_vouched_for(*membership_, list->second.record)))
+    if (all && !(is_grant_cut_off(lists_, *grant) && is_vouched_for(*membership_, *list)))
       return fail(Code::no_manifest, "the grant has not arrived yet");
   }
   if (!all) return all;
+  // A replica that still has a summed list re-appends its nodes if it finds a fork.
   std::erase_if(*all, [&](const access::Repeated& one) {
-    if (!is_summed(one.node)) return false;
+    if (!is_summed(core_, one.node)) return false;
     if (summed) summed->push_back(one.node);
     return true;
   });
@@ -174,21 +157,6 @@ Result<std::vector<Applier::Part>> Applier::parts_of(const list::Node& node,
     out.push_back({std::move(inner.node), std::move(*its)});
   }
   return out;
-}
-
-// Needed because a replica that still has the compacted list re-appends its nodes if it finds a
-// fork.
-bool Applier::is_summed(const list::Node& node) const {
-  const ListState* list = lists_.find(node.id);
-  if (!core_.is_sum() || (list && list->record.compacted.number < node.number)) return false;
-  // Totals stay in the state after their `compact` has become invalid.
-  if (list && !membership_->compaction_reaches({node.id, list->record.compacted})) {
-    const auto compact = find_invalid_compact(lists_, list->record);
-    return node.time <= (compact ? compact->time : list->record.time);
-  }
-  const auto [first, last] = membership_->compactions().equal_range(node.id);
-  return std::any_of(first, last,
-                     [&](const auto& entry) { return is_covered(node, entry.second.op); });
 }
 
 bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops) {

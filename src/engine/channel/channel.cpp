@@ -39,11 +39,9 @@ Result<bool> Channel::reached(const list::At& at) const {
   // So also wait for the control nodes that this node depends on.
   return readable || record.name.control ||
          std::ranges::all_of(node.seen, [this](const list::At& seen) {
-           const auto other = core_.lists.all().find(seen.list);
-           if (other == core_.lists.all().end()) return false;
-           const ListRecord& there = other->second.record;
-           return !there.name.control || there.applied.number >= seen.position.number ||
-                  (there.cut && seen.position.number >= there.cut);
+           const ListRecord* there = core_.lists.record(seen.list);
+           return there && (!there->name.control || core_.lists.is_reached(seen) ||
+                            (there->cut && seen.position.number >= there->cut));
          });
 }
 
@@ -51,9 +49,8 @@ bool Channel::peer_has(std::string_view peer, const list::At& at) const {
   std::vector<list::At> places{at};
   // After a fork, the same number may refer to another branch. A peer has the node only if it has a
   // node that re-appends it.
-  if (const auto it = core_.lists.all().find(at.list);
-      it != core_.lists.all().end() && it->second.record.cut &&
-      at.position.number >= it->second.record.cut) {
+  if (const ListRecord* list = core_.lists.record(at.list);
+      list && list->cut && at.position.number >= list->cut) {
     auto writers = core_.again.writers(at);
     places = writers ? std::move(*writers) : std::vector<list::At>{};
   }
@@ -91,11 +88,9 @@ bool Channel::differs(const list::ClockMap& since) const {
 WatchView Channel::follow() const {
   core_.feed.note_read(core_.world.wall_ms());
   WatchView out{{}, core_.feed.dropped(), make_history()};
-  for (const list::At& at : clock()) {
-    const auto list = core_.lists.all().find(at.list);
-    if (list == core_.lists.all().end() || !is_side_list(list->second.record))
+  for (const list::At& at : clock())
+    if (const ListRecord* list = core_.lists.record(at.list); !list || !is_side_list(*list))
       out.clock[at.list] = at.position;
-  }
   return out;
 }
 

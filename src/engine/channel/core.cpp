@@ -63,9 +63,9 @@ bool ChannelCore::may_reappend(const list::Node& node) const {
 }
 
 bool ChannelCore::is_cut_off(const list::PublicKey& writer, const list::At& at) const {
-  const auto list = lists.all().find(at.list);
-  if (list == lists.all().end()) return membership->is_cut_off(writer, at);
-  return list->second.revoked && at.position.number > list->second.record.limit;
+  const ListState* list = lists.find(at.list);
+  if (!list) return membership->is_cut_off(writer, at);
+  return list->revoked && at.position.number > list->record.limit;
 }
 
 bool ChannelCore::is_member(const list::PublicKey& key) const {
@@ -88,9 +88,7 @@ Result<std::optional<list::Node>> ChannelCore::counted(const Place& place,
                                                        const list::Node* known) const {
   if (PTWOP_MUTANT(again_before_accepted) && again.any(place.list))
     if (auto first = again.at(place); first && *first) return first;
-  if (const auto it = lists.all().find(place.list);
-      it != lists.all().end() && it->second.record.applied.number >= place.number &&
-      it->second.record.compacted.number < place.number) {
+  if (const ListRecord* list = lists.record(place.list); list && list->applies(place.number)) {
     PTWOP_TRY(list::Node node, lists.node(place.list, place.number));
     if (node.time == place.time) return std::optional(std::move(node));
   }

@@ -98,8 +98,8 @@ void ForkRecovery::skip_erased() {
 Result<bool> ForkRecovery::repeated_by_us(const list::At& at) const {
   PTWOP_TRY(const auto writers, again_.writers(at));
   return std::ranges::any_of(writers, [&](const list::At& by) {
-    const auto list = lists_.all().find(by.list);
-    return list != lists_.all().end() && list->second.record.name.writer == world_.me.key();
+    const ListRecord* list = lists_.record(by.list);
+    return list && list->name.writer == world_.me.key();
   });
 }
 

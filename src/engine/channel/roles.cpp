@@ -14,25 +14,10 @@ namespace {
 constexpr uint64_t kRepairMs = 1'000;
 constexpr uint32_t kRepairDoublings = 12;
 
-/// True if exactly this node is stored. `Lists::met` also accepts a node of another branch.
-Result<bool> is_stored(Lists& lists, const list::At& at) {
-  const ListState* list = lists.find(at.list);
-  const uint64_t number = at.position.number;
-  if (!list || number <= list->record.compacted.number || number > list->record.held.number)
-    return false;
-  PTWOP_TRY(const list::Position stored, lists.position(at.list, *list, number));
-  return stored == at.position;
-}
-
-/// True if the node with this number is applied, on whichever branch.
-bool is_reached(Lists& lists, const list::At& at) {
-  const ListState* list = lists.find(at.list);
-  return list && list->record.applied.number >= at.position.number;
-}
-
 /// True if the current key, which `node` made, does not include a key whose epoch its author had
 /// seen. The author lacked that key, whatever the shares claim, and other readers may lack it too.
-Result<bool> omits_key(const access::Membership& members, Lists& lists, const list::Node& node) {
+Result<bool> omits_key(const access::Membership& members, const Lists& lists,
+                       const list::Node& node) {
   const auto is_omitted = [&](const access::Epoch* head) {
     const list::At& made = head->place.at;
     return head->key != members.current_epoch()->key &&
@@ -43,28 +28,28 @@ Result<bool> omits_key(const access::Membership& members, Lists& lists, const li
   if (!members.readable() || std::ranges::none_of(members.open_heads(), is_omitted)) return false;
   // A node that is missing here may link the two keys, and may revoke a reader.
   for (const list::At& at : node.seen) {
-    PTWOP_TRY(const bool stored, is_stored(lists, at));
-    if (!stored || !is_reached(lists, at)) return false;
+    PTWOP_TRY(const bool stored, lists.is_stored(at));
+    if (!stored || !lists.is_reached(at)) return false;
   }
   return true;
 }
 
 /// True if the current key was made or shared after a control node that is not here, and whose
 /// author has revoked someone. That node may be on a branch without the revocation.
-Result<bool> may_miss_revocation(const access::Membership& members, Lists& lists) {
+Result<bool> may_miss_revocation(const access::Membership& members, const Lists& lists) {
   std::set<list::PublicKey> revokers;
   for (const access::MemberEvent& event : members.history())
     if (event.role == access::Role::none) revokers.insert(event.by);
   for (const list::At& at : members.seen_by_key_givers()) {
     const ListState* list = lists.find(at.list);
     if (!list || !revokers.contains(list->record.name.writer)) continue;
-    PTWOP_TRY(const bool stored, is_stored(lists, at));
+    PTWOP_TRY(const bool stored, lists.is_stored(at));
     if (!stored) return true;
   }
   return false;
 }
 
-Result<bool> needs_epoch(const access::Membership& members, Lists& lists) {
+Result<bool> needs_epoch(const access::Membership& members, const Lists& lists) {
   PTWOP_TRY(const bool may_miss, may_miss_revocation(members, lists));
   if (may_miss || members.wants_epoch()) return true;
   const access::Epoch* epoch = members.current_epoch();
@@ -205,8 +190,8 @@ std::vector<list::PublicKey> Roles::half_revoked() const {
 // revocation.
 bool Roles::knows_controls() {
   const auto is_known = [this](const list::At& at) {
-    if (!is_reached(lists_, at)) return lists_.met(at);
-    const auto stored = is_stored(lists_, at);
+    if (!lists_.is_reached(at)) return lists_.met(at);
+    const auto stored = lists_.is_stored(at);
     if (!stored) core_.break_turn(stored.error());
     return stored && *stored;
   };

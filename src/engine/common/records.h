@@ -73,6 +73,14 @@ struct ListRecord {
 
   /// A fork or the channel's membership ends it before that node.
   bool ends_before(uint64_t number) const { return limit < number || (cut > 0 && cut <= number); }
+  /// True if the store has a node with this number, on whichever branch.
+  bool stores(uint64_t number) const { return number > compacted.number && number <= held.number; }
+  /// True if that node is stored and valid.
+  bool accepts(uint64_t number) const { return number > compacted.number && number <= countable(); }
+  /// True if that node is stored and applied.
+  bool applies(uint64_t number) const {
+    return number > compacted.number && number <= applied.number;
+  }
   bool is_gone() const { return compacted.number > 0 && compacted.number == held.number; }
 
   /// The number up to which nodes may count: beyond it there is nothing, a fork, or no role.

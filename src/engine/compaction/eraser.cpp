@@ -224,7 +224,7 @@ Result<bool> Eraser::erase_unproven(const Job& job, ListState& state) {
   const ListRecord& list = state.record;
   while (!job.has_end && list.held.number > job.proven && !PTWOP_MUTANT(other_branch_stays)) {
     PTWOP_TRY(const list::Node node, lists_.node(job.entry.list, list.held.number));
-    if (job.proven_by_time && is_covered(node, job.entry.op)) break;
+    if (job.proven_by_time && job.entry.op.covers(node)) break;
     if (!throttle_.has_budget()) return false;
     uint64_t time_before = job.entry.op.time;
     if (node.number - 1 > list.compacted.number) {
@@ -257,7 +257,7 @@ Result<bool> Eraser::erase_proven(const Job& job, ListState& state) {
 Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::Node& node,
                             bool proven, const std::function<void()>& erase) {
   assert(!turn_.broken);
-  assert(node.number > list.compacted.number && node.number <= list.held.number);
+  assert(list.stores(node.number));
   assert(proven ? node.number <= job.entry.op.number : node.number > job.proven);
   const bool applied = node.number <= list.applied.number;
   auto ops = applied || membership_->readable() ? applier_.open_ops(node) : std::nullopt;

@@ -109,7 +109,7 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     if (!throttle.has_budget()) return false;
     const auto index = static_cast<uint32_t>(part.ops.size() - 1 - judged_);
     const Bytes& op = part.ops[index];
-    if (op == access::kLeftOut) continue;
+    if (!access::holds_op(part.ops, index)) continue;
     types::Verdict verdict;  // Other versions may need an operation that this one does not know.
     if (core_.type()->unknown(op) == types::CrdtType::Unknown::no) {
       const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
@@ -159,9 +159,7 @@ Result<void> LivenessScan::judge_adopted(const types::OpId& id, BytesView bytes,
 Result<bool> LivenessScan::rely_on(const types::OpId& write) {
   if (relied_on_ == Place(write)) return true;
   list::At at{write.list, {write.number, 0}};
-  const ListState* list = lists_.find(write.list);
-  if (!list || write.number <= list->record.compacted.number ||
-      write.number > list->record.applied.number) {
+  if (const ListRecord* list = lists_.record(write.list); !list || !list->applies(write.number)) {
     PTWOP_TRY(const auto carrier, again_.writer(Place(write)));
     if (!carrier) return false;  // Other replicas do not have an orphan.
     at = *carrier;
@@ -280,7 +278,7 @@ void LivenessScan::note_survivors(const std::vector<Bytes>& ops, std::string_vie
   for (const uint32_t index : findings_.dead) {
     const auto reduced = findings_.excerpt.reduced.find(index);
     const bool survives =
-        index < ops.size() && ops[index] != access::kLeftOut &&
+        access::holds_op(ops, index) &&
         (reduced == findings_.excerpt.reduced.end() || ops[index] != reduced->second);
     if (!survives) continue;
     surviving_rows_.insert(row_hash(index));

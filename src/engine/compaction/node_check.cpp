@@ -16,9 +16,7 @@ bool may_keep(const list::Node& part, uint64_t keep_from_ms) {
 /// True if the excerpt with the operations `one` holds an operation that `other` leaves out.
 bool holds_more(const std::vector<Bytes>& one, const std::vector<Bytes>& other) {
   for (size_t index = 0; index < one.size(); ++index)
-    if (one[index] != access::kLeftOut &&
-        (index >= other.size() || other[index] == access::kLeftOut))
-      return true;
+    if (access::holds_op(one, index) && !access::holds_op(other, index)) return true;
   return false;
 }
 
@@ -68,11 +66,22 @@ void NodeCheck::set_orphan(const list::Node& part, bool orphan) {
   });
 }
 
+Result<RowChanges> NodeCheck::observe_orphan(const list::Node& part, const std::vector<Bytes>& ops,
+                                             bool orphan) {
+  return observe(part, ops, [&] { set_orphan(part, orphan); });
+}
+
+Result<void> NodeCheck::note_erased(const Applier::Part& part, const list::Node& holder) {
+  const bool from_carrier = part.node.cid != holder.cid;
+  if (from_carrier) PTWOP_CHECK(claims_.note_copy(part.node, holder));
+  return claims_.note_erased(part.node, part.ops, from_carrier);
+}
+
 Result<bool> NodeCheck::remove_part(const list::Node& part, const std::vector<Bytes>& ops,
                                     bool keep, const Step& undo) {
   PTWOP_TRY(const RowChanges changes, observe(part, ops, undo));
   if (keep && matters(changes) && !PTWOP_MUTANT(skip_self_check)) {
-    PTWOP_CHECK(observe(part, ops, [&] { set_orphan(part, true); }));
+    PTWOP_CHECK(observe_orphan(part, ops, true));
     return true;
   }
   if (changes.visible) applier_.reset_followers();
@@ -99,10 +108,7 @@ Result<void> NodeCheck::remove(const list::Node& node, const std::vector<Bytes>&
     }));
   erase();
   if (!is_valid) return {};
-  for (const Applier::Part& part : parts) {
-    PTWOP_CHECK(claims_.note_copy(part.node, node));
-    PTWOP_CHECK(claims_.note_erased(part.node, part.ops, true));
-  }
+  for (const Applier::Part& part : parts) PTWOP_CHECK(note_erased(part, node));
   return {};
 }
 
@@ -119,35 +125,29 @@ Result<bool> NodeCheck::add(const list::Node& node, const Parts& parts, uint64_t
   bool all = true;
   for (const Applier::Part& part : parts) {
     if (again_.is_orphan(part.node)) continue;
-    PTWOP_TRY(const RowChanges changes,
-              observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));
+    PTWOP_TRY(const RowChanges changes, observe_orphan(part.node, part.ops, true));
     if (matters(changes) && may_keep(part.node, keep_from_ms)) {
       applier_.reset_followers();
     } else {
       all &= !matters(changes);
-      PTWOP_CHECK(observe(part.node, part.ops, [&] { set_orphan(part.node, false); }));
+      PTWOP_CHECK(observe_orphan(part.node, part.ops, false));
     }
-    if (keep_from_ms == UINT64_MAX) continue;
-    const bool from_carrier = part.node.cid != node.cid;
-    if (from_carrier) PTWOP_CHECK(claims_.note_copy(part.node, node));
-    PTWOP_CHECK(claims_.note_erased(part.node, part.ops, from_carrier));
+    if (keep_from_ms != UINT64_MAX) PTWOP_CHECK(note_erased(part, node));
   }
   return all;
 }
 
 Result<void> NodeCheck::add_unchecked(const Parts& parts) {
   for (const Applier::Part& part : parts) {
-    PTWOP_TRY(const RowChanges changes,
-              observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));
+    PTWOP_TRY(const RowChanges changes, observe_orphan(part.node, part.ops, true));
     if (changes.visible) applier_.reset_followers();
   }
   return {};
 }
 
 Result<bool> NodeCheck::would_show(const Applier::Part& part) {
-  PTWOP_TRY(const RowChanges changes,
-            observe(part.node, part.ops, [&] { set_orphan(part.node, true); }));
-  PTWOP_CHECK(observe(part.node, part.ops, [&] { set_orphan(part.node, false); }));
+  PTWOP_TRY(const RowChanges changes, observe_orphan(part.node, part.ops, true));
+  PTWOP_CHECK(observe_orphan(part.node, part.ops, false));
   return changes.visible;
 }
 

@@ -40,6 +40,11 @@ class NodeCheck : ChannelPart {
   /// Runs `step`, which applies or undoes `part`, and returns the effect.
   Result<RowChanges> observe(const list::Node& part, const std::vector<Bytes>& ops,
                              const Step& step);
+  /// The same for the step that makes `part` an orphan, or ends that.
+  Result<RowChanges> observe_orphan(const list::Node& part, const std::vector<Bytes>& ops,
+                                    bool orphan);
+  /// Puts the claims for a part that is erased with the node `holder`.
+  Result<void> note_erased(const Applier::Part& part, const list::Node& holder);
   bool matters(const RowChanges& changes) const;
   /// Runs `undo`, and reverses it if the part is needed and `keep` is set. Returns true if so.
   Result<bool> remove_part(const list::Node& part, const std::vector<Bytes>& ops, bool keep,

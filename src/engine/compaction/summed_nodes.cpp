@@ -21,16 +21,6 @@ list::ListName stand_in_for(const list::Node& node, uint32_t piece) {
   return stand_in_name(node.list.writer, node.cid, piece);
 }
 
-bool SummedNodes::may_include(const list::Node& node) const {
-  if (!core_.is_sum()) return false;
-  const auto [first, last] = membership_->compactions().equal_range(node.id);
-  if (first != last)
-    return std::any_of(first, last,
-                       [&](const auto& one) { return is_covered(node, one.second.op); });
-  const ListState* list = lists_.find(node.id);
-  return list && node.number <= std::min(list->record.compacted.number, list->record.limit);
-}
-
 const access::Membership::Compacted* SummedNodes::applied_compaction(const list::ListId& id) const {
   const ListState* list = lists_.find(id);
   for (auto [it, end] = membership_->compactions().equal_range(id); list && it != end; ++it)

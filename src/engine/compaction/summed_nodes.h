@@ -1,6 +1,7 @@
 // Tells which nodes the totals of a compacted `count` list include, and adds a node that they lack.
 // See "`count` channels" in README.md.
 #pragma once
+#include "engine/channel/summed_range.h"
 #include "engine/compaction/sums.h"
 
 namespace ptwop::engine {
@@ -18,8 +19,6 @@ class SummedNodes : ChannelPart {
   Result<void> record(const list::ListId& id, const access::CompactOp& op,
                       const std::vector<uint32_t>& tags);
 
-  /// True if totals have replaced, or will replace, the range of its list in which `node` lies.
-  bool may_include(const list::Node& node) const;
   enum class Verdict : uint8_t { included, missing, unknown };
   Result<Verdict> judge(const list::Node& node) const;
   /// Returns the compactions that add a missing node.

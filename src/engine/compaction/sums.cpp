@@ -79,9 +79,8 @@ bool Sums::is_ready(const access::CompactOp& op, const list::ListId& id) const {
   const ListState* state = lists_.find(id);
   const ListRecord list = state ? state->record : ListRecord{};
   if (!membership_->readable() || PTWOP_MUTANT(sum_never_added)) {
-    const auto [first, last] = membership_->compactions().equal_range(id);
-    const bool at_a_sum = std::any_of(
-        first, last, [&](const auto& other) { return other.second.op.last() == list.applied; });
+    const bool at_a_sum = membership_->any_compaction(
+        id, [&](const auto& other) { return other.op.last() == list.applied; });
     return list.compacted.number < op.number &&
            (list.applied.number == 0 || (at_a_sum && !again_.any(id)));
   }
@@ -117,7 +116,7 @@ Result<bool> Sums::set_unproven_aside(const access::CompactOp& op, const list::L
 Result<void> Sums::set_copies_aside(const access::CompactOp& op, const list::ListId& id) {
   std::vector<list::Node> copies;
   PTWOP_CHECK(again_.each(id, [&](list::Node node) {
-    if (is_covered(node, op)) copies.push_back(std::move(node));
+    if (op.covers(node)) copies.push_back(std::move(node));
   }));
   for (const list::Node& copy : copies) {
     PTWOP_CHECK(set_aside_(copy));

@@ -23,7 +23,7 @@ void Lists::drop_first(ListState& state, const list::Node& node) {
 void Lists::drop_from(ListState& state, const list::Node& node, uint64_t time) {
   ListRecord& record = state.record;
   assert(&state == find(node.id));
-  assert(node.number > record.compacted.number && node.number <= record.held.number);
+  assert(record.stores(node.number));
   for (uint64_t number = node.number; number <= record.held.number; ++number)
     world_.turn.txn.erase(Table::nodes, node_key(channel_, node.id, number));
   record.held = {node.number - 1, node.prev ? node.prev.tag() : 0};

@@ -374,11 +374,9 @@ Result<ipld::Cid> Lists::name_of(const ListState& state, const list::ListId& id,
 }
 
 bool Lists::would_fork(const list::ListId& id, uint64_t number, const ipld::Cid& cid) const {
-  const auto list = lists_.find(id);
-  if (list == lists_.end()) return false;
-  const ListRecord& record = list->second.record;
-  if (number <= record.compacted.number || number > record.countable()) return false;
-  const auto held = name_of(list->second, id, number);
+  const ListState* list = find(id);
+  if (!list || !list->record.accepts(number)) return false;
+  const auto held = name_of(*list, id, number);
   return held && *held != cid;
 }
 
@@ -390,9 +388,7 @@ bool Lists::intact(const ListState& state, const list::Node& other, BytesView he
 
 bool Lists::mend(const list::Node& node, BytesView block) {
   const ListState* state = find(node.id);
-  if (!state || node.number > state->record.held.number ||
-      node.number <= state->record.compacted.number)
-    return false;
+  if (!state || !state->record.stores(node.number)) return false;
   const auto name = name_of(*state, node.id, node.number);
   if (!name || *name != node.cid) return false;
   const Bytes key = node_key(channel_, node.id, node.number);
@@ -465,13 +461,23 @@ void Lists::set_applied(ListState& state, const list::ListId& id, list::Position
   if (position.number >= state.record.countable()) unapplied_.erase(id);
 }
 
+Result<bool> Lists::is_stored(const list::At& at) const {
+  const ListState* list = find(at.list);
+  if (!list || !list->record.stores(at.position.number)) return false;
+  PTWOP_TRY(const list::Position stored, position(at.list, *list, at.position.number));
+  return stored == at.position;
+}
+
+bool Lists::is_reached(const list::At& at) const {
+  const ListRecord* list = record(at.list);
+  return list && list->applied.number >= at.position.number;
+}
+
 bool Lists::met(const list::At& seen) const {
-  const auto it = lists_.find(seen.list);
-  if (it == lists_.end()) return false;
-  const ListState* list = &it->second;
-  return (list->record.applied.number >= seen.position.number ||
-          (list->record.cut && seen.position.number >= list->record.cut) ||
-          (list->revoked && seen.position.number > list->record.limit));
+  const ListState* list = find(seen.list);
+  return is_reached(seen) ||
+         (list && ((list->record.cut && seen.position.number >= list->record.cut) ||
+                   (list->revoked && seen.position.number > list->record.limit)));
 }
 
 void Lists::set_root(const list::ListId& id, uint64_t number, const ipld::Cid& root) {

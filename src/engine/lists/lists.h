@@ -53,6 +53,15 @@ class Lists {
     const auto found = lists_.find(list);
     return found == lists_.end() ? nullptr : &found->second;
   }
+  /// Null if the list is unknown here.
+  const ListRecord* record(const list::ListId& list) const {
+    const ListState* state = find(list);
+    return state ? &state->record : nullptr;
+  }
+  /// True if exactly this node is stored. `met` also accepts a node of another branch.
+  Result<bool> is_stored(const list::At& at) const;
+  /// True if the node with this number is or was applied, on whichever branch.
+  bool is_reached(const list::At& at) const;
   /// True if a node with this number and CID would prove a fork that is not known here.
   bool would_fork(const list::ListId& id, uint64_t number, const ipld::Cid& cid) const;
   const sync::Holdings& holdings() const { return holdings_; }

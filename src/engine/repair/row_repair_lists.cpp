@@ -80,8 +80,7 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
     const Bytes fork = meta_key(Meta::fork, number, id.view());
     PTWOP_TRY(const auto proof, store_.get(Table::meta, fork));
     const auto other = list::decode(proof.value_or(Bytes()));
-    const bool forked =
-        other && other->number <= list.held.number && other->number > list.compacted.number;
+    const bool forked = other && list.stores(other->number);
     list.cut = forked ? other->number : 0;
     if (proof && !forked) PTWOP_CHECK(rows_.erase(Table::meta, fork));
     if (list.held.number > 0)

@@ -22,7 +22,7 @@ constexpr size_t kKeptKeysMax = 20, kWritesListedMax = 1'000;
 std::vector<uint32_t> writes_in(const Applier::Part& part) {
   std::vector<uint32_t> indices;
   for (uint32_t index = 0; index < part.ops.size(); ++index)
-    if (part.ops[index] != access::kLeftOut) indices.push_back(index);
+    if (access::holds_op(part.ops, index)) indices.push_back(index);
   return indices;
 }
 
@@ -103,9 +103,9 @@ Result<std::vector<Adoption::Waiting>> Adoption::review(const std::vector<Bytes>
       review_quotable(node);
       continue;
     }
-    PTWOP_TRY(auto one, node.list.control           ? review_sums(std::move(node))
-                        : summed_.may_include(node) ? review_summed(std::move(node))
-                                                    : review(std::move(node)));
+    PTWOP_TRY(auto one, node.list.control             ? review_sums(std::move(node))
+                        : will_be_summed(core_, node) ? review_summed(std::move(node))
+                                                      : review(std::move(node)));
     if (one) all.push_back(std::move(*one));
   }
   return all;
@@ -117,9 +117,7 @@ Result<std::optional<Adoption::Waiting>> Adoption::review(list::Node node) {
     nodes_.remove(node, end);
     return std::optional<Waiting>();
   };
-  if (const ListState* list = lists_.find(node.id); list &&
-                                                    node.number > list->record.compacted.number &&
-                                                    node.number <= list->record.countable()) {
+  if (const ListRecord* list = lists_.record(node.id); list && list->accepts(node.number)) {
     PTWOP_TRY(const list::Node valid, lists_.node(node.id, node.number));
     if (valid.time == node.time) return end_as(valid_again);
   }
@@ -175,7 +173,7 @@ Result<std::optional<Adoption::Waiting>> Adoption::review_sums(list::Node node) 
     return std::optional<Waiting>();
   }
   if (op.number > limit.number) return drop();
-  if (list && list->record.compacted.number < op.number && list->record.countable() >= op.number) {
+  if (list && list->record.accepts(op.number)) {
     PTWOP_TRY(const list::Position here, lists_.position(end.list, *list, op.number));
     has_undecided_ = true;
     if (here == end.position) return std::optional<Waiting>();
@@ -229,7 +227,7 @@ std::optional<list::At> Adoption::reappend(const std::vector<Waiting>& nodes, bo
   std::optional<list::At> last;
   std::vector<access::Repeated> copies;
   for (const auto& [part, needed, totals] : nodes) {
-    if (only_needed && !nodes_.is_beyond_doubt(part.node, 0) && !summed_.may_include(part.node))
+    if (only_needed && !nodes_.is_beyond_doubt(part.node, 0) && !will_be_summed(core_, part.node))
       for (const uint32_t index : needed) note_kept(part, index);
     if (!totals.empty()) {
       for (const SummedList& one : totals)

@@ -124,8 +124,8 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
     return true;
   PTWOP_TRY(const auto closed, turn_.txn.get(Table::meta, key(Meta::cut_off_end, node)));
   if (closed && closed->starts_with(static_cast<char>(End::decided))) return false;
-  if (const SummedNodes summed(core_); summed.may_include(node)) {
-    PTWOP_TRY(const auto verdict, summed.judge(node));
+  if (will_be_summed(core_, node)) {
+    PTWOP_TRY(const auto verdict, SummedNodes(core_).judge(node));
     if (verdict == SummedNodes::Verdict::included) return false;
   }
   if (vouched) PTWOP_CHECK(claims_.add(node, item.claims));
@@ -138,7 +138,7 @@ Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* fr
 void CutOffNodes::remove(const list::Node& node, End end) {
   turn_.txn.erase(Table::meta, key(Meta::cut_off, node));
   ++version_;
-  if (end == End::decided || (end == End::closed && !SummedNodes(core_).may_include(node)))
+  if (end == End::decided || (end == End::closed && !will_be_summed(core_, node)))
     turn_.txn.put(Table::meta, key(Meta::cut_off_end, node), Bytes(1, static_cast<char>(end)));
 }
 
@@ -160,10 +160,11 @@ Result<std::vector<Bytes>> CutOffNodes::read(Bytes& cursor, size_t bytes_max) co
 }
 
 bool CutOffNodes::is_beyond_revocation(const list::Node& node) const {
-  for (auto [it, end] = membership_->compactions().equal_range(node.id); it != end; ++it)
-    if (it->second.op.number >= node.number && membership_->is_admin(it->second.writer))
-      return false;
-  return core_.is_cut_off(node.list.writer, node.at());
+  const auto remains = [this](const list::PublicKey& admin) {
+    return membership_->is_admin(admin);
+  };
+  return !membership_->is_compacted(node.at(), remains) &&
+         core_.is_cut_off(node.list.writer, node.at());
 }
 
 bool CutOffNodes::is_void(const list::ListId& id) const {

@@ -6,7 +6,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
-#include "engine/compaction/summed_nodes.h"
+#include "engine/channel/summed_range.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
@@ -330,7 +330,7 @@ Result<Rescue::Taken> Rescue::take_node(BytesView block, const list::PublicKey* 
     PTWOP_CHECK(cut_off_.take({*node}, from, 0));
     return Taken::discarded;
   }
-  if (SummedNodes(core_).may_include(*node)) {
+  if (will_be_summed(core_, *node)) {
     if (!from || core_.is_member(*from)) PTWOP_CHECK(cut_off_.take({*node}, from, 0));
     return Taken::accepted;
   }

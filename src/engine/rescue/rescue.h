@@ -94,12 +94,12 @@ class Rescue : ChannelPart {
   uint64_t waiting_since_ms_ = 0;  ///< Since when there have been orphans (monotonic time).
   size_t known_orphans_ = 0;
   uint64_t copy_due_ms_ = UINT64_MAX;  ///< An admin has had the orphans for long enough by then.
-  uint64_t prune_at_ms_ = 0;    ///< For the entries of ChannelCore::rescued_ms that block no scan.
-  Nodes imported_;              ///< In this turn.
-  Nodes offered_;               ///< The nodes of the last offer...
-  uint64_t offer_id_ = 0;       ///< ...its ID...
-  list::PublicKey offered_to_;  ///< ...and its receiver.
-  std::optional<Receipt> receipt_;  ///< For that offer, until its copies have arrived.
+  uint64_t prune_at_ms_ = 0;           ///< When RescueGuard next forgets old entries.
+  Nodes imported_;                     ///< In this turn.
+  Nodes offered_;                      ///< The nodes of the last offer...
+  uint64_t offer_id_ = 0;              ///< ...its ID...
+  list::PublicKey offered_to_;         ///< ...and its receiver.
+  std::optional<Receipt> receipt_;     ///< For that offer, until its copies have arrived.
   std::map<list::PublicKey, Offer> received_;
   std::vector<std::pair<list::PublicKey, Bytes>> outgoing_;
 };
