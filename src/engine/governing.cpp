@@ -167,7 +167,7 @@ void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResul
   if (!found) return e.refuse(done, found.error());
   Channel& channel = **found;
   const types::Type* type = channel.view()->type;
-  if (!type || !type->is_crdt() || type->is_sum())
+  if (!type || !type->is_crdt() || !types::crdt_of(*type).compaction_rules().has_deadline)
     return e.refuse(
         done,
         fail(Code::wrong_type,

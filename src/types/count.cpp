@@ -60,6 +60,9 @@ class Count final : public CrdtType {
  public:
   std::string_view name() const override { return "count"; }
   Features features() const override { return {Feature::keys, Feature::sums}; }
+  CompactionRules compaction_rules() const override {
+    return {.keeps_copies = false, .has_deadline = false, .drops_tombstones = false};
+  }
 
   std::span<const Form> forms() const override {
     static constexpr Form kForms[] = {{"inc", {Item::key, Item::integer}}};

@@ -56,6 +56,7 @@ class Owned final : public CrdtType {
   std::string_view name() const override { return "owned"; }
   std::string_view noun() const override { return "kv"; }
   Features features() const override { return {Feature::keys, Feature::signatures}; }
+  CompactionRules compaction_rules() const override { return {.drops_tombstones = false}; }
   std::span<const Form> forms() const override {
     using enum Item;
     static constexpr Form kForms[] = {{"put", {key, signed_ms, value, signature}},

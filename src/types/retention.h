@@ -13,6 +13,15 @@ namespace ptwop::types {
 /// Nodes with a time below this are dated 1970, and hold tombstones.
 inline constexpr uint64_t kTombstoneTimeEnd = 1 << 16;
 
+/// How compaction treats the lists of a type.
+struct CompactionRules {
+  /// What a list still needs is re-appended, whole or as excerpts. Otherwise totals replace it.
+  bool keeps_copies = true;
+  /// Dead values have a deadline: lists end by period, are swept, and can be purged.
+  bool has_deadline = true;
+  bool drops_tombstones = true;
+};
+
 /// The times by which operations are judged. Each marks the start of something that must stay.
 struct RetentionWindow {
   uint64_t since_ms = 0;            ///< Reads as of this time or later must not change.

@@ -198,6 +198,7 @@ class CrdtType : public Type {
   /// `then`, which is empty. False: these are all there are.
   virtual Result<bool> row_as_of(const StateReader& now, const NodeSource& source,
                                  std::string_view row, uint64_t time_ms, State& then) const;
+  virtual CompactionRules compaction_rules() const { return {}; }
   /// Returns a judge for one scan, or null if the type's rows are sums. `state` and `source` must
   /// outlive it. `end` is the last node that the scan covers.
   virtual std::unique_ptr<Judge> make_judge(const StateReader&, const NodeSource&,

@@ -171,7 +171,7 @@ bool Applier::apply_again(const list::Node& node, const std::vector<Bytes>& ops)
   for (uint32_t index = 0; index < all->size(); ++index) {
     const access::Repeated& inner = (*all)[index];
     // Most live data ends up in side lists, so it is not stored twice there.
-    const auto stored = side && !core_.is_sum() ? std::optional(index) : std::nullopt;
+    const auto stored = side && core_.rules().keeps_copies ? std::optional(index) : std::nullopt;
     const bool was_orphan = again_.is_orphan(inner.node);
     const bool is_new = recount(inner.node, [&] { again_.add(inner, by, stored); });
     // A node that returns after its erasure was an orphan on another replica. That replica may be

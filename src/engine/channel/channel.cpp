@@ -106,7 +106,7 @@ uint64_t Channel::only_here() const {
     const uint64_t here = state.record.held.number;
     if (state.record.name.control) continue;
     // Compacted nodes are represented by their copies, except in lists of sums.
-    uint64_t there = core_.is_sum() ? 0 : state.record.compacted.number;
+    uint64_t there = core_.rules().keeps_copies ? state.record.compacted.number : 0;
     for (const auto& [key, peer] : core_.talk.replicator().peers())
       if (const auto entry = peer.clock.find(id);
           entry != peer.clock.end() && (is_public || peer.member)) {
@@ -170,7 +170,7 @@ UnreadyMembers Channel::unready() const {
 // True if the channel contains sums or excerpts, the only results of compaction that older versions
 // cannot read.
 bool Channel::has_new_forms() const {
-  if (core_.is_sum()) return !core_.membership->compactions().empty();
+  if (!core_.rules().keeps_copies) return !core_.membership->compactions().empty();
   return std::ranges::any_of(core_.lists.all(), [](const auto& list) {
     return access::may_carry_excerpts(list.second.record.name);
   });
@@ -213,7 +213,7 @@ ChannelInfo Channel::info() const {
   if (core_.membership) {
     const access::KeepOp kept = core_.membership->kept();
     out.kept = {kept.history_ms, kept.keep_ms ? std::optional(kept.keep_ms) : std::nullopt};
-    if (kept.forgets() && !core_.is_sum() && !core_.is_signed())
+    if (kept.forgets() && core_.rules().drops_tombstones)
       out.kept.tombstone_ms = core_.membership->tombstone_ms();
     if (kept.forgets()) out.older = unready().older;
     out.not_for_older = has_new_forms();

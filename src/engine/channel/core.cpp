@@ -42,11 +42,6 @@ const types::CrdtType* ChannelCore::type() const {
   return known ? &types::crdt_of(*known) : nullptr;
 }
 
-bool ChannelCore::is_sum() const {
-  const types::CrdtType* known = type();
-  return known && known->is_sum();
-}
-
 bool ChannelCore::is_signed() const {
   const types::CrdtType* known = type();
   return known && known->is_signed();

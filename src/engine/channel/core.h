@@ -66,8 +66,10 @@ struct ChannelCore {
   /// The CRDT rules for the channel's data (types::crdt_of). Null if the manifest has not arrived
   /// or names a type that this version does not know.
   const types::CrdtType* type() const;
-  /// True if the channel's type stores sums, as `count` does.
-  bool is_sum() const;
+  /// The default rules while `type` is null.
+  types::CompactionRules rules() const {
+    return type() ? type()->compaction_rules() : types::CompactionRules();
+  }
   /// True if authors sign the channel's writes, as in `owned`.
   bool is_signed() const;
   /// See types::Type::is_derived.

@@ -94,7 +94,8 @@ Result<bool> History::is_redundant(const list::Node& copy,
             store_->get(Table::meta, meta_key(Meta::list, channel_, copy.id.view())));
   if (!bytes) return false;
   PTWOP_TRY(const ListRecord list, decode_list(*bytes));
-  if (copy.number <= list.compacted.number) return !type_.is_sum();  // Sums replace, not copies.
+  if (copy.number <= list.compacted.number)
+    return types::crdt_of(type_).compaction_rules().keeps_copies;
   return held && copy.number <= list.applied.number && is_copy_of(copy, *held);
 }
 

@@ -23,7 +23,7 @@ bool in_valid_range(const access::Membership& members, const list::Node& node) {
 
 bool is_summed(const ChannelCore& core, const list::Node& node) {
   const ListRecord* list = core.lists.record(node.id);
-  if (!core.is_sum() || (list && list->compacted.number < node.number)) return false;
+  if (core.rules().keeps_copies || (list && list->compacted.number < node.number)) return false;
   if (!list || core.membership->compaction_reaches({node.id, list->compacted}))
     return in_valid_range(*core.membership, node);
   // Totals stay in the state after their `compact` has become invalid.
@@ -32,7 +32,7 @@ bool is_summed(const ChannelCore& core, const list::Node& node) {
 }
 
 bool will_be_summed(const ChannelCore& core, const list::Node& node) {
-  if (!core.is_sum()) return false;
+  if (core.rules().keeps_copies) return false;
   if (core.membership->compactions().contains(node.id))
     return in_valid_range(*core.membership, node);
   const ListRecord* list = core.lists.record(node.id);

@@ -52,7 +52,7 @@ void Writer::check_own(bool control) {
   if (!control && !own.begun && !membership_->readable()) return renew_own(control);
   // Compaction replaces a list of counters with its sum. This data folder may be an older copy that
   // does not know of that, so start a new list after each restart.
-  if (!control && !own.begun && membership_->kept().forgets() && core_.is_sum())
+  if (!control && !own.begun && membership_->kept().forgets() && !core_.rules().keeps_copies)
     return renew_own(control);
   if (!state || PTWOP_MUTANT(continue_cut_list)) return;
   // Only a list that has ended can be compacted.
@@ -89,7 +89,8 @@ void Writer::end_list(const list::ListId& id) {
 }
 
 bool Writer::is_from_earlier_period(const ListRecord& list) const {
-  return !core_.is_sum() && list.time >> 16 < period_start_ms(*membership_, world_.wall_ms()) &&
+  return core_.rules().has_deadline &&
+         list.time >> 16 < period_start_ms(*membership_, world_.wall_ms()) &&
          (!membership_->readable() || applier_.may_have_dead_data());
 }
 

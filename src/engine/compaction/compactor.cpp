@@ -1,6 +1,7 @@
 #include "engine/compaction/compactor.h"
 
 #include <algorithm>
+#include <cassert>
 #include <ranges>
 #include <set>
 
@@ -61,7 +62,8 @@ Result<void> Compactor::work() {
     PTWOP_TRY(job_, choose());
   }
   if (!job_) rest();
-  if (job_ && job_->step == Step::scan) PTWOP_CHECK(scan(*job_));
+  if (job_ && job_->step == Step::scan)
+    PTWOP_CHECK(core_.rules().keeps_copies ? scan(*job_) : add_up(*job_));
   if (job_ && job_->step == Step::write_excerpts) return write_excerpts(*job_);
   if (job_ && job_->step == Step::write_copies) return write_copies(*job_);
   return {};
@@ -77,19 +79,24 @@ bool Compactor::is_valid(const Job& job) const {
 }
 
 Result<void> Compactor::scan(Job& job) {
-  if (core_.is_sum() && !job.totals)
+  if (!job.scan) job.scan = std::make_unique<LivenessScan>(core_, applier_, job.end, job.window);
+  const auto done = job.scan->advance(throttle_);
+  if (done) return *done ? decide(job) : Result<void>();
+  if (done.error().code != Code::no_read_key) return done.error();
+  finish(retained::kUnread);
+  return {};
+}
+
+Result<void> Compactor::add_up(Job& job) {
+  if (!job.totals)
     job.totals = std::make_unique<ListTotals>(core_, applier_, job.end.list, job.list.compacted,
                                               job.end.position.number);
-  if (!core_.is_sum() && !job.scan)
-    job.scan = std::make_unique<LivenessScan>(core_, applier_, job.end, job.window);
-  const auto done = job.scan ? job.scan->advance(throttle_) : job.totals->advance(throttle_);
+  const auto done = job.totals->advance(throttle_);
   if (!done && done.error().code != Code::no_read_key) return done.error();
-  if (job.totals && job.totals->size() > access::kSumsMax) {
+  if (job.totals->size() > access::kSumsMax) {
     finish(retained::kManyKeys);
-  } else if (!done || (job.totals && job.totals->has_carrier())) {
+  } else if (!done || job.totals->has_carrier()) {
     finish(retained::kUnread);
-  } else if (*done && job.scan) {
-    return decide(job);
   } else if (*done) {
     size_t bytes = 0;
     for (const auto& [row, sum] : job.totals->rows()) bytes += row.size() + sum.size();
@@ -218,8 +225,8 @@ Result<void> Compactor::write_copies(Job& job) {
   for (const list::At& at : wanted) {
     PTWOP_TRY(const auto carriers, again_.writers(at));
     if (std::ranges::any_of(carriers, is_new)) continue;
-    finish(
-        retained::kUnsigned);  // The writer leaves out a node without a valid signature of its own.
+    // The writer leaves out a node without a valid signature of its own.
+    finish(retained::kUnsigned);
     return {};
   }
   if (PTWOP_MUTANT(no_tombstone)) found.tombstones.clear();
@@ -286,6 +293,8 @@ Result<void> Compactor::write_compact(Job& job) {
     ops.push_back(access::make_sums(*membership_, {job.end.list, op.number, job.totals->rows()},
                                     world_.ports.entropy));
   }
+  assert(!op.list.control && op.number > job.list.compacted.number);
+  assert(op.horizon_ms <= op.since_ms);
   ops.insert(ops.begin(), access::encode(op));
   if (!PTWOP_MUTANT(compact_never_said)) writer_.write_control(ops);
   log::info("engine", "compacted a list",

@@ -74,6 +74,8 @@ class Compactor : ChannelPart {
   Result<void> work();
   bool is_valid(const Job& job) const;
   Result<void> scan(Job& job);
+  /// In place of `scan`, where totals replace a list.
+  Result<void> add_up(Job& job);
   Result<void> decide(Job& job);
   /// Why no excerpts may be written now, as in RetainedList. Empty if they may.
   std::string_view excerpt_obstacle(const Job& job) const;

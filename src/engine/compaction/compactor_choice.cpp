@@ -28,7 +28,7 @@ constexpr size_t kStayingMax = 10;
 bool Compactor::takes_part() const {
   if (!membership_ || !core_.type() || !membership_->readable()) return false;
   if (!membership_->kept().forgets() && membership_->purges().empty()) return false;
-  return is_admin() || (!core_.is_sum() && membership_->may_write(world_.me.key()) &&
+  return is_admin() || (core_.rules().keeps_copies && membership_->may_write(world_.me.key()) &&
                         !PTWOP_MUTANT(only_admins_excerpt));
 }
 
@@ -56,7 +56,7 @@ uint64_t Compactor::due_purge_ms() const {
 }
 
 uint64_t Compactor::cutoff_ms() const {
-  if (core_.is_sum() || PTWOP_MUTANT(never_sweep)) return 0;
+  if (!core_.rules().has_deadline || PTWOP_MUTANT(never_sweep)) return 0;
   const uint64_t wait_ms = is_admin() ? membership_->rank(world_.me.key()) * kPerAdminMs : 0;
   return std::max(due_boundary_ms(*membership_, earlier_by(world_.trusted_ms(), wait_ms)),
                   due_purge_ms());
@@ -78,7 +78,7 @@ bool Compactor::is_over(const list::ListId& id, const ListRecord& list, uint64_t
   if (PTWOP_MUTANT(others_lists_stay) && list.name.writer != world_.me.key()) return false;
   if (is_side_list(list) || (list.limit != UINT64_MAX && !PTWOP_MUTANT(revoked_lists_stay)))
     return true;
-  if (!core_.is_sum() && last_ms < period_start_ms(*membership_, now_ms)) return true;
+  if (core_.rules().has_deadline && last_ms < period_start_ms(*membership_, now_ms)) return true;
   if (id == list::list_id(record_.cid, core_.own_list(false))) return false;
   return last_ms + kSilentMs < now_ms || std::ranges::any_of(lists_.all(), [&](const auto& item) {
            const ListRecord& other = item.second.record;
@@ -139,7 +139,7 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
     const ListRecord& list = lists_.find(id)->record;
     if (list.name.control || list.applied.number <= list.compacted.number ||
         list.time >> 16 > world_.wall_ms() + limits::kFutureMs ||
-        (core_.is_sum() && (is_side_list(list) || list.applied != list.held)) ||
+        (!core_.rules().keeps_copies && (is_side_list(list) || list.applied != list.held)) ||
         !(is_admin() || has_own_nodes(id, list)))
       continue;
     PTWOP_TRY(ScanRecord scans, scans_of(id));
@@ -166,7 +166,7 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
     const uint64_t due_ms = cutoff == due_purge_ms() ? cutoff : cutoff + window_ms();
     window = {cutoff, membership_->entries_since_ms(due_ms)};
   }
-  if (!core_.is_sum() && !core_.is_signed())
+  if (core_.rules().drops_tombstones)
     window.horizon_ms = std::min(window.since_ms, earlier_by(now_ms, membership_->tombstone_ms()));
   window.purged_ms = last_purge_ms(*membership_, now_ms);
   window.stamp_max = stamps_.stamp_max();
@@ -198,7 +198,7 @@ std::vector<RetainedList> Compactor::staying() const {
   const uint64_t purge_ms = last_purge_ms(*membership_, world_.trusted_ms());
   const bool may_have_dead_data =
       (forgets || purge_ms) &&
-      (core_.is_sum() || !membership_->readable() || applier_.may_have_dead_data());
+      (!core_.rules().has_deadline || !membership_->readable() || applier_.may_have_dead_data());
   for (const list::ListId& id : lists_.present()) {
     const ListRecord& list = lists_.find(id)->record;
     // A member that has lost its key keeps what it shows.

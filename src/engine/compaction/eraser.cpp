@@ -76,7 +76,7 @@ void Eraser::advance() {
 // If this replica's clock is behind the admin's, less has expired here.
 bool Eraser::is_ready(const Entry& entry, const PendingCompactions::Covered& covered) const {
   if (entry.op.since_ms > pending_.erase_time_ms() || PTWOP_MUTANT(list_never_erased)) return false;
-  if (core_.is_sum()) return sums_.is_ready(entry.op, entry.list);
+  if (!core_.rules().keeps_copies) return sums_.is_ready(entry.op, entry.list);
   // A replica that has lost its key keeps what it shows.
   const ListState* list = lists_.find(entry.list);
   if (list && !membership_->readable() &&
@@ -139,7 +139,7 @@ Result<Eraser::Job> Eraser::begin(const Entry& entry) {
   since_ms_ = std::max(since_ms_, op.since_ms);
   stamps_.note_compacted(op);
   sums_.restart();
-  Job job{entry};
+  Job job{entry, !core_.rules().keeps_copies};
   const ListState* list = lists_.find(entry.list);
   // Followers can have read exactly the compacted nodes only if those are all applied here.
   bool applied = false;
@@ -165,13 +165,13 @@ Result<Eraser::Job> Eraser::begin(const Entry& entry) {
       job.has_last_valid = membership_->is_last_valid({entry.list, last});
     }
     // The earlier totals may be of another branch, and nothing shows what the two have in common.
-    if (core_.is_sum() && record.compacted.number && !matches && !op.known.empty() &&
+    if (job.is_summed && record.compacted.number && !matches && !op.known.empty() &&
         SummedNodes(core_).is_last_to_ask(entry.list))
       pending_.note_lost(entry);
     // An admin that writes no tombstones gives this replica nothing to judge by. In a `count`
     // list, Sums sets such nodes aside.
     job.proven_by_time =
-        core_.is_sum() || (!op.horizon_ms && !differs) || PTWOP_MUTANT(trust_unproven);
+        job.is_summed || (!op.horizon_ms && !differs) || PTWOP_MUTANT(trust_unproven);
     if (!record.is_gone()) {
       PTWOP_TRY(const bool lost, pending_.lost_replacements(entry));
       job.trusted = !lost;
@@ -195,7 +195,7 @@ Result<bool> Eraser::erase_list(const Job& job) {
     PTWOP_TRY(const bool done, erase_unproven(job, *list));
     if (!done) return false;
   }
-  if (core_.is_sum()) {
+  if (job.is_summed) {
     const uint64_t proven = job.has_end ? op.number : std::min(job.proven, op.number - 1);
     PTWOP_TRY(const Sums::Progress progress, sums_.replace(op, id, proven, throttle_));
     if (progress == Sums::Progress::differs) stalls_[id] = {retained::kSumDiffers};
@@ -211,7 +211,7 @@ Result<bool> Eraser::erase_list(const Job& job) {
   if (had_nodes && membership_->purges().contains(op.since_ms)) core_.marks.reclaimed_ms = 0;
   if (had_nodes) core_.save_marks();
   if (job.resets_followers) applier_.reset_followers();
-  lists_.take_compacted(op, *membership_, !core_.is_sum() || membership_->readable());
+  lists_.take_compacted(op, *membership_, !job.is_summed || membership_->readable());
   applier_.forget_awaited(id, lists_.find(id)->record);
   if (!lists_.unapplied().empty()) applier_.set_behind(true);  // They may have waited for this one.
   ++world_.stats.lists_compacted;

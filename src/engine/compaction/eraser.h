@@ -56,8 +56,9 @@ class Eraser : ChannelPart {
   /// What is known about the list that is being erased.
   struct Job {
     Entry entry;
-    uint64_t proven = 0;   ///< The nodes up to this one lie on the compacted branch.
-    bool has_end = false;  ///< The compacted end is here, so any later nodes are a tail.
+    bool is_summed = false;  ///< Totals replace the list.
+    uint64_t proven = 0;     ///< The nodes up to this one lie on the compacted branch.
+    bool has_end = false;    ///< The compacted end is here, so any later nodes are a tail.
     /// Further nodes count as proven if they are not later than the compacted end.
     bool proven_by_time = false;
     bool has_last_valid = false;  ///< This replica holds the branch that a revocation names.

@@ -1,6 +1,7 @@
 #include "engine/compaction/invalid_compactions.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "base/mutant.h"
 #include "engine/compaction/node_check.h"
@@ -30,7 +31,7 @@ Result<void> apply_carriers_again(const Lists& lists, Applier& applier) {
 void InvalidCompactions::look() {
   auto before = std::exchange(since_ms_, {});
   for (const auto& [id, state] : lists_.all())
-    if (must_take_back(id, state.record) && !PTWOP_MUTANT(compact_never_undone))
+    if (judge(id, state.record) != TakeBack::nothing && !PTWOP_MUTANT(compact_never_undone))
       since_ms_[id] = before.try_emplace(id, world_.now_ms()).first->second;
 }
 
@@ -42,41 +43,51 @@ uint64_t InvalidCompactions::due_ms() const {
   return since_ms_.empty() ? UINT64_MAX : oldest()->second + kTakeBackMs;
 }
 
-// A sum stays correct whoever wrote it. But a value that only an invalid write had overwritten is
-// nowhere else on this replica. A revoked member receives nothing more, so it keeps what it shows.
-bool InvalidCompactions::must_take_back(const list::ListId& id, const ListRecord& list) const {
+// A revoked member receives nothing more, so it keeps what it shows. No admin restates totals on
+// the report of a replica that cannot write, or never applied them.
+TakeBack InvalidCompactions::judge(const list::ListId& id, const ListRecord& list) const {
+  if (!list.compacted.number || membership_->compaction_reaches({id, list.compacted}))
+    return TakeBack::nothing;
   const access::PublicKey& me = world_.me.key();
-  if (!list.compacted.number || membership_->compaction_reaches({id, list.compacted}) ||
-      (core_.is_sum() && Sums::summed(list).number &&
-       !membership_->sums_once({id, Sums::summed(list)})))
-    return false;
-  const bool receives = membership_->readable() || !membership_->revoked(me);
-  if (list.limit < list.compacted.number) return list.limit == 0 || receives;
-  // No admin restates totals on the report of a replica that cannot write, or never applied them.
-  if (core_.is_sum())
-    return (list.is_gone() ? receives : membership_->readable()) &&
-           (list.applied < list.compacted || !membership_->may_write(me));
-  return receives && (membership_->readable() || list.applied.number == list.compacted.number);
+  const bool is_summed = !core_.rules().keeps_copies;
+  const bool is_past_limit = list.limit < list.compacted.number;
+  const bool needs_no_key =
+      is_past_limit || (is_summed ? list.is_gone() : list.applied.number == list.compacted.number);
+  const list::Position summed = Sums::summed(list);
+  return take_back_of(
+      {.is_summed = is_summed,
+       .lacks_totals = is_summed && summed.number && !membership_->sums_once({id, summed}),
+       .is_void = list.limit == 0,
+       .is_past_limit = is_past_limit,
+       .can_refetch = membership_->readable() || (needs_no_key && !membership_->revoked(me)),
+       .is_restated = list.applied >= list.compacted && membership_->may_write(me)});
 }
 
 Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& throttle) {
   const list::ListId id = oldest()->first;
   ListState& state = *lists_.find(id);
+  const TakeBack what = judge(id, state.record);
+  if (what == TakeBack::nothing) return true;
+  if (what == TakeBack::totals) PTWOP_CHECK(sums_.take_back(id, state));
+  if (what == TakeBack::valid_nodes) {
+    PTWOP_TRY(const bool done, keep_as_orphans(id, state, horizon_ms, throttle));
+    if (!done) return false;
+    assert(state.record.is_gone());
+  }
+  lists_.forget(id, what != TakeBack::totals);
+  if (what == TakeBack::totals) PTWOP_CHECK(apply_carriers_again(lists_, applier_));
+  talk_.replicator().on_held(id, false, world_.now_ms());
+  talk_.replicator().ask(world_.now_ms());
+  applier_.reset_followers();
+  writer_.end_list(id);
+  return true;
+}
+
+Result<bool> InvalidCompactions::keep_as_orphans(const list::ListId& id, ListState& state,
+                                                 uint64_t horizon_ms, Throttle& throttle) {
   const ListRecord& list = state.record;
-  if (!must_take_back(id, list)) return true;
-  const bool valid = !core_.is_sum() && list.limit >= list.compacted.number;
   NodeCheck check(core_, applier_, horizon_ms, world_.trusted_ms());
-  if (const list::Position summed = Sums::summed(list); core_.is_sum() && summed.number) {
-    applier_.undo_beyond(id, state, list.compacted.number);
-    PTWOP_CHECK(sums_.take_back(id, summed));
-  }
-  for (uint64_t number = std::min(list.held.number, list.limit);
-       core_.is_sum() && number > list.compacted.number; --number) {
-    PTWOP_TRY(const list::Node tail, lists_.node(id, number));
-    PTWOP_CHECK(set_aside_(tail));
-  }
-  // The rest of the list stays in effect as orphans until it has been fetched again.
-  while (valid && !list.is_gone()) {
+  while (!list.is_gone()) {
     if (!throttle.has_budget()) return false;
     PTWOP_TRY(const list::Node node, lists_.node(id, list.compacted.number + 1));
     const auto erase = [&] { lists_.drop_first(state, node); };
@@ -92,12 +103,6 @@ Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& thrott
     }
     throttle.spend(ops ? ops->size() : 0, list::approximate_size(node));
   }
-  lists_.forget(id, !core_.is_sum());
-  if (core_.is_sum()) PTWOP_CHECK(apply_carriers_again(lists_, applier_));
-  talk_.replicator().on_held(id, false, world_.now_ms());
-  talk_.replicator().ask(world_.now_ms());
-  applier_.reset_followers();
-  writer_.end_list(id);
   return true;
 }
 

@@ -4,6 +4,7 @@
 
 #include "engine/channel/writer.h"
 #include "engine/compaction/sums.h"
+#include "engine/compaction/take_back.h"
 
 namespace ptwop::engine {
 
@@ -26,7 +27,10 @@ class InvalidCompactions : ChannelPart {
 
  private:
   using Times = std::map<list::ListId, uint64_t>;
-  bool must_take_back(const list::ListId& id, const ListRecord& list) const;
+  TakeBack judge(const list::ListId& id, const ListRecord& list) const;
+  /// Erases the rest of the list. Returns false if it must be called again.
+  Result<bool> keep_as_orphans(const list::ListId& id, ListState& state, uint64_t horizon_ms,
+                               Throttle& throttle);
   Times::const_iterator oldest() const;
 
   Applier& applier_;

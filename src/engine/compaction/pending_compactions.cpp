@@ -180,17 +180,17 @@ std::vector<LostList> PendingCompactions::lost() const {
   // The store reports its own read errors.
   (void)turn_.txn.scan(
       Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView time) {
-        const auto [first, last] =
-            membership_->compactions().equal_range(list::ListId::from(key.substr(prefix.size())));
+        const auto id = list::ListId::from(key.substr(prefix.size()));
         // Members re-append the data themselves if the admin's copies are cut off.
-        const auto is_open = [this](const auto& one) {
-          return core_.is_sum() ||
-                 (lacks_copy(one.second.op) &&
-                  (membership_->is_admin(one.second.writer) || !again_.any(one.first)));
+        const auto is_open = [&](const access::Membership::Compacted& one) {
+          return !core_.rules().keeps_copies ||
+                 (lacks_copy(one.op) && (membership_->is_admin(one.writer) || !again_.any(id)));
         };
-        if (std::any_of(first, last, is_open))
-          out.push_back({hex(first->first.view()), access::did_from(first->second.op.list.writer),
-                         read_be64(time)});
+        if (membership_->any_compaction(id, is_open))
+          out.push_back(
+              {hex(id.view()),
+               access::did_from(membership_->compactions().find(id)->second.op.list.writer),
+               read_be64(time)});
         return true;
       });
   return out;
@@ -198,7 +198,7 @@ std::vector<LostList> PendingCompactions::lost() const {
 
 // A sum loses nothing, and totals are wrong until it is applied, so it need not wait for a jump.
 uint64_t PendingCompactions::erase_time_ms() const {
-  return core_.is_sum() ? world_.wall_ms() : world_.trusted_ms();
+  return core_.rules().keeps_copies ? world_.trusted_ms() : world_.wall_ms();
 }
 
 uint64_t PendingCompactions::horizon_ms() const {

@@ -1,6 +1,7 @@
 #include "engine/compaction/sums.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "base/mutant.h"
 #include "engine/compaction/node_check.h"
@@ -56,13 +57,13 @@ Result<void> add_up(const types::CrdtType& type, const list::Node& node,
   return {};
 }
 
-std::optional<SummedList> read_summed_list(const list::Node& node,
-                                           const access::Membership& membership) {
-  const auto ops = access::unframe_ops(node.list.control ? BytesView(node.body) : BytesView());
+std::optional<SummedList> read_summed_list(const ChannelCore& core, const list::Node& node) {
+  if (core.rules().keeps_copies || !node.list.control) return std::nullopt;
+  const auto ops = access::unframe_ops(node.body);
   if (!ops || ops->size() != 2) return std::nullopt;
   auto first = access::read_control(ops->front()), second = access::read_control(ops->back());
   if (!first || !second) return std::nullopt;
-  membership.open(*second);
+  core.membership->open(*second);
   const auto* compact = std::get_if<access::CompactOp>(&*first);
   if (!compact) return std::nullopt;
   const list::ListId id = list::list_id(node.channel, compact->list);
@@ -143,6 +144,7 @@ Result<Sums::Progress> Sums::replace(const access::CompactOp& op, const list::Li
       return done.error().code == Code::no_read_key ? Result<Progress>(Progress::differs)
                                                     : done.error();
     if (!*done) return Progress::unfinished;
+    assert(membership_->sums({id, op.last()}) && proven <= op.number);
     const SumRows& totals = *membership_->sums({id, op.last()});
     if (proven == op.number && applied == op.number) {
       if (own_->has_carrier() || own_->rows() != totals) return Progress::differs;
@@ -159,8 +161,18 @@ Result<Sums::Progress> Sums::replace(const access::CompactOp& op, const list::Li
   return Progress::done;
 }
 
-Result<void> Sums::take_back(const list::ListId& id, list::Position summed) {
-  return add(*membership_->sums_once({id, summed}), true);
+Result<void> Sums::take_back(const list::ListId& id, ListState& state) {
+  const ListRecord& list = state.record;
+  if (const list::Position end = summed(list); end.number) {
+    assert(membership_->sums_once({id, end}));
+    applier_.undo_beyond(id, state, list.compacted.number);
+    PTWOP_CHECK(add(*membership_->sums_once({id, end}), true));
+  }
+  for (uint64_t number = std::min(list.held.number, list.limit); list.stores(number); --number) {
+    PTWOP_TRY(const list::Node tail, lists_.node(id, number));
+    PTWOP_CHECK(set_aside_(tail));
+  }
+  return {};
 }
 
 Result<void> Sums::add(const SumRows& rows, bool subtract) {

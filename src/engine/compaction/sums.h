@@ -46,9 +46,8 @@ struct SummedList {
   access::SumsOp sums;
   bool lacks_key = false;  ///< The totals cannot be decrypted here, so `sums` has no rows.
 };
-/// Returns nothing for any other node. The node need not be valid.
-std::optional<SummedList> read_summed_list(const list::Node& node,
-                                           const access::Membership& membership);
+/// Returns nothing for any other node or channel type. The node need not be valid.
+std::optional<SummedList> read_summed_list(const ChannelCore& core, const list::Node& node);
 
 /// Receives a node that is erased although nothing is known to replace it.
 using SetAside = std::function<Result<void>(const list::Node&)>;
@@ -70,8 +69,8 @@ class Sums : ChannelPart {
     own_.reset();
     set_aside_to_ = 0;
   }
-  /// Subtracts the totals of the list's nodes up to `summed` from the state.
-  Result<void> take_back(const list::ListId& id, list::Position summed);
+  /// Subtracts all of the list from the state, and sets the nodes after its totals aside.
+  Result<void> take_back(const list::ListId& id, ListState& state);
 
   /// The last of the list's nodes that the state holds as a sum.
   static list::Position summed(const ListRecord& list) {

@@ -145,7 +145,7 @@ Result<bool> Recovery::save_lost_values(const types::StateReader& old, Bytes& fr
 // replace a sum, so a sum is corrected anyway unless nodes have come back.
 Result<bool> Recovery::write_saved_values() {
   if (!core_.type() || !membership_->may_write(world_.me.key())) return false;
-  const bool always = core_.is_sum() && missing_nodes() == loss_->missing_when_saved;
+  const bool always = core_.type()->is_sum() && missing_nodes() == loss_->missing_when_saved;
   const auto on_written = [name = record_.name](const Result<Written>& written) {
     if (!written)
       log::warn("engine", "cannot write a salvaged value again",

@@ -155,12 +155,12 @@ Result<std::vector<uint32_t>> Adoption::needed_in(const Applier::Part& part, boo
 // Totals replace a list of a `count` channel. A replica that has the summed nodes themselves needs
 // none, unless a fork cuts those off later.
 Result<std::optional<Adoption::Waiting>> Adoption::review_sums(list::Node node) {
-  const auto summed = read_summed_list(node, *membership_);
+  const auto summed = read_summed_list(core_, node);
   const auto drop = [&] {
     nodes_.remove(node, CutOffNodes::End::valid_again);
     return std::optional<Waiting>();
   };
-  if (!core_.is_sum() || !summed) return drop();
+  if (!summed) return drop();
   const access::CompactOp& op = summed->compact;
   const list::At end{summed->sums.list, op.last()};
   const ListState* list = lists_.find(end.list);

@@ -55,8 +55,7 @@ Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node)
     if (list.record.cut || list.record.limit == 0 || node.number > list.ceiling())
       for (const list::Node& one : access::quotable_in(node))
         if (!membership_->is_valid_or_quoted(one.cid)) PTWOP_CHECK(put(one));
-    if (!core_.is_sum()) return {};
-    const auto summed = read_summed_list(node, *membership_);
+    const auto summed = read_summed_list(core_, node);
     if (!summed || summed->lacks_key) return {};
     const ListState* erased = lists_.find(summed->sums.list);
     if (!erased || erased->record.compacted != summed->compact.last()) return {};
@@ -186,7 +185,8 @@ bool CutOffNodes::is_void(const list::ListId& id) const {
 bool CutOffNodes::is_beyond_doubt(const list::Node& node, uint64_t horizon_ms) const {
   const list::PublicKey& writer = node.list.writer;
   const ListState* list = lists_.find(node.id);
-  return !core_.is_sum() && node.time_ms() >= horizon_ms && !membership_->was_revoked(writer) &&
+  return core_.rules().keeps_copies && node.time_ms() >= horizon_ms &&
+         !membership_->was_revoked(writer) &&
          (access::is_admin_list(node.list) ? membership_->is_admin(writer)
                                            : membership_->may_write(writer)) &&
          !(list && list->record.ends_before(node.number));

@@ -1,5 +1,7 @@
+compaction_note = fs.read('../../../src/engine/compaction/README.md')
 retirement_table = configure_file(input: 'retirement_table.h.in', output: 'retirement_table.h',
-  configuration: {'TABLE': fs.read('../../../src/engine/compaction/README.md').split('| Invalid |')[1].split('\n\n')[0]})
+  configuration: {'RETIREMENT': compaction_note.split('| Invalid |')[1].split('\n\n')[0],
+                  'TAKE_BACK': compaction_note.split('| Summed |')[1].split('\n\n')[0]})
 engine_tests = static_library('engine_tests',
   'again_test.cpp', 'aliases_test.cpp', 'bulk_test.cpp', 'forwarder_test.cpp', 'carry_test.cpp', 'clocks_test.cpp', 'compaction_test.cpp', 'convergence_test.cpp', 'engine_test.cpp', 'excerpt_test.cpp', 'fork_test.cpp', 'group_test.cpp', 'ephemerals_test.cpp', 'hostile_test.cpp', 'pack_items_test.cpp', 'kept_test.cpp', 'lane_test.cpp', 'rebalancer_test.cpp',
   'members_test.cpp', 'nodes_test.cpp', 'packs_test.cpp', 'partitions_test.cpp', 'garbage_collector_test.cpp', 'topics_test.cpp', 'transaction_test.cpp', 'turn_test.cpp', 'verify_test.cpp',
