@@ -135,7 +135,7 @@ void Engine::check_leaving(const std::string& name, LossDone done) {
   Impl& e = *impl_;
   const auto at_risk = [&e, name]() -> Channel* {
     Channel* channel = e.channels.find(name);
-    if (!channel || channel->aside() || !channel->membership() ||
+    if (!channel || channel->quarantine() || !channel->membership() ||
         channel->membership()->role(e.world.me.key()) == access::Role::none)
       return nullptr;
     return channel->view()->saved_nodes == channel->view()->nodes ? nullptr : &e.touch(*channel);
@@ -168,7 +168,7 @@ std::optional<Loss> Engine::check_rotating() {
   const list::PublicKey& me = impl_->world.me.key();
   for (const auto& [number, channel] : impl_->channels) {
     RaftChannel* const raft = as_raft(channel.get());
-    if (!raft || raft->aside() || !raft->membership()->may_write(me)) continue;
+    if (!raft || raft->quarantine() || !raft->membership()->may_write(me)) continue;
     const auto groups = raft->probe().groups();
     if (!groups) continue;
     for (const GroupFacts& group : *groups) {

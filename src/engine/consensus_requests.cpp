@@ -42,7 +42,7 @@ Error too_many_voters() {
 Result<RaftChannel*> Engine::Impl::raft_channel(const std::string& name, const types::Type* type) {
   Channel* channel = channels.find(name);
   if (!channel) return no_channel(name);
-  if (channel->aside()) return *channel->aside();
+  if (channel->quarantine()) return *channel->quarantine();
   if (!channel->membership()) return no_manifest();
   const std::string& its = channel->membership()->manifest().type;
   if (RaftChannel* raft = as_raft(channel); raft && (!type || type->name() == its)) {

@@ -8,7 +8,7 @@ namespace {
 Result<Channel*> derived_channel(Channels& channels, const ChannelRef& ref) {
   Channel* channel = channels.at(ref->number);
   if (!channel) return no_channel(ref->name);
-  if (channel->aside()) return *channel->aside();
+  if (channel->quarantine()) return *channel->quarantine();
   return channel;
 }
 

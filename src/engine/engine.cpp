@@ -191,7 +191,7 @@ void Engine::import_blocks(const ipld::Cid& cid, std::vector<Bytes> blocks, Done
   Impl& e = *impl_;
   Channel* channel = e.channels.find(cid);
   if (!channel) return e.refuse(done, no_channel(cid.text()));
-  if (channel->aside()) return e.refuse(done, *channel->aside());
+  if (channel->quarantine()) return e.refuse(done, *channel->quarantine());
   if (!channel->membership()) return e.refuse(done, no_manifest());
   const Imported imported = e.touch(*channel).import_blocks(std::move(blocks));
   e.world.turn.reply<Imported>(std::move(done), imported);
@@ -257,8 +257,8 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
   e.left.push_back(number);
   e.in_kubo.forget(number);
   e.touched.erase(number);
-  e.keepers[number].clear();    // answers of this turn may still name it
-  e.channels.remove(*channel);  // and with it what could still tell its peers something
+  e.ephemeral_owners[number].clear();  // answers of this turn may still name it
+  e.channels.remove(*channel);         // and with it what could still tell its peers something
   for (auto& lost : e.waiters.take_lost()) e.refuse(lost, no_channel(name));
   for (auto& lost : e.followers.take_lost()) e.refuse(lost, no_channel(name));
   e.channels_changed = true;
@@ -275,7 +275,7 @@ void Engine::info(const std::string& name, Done<ChannelInfo> done) {
 Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Type& type) {
   Channel* channel = channels.find(name);
   if (!channel) return no_channel(name);
-  if (channel->aside()) return *channel->aside();
+  if (channel->quarantine()) return *channel->quarantine();
   const access::Membership* membership = channel->membership();
   if (!membership) return no_manifest();
   if (membership->manifest().type != type.name())
@@ -295,17 +295,17 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
 }
 
 void Engine::write(const std::string& name, const types::CrdtType& type, std::vector<Bytes> ops,
-                   std::string request, Done<Written> done, const Admit& admit, ClosedFlag keeper,
+                   std::string request, Done<Written> done, const Admit& admit, ClosedFlag owner,
                    std::optional<int64_t> value) {
   const auto channel = impl_->writable(name, type);
   if (!channel) return impl_->refuse(done, channel.error());
   as_crdt(&impl_->touch(**channel))
-      ->submit({type, std::move(ops), std::move(request), std::move(done), admit, std::move(keeper),
+      ->submit({type, std::move(ops), std::move(request), std::move(done), admit, std::move(owner),
                 value});
 }
 
 void Engine::on_ended() {
-  for (const auto& [number, places] : impl_->keepers)
+  for (const auto& [number, places] : impl_->ephemeral_owners)
     if (CrdtChannel* channel = as_crdt(impl_->channels.at(number)); channel && !places.empty()) {
       impl_->touch(*channel);
       channel->check_ephemerals();
@@ -345,7 +345,7 @@ void Engine::follow(const std::string& name, list::ClockMap since, std::string p
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
-  if (channel->aside()) return e.refuse(done, *channel->aside());
+  if (channel->quarantine()) return e.refuse(done, *channel->quarantine());
   if (until_ms > e.world.now_ms() && e.followers.full())
     return e.refuse(
         done, fail(Code::overloaded, "too many clients are waiting for changes: try again later"));
@@ -370,7 +370,7 @@ std::optional<ChannelFacts> Engine::inspect(const std::string& name) {
   if (!channel) return std::nullopt;
   ChannelFacts facts{channel->info(), channel->members(), impl_->talks.ask_if_silent(*channel)};
   RaftChannel* const raft = as_raft(channel);
-  if (!raft || raft->aside()) return facts;
+  if (!raft || raft->quarantine()) return facts;
   // A row that cannot be read is reported as damage by the store.
   const StateStore& store = impl_->world.ports.store;
   if (auto corrupt = corrupt_databases(store, raft->view()->number))

@@ -115,12 +115,12 @@ class Engine {
   void info(const std::string& channel, Done<ChannelInfo> done);
   /// `ops`: strict DAG-CBOR each, made by the functions in types/; all of them go into one node.
   /// `request`: exactly-once id, or empty. `admit` stands in the place of the type's own admission
-  /// of a write of one operation. `keeper`: it holds the place of the first one
+  /// of a write of one operation. `owner`: it holds the place of the first one
   /// (types::EphemeralRules) as long as this connection is there. `value`: is answered as such.
   /// Without operations it only answers for an earlier write of this `request` (else: not_found).
   void write(const std::string& channel, const types::CrdtType& type, std::vector<Bytes> ops,
              std::string request, Done<Written> done, const Admit& admit = nullptr,
-             ClosedFlag keeper = nullptr, std::optional<int64_t> value = {});
+             ClosedFlag owner = nullptr, std::optional<int64_t> value = {});
   /// The same in a channel of one order: answered once it is decided there and applied here.
   /// `op`, or what is wrong with it, which is said where nothing else is. `type`: whose it is;
   /// null: all that have one order know it. A partition that nobody has written to gets its own

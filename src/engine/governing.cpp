@@ -17,7 +17,7 @@ Error no_role() {
 Result<Channel*> Engine::Impl::governed(const std::string& name) {
   Channel* channel = channels.find(name);
   if (!channel) return no_channel(name);
-  if (channel->aside()) return *channel->aside();
+  if (channel->quarantine()) return *channel->quarantine();
   const access::Membership* membership = channel->membership();
   if (!membership) return no_manifest();
   if (!membership->is_admin(world.me.key()))

@@ -39,8 +39,8 @@ struct Engine::Impl {
   Maintenance upkeep{world};
   HealthMonitor health{world, channels, talks};
   Channels channels{world};
-  std::map<uint32_t, EphemeralOwners> keepers;  ///< By channel.
-  std::set<uint32_t> touched;                   ///< Channels with something to apply in this turn.
+  std::map<uint32_t, EphemeralOwners> ephemeral_owners;  ///< By channel.
+  std::set<uint32_t> touched;  ///< Channels with something to apply in this turn.
 
   // The set of channels.
   bool channels_changed = false;

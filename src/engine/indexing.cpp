@@ -19,7 +19,7 @@ void Engine::index(const std::string& name, const IndexRequest& request, Done<In
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
-  if (channel->aside()) return e.refuse(done, *channel->aside());
+  if (channel->quarantine()) return e.refuse(done, *channel->quarantine());
   if (!channel->membership() || !as_crdt(channel))
     return e.refuse(done, fail(Code::wrong_type, "the channel has no documents to index"));
   if (!request.path.empty())
@@ -34,7 +34,7 @@ void Engine::index(const std::string& name, const IndexRequest& request, Done<In
   const auto outcome = [=, &e]() -> Result<IndexStatus> {
     const Channel* now = e.channels.at(number);
     if (!now) return no_channel(name);
-    if (now->aside()) return *now->aside();
+    if (now->quarantine()) return *now->quarantine();
     if (!commit_failed() || !is_building(*now, request.path)) return as_crdt(now)->index_status();
     const Error& error = *e.world.failed_commit;
     return fail(error.code, fmt::format("the index is not complete, and its build resumes once "
@@ -42,7 +42,7 @@ void Engine::index(const std::string& name, const IndexRequest& request, Done<In
                                         error.message));
   };
   const auto is_over = [=](const Channel& now) {
-    return now.aside() || commit_failed() || !is_building(now, request.path);
+    return now.quarantine() || commit_failed() || !is_building(now, request.path);
   };
   const auto wait = [=, &e, done = std::move(done),
                      left = std::move(left)](const Result<bool>& committed) {

@@ -28,7 +28,7 @@ class ChannelRebuild {
     PTWOP_CHECK(settle());
     if (repaired_.has_old_state) PTWOP_CHECK(salvage_values(old, text));
     if (input_.attended) PTWOP_CHECK(resume_groups(text));
-    if (channel().aside()) return channel().aside()->message;
+    if (channel().quarantine()) return channel().quarantine()->message;
     PTWOP_CHECK(check_databases(text));
     if (const auto problem = recovery().problem()) text += "; " + problem->cause;
     return text;
@@ -43,7 +43,7 @@ class ChannelRebuild {
     do {
       PTWOP_CHECK(input_.progress(step, channel().view()->nodes, 0));
       PTWOP_CHECK(turn_());
-    } while (!channel().aside() && channel().has_local_work());
+    } while (!channel().quarantine() && channel().has_local_work());
     return {};
   }
 
@@ -81,7 +81,8 @@ class ChannelRebuild {
   /// Applies the rule for a restore, unless that would replace a reader's state with a partial one.
   Result<void> resume_groups(std::string& text) {
     RaftChannel* raft = as_raft(&channel());
-    if (!raft || raft->aside() || (repaired_.has_partial_state && !recovery().is_only_replica()))
+    if (!raft || raft->quarantine() ||
+        (repaired_.has_partial_state && !recovery().is_only_replica()))
       return {};
     bool forced = false;
     const auto resume = [&](Group& group) {
@@ -115,7 +116,8 @@ Result<std::vector<std::string>> Engine::rebuild(const Rebuild& input) {
   for (const RepairedChannel& one : repaired) {
     const auto run_turn = [&]() -> Result<void> {
       // A partition applies its log only while it is loaded.
-      if (RaftChannel* raft = as_raft(&e.touch(*e.channels.at(one.number))); raft && !raft->aside())
+      if (RaftChannel* raft = as_raft(&e.touch(*e.channels.at(one.number)));
+          raft && !raft->quarantine())
         raft->partitions().each([](Group&) {});
       turn();
       if (e.reload_due) return fail(Code::corrupt, "the new store cannot be read");
@@ -131,7 +133,7 @@ Result<std::vector<std::string>> Engine::rebuild(const Rebuild& input) {
 
 void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
   for (const auto& [number, channel] : impl_->channels) {
-    if (channel->aside() || !channel->recovery().awaits_members()) continue;
+    if (channel->quarantine() || !channel->recovery().awaits_members()) continue;
     const Loss loss{fmt::format("A member of {} has not synced yet, and may have the missing "
                                 "writes, which would then apply twice.",
                                 channel->view()->name),
@@ -140,7 +142,7 @@ void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
   }
   std::vector<std::string> names;
   for (const auto& [number, channel] : impl_->channels) {
-    if (channel->aside()) continue;
+    if (channel->quarantine()) continue;
     ChannelInfo losses;
     if (channel->membership()) channel->add_losses(losses);
     if (losses.lost.empty() && !channel->recovery().has_loss()) continue;

@@ -78,7 +78,7 @@ Result<void> Engine::Impl::load() {
       made->adopt(known->second);
     if (const auto loaded = made->load(); !loaded) {
       if (loaded.error().code != Code::corrupt) return loaded.error();
-      channels.set_aside(*made, loaded.error());
+      channels.quarantine(*made, loaded.error());
     }
     Channel& channel = channels.add(std::move(made));
     if (world.kubo.connected) channel.talk().on_connected();
@@ -105,7 +105,8 @@ void Engine::Impl::begin_anew() {
 }
 
 std::unique_ptr<Channel> Engine::Impl::make_channel(uint32_t number, ChannelRecord record) {
-  const Shared shared{world, talks.reach(), in_kubo.outbox(), in_kubo.bulk(), keepers[number]};
+  const Shared shared{world, talks.reach(), in_kubo.outbox(), in_kubo.bulk(),
+                      ephemeral_owners[number]};
   const auto manifest = access::read_manifest(record.manifest);
   const types::Type* type = manifest ? types::find_type(manifest->type) : nullptr;
   if (type && !type->is_crdt())
@@ -116,7 +117,8 @@ std::unique_ptr<Channel> Engine::Impl::make_channel(uint32_t number, ChannelReco
 void Engine::Impl::reload_as_raft(Channel& channel) {
   auto made = make_channel(channel.view()->number, channel.record());
   made->adopt(channel.view());
-  if (const auto loaded = made->load(); !loaded) return channels.set_aside(channel, loaded.error());
+  if (const auto loaded = made->load(); !loaded)
+    return channels.quarantine(channel, loaded.error());
   channels.remove(channel);
   Channel& now = channels.add(std::move(made));
   if (world.kubo.connected) now.talk().on_connected();

@@ -79,7 +79,7 @@ void Engine::stop_voting(const std::string& name, uint64_t timeout_ms, Done<std:
   const Done<std::string> all_requested = withdrawal->expect(std::nullopt);
   if (const auto channel = impl_->raft_channel(name))
     withdraw(**channel, impl_->world.me.key(), timeout_ms, *withdrawal);
-  else if (RaftChannel* raft = as_raft(impl_->channels.find(name)); raft && raft->aside())
+  else if (RaftChannel* raft = as_raft(impl_->channels.find(name)); raft && raft->quarantine())
     withdrawal->expect("")(fail(Code::corrupt, "its data is damaged, so this is not certain"));
   all_requested(std::string());
 }

@@ -23,7 +23,7 @@ class SyncCheck {
   bool operator()(const Channel& channel) {
     const access::Membership* membership = channel.membership();
     const list::PublicKey& me = world_->me.key();
-    if (!membership || channel.aside() || !(membership->readable() || membership->sends(me)))
+    if (!membership || channel.quarantine() || !(membership->readable() || membership->sends(me)))
       return false;
     if (as_raft(&channel) && membership->readable()) return true;
     const sync::Replicator& replicator = channel.talk().replicator();
@@ -119,7 +119,7 @@ void Engine::sync(const std::string& name, uint64_t timeout_ms, Done<bool> done,
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
-  if (channel->aside()) return e.refuse(done, *channel->aside());
+  if (channel->quarantine()) return e.refuse(done, *channel->quarantine());
   e.talks.ask(*channel);
   const uint64_t until_ms = e.world.now_ms() + timeout_ms;
   e.waiters.add(

@@ -140,7 +140,7 @@ void Engine::Impl::discard(Error error) {
                {{"why", error.message}, {"times", std::exchange(failures_not_logged, 0)}});
   }
   if (const auto number = std::exchange(world.turn.damaged, {}); number && channels.at(*number)) {
-    channels.set_aside(*channels.at(*number), error);
+    channels.quarantine(*channels.at(*number), error);
     error =
         fail(Code::overloaded,
              "nothing was written: a channel with damaged data was just quarantined; try again");

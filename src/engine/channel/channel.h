@@ -110,8 +110,8 @@ class Channel {
   Contacts& contacts() { return contacts_; }
   bool carries() const { return core_.carries(); }
   void keep_own_lists_only() { own_lists_only_.begin(); }
-  void set_aside(std::optional<Error> why) { core_.quarantine = std::move(why); }
-  const std::optional<Error>& aside() const { return core_.quarantine; }
+  void set_quarantine(std::optional<Error> why) { core_.quarantine = std::move(why); }
+  const std::optional<Error>& quarantine() const { return core_.quarantine; }
 
   /// Returns whether this replica has reached the position `at`. Fails with `unreachable` (303) if
   /// it never will.

@@ -11,7 +11,7 @@ struct Write {
   std::string request;     ///< Idempotency key, or empty.
   Done<Written> done;
   Admit admit;
-  ClosedFlag keeper;             ///< The connection that owns the ephemeral document, or null.
+  ClosedFlag owner;              ///< The connection that owns the ephemeral document, or null.
   std::optional<int64_t> value;  ///< See Engine::write.
 };
 

@@ -20,8 +20,8 @@ Writer::Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier
 }
 
 bool Writer::write(Write&& write) {
-  auto& [type, ops, request, done, admit, keeper, value] = write;
-  if (keeper) done = held_by(keeper, type, ops, std::move(done));
+  auto& [type, ops, request, done, admit, owner, value] = write;
+  if (owner) done = held_by(owner, type, ops, std::move(done));
   Bytes record_key = request.empty() ? Bytes() : request_key(core_.number, request);
   if (!request.empty() && replay(record_key, done)) return false;
   const auto refuse = [&](const Error& error) {
@@ -33,8 +33,8 @@ bool Writer::write(Write&& write) {
   if (admit && (reads || ops.empty()))  // an oversized write has no operations, only its error
     if (const auto ok = admit(state, ops); !ok) return refuse(ok.error());
   if (ops.empty()) return refuse(fail(Code::not_found, "the write contains no operations"));
-  if (keeper && ops.size() > 1)  // it begins anew: who held it before holds it no more
-    if (const auto op = type.read(ops.front())) owners_[std::string(op->key)] = {keeper};
+  if (owner && ops.size() > 1)  // it begins anew: who held it before holds it no more
+    if (const auto op = type.read(ops.front())) owners_[std::string(op->key)] = {owner};
   if (type.is_signed())
     if (const auto ok = signer_.complete(state, ops); !ok) return refuse(ok.error());
   size_t bytes = 0;
@@ -84,15 +84,15 @@ bool Writer::write(Write&& write) {
 }
 
 /// The connection holds the place of the first operation from now on, unless the write fails.
-Done<Written> Writer::held_by(const ClosedFlag& keeper, const types::CrdtType& type,
+Done<Written> Writer::held_by(const ClosedFlag& owner, const types::CrdtType& type,
                               const std::vector<Bytes>& ops, Done<Written> done) {
   const auto op = type.read(ops.front());
   const std::string place(op ? op->key : "");
   std::vector<ClosedFlag>& connections = owners_[place];
-  if (std::ranges::find(connections, keeper) == connections.end()) connections.push_back(keeper);
-  return [&keepers = owners_, place, keeper, done = std::move(done)](Result<Written> result) {
-    if (const auto known = keepers.find(place); !result && known != keepers.end())
-      std::erase(known->second, keeper);
+  if (std::ranges::find(connections, owner) == connections.end()) connections.push_back(owner);
+  return [&owners = owners_, place, owner, done = std::move(done)](Result<Written> result) {
+    if (const auto known = owners.find(place); !result && known != owners.end())
+      std::erase(known->second, owner);
     done(std::move(result));
   };
 }

@@ -92,7 +92,7 @@ class Writer : ChannelPart {
     size_t bytes = 0;
   };
 
-  Done<Written> held_by(const ClosedFlag& keeper, const types::CrdtType& type,
+  Done<Written> held_by(const ClosedFlag& owner, const types::CrdtType& type,
                         const std::vector<Bytes>& ops, Done<Written> done);
   bool replay(const std::string& request, Done<Written>& done);
   types::OpId next_id() const;

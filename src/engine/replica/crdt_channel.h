@@ -24,7 +24,7 @@ class CrdtChannel final : public MemberChannel {
   /// Submits a local write. The caller has checked the channel, type and role. The reply is queued
   /// in Turn::replies.
   void submit(Write write) {
-    if (write.keeper) ephemerals_.check_soon();
+    if (write.owner) ephemerals_.check_soon();
     writer_.write(std::move(write));
   }
   /// Called when a client connection has closed that may have owned ephemeral documents here.

@@ -48,7 +48,7 @@ void BlockManager::prepare() {
   pins_.release_left();
   for (const uint32_t number : pins_.due()) {
     Channel* channel = channels_.at(number);
-    if (!channel || !channel->membership() || channel->aside())
+    if (!channel || !channel->membership() || channel->quarantine())
       // Requested again when the manifest arrives or the next root is stored.
       pins_.drop_wish(number);
     else

@@ -30,7 +30,7 @@ Channel& Channels::add(std::unique_ptr<Channel> added) {
   channels_[number] = std::move(added);
   if (const auto known = damage_.find(number);
       known != damage_.end() && known->second.again_at_ms != kNever)
-    channel.set_aside(known->second.error);
+    channel.set_quarantine(known->second.error);
   by_name_[channel.view()->name] = &channel;
   by_name_[channel.view()->address] = &channel;
   by_cid_[channel.cid()] = &channel;
@@ -81,7 +81,7 @@ std::vector<Channel*> Channels::take_due() {
   return out;
 }
 
-void Channels::set_aside(Channel& channel, const Error& why) {
+void Channels::quarantine(Channel& channel, const Error& why) {
   Damage& d = damage_[channel.view()->number];
   d.error =
       fail(Code::corrupt,
@@ -90,7 +90,7 @@ void Channels::set_aside(Channel& channel, const Error& why) {
                        channel.view()->name, why.message));
   d.after_ms = std::clamp(2 * d.after_ms, kDamagedMs, kDamagedMsMax);
   d.again_at_ms = world_.now_ms() + d.after_ms;
-  channel.set_aside(d.error);
+  channel.set_quarantine(d.error);
   log::error(
       "engine", "quarantined a channel: its data could not be read",
       {{"channel", channel.view()->address}, {"why", why.message}, {"again_ms", d.after_ms}});
@@ -103,8 +103,8 @@ std::vector<Channel*> Channels::try_damaged() {
     d.again_at_ms = kNever;
     Channel* channel = at(number);
     if (!channel) continue;
-    channel->set_aside({});
-    if (const auto loaded = channel->load(); !loaded) set_aside(*channel, loaded.error());
+    channel->set_quarantine({});
+    if (const auto loaded = channel->load(); !loaded) quarantine(*channel, loaded.error());
     out.push_back(channel);
   }
   return out;

@@ -36,7 +36,7 @@ class Channels {
   /// Monotonic time of the earliest scheduled tick.
   uint64_t due_ms() const { return due_.empty() ? UINT64_MAX : due_.begin()->first; }
 
-  void set_aside(Channel& channel, const Error& why);
+  void quarantine(Channel& channel, const Error& why);
   /// Reloads the quarantined channels whose retry time has come, and returns them.
   std::vector<Channel*> try_damaged();
   /// Makes a quarantined channel due for a retry now, because its data may have been repaired.

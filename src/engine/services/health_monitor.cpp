@@ -24,7 +24,7 @@ HealthProblem twin_problem() {
 }
 
 std::optional<HealthProblem> damage_problem(Channel& channel) {
-  if (!channel.aside()) return channel.recovery().problem();
+  if (!channel.quarantine()) return channel.recovery().problem();
   return HealthProblem{.kind = HealthProblem::Kind::damaged,
                        .blocks_writes = true,
                        .channel = channel.view()->name,
@@ -112,8 +112,8 @@ void HealthMonitor::advance(const Key& key, Job& job, std::set<uint32_t>& touche
   if (!job.running->is_due(world_.now_ms(), world_.voter_reports[key.first])) return;
   RaftChannel* const channel = as_raft(channels_.at(key.first));
   Result<std::optional<ChannelHealth>> result = fail(Code::no_channel, "the channel was left");
-  if (channel && channel->aside()) {
-    result = *channel->aside();
+  if (channel && channel->quarantine()) {
+    result = *channel->quarantine();
   } else if (channel) {
     touched.insert(key.first);
     result = job.running->advance({channel->probe(), channel->group(), channel->partitions()});

@@ -36,7 +36,8 @@ bool waits_for_key(const access::Membership& members, const list::Node& node) {
 
 std::optional<HealthProblem> missing_key_problem(Channel& channel, uint64_t wall_ms) {
   const access::Membership* members = channel.membership();
-  if (as_raft(&channel) || channel.aside() || !members || !members->readable()) return std::nullopt;
+  if (as_raft(&channel) || channel.quarantine() || !members || !members->readable())
+    return std::nullopt;
   uint64_t waiting = 0;
   for (const auto& [id, state] : channel.lists().all()) {
     const ListRecord& list = state.record;

@@ -225,7 +225,7 @@ Result<void> submit_write(Request& request, Write write) {
   // The engine reports the size, because a missing channel or role takes precedence.
   if (!write.size.ok()) {
     write.ops = std::vector<Bytes>();
-    write.keeper = nullptr;
+    write.owner = nullptr;
   }
   request.backend.submit(
       [write = std::move(write), done = std::move(done)](engine::Engine& engine) mutable {
@@ -233,7 +233,7 @@ Result<void> submit_write(Request& request, Write write) {
         if (!write.size.ok())
           admit = [&](const types::StateReader&, std::vector<Bytes>&) { return write.size; };
         engine.write(write.channel, *write.type, std::move(write.ops), std::move(write.request),
-                     std::move(done), admit, std::move(write.keeper), write.time_ms);
+                     std::move(done), admit, std::move(write.owner), write.time_ms);
       });
   return {};
 }

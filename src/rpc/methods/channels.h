@@ -135,7 +135,7 @@ struct Write {
   /// The last check, on the state that this write meets; without it, the type's own.
   engine::Admit admit;
   /// The first place is held as long as this connection is there; null: none is.
-  engine::ClosedFlag keeper = nullptr;
+  engine::ClosedFlag owner = nullptr;
   /// If set, the response has this time instead of the type's result. It is stored with the
   /// idempotency key, so a retry gets the time of the first request.
   std::optional<int64_t> time_ms = {};

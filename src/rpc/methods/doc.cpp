@@ -161,7 +161,7 @@ Result<Bytes> object_from(Write& write, std::string_view id, const json::Value& 
 Result<void> append_put(Write& write, std::string_view id, const json::Value& value,
                         std::optional<uint64_t> expires_ms) {
   PTWOP_TRY(const Bytes object, object_from(write, id, value, "A document"));
-  write.ops.push_back(types::doc_put_op(id, object, expires_ms, write.keeper != nullptr));
+  write.ops.push_back(types::doc_put_op(id, object, expires_ms, write.owner != nullptr));
   return {};
 }
 
@@ -248,7 +248,7 @@ Result<void> doc_put(Request& request, const DocPutParams& params) {
   if (params.held) {
     // The holder needs read access to notice when the document is deleted.
     PTWOP_CHECK(channel_to_read(request, types::doc_type()));
-    write.keeper = request.ended();
+    write.owner = request.ended();
   }
   PTWOP_CHECK(append_put(write, params.id, params.value, expires));
   return submit_if_version(request, std::move(write), params);
