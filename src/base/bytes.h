@@ -19,6 +19,11 @@ inline unsigned char* u8(Bytes& bytes) { return reinterpret_cast<unsigned char*>
 /// Big-endian integers, so that byte order is number order in keys.
 void append_be32(Bytes& out, uint32_t value);
 void append_be64(Bytes& out, uint64_t value);
+inline Bytes be64(uint64_t value) {
+  Bytes out;
+  append_be64(out, value);
+  return out;
+}
 uint32_t read_be32(BytesView bytes);  ///< The first 4 bytes; the caller checked the length.
 uint64_t read_be64(BytesView bytes);  ///< The first 8 bytes; the caller checked the length.
 

@@ -98,9 +98,7 @@ void Engine::Impl::begin_anew() {
   for (const auto& [number, channel] : channels) channel->begin_anew();
   in_kubo.start_over();
   world.restored_ms = world.wall_ms();
-  Bytes restored;
-  append_be64(restored, world.restored_ms);
-  world.turn.txn.put(Table::meta, meta_key(Meta::restored), restored);
+  world.turn.txn.put(Table::meta, meta_key(Meta::restored), be64(world.restored_ms));
   world.turn.sync_with_commit();
 }
 

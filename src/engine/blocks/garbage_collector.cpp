@@ -59,9 +59,7 @@ void GarbageCollector::add(const ipld::Cid& cid) {
   if (!cid || removing_.contains(cid)) return;
   if (waiting_.size() >= kWaitingMax && !waiting_.contains(cid)) forget(due_.begin()->second);
   wait_for(cid, {.due_ms = world_.now_ms() + kRemoveAfterMs});
-  Bytes noted;
-  append_be64(noted, world_.trusted_clock.latest_ms());
-  world_.turn.txn.put(Table::meta, replaced_key(cid), std::move(noted));
+  world_.turn.txn.put(Table::meta, replaced_key(cid), be64(world_.trusted_clock.latest_ms()));
 }
 
 void GarbageCollector::keep(const ipld::Cid& cid) {

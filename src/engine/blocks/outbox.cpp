@@ -54,14 +54,13 @@ Result<Record> decode(BytesView bytes) {
 Result<std::vector<Rooted>> stored_roots(const StateStore& store, std::optional<uint32_t> channel) {
   const Bytes prefix = channel ? channel_prefix(*channel) : Bytes{};
   std::vector<Rooted> roots;
-  PTWOP_CHECK(store.scan(
-      Table::outbox, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView value) {
-        const auto record = decode(value);
-        if (record && key.size() == 4 + list::ListId::kSize)
-          roots.push_back(
-              {read_be32(key), list::ListId::from(key.substr(4)), record->position, record->root});
-        return true;
-      }));
+  PTWOP_CHECK(scan_prefix(store, Table::outbox, prefix, [&](BytesView key, BytesView value) {
+    const auto record = decode(value);
+    if (record && key.size() == 4 + list::ListId::kSize)
+      roots.push_back(
+          {read_be32(key), list::ListId::from(key.substr(4)), record->position, record->root});
+    return true;
+  }));
   return roots;
 }
 

@@ -29,16 +29,15 @@ Result<std::map<list::ListId, ListRecord>> read_records(const StateStore& store,
                                                         std::set<list::ListId>& damaged) {
   std::map<list::ListId, ListRecord> lists;
   const Bytes prefix = meta_key(Meta::list, channel);
-  PTWOP_CHECK(store.scan(Table::meta, prefix, after_prefix(prefix), false,
-                         [&](BytesView key, BytesView value) {
-                           if (key.size() != prefix.size() + list::ListId::kSize) return true;
-                           const auto id = list::ListId::from(key.substr(prefix.size()));
-                           if (auto record = decode_list(value))
-                             lists.emplace(id, std::move(*record));
-                           else
-                             damaged.insert(id);
-                           return true;
-                         }));
+  PTWOP_CHECK(scan_prefix(store, Table::meta, prefix, [&](BytesView key, BytesView value) {
+    if (key.size() != prefix.size() + list::ListId::kSize) return true;
+    const auto id = list::ListId::from(key.substr(prefix.size()));
+    if (auto record = decode_list(value))
+      lists.emplace(id, std::move(*record));
+    else
+      damaged.insert(id);
+    return true;
+  }));
   return lists;
 }
 

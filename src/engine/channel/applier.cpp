@@ -189,8 +189,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
     for (uint32_t index = 0; index < ops.size(); ++index) {
       if (type.unknown(ops[index]) != types::CrdtType::Unknown::no) continue;
-      const types::OpContext at{{node.time, node.id, node.number, index},
-                                node.list.writer,
+      const types::OpContext at{op_id(node, index), node.list.writer,
                                 quiet_ ? nullptr : &causality};
       if (const auto ok = type.apply(state, at, ops[index]); !ok)
         return core_.break_turn(ok.error());
@@ -208,8 +207,8 @@ void Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   for (uint32_t index = 0; index < ops.size() && !turn_.broken; ++index) {
     const Bytes& op = ops[index];
     if (type.unknown(op) != types::CrdtType::Unknown::no) continue;
-    const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
-    if (const auto ok = type.undo(state, at, op, *source); !ok) core_.break_turn(ok.error());
+    const types::OpContext at = op_context(node, index);
+    core_.break_if_failed(type.undo(state, at, op, *source));
     if (quiet_) continue;
     note_change(type, at.id, op);
     if (const uint64_t expired_ms = type.expires_ms(op); expired_ms <= world_.wall_ms())
@@ -283,8 +282,7 @@ void Applier::finish() {
   const auto unfinished = type->unfinished(state);
   if (!unfinished) return core_.break_turn(unfinished.error());
   if (!*unfinished) return;
-  if (const auto done = type->finish(state, *make_source(nullptr)); !done)
-    core_.break_turn(done.error());
+  core_.break_if_failed(type->finish(state, *make_source(nullptr)));
 }
 
 void Applier::forget_awaited(const list::ListId& id, const ListRecord& record) {

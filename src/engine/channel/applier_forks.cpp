@@ -195,7 +195,7 @@ void Applier::undo_again(const list::Node& node, const std::vector<Bytes>& ops) 
     recount(inner.node, [&] {
       if (!lists_.went(inner.node.id, inner.node.number))
         return again_.remove(inner.node, node.at());
-      if (const auto kept = again_.orphan(inner, node.at()); !kept) core_.break_turn(kept.error());
+      core_.break_if_failed(again_.orphan(inner, node.at()));
     });
 }
 

@@ -63,6 +63,9 @@ struct ChannelCore {
   void save_marks() const;
   /// Records a store failure, which discards the current turn.
   void break_turn(const Error& error) const;
+  void break_if_failed(const Result<void>& result) const {
+    if (!result) break_turn(result.error());
+  }
   /// The CRDT rules for the channel's data (types::crdt_of). Null if the manifest has not arrived
   /// or names a type that this version does not know.
   const types::CrdtType* type() const;

@@ -102,8 +102,7 @@ Result<bool> History::is_redundant(const list::Node& copy,
 void History::add_rows(const list::Node& node, const std::vector<Bytes>& ops, Written& out) const {
   if (node.list.control || access::is_again(ops))
     return;  // A carrier has no effect within another.
-  for (uint32_t i = 0; i < ops.size(); ++i)
-    type_.add_touched({node.time, node.id, node.number, i}, ops[i], out.touched);
+  for (uint32_t i = 0; i < ops.size(); ++i) type_.add_touched(op_id(node, i), ops[i], out.touched);
 }
 
 // It does not recurse, because forked carriers can hold copies of each other's positions.

@@ -44,7 +44,7 @@ void Redating::note_written(const list::Node& node, const std::vector<Bytes>& op
     guessed_[node.id] = node.position();
   }
   for (uint32_t index = 0; (newest_ || correction_) && index < ops.size(); ++index) {
-    const types::OpId id{node.time, node.id, node.number, index};
+    const types::OpId id = op_id(node, index);
     if (const Bytes row = type.row_of(id, *type.read(ops[index])); row != types::op_id_bytes(id))
       turn_.txn.erase(Table::meta, key(row));  // The operation deletes that entry.
     else if (keeps)

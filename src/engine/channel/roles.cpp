@@ -170,10 +170,9 @@ Result<void> Roles::set_limits() {
 
 bool Roles::refresh() {
   if (!(stale_ || grew_) || turn_.broken) return false;
-  if (stale_)
-    if (const auto read = evaluate(); !read) core_.break_turn(read.error());
+  if (stale_) core_.break_if_failed(evaluate());
   if (turn_.broken || !membership_) return false;
-  if (const auto set = set_limits(); !set) core_.break_turn(set.error());
+  core_.break_if_failed(set_limits());
   return true;
 }
 

@@ -11,8 +11,7 @@ Result<RowSnapshot> RowSnapshot::take(const types::CrdtType& type, const types::
   for (uint32_t index = 0; index < ops.size(); ++index) {
     const auto op = type.read(ops[index]);
     if (!op) continue;  // It has no effect.
-    const auto [row, fresh] =
-        out.rows_.try_emplace(type.row_of({node.time, node.id, node.number, index}, *op));
+    const auto [row, fresh] = out.rows_.try_emplace(type.row_of(op_id(node, index), *op));
     if (!fresh) continue;
     PTWOP_TRY(row->second, out.read(state, row->first));
   }

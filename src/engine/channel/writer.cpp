@@ -62,8 +62,7 @@ bool Writer::write(Write&& write) {
       if (stamp && *stamp) op = types::with_stamp(op, *stamp);
       stamps_.note({&op, 1});
     }
-    if (reads)
-      if (const auto ok = type.apply(state, at, op); !ok) core_.break_turn(ok.error());
+    if (reads) core_.break_if_failed(type.apply(state, at, op));
     applier_.note_change(type, at.id, op);
     if (&op == &ops.front()) {
       auto result = type.result(state, at, op);
@@ -120,7 +119,7 @@ bool Writer::replay(const std::string& key, Done<Written>& done) {
 void Writer::open_node() {
   if (open_) return;
   check_own(false);
-  if (const auto found = find_seen(); !found) core_.break_turn(found.error());
+  core_.break_if_failed(find_seen());
   open_ = next_data_node(core_.own_list(false), own_[false].id);
 }
 

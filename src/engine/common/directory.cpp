@@ -129,11 +129,10 @@ Result<std::optional<uint32_t>> partition_number(const StoreReader& store, uint3
 Result<std::vector<std::string>> partitions_held(const StoreReader& store, uint32_t channel) {
   std::vector<std::string> out;
   const Bytes prefix = meta_key(Meta::partition, channel);
-  PTWOP_CHECK(
-      store.scan(Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
-        if (key.size() > prefix.size()) out.emplace_back(key.substr(prefix.size()));
-        return true;
-      }));
+  PTWOP_CHECK(scan_prefix(store, Table::meta, prefix, [&](BytesView key, BytesView) {
+    if (key.size() > prefix.size()) out.emplace_back(key.substr(prefix.size()));
+    return true;
+  }));
   return out;
 }
 

@@ -111,18 +111,17 @@ Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, u
   std::map<list::ListId, ListRecord> lists;
   const Bytes prefix = meta_key(Meta::list, channel);
   Result<void> decoded;
-  PTWOP_CHECK(store.scan(
-      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView value) {
-        auto record = decode_list(value);
-        if (!record || key.size() != prefix.size() + list::ListId::kSize) {
-          decoded = fail(Code::corrupt,
-                         "a list record is damaged: nothing was changed; restore the data folder "
-                         "from a backup");
-          return false;
-        }
-        lists.emplace(list::ListId::from(key.substr(prefix.size())), *record);
-        return true;
-      }));
+  PTWOP_CHECK(scan_prefix(store, Table::meta, prefix, [&](BytesView key, BytesView value) {
+    auto record = decode_list(value);
+    if (!record || key.size() != prefix.size() + list::ListId::kSize) {
+      decoded = fail(Code::corrupt,
+                     "a list record is damaged: nothing was changed; restore the data folder "
+                     "from a backup");
+      return false;
+    }
+    lists.emplace(list::ListId::from(key.substr(prefix.size())), *record);
+    return true;
+  }));
   if (!decoded) return decoded.error();
   return lists;
 }

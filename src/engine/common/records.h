@@ -19,6 +19,7 @@
 #include "engine/common/meta_rows.h"
 #include "engine/common/ports.h"
 #include "list/node.h"
+#include "types/operation.h"
 
 namespace ptwop::engine {
 
@@ -154,8 +155,22 @@ inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
   return meta_key(Meta::scan, channel, list.view());
 }
 
+/// The ID of a node's operation, and the same with its writer.
+inline types::OpId op_id(const list::Node& node, uint32_t index) {
+  return {node.time, node.id, node.number, index};
+}
+inline types::OpContext op_context(const list::Node& node, uint32_t index) {
+  return {op_id(node, index), node.list.writer};
+}
+
 /// The first key after all that start with `prefix`; empty when there is none.
 Bytes after_prefix(BytesView prefix);
+/// Scans the rows of a store or a transaction whose keys start with `prefix`, in order.
+template <class Reader>
+Result<void> scan_prefix(const Reader& reader, Table table, BytesView prefix,
+                         const StoreReader::Visit& visit) {
+  return reader.scan(table, prefix, after_prefix(prefix), false, visit);
+}
 
 /// Visits the rows whose keys start with `prefix`, until `visit` fails. It may write to the store.
 Result<void> each_row(const StoreReader& store, Table table, BytesView prefix,

@@ -13,10 +13,6 @@ constexpr size_t kErasedPerClaim = 2;
 /// The writer, list and number of an erased carrier.
 constexpr size_t kCopyBytes = list::PublicKey::kSize + list::ListId::kSize + 8;
 
-types::OpId id_in(const list::Node& node, uint32_t index) {
-  return {node.time, node.id, node.number, index};
-}
-
 // Most stamps equal the time, so their XOR takes one byte.
 Bytes claim_bytes(const Claim& claim) {
   ipld::CborWriter out;
@@ -79,7 +75,7 @@ Bytes Claims::key(const types::OpId& id) const {
 
 Result<NodeClaims> Claims::of(const list::Node& node) const {
   NodeClaims claims;
-  PTWOP_CHECK(turn_.txn.scan(Table::meta, key(id_in(node, 0)), key(id_in(node, UINT32_MAX)), false,
+  PTWOP_CHECK(turn_.txn.scan(Table::meta, key(op_id(node, 0)), key(op_id(node, UINT32_MAX)), false,
                              [&](BytesView row, BytesView value) {
                                ipld::CborReader in(value);
                                claims[read_be32(row.substr(row.size() - 4))] = read_claim(in);
@@ -89,7 +85,7 @@ Result<NodeClaims> Claims::of(const list::Node& node) const {
 }
 
 Result<void> Claims::add(const list::Node& node, const NodeClaims& claims) {
-  for (const auto& [index, claim] : claims) PTWOP_CHECK(add(id_in(node, index), claim));
+  for (const auto& [index, claim] : claims) PTWOP_CHECK(add(op_id(node, index), claim));
   return {};
 }
 
@@ -117,7 +113,7 @@ Result<void> Claims::add(const types::OpId& id, Claim claim) {
 }
 
 void Claims::forget(const list::Node& node, const std::vector<uint32_t>& indices) {
-  for (const uint32_t index : indices) turn_.txn.erase(Table::meta, key(id_in(node, index)));
+  for (const uint32_t index : indices) turn_.txn.erase(Table::meta, key(op_id(node, index)));
 }
 
 Result<std::vector<Bytes>> Claims::applied_ops(const Place& place) const {
@@ -138,7 +134,7 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
   for (uint32_t index = 0; index < ops.size(); ++index) {
     const auto op = type.read(ops[index]), rest = type.read(left[index]);
     if (!op) continue;
-    const types::OpId id = id_in(node, index);
+    const types::OpId id = op_id(node, index);
     const ErasedWrite erased{type.stamp_of(id, *op), id, ops[index].size(), from_carrier};
     if (rest && left[index].size() >= erased.size) continue;
     Claim claim = std::move(inherited[index]);
@@ -152,7 +148,7 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
 }
 
 Bytes Claims::copies_key(const list::Node& node) const {
-  return meta_key(Meta::erased_copies, core_.number, types::op_id_bytes(id_in(node, 0)));
+  return meta_key(Meta::erased_copies, core_.number, types::op_id_bytes(op_id(node, 0)));
 }
 
 // A revocation cuts off a writer's later copies first, so its first one is enough.
@@ -180,7 +176,7 @@ Result<void> Claims::claim_if_copied(const Applier::Part& part) {
 Result<void> Claims::claim_itself(const Applier::Part& part, bool certain) {
   for (uint32_t index = 0; index < part.ops.size(); ++index)
     if (const auto op = core_.type()->read(part.ops[index])) {
-      const types::OpId id = id_in(part.node, index);
+      const types::OpId id = op_id(part.node, index);
       PTWOP_CHECK(
           add(id, {{core_.type()->stamp_of(id, *op), id, part.ops[index].size(), certain}}));
     }
@@ -196,8 +192,8 @@ Result<NodeClaims> Claims::valid_of(const list::Node& node) {
   PTWOP_TRY(NodeClaims claims, of(node));
   for (auto& [index, claim] : claims) {
     if (std::erase_if(claim, is_invalid) == 0) continue;
-    turn_.txn.erase(Table::meta, key(id_in(node, index)));
-    if (!claim.empty()) PTWOP_CHECK(add(id_in(node, index), claim));
+    turn_.txn.erase(Table::meta, key(op_id(node, index)));
+    if (!claim.empty()) PTWOP_CHECK(add(op_id(node, index), claim));
   }
   return of(node);
 }
@@ -208,7 +204,7 @@ Result<std::vector<uint32_t>> Claims::unmet(const Applier::Part& part) {
   PTWOP_TRY(const NodeClaims claims, valid_of(part.node));
   for (const auto& [index, claim] : claims) {
     if (claim.empty() || index >= part.ops.size()) continue;
-    PTWOP_TRY(const bool met, is_met(id_in(part.node, index), part.ops[index], claim));
+    PTWOP_TRY(const bool met, is_met(op_id(part.node, index), part.ops[index], claim));
     if (!met) indices.push_back(index);
   }
   return indices;
@@ -247,7 +243,7 @@ Result<bool> Claims::claims_itself(const Applier::Part& part) {
   PTWOP_TRY(NodeClaims claims, valid_of(part.node));
   for (uint32_t index = 0; index < part.ops.size(); ++index)
     if (core_.type()->read(part.ops[index]) &&
-        (claims[index].empty() || claims[index].front().id != id_in(part.node, index)))
+        (claims[index].empty() || claims[index].front().id != op_id(part.node, index)))
       return false;
   return true;
 }
@@ -257,7 +253,7 @@ Result<bool> Claims::is_superseded(const Applier::Part& part) const {
   for (uint32_t index = 0; index < part.ops.size(); ++index) {
     const auto op = type.read(part.ops[index]);
     if (!op) continue;
-    const types::OpId id = id_in(part.node, index);
+    const types::OpId id = op_id(part.node, index);
     PTWOP_TRY(const types::Cover cover,
               type.cover(applier_.state(), id, *op, type.stamp_of(id, *op), {}));
     if (!cover.complete) return false;

@@ -53,7 +53,7 @@ void Compactor::advance() {
     job_.reset();
     return rest();
   }
-  if (const auto ok = work(); !ok) core_.break_turn(ok.error());
+  core_.break_if_failed(work());
 }
 
 Result<void> Compactor::work() {

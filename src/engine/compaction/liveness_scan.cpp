@@ -112,7 +112,7 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     if (!access::holds_op(part.ops, index)) continue;
     types::Verdict verdict;  // Other versions may need an operation that this one does not know.
     if (core_.type()->unknown(op) == types::CrdtType::Unknown::no) {
-      const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
+      const types::OpContext at = op_context(node, index);
       PTWOP_TRY(verdict, judge_->judge(at, op));
       if (verdict.fate == Fate::needed && is_adopted)
         PTWOP_CHECK(judge_adopted(at.id, op, verdict));
@@ -243,7 +243,7 @@ Result<std::optional<std::vector<Bytes>>> LivenessScan::check_excerpt(const Appl
     // Its writer may have reduced it at an earlier time, and so by less.
     const auto theirs = core_.type()->read(op), ours = core_.type()->read(part.ops[index]);
     if (!theirs || theirs->key != ours->key || theirs->stamp != ours->stamp) return unusable;
-    const types::OpContext at{{node.time, node.id, node.number, index}, node.list.writer};
+    const types::OpContext at = op_context(node, index);
     PTWOP_TRY(const types::Verdict verdict, judge_->judge(at, op));
     if (verdict.op != reduced->second) return unusable;
   }
@@ -290,7 +290,7 @@ size_t LivenessScan::row_hash(uint32_t index) const {
   const auto& [node, ops] = parts_.back();
   const auto op = core_.type()->read(ops[index]);
   if (!op) return 0;
-  return std::hash<Bytes>()(core_.type()->row_of({node.time, node.id, node.number, index}, *op));
+  return std::hash<Bytes>()(core_.type()->row_of(op_id(node, index), *op));
 }
 
 void LivenessScan::copy_whole(const list::Node& part, size_t least) {

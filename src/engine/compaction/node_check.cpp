@@ -49,8 +49,7 @@ Result<RowChanges> NodeCheck::observe(const list::Node& part, const std::vector<
   const auto source = applier_.make_source(nullptr);
   for (uint32_t index = 0; index < next.size(); ++index)
     if (const auto op = type.read(next[index]))
-      PTWOP_CHECK(type.finish_row(state, *source,
-                                  type.row_of({part.time, part.id, part.number, index}, *op)));
+      PTWOP_CHECK(type.finish_row(state, *source, type.row_of(op_id(part, index), *op)));
   return before.compare(state, *source);
 }
 
@@ -61,8 +60,7 @@ bool NodeCheck::matters(const RowChanges& changes) const {
 void NodeCheck::set_orphan(const list::Node& part, bool orphan) {
   applier_.recount_quietly(part, [&] {
     if (!orphan) return again_.remove(part, {});
-    if (const auto ok = again_.orphan(access::with_block(part), {}); !ok)
-      core_.break_turn(ok.error());
+    core_.break_if_failed(again_.orphan(access::with_block(part), {}));
   });
 }
 

@@ -169,30 +169,27 @@ bool PendingCompactions::lacks_copy(const access::CompactOp& op) const {
 void PendingCompactions::note_lost(const Entry& entry) {
   log::warn("engine", "a compacted list cannot be replaced in full: some of its data may be lost",
             {{"channel", core_.view->address}, {"list", hex(entry.list.view())}});
-  Bytes time;
-  append_be64(time, world_.wall_ms());
-  turn_.txn.put(Table::meta, meta_key(Meta::lost_list, core_.number, entry.list.view()), time);
+  turn_.txn.put(Table::meta, meta_key(Meta::lost_list, core_.number, entry.list.view()),
+                be64(world_.wall_ms()));
 }
 
 std::vector<LostList> PendingCompactions::lost() const {
   std::vector<LostList> out;
   const Bytes prefix = meta_key(Meta::lost_list, core_.number);
   // The store reports its own read errors.
-  (void)turn_.txn.scan(
-      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView time) {
-        const auto id = list::ListId::from(key.substr(prefix.size()));
-        // Members re-append the data themselves if the admin's copies are cut off.
-        const auto is_open = [&](const access::Membership::Compacted& one) {
-          return !core_.rules().keeps_copies ||
-                 (lacks_copy(one.op) && (membership_->is_admin(one.writer) || !again_.any(id)));
-        };
-        if (membership_->any_compaction(id, is_open))
-          out.push_back(
-              {hex(id.view()),
-               access::did_from(membership_->compactions().find(id)->second.op.list.writer),
-               read_be64(time)});
-        return true;
-      });
+  (void)scan_prefix(turn_.txn, Table::meta, prefix, [&](BytesView key, BytesView time) {
+    const auto id = list::ListId::from(key.substr(prefix.size()));
+    // Members re-append the data themselves if the admin's copies are cut off.
+    const auto is_open = [&](const access::Membership::Compacted& one) {
+      return !core_.rules().keeps_copies ||
+             (lacks_copy(one.op) && (membership_->is_admin(one.writer) || !again_.any(id)));
+    };
+    if (membership_->any_compaction(id, is_open))
+      out.push_back({hex(id.view()),
+                     access::did_from(membership_->compactions().find(id)->second.op.list.writer),
+                     read_be64(time)});
+    return true;
+  });
   return out;
 }
 

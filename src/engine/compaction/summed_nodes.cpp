@@ -57,12 +57,11 @@ Result<void> SummedNodes::record(const list::ListId& id, const access::CompactOp
   size_t bytes = row.size();
   std::vector<Bytes> oldest;
   const Bytes all = meta_key(Meta::summed_tags, core_.number);
-  PTWOP_CHECK(turn_.txn.scan(Table::meta, all, after_prefix(all), false,
-                             [&](BytesView other, BytesView its_tags) {
-                               if (bytes >= kRecordedBytesMax) oldest.emplace_back(other);
-                               bytes += its_tags.size();
-                               return true;
-                             }));
+  PTWOP_CHECK(scan_prefix(turn_.txn, Table::meta, all, [&](BytesView other, BytesView its_tags) {
+    if (bytes >= kRecordedBytesMax) oldest.emplace_back(other);
+    bytes += its_tags.size();
+    return true;
+  }));
   for (Bytes& other : oldest) turn_.txn.erase(Table::meta, std::move(other));
   turn_.txn.put(Table::meta, key(id, op), std::move(row));
   return {};

@@ -105,9 +105,7 @@ void Forwarder::give_up(Pending& pending) {
 bool Forwarder::cancel_if_abandoned(Pending& pending) {
   pending.check_at_ms = world_.now_ms() + kAbandonedPollMs;
   if (!pending.question.abandoned()) return false;
-  Bytes number;
-  append_be64(number, pending.number);
-  queue(*pending.to, kCancelNumber, Kind::last, number);
+  queue(*pending.to, kCancelNumber, Kind::last, be64(pending.number));
   give_up(pending);
   return true;
 }

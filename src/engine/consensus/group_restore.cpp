@@ -25,8 +25,7 @@ void Group::begin_anew(bool is_complete) {
     const bool asks = !is_complete && world_.ports.has_kubo && !copies_.readers().empty();
     set_resumes_by_itself(asks);
     if (!asks) {
-      if (const auto forced = force_new_group(is_complete); !forced)
-        core_.break_turn(forced.error());
+      core_.break_if_failed(force_new_group(is_complete));
       return;
     }
     copies_.compare();
@@ -97,7 +96,7 @@ void Group::tick_copies() {
   if (!resumes_by_itself_ || copies_.is_comparing() || !can_store()) return;
   set_resumes_by_itself(false);
   if (!awaits_resume() || copies_.loss_by_forcing(own_copy())) return;
-  if (const auto forced = force_new_group(); !forced) core_.break_turn(forced.error());
+  core_.break_if_failed(force_new_group());
 }
 
 Result<void> Group::force_new_group(bool is_complete) {
@@ -185,9 +184,8 @@ void Group::track_forgotten_version() {
     if (!version) return core_.break_turn(version.error());
     forgotten_version_ = *version;
   }
-  Bytes row;
-  append_be64(row, forgotten_version_);
-  turn_.txn.put(Table::meta, meta_key(Meta::forgotten_version, home_.number), std::move(row));
+  turn_.txn.put(Table::meta, meta_key(Meta::forgotten_version, home_.number),
+                be64(forgotten_version_));
 }
 
 }  // namespace ptwop::engine

@@ -17,7 +17,7 @@ Result<void> KeptSnapshot::load() {
     }
     return true;
   };
-  return world_.ports.store.scan(Table::meta, prefix, after_prefix(prefix), false, read);
+  return scan_prefix(world_.ports.store, Table::meta, prefix, read);
 }
 
 const Snapshot* KeptSnapshot::usable(const raft::Core& core) const {

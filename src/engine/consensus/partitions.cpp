@@ -35,8 +35,8 @@ bool Partitions::lists_me(const types::Placement& placement) const {
 Result<void> Partitions::load() {
   const Bytes prefix = meta_key(Meta::partition, core_.number);
   Result<void> damage;
-  PTWOP_CHECK(world_.ports.store.scan(
-      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView value) {
+  PTWOP_CHECK(
+      scan_prefix(world_.ports.store, Table::meta, prefix, [&](BytesView key, BytesView value) {
         const std::string name(key.substr(prefix.size()));
         if (name.empty()) return true;
         const auto row = decode_partition(value);

@@ -77,12 +77,11 @@ Bytes SnapshotTransfer::marker_key(uint32_t number) const {
 Result<void> SnapshotTransfer::load() {
   PTWOP_CHECK(kept_.load());
   const Bytes prefix = meta_key(Meta::spare_state, home_.number);
-  return world_.ports.store.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                 [&](BytesView key, BytesView value) {
-                                   interrupted_ |= value != kReplacedMarker;
-                                   unused_.insert(read_be32(key.substr(prefix.size())));
-                                   return true;
-                                 });
+  return scan_prefix(world_.ports.store, Table::meta, prefix, [&](BytesView key, BytesView value) {
+    interrupted_ |= value != kReplacedMarker;
+    unused_.insert(read_be32(key.substr(prefix.size())));
+    return true;
+  });
 }
 
 void SnapshotTransfer::drop(uint32_t number) {

@@ -38,17 +38,16 @@ Result<void> Again::load() {
   carried_.clear();
   orphans_.clear();
   const Bytes prefix = meta_key(Meta::copy, channel_);
-  return world_.ports.store.scan(
-      Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView block) {
-        if (key.size() < prefix.size() + list::ListId::kSize + kNobody.size()) return true;
-        const auto list = list::ListId::from(key.substr(prefix.size()));
-        lists_.insert(list);
-        carried_.emplace(writer_in(key).list, list);
-        if (!key.ends_with(kNobody)) return true;
-        const auto node = list::decode_copy(block);
-        orphans_[Bytes(key)] = {node ? node->list.writer : list::PublicKey(), block.size()};
-        return true;
-      });
+  return scan_prefix(world_.ports.store, Table::meta, prefix, [&](BytesView key, BytesView block) {
+    if (key.size() < prefix.size() + list::ListId::kSize + kNobody.size()) return true;
+    const auto list = list::ListId::from(key.substr(prefix.size()));
+    lists_.insert(list);
+    carried_.emplace(writer_in(key).list, list);
+    if (!key.ends_with(kNobody)) return true;
+    const auto node = list::decode_copy(block);
+    orphans_[Bytes(key)] = {node ? node->list.writer : list::PublicKey(), block.size()};
+    return true;
+  });
 }
 
 std::vector<list::ListId> Again::carried_by(const list::ListId& list) const {
@@ -64,8 +63,8 @@ Result<void> Again::refresh(const list::ListId& list) {
   if (!any(list)) return {};
   bool none = true;
   const Bytes prefix = meta_key(Meta::copy, channel_, list.view());
-  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                   [&](BytesView, BytesView) { return none = false; }));
+  PTWOP_CHECK(scan_prefix(world_.turn.txn, Table::meta, prefix,
+                          [&](BytesView, BytesView) { return none = false; }));
   if (none) lists_.erase(list);
   return {};
 }
@@ -137,11 +136,10 @@ std::map<list::ListId, Again::OrphanSize> Again::orphan_sizes() const {
 Result<std::vector<Bytes>> Again::orphan_keys(const StoreReader& store, uint32_t channel) {
   std::vector<Bytes> keys;
   const Bytes prefix = meta_key(Meta::copy, channel);
-  PTWOP_CHECK(
-      store.scan(Table::meta, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
-        if (key.ends_with(kNobody)) keys.emplace_back(key);
-        return true;
-      }));
+  PTWOP_CHECK(scan_prefix(store, Table::meta, prefix, [&](BytesView key, BytesView) {
+    if (key.ends_with(kNobody)) keys.emplace_back(key);
+    return true;
+  }));
   return keys;
 }
 
@@ -159,11 +157,10 @@ Result<std::optional<list::At>> Again::writer(const Place& place) const {
   std::optional<list::At> first;
   if (!any(place.list)) return first;
   const Bytes prefix = place_key(channel_, place);
-  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                   [&](BytesView key, BytesView) {
-                                     if (!key.ends_with(kNobody)) first = writer_in(key);
-                                     return !first;
-                                   }));
+  PTWOP_CHECK(scan_prefix(world_.turn.txn, Table::meta, prefix, [&](BytesView key, BytesView) {
+    if (!key.ends_with(kNobody)) first = writer_in(key);
+    return !first;
+  }));
   return first;
 }
 
@@ -172,14 +169,13 @@ Result<std::vector<list::At>> Again::writers(const list::At& at) const {
   if (!any(at.list)) return found;
   Bytes prefix = meta_key(Meta::copy, channel_, at.list.view());
   append_be64(prefix, at.position.number);
-  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                   [&](BytesView key, BytesView) {
-                                     const size_t end = kDigestBytes + kNobody.size();
-                                     if (key.size() >= prefix.size() + 8 + end &&
-                                         read_be64(key.substr(key.size() - end)) == at.position.tag)
-                                       found.push_back(writer_in(key));
-                                     return true;
-                                   }));
+  PTWOP_CHECK(scan_prefix(world_.turn.txn, Table::meta, prefix, [&](BytesView key, BytesView) {
+    const size_t end = kDigestBytes + kNobody.size();
+    if (key.size() >= prefix.size() + 8 + end &&
+        read_be64(key.substr(key.size() - end)) == at.position.tag)
+      found.push_back(writer_in(key));
+    return true;
+  }));
   return found;
 }
 
@@ -187,11 +183,10 @@ Result<std::vector<list::At>> Again::writers(const list::Node& node) const {
   std::vector<list::At> found;
   Bytes prefix = key(node, {});
   prefix.resize(prefix.size() - kNobody.size());
-  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                   [&](BytesView key, BytesView) {
-                                     found.push_back(writer_in(key));
-                                     return true;
-                                   }));
+  PTWOP_CHECK(scan_prefix(world_.turn.txn, Table::meta, prefix, [&](BytesView key, BytesView) {
+    found.push_back(writer_in(key));
+    return true;
+  }));
   return found;
 }
 
@@ -218,12 +213,11 @@ Result<void> Again::each(const list::ListId& list, uint64_t number,
 Result<bool> Again::is_control(const list::ListId& list) const {
   bool control = false;
   const Bytes prefix = meta_key(Meta::copy, channel_, list.view());
-  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                   [&](BytesView, BytesView value) {
-                                     const auto node = list::decode_copy(value);
-                                     control = node && node->list.control;
-                                     return false;
-                                   }));
+  PTWOP_CHECK(scan_prefix(world_.turn.txn, Table::meta, prefix, [&](BytesView, BytesView value) {
+    const auto node = list::decode_copy(value);
+    control = node && node->list.control;
+    return false;
+  }));
   return control;
 }
 
@@ -231,11 +225,11 @@ Result<void> Again::each_under(const Bytes& prefix, const list::ListId& list,
                                const std::function<void(list::Node)>& use) const {
   if (!any(list)) return {};
   std::vector<std::pair<Bytes, Bytes>> rows;
-  PTWOP_CHECK(world_.turn.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
-                                   [&](BytesView key, BytesView value) {
-                                     rows.emplace_back(key, value);
-                                     return true;
-                                   }));
+  PTWOP_CHECK(
+      scan_prefix(world_.turn.txn, Table::meta, prefix, [&](BytesView key, BytesView value) {
+        rows.emplace_back(key, value);
+        return true;
+      }));
   for (const auto& [key, value] : rows) {
     PTWOP_TRY(list::Node node,
               read(world_.turn.txn, channel_, key, value, membership_->epochs(), carriers_));

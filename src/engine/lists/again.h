@@ -132,12 +132,11 @@ Result<std::optional<list::Node>> Again::at(const Reader& reader, uint32_t chann
                                             const list::Node* known) {
   std::optional<std::pair<Bytes, Bytes>> first;
   const Bytes prefix = place_key(channel, place);
-  PTWOP_CHECK(reader.scan(Table::meta, prefix, after_prefix(prefix), false,
-                          [&](BytesView key, BytesView value) {
-                            if (but && is_key_of(key, but)) return true;
-                            first.emplace(key, value);
-                            return PTWOP_MUTANT(again_biggest);
-                          }));
+  PTWOP_CHECK(scan_prefix(reader, Table::meta, prefix, [&](BytesView key, BytesView value) {
+    if (but && is_key_of(key, but)) return true;
+    first.emplace(key, value);
+    return PTWOP_MUTANT(again_biggest);
+  }));
   if (!first) return std::optional<list::Node>();
   if (known && is_key_of(first->first, known->cid)) return std::optional(*known);
   PTWOP_TRY(list::Node node, read(reader, channel, first->first, first->second, epochs, carriers));

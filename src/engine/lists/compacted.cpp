@@ -80,9 +80,8 @@ void Lists::forget(const list::ListId& id, bool copied) {
   if (copied) {
     uint64_t& number = begun_anew_[id];
     number = std::max(number, lists_.at(id).record.compacted.number);
-    Bytes row;
-    append_be64(row, number);
-    world_.turn.txn.put(Table::meta, meta_key(Meta::restarted_list, channel_, id.view()), row);
+    world_.turn.txn.put(Table::meta, meta_key(Meta::restarted_list, channel_, id.view()),
+                        be64(number));
   }
   const Bytes nodes = channel_prefix(channel_) + Bytes(id.view());
   world_.turn.txn.erase_prefix(Table::nodes, nodes);

@@ -35,13 +35,12 @@ Result<void> Lists::load() {
     if (!state.record.is_gone()) present_.insert(id);
   }
   const Bytes anew = meta_key(Meta::restarted_list, channel_);
-  return world_.ports.store.scan(Table::meta, anew, after_prefix(anew), false,
-                                 [&](BytesView key, BytesView number) {
-                                   const BytesView id = key.substr(anew.size());
-                                   if (id.size() == list::ListId::kSize && number.size() == 8)
-                                     begun_anew_[list::ListId::from(id)] = read_be64(number);
-                                   return true;
-                                 });
+  return scan_prefix(world_.ports.store, Table::meta, anew, [&](BytesView key, BytesView number) {
+    const BytesView id = key.substr(anew.size());
+    if (id.size() == list::ListId::kSize && number.size() == 8)
+      begun_anew_[list::ListId::from(id)] = read_be64(number);
+    return true;
+  });
 }
 
 ListState* Lists::find(const list::ListId& list) {

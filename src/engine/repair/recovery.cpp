@@ -35,7 +35,7 @@ void Recovery::save() {
 void Recovery::advance() {
   if (!loss_ || applier_.behind() || turn_.broken) return;
   busy_ = false;
-  if (const auto ok = step(); !ok) core_.break_turn(ok.error());
+  core_.break_if_failed(step());
 }
 
 Result<void> Recovery::step() {
@@ -67,9 +67,8 @@ void Recovery::accept_loss() {
 }
 
 void Recovery::accept_lost_lists() {
-  Bytes row;
-  append_be64(row, accepted_ms_ = world_.wall_ms());
-  turn_.txn.put(Table::meta, meta_key(Meta::loss_accepted, core_.number), std::move(row));
+  turn_.txn.put(Table::meta, meta_key(Meta::loss_accepted, core_.number),
+                be64(accepted_ms_ = world_.wall_ms()));
   turn_.sync_with_commit();
 }
 
@@ -77,12 +76,11 @@ Result<std::vector<std::pair<Bytes, Bytes>>> Recovery::first_rows(Meta kind) con
   std::vector<std::pair<Bytes, Bytes>> rows;
   size_t bytes = 0;
   const Bytes prefix = meta_key(kind, core_.number);
-  PTWOP_CHECK(turn_.txn.scan(Table::meta, prefix, after_prefix(prefix), false,
-                             [&](BytesView key, BytesView value) {
-                               rows.emplace_back(key, value);
-                               bytes += value.size();
-                               return bytes < kPieceBytes && rows.size() < kRecoveryRows;
-                             }));
+  PTWOP_CHECK(scan_prefix(turn_.txn, Table::meta, prefix, [&](BytesView key, BytesView value) {
+    rows.emplace_back(key, value);
+    bytes += value.size();
+    return bytes < kPieceBytes && rows.size() < kRecoveryRows;
+  }));
   return rows;
 }
 

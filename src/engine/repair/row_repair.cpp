@@ -11,12 +11,6 @@ namespace {
 
 std::string recovered_name(uint32_t number) { return fmt::format("recovered-{}", number); }
 
-Bytes time_row(uint64_t wall_ms) {
-  Bytes row;
-  append_be64(row, wall_ms);
-  return row;
-}
-
 }  // namespace
 
 Result<std::vector<RepairedChannel>> RowRepair::run() {
@@ -31,7 +25,7 @@ Result<std::vector<RepairedChannel>> RowRepair::run() {
   }
   PTWOP_CHECK(erase_unowned());
   if (!repaired.empty())
-    PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::restored), time_row(world_.wall_ms())));
+    PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::restored), be64(world_.wall_ms())));
   PTWOP_CHECK(rows_.flush());
   return repaired;
 }
@@ -58,11 +52,10 @@ Result<void> RowRepair::recover_channel_records() {
         !(damage_.commits_lost || is_meta_damaged({Meta::channel}, number)))
       continue;
     ChannelRecord record{.name = recovered_name(number)};
-    PTWOP_CHECK(store_.scan(Table::nodes, prefix, after_prefix(prefix), false,
-                            [&](BytesView, BytesView block) {
-                              if (const auto node = list::decode(block)) record.cid = node->channel;
-                              return !record.cid;
-                            }));
+    PTWOP_CHECK(scan_prefix(store_, Table::nodes, prefix, [&](BytesView, BytesView block) {
+      if (const auto node = list::decode(block)) record.cid = node->channel;
+      return !record.cid;
+    }));
     if (record.cid)
       PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::channel, number), encode(record)));
   }
@@ -106,8 +99,7 @@ Result<bool> RowRepair::repair_channel(RepairedChannel& channel) {
     world_.ports.entropy.fill(own->raw.data(), list::Incarnation::kSize);
   PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::channel, number), encode(channel.record)));
   PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::loss, number), encode(channel.loss)));
-  PTWOP_CHECK(
-      rows_.put(Table::meta, meta_key(Meta::traceless, number), time_row(world_.wall_ms())));
+  PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::traceless, number), be64(world_.wall_ms())));
   return true;
 }
 

@@ -22,14 +22,13 @@ Result<std::vector<std::pair<uint64_t, uint64_t>>> find_gaps(const StoreReader& 
                                                              const Bytes& list, uint64_t first,
                                                              uint64_t last) {
   std::vector<std::pair<uint64_t, uint64_t>> gaps;
-  PTWOP_CHECK(
-      store.scan(Table::nodes, list, after_prefix(list), false, [&](BytesView key, BytesView) {
-        const uint64_t number = read_be64(key.substr(list.size()));
-        if (number > last) return false;
-        if (number > first) gaps.emplace_back(first, number - 1);
-        first = std::max(first, number + 1);
-        return true;
-      }));
+  PTWOP_CHECK(scan_prefix(store, Table::nodes, list, [&](BytesView key, BytesView) {
+    const uint64_t number = read_be64(key.substr(list.size()));
+    if (number > last) return false;
+    if (number > first) gaps.emplace_back(first, number - 1);
+    first = std::max(first, number + 1);
+    return true;
+  }));
   if (first <= last) gaps.emplace_back(first, last);
   return gaps;
 }

@@ -27,8 +27,7 @@ uint64_t CrdtChannel::due_ms() const {
 
 void CrdtChannel::apply() {
   writer_.close_node();
-  if (!core_.quarantine)
-    if (const auto ok = writer_.redating().advance(); !ok) core_.break_turn(ok.error());
+  if (!core_.quarantine) core_.break_if_failed(writer_.redating().advance());
   MemberChannel::apply();
   if (!core_.quarantine) indexer_.advance();
   if (core_.quarantine || !core_.is_derived()) return;

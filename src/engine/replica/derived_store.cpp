@@ -88,8 +88,7 @@ void DerivedStore::purge(uint64_t purged_ms) {
     return {};
   };
   const Bytes requests = meta_key(Meta::request, core_.number);
-  if (const auto ok = each_row(world_.ports.store, Table::meta, requests, drop_rows); !ok)
-    core_.break_turn(ok.error());
+  core_.break_if_failed(each_row(world_.ports.store, Table::meta, requests, drop_rows));
   world_.ports.store.reclaim(Table::meta, requests);
   turn_.sync_with_commit();
   journal_.has_news = true;

@@ -90,7 +90,7 @@ void MemberChannel::apply() {
     if (core_.carries()) compact();
   }
   for (const list::Node& copy : applier_.take_summed_copies())
-    if (const auto ok = cut_off_.add(copy); !ok) core_.break_turn(ok.error());
+    core_.break_if_failed(cut_off_.add(copy));
   recovery_.advance();
   applier_.finish();  // No row may await its rebuild in a commit: a restart would not resume it.
   core_.lists.save();
@@ -100,11 +100,11 @@ void MemberChannel::apply() {
 void MemberChannel::compact() {
   World& world = core_.world;
   const uint64_t began_ms = world.now_ms();
-  if (const auto ok = cut_off_.collect(); !ok) core_.break_turn(ok.error());
+  core_.break_if_failed(cut_off_.collect());
   if (!cut_off_.is_collecting()) eraser_.advance();
   fork_recovery_.skip_erased();
   if (!world.rebuilding) {
-    if (const auto ok = adoption_.advance(); !ok) core_.break_turn(ok.error());
+    core_.break_if_failed(adoption_.advance());
     rescue_.advance();
     compact_lists();
   }

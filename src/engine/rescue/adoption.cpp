@@ -86,7 +86,7 @@ Result<void> Adoption::end_pass() {
       count.kept_keys.emplace_back(key.substr(list::PublicKey::kSize));
     return true;
   };
-  PTWOP_CHECK(turn_.txn.scan(Table::meta, prefix, after_prefix(prefix), false, add_kept));
+  PTWOP_CHECK(scan_prefix(turn_.txn, Table::meta, prefix, add_kept));
   for (Bytes& key : expired) turn_.txn.erase(Table::meta, std::move(key));
   interval_ms_ = std::clamp(2 * interval_ms_, kPassMsMin, kPassMsMax);
   next_pass_ms_ = !std::exchange(has_undecided_, false) && report_.empty()
@@ -261,20 +261,17 @@ Adopted::Write Adoption::describe(const Applier::Part& part, uint32_t index) con
   const types::CrdtType& type = *core_.type();
   const auto op = type.read(part.ops[index]);
   if (!op) return {node.list.control ? "totals" : "unknown", "*", node.time_ms()};
-  const std::string key =
-      type.hidden_prefix(*op).empty()
-          ? type.place_name(type.row_of({node.time, node.id, node.number, index}, *op))
-          : type.hidden_prefix(*op);
+  const std::string key = type.hidden_prefix(*op).empty()
+                              ? type.place_name(type.row_of(op_id(node, index), *op))
+                              : type.hidden_prefix(*op);
   return {std::string(op->word), key, std::max(node.time, op->stamp) >> 16};
 }
 
 void Adoption::note_kept(const Applier::Part& part, uint32_t index) {
-  Bytes time;
-  append_be64(time, world_.wall_ms());
   turn_.txn.put(Table::meta,
                 meta_key(Meta::auto_adopted, core_.number, part.node.list.writer.view()) +
                     describe(part, index).key,
-                time);
+                be64(world_.wall_ms()));
 }
 
 Result<void> Adoption::adopt(const AdoptRequest& request, Adopted& state) {

@@ -171,13 +171,12 @@ bool CutOffNodes::is_void(const list::ListId& id) const {
   bool found = false;
   for (const Meta kind : {Meta::cut_off, Meta::cut_off_end}) {
     const Bytes prefix = meta_key(kind, core_.number, id.view());
-    (void)turn_.txn.scan(
-        Table::meta, prefix, after_prefix(prefix), false, [&](BytesView, BytesView row) {
-          const auto node = node_in_item(row);
-          found |=
-              node ? is_beyond_revocation(*node) : row.starts_with(static_cast<char>(End::decided));
-          return false;
-        });
+    (void)scan_prefix(turn_.txn, Table::meta, prefix, [&](BytesView, BytesView row) {
+      const auto node = node_in_item(row);
+      found |=
+          node ? is_beyond_revocation(*node) : row.starts_with(static_cast<char>(End::decided));
+      return false;
+    });
   }
   return found;
 }

@@ -54,15 +54,14 @@ void Rescue::advance() {
   if (!imported_.empty())
     if (const auto ok = keep_needed(std::exchange(imported_, {})); !ok)
       core_.break_turn(ok.error());
-  if (const auto ok = take_receipt(); !ok) core_.break_turn(ok.error());
+  core_.break_if_failed(take_receipt());
   if (eraser_.is_busy() || turn_.broken) return;
   std::erase_if(received_, [this](const auto& offer) {
     if (!offer.second.is_complete()) return false;
-    if (const auto ok = take_offer(offer.first, offer.second); !ok) core_.break_turn(ok.error());
+    core_.break_if_failed(take_offer(offer.first, offer.second));
     return true;
   });
-  if (const auto ok = delivery_.advance(std::bind_front(&Rescue::send_offer, this)); !ok)
-    core_.break_turn(ok.error());
+  core_.break_if_failed(delivery_.advance(std::bind_front(&Rescue::send_offer, this)));
   // Other members relay nodes, but not offers.
   const bool delivers =
       cut_off_.digest().value_or(0) && core_.is_member(world_.me.key()) && !delivery_.is_complete();
@@ -79,7 +78,7 @@ void Rescue::advance() {
   if (!has_work() || again_.orphan_count() != known_orphans_) next_round_ms_ = interval_ms_ = 0;
   known_orphans_ = again_.orphan_count();
   if (!has_work() || now < next_round_ms_ || turn_.broken) return;
-  if (const auto ok = run_round(); !ok) core_.break_turn(ok.error());
+  core_.break_if_failed(run_round());
   interval_ms_ = std::clamp(2 * interval_ms_, kRoundMsMin, kRoundMsMax);
   next_round_ms_ = again_.orphan_count() == known_orphans_ ? now + interval_ms_ : now;
 }
@@ -256,8 +255,7 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
     for (size_t left = in.array(); left > 0 && in.ok(); --left)
       discarded.push_back(in.unsigned_integer());
     if (!in.finish("receipt")) return world_.refuse("malformed_message");
-    if (const auto ok = delivery_.on_receipt(from, id, discarded); !ok)
-      core_.break_turn(ok.error());
+    core_.break_if_failed(delivery_.on_receipt(from, id, discarded));
     if (membership_->is_admin(from))
       copy_due_ms_ = std::min(copy_due_ms_, world_.now_ms() + kCopyWaitMs);
     if (offered_.empty() || id != offer_id_) return;
@@ -266,7 +264,7 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
         !(writer && from == *writer && membership_->may_write(from)))
       return;
     receipt_ = {std::move(copies), std::move(discarded)};
-    if (const auto ok = take_receipt(); !ok) core_.break_turn(ok.error());
+    core_.break_if_failed(take_receipt());
     return;
   }
   const uint64_t index = in.unsigned_integer(), count = in.unsigned_integer();

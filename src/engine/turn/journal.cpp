@@ -13,9 +13,7 @@ Result<void> Journal::note(BytesView row) {
   if (!entry || entry->size() >= kEntryBytes) {
     PTWOP_TRY(const auto stored, txn_.get(Table::index, journal_end_key(channel_)));
     PTWOP_TRY(const uint64_t end, decode_journal_end(stored));
-    Bytes number;
-    append_be64(number, end + 1);
-    txn_.put(Table::index, journal_end_key(channel_), std::move(number));
+    txn_.put(Table::index, journal_end_key(channel_), be64(end + 1));
     entry_key_ = journal_key(channel_, end + 1);
     txn_.put(Table::index, entry_key_, {});
     entry = txn_.find_pending(Table::index, entry_key_);
