@@ -100,15 +100,19 @@ CursorOwner owner_of(const engine::IncomingRequest& call) {
 /// Returns the task to send next if the holder is a released daemon. That takes only one timeout,
 /// so the first attempt gets the task's time for waiting, which may be too short for its
 /// statements.
-std::optional<SqlTask> for_older_holder(SqlTask task, const Result<std::string>& response) {
+std::optional<SqlTask> for_older_holder(const SqlTask& task, const Result<std::string>& response) {
   if (!task.busy_ms || response) return std::nullopt;
   const Error& error = response.error();
-  if (!std::exchange(task.holder_is_older, true))
-    return error.message.starts_with(kUnknownRequest) ? std::optional(task) : std::nullopt;
-  const bool was_waiting = json::member_text('{' + error.data + '}', "locked") == "true";
-  if (error.code != Code::timed_out || was_waiting) return std::nullopt;
-  task.busy_ms = 0;
-  return task;
+  if (task.holder_is_older) {
+    const bool was_waiting = json::member_text('{' + error.data + '}', "locked") == "true";
+    if (error.code != Code::timed_out || was_waiting) return std::nullopt;
+  } else if (!error.message.starts_with(kUnknownRequest)) {
+    return std::nullopt;
+  }
+  SqlTask again = task;
+  if (task.holder_is_older) again.busy_ms = 0;
+  again.holder_is_older = true;
+  return again;
 }
 
 bool is_page_request(BytesView request) {
