@@ -22,7 +22,7 @@ class Tables final : public CrdtType {
   Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView id, BytesView stored,
                                            uint64_t now_ms) const override {
     PTWOP_TRY(const DocRow row, doc_row_from(stored));
-    if (row.root == Rank{}) return std::optional<VisibleValue>();
+    if (!row_exists(row)) return std::optional<VisibleValue>();
     return doc_.show(state, id, stored, now_ms);
   }
 

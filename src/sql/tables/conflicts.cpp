@@ -9,6 +9,7 @@
 #include "sql/tables/row.h"
 #include "types/doc.h"
 #include "types/doc_conflicts.h"
+#include "types/tables.h"
 
 namespace ptwop::tables {
 namespace {
@@ -110,7 +111,7 @@ class ConflictSearch {
           [&](BytesView id, BytesView stored) {
             const auto row = types::doc_row_from(stored);
             const bool has_table = schema_.table_of(id) != nullptr;
-            if (!has_table && (!row || row->root == types::Rank{})) return true;
+            if (!has_table && (!row || !types::row_exists(*row))) return true;
             if (!has_table)
               add({.kind = "schema",
                    .table = std::string(id.substr(0, id.find(kSeparator))),

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 #include "types/document.h"
+#include "types/tables.h"
 
 namespace ptwop::tables {
 namespace {
@@ -173,7 +174,7 @@ Result<std::optional<Bytes>> document_of(const types::StateReader& state, std::s
                                          const std::optional<Bytes>& stored) {
   if (!stored) return std::optional<Bytes>();
   PTWOP_TRY(const types::DocRow row, types::doc_row_from(*stored));
-  if (row.root == types::Rank{}) return std::optional<Bytes>();
+  if (!types::row_exists(row)) return std::optional<Bytes>();
   PTWOP_TRY(Bytes object, types::Document::value(state, id, row));
   return object.size() > kMergedRowBytesMax ? std::nullopt : std::optional(std::move(object));
 }

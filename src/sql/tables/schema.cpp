@@ -8,7 +8,7 @@
 #include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
 #include "sql/tables/row.h"
-#include "types/doc_row.h"
+#include "types/tables.h"
 
 namespace ptwop::tables {
 namespace {
@@ -24,7 +24,7 @@ Result<std::vector<SchemaEntry>> read_entries(const types::StateReader& state) {
   std::map<types::Rank, size_t> by_rank;
   for (size_t i = 0; i < rows.size(); ++i) {
     PTWOP_TRY(const types::DocRow row, types::doc_row_from(rows[i].second));
-    if (row.root != types::Rank{}) by_rank[row.root] = i;
+    if (types::row_exists(row)) by_rank[row.root] = i;
   }
   std::vector<SchemaEntry> entries;
   size_t bytes = 0;
