@@ -6,7 +6,7 @@ sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 
   'sqlite/connection.cpp', 'sqlite/django_functions.cpp', 'sqlite/django_values.cpp', 'sqlite/files.cpp', 'sqlite/free_pages.cpp',
   'sqlite/functions.cpp', 'sqlite/json_patch.cpp', 'sqlite/dangling_rows.cpp', 'sqlite/overlay.cpp', 'sqlite/plain.cpp',
   'sqlite/regexp.cpp', 'sqlite/rights.cpp', 'sqlite/schema_calls.cpp', 'sqlite/spool.cpp', 'sqlite/statement.cpp',
-  'sqlite/time_zones.cpp', 'sqlite/watchdog.cpp',
+  'sqlite/time_zones.cpp', 'sqlite/value.cpp', 'sqlite/watchdog.cpp',
   dependencies: [cctz_dep, ipld_dep, re2_dep, sodium_dep, sqlite_dep, sql_text_dep])
 sql_dep = declare_dependency(link_with: sql_lib, dependencies: [ipld_dep, sql_text_dep])
 
@@ -24,7 +24,7 @@ sqldb_lib = static_library('sqldb',
   'databases/databases.cpp', 'derived/deriver.cpp', 'remote/forwarding.cpp', 'common/integrity.cpp', 'partitions/lease.cpp',
   'common/migrations.cpp', 'common/pages.cpp', 'databases/readers.cpp', 'remote/remote_cursor.cpp', 'common/rows_now.cpp',
   'remote/served_rows.cpp', 'partitions/staging.cpp',
-  'common/statements.cpp', 'remote/table_kind.cpp', 'derived/tables_writer.cpp', 'remote/value.cpp', 'partitions/write_lock.cpp',
+  'common/statements.cpp', 'remote/table_kind.cpp', 'derived/tables_writer.cpp', 'partitions/write_lock.cpp',
   'partitions/writer.cpp', 'partitions/writer_interactive.cpp', 'partitions/writer_proposals.cpp',
   dependencies: [sqlite_dep, tables_dep])
 sqldb_dep = declare_dependency(link_with: sqldb_lib, dependencies: [tables_dep])

@@ -2,7 +2,6 @@
 // survives being encoded and decoded again.
 #include "fuzz.h"
 #include "sql/remote/table_kind.h"
-#include "sql/remote/value.h"
 
 using namespace ptwop;
 
@@ -19,15 +18,13 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
                  "a table definition is decoded as it was encoded");
   }
   for (ipld::CborReader values(fuzz::view(data, size)); !values.at_end();) {
-    const auto value = sqldb::Value::read(values);
+    const auto value = sqldb::read_value(values);
     if (!values.ok()) break;
     ipld::CborWriter out;
-    value.write(out);
+    sqldb::write_value(out, value);
     ipld::CborReader in(out.out());
-    const auto again = sqldb::Value::read(in);
-    fuzz::expect(in.ok() && again.type == value.type && again.integer == value.integer &&
-                     again.real == value.real && again.bytes == value.bytes,
-                 "a value is decoded as it was encoded");
+    const auto again = sqldb::read_value(in);
+    fuzz::expect(in.ok() && again == value, "a value is decoded as it was encoded");
   }
   return 0;
 }

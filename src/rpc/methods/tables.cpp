@@ -121,11 +121,11 @@ class RowImport {
         file, "SELECT * FROM " + sql::quote_name(table.name()), [&](sqlite3_stmt* row) {
           std::string sql = insert, args;
           for (const Bytes& cell : tables::cells_of(row)) {
-            const tables::Value value = *tables::decode_cell(cell);
+            const sql::Value value = tables::value_of(cell);
             // JSON carries such text as a blob.
-            const bool is_raw = value.kind == tables::Value::Kind::text && !valid_utf8(value.bytes);
+            const bool is_raw = value.is_text() && !valid_utf8(value.bytes);
             sql.append(args.empty() ? "" : ", ").append(is_raw ? "CAST(? AS TEXT)" : "?");
-            tables::append_cell_json(args += args.empty() ? "" : ",", cell);
+            value.append_json(args += args.empty() ? "" : ",");
           }
           bytes += batch.emplace_back(statement_json(sql += ')', args)).size();
           if (bytes < kImportBatchBytes) return true;

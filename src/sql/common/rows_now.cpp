@@ -102,7 +102,8 @@ Result<void> RowsNow::append_row(std::string& out, const std::string& table, Byt
   }
   if (code != SQLITE_ROW) return connection_.step_error(code);
   out = R"(,"value":)";
-  return sql::append_object(out, row);
+  sql::append_object(out, row);
+  return {};
 }
 
 }  // namespace ptwop::sqldb

@@ -128,25 +128,21 @@ int eof(sqlite3_vtab_cursor* base) {
   return cursor.at >= cursor.rows.size();
 }
 
-void set_text_result(sqlite3_context* to, std::string_view text) {
-  sqlite3_result_text64(to, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
-}
-
 int column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
   const Cursor& cursor = *static_cast<Cursor*>(base);
   const auto& [key, shown] = cursor.rows[cursor.at];
   if (which == kKey) {
-    set_text_result(to, cursor.key());
+    sql::Value::of_text(cursor.key()).set_result(to);
   } else if (which == cursor.table().order_column()) {
-    set_text_result(to, log_order_of(key));
+    sql::Value::of_text(log_order_of(key)).set_result(to);
   } else if (which == kValue && cursor.table().type->is_sum()) {
     sqlite3_result_int64(to, ipld::CborReader(shown.value).integer());
   } else if (which == kValue) {
     std::string json;
     if (!ipld::append_json_from_cbor(json, shown.value)) return SQLITE_ERROR;
-    set_text_result(to, json);
+    sql::Value::of_text(json).set_result(to);
   } else if (which == kWriter && shown.writer) {
-    set_text_result(to, access::did_from(*shown.writer));
+    sql::Value::of_text(access::did_from(*shown.writer)).set_result(to);
   } else if (which == kTime && shown.writer) {
     sqlite3_result_int64(to, static_cast<sqlite3_int64>(shown.time_ms));
   } else if (which >= kFirstPath) {
@@ -155,9 +151,7 @@ int column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
     QueryContext& context = *cursor.table().context;
     context.has_read_paths = true;
     if (*cell != types::Cell()) context.unseen_paths.erase(cursor.table().path(which));
-    if (const auto* whole = std::get_if<int64_t>(&*cell)) sqlite3_result_int64(to, *whole);
-    if (const auto* real = std::get_if<double>(&*cell)) sqlite3_result_double(to, *real);
-    if (const auto* text = std::get_if<std::string>(&*cell)) set_text_result(to, *text);
+    sql::Value::of(*cell).set_result(to);
   }
   return SQLITE_OK;
 }

@@ -1,6 +1,6 @@
 #include "sql/query/condition.h"
 
-#include "sql/remote/value.h"
+#include "sql/sqlite/value.h"
 
 namespace ptwop::query {
 namespace {
@@ -66,10 +66,10 @@ int Condition::each_value(sqlite3_value* operand,
 }
 
 bool Condition::may_match_numeric_text(sqlite3_value* value) const {
-  const sqldb::Value given = sqldb::Value::of(value);
+  const sql::Value given = sql::Value::of(value);
   if (given.is_number()) return true;
   // As a number it is less than any text. Text literals and parameters have no numeric affinity.
-  return given.type == SQLITE_TEXT && comparison.starts_with('<') && !is_literal &&
+  return given.is_text() && comparison.starts_with('<') && !is_literal &&
          !sqlite3_value_frombind(value) && given.bytes < kAfterNumericText;
 }
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "sql/remote/value.h"
+#include "sql/sqlite/value.h"
 #include "types/doc_index.h"
 #include "types/keys.h"
 #include "types/log.h"
@@ -30,9 +30,9 @@ KeyRange prefix_range(BytesView prefix) { return {Bytes(prefix), types::after_pr
 
 void add_key_ranges(KeyRanges& ranges, const types::Type& type, const Condition& condition,
                     sqlite3_value* value) {
-  const sqldb::Value given = sqldb::Value::of(value);
+  const sql::Value given = sql::Value::of(value);
   // A number may equal several texts.
-  if (given.type != SQLITE_TEXT) return ranges.push_back({});
+  if (!given.is_text()) return ranges.push_back({});
   if (const auto row = type.row_named(given.bytes))
     ranges.push_back(range_for(condition, {*row, *row + '\0'}, {}));
   else if (!condition.is_equality())
@@ -41,7 +41,7 @@ void add_key_ranges(KeyRanges& ranges, const types::Type& type, const Condition&
 }
 
 KeyRange time_range(const Condition& condition, sqlite3_value* value) {
-  if (!sqldb::Value::of(value).is_number()) return {};
+  if (!sql::Value::of(value).is_number()) return {};
   const auto key_at = [](double ms) {
     return types::log_key_at(static_cast<uint64_t>(std::clamp(ms, 0.0, 0x1p63)));
   };
@@ -54,8 +54,8 @@ KeyRange time_range(const Condition& condition, sqlite3_value* value) {
 }
 
 KeyRange log_order_range(const Condition& condition, sqlite3_value* value) {
-  const sqldb::Value given = sqldb::Value::of(value);
-  if (given.type != SQLITE_TEXT || given.bytes.empty()) return {};
+  const sql::Value given = sql::Value::of(value);
+  if (!given.is_text() || given.bytes.empty()) return {};
   const auto key = from_hex(given.bytes.substr(1));
   if (!key || log_order_of(*key) != given.bytes) return {};
   return range_for(condition, {*key, *key + '\0'}, {});
@@ -76,14 +76,14 @@ KeyRange numeric_text_range(std::string_view path) {
 
 void add_index_ranges(KeyRanges& ranges, std::string_view path, const Condition& condition,
                       sqlite3_value* value, const KeyRanges& keys) {
-  const sqldb::Value given = sqldb::Value::of(value);
-  if (given.type == SQLITE_BLOB) {  // A blob is greater than the value at any path.
+  const sql::Value given = sql::Value::of(value);
+  if (given.is_blob()) {  // A blob is greater than the value at any path.
     if (condition.comparison.starts_with('<')) ranges.push_back(index_range(path, false));
     return;
   }
   types::Cell cell = std::string(given.bytes);
-  if (given.type == SQLITE_INTEGER) cell = given.integer;
-  if (given.type == SQLITE_FLOAT) cell = given.real;
+  if (given.is_integer()) cell = given.integer;
+  if (given.kind == sql::Value::Kind::real) cell = given.real;
   const KeyRange equal = prefix_range(types::doc_index_key(path, cell));
   if (condition.is_equality()) {
     for (const auto& [from, until] : keys)

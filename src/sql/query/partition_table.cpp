@@ -42,7 +42,7 @@ struct Operand {
   int read(const Condition& condition, sqlite3_value* argument) {
     size_t bytes = 0;
     const int code = condition.each_value(argument, [&](sqlite3_value* value) {
-      const sqldb::Value given = sqldb::Value::of(value);
+      const sql::Value given = sql::Value::of(value);
       bytes += given.bytes.size();
       too_large |= condition.is_list && (values.size() == kListValuesMax || bytes > kListBytesMax);
       has_number |= given.is_number();
@@ -255,7 +255,7 @@ void PartitionCursor::choose_partitions() {
     if (plan->conditions[i].column >= kAddedColumns || operand.has_number) continue;
     named.emplace();
     for (const auto& value : operand.values) {
-      const std::string_view name = sqldb::Value::of(value.get()).bytes;
+      const std::string_view name = sql::Value::of(value.get()).bytes;
       const auto found = std::ranges::lower_bound(
           all, name, {}, [](const auto& one) { return std::string_view(one.first); });
       if (found != all.end() && found->first == name)
@@ -346,8 +346,7 @@ int PartitionCursor::filter(sqlite3_vtab_cursor* base, int plan, const char*, in
 int PartitionCursor::column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
   const PartitionCursor& self = *static_cast<PartitionCursor*>(base);
   if (which < kAddedColumns) {
-    const std::string& name = self.table().its.sources[self.current].first;
-    sqlite3_result_text64(to, name.data(), name.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
+    sql::Value::of_text(self.table().its.sources[self.current].first).set_result(to);
     return SQLITE_OK;
   }
   // Value 0 identifies the row.
@@ -361,15 +360,16 @@ int PartitionCursor::column(sqlite3_vtab_cursor* base, sqlite3_context* to, int 
 int PartitionCursor::row_number(sqlite3_vtab_cursor* base, sqlite3_int64* out) {
   const PartitionCursor& self = *static_cast<PartitionCursor*>(base);
   const PartitionedTable& its = self.table().its;
-  const sqldb::Value row = self.plan->counts ? sqldb::Value() : self.rows->value(0);
-  if (its.sources.size() == 1 && row.type == SQLITE_INTEGER) {
+  const sql::Value row = self.plan->counts ? sql::Value() : self.rows->value(0);
+  if (its.sources.size() == 1 && row.is_integer()) {
     *out = row.integer;
     return SQLITE_OK;
   }
   ipld::CborWriter identity;
-  row.write(identity.unsigned_integer(self.current));
-  if (!self.plan->counts && row.type != SQLITE_INTEGER)
-    for (int i = 1; i <= std::ssize(its.columns); ++i) self.rows->value(i).write(identity);
+  sqldb::write_value(identity.unsigned_integer(self.current), row);
+  if (!self.plan->counts && !row.is_integer())
+    for (int i = 1; i <= std::ssize(its.columns); ++i)
+      sqldb::write_value(identity, self.rows->value(i));
   *out = static_cast<sqlite3_int64>(read_be64(ipld::sha256(identity.out())));
   return SQLITE_OK;
 }

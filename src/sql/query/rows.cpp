@@ -1,6 +1,7 @@
 #include "sql/query/rows.h"
 
 #include <fmt/format.h>
+#include <sqlite3.h>
 
 #include <algorithm>
 
@@ -32,7 +33,7 @@ Result<bool> LocalRows::next() {
 Result<void> RemoteRows::begin(const std::vector<sqlite3_value*>& args) {
   ipld::CborWriter request;
   request.array(4).text("rows").text(sql_).array(args.size());
-  for (sqlite3_value* const arg : args) sqldb::Value::of(arg).write(request);
+  for (sqlite3_value* const arg : args) sqldb::write_value(request, sql::Value::of(arg));
   request.boolean(remote_.stale);
   pending_ = remote_.send(partition_, request.take());
   next_ = left_ = 0;
@@ -50,7 +51,7 @@ Result<bool> RemoteRows::next() {
   }
   --left_;
   rest_->array(values_.size());
-  for (sqldb::Value& value : values_) value = sqldb::Value::read(*rest_);
+  for (sql::Value& value : values_) value = sqldb::read_value(*rest_);
   return rest_->ok() ? Result<bool>(true) : sqldb::malformed_response();
 }
 

@@ -7,8 +7,7 @@
 #include <vector>
 
 #include "sql/remote/forwarding.h"
-#include "sql/remote/value.h"
-#include "sql/sqlite/connection.h"
+#include "sql/remote/table_kind.h"
 
 namespace ptwop::query {
 
@@ -23,7 +22,7 @@ class Rows {
   /// Advances to the next row. Returns false at the end.
   virtual Result<bool> next() = 0;
   /// Returns a column of the current row. The value is valid until the next call of next().
-  virtual sqldb::Value value(int column) const = 0;
+  virtual sql::Value value(int column) const = 0;
 };
 
 class LocalRows final : public Rows {
@@ -32,9 +31,7 @@ class LocalRows final : public Rows {
       : connection_(std::move(connection)), statement_(std::move(statement)) {}
   Result<void> begin(const std::vector<sqlite3_value*>& args) override;
   Result<bool> next() override;
-  sqldb::Value value(int column) const override {
-    return sqldb::Value::of(sqlite3_column_value(statement_.get(), column));
-  }
+  sql::Value value(int column) const override { return sql::Value::at(statement_.get(), column); }
 
  private:
   const std::shared_ptr<sql::Connection> connection_;
@@ -50,7 +47,7 @@ class RemoteRows final : public Rows {
       : remote_(remote), partition_(std::move(partition)), sql_(std::move(sql)), values_(columns) {}
   Result<void> begin(const std::vector<sqlite3_value*>& args) override;
   Result<bool> next() override;
-  sqldb::Value value(int column) const override { return values_[static_cast<size_t>(column)]; }
+  sql::Value value(int column) const override { return values_[static_cast<size_t>(column)]; }
 
  private:
   Result<void> take_page();
@@ -63,7 +60,7 @@ class RemoteRows final : public Rows {
   Bytes page_;
   std::optional<ipld::CborReader> rest_;  ///< The unread part of `page_`.
   size_t left_ = 0;                       ///< Rows remaining in `page_`.
-  std::vector<sqldb::Value> values_;
+  std::vector<sql::Value> values_;
 };
 
 }  // namespace ptwop::query

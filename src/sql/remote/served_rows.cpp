@@ -1,10 +1,11 @@
 #include "sql/remote/served_rows.h"
 
+#include <sqlite3.h>
+
 #include <algorithm>
 
 #include "sql/common/pages.h"
 #include "sql/remote/table_kind.h"
-#include "sql/remote/value.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -99,14 +100,13 @@ Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
     return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
   const size_t given = in.array();
   for (size_t i = 1; in.ok() && i <= given; ++i)
-    Value::read(in).bind(its->rows.get(), static_cast<int>(i));
+    read_value(in).bind(its->rows.get(), static_cast<int>(i));
   in.boolean();
   PTWOP_CHECK(in.finish("question"));
   return page(call, std::move(its));
 }
 
 Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_ptr<Open> its) {
-  CborWriter rows;
   sqlite3_stmt* const statement = its->rows.get();
   const int columns = sqlite3_column_count(statement);
   std::vector<Bytes> page;
@@ -115,7 +115,7 @@ Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_
   while (bytes < its->page_bytes && (code = its->connection.step_query(statement)) == SQLITE_ROW) {
     CborWriter row;
     row.array(static_cast<size_t>(columns));
-    for (int i = 0; i < columns; ++i) Value::of(sqlite3_column_value(statement, i)).write(row);
+    for (int i = 0; i < columns; ++i) write_value(row, sql::Value::at(statement, i));
     bytes += row.out().size();
     page.push_back(row.take());
   }

@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include <array>
+#include <cmath>
 
 #include "sql/sqlite/statement.h"
 
@@ -11,19 +12,10 @@ namespace ptwop::sqldb {
 namespace {
 
 constexpr size_t kColumnsRead = 2000;  ///< SQLite's limit on columns.
-constexpr std::array<std::string_view, 5> kAffinities = {"INT", "TEXT", "BLOB", "REAL", "NUM"};
+/// A type name for each sql::Affinity. A declared type is arbitrary text, and unsafe to put into
+/// SQL.
+constexpr std::array<std::string_view, 5> kAffinities = {"BLOB", "TEXT", "NUM", "INT", "REAL"};
 constexpr std::array<std::string_view, 3> kCollations = {"binary", "nocase", "rtrim"};
-
-/// Returns the affinity of a declared type (https://sqlite.org/datatype3.html), as a fixed type
-/// name with that affinity. The declared type itself is arbitrary text, and unsafe to put into SQL.
-std::string affinity(const char* declared, bool strict) {
-  const std::string type = lower(std::string(declared ? declared : ""));
-  const auto has = [&](const char* part) { return type.find(part) != std::string::npos; };
-  if (has("int")) return "INT";
-  if (has("char") || has("clob") || has("text")) return "TEXT";
-  if (type.empty() || has("blob") || (strict && type == "any")) return "BLOB";
-  return has("real") || has("floa") || has("doub") ? "REAL" : "NUM";
-}
 
 Result<bool> is_strict(sql::Connection& connection, const sql::Bounds& bounds,
                        const std::string& table) {
@@ -58,13 +50,14 @@ Result<std::optional<TableKind>> kind_of(sql::Connection& connection, const sql:
     if (type && sqlite3_stricmp(type, "any") == 0) {
       PTWOP_TRY(strict, is_strict(connection, bounds, table));
     }
+    const auto affinity = strict ? sql::Affinity::blob : sql::affinity_of(type ? type : "");
     const char* collation = nullptr;
     int in_key = 0;
     sqlite3_table_column_metadata(sqlite3_db_handle(statement), "main", table.c_str(), name.c_str(),
                                   nullptr, &collation, nullptr, &in_key, nullptr);
     const std::string order = lower(std::string(collation ? collation : ""));
-    kind.columns.push_back(
-        {name, affinity(type, strict), order == "nocase" || order == "rtrim" ? order : "binary"});
+    kind.columns.push_back({name, std::string(kAffinities[static_cast<size_t>(affinity)]),
+                            order == "nocase" || order == "rtrim" ? order : "binary"});
     if (in_key) key += (key.empty() ? "quote(" : " || ',' || quote(") + sql::quote_name(name) + ")";
   }
   for (const char* const name : {"rowid", "_rowid_", "oid"})
@@ -126,6 +119,18 @@ std::optional<TableKind> read_kind(ipld::CborReader& in, std::set<std::string>& 
   kind.row = in.text();
   for (size_t left = in.array(); in.ok() && left > 0; --left) indexed_columns.emplace(in.text());
   return kind;
+}
+
+void write_value(ipld::CborWriter& out, const sql::Value& value) {
+  if (value.write_cbor(out)) return;
+  value.is_text() ? out.array(1).bytes(value.bytes) : out.array(1).boolean(value.real > 0);
+}
+
+sql::Value read_value(ipld::CborReader& in) {
+  if (in.peek() != ipld::CborKind::array) return sql::Value::read_cbor(in);
+  in.array(1);
+  if (in.peek() != ipld::CborKind::boolean) return sql::Value::of_text(in.bytes());
+  return sql::Value::of_real(in.boolean() ? HUGE_VAL : -HUGE_VAL);
 }
 
 }  // namespace ptwop::sqldb

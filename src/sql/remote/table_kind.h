@@ -1,4 +1,5 @@
-// Describes a table of one partition, in enough detail to query several partitions as one table.
+// Describes a table of one partition, in enough detail to query several partitions as one table,
+// and encodes that description and the table's values for other daemons.
 #pragma once
 #include <algorithm>
 #include <optional>
@@ -6,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "ipld/dag_cbor.h"
 #include "sql/sqlite/connection.h"
+#include "sql/sqlite/value.h"
 
 namespace ptwop::sqldb {
 
@@ -48,5 +49,10 @@ Result<std::set<std::string>> indexed_columns(sql::Connection& connection,
 void write_kind(ipld::CborWriter& out, const std::optional<TableKind>& kind,
                 const std::set<std::string>& indexed_columns);
 std::optional<TableKind> read_kind(ipld::CborReader& in, std::set<std::string>& indexed_columns);
+
+/// Two cases need a wrapper in strict DAG-CBOR: [bytes] is text that is not valid UTF-8, and [true]
+/// and [false] are plus and minus infinity.
+void write_value(ipld::CborWriter& out, const sql::Value& value);
+sql::Value read_value(ipld::CborReader& in);
 
 }  // namespace ptwop::sqldb

@@ -3,9 +3,7 @@
 #define SQLITE_ENABLE_PREUPDATE_HOOK  // its functions are declared only with this
 #include <sqlite3.h>
 
-#include <cmath>
-
-#include "ipld/dag_cbor.h"
+#include "sql/sqlite/statement.h"
 
 namespace ptwop::sql {
 namespace {
@@ -21,35 +19,6 @@ constexpr int kNoColumn = -1;
 constexpr const char* kKeyColumns =
     "SELECT iif(cid > (SELECT min(cid) FROM pragma_table_xinfo(?1) WHERE hidden > 1), -1, cid)"
     " FROM pragma_table_xinfo(?1) WHERE pk > 0 ORDER BY pk";
-
-/// Appends `value`. Returns false if DAG-CBOR cannot represent it, or if `out` grows too large.
-bool append_item(ipld::CborWriter& out, sqlite3_value* value) {
-  const auto bytes = [&](const void* data) {
-    return BytesView(static_cast<const char*>(data),
-                     static_cast<size_t>(sqlite3_value_bytes(value)));
-  };
-  switch (sqlite3_value_type(value)) {
-    case SQLITE_INTEGER:
-      out.integer(sqlite3_value_int64(value));
-      break;
-    case SQLITE_FLOAT:
-      if (!std::isfinite(sqlite3_value_double(value))) return false;
-      out.real(sqlite3_value_double(value));
-      break;
-    case SQLITE_TEXT: {
-      const BytesView text = bytes(sqlite3_value_text(value));
-      if (!valid_utf8(text)) return false;
-      out.text(text);
-      break;
-    }
-    case SQLITE_BLOB:
-      out.bytes(bytes(sqlite3_value_blob(value)));
-      break;
-    default:
-      out.null();
-  }
-  return out.out().size() <= kRowsBytesMax;
-}
 
 }  // namespace
 
@@ -94,7 +63,8 @@ void ChangedRows::note(sqlite3* connection, int action, const std::string& table
     key->second.empty() ? out.integer(rowid) : out.array(key->second.size());
     for (const int column : key->second) {
       sqlite3_value* value = nullptr;
-      if (value_of(connection, column, &value) != SQLITE_OK || !append_item(out, value))
+      if (value_of(connection, column, &value) != SQLITE_OK || !Value::of(value).write_cbor(out) ||
+          out.out().size() > kRowsBytesMax)
         return add_table(table);
     }
     add(table, out.take());

@@ -83,7 +83,7 @@ Result<std::string> encode_arguments(std::span<sqlite3_value* const> args) {
   std::string out;
   for (sqlite3_value* const value : args) {
     if (!out.empty()) out += ',';
-    PTWOP_CHECK(append_value(out, value));
+    Value::of(value).append_json(out);
     if (out.size() > kArgumentBytesMax)
       return fail(Code::too_large, "the arguments of a user-defined function exceed 8 MiB");
   }

@@ -8,11 +8,8 @@
 #include <vector>
 
 #include "base/json.h"
+#include "sql/sqlite/handle.h"
 #include "sql/sqlite/schema_calls.h"
-
-struct sqlite3;
-struct sqlite3_context;
-struct sqlite3_value;
 
 namespace ptwop::sql {
 

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <span>
-#include <variant>
 
 #include "sql/sqlite/django_values.h"
 #include "sql/sqlite/schema_calls.h"
@@ -18,24 +17,17 @@ namespace django {
 namespace {
 
 using Arguments = std::span<sqlite3_value* const>;
-/// Scalar() is NULL.
-using Scalar = std::variant<std::monostate, int64_t, double, std::string>;
 enum class Parts : uint8_t { date, time, both };
 
 Error invalid(const char* reason) { return fail(Code::invalid_params, reason); }
 
 bool is_null(sqlite3_value* value) { return sqlite3_value_type(value) == SQLITE_NULL; }
-bool is_integer(sqlite3_value* value) { return sqlite3_value_type(value) == SQLITE_INTEGER; }
-bool is_number(sqlite3_value* value) {
-  return is_integer(value) || sqlite3_value_type(value) == SQLITE_FLOAT;
-}
+bool is_integer(sqlite3_value* value) { return Value::of(value).is_integer(); }
 
 /// Empty for a value of another type.
 std::string_view text_in(sqlite3_value* value) {
-  if (sqlite3_value_type(value) != SQLITE_TEXT) return {};
-  const auto* const data = reinterpret_cast<const char*>(sqlite3_value_text(value));
-  if (!data) return {};  // Out of memory: SQLite fails the statement.
-  return {data, static_cast<size_t>(sqlite3_value_bytes(value))};
+  const Value given = Value::of(value);
+  return given.is_text() ? given.bytes : "";
 }
 
 /// `args` is a timestamp, and optionally the wanted zone and the zone that it is stored in.
@@ -161,7 +153,8 @@ Result<Scalar> arithmetic(Arguments args) {
   sqlite3_value *const left = args[1], *const right = args[2];
   if (operation == "+" || operation == "-") return add(left, right, operation == "+" ? 1 : -1);
   if (operation != "*" && operation != "/") return invalid("the operator must be +, -, * or /");
-  if (!is_number(left) || !is_number(right)) return invalid("the operands must be numbers");
+  if (!Value::of(left).is_number() || !Value::of(right).is_number())
+    return invalid("the operands must be numbers");
   const double a = sqlite3_value_double(left), b = sqlite3_value_double(right);
   if (operation == "/") return b == 0 ? invalid("division by zero") : Result(Scalar(a / b));
   if (!is_integer(left) || !is_integer(right)) return Scalar(a * b);
@@ -204,15 +197,9 @@ void invoke(sqlite3_context* to, int count, sqlite3_value** args) {
   const auto result = count == function.arity
                           ? function.evaluate({args, static_cast<size_t>(count)})
                           : invalid("wrong number of arguments");
-  if (!result)
-    sqlite3_result_error(to, fmt::format("{}(): {}", function.name, result.error().message).c_str(),
-                         -1);
-  else if (const auto* const integer = std::get_if<int64_t>(&*result))
-    sqlite3_result_int64(to, *integer);
-  else if (const auto* const real = std::get_if<double>(&*result))
-    sqlite3_result_double(to, *real);
-  else if (const auto* const text = std::get_if<std::string>(&*result))
-    sqlite3_result_text(to, text->c_str(), -1, SQLITE_TRANSIENT);
+  if (result) return Value::of(*result).set_result(to);
+  sqlite3_result_error(to, fmt::format("{}(): {}", function.name, result.error().message).c_str(),
+                       -1);
 }
 
 bool is_function(const RoutineName& used) {

@@ -40,10 +40,6 @@ std::string_view text_in(sqlite3_value* value) {
   return {text, static_cast<size_t>(sqlite3_value_bytes(value))};
 }
 
-void return_text(sqlite3_context* to, std::string_view text) {
-  sqlite3_result_text64(to, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
-}
-
 /// Unlike string_view::find, this takes linear time.
 size_t find_bytes(std::string_view text, std::string_view part) {
   if (part.size() > text.size()) return text.npos;
@@ -59,13 +55,9 @@ class BuiltinCall {
       : statement_(prepared(name, args.size())) {
     for (size_t i = 0; i < args.size() && code_ == SQLITE_OK; ++i) {
       const int index = static_cast<int>(i + 1);
-      if (blobs_are_text && sqlite3_value_type(args[i]) == SQLITE_BLOB) {
-        const std::string_view text = text_in(args[i]);
-        code_ = sqlite3_bind_text64(statement_, index, text.data(), text.size(), SQLITE_TRANSIENT,
-                                    SQLITE_UTF8);
-      } else {
-        code_ = sqlite3_bind_value(statement_, index, args[i]);
-      }
+      code_ = blobs_are_text && sqlite3_value_type(args[i]) == SQLITE_BLOB
+                  ? Value::of_text(text_in(args[i])).bind(statement_, index)
+                  : sqlite3_bind_value(statement_, index, args[i]);
     }
     if (code_ == SQLITE_OK) code_ = sqlite3_step(statement_);
   }
@@ -156,7 +148,7 @@ void replace_function(sqlite3_context* to, Arguments args) {
     if (out.size() > kTextBytesMax) return sqlite3_result_error_toobig(to);
     text.remove_prefix(at + part.size());
   }
-  return_text(to, out.append(text));
+  Value::of_text(out.append(text)).set_result(to);
 }
 
 template <bool kLeft, bool kRight>
@@ -181,7 +173,7 @@ void trim_function(sqlite3_context* to, Arguments args) {
       left ? text.remove_prefix(size) : text.remove_suffix(size);
     }
   }
-  return_text(to, text);
+  Value::of_text(text).set_result(to);
 }
 
 /// The sum of the precisions of the format's `%c` conversions. SQLite repeats the character that
@@ -244,7 +236,7 @@ void json_patch_function(sqlite3_context* to, Arguments args) {
   const auto patched = patch_large_json(args);
   if (Watch::interrupted()) return sqlite3_result_error_code(to, SQLITE_INTERRUPT);
   if (!patched) return BuiltinCall("json_patch", args).pass_to(to);  // with its subtype
-  return_text(to, *patched);
+  Value::of_text(*patched).set_result(to);
   sqlite3_result_subtype(to, kJsonSubtype);
 }
 

@@ -3,7 +3,9 @@
 #include <memory>
 
 struct sqlite3;
+struct sqlite3_context;
 struct sqlite3_stmt;
+struct sqlite3_value;
 
 namespace ptwop::sql {
 

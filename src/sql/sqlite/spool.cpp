@@ -24,8 +24,7 @@ bool Spool::add(sqlite3_stmt* row, const Bounds& bounds) {
 
 Result<void> Spool::store(sqlite3_stmt* row, const Bounds& bounds) {
   std::string line;
-  PTWOP_TRY(const bool fits, append_row(line, row, 2 * bounds.bytes));
-  if (!fits) return row_too_large();
+  if (!append_row(line, row, 2 * bounds.bytes)) return row_too_large();
   line += '\n';
   std::atomic<size_t>& used = *capacity_.shared_temp;
   for (BytesView rest = line; !rest.empty();) {

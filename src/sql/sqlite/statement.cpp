@@ -4,8 +4,6 @@
 #include <sqlite3.h>
 
 #include <algorithm>
-#include <cmath>
-#include <limits>
 #include <set>
 
 #include "base/json_lazy.h"
@@ -21,9 +19,6 @@ namespace {
 /// the rest for transactions.
 constexpr sqlite3_int64 kMemoryMax = 64 << 20, kQueryMemoryMax = 48 << 20;
 
-/// JSON has no infinity. As in SQLite's own JSON, it is written as a number too large for a double.
-constexpr std::string_view kInfinity = "9e999", kMinusInfinity = "-9e999";
-
 /// A longer declared type is reported as null, because a result can repeat it in 2,000 columns.
 constexpr size_t kDeclaredTypeBytesMax = 256;
 
@@ -33,52 +28,31 @@ Error no_memory() {
               "share. Select fewer rows, or sort by an indexed column.");
 }
 
+/// Returns nullopt unless `cbor` is a string of bytes.
+std::optional<Value> blob_in(BytesView cbor) {
+  ipld::CborReader in(cbor);
+  if (in.peek() != ipld::CborKind::bytes) return std::nullopt;
+  return Value::of_blob(in.bytes());
+}
+
 Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool exact) {
-  const auto text = [&](std::string_view what) {
-    return sqlite3_bind_text64(to, index, what.data(), what.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
+  const auto bind_to = [&](const Value& converted) {
+    const int code = converted.bind(to, index);
+    return code == SQLITE_OK ? Result<void>() : sqlite_error(sqlite3_db_handle(to), code);
   };
-  int code = SQLITE_OK;
-  switch (value.kind) {
-    case json::Kind::null:
-      break;
-    case json::Kind::boolean:
-      code = sqlite3_bind_int(to, index, value.boolean);
-      break;
-    case json::Kind::integer:
-      code = sqlite3_bind_int64(to, index, value.integer);
-      break;
-    case json::Kind::real:
-      code = sqlite3_bind_double(to, index, value.real);
-      break;
-    case json::Kind::string:
-      code = text(value.text);
-      break;
-    case json::Kind::out_of_range: {
-      if (value.text != kInfinity && value.text != kMinusInfinity)
-        return fail(Code::invalid_params,
-                    fmt::format("Argument {} is out of range: integers have 64 bits, and infinity "
-                                "is written 9e999 or -9e999.",
-                                index));
-      constexpr double kReal = std::numeric_limits<double>::infinity();
-      code = sqlite3_bind_double(to, index, value.text == kInfinity ? kReal : -kReal);
-      break;
-    }
-    default: {  // an array or object, bound as the JSON text that a `value` column shows
-      const auto cbor = ipld::cbor_from_json(value);
-      if (!cbor)
-        return fail(Code::invalid_params,
-                    fmt::format("Argument {}: {}", index, cbor.error().message));
-      if (ipld::CborReader in(*cbor); exact && in.peek() == ipld::CborKind::bytes) {
-        const BytesView blob = in.bytes();
-        code = sqlite3_bind_blob64(to, index, blob.data(), blob.size(), SQLITE_TRANSIENT);
-        break;
-      }
-      std::string json;
-      PTWOP_CHECK(ipld::append_json_from_cbor(json, *cbor));
-      code = text(json);
-    }
-  }
-  return code == SQLITE_OK ? Result<void>() : sqlite_error(sqlite3_db_handle(to), code);
+  if (const auto scalar = Value::from_json(value)) return bind_to(*scalar);
+  if (value.is(json::Kind::out_of_range))
+    return fail(Code::invalid_params,
+                fmt::format("Argument {} is out of range: integers have 64 bits, and infinity "
+                            "is written 9e999 or -9e999.",
+                            index));
+  const auto cbor = ipld::cbor_from_json(value);
+  if (!cbor)
+    return fail(Code::invalid_params, fmt::format("Argument {}: {}", index, cbor.error().message));
+  if (const auto blob = blob_in(*cbor); blob && exact) return bind_to(*blob);
+  std::string text;  // An array or object is bound as the JSON text that a `value` column shows.
+  PTWOP_CHECK(ipld::append_json_from_cbor(text, *cbor));
+  return bind_to(Value::of_text(text));
 }
 
 /// Names the violated constraint, so that a client can tell a duplicate key from other errors.
@@ -214,73 +188,26 @@ Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact) 
   return {};
 }
 
-Result<void> append_value(std::string& out, sqlite3_value* value) {
-  const auto bytes = [&](const void* data) {
-    return BytesView(static_cast<const char*>(data),
-                     static_cast<size_t>(sqlite3_value_bytes(value)));
-  };
-  switch (sqlite3_value_type(value)) {
-    case SQLITE_INTEGER:
-      out += std::to_string(sqlite3_value_int64(value));
-      return {};
-    case SQLITE_FLOAT: {
-      const double real = sqlite3_value_double(value);
-      if (std::isnan(real)) break;
-      if (std::isfinite(real))
-        return ipld::append_json_from_cbor(out, ipld::CborWriter().real(real).out());
-      out += real > 0 ? kInfinity : kMinusInfinity;
-      return {};
-    }
-    case SQLITE_TEXT:
-      if (const BytesView text = bytes(sqlite3_value_text(value)); valid_utf8(text)) {
-        json::append_string(out, text);
-        return {};
-      }
-      [[fallthrough]];
-    case SQLITE_BLOB:
-      return ipld::append_json_from_cbor(
-          out, ipld::CborWriter().bytes(bytes(sqlite3_value_blob(value))).out());
-    default:
-      break;
-  }
-  out += "null";
-  return {};
-}
-
 Result<void> set_result(sqlite3_context* to, const json::Value& value) {
-  using json::Kind;
-  if (value.is(Kind::null)) return {};
-  if (value.is(Kind::boolean) || value.is(Kind::integer)) {
-    sqlite3_result_int64(to, value.is(Kind::boolean) ? value.boolean : value.integer);
-  } else if (value.is(Kind::real)) {
-    sqlite3_result_double(to, value.real);
-  } else if (value.is(Kind::string)) {
-    sqlite3_result_text64(to, value.text.data(), value.text.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
-  } else if (value.text == kInfinity || value.text == kMinusInfinity) {
-    constexpr double kReal = std::numeric_limits<double>::infinity();
-    sqlite3_result_double(to, value.text == kInfinity ? kReal : -kReal);
-  } else {
-    const auto cbor = ipld::cbor_from_json(value);
-    ipld::CborReader in(cbor ? BytesView(*cbor) : BytesView());
-    if (!cbor || in.peek() != ipld::CborKind::bytes)
-      return fail(Code::invalid_params,
-                  "a user-defined function must return null, a 64-bit number, text or bytes");
-    const BytesView blob = in.bytes();
-    sqlite3_result_blob64(to, blob.data(), blob.size(), SQLITE_TRANSIENT);
-  }
+  std::optional<Value> result = Value::from_json(value);
+  const Result<Bytes> cbor = result ? Bytes() : ipld::cbor_from_json(value);
+  if (!result && cbor) result = blob_in(*cbor);
+  if (!result)
+    return fail(Code::invalid_params,
+                "a user-defined function must return null, a 64-bit number, text or bytes");
+  result->set_result(to);
   return {};
 }
 
-Result<void> append_object(std::string& out, sqlite3_stmt* row) {
+void append_object(std::string& out, sqlite3_stmt* row) {
   out += '{';
   for (int i = 0; i < sqlite3_column_count(row); ++i) {
     if (i > 0) out += ',';
     json::append_string(out, sqlite3_column_name(row, i));
     out += ':';
-    PTWOP_CHECK(append_value(out, sqlite3_column_value(row, i)));
+    Value::at(row, i).append_json(out);
   }
   out += '}';
-  return {};
 }
 
 void append_columns(std::string& out, sqlite3_stmt* statement) {
@@ -306,12 +233,12 @@ void append_declared_types(std::string& out, sqlite3_stmt* statement) {
   out += ']';
 }
 
-Result<bool> append_row(std::string& out, sqlite3_stmt* row, size_t size_max) {
+bool append_row(std::string& out, sqlite3_stmt* row, size_t size_max) {
   const int columns = sqlite3_column_count(row);
   out += '[';
   for (int i = 0; i < columns && out.size() <= size_max; ++i) {
     if (i > 0) out += ',';
-    PTWOP_CHECK(append_value(out, sqlite3_column_value(row, i)));
+    Value::at(row, i).append_json(out);
   }
   out += ']';
   return out.size() <= size_max;
@@ -335,8 +262,7 @@ Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& boun
     if (!more) {
       const size_t whole = out.size();
       if (rows > 0) out += ',';
-      PTWOP_TRY(const bool fits, append_row(out, row, begun + 2 * bounds.bytes));
-      if (fits) {
+      if (append_row(out, row, begun + 2 * bounds.bytes)) {
         ++rows;
         continue;
       }

@@ -5,10 +5,7 @@
 
 #include "base/json.h"
 #include "sql/sqlite/bounds.h"
-#include "sql/sqlite/handle.h"
-
-struct sqlite3_context;
-struct sqlite3_value;
+#include "sql/sqlite/value.h"
 
 namespace ptwop::sql {
 
@@ -40,13 +37,11 @@ Result<Statement> prepare(sqlite3* connection, std::string_view sql);
 /// parameter is NULL, and bytes are bound as their JSON text.
 Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact);
 
-/// Appends a value as JSON. A blob, or text that is not UTF-8, becomes DAG-JSON bytes.
-Result<void> append_value(std::string& out, sqlite3_value* value);
-/// The reverse of append_value(): sets the result of a function. Fails for other JSON values.
+/// Sets the result of a function. Fails unless Value::append_json() can produce `value`.
 Result<void> set_result(sqlite3_context* to, const json::Value& value);
 
 /// Appends the current row as a JSON object keyed by column name.
-Result<void> append_object(std::string& out, sqlite3_stmt* row);
+void append_object(std::string& out, sqlite3_stmt* row);
 
 /// Appends `"columns":[…]`.
 void append_columns(std::string& out, sqlite3_stmt* statement);
@@ -56,7 +51,7 @@ void append_declared_types(std::string& out, sqlite3_stmt* statement);
 
 /// Appends the current row as a JSON array. Returns false, and leaves a part of the row in `out`,
 /// if `out` grows beyond `size_max`.
-Result<bool> append_row(std::string& out, sqlite3_stmt* row, size_t size_max);
+bool append_row(std::string& out, sqlite3_stmt* row, size_t size_max);
 /// The error for a row that does not fit into a response.
 Error row_too_large();
 

@@ -11,31 +11,20 @@
 
 namespace ptwop::tables {
 
+using sql::Value;
 using Cells = std::vector<Bytes>;
 inline constexpr BytesView kNullCell = "\x80";
-
-/// A decoded cell. `bytes` points into the encoded one.
-struct Value {
-  enum class Kind : uint8_t { null, integer, real, text, blob };
-  Kind kind = Kind::null;
-  int64_t integer = 0;
-  double real = 0;
-  BytesView bytes = {};
-};
 
 Bytes encode_cell(const Value& value);
 /// Returns nullopt if `cell` is not a cell, which another member can write.
 std::optional<Value> decode_cell(BytesView cell);
+/// Returns NULL in that case.
+inline Value value_of(BytesView cell) { return decode_cell(cell).value_or(Value()); }
 
-Bytes cell_of(sqlite3_value* value);
 /// Returns the cells of the statement's current row.
 Cells cells_of(sqlite3_stmt* row);
 /// Binds the parameters in order. `cells` must be valid, and outlive the statement's run.
 Result<void> bind_cells(sqlite3_stmt* statement, const Cells& cells);
-/// Sets the result of a function, or the column of a virtual table.
-void result_cell(sqlite3_context* to, BytesView cell);
-/// Appends a cell as in the results of queries.
-void append_cell_json(std::string& out, BytesView cell);
 /// Appends one cell, or an array of several, as in the keys of the change feed.
 void append_key_json(std::string& out, const Cells& key);
 

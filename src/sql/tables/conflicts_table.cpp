@@ -76,18 +76,17 @@ int filter_conflicts(sqlite3_vtab_cursor* base, int, const char*, int count,
 int conflict_column(sqlite3_vtab_cursor* base, sqlite3_context* to, int column) {
   const Conflict& row = cursor_of(base).rows[cursor_of(base).next];
   const auto text = [to](std::string_view value) {
-    if (!value.empty())
-      sqlite3_result_text64(to, value.data(), value.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
+    if (!value.empty()) Value::of_text(value).set_result(to);
   };
   if (column == 0) text(row.kind);
   if (column == 1) text(row.table);
-  if (column == 2 && row.key.size() == 1) result_cell(to, row.key.front());
+  if (column == 2 && row.key.size() == 1) value_of(row.key.front()).set_result(to);
   if (std::string key; column == 2 && row.key.size() > 1) {
     append_key_json(key, row.key);
     text(key);
   }
   if (column == 3) text(row.column);
-  if (column == 4) result_cell(to, row.value);
+  if (column == 4) value_of(row.value).set_result(to);
   if (column == 5) text(row.detail);
   if (column == 6 && row.writer) text(access::did_from(*row.writer));
   if (column == 7 && row.writer) sqlite3_result_int64(to, static_cast<int64_t>(row.time_ms));

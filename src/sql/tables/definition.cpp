@@ -50,17 +50,6 @@ Result<void> check_name(const std::string& name) {
                           kNameBytesMax, sql::quote_name(valid_utf8(name) ? name : "?")));
 }
 
-/// https://sqlite.org/datatype3.html#determination_of_column_affinity
-Affinity affinity_of(const std::string& declared) {
-  const auto has = [type = lower(declared)](const char* part) {
-    return type.find(part) != type.npos;
-  };
-  if (has("int")) return Affinity::integer;
-  if (has("char") || has("clob") || has("text")) return Affinity::text;
-  if (has("blob") || declared.empty()) return Affinity::blob;
-  return has("real") || has("floa") || has("doub") ? Affinity::real : Affinity::numeric;
-}
-
 /// Returns the value that SQLite gives to existing rows when it adds a column with this default.
 /// That is NULL if SQLite refuses the default as not constant.
 Result<Bytes> constant_of(const std::string& expression, Affinity affinity) {
@@ -96,7 +85,7 @@ Result<void> read_columns(sqlite3* scratch, Definition& table) {
         if (!text_at(row, 3).empty()) defaults[table.columns.size()] = text_at(row, 3);
         is_generated |= sqlite3_column_int(row, 5) != 0;
         table.columns.push_back({text_at(row, 0), lower(text_at(row, 0)),
-                                 affinity_of(text_at(row, 1)), sqlite3_column_int(row, 2) != 0,
+                                 sql::affinity_of(text_at(row, 1)), sqlite3_column_int(row, 2) != 0,
                                  position > 0});
         return true;
       },

@@ -8,7 +8,7 @@
 
 namespace ptwop::tables {
 
-enum class Affinity : uint8_t { blob, text, numeric, integer, real };
+using sql::Affinity;
 
 struct Column {
   std::string name;

@@ -16,7 +16,7 @@ std::string members_of(const Definition& table, const Cells& key,
   const Cells row = row_from(table, key, shown->value);
   for (size_t i = 0; i < row.size(); ++i) {
     json::append_string(out += i == 0 ? R"(,"value":{)" : ",", table.columns[i].name);
-    append_cell_json(out += ':', row[i]);
+    value_of(row[i]).append_json(out += ':');
   }
   return out += '}';
 }

@@ -21,7 +21,7 @@ std::optional<int64_t> exact_integer(double real) {
 
 /// Returns an empty string for NULL.
 std::string key_part(BytesView cell) {
-  const auto [kind, integer, real, bytes] = decode_cell(cell).value_or(Value{});
+  const auto [kind, integer, real, bytes] = value_of(cell);
   if (kind == Value::Kind::null) return {};
   if (kind == Value::Kind::blob) return 'b' + hex(bytes);
   if (kind == Value::Kind::text)
@@ -37,17 +37,14 @@ std::string key_part(BytesView cell) {
 Bytes cell_from(std::string_view part) {
   const char tag = part.empty() ? '\0' : part.front();
   part.remove_prefix(part.empty() ? 0 : 1);
-  if (tag == 't') return encode_cell({.kind = Value::Kind::text, .bytes = part});
-  if (tag == 'u' || tag == 'b')
-    return encode_cell({.kind = tag == 'u' ? Value::Kind::text : Value::Kind::blob,
-                        .bytes = from_hex(part).value_or("")});
+  if (tag == 't') return encode_cell(Value::of_text(part));
+  if (tag == 'u') return encode_cell(Value::of_text(from_hex(part).value_or("")));
+  if (tag == 'b') return encode_cell(Value::of_blob(from_hex(part).value_or("")));
   uint64_t bits = 0;
   std::from_chars(part.begin(), part.end(), bits, 16);
-  if (tag != 'r')
-    return encode_cell({.kind = Value::Kind::integer, .integer = static_cast<int64_t>(bits)});
+  if (tag != 'r') return encode_cell(Value::of_integer(static_cast<int64_t>(bits)));
   const auto real = std::bit_cast<double>(bits);
-  return encode_cell(
-      {.kind = std::isnan(real) ? Value::Kind::null : Value::Kind::real, .real = real});
+  return encode_cell(std::isnan(real) ? Value() : Value::of_real(real));
 }
 
 /// Whether a column with a numeric affinity turns `text` into a number.
@@ -73,11 +70,10 @@ bool is_number(std::string_view text) {
 /// Whether a key column stores `value` without converting it to an unequal one. Otherwise two ids
 /// could name one row, and the order of their arrival would decide its content.
 bool is_storable(const Definition& table, Affinity affinity, const Value& value) {
-  const bool is_integer = value.kind == Value::Kind::integer;
-  if (table.is_keyed_by_rowid) return is_integer;
-  if (affinity == Affinity::blob || value.kind == Value::Kind::blob) return true;
-  if (value.kind == Value::Kind::text) return affinity == Affinity::text || !is_number(value.bytes);
-  if (affinity == Affinity::real && is_integer)
+  if (table.is_keyed_by_rowid) return value.is_integer();
+  if (affinity == Affinity::blob || value.is_blob()) return true;
+  if (value.is_text()) return affinity == Affinity::text || !is_number(value.bytes);
+  if (affinity == Affinity::real && value.is_integer())
     return exact_integer(static_cast<double>(value.integer)) == value.integer;
   return affinity != Affinity::text;
 }

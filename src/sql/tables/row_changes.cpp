@@ -28,15 +28,14 @@ void RowChanges::note(sqlite3* connection, int action, const char* name, int64_t
                       int64_t new_rowid) {
   const Definition* const table = schema_.named(lower(name));
   if (!table || failed_) return;  // One of SQLite's own.
-  const auto id_from = [&](int64_t rowid, auto value_of) -> Result<std::string> {
-    if (table->is_keyed_by_rowid)
-      return row_id(*table, {encode_cell({.kind = Value::Kind::integer, .integer = rowid})});
+  const auto id_from = [&](int64_t rowid, auto read) -> Result<std::string> {
+    if (table->is_keyed_by_rowid) return row_id(*table, {encode_cell(Value::of_integer(rowid))});
     Cells key;
     for (const size_t column : table->key) {
       sqlite3_value* value = nullptr;
-      if (const int code = value_of(connection, static_cast<int>(column), &value))
+      if (const int code = read(connection, static_cast<int>(column), &value))
         return sql::sqlite_error(nullptr, code);
-      key.push_back(cell_of(value));
+      key.push_back(encode_cell(Value::of(value)));
     }
     return row_id(*table, key);
   };
