@@ -59,21 +59,16 @@ Result<void> RowsNow::open(const std::string& partition) {
 Result<sqlite3_stmt*> RowsNow::lookup_for(const std::string& table, bool by_rowid) {
   const auto [at, added] = lookups_.try_emplace(table);
   if (!added) return at->second.get();
-  PTWOP_TRY(
-      const sql::Statement columns,
-      connection_.prepare_query("SELECT name, pk FROM pragma_table_xinfo(?) ORDER BY pk", bounds_));
-  sqlite3_bind_text(columns.get(), 1, table.data(), static_cast<int>(table.size()), SQLITE_STATIC);
   std::set<std::string> names;
   std::string keys;
-  int code = SQLITE_ROW;
-  while ((code = connection_.step_query(columns.get())) == SQLITE_ROW) {
-    const auto* const text = reinterpret_cast<const char*>(sqlite3_column_text(columns.get(), 0));
-    const std::string name(text ? text : "");
+  const auto add_column = [&](sqlite3_stmt* row) {
+    const std::string name = sql::text_at(row, 0);
     names.insert(lower(name));
-    if (sqlite3_column_int(columns.get(), 1) > 0)
+    if (sqlite3_column_int(row, 1) > 0)
       keys += (keys.empty() ? "" : " AND ") + sql::quote_name(name) + " IS ?";
-  }
-  if (code != SQLITE_DONE) return connection_.step_error(code);
+  };
+  PTWOP_CHECK(connection_.each_row("SELECT name, pk FROM pragma_table_xinfo(?) ORDER BY pk", table,
+                                   bounds_, add_column));
   if (names.empty()) return nullptr;
   if (by_rowid) {
     for (const char* const name : {"rowid", "_rowid_", "oid"})
@@ -87,22 +82,17 @@ Result<sqlite3_stmt*> RowsNow::lookup_for(const std::string& table, bool by_rowi
 Result<void> RowsNow::append_row(std::string& out, const std::string& table, BytesView key) {
   const bool by_rowid = ipld::CborReader(key).peek() != ipld::CborKind::array;
   PTWOP_TRY(sqlite3_stmt* const row, lookup_for(table, by_rowid));
-  int code = SQLITE_DONE;
+  bool found = false;
   if (row) {
     std::string args;
     PTWOP_CHECK(ipld::append_json_from_cbor(args, key));
     PTWOP_TRY(const json::Value values, json::parse(by_rowid ? '[' + args + ']' : args));
     sqlite3_reset(row);
     PTWOP_CHECK(sql::bind(row, &values, true));
-    code = connection_.step_query(row);
+    PTWOP_TRY(found, connection_.step_query(row));
   }
-  if (code == SQLITE_DONE) {
-    out = R"(,"deleted":true)";
-    return {};
-  }
-  if (code != SQLITE_ROW) return connection_.step_error(code);
-  out = R"(,"value":)";
-  sql::append_object(out, row);
+  out = found ? R"(,"value":)" : R"(,"deleted":true)";
+  if (found) sql::append_object(out, row);
   return {};
 }
 

@@ -407,7 +407,7 @@ bool add_view(sqlite3* connection, const std::string& name, const std::string& s
   const std::string create = fmt::format("CREATE VIEW {} AS SELECT {} FROM {}", quote_name(name),
                                          columns, quote_name(source));
   context.trusted = true;
-  const int code = sqlite3_exec(connection, create.c_str(), nullptr, nullptr, nullptr);
+  const int code = sql::run_script(connection, create.c_str());
   context.trusted = false;
   return code == SQLITE_OK;
 }

@@ -26,15 +26,6 @@ std::string ambiguity_warning(const std::vector<std::string>& names, std::string
       fmt::join(names, "\" or \""), verdict);
 }
 
-Result<bool> finds_row(sqlite3* connection, const std::string& search,
-                       const std::string& arg = "") {
-  PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, search));
-  if (!arg.empty()) sqlite3_bind_text(statement.get(), 1, arg.c_str(), -1, SQLITE_STATIC);
-  const int code = sqlite3_step(statement.get());
-  if (code != SQLITE_ROW && code != SQLITE_DONE) return sql::sqlite_error(connection, code);
-  return code == SQLITE_ROW;
-}
-
 }  // namespace
 
 Result<void> PathColumns::note_table(const std::string& name, const engine::ChannelRef& channel) {
@@ -76,7 +67,7 @@ Result<bool> PathColumns::has_values(sqlite3* connection, const std::string& pat
         "SELECT 1 FROM (SELECT t.{} AS v FROM {} AS t {}) WHERE v IS NOT NULL",
         sql::quote_name(path), sql::quote_name(name),
         table.is_log() ? fmt::format("ORDER BY log_order DESC LIMIT {}", kEntriesProbed) : "");
-    PTWOP_TRY(const bool found, finds_row(connection, search));
+    PTWOP_TRY(const bool found, sql::finds_row(connection, search));
     if (found) return true;
   }
   return false;
@@ -89,7 +80,7 @@ Result<bool> PathColumns::is_string_in_a_log(sqlite3* connection, const std::str
     const std::string search =
         fmt::format("SELECT 1 FROM {} WHERE instr(value, json_quote(?)) ORDER BY log_order DESC",
                     sql::quote_name(name));
-    PTWOP_TRY(const bool found, finds_row(connection, search, text));
+    PTWOP_TRY(const bool found, sql::finds_row(connection, search, text));
     if (found) return true;
   }
   return false;

@@ -76,15 +76,14 @@ class Query final : public OpenQuery {
 };
 
 Result<void> Query::open() {
-  sqlite3* made = nullptr;
-  const int code = sqlite3_open_v2(
-      ":memory:", &made, SQLITE_OPEN_READWRITE | SQLITE_OPEN_MEMORY | SQLITE_OPEN_NOMUTEX, nullptr);
-  connection_.reset(made);
-  if (code != SQLITE_OK) return sql::sqlite_error(made, code);
+  const int code =
+      sql::open_database(connection_, ":memory:", SQLITE_OPEN_READWRITE | SQLITE_OPEN_MEMORY);
+  sqlite3* const made = connection_.get();
+  PTWOP_CHECK(sql::checked(made, code));
   PTWOP_CHECK(sql::apply_limits(made));
   PTWOP_CHECK(sql::add_regexp(made));
   PTWOP_CHECK(sql::add_django_functions(made));
-  sqlite3_exec(made, "PRAGMA temp_store=MEMORY", nullptr, nullptr, nullptr);
+  sql::run_script(made, "PRAGMA temp_store=MEMORY");
   sqlite3_progress_handler(
       made, sql::kProgressInterval,
       [](void* self) {
@@ -97,18 +96,15 @@ Result<void> Query::open() {
 }
 
 Result<void> Query::add_channels(const Channels& channels, std::string_view sql) {
-  sqlite3* const made = connection_.get();
   context_.databases = channels.databases;
   // A channel is available only by its address if SQLite reserves its name, or if the name differs
   // only in case from another channel's.
   std::set<std::string> taken{std::string(kOverview)};
-  sqlite3_exec(
-      made, "SELECT name FROM pragma_module_list",
-      [](void* names, int, char** row, char**) {
-        static_cast<std::set<std::string>*>(names)->insert(lower(row[0]));
-        return 0;
-      },
-      &taken, nullptr);
+  (void)sql::execute(connection_.get(), "SELECT name FROM pragma_module_list",
+                     [&](sqlite3_stmt* row) {
+                       taken.insert(lower(sql::text_at(row, 0)));
+                       return true;
+                     });
   std::map<std::string, size_t> name_counts;
   for (const auto& [name, channel] : channels.by_name) ++name_counts[lower(name)];
   std::map<std::string, engine::ChannelRef> tables;
@@ -130,9 +126,8 @@ Result<void> Query::add_channels(const Channels& channels, std::string_view sql)
 
 Result<void> Query::list_channels(const std::map<std::string, engine::ChannelRef>& tables) {
   sqlite3* const connection = connection_.get();
-  sqlite3_exec(connection,
-               "CREATE TABLE channels(name TEXT, type TEXT, columns TEXT, address TEXT)", nullptr,
-               nullptr, nullptr);
+  sql::run_script(connection,
+                  "CREATE TABLE channels(name TEXT, type TEXT, columns TEXT, address TEXT)");
   sqlite3_stmt* made = nullptr;
   sqlite3_prepare_v2(connection, "INSERT INTO channels VALUES (?, ?, ?, ?)", -1, &made, nullptr);
   const sql::Statement insert(made);
@@ -283,8 +278,7 @@ Result<void> Query::start(std::string_view sql, const json::Value* args, const F
 Error Query::explain(Error error) const {
   if (context_.failed) return *context_.failed;
   if (refused_) return *refused_;
-  if (sqlite3_errcode(connection_.get()) == SQLITE_AUTH)
-    return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
+  if (sqlite3_errcode(connection_.get()) == SQLITE_AUTH) return sql::not_read_only();
   return error;
 }
 

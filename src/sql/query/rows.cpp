@@ -24,12 +24,6 @@ Result<void> LocalRows::begin(const std::vector<sqlite3_value*>& args) {
   return {};
 }
 
-Result<bool> LocalRows::next() {
-  const int code = connection_->step_query(statement_.get());
-  if (code == SQLITE_ROW || code == SQLITE_DONE) return code == SQLITE_ROW;
-  return connection_->step_error(code);
-}
-
 Result<void> RemoteRows::begin(const std::vector<sqlite3_value*>& args) {
   ipld::CborWriter request;
   request.array(4).text("rows").text(sql_).array(args.size());

@@ -30,7 +30,7 @@ class LocalRows final : public Rows {
   LocalRows(std::shared_ptr<sql::Connection> connection, sql::Statement statement)
       : connection_(std::move(connection)), statement_(std::move(statement)) {}
   Result<void> begin(const std::vector<sqlite3_value*>& args) override;
-  Result<bool> next() override;
+  Result<bool> next() override { return connection_->step_query(statement_.get()); }
   sql::Value value(int column) const override { return sql::Value::at(statement_.get(), column); }
 
  private:

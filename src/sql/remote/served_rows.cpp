@@ -6,6 +6,7 @@
 
 #include "sql/common/pages.h"
 #include "sql/remote/table_kind.h"
+#include "sql/sqlite/statement.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -96,8 +97,7 @@ Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
     return out.take();
   }
   PTWOP_TRY(its->rows, its->connection.prepare_query(text, its->bounds));
-  if (!sqlite3_stmt_readonly(its->rows.get()) || sqlite3_column_count(its->rows.get()) == 0)
-    return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
+  PTWOP_CHECK(sql::check_query(its->rows.get()));
   const size_t given = in.array();
   for (size_t i = 1; in.ok() && i <= given; ++i)
     read_value(in).bind(its->rows.get(), static_cast<int>(i));
@@ -111,17 +111,18 @@ Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_
   const int columns = sqlite3_column_count(statement);
   std::vector<Bytes> page;
   size_t bytes = 0;
-  int code = SQLITE_ROW;
-  while (bytes < its->page_bytes && (code = its->connection.step_query(statement)) == SQLITE_ROW) {
+  bool more = true;
+  while (bytes < its->page_bytes) {
+    PTWOP_TRY(more, its->connection.step_query(statement));
+    if (!more) break;
     CborWriter row;
     row.array(static_cast<size_t>(columns));
     for (int i = 0; i < columns; ++i) write_value(row, sql::Value::at(statement, i));
     bytes += row.out().size();
     page.push_back(row.take());
   }
-  if (code != SQLITE_ROW && code != SQLITE_DONE) return its->connection.step_error(code);
   const std::scoped_lock lock(mutex_);
-  const uint64_t number = code == SQLITE_ROW ? ++last_ : 0;
+  const uint64_t number = more ? ++last_ : 0;
   CborWriter out;
   out.array(2).unsigned_integer(number).array(page.size());
   for (const Bytes& row : page) out.raw(row);

@@ -17,16 +17,6 @@ constexpr size_t kColumnsRead = 2000;  ///< SQLite's limit on columns.
 constexpr std::array<std::string_view, 5> kAffinities = {"BLOB", "TEXT", "NUM", "INT", "REAL"};
 constexpr std::array<std::string_view, 3> kCollations = {"binary", "nocase", "rtrim"};
 
-Result<bool> is_strict(sql::Connection& connection, const sql::Bounds& bounds,
-                       const std::string& table) {
-  PTWOP_TRY(const sql::Statement strict,
-            connection.prepare_query("SELECT 1 FROM pragma_table_list(?) WHERE strict", bounds));
-  sqlite3_bind_text(strict.get(), 1, table.c_str(), -1, SQLITE_TRANSIENT);
-  const int code = connection.step_query(strict.get());
-  if (code != SQLITE_ROW && code != SQLITE_DONE) return connection.step_error(code);
-  return code == SQLITE_ROW;
-}
-
 }  // namespace
 
 bool TableKind::Column::is_valid() const {
@@ -47,9 +37,9 @@ Result<std::optional<TableKind>> kind_of(sql::Connection& connection, const sql:
     const std::string name = sqlite3_column_name(statement, i);
     const char* const type = sqlite3_column_decltype(statement, i);
     bool strict = false;
-    if (type && sqlite3_stricmp(type, "any") == 0) {
-      PTWOP_TRY(strict, is_strict(connection, bounds, table));
-    }
+    if (type && sqlite3_stricmp(type, "any") == 0)
+      PTWOP_CHECK(connection.each_row("SELECT 1 FROM pragma_table_list(?) WHERE strict", table,
+                                      bounds, [&](sqlite3_stmt*) { strict = true; }));
     const auto affinity = strict ? sql::Affinity::blob : sql::affinity_of(type ? type : "");
     const char* collation = nullptr;
     int in_key = 0;
@@ -71,18 +61,13 @@ Result<std::optional<TableKind>> kind_of(sql::Connection& connection, const sql:
 
 Result<std::set<std::string>> indexed_columns(sql::Connection& connection,
                                               const sql::Bounds& bounds, const std::string& table) {
-  PTWOP_TRY(const sql::Statement names,
-            connection.prepare_query("SELECT name FROM pragma_table_info(?1) WHERE pk = 1 UNION "
-                                     "SELECT c.name FROM pragma_index_list(?1) i "
-                                     "JOIN pragma_index_info(i.name) c WHERE c.seqno = 0",
-                                     bounds));
-  sqlite3_bind_text(names.get(), 1, table.c_str(), -1, SQLITE_TRANSIENT);
+  constexpr std::string_view kNames =
+      "SELECT name FROM pragma_table_info(?1) WHERE pk = 1 UNION "
+      "SELECT c.name FROM pragma_index_list(?1) i JOIN pragma_index_info(i.name) c "
+      "WHERE c.seqno = 0 AND c.name IS NOT NULL";
   std::set<std::string> out;
-  int code = SQLITE_ROW;
-  while ((code = connection.step_query(names.get())) == SQLITE_ROW)
-    if (const auto* name = reinterpret_cast<const char*>(sqlite3_column_text(names.get(), 0)))
-      out.insert(lower(std::string(name)));
-  if (code != SQLITE_DONE) return connection.step_error(code);
+  const auto add = [&](sqlite3_stmt* row) { out.insert(lower(sql::text_at(row, 0))); };
+  PTWOP_CHECK(connection.each_row(kNames, table, bounds, add));
   return out;
 }
 

@@ -37,16 +37,13 @@ ChangedRows::Recording::~Recording() { sqlite3_preupdate_hook(connection_, nullp
 
 void ChangedRows::load_keys(sqlite3* connection, const std::set<std::string>& tables) {
   for (const std::string& table : tables) {
-    const auto [at, added] = keys_.try_emplace(table);
-    if (!added) continue;
-    sqlite3_stmt* made = nullptr;
-    sqlite3_prepare_v2(connection, kKeyColumns, -1, &made, nullptr);
-    const Statement columns(made);
-    sqlite3_bind_text(made, 1, table.data(), static_cast<int>(table.size()), SQLITE_STATIC);
-    int code = SQLITE_ROW;
-    while ((code = sqlite3_step(made)) == SQLITE_ROW)
-      at->second.push_back(sqlite3_column_int(made, 0));
-    if (code != SQLITE_DONE) at->second = {kNoColumn};
+    if (keys_.contains(table)) continue;
+    std::vector<int>& key = keys_[table];
+    const auto add_column = [&key](sqlite3_stmt* row) {
+      key.push_back(sqlite3_column_int(row, 0));
+      return true;
+    };
+    if (!execute(connection, kKeyColumns, add_column, table)) key = {kNoColumn};
   }
 }
 

@@ -65,18 +65,14 @@ Error schema_read_error(const Error& error) {
 }
 
 Result<void> check_schema(sqlite3* connection, const NameFilter& is_clients) {
-  const auto prepared = prepare(connection, "SELECT name, sql FROM sqlite_schema");
-  if (!prepared) return schema_read_error(prepared.error());
-  const Statement& objects = *prepared;
-  const auto text = [&](int column) {
-    const auto* const data = sqlite3_column_text(objects.get(), column);
-    return std::string_view(data ? reinterpret_cast<const char*>(data) : "");
-  };
-  int code = SQLITE_ROW;
-  while ((code = sqlite3_step(objects.get())) == SQLITE_ROW)
-    if (const auto used = find_schema_call(text(1), is_clients))
-      return used_by_schema(*used, text(0));
-  return code == SQLITE_DONE ? Result<void>() : sqlite_error(connection, code);
+  const auto objects = prepare(connection, "SELECT name, sql FROM sqlite_schema");
+  if (!objects) return schema_read_error(objects.error());
+  for (sqlite3_stmt* const row = objects->get();;) {
+    PTWOP_TRY(const bool found, next_row(row));
+    if (!found) return {};
+    if (const auto used = find_schema_call(text_at(row, 1), is_clients))
+      return used_by_schema(*used, text_at(row, 0));
+  }
 }
 
 Result<std::string> encode_arguments(std::span<sqlite3_value* const> args) {
@@ -133,8 +129,7 @@ Result<void> ClientFunctions::declare(sqlite3* connection, const FunctionSpec& s
   StandIn& stand_in = stand_ins_[name][name.collation ? 2 : spec.arity];
   stand_in.owner = this;
   if (stand_in.spec != spec) {
-    if (const int code = register_with(connection, spec, &stand_in))
-      return sqlite_error(connection, code);
+    PTWOP_CHECK(checked(connection, register_with(connection, spec, &stand_in)));
     stand_in.spec = spec;
   }
   stand_in.index = index;

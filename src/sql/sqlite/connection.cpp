@@ -47,6 +47,10 @@ Result<void> check_header(const Overlay& pages) {
   return {};
 }
 
+Error has_ended() {
+  return fail(Code::invalid_params, "The transaction has ended, and its changes were rolled back.");
+}
+
 }  // namespace
 
 Connection::Connection(const Clock& clock, bool writes, bool low_memory)
@@ -74,6 +78,11 @@ void Connection::watched(const std::function<void()>& work) {
   if (!watch.finish()) overlay_.failed = sqlite_error(nullptr, SQLITE_INTERRUPT);
 }
 
+template <int64_t (Connection::*counter)() const>
+void Connection::return_counter(sqlite3_context* to, int, sqlite3_value**) {
+  sqlite3_result_int64(to, (static_cast<Connection*>(sqlite3_user_data(to))->*counter)());
+}
+
 Result<void> Connection::open() {
   PTWOP_CHECK(check_header(overlay_));
   handle_ = files_.open(writes_);
@@ -87,25 +96,15 @@ Result<void> Connection::open() {
        {kSettings, writes_ ? "" : kKeepCache,
         low_memory_ ? "PRAGMA temp_store=MEMORY; PRAGMA cache_size=-400" : "",
         writes_ && overlay_.count() == 0 ? kNewDatabase : ""})
-    if (const int code = sqlite3_exec(made, settings, nullptr, nullptr, nullptr))
-      return sqlite_error(made, code);
+    PTWOP_CHECK(checked(made, run_script(made, settings)));
   if (setup_) PTWOP_CHECK(setup_(made));
   rights_.attach(made);
   changed_.forget_tables();
   // The built-in changes() and total_changes() would reveal other clients' transactions.
-  constexpr int kKind = SQLITE_UTF8 | SQLITE_INNOCUOUS;
-  sqlite3_create_function(
-      made, "changes", 0, kKind, this,
-      [](sqlite3_context* to, int, sqlite3_value**) {
-        sqlite3_result_int64(to, static_cast<Connection*>(sqlite3_user_data(to))->changes());
-      },
-      nullptr, nullptr);
-  sqlite3_create_function(
-      made, "total_changes", 0, kKind, this,
-      [](sqlite3_context* to, int, sqlite3_value**) {
-        sqlite3_result_int64(to, static_cast<Connection*>(sqlite3_user_data(to))->total_changes());
-      },
-      nullptr, nullptr);
+  PTWOP_CHECK(add_function(made, "changes", 0, SQLITE_INNOCUOUS, this,
+                           return_counter<&Connection::changes>));
+  PTWOP_CHECK(add_function(made, "total_changes", 0, SQLITE_INNOCUOUS, this,
+                           return_counter<&Connection::total_changes>));
   sqlite3_progress_handler(
       made, kProgressInterval,
       [](void* its) {
@@ -134,11 +133,9 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   if (!same || !functions_.empty()) close();
   overlay_.begin(std::move(pages));
   Result<void> begun = handle_ ? Result<void>() : open();
-  if (begun) {
-    const int code = sqlite3_exec(handle_.get(), writes_ ? "BEGIN IMMEDIATE" : "BEGIN", nullptr,
-                                  nullptr, nullptr);
-    if (code != SQLITE_OK) begun = sqlite_error(handle_.get(), code);
-  }
+  if (begun)
+    begun =
+        checked(handle_.get(), run_script(handle_.get(), writes_ ? "BEGIN IMMEDIATE" : "BEGIN"));
   if (!begun) {
     const Error error = overlay_.failed ? *overlay_.failed : begun.error();
     close();
@@ -178,7 +175,7 @@ void Connection::set_flag(std::string_view name, bool on) {
   if (std::exchange(flag, on) == on) return;
   rights_.trust();
   const std::string pragma = fmt::format("PRAGMA {}={}", name, on);
-  if (const int code = sqlite3_exec(handle_.get(), pragma.c_str(), nullptr, nullptr, nullptr))
+  if (const int code = run_script(handle_.get(), pragma.c_str()))
     overlay_.failed = sqlite_error(handle_.get(), code);
 }
 
@@ -216,24 +213,26 @@ std::string Connection::session() const {
   return out += '}';
 }
 
+/// Appends to `out` only if the statement succeeds.
 Result<void> Connection::guarded(const Bounds& bounds, std::string& out,
                                  const std::function<Result<void>(std::string&)>& statement) {
-  if (!in_transaction_)
-    return fail(Code::invalid_params,
-                "The transaction has ended, and its changes were rolled back.");
+  std::string its;
+  PTWOP_CHECK(guarded(bounds, [&] { return statement(its); }));
+  out += its;
+  return {};
+}
+
+Result<void> Connection::guarded(const Bounds& bounds, const std::function<Result<void>()>& work) {
+  if (!in_transaction_) return has_ended();
   bounds_ = &bounds;
   rights_.distrust();
-  std::string its;
   Result<void> done;
-  watched([&] { done = statement(its); });
+  watched([&] { done = work(); });
   functions_.end_statement();
   update_bulk();
   rights_.trust();
   bounds_ = nullptr;
-  if (done && !overlay_.failed) {  // integrity_check succeeds even if a page read fails
-    out += its;
-    return {};
-  }
+  if (done && !overlay_.failed) return {};  // integrity_check succeeds even if a page read fails
   Error error = overlay_.failed ? *overlay_.failed : done.error();
   if (error.code == Code::invalid_params && !rights_.refused().empty())
     error = fail(Code::invalid_params, rights_.refused());
@@ -296,8 +295,7 @@ Result<Statement> Connection::prepare_to_run(std::string_view sql, const Bounds&
 }
 
 Result<void> Connection::check(std::string_view sql, const Bounds& bounds) {
-  std::string nothing;
-  return guarded(bounds, nothing, [&](std::string&) -> Result<void> {
+  return guarded(bounds, [&]() -> Result<void> {
     PTWOP_CHECK(prepare_to_run(sql, bounds));
     return {};
   });
@@ -305,8 +303,7 @@ Result<void> Connection::check(std::string_view sql, const Bounds& bounds) {
 
 Result<void> Connection::use(const Bounds& bounds,
                              const std::function<Result<void>(sqlite3*)>& work) {
-  std::string nothing;
-  return guarded(bounds, nothing, [&](std::string&) {
+  return guarded(bounds, [&] {
     rights_.trust();
     return work(handle_.get());
   });
@@ -361,8 +358,7 @@ Result<void> Connection::run_query(std::string_view sql, const json::Value* args
     }
     // The authorizer cannot enforce this: virtual tables prepare writes even when they are only
     // read.
-    if (!sqlite3_stmt_readonly(statement.get()) || sqlite3_column_count(statement.get()) == 0)
-      return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
+    PTWOP_CHECK(check_query(statement.get()));
     PTWOP_CHECK(bind(statement.get(), args, true));
     its += '{';
     PTWOP_CHECK(append_rows(its, statement.get(), bounds));
@@ -404,10 +400,22 @@ Result<Statement> Connection::prepare_query(std::string_view sql, const Bounds& 
   return rights_.refused().empty() ? made.error() : fail(Code::invalid_params, rights_.refused());
 }
 
-int Connection::step_query(sqlite3_stmt* statement) {
-  int code = SQLITE_OK;
-  if (!overlay_.failed) watched([&] { code = sqlite3_step(statement); });
-  return overlay_.failed ? SQLITE_ABORT : code;
+Result<bool> Connection::step_query(sqlite3_stmt* statement) {
+  Result<bool> found = false;
+  if (!overlay_.failed) watched([&] { found = next_row(statement); });
+  return overlay_.failed ? *overlay_.failed : found;
+}
+
+Result<void> Connection::each_row(std::string_view sql, std::string_view argument,
+                                  const Bounds& bounds,
+                                  const std::function<void(sqlite3_stmt*)>& visit) {
+  PTWOP_TRY(const Statement query, prepare_query(sql, bounds));
+  Value::of_text(argument).bind(query.get(), 1);
+  for (;;) {
+    PTWOP_TRY(const bool found, step_query(query.get()));
+    if (!found) return {};
+    visit(query.get());
+  }
 }
 
 Error Connection::step_error(int code) const {
@@ -428,19 +436,15 @@ Result<Changes> Connection::take_changes() {
 }
 
 Result<Changes> Connection::commit(const Bounds& bounds) {
-  if (!in_transaction_)
-    return fail(Code::invalid_params,
-                "The transaction has ended, and its changes were rolled back.");
+  if (!in_transaction_) return has_ended();
   sqlite3* const made = handle_.get();
   if (dangling_.needed()) {
-    std::string nothing;
-    const auto verified = guarded(bounds, nothing, [&](std::string&) -> Result<void> {
-      rights_.trust();
+    const auto verified = use(bounds, [&](sqlite3*) -> Result<void> {
       Connection before(clock_, false);
       PTWOP_CHECK(before.begin(overlay_.base(), false));
       before.bounds_ = &bounds;
-      const auto checked = dangling_.verify(made, before.handle_.get());
-      return before.overlay_.failed ? *before.overlay_.failed : checked;
+      const auto found = dangling_.verify(made, before.handle_.get());
+      return before.overlay_.failed ? *before.overlay_.failed : found;
     });
     if (!verified) {
       rollback();
@@ -451,10 +455,10 @@ Result<Changes> Connection::commit(const Bounds& bounds) {
     // Virtual tables flush buffered writes at commit.
     std::optional<ChangedRows::Recording> recording;
     if (!setup_) recording.emplace(changed_, made);
-    return sqlite3_exec(made, "COMMIT", nullptr, nullptr, nullptr);
+    return run_script(made, "COMMIT");
   };
   if (const int code = end()) {
-    const Error error = overlay_.failed ? *overlay_.failed : sqlite_error(made, code);
+    const Error error = step_error(code);
     rollback();
     return error;
   }
@@ -473,8 +477,8 @@ void Connection::rollback() {
   rights_.trust();
   bounds_ = nullptr;
   sqlite3* const made = handle_.get();
-  if (overlay_.failed || (!sqlite3_get_autocommit(made) &&
-                          sqlite3_exec(made, "ROLLBACK", nullptr, nullptr, nullptr) != SQLITE_OK))
+  if (overlay_.failed ||
+      (!sqlite3_get_autocommit(made) && run_script(made, "ROLLBACK") != SQLITE_OK))
     close();
   overlay_.begin(nullptr);
 }

@@ -75,9 +75,13 @@ class Connection {
   /// Prepares a query that the caller steps through. The statement must be destroyed before the
   /// transaction ends, and `bounds` must outlive the transaction.
   Result<Statement> prepare_query(std::string_view sql, const Bounds& bounds);
-  /// Calls sqlite3_step() on such a statement, within those bounds.
-  int step_query(sqlite3_stmt* statement);
-  /// Returns the error behind a failed step_query().
+  /// Steps such a statement, within those bounds. Returns false at its end.
+  Result<bool> step_query(sqlite3_stmt* statement);
+  /// Prepares and runs such a query, whose only parameter is `argument`. Calls `visit` for each
+  /// row.
+  Result<void> each_row(std::string_view sql, std::string_view argument, const Bounds& bounds,
+                        const std::function<void(sqlite3_stmt*)>& visit);
+  /// Returns the error behind a result code of this connection.
   Error step_error(int code) const;
 
   /// Commits and returns the changed bytes. Deferred constraints are checked here; on any error the
@@ -101,8 +105,11 @@ class Connection {
   int64_t total_changes() const;
   Result<void> drop_table(sqlite3_stmt* statement, const std::string& table, const Bounds& bounds);
   Result<void> step(sqlite3_stmt* statement, const Bounds& bounds, std::string& out);
+  Result<void> guarded(const Bounds& bounds, const std::function<Result<void>()>& work);
   Result<void> guarded(const Bounds& bounds, std::string& out,
                        const std::function<Result<void>(std::string&)>& statement);
+  template <int64_t (Connection::*counter)() const>
+  static void return_counter(sqlite3_context* to, int, sqlite3_value**);
 
   const Clock& clock_;
   const bool writes_, low_memory_;

@@ -15,30 +15,17 @@ namespace {
 /// For each table, the tables that its foreign keys refer to. All names are in lower case.
 using Parents = std::map<std::string, std::set<std::string>>;
 
-std::string text_column(sqlite3_stmt* row, int column) {
-  const auto* const text = reinterpret_cast<const char*>(sqlite3_column_text(row, column));
-  return text ? text : "";
-}
-
-/// Steps a query. Returns false at its end.
-Result<bool> next_row(const Statement& query) {
-  const int code = sqlite3_step(query.get());
-  if (code != SQLITE_ROW && code != SQLITE_DONE)
-    return sqlite_error(sqlite3_db_handle(query.get()), code);
-  return code == SQLITE_ROW;
-}
-
 Result<Parents> read_parents(sqlite3* connection) {
   PTWOP_TRY(const Statement keys,
             prepare(connection,
                     "SELECT t.name, k.\"table\" FROM sqlite_schema t LEFT JOIN"
                     " pragma_foreign_key_list(t.name) k WHERE t.type = 'table'"));
   for (Parents parents;;) {
-    PTWOP_TRY(const bool found, next_row(keys));
+    PTWOP_TRY(const bool found, next_row(keys.get()));
     if (!found) return parents;
-    std::set<std::string>& of_table = parents[lower(text_column(keys.get(), 0))];
+    std::set<std::string>& of_table = parents[lower(text_at(keys.get(), 0))];
     if (sqlite3_column_type(keys.get(), 1) != SQLITE_NULL)
-      of_table.insert(lower(text_column(keys.get(), 1)));
+      of_table.insert(lower(text_at(keys.get(), 1)));
   }
 }
 
@@ -51,7 +38,7 @@ Result<Statement> dangling_rows_of(sqlite3* connection, const std::string& table
 /// Consumes `dangling` up to `rowid`. Returns whether that row was among them.
 Result<bool> skip_to(const Statement& dangling, int64_t rowid) {
   for (;;) {
-    PTWOP_TRY(const bool found, next_row(dangling));
+    PTWOP_TRY(const bool found, next_row(dangling.get()));
     if (!found) return false;
     const int64_t next = sqlite3_column_int64(dangling.get(), 1);
     if (next >= rowid) return next == rowid;
@@ -79,15 +66,14 @@ Result<void> verify_table(sqlite3* now, sqlite3* before, const std::string& tabl
     return dangling_error(
         fmt::format("table {} cannot be checked. {}", quote_name(table), dangling.error().message));
   for (;;) {
-    PTWOP_TRY(const bool found, next_row(*dangling));
+    PTWOP_TRY(const bool found, next_row(dangling->get()));
     if (!found) return {};
     sqlite3_stmt* const row = dangling->get();
     PTWOP_TRY(const bool was_dangling,
               old ? skip_to(*old, sqlite3_column_int64(row, 1)) : Result<bool>(false));
     if (!was_dangling)
       return dangling_error(fmt::format("table {} has rows that refer to missing rows of {}.",
-                                        quote_name(text_column(row, 0)),
-                                        quote_name(text_column(row, 2))));
+                                        quote_name(text_at(row, 0)), quote_name(text_at(row, 2))));
   }
 }
 

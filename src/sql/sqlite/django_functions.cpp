@@ -229,10 +229,9 @@ Result<void> add_django_functions(sqlite3* connection) {
   // With an exact arity, SQLite would prefer these to a client's function of any arity.
   constexpr int kAnyArity = -1;
   for (const django::Function& function : django::kFunctions)
-    if (const int code = sqlite3_create_function(
-            connection, function.name, kAnyArity, SQLITE_UTF8 | SQLITE_DIRECTONLY | function.flags,
-            const_cast<django::Function*>(&function), django::invoke, nullptr, nullptr))
-      return sqlite_error(connection, code);
+    PTWOP_CHECK(add_function(connection, function.name, kAnyArity,
+                             SQLITE_DIRECTONLY | function.flags,
+                             const_cast<django::Function*>(&function), django::invoke));
   return {};
 }
 

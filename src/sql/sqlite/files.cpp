@@ -234,13 +234,11 @@ Files::~Files() = default;
 Handle Files::open(bool writes) {
   if (sqlite3_vfs_register(vfs_.get(), 0) != SQLITE_OK) return {};
   vfs_->opening = true;
-  sqlite3* made = nullptr;
-  const int code = sqlite3_open_v2(
-      "pages", &made, (writes ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY) | SQLITE_OPEN_NOMUTEX,
-      vfs_->zName);
+  Handle handle;
+  const int code = open_database(
+      handle, "pages", writes ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, vfs_->zName);
   vfs_->opening = false;
   sqlite3_vfs_unregister(vfs_.get());
-  Handle handle(made);
   return code == SQLITE_OK ? std::move(handle) : Handle();
 }
 

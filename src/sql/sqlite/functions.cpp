@@ -85,12 +85,9 @@ class BuiltinCall {
     thread_local Handle connection;
     thread_local std::map<std::pair<std::string_view, size_t>, Statement> statements;
     if (!connection) {
-      sqlite3* made = nullptr;
-      const int code =
-          sqlite3_open_v2(":memory:", &made, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
-      Handle opened(made);
-      if (code != SQLITE_OK) throw std::bad_alloc();
-      sqlite3_limit(made, SQLITE_LIMIT_LENGTH, kTextBytesMax);
+      Handle opened;
+      if (open_database(opened, ":memory:", SQLITE_OPEN_READWRITE)) throw std::bad_alloc();
+      sqlite3_limit(opened.get(), SQLITE_LIMIT_LENGTH, kTextBytesMax);
       connection = std::move(opened);
     }
     Statement& statement = statements[{name, count}];
@@ -252,7 +249,7 @@ void call_function(sqlite3_context* to, int count, sqlite3_value** args) {
 
 }  // namespace
 
-int replace_slow_functions(sqlite3* connection) {
+Result<void> replace_slow_functions(sqlite3* connection) {
   struct Replacement {
     const char* name;
     int arguments;
@@ -268,12 +265,10 @@ int replace_slow_functions(sqlite3* connection) {
            {"printf", -1, call_function<printf_function>},
            {"format", -1, call_function<printf_function>},
            {"json_patch", 2, call_function<json_patch_function>, kSetsSubtype}})
-    if (const int code = sqlite3_create_function(
-            connection, one.name, one.arguments,
-            SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS | one.flags, nullptr, one.call,
-            nullptr, nullptr))
-      return code;
-  return SQLITE_OK;
+    PTWOP_CHECK(add_function(connection, one.name, one.arguments,
+                             SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS | one.flags, nullptr,
+                             one.call));
+  return {};
 }
 
 }  // namespace ptwop::sql

@@ -4,12 +4,12 @@
 //
 // LIKE and GLOB stay, because SQLite uses an index only for its own versions of them.
 #pragma once
+#include "base/result.h"
 
 struct sqlite3;
 
 namespace ptwop::sql {
 
-/// Registers the replacements. Returns a SQLite result code.
-int replace_slow_functions(sqlite3* connection);
+Result<void> replace_slow_functions(sqlite3* connection);
 
 }  // namespace ptwop::sql

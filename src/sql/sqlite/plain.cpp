@@ -97,11 +97,9 @@ class FileCopier {
   Result<void> run() {
     PTWOP_TRY(const PlainHeader header, read_plain_header(from_));
     PTWOP_CHECK(copy_raw(header.wal));
-    sqlite3* made = nullptr;
-    const int opened = sqlite3_open_v2(raw_copy_.c_str(), &made,
-                                       SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
-    handle_.reset(made);
-    if (opened != SQLITE_OK) return import_error(opened);
+    if (const int code = open_database(handle_, raw_copy_.c_str(), SQLITE_OPEN_READWRITE))
+      return import_error(code);
+    sqlite3* const made = handle_.get();
     PTWOP_CHECK(apply_limits(made));
     for (const auto& [setting, on] :
          {std::pair{SQLITE_DBCONFIG_DEFENSIVE, 1}, {SQLITE_DBCONFIG_ENABLE_TRIGGER, 0}})
@@ -168,22 +166,18 @@ class FileCopier {
   Result<void> copy_raw(bool wal) {
     auto version = version_of(from_);
     if (wal) PTWOP_CHECK(check_no_wal());
-    sqlite3 *source = nullptr, *target = nullptr;
+    Handle from, to;
     int code =
-        sqlite3_open_v2(uri_of(from_, wal).c_str(), &source,
-                        SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI, nullptr);
-    const Handle from(source);
+        open_database(from, uri_of(from_, wal).c_str(), SQLITE_OPEN_READONLY | SQLITE_OPEN_URI);
     if (code == SQLITE_OK)
-      code = sqlite3_open_v2(raw_copy_.c_str(), &target,
-                             SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
-                             nullptr);
-    const Handle to(target);
+      code = open_database(to, raw_copy_.c_str(), SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
     if (code != SQLITE_OK) return import_error(code);
+    sqlite3 *const source = from.get(), *const target = to.get();
     sqlite3_busy_timeout(source, kBusyMs);
     for (const auto& [one, sql] : {std::pair{target, kPlainSettings},
                                    {source, kPlainSettings},
                                    {source, "PRAGMA schema_version"}}) {  // takes the lock
-      code = sqlite3_exec(one, sql, nullptr, nullptr, nullptr);
+      code = run_script(one, sql);
       if ((code & 0xff) == SQLITE_CORRUPT) PTWOP_CHECK(check_complete());
       if (code != SQLITE_OK) return import_error(code);
     }
@@ -205,7 +199,7 @@ class FileCopier {
   }
 
   Result<void> execute(const char* sql) {
-    const int code = sqlite3_exec(handle_.get(), sql, nullptr, nullptr, nullptr);
+    const int code = run_script(handle_.get(), sql);
     return code == SQLITE_OK ? Result<void>() : import_error(code);
   }
 
@@ -214,9 +208,7 @@ class FileCopier {
     if (!statement) return with_file_name(statement.error());
     const int code = sqlite3_step(statement->get());
     if (code != SQLITE_ROW) return import_error(code);
-    const auto* const text =
-        reinterpret_cast<const char*>(sqlite3_column_text(statement->get(), 0));
-    const std::string found = text ? text : "";
+    const std::string found = text_at(statement->get(), 0);
     if (found == "ok") return {};
     if (found.starts_with("CHECK constraint failed") || found.starts_with("NULL value in"))
       return fail(Code::corrupt,
@@ -234,18 +226,14 @@ class FileCopier {
     sqlite3_bind_int(tables.get(), 1, kTextBytesMax);
     int code = SQLITE_ROW;
     while ((code = sqlite3_step(tables.get())) == SQLITE_ROW) {
-      const auto text = [&](int column) {
-        return std::string(reinterpret_cast<const char*>(sqlite3_column_text(tables.get(), column)),
-                           static_cast<size_t>(sqlite3_column_bytes(tables.get(), column)));
-      };
-      const auto rows = prepare(handle_.get(), text(1));
+      const auto rows = prepare(handle_.get(), text_at(tables.get(), 1));
       if (!rows) return with_file_name(rows.error());
       const int found = sqlite3_step(rows->get());
       if (found == SQLITE_ROW || (found & 0xff) == SQLITE_TOOBIG)
         return fail(
             Code::too_large,
             fmt::format("{} was not imported: its table {} has a row above the limit of 1 MiB.",
-                        from_, text(0).substr(0, 100)));
+                        from_, text_at(tables.get(), 0).substr(0, 100)));
       if (found != SQLITE_DONE) return import_error(found);
     }
     return code == SQLITE_DONE ? Result<void>() : import_error(code);

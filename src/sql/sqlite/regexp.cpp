@@ -53,10 +53,8 @@ void match_regexp(sqlite3_context* to, int, sqlite3_value** args) {
 }  // namespace
 
 Result<void> add_regexp(sqlite3* connection) {
-  const int code = sqlite3_create_function(connection, "regexp", 2,
-                                           SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS,
-                                           nullptr, match_regexp, nullptr, nullptr);
-  return code == SQLITE_OK ? Result<void>() : sqlite_error(connection, code);
+  return add_function(connection, "regexp", 2, SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS, nullptr,
+                      match_regexp);
 }
 
 Result<void> check_no_stored_regexp(std::string_view sql) {

@@ -36,9 +36,8 @@ std::optional<Value> blob_in(BytesView cbor) {
 }
 
 Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool exact) {
-  const auto bind_to = [&](const Value& converted) {
-    const int code = converted.bind(to, index);
-    return code == SQLITE_OK ? Result<void>() : sqlite_error(sqlite3_db_handle(to), code);
+  const auto bind_to = [&](const Value& one) {
+    return checked(sqlite3_db_handle(to), one.bind(to, index));
   };
   if (const auto scalar = Value::from_json(value)) return bind_to(*scalar);
   if (value.is(json::Kind::out_of_range))
@@ -90,8 +89,7 @@ Result<void> apply_limits(sqlite3* connection) {
   // Otherwise a view or trigger could not search an FTS5 table or read pragma_table_info. SQLite
   // still bars the functions and tables that it marks as dangerous from every schema.
   sqlite3_db_config(connection, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, nullptr);
-  const int code = replace_slow_functions(connection);
-  return code == SQLITE_OK ? Result<void>() : sqlite_error(connection, code);
+  return replace_slow_functions(connection);
 }
 
 Result<void> check_query_memory() {
@@ -129,6 +127,31 @@ Error sqlite_error(sqlite3* connection, int code, std::string_view sql) {
   return error;
 }
 
+Result<void> checked(sqlite3* connection, int code) {
+  return code == SQLITE_OK ? Result<void>() : sqlite_error(connection, code);
+}
+
+Error not_read_only() {
+  return fail(Code::invalid_params, "A query must be read-only. Use SELECT.");
+}
+
+int open_database(Handle& to, const char* name, int flags, const char* vfs) {
+  sqlite3* made = nullptr;
+  const int code = sqlite3_open_v2(name, &made, flags | SQLITE_OPEN_NOMUTEX, vfs);
+  to.reset(made);
+  return code;
+}
+
+int run_script(sqlite3* connection, const char* sql) {
+  return sqlite3_exec(connection, sql, nullptr, nullptr, nullptr);
+}
+
+Result<void> add_function(sqlite3* connection, const char* name, int arity, int flags, void* data,
+                          void (*call)(sqlite3_context*, int, sqlite3_value**)) {
+  return checked(connection, sqlite3_create_function(connection, name, arity, SQLITE_UTF8 | flags,
+                                                     data, call, nullptr, nullptr));
+}
+
 std::string quote_name(std::string_view name) {
   std::string out = "\"";
   for (const char c : name) out.append(c == '"' ? 2 : 1, c);
@@ -154,6 +177,44 @@ Result<Statement> prepare(sqlite3* connection, std::string_view sql) {
   }
   if (!one) return fail(Code::invalid_params, "\"sql\" must contain exactly one statement.");
   return statement;
+}
+
+Result<void> check_query(sqlite3_stmt* statement) {
+  const bool is_query = sqlite3_stmt_readonly(statement) && sqlite3_column_count(statement) > 0;
+  return is_query ? Result<void>() : not_read_only();
+}
+
+Result<bool> next_row(sqlite3_stmt* statement) {
+  const int code = sqlite3_step(statement);
+  if (code == SQLITE_ROW || code == SQLITE_DONE) return code == SQLITE_ROW;
+  return sqlite_error(sqlite3_db_handle(statement), code);
+}
+
+Result<void> run_statement(sqlite3_stmt* statement, const VisitRow& visit) {
+  Result<bool> found = next_row(statement);
+  while (found && *found && (!visit || visit(statement))) found = next_row(statement);
+  sqlite3_reset(statement);
+  return found ? Result<void>() : found.error();
+}
+
+Result<void> execute(sqlite3* connection, std::string_view sql, const VisitRow& visit,
+                     std::string_view argument) {
+  PTWOP_TRY(const Statement statement, prepare(connection, sql));
+  if (sqlite3_bind_parameter_count(statement.get()) > 0)
+    Value::of_text(argument).bind(statement.get(), 1, false);
+  return run_statement(statement.get(), visit);
+}
+
+Result<bool> finds_row(sqlite3* connection, std::string_view sql, std::string_view argument) {
+  bool found = false;
+  PTWOP_CHECK(execute(
+      connection, sql, [&](sqlite3_stmt*) { return !(found = true); }, argument));
+  return found;
+}
+
+std::string text_at(sqlite3_stmt* row, int column) {
+  const auto* const text = reinterpret_cast<const char*>(sqlite3_column_text(row, column));
+  return text ? text : "";
 }
 
 Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact) {

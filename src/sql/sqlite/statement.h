@@ -26,11 +26,41 @@ Result<void> check_query_memory();
 /// If `sql`, the text being prepared, is given, the error includes the offset in it.
 Error sqlite_error(sqlite3* connection, int code, std::string_view sql = {});
 
+/// Succeeds if `code` is SQLITE_OK, and otherwise returns sqlite_error().
+Result<void> checked(sqlite3* connection, int code);
+/// The error for a query that writes.
+Error not_read_only();
+
+/// Opens a connection without a mutex, and returns a SQLite result code. `to` may be set even after
+/// a failure, to hold its message.
+int open_database(Handle& to, const char* name, int flags, const char* vfs = nullptr);
+/// Runs the daemon's own statements, and returns a SQLite result code.
+int run_script(sqlite3* connection, const char* sql);
+/// Registers a scalar function. `data` is its sqlite3_user_data().
+Result<void> add_function(sqlite3* connection, const char* name, int arity, int flags, void* data,
+                          void (*call)(sqlite3_context*, int, sqlite3_value**));
+
 /// Quotes `name` as a SQL identifier.
 std::string quote_name(std::string_view name);
 
 /// Prepares `sql`. Fails unless it contains exactly one statement.
 Result<Statement> prepare(sqlite3* connection, std::string_view sql);
+
+/// Fails with not_read_only() unless the statement only reads, and has result columns.
+Result<void> check_query(sqlite3_stmt* statement);
+/// Steps a statement. Returns false at its end.
+Result<bool> next_row(sqlite3_stmt* statement);
+/// Runs a bound statement to its end, and resets it. Calls `visit`, if set, for each row until it
+/// returns false.
+using VisitRow = std::function<bool(sqlite3_stmt*)>;
+Result<void> run_statement(sqlite3_stmt* statement, const VisitRow& visit = nullptr);
+/// Prepares and runs one statement. `argument` is the value of its parameter, if it has one.
+Result<void> execute(sqlite3* connection, std::string_view sql, const VisitRow& visit = nullptr,
+                     std::string_view argument = {});
+/// Like execute(), and returns whether the query has a row.
+Result<bool> finds_row(sqlite3* connection, std::string_view sql, std::string_view argument = {});
+/// Returns an empty string for NULL.
+std::string text_at(sqlite3_stmt* row, int column);
 
 /// Binds `args`: an array, an object for :name parameters, or null. If `exact`, every parameter
 /// needs a value, and bytes are bound as a blob. Otherwise, as in query.run, a missing named

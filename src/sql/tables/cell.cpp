@@ -43,8 +43,7 @@ Cells cells_of(sqlite3_stmt* row) {
 
 Result<void> bind_cells(sqlite3_stmt* to, const Cells& cells) {
   for (int index = 0; const Bytes& cell : cells)
-    if (const int code = value_of(cell).bind(to, ++index, false))
-      return sql::sqlite_error(sqlite3_db_handle(to), code);
+    PTWOP_CHECK(sql::checked(sqlite3_db_handle(to), value_of(cell).bind(to, ++index, false)));
   return {};
 }
 

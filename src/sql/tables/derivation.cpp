@@ -223,12 +223,11 @@ class Derivation {
   /// documents alone.
   Result<void> tighten() {
     for (auto column = progress_.relaxed.begin(); column != progress_.relaxed.end();) {
-      bool has_null = false;
-      PTWOP_CHECK(execute(connection_,
-                          fmt::format("SELECT 1 FROM {} WHERE {} IS NULL",
-                                      sql::quote_name(schema_.table_of(column->first)->name()),
-                                      sql::quote_name(column->second)),
-                          [&](sqlite3_stmt*) { return !(has_null = true); }));
+      PTWOP_TRY(const bool has_null,
+                sql::finds_row(connection_,
+                               fmt::format("SELECT 1 FROM {} WHERE {} IS NULL",
+                                           sql::quote_name(schema_.table_of(column->first)->name()),
+                                           sql::quote_name(column->second))));
       column = has_null ? std::next(column) : progress_.relaxed.erase(column);
     }
     return {};

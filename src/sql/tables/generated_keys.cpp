@@ -100,10 +100,7 @@ std::optional<std::string> source_with_key(Terms source, size_t key, size_t coun
 }  // namespace
 
 Result<void> add_key_function(sqlite3* connection, KeySequence& keys) {
-  const int code =
-      sqlite3_create_function(connection, "ptwop_key", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, &keys,
-                              generate_key, nullptr, nullptr);
-  return code == SQLITE_OK ? Result<void>() : sql::sqlite_error(connection, code);
+  return sql::add_function(connection, "ptwop_key", 1, SQLITE_DIRECTONLY, &keys, generate_key);
 }
 
 std::string with_generated_keys(std::string_view sql, const FindTable& find) {
