@@ -1,11 +1,9 @@
 // Queries that stay open between calls, so that a client can read all rows page by page.
 #pragma once
-#include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 
-#include "sql/common/task.h"
+#include "sql/common/suspended_queries.h"
 #include "sql/sqlite/bounds.h"
 
 namespace ptwop::sqldb {
@@ -28,7 +26,7 @@ class OpenQuery {
 /// space, but no thread.
 class Cursors {
  public:
-  explicit Cursors(const SqlPorts& ports) : ports_(ports) {}
+  explicit Cursors(const SqlPorts& ports);
 
   /// Keeps `query` for a minute, and adds a new, random `cursor` as the last member of the JSON
   /// object `response`. At the limit, closes the oldest cursors of the same kind of owner.
@@ -40,26 +38,15 @@ class Cursors {
   Result<std::string> page(const CursorOwner& owner, std::unique_ptr<OpenQuery> query,
                            const sql::Bounds& bounds);
   /// Closes all cursors. Must be called before the store closes.
-  void clear();
+  void clear() { open_.clear(); }
 
-  /// Removes the member that add() put into `response`, and returns the cursor; empty if none.
+  /// Removes the member that add() put into the valid JSON object `response`, and returns the
+  /// cursor; empty if none.
   static std::string remove_from(std::string& response);
 
  private:
-  struct Entry {
-    CursorOwner owner;
-    std::unique_ptr<OpenQuery> query;
-    uint64_t expires_ms = 0;  ///< On the monotonic clock.
-    uint64_t sequence = 0;
-  };
-  bool close_oldest_if_full(CursorOwner::Kind kind);
-  void close_expired();
-
   const SqlPorts& ports_;
-  std::mutex mutex_;
-  std::map<std::string, Entry> open_;
-  uint64_t added_ = 0;
-  bool timer_set_ = false;
+  SuspendedQueries<std::pair<CursorOwner, std::string>, OpenQuery> open_;
 };
 
 }  // namespace ptwop::sqldb

@@ -35,7 +35,7 @@ struct CursorOwner {
   enum class Kind : uint8_t { socket, token, daemon };
   Kind kind = Kind::socket;
   std::string name;  ///< Identifies the access token or the daemon.
-  bool operator==(const CursorOwner&) const = default;
+  auto operator<=>(const CursorOwner&) const = default;
 };
 
 /// One client request to one partition.

@@ -1,5 +1,6 @@
 #include "sql/remote/remote_cursor.h"
 
+#include "base/json_text.h"
 #include "engine/engine.h"
 #include "ipld/dag_cbor.h"
 
@@ -28,11 +29,10 @@ Result<bool> RemoteCursor::append_page(const sql::Bounds& bounds, std::string& o
                 "partition or is unreachable. Run the query again.");
   ipld::CborReader in(response->bytes);
   std::string page(in.text());
+  if (!in.ok() || !is_json_object(page)) return malformed_response();
   cursor_ = Cursors::remove_from(page);
   const bool more = !cursor_.empty();
-  if (!in.ok() || !is_json_object(page) ||
-      !page.ends_with(more ? R"("more":true})" : R"("more":false})"))
-    return malformed_response();
+  if (json::member_text(page, "more") != (more ? "true" : "false")) return malformed_response();
   out.append(page, 1, page.size() - 2);
   return more;
 }

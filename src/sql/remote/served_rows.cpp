@@ -30,10 +30,10 @@ struct ServedRows::Open {
   sql::Connection connection;
   sql::Statement rows;  ///< Must be destroyed before `connection`.
   size_t page_bytes = kFirstPageBytes;
-  uint64_t used_ms = 0;
 };
 
-ServedRows::ServedRows(const SqlPorts& ports) : ports_(ports) {}
+ServedRows::ServedRows(const SqlPorts& ports)
+    : ports_(ports), open_(ports, kIdleRowsMs, kIdleRowsMs) {}
 ServedRows::~ServedRows() = default;
 
 std::optional<bool> ServedRows::stale(BytesView request) {
@@ -46,12 +46,6 @@ std::optional<bool> ServedRows::stale(BytesView request) {
   if (what == kRows) in.item();
   const bool out = in.boolean();
   return in.ok() ? std::optional(out) : std::nullopt;
-}
-
-std::unique_ptr<ServedRows::Open> ServedRows::take(const Key& key) {
-  const std::scoped_lock lock(mutex_);
-  auto found = open_.extract(key);
-  return found.empty() ? nullptr : std::move(found.mapped());
 }
 
 sql::Bounds ServedRows::bounds_of(const engine::IncomingRequest& call) const {
@@ -75,7 +69,7 @@ Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
   if (what == kNext) {
     const uint64_t number = in.unsigned_integer();
     PTWOP_CHECK(in.finish("question"));
-    auto its = take({call.from, number});
+    auto its = open_.take({call.from, number});
     if (!its)
       return fail(Code::timed_out,
                   "The cursor on a remote partition has expired. Run the query again.");
@@ -121,36 +115,17 @@ Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_
     bytes += row.out().size();
     page.push_back(row.take());
   }
-  const std::scoped_lock lock(mutex_);
-  const uint64_t number = more ? ++last_ : 0;
+  const uint64_t number = more ? ++last_cursor_ : 0;
   CborWriter out;
   out.array(2).unsigned_integer(number).array(page.size());
   for (const Bytes& row : page) out.raw(row);
   if (number > 0) {
     its->page_bytes = std::min(4 * its->page_bytes, kPageBytesMax);
-    its->used_ms = ports_.clock.mono_ms();
-    if (open_.size() >= kOpenRowsMax)
-      open_.erase(std::ranges::min_element(open_, {},
-                                           [](const auto& item) { return item.second->used_ms; }));
-    open_[{call.from, number}] = std::move(its);
-    if (!std::exchange(timer_set_, true)) ports_.after(kIdleRowsMs, [this] { close_idle(); });
+    open_.add({call.from, number}, std::move(its), [] { return kOpenRowsMax; });
   }
   return out.take();
 }
 
-void ServedRows::clear() {
-  const std::scoped_lock lock(mutex_);
-  open_.clear();
-}
-
-/// Closes idle queries, whose snapshots keep the store from freeing overwritten data.
-void ServedRows::close_idle() {
-  const std::scoped_lock lock(mutex_);
-  const uint64_t now = ports_.clock.mono_ms();
-  std::erase_if(open_,
-                [now](const auto& item) { return now >= item.second->used_ms + kIdleRowsMs; });
-  timer_set_ = !open_.empty();
-  if (timer_set_) ports_.after(kIdleRowsMs, [this] { close_idle(); });
-}
+void ServedRows::clear() { open_.clear(); }
 
 }  // namespace ptwop::sqldb

@@ -5,12 +5,11 @@
 //   ["rows", sql, [value…], stale]  the first page: [cursor, [[value…]…]]
 //   ["next", cursor]                the next page; the cursor of the last page is 0
 #pragma once
-#include <map>
+#include <atomic>
 #include <memory>
-#include <mutex>
 
 #include "engine/common/forwarding.h"
-#include "sql/common/task.h"
+#include "sql/common/suspended_queries.h"
 #include "sql/sqlite/bounds.h"
 
 namespace ptwop::sqldb {
@@ -30,20 +29,14 @@ class ServedRows {
 
  private:
   struct Open;
-  using Key = std::pair<list::PublicKey, uint64_t>;
 
-  std::unique_ptr<Open> take(const Key& key);
   sql::Bounds bounds_of(const engine::IncomingRequest& call) const;
   Result<std::unique_ptr<Open>> open(const engine::IncomingRequest& call) const;
   Result<Bytes> page(const engine::IncomingRequest& call, std::unique_ptr<Open> its);
-  void close_idle();
 
   const SqlPorts& ports_;
-  std::mutex mutex_;
-  /// Queries between two pages, by requesting daemon and cursor.
-  std::map<Key, std::unique_ptr<Open>> open_;
-  uint64_t last_ = 0;
-  bool timer_set_ = false;
+  SuspendedQueries<std::pair<list::PublicKey, uint64_t>, Open> open_;  ///< By daemon and cursor.
+  std::atomic<uint64_t> last_cursor_ = 0;
 };
 
 }  // namespace ptwop::sqldb
