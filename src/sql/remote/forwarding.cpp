@@ -281,26 +281,22 @@ Result<SqlTask> Forwarding::task_of(const engine::IncomingRequest& call) const {
   return task;
 }
 
-Forwarding::PendingResponse Forwarding::send(const engine::ChannelRef& channel,
-                                             engine::ForwardRequest request) const {
+Forwarding::PendingResponse RemotePartitions::send(const std::string& partition, Bytes request,
+                                                   std::optional<list::PublicKey> only) const {
   auto waiting = std::make_shared<Answers<std::optional<engine::ForwardResponse>>>(1);
   const std::weak_ptr weak = waiting;
-  request.abandoned = [weak] { return weak.expired(); };
-  ports_.submit([channel, request = std::move(request), weak](engine::Engine& engine) {
-    engine.forward(channel->address, request, [weak](auto answer) {
+  const uint64_t now = forwarding->ports().clock.mono_ms();
+  engine::ForwardRequest sent{.partition = partition,
+                              .bytes = std::move(request),
+                              .timeout_ms = until_ms - std::min(now, until_ms),
+                              .only = only};
+  sent.abandoned = [weak] { return weak.expired(); };
+  forwarding->ports().submit([to = channel, sent = std::move(sent), weak](engine::Engine& engine) {
+    engine.forward(to->address, sent, [weak](auto answer) {
       if (const auto wanted = weak.lock()) wanted->bring(0, std::move(answer));
     });
   });
   return waiting;
-}
-
-Forwarding::PendingResponse RemotePartitions::send(const std::string& partition, Bytes request,
-                                                   std::optional<list::PublicKey> only) const {
-  const uint64_t now = forwarding->ports().clock.mono_ms();
-  return forwarding->send(channel, {.partition = partition,
-                                    .bytes = std::move(request),
-                                    .timeout_ms = until_ms - std::min(now, until_ms),
-                                    .only = only});
 }
 
 Result<std::optional<engine::ForwardResponse>> RemotePartitions::wait(

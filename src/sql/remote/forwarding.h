@@ -34,8 +34,6 @@ class Forwarding {
   void serve(const engine::IncomingRequest& call);
 
   using PendingResponse = std::shared_ptr<Answers<std::optional<engine::ForwardResponse>>>;
-  /// Sends a request that does not write. Destroying the result cancels it.
-  PendingResponse send(const engine::ChannelRef& channel, engine::ForwardRequest request) const;
   ServedRows& served_rows() { return rows_; }
   const SqlPorts& ports() const { return ports_; }
 
@@ -64,7 +62,8 @@ struct RemotePartitions {
   uint64_t until_ms = 0;       ///< Deadline on the monotonic clock.
   std::function<bool()> late;  ///< Returns true if the query must abort.
 
-  /// Sends a request without waiting. If `only` is set, no other daemon may receive it.
+  /// Sends a request that does not write, without waiting. Destroying the result cancels it. If
+  /// `only` is set, no other daemon may receive it.
   Forwarding::PendingResponse send(const std::string& partition, Bytes request,
                                    std::optional<list::PublicKey> only = {}) const;
   /// Blocks until the response arrives. Returns nullopt if no holder of the partition is reachable.
