@@ -1,6 +1,6 @@
 """A distant site's SQL transactions do not starve, and no data is sent twice over a slow connection. Needs root.
 
-Run it when you change `sync`, `kubo`, `sql/partitions/contention`.
+Run it when you change `sync`, `kubo`, `sql/partitions/write_arbiter`.
 """
 
 import unittest

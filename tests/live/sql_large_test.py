@@ -3,7 +3,7 @@
 Schema changes of up to 256 MiB are atomic, also beside other writers and when a daemon is killed. The procedure for larger ones
 works. Dropped data frees its disk space.
 
-Run it when you change `sql/partitions/staging`, `sql/partitions/write_lock`, `sql/sqlite/blocks`.
+Run it when you change `sql/partitions/staging`, `sql/partitions/advisory_lock`, `sql/sqlite/blocks`.
 """
 
 import contextlib

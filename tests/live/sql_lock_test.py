@@ -1,6 +1,6 @@
 """`BEGIN IMMEDIATE` meets no conflict across machines. Holders that hang or die, timeouts, and commits whose response is lost.
 
-Run it when you change `sql/partitions/lease`, `sql/partitions/writer`, `engine/consensus/leases`.
+Run it when you change `sql/partitions/write_arbiter`, `sql/partitions/writer`, `engine/consensus/leases`.
 """
 
 import concurrent.futures

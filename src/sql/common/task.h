@@ -19,7 +19,7 @@ namespace ptwop::sqldb {
 
 class Conversation;
 
-/// Keeps a partition's WriteLock while a copy exists.
+/// Keeps a partition's AdvisoryLock while a copy exists.
 using LockClaim = std::shared_ptr<const void>;
 
 /// Whether a proposal or read barrier failed only because no quorum responded in time.
@@ -68,7 +68,7 @@ struct SqlTask {
   std::optional<CursorOwner> cursor = {};
   /// Set if the statements may call functions in the client; see Callbacks::attach().
   std::shared_ptr<Conversation> conversation = nullptr;
-  bool is_immediate = false;  ///< The transaction holds the Lease from its beginning.
+  bool is_immediate = false;  ///< The transaction holds the write lease from its beginning.
   /// An immediate transaction expires like any other if it is idle while others wait.
   bool yields_when_idle = false;
   std::string client = {};  ///< For `begin`: the sender, such as "process 1234".
@@ -93,8 +93,8 @@ struct SqlTask {
   LockClaim claim = nullptr;  ///< If set, the task starts only once this daemon holds the lock.
   bool background = false;    ///< The daemon's own work; no client waits for it.
   std::optional<uint64_t> losing_since_ms = {};  ///< When it first lost a conflict.
-  bool found_mark = false;                       ///< See Lease::is_required().
-  uint64_t lease = 0;                            ///< See Lease::cover().
+  bool found_mark = false;                       ///< See WriteArbiter::requires_lease().
+  uint64_t lease = 0;                            ///< See WriteArbiter::cover().
 
   bool needs_lease() const { return is_immediate || found_mark; }
   void start_waiting(uint64_t now_ms) { busy_until_ms = busy_ms ? now_ms + busy_ms : UINT64_MAX; }

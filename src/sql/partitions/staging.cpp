@@ -14,8 +14,8 @@ constexpr uint64_t kStagingPollMs = 20, kDiscardMs = 10'000;
 
 }  // namespace
 
-Staging::Staging(const SqlPorts& ports, std::shared_ptr<const WriteLock> lock, const SqlTask& task,
-                 Bytes base, std::shared_ptr<const sql::Pages> pages)
+Staging::Staging(const SqlPorts& ports, std::shared_ptr<const AdvisoryLock> lock,
+                 const SqlTask& task, Bytes base, std::shared_ptr<const sql::Pages> pages)
     : ports_(ports),
       lock_(std::move(lock)),
       task_(task),

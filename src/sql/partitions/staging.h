@@ -6,7 +6,7 @@
 #include <memory>
 #include <optional>
 
-#include "sql/partitions/write_lock.h"
+#include "sql/partitions/advisory_lock.h"
 
 namespace ptwop::sqldb {
 
@@ -19,7 +19,7 @@ class Staging : public std::enable_shared_from_this<Staging> {
 
   /// `task` gives the partition and the deadline. The caller must claim `lock` before start().
   /// `lock` may be null, if other writers already wait.
-  Staging(const SqlPorts& ports, std::shared_ptr<const WriteLock> lock, const SqlTask& task,
+  Staging(const SqlPorts& ports, std::shared_ptr<const AdvisoryLock> lock, const SqlTask& task,
           Bytes base, std::shared_ptr<const sql::Pages> pages);
 
   const std::string& name() const { return name_; }
@@ -37,7 +37,7 @@ class Staging : public std::enable_shared_from_this<Staging> {
   void finish(const Result<std::optional<Bytes>>& result);
 
   const SqlPorts& ports_;
-  const std::shared_ptr<const WriteLock> lock_;
+  const std::shared_ptr<const AdvisoryLock> lock_;
   const SqlTask task_;
   const Bytes base_;
   const std::string name_;

@@ -23,10 +23,7 @@ constexpr int kTasksPerRun = 16;
 }  // namespace
 
 Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
-    : DatabaseWriter(ports),
-      forwarding_(forwarding),
-      cursors_(cursors),
-      write_lock_(std::make_shared<WriteLock>(ports)) {
+    : DatabaseWriter(ports), forwarding_(forwarding), cursors_(cursors) {
   connection_.set_capacity(transaction_capacity(ports, ports.staged_above_bytes / sql::kPageBytes));
 }
 
@@ -50,33 +47,34 @@ const SqlTask* Writer::next_task() const {
 }
 
 /// Releases or requests the lease between transactions. It covers only the tasks that were waiting
-/// when it was requested, so that no daemon starves. A writer that waits for the WriteLock must not
-/// hold it, or two daemons could deadlock. The caller must hold `mutex_`.
+/// when it was requested, so that no daemon starves. A writer that waits for the AdvisoryLock must
+/// not hold it, or two daemons could deadlock. The caller must hold `mutex_`.
 void Writer::update_lease() {
   if (running_ || tx_ || in_flight_ > 0) return;
   const SqlTask* const next = paused_ ? nullptr : next_task();
-  if (next && lease_.covers(*next)) return;
-  if (!next || !lease_.is_waiting()) {
-    lease_.release();
+  if (next && arbiter_.covers(*next)) return;
+  if (!next || !arbiter_.awaits_lease()) {
+    arbiter_.release_lease();
     if (!next || !next->needs_lease()) return;
-    lease_.request(*next, [writer = std::weak_ptr(shared())](uint64_t number, const auto& status) {
-      const auto self = writer.lock();
-      if (!self) return;
-      const std::scoped_lock lock(self->mutex_);
-      self->lease_.update(number, status);
-      self->start();
-    });
+    arbiter_.request_lease(*next,
+                           [writer = std::weak_ptr(shared())](uint64_t number, const auto& status) {
+                             const auto self = writer.lock();
+                             if (!self) return;
+                             const std::scoped_lock lock(self->mutex_);
+                             self->arbiter_.update_lease(number, status);
+                             self->start();
+                           });
   }
-  for (SqlTask& task : retries_) lease_.cover(task);
-  for (SqlTask& task : waiting_) lease_.cover(task);
+  for (SqlTask& task : retries_) arbiter_.cover(task);
+  for (SqlTask& task : waiting_) arbiter_.cover(task);
 }
 
 /// Whether the proposals in flight must return before the next task starts. They must if they
 /// cannot commit, if they are too large, or if the next task (`begin`, `recall`) may see only
 /// committed state. Also true while the writer waits for a lock. The caller must hold `mutex_`.
 bool Writer::must_drain() const {
-  if (const SqlTask* const next = next_task(); next && lease_.blocks(*next)) return true;
-  if (paused_ || contention_.awaits_forwarded(waiting_.empty() ? nullptr : &waiting_.front()))
+  if (const SqlTask* const next = next_task(); next && arbiter_.blocks(*next)) return true;
+  if (paused_ || arbiter_.awaits_forwarded(waiting_.empty() ? nullptr : &waiting_.front()))
     return true;
   if (in_flight_ == 0 || conflicted_ || in_flight_bytes_ > kInFlightBytesMax) return in_flight_ > 0;
   return !recalls_.empty() || (!waiting_.empty() && waiting_.front().kind == SqlTask::Kind::begin);
@@ -84,7 +82,7 @@ bool Writer::must_drain() const {
 
 /// Schedules run() if a task can start and run() is not active. The caller must hold `mutex_`.
 void Writer::start() {
-  if (tx_ || next_task() || !recalls_.empty() || contention_.reserved()) arm_timer();
+  if (tx_ || next_task() || !recalls_.empty() || arbiter_.reserved()) arm_timer();
   start_recalls();
   update_lease();
   const bool idle = tx_ ? tx_->queued.empty() : must_drain() || (!conflicted_ && waiting_.empty());
@@ -165,7 +163,7 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
     return false;
   }
   if (wait_for_lease(task) || forward_if_contended(task)) return false;
-  Result<bool> ready = may_start(task);
+  Result<bool> ready = arbiter_.may_start(task, pages_->stored());
   if (ready && *ready) ready = migrate(task);
   if (!ready) {
     const std::scoped_lock lock(mutex_);
@@ -178,20 +176,12 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
 
 /// Queues `task` again, and returns true, if it must request the lease first.
 bool Writer::wait_for_lease(SqlTask& task) {
-  task.found_mark =
-      Lease::is_required(pages_->last()) && !task.partition.starts_with(types::kSqlReserved);
+  task.found_mark = WriteArbiter::requires_lease(pages_->last()) &&
+                    !task.partition.starts_with(types::kSqlReserved);
   const std::scoped_lock lock(mutex_);
-  if (!lease_.blocks(task)) return false;
+  if (!arbiter_.blocks(task)) return false;
   waiting_.push_front(std::move(task));
   return true;
-}
-
-/// Whether the WriteLock allows `task` to start on the current snapshot.
-Result<bool> Writer::may_start(const SqlTask& task) const {
-  if (task.claim) return write_lock_->held();
-  if (task.partition.starts_with(types::kSqlReserved)) return true;
-  PTWOP_TRY(const bool locked, write_lock_->held_by_other(pages_->stored()));
-  return !locked;
 }
 
 /// Queues `task` again, and starts no task for a moment. The read barrier keeps the Raft group
@@ -241,7 +231,7 @@ Result<bool> Writer::migrate(SqlTask& task) {
     const auto not_staged = std::exchange(staging_error_, std::nullopt);
     lock.unlock();
     if (contested && !task.claim && pages_->stored().is_local()) {
-      task.claim = write_lock_->claim(task);
+      arbiter_.claim_lock(task);
       return false;
     }
     const uint64_t until_ms = ports_.clock.mono_ms() + kMigrateMs;
@@ -277,15 +267,14 @@ Result<bool> Writer::migrate(SqlTask& task) {
 }
 
 void Writer::on_timer() {
-  lease_.note_holder();
+  arbiter_.on_timer();
   std::erase_if(retries_, [this](const SqlTask& task) { return fail_if_late(task); });
   yield_lease_if_due();
-  contention_.expire_reservation();
 }
 
 /// The caller must hold `mutex_`.
 Error Writer::timeout_error(const SqlTask& task) const {
-  const std::string& holder = lease_.status().holder;
+  const std::string& holder = arbiter_.lease().holder;
   Error error{Code::timed_out,
               "The transaction timed out, possibly because of conflicting writes or a schema "
               "change in progress.",
@@ -299,7 +288,7 @@ Error Writer::timeout_error(const SqlTask& task) const {
   } else if (!holder.empty()) {
     error.message = fmt::format("The write lock is held by a client of the daemon {}.", holder);
     error.data += fmt::format(R"(,"holder":"{}")", holder);
-  } else if (lease_.has_no_leader()) {
+  } else if (arbiter_.has_no_leader()) {
     error = fail(Code::no_majority,
                  "No leader granted the write lock in time. ptwopctl doctor shows whether the "
                  "quorum is lost.");

@@ -11,10 +11,9 @@
 
 #include "sql/common/database_writer.h"
 #include "sql/common/pages.h"
-#include "sql/partitions/contention.h"
-#include "sql/partitions/lease.h"
 #include "sql/partitions/staging.h"
 #include "sql/partitions/unknown_outcomes.h"
+#include "sql/partitions/write_arbiter.h"
 #include "sql/remote/forwarding.h"
 #include "sql/sqlite/connection.h"
 
@@ -51,7 +50,7 @@ class Writer final : public DatabaseWriter {
     /// The response or SQL error. It is valid only if no other write came first.
     Result<std::string> answer;
     size_t bytes = 0;  ///< Total size of the proposed operations.
-    /// It changes the schema or much data. After a conflict it runs again under the WriteLock.
+    /// It changes the schema or much data. After a conflict it runs again under the AdvisoryLock.
     bool bulk = false;
     uint64_t schema = 0;       ///< The schema version after it.
     bool vacuum_next = false;  ///< A background vacuum step follows its commit.
@@ -64,11 +63,11 @@ class Writer final : public DatabaseWriter {
   bool is_running() const override { return running_; }
   Error timeout_error(const SqlTask& task) const override;
   void on_added(SqlTask& task) override {
-    if (task.kind == SqlTask::Kind::begin) task.claim = contention_.reserved();
+    if (task.kind == SqlTask::Kind::begin) task.claim = arbiter_.reserved();
   }
   void on_timer() override;
   bool others_wait() const override;
-  std::optional<LockHolder> holder_elsewhere() const override { return lease_.other_holder(); }
+  std::optional<LockHolder> holder_elsewhere() const override { return arbiter_.other_holder(); }
 
   const SqlTask* next_task() const;
   bool must_drain() const;
@@ -77,7 +76,6 @@ class Writer final : public DatabaseWriter {
   void retry(SqlTask task);
   void run();
   bool begin(SqlTask& task, uint64_t applied);
-  Result<bool> may_start(const SqlTask& task) const;
   void pause(SqlTask task);
   void resume(const Result<std::string>& caught_up);
   Result<bool> migrate(SqlTask& task);
@@ -111,11 +109,9 @@ class Writer final : public DatabaseWriter {
 
   Forwarding& forwarding_;
   Cursors& cursors_;
-  const std::shared_ptr<WriteLock> write_lock_;
   std::string last_tx_;  ///< The only interactive transaction that may be open or in flight.
   UnknownOutcomes unknown_;
-  Contention contention_{ports_.clock, *write_lock_};
-  Lease lease_{ports_};
+  WriteArbiter arbiter_{ports_};
   bool paused_ = false;  ///< The next task waits for the lock.
   /// The schema version whose migration lost a conflict; it runs again under the lock.
   uint64_t contested_version_ = 0;

@@ -16,8 +16,8 @@ Error lost_conflict() {
 
 void Writer::open(SqlTask task) {
   std::unique_lock lock(mutex_);
-  const bool needs_fence = task.is_immediate && (lease_.needs_fence(pages_->stored().head().id) ||
-                                                 lease_.needs_fence(pages_->last()));
+  const bool needs_fence = task.is_immediate && (arbiter_.needs_fence(pages_->stored().head().id) ||
+                                                 arbiter_.needs_fence(pages_->last()));
   lock.unlock();
   if (needs_fence) {
     propose_empty(std::move(task));
@@ -39,11 +39,11 @@ void Writer::open(SqlTask task) {
 /// Writers on other daemons do not end a plain transaction. When its time is up they go first, and
 /// its commit is a conflict. The caller must hold `mutex_`.
 void Writer::yield_lease_if_due() {
-  if (!tx_ || tx_->begun_by.is_immediate || !lease_.status().others_wait ||
+  if (!tx_ || tx_->begun_by.is_immediate || !arbiter_.lease().others_wait ||
       !tx_->is_expired(ports_.clock.mono_ms(), running_, true))
     return;
   tx_->has_yielded = true;
-  lease_.release();
+  arbiter_.release_lease();
 }
 
 void Writer::exec_in_tx(SqlTask task) {
@@ -91,7 +91,7 @@ void Writer::run_in_tx(SqlTask task) {
 }
 
 bool Writer::others_wait() const {
-  return (tx_->begun_by.is_immediate && lease_.status().others_wait) ||
+  return (tx_->begun_by.is_immediate && arbiter_.lease().others_wait) ||
          DatabaseWriter::others_wait();
 }
 

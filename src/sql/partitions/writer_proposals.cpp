@@ -94,7 +94,7 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
     pages_->last().copy(proposal.id.data(), kContentIdBytes);
   } else {
     const std::scoped_lock lock(mutex_);
-    lease_.mark(proposal.id, pages_->last(), proposal.task.is_immediate);
+    arbiter_.mark(proposal.id, pages_->last(), proposal.task.is_immediate);
   }
   const bool is_fence = proposal.task.kind == SqlTask::Kind::begin;
   const bool changed = is_fence || changes.database || !changes.ranges.empty() ||
@@ -169,10 +169,10 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
 
   pages_ = std::make_shared<PendingPages>();  // `database` still reads the old ones
   proposal.number = 0;
-  std::shared_ptr<const WriteLock> awaited;
+  std::shared_ptr<const AdvisoryLock> awaited;
   {
     const std::scoped_lock lock(mutex_);
-    if (!lease_.is_held()) awaited = write_lock_;  // see update_lease()
+    awaited = arbiter_.lock_to_await();
     ++in_flight_;
     conflicted_ = true;  // the next task waits for the outcome, and starts from the stored pages
   }
@@ -199,7 +199,7 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
     self->submit(its->task, {types::sql_pages_op(write)}, IfMissing::fail, done);
   };
   check(its->task, empty, if_missing(its->task), finisher(), [self, its, staging, install] {
-    its->task.claim = self->write_lock_->claim(its->task);
+    self->arbiter_.claim_lock(its->task);
     its->task.busy_ms = 0;
     staging->start(install);
   });
@@ -304,7 +304,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
     in_flight_bytes_ -= proposal.bytes;
     if (held && !repeated) {
       applied_ = std::max(applied_, proposal.number);
-      contention_.on_committed(proposal.task, proposal.bulk);
+      arbiter_.on_committed(proposal.task, proposal.bulk);
     } else {
       conflicted_ = true;
     }
@@ -316,7 +316,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
       if (proposal.task.kind == SqlTask::Kind::migrate && proposal.task.background)
         contested_version_ = proposal.schema;
       else
-        contention_.on_conflict(proposal.task, proposal.bulk);
+        arbiter_.on_conflict(proposal.task, proposal.bulk);
     }
     if (runs_again) retry(std::move(proposal.task));
     start();
@@ -344,7 +344,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
 bool Writer::forward_if_contended(SqlTask& task) {
   {
     const std::scoped_lock lock(mutex_);
-    if (lease_.is_requested() || !contention_.try_forward(task, in_flight_)) return false;
+    if (!arbiter_.try_forward(task, in_flight_)) return false;
     ++in_flight_;
   }
   const auto sent = std::make_shared<SqlTask>(std::move(task));
@@ -357,7 +357,7 @@ bool Writer::forward_if_contended(SqlTask& task) {
 void Writer::on_forwarded(SqlTask task, std::optional<Result<std::string>> response) {
   std::unique_lock lock(mutex_);
   --in_flight_;
-  contention_.on_forwarded(response.has_value());
+  arbiter_.on_forwarded(response.has_value());
   if (!response) {
     retry(std::move(task));
     return start();

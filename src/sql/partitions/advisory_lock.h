@@ -12,9 +12,9 @@
 namespace ptwop::sqldb {
 
 /// This daemon's side of one partition's lock. Thread-safe.
-class WriteLock : public std::enable_shared_from_this<WriteLock> {
+class AdvisoryLock : public std::enable_shared_from_this<AdvisoryLock> {
  public:
-  explicit WriteLock(const SqlPorts& ports) : ports_(ports) {}
+  explicit AdvisoryLock(const SqlPorts& ports) : ports_(ports) {}
 
   /// Acquires the lock in the background, and keeps it while a copy of the result exists.
   LockClaim claim(const SqlTask& task);

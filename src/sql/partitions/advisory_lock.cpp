@@ -1,4 +1,4 @@
-#include "sql/partitions/write_lock.h"
+#include "sql/partitions/advisory_lock.h"
 
 #include <algorithm>
 
@@ -15,7 +15,7 @@ constexpr uint64_t kLockSettleMs = 200, kLockSettleMsMax = 1'500;
 
 }  // namespace
 
-LockClaim WriteLock::claim(const SqlTask& task) {
+LockClaim AdvisoryLock::claim(const SqlTask& task) {
   const std::scoped_lock lock(mutex_);
   LockClaim claim = claim_.lock();
   if (claim) return claim;
@@ -27,25 +27,25 @@ LockClaim WriteLock::claim(const SqlTask& task) {
   return claim;
 }
 
-Result<bool> WriteLock::held() const {
+Result<bool> AdvisoryLock::held() const {
   const std::scoped_lock lock(mutex_);
   if (failure_) return *failure_;
   return held_ && ports_.clock.mono_ms() >= settled_at_ms_;
 }
 
-bool WriteLock::is_claimed() const {
+bool AdvisoryLock::is_claimed() const {
   const std::scoped_lock lock(mutex_);
   return !claim_.expired();
 }
 
-Result<bool> WriteLock::held_by_other(const StoredPages& pages) const {
+Result<bool> AdvisoryLock::held_by_other(const StoredPages& pages) const {
   PTWOP_TRY(const auto holder, types::find_lock(pages.state(), kLockName));
   const std::scoped_lock lock(mutex_);
   return holder && holder->token != token_;
 }
 
 /// Acquires, renews or releases the lock, with one proposal in flight at a time.
-void WriteLock::poll() {
+void AdvisoryLock::poll() {
   const std::scoped_lock lock(mutex_);
   if (!pending_ && claim_.expired()) {
     polling_ = false;
@@ -64,7 +64,7 @@ void WriteLock::poll() {
 }
 
 /// The caller must hold `mutex_`.
-void WriteLock::send(Bytes op) {
+void AdvisoryLock::send(Bytes op) {
   pending_ = true;
   sent_ms_ = ports_.clock.mono_ms();
   ports_.submit(
@@ -75,7 +75,7 @@ void WriteLock::send(Bytes op) {
       });
 }
 
-void WriteLock::on_outcome(const Result<engine::ProposalResult>& result) {
+void AdvisoryLock::on_outcome(const Result<engine::ProposalResult>& result) {
   const std::scoped_lock lock(mutex_);
   const uint64_t now = ports_.clock.mono_ms();
   pending_ = false;
