@@ -2,6 +2,8 @@
 
 #include <cassert>
 
+#include "sql/common/spooled_cursor.h"
+
 namespace ptwop::sqldb {
 
 Error no_tx() {
@@ -11,11 +13,6 @@ Error no_tx() {
               "without a statement. One that changes the schema or more than 1 MiB may take 10 "
               "minutes in total. An IMMEDIATE one lasts until its client is gone, or for the "
               "daemon's transaction-limit.");
-}
-
-Error as_expired(const Error& error) {
-  if (error.code != Code::timed_out) return error;
-  return {Code::timed_out, no_tx().message, error.data + R"(,"expired":true)"};
 }
 
 void DatabaseWriter::add(SqlTask task) {
@@ -67,6 +64,30 @@ std::function<void()> DatabaseWriter::keep_alive_of(const std::string& tx) {
     const std::scoped_lock lock(self->mutex_);
     if (self->is_open(tx)) self->tx_->keep_alive(self->ports_.clock.mono_ms());
   };
+}
+
+Result<std::string> DatabaseWriter::run_interactive(SqlTask task, sql::Connection& connection,
+                                                    const RunStatement& run) {
+  const auto is_expired = [&] {
+    const std::scoped_lock lock(mutex_);
+    if (tx_) tx_->is_bulk |= connection.is_bulk();
+    return tx_expired();
+  };
+  task.abandoned = [&, left = std::move(task.abandoned)] { return is_expired() || left(); };
+  auto rest = std::make_unique<SpooledCursor>(ports_.temp_folder, keep_alive_of(task.tx));
+  auto out = run_all(task, connection, run, task.cursor ? &rest->spool : nullptr);
+  const bool has_expired = is_expired();
+  if (!out) {
+    Error error = out.error();
+    if (error.code == Code::timed_out && has_expired)
+      return Error{Code::timed_out, no_tx().message, error.data + R"(,"expired":true)"};
+    if (error.code == Code::invalid_params && !connection.in_transaction())
+      error.data += error.data.empty() ? R"("rolled_back":true)" : R"(,"rolled_back":true)";
+    return error;
+  }
+  *out += '}';
+  if (task.cursor && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), *out);
+  return out;
 }
 
 bool DatabaseWriter::others_wait() const {

@@ -4,13 +4,12 @@
 #include <vector>
 
 #include "sql/common/open_transaction.h"
+#include "sql/common/statements.h"
 
 namespace ptwop::sqldb {
 
 /// The not_found error for a `tx` that is unknown, has ended or has expired.
 Error no_tx();
-/// Returns `error`, or a more exact one if it only says that the expired transaction was aborted.
-Error as_expired(const Error& error);
 
 /// Thread-safe. Runs one task at a time, on the threads of SqlPorts::run.
 class DatabaseWriter : public std::enable_shared_from_this<DatabaseWriter> {
@@ -34,10 +33,12 @@ class DatabaseWriter : public std::enable_shared_from_this<DatabaseWriter> {
  protected:
   static constexpr uint64_t kPollMs = 50;  ///< The interval at which timeouts are checked.
 
-  explicit DatabaseWriter(const SqlPorts& ports) : ports_(ports) {}
+  DatabaseWriter(const SqlPorts& ports, Cursors& cursors) : ports_(ports), cursors_(cursors) {}
 
-  /// Returns a function that records activity of the transaction, such as reading a cursor.
-  std::function<void()> keep_alive_of(const std::string& tx);
+  /// Like run_all() for a task of the open transaction, within that transaction's time limits.
+  /// Returns the whole response.
+  Result<std::string> run_interactive(SqlTask task, sql::Connection& connection,
+                                      const RunStatement& run = nullptr);
 
   // The caller of all others must hold `mutex_`.
   /// Starts the tasks that can run.
@@ -70,7 +71,10 @@ class DatabaseWriter : public std::enable_shared_from_this<DatabaseWriter> {
  private:
   void enqueue(SqlTask task);
   void check_timeouts();
+  /// Returns a function that records activity of the transaction, such as reading a cursor.
+  std::function<void()> keep_alive_of(const std::string& tx);
 
+  Cursors& cursors_;
   bool timer_set_ = false;
 };
 

@@ -4,7 +4,6 @@
 
 #include "base/json_lazy.h"
 #include "sql/common/callbacks.h"
-#include "sql/common/spooled_cursor.h"
 #include "sql/sqlite/regexp.h"
 #include "sql/sqlite/tokens.h"
 
@@ -85,21 +84,8 @@ Result<std::string> run_all(const SqlTask& task, sql::Connection& connection,
   return out;
 }
 
-Result<std::string> run_interactive(const SqlTask& task, sql::Connection& connection,
-                                    const RunStatement& run, Cursors& cursors,
-                                    const std::string& temp_folder,
-                                    std::function<void()> keep_alive) {
-  auto rest = std::make_unique<SpooledCursor>(temp_folder, std::move(keep_alive));
-  auto out = run_all(task, connection, run, task.cursor ? &rest->spool : nullptr);
-  if (!out) {
-    Error error = out.error();
-    if (error.code == Code::invalid_params && !connection.in_transaction())
-      error.data += error.data.empty() ? R"("rolled_back":true)" : R"(,"rolled_back":true)";
-    return error;
-  }
-  *out += '}';
-  if (task.cursor && rest->spool.used()) cursors.add(*task.cursor, std::move(rest), *out);
-  return out;
+std::string with_token(std::string_view response, const std::string& at) {
+  return fmt::format(R"({}"at":"{}"}})", response, at);
 }
 
 }  // namespace ptwop::sqldb

@@ -19,11 +19,7 @@ using RunStatement = std::function<Result<void>(std::string_view sql, const json
 Result<std::string> run_all(const SqlTask& task, sql::Connection& connection,
                             const RunStatement& run = nullptr, sql::Spool* spool = nullptr);
 
-/// Like run_all() for a task in an interactive transaction, and returns the whole response.
-/// `keep_alive` is called whenever the client reads from its cursor.
-Result<std::string> run_interactive(const SqlTask& task, sql::Connection& connection,
-                                    const RunStatement& run, Cursors& cursors,
-                                    const std::string& temp_folder,
-                                    std::function<void()> keep_alive);
+/// Completes `response`, a JSON object without its last member and its closing brace.
+std::string with_token(std::string_view response, const std::string& at);
 
 }  // namespace ptwop::sqldb

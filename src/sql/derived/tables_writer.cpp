@@ -5,16 +5,10 @@
 #include "engine/common/records.h"
 #include "engine/engine.h"
 #include "sql/common/attempts.h"
-#include "sql/common/statements.h"
 #include "types/sql.h"
 
 namespace ptwop::sqldb {
 namespace {
-
-/// `response` is a JSON object without its last member and its closing brace.
-std::string with_token(std::string_view response, const std::string& at) {
-  return fmt::format(R"({}"at":"{}"}})", response, at);
-}
 
 int64_t fingerprint_of(const SqlTask& task) {
   return static_cast<int64_t>(read_be64(ipld::sha256(task.statements)));
@@ -47,8 +41,7 @@ Result<std::string> replay(const SqlTask& task, const engine::Written& earlier) 
 
 TablesWriter::TablesWriter(const SqlPorts& ports, Cursors& cursors,
                            std::shared_ptr<Deriver> deriver)
-    : DatabaseWriter(ports),
-      cursors_(cursors),
+    : DatabaseWriter(ports, cursors),
       deriver_(std::move(deriver)),
       transaction_(ports.clock, ports.entropy, transaction_capacity(ports, 0)) {}
 
@@ -140,17 +133,8 @@ void TablesWriter::run_in_tx() {
     transaction_.rollback();
     return finish(std::string(R"({"ended":true})"));
   }
-  const auto is_expired = [this] {
-    const std::scoped_lock lock(mutex_);
-    tx_->is_bulk |= transaction_.connection().is_bulk();
-    return tx_expired();
-  };
-  SqlTask task = *task_;
-  task.abandoned = [&] { return is_expired() || task_->abandoned(); };
-  const auto response = run_interactive(task, transaction_.connection(),
-                                        std::bind_front(&tables::Transaction::run, &transaction_),
-                                        cursors_, ports_.temp_folder, keep_alive_of(task.tx));
-  finish(is_expired() && !response ? as_expired(response.error()) : response);
+  finish(run_interactive(*task_, transaction_.connection(),
+                         std::bind_front(&tables::Transaction::run, &transaction_)));
 }
 
 void TablesWriter::commit(std::string response) {

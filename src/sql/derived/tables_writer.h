@@ -1,7 +1,6 @@
 // Runs this daemon's transactions on one `tables` channel, one after the other. Each begins on the
 // merged state, and commits locally. Other members' writes keep arriving meanwhile.
 #pragma once
-#include "sql/common/cursors.h"
 #include "sql/common/database_writer.h"
 #include "sql/derived/deriver.h"
 #include "sql/tables/transaction.h"
@@ -32,7 +31,6 @@ class TablesWriter final : public DatabaseWriter {
   void submit(engine::RowCommit commit, Result<std::string> response);
   void finish(const Result<std::string>& response);
 
-  Cursors& cursors_;
   const std::shared_ptr<Deriver> deriver_;
 
   std::optional<SqlTask> task_;  ///< The running one. It changes only while `mutex_` is held.

@@ -52,10 +52,7 @@ void AdvisoryLock::poll() {
     send_at_ms_ = 0;
     if (!std::exchange(held_, false)) return;
     // If this fails, the lock expires.
-    return ports_.submit([group = group_,
-                          op = types::unlock_op(kLockName, token_)](engine::Engine& engine) {
-      propose_if_held(engine, group, op, kLockTtlMs, [](const Result<engine::ProposalResult>&) {});
-    });
+    return propose_cleanup(ports_, group_, types::unlock_op(kLockName, token_));
   }
   if (!pending_ && ports_.clock.mono_ms() >= send_at_ms_)
     send(held_ ? types::renew_op(kLockName, token_, 0)

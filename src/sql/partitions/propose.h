@@ -2,6 +2,7 @@
 // operations that the daemon proposes on its own, which may arrive after the partition was dropped.
 #pragma once
 #include "engine/engine.h"
+#include "sql/common/task.h"
 #include "types/sql.h"
 
 namespace ptwop::sqldb {
@@ -15,6 +16,14 @@ inline void propose_if_held(engine::Engine& engine, const engine::GroupRef& grou
   done(fail(Code::not_found,
             "The partition was dropped or moved during the transaction. Nothing was written. "
             "sql.partitions lists the existing ones."));
+}
+
+/// The same from any thread, for an operation whose outcome does not matter.
+inline void propose_cleanup(const SqlPorts& ports, const engine::GroupRef& group, const Bytes& op) {
+  constexpr uint64_t kCleanupMs = 10'000;
+  ports.submit([group, op](engine::Engine& engine) {
+    propose_if_held(engine, group, op, kCleanupMs, [](const Result<engine::ProposalResult>&) {});
+  });
 }
 
 }  // namespace ptwop::sqldb

@@ -10,7 +10,7 @@ namespace {
 
 constexpr size_t kStagedPagesPerOp = types::kSqlPartBytes / (types::kSqlPageBytes + 16);
 constexpr size_t kStagedOpsInFlight = 4;
-constexpr uint64_t kStagingPollMs = 20, kDiscardMs = 10'000;
+constexpr uint64_t kStagingPollMs = 20;
 
 }  // namespace
 
@@ -91,10 +91,9 @@ Result<Bytes> Staging::next_op(types::SqlHead& staged) const {
 void Staging::send(std::vector<Bytes> ops) {
   in_flight_ = ops.size();
   ports_.submit([self = shared_from_this(), ops = std::move(ops)](engine::Engine& engine) {
-    const uint64_t now = self->ports_.clock.mono_ms(), until = self->task_.until_ms;
+    const uint64_t left_ms = self->task_.left_ms(self->ports_.clock.mono_ms());
     for (const Bytes& op : ops)
-      propose_if_held(engine, group_of(self->task_.channel, self->task_.partition), op,
-                      until - std::min(now, until),
+      propose_if_held(engine, group_of(self->task_.channel, self->task_.partition), op, left_ms,
                       [self](const Result<engine::ProposalResult>& result) {
                         if (!result && !is_timeout(result.error())) self->failure_ = result.error();
                         if (--self->in_flight_ == 0) self->schedule(0);
@@ -116,14 +115,11 @@ void Staging::discard() const {
     const auto staged = types::sql_head((*stored)->state(), self->name_);
     if (!staged || staged->count == 0) return;
     // A commit removes the staging partition, so this base is then rejected.
-    types::SqlWrite write;
-    write.partition = self->name_;
-    write.base = staged->id;
-    write.id = self->ports_.entropy.bytes(types::kSqlIdBytes);
-    self->ports_.submit([group = group_of(task.channel, task.partition),
-                         op = types::sql_pages_op(write)](engine::Engine& engine) {
-      propose_if_held(engine, group, op, kDiscardMs, [](const Result<engine::ProposalResult>&) {});
-    });
+    const types::SqlWrite write{.partition = self->name_,
+                                .base = staged->id,
+                                .id = self->ports_.entropy.bytes(types::kSqlIdBytes)};
+    propose_cleanup(self->ports_, group_of(task.channel, task.partition),
+                    types::sql_pages_op(write));
   });
 }
 

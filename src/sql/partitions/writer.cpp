@@ -7,7 +7,6 @@
 
 #include "base/limits.h"
 #include "engine/engine.h"
-#include "sql/common/statements.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -23,7 +22,7 @@ constexpr int kTasksPerRun = 16;
 }  // namespace
 
 Writer::Writer(const SqlPorts& ports, Forwarding& forwarding, Cursors& cursors)
-    : DatabaseWriter(ports), forwarding_(forwarding), cursors_(cursors) {
+    : DatabaseWriter(ports, cursors), forwarding_(forwarding) {
   connection_.set_capacity(transaction_capacity(ports, ports.staged_above_bytes / sql::kPageBytes));
 }
 
@@ -255,9 +254,7 @@ Result<bool> Writer::migrate(SqlTask& task) {
     }
     own.abandoned = [] { return false; };
     if (changes.database) own.until_ms = ports_.clock.mono_ms() + kBulkMs;
-    propose(
-        {std::move(own), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes), std::string()},
-        changes, next->first);
+    propose(new_proposal(std::move(own)), changes, next->first);
     if (changes.database) return false;
   }
   migration_ = last;
@@ -301,8 +298,7 @@ Error Writer::timeout_error(const SqlTask& task) const {
 
 /// Proposes a transaction without changes. For a `begin` it is a fence, which gets a new ID.
 void Writer::propose_empty(SqlTask task) {
-  propose({std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
-           std::string("{")},
+  propose(new_proposal(std::move(task), "{"),
           {.count = pages_->count(), .ranges = {}, .rows = std::vector<Bytes>()});
 }
 
@@ -310,9 +306,8 @@ void Writer::execute(SqlTask task) {
   // `migrate` has no statements to run. It proposes an empty transaction, whose
   // outcome shows whether the earlier work has committed.
   if (task.kind != SqlTask::Kind::exec) return propose_empty(std::move(task));
-  Proposal proposal{std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
-                    std::string()};
-  sql::Changes changes{.count = pages_->count(), .ranges = {}, .rows = {}};
+  Proposal proposal = new_proposal(std::move(task));
+  sql::Changes changes{.count = pages_->count()};
   proposal.answer = run_statements(proposal.task, changes);
   if (!proposal.answer && proposal.answer.error().code != Code::invalid_params) {
     cache_valid_ = false;

@@ -45,11 +45,11 @@ class Writer final : public DatabaseWriter {
   /// A transaction that was proposed to the Raft group and awaits its outcome.
   struct Proposal {
     SqlTask task;
-    uint64_t number = 0;
     Bytes id;
     /// The response or SQL error. It is valid only if no other write came first.
     Result<std::string> answer;
-    size_t bytes = 0;  ///< Total size of the proposed operations.
+    uint64_t number = 0;  ///< In `pages_`, or 0 if it has no pending changes there.
+    size_t bytes = 0;     ///< Total size of the proposed operations.
     /// It changes the schema or much data. After a conflict it runs again under the AdvisoryLock.
     bool bulk = false;
     uint64_t schema = 0;       ///< The schema version after it.
@@ -85,9 +85,11 @@ class Writer final : public DatabaseWriter {
   void start_recalls();
   void open(SqlTask task);
   void run_in_tx(SqlTask task);
-  void exec_in_tx(SqlTask task);
   void yield_lease_if_due();
   Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
+  Proposal new_proposal(SqlTask task, std::string answer = {}) const {
+    return {std::move(task), ports_.entropy.bytes(types::kSqlIdBytes), std::move(answer)};
+  }
   void propose(Proposal proposal, const sql::Changes& changes) {
     propose(std::move(proposal), changes, pages_->schema());
   }
@@ -108,7 +110,6 @@ class Writer final : public DatabaseWriter {
   void on_forwarded(SqlTask task, std::optional<Result<std::string>> response);
 
   Forwarding& forwarding_;
-  Cursors& cursors_;
   std::string last_tx_;  ///< The only interactive transaction that may be open or in flight.
   UnknownOutcomes unknown_;
   WriteArbiter arbiter_{ports_};

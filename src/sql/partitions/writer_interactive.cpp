@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "sql/common/statements.h"
 #include "sql/partitions/writer.h"
 
 namespace ptwop::sqldb {
@@ -46,24 +45,15 @@ void Writer::yield_lease_if_due() {
   arbiter_.release_lease();
 }
 
-void Writer::exec_in_tx(SqlTask task) {
-  task.abandoned = [this, left = std::move(task.abandoned)] {
-    const std::scoped_lock lock(mutex_);
-    if (tx_) tx_->is_bulk |= connection_.is_bulk();
-    return tx_expired() || left();
-  };
-  auto done = run_interactive(task, connection_, nullptr, cursors_, ports_.temp_folder,
-                              keep_alive_of(task.tx));
-  const std::scoped_lock lock(mutex_);
-  tx_->is_bulk |= connection_.is_bulk();
-  if (!done && tx_expired()) done = as_expired(done.error());
-  tx_->keep_alive(ports_.clock.mono_ms());
-  if (!connection_.in_transaction()) close();
-  task.done(done);
-}
-
 void Writer::run_in_tx(SqlTask task) {
-  if (task.kind == SqlTask::Kind::exec) return exec_in_tx(std::move(task));
+  if (task.kind == SqlTask::Kind::exec) {
+    const auto done = std::move(task.done);
+    const auto response = run_interactive(std::move(task), connection_);
+    const std::scoped_lock lock(mutex_);
+    tx_->keep_alive(ports_.clock.mono_ms());
+    if (!connection_.in_transaction()) close();
+    return done(response);
+  }
   Result<sql::Changes> changes = sql::Changes{};
   if (task.kind == SqlTask::Kind::commit)
     changes = connection_.commit(bounds_of(task));
@@ -84,9 +74,7 @@ void Writer::run_in_tx(SqlTask task) {
   if (!changes || task.kind == SqlTask::Kind::rollback)
     task.done(changes ? Result<std::string>(R"({"ended":true})") : changes.error());
   else
-    propose({std::move(task), last_number_ + 1, ports_.entropy.bytes(types::kSqlIdBytes),
-             std::string("{ ")},
-            *changes);
+    propose(new_proposal(std::move(task), "{ "), *changes);
   pages_->end();
 }
 

@@ -46,8 +46,7 @@ std::vector<Bytes> encode_parts(types::SqlWrite write, const std::vector<sql::Ra
   std::vector<Bytes> ops;
   size_t bytes = 0;
   const auto end_part = [&] {
-    ops.push_back(types::sql_pages_op({.request = {},
-                                       .partition = write.partition,
+    ops.push_back(types::sql_pages_op({.partition = write.partition,
                                        .base = write.base,
                                        .id = write.id,
                                        .part = write.part++,
@@ -55,9 +54,7 @@ std::vector<Bytes> encode_parts(types::SqlWrite write, const std::vector<sql::Ra
                                        .schema = write.schema,
                                        .count = write.count,
                                        .ranges = std::exchange(write.ranges, {}),
-                                       .rows = std::vector<Bytes>(),
-                                       .what = {},
-                                       .answer = {}}));
+                                       .rows = std::vector<Bytes>()}));
     bytes = 0;
   };
   if (is_fence) end_part();
@@ -99,16 +96,12 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
   const bool is_fence = proposal.task.kind == SqlTask::Kind::begin;
   const bool changed = is_fence || changes.database || !changes.ranges.empty() ||
                        changes.count != pages_->count() || schema != pages_->schema();
-  types::SqlWrite write{.request = {},
-                        .partition = proposal.task.partition,
+  types::SqlWrite write{.partition = proposal.task.partition,
                         .base = pages_->last(),
                         .id = proposal.id,
                         .schema = schema,
                         .count = changes.count,
-                        .ranges = {},
-                        .rows = changed ? changes.rows : std::vector<Bytes>(),
-                        .what = {},
-                        .answer = {}};
+                        .rows = changed ? changes.rows : std::vector<Bytes>()};
   if (!proposal.task.tx.empty()) {
     write.request = proposal.task.tx;
     if (proposal.task.kind == SqlTask::Kind::commit) write.answer = *proposal.answer;
@@ -136,14 +129,12 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
   proposal.bulk |= proposal.bytes >= kBulkBytes;
   if (proposal.task.busy_ms) proposal.task.busy_ms += proposal.bytes / kSlowLineBytesPerMs;
   if (changed) {
-    ++last_number_;
+    proposal.number = ++last_number_;
     if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added) {
       const std::scoped_lock lock(mutex_);
       conflicted_ = true;  // the changes may be partly applied to `pages_`
       return proposal.task.done(added.error());
     }
-  } else {
-    proposal.number = 0;
   }
   {
     const std::scoped_lock lock(mutex_);
@@ -168,7 +159,6 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
   empty.answer.clear();  // so that its idempotency key is not recorded
 
   pages_ = std::make_shared<PendingPages>();  // `database` still reads the old ones
-  proposal.number = 0;
   std::shared_ptr<const AdvisoryLock> awaited;
   {
     const std::scoped_lock lock(mutex_);
@@ -226,12 +216,13 @@ void Writer::check(const SqlTask& task, const types::SqlWrite& empty, IfMissing 
 /// valid base, so it needs no lock, and succeeds only if the key is known. Replicas skip an earlier
 /// proposal of this daemon that arrives after it.
 void Writer::look_up(const SqlTask& task, Bytes key, Bytes fingerprint, OnOutcome done) {
-  types::SqlWrite write;
-  write.request = std::move(key);
-  write.what = std::move(fingerprint);
-  write.partition = task.partition;
-  write.id = write.base = ports_.entropy.bytes(types::kSqlIdBytes);
-  write.rows.emplace();
+  const Bytes id = ports_.entropy.bytes(types::kSqlIdBytes);
+  const types::SqlWrite write{.request = std::move(key),
+                              .partition = task.partition,
+                              .base = id,
+                              .id = id,
+                              .rows = std::vector<Bytes>(),
+                              .what = std::move(fingerprint)};
   submit(task, {types::sql_pages_op(write)}, IfMissing::create, std::move(done));
 }
 
@@ -242,7 +233,7 @@ void Writer::start_recalls() {
     look_up(task, task.tx, {}, [task](const Result<engine::ProposalResult>& result) {
       if (!result) return task.done(UnknownOutcomes().error_for(task, result.error()));
       if (!result->outcome.held) return task.done(no_tx());
-      task.done(fmt::format(R"({{"at":"{}"}})", result->at));
+      task.done(with_token("{", result->at));
     });
     return true;
   });
@@ -336,7 +327,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
     return done(
         fail(Code::too_large,
              "This request has already committed, but its response was too large to store."));
-  done(fmt::format(R"({}"at":"{}"}})", repeated ? its->answer : *proposal.answer, result->at));
+  done(with_token(repeated ? its->answer : *proposal.answer, result->at));
 }
 
 /// Sends `task` to the leader if this daemon has recently lost a conflict. Returns false if the
