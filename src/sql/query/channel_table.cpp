@@ -9,16 +9,58 @@
 #include "ipld/dag_json.h"
 #include "sql/query/lookup.h"
 #include "sql/sqlite/statement.h"
+#include "sql/sqlite/virtual_table.h"
 #include "types/doc_index.h"
 
 namespace ptwop::query {
 namespace {
 
-struct Table : sqlite3_vtab, ChannelColumns {
+struct ChannelSource {
   engine::ChannelRef channel;
+  QueryContext& context;
+  std::vector<UnindexedPath> paths;
+};
+
+struct Table : sqlite3_vtab, ChannelColumns {
+  explicit Table(const ChannelSource& its)
+      : sqlite3_vtab{}, channel(its.channel), context(its.context), unindexed(its.paths) {}
+
+  const engine::ChannelRef channel;
+  QueryContext& context;
+  const std::vector<UnindexedPath> unindexed;
   uint32_t state_number = 0;  ///< ChannelView::state in the store snapshot of the query.
-  QueryContext* context = nullptr;
   std::deque<Lookup> lookups;
+
+  Result<void> read_layout() {
+    const uint32_t number = channel->number;
+    type = channel->type.load();
+    PTWOP_CHECK(engine::check_joined(*context.store, number));
+    PTWOP_TRY(const auto moved, engine::partition_number(*context.store, number, ""));
+    state_number = moved.value_or(number);
+    const engine::StateView state(*context.store, number);
+    PTWOP_TRY(paths, types::doc_indexed(state));
+    indexed = static_cast<int>(paths.size());
+    PTWOP_TRY(indexes_have_nulls, types::doc_indexes_have_nulls(state));
+    return {};
+  }
+
+  int declare(sqlite3* connection) {
+    if (const auto read = read_layout(); !read) return context.fail_with(read.error());
+    std::string columns = columns_of(*type, paths);
+    for (const auto& [pointer, hidden] : unindexed) {
+      // HIDDEN without a type would give the column numeric affinity.
+      columns += fmt::format(", {} BLOB{}", sql::quote_name(pointer), hidden ? " HIDDEN" : "");
+      paths.push_back(pointer);
+    }
+    if (is_log()) columns += ", log_order TEXT HIDDEN";
+    return sqlite3_declare_vtab(connection, fmt::format("CREATE TABLE x({})", columns).c_str());
+  }
+
+  int best_index(sqlite3_index_info* info) {
+    info->idxNum = static_cast<int>(lookups.size());
+    lookups.push_back(choose_lookup(*this, context.text, info));
+    return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
+  }
 };
 
 struct Cursor : sqlite3_vtab_cursor {
@@ -27,11 +69,9 @@ struct Cursor : sqlite3_vtab_cursor {
   size_t at = 0;
 
   const Table& table() const { return *static_cast<const Table*>(pVtab); }
-  std::string key() const { return table().type->place_name(rows[at].key); }
+  std::string place() const { return table().type->place_name(rows[at].key); }
   int fail_with(const Error& error) const {
-    if (table().context->late()) return SQLITE_INTERRUPT;
-    table().context->failed = error;
-    return SQLITE_ERROR;
+    return table().context.late() ? SQLITE_INTERRUPT : table().context.fail_with(error);
   }
   int read_batch() {
     rows.clear();
@@ -41,101 +81,29 @@ struct Cursor : sqlite3_vtab_cursor {
     rows = std::move(*batch);
     return SQLITE_OK;
   }
+
+  int filter(size_t lookup, sqlite3_value** operands) {
+    const Table& its = table();
+    auto plan = plan_scan(its, its.lookups[lookup], operands,
+                          engine::StateView(*its.context.store, its.state_number));
+    if (!plan) return fail_with(plan.error());
+    scan.emplace(its.context, *its.channel, its.state_number, std::move(*plan));
+    return read_batch();
+  }
+  int next() { return ++at < rows.size() ? SQLITE_OK : read_batch(); }
+  bool at_end() const { return at >= rows.size(); }
+  int column(sqlite3_context* to, int which) const;
+  /// A hash of the key. SQLite uses it to drop rows that several branches of an OR find.
+  int64_t rowid() const { return static_cast<int64_t>(read_be64(ipld::sha256(place()))); }
 };
 
-struct Aux {
-  engine::ChannelRef channel;
-  QueryContext* context;
-  std::vector<UnindexedPath> paths;
-};
-
-Result<void> read_layout(Table& table) {
-  const engine::StoreReader& store = *table.context->store;
-  const uint32_t number = table.channel->number;
-  PTWOP_CHECK(engine::check_joined(store, number));
-  PTWOP_TRY(const auto moved, engine::partition_number(store, number, ""));
-  table.state_number = moved.value_or(number);
-  const engine::StateView state(store, number);
-  PTWOP_TRY(table.paths, types::doc_indexed(state));
-  table.indexed = static_cast<int>(table.paths.size());
-  PTWOP_TRY(table.indexes_have_nulls, types::doc_indexes_have_nulls(state));
-  return {};
-}
-
-int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vtab** out, char**) {
-  const Aux& its = *static_cast<Aux*>(aux);
-  auto table = std::make_unique<Table>();
-  table->channel = its.channel;
-  table->type = its.channel->type.load();
-  table->context = its.context;
-  if (const auto read = read_layout(*table); !read) {
-    its.context->failed = read.error();
-    return SQLITE_ERROR;
-  }
-  std::string columns = columns_of(*table->type, table->paths);
-  for (const auto& [path, hidden] : its.paths) {
-    // HIDDEN without a type would give the column numeric affinity.
-    columns += fmt::format(", {} BLOB{}", sql::quote_name(path), hidden ? " HIDDEN" : "");
-    table->paths.push_back(path);
-  }
-  if (table->is_log()) columns += ", log_order TEXT HIDDEN";
-  const int code =
-      sqlite3_declare_vtab(connection, fmt::format("CREATE TABLE x({})", columns).c_str());
-  if (code == SQLITE_OK) *out = table.release();
-  return code;
-}
-
-int disconnect(sqlite3_vtab* table) {
-  delete static_cast<Table*>(table);
-  return SQLITE_OK;
-}
-
-int best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
-  Table& table = *static_cast<Table*>(vtab);
-  info->idxNum = static_cast<int>(table.lookups.size());
-  table.lookups.push_back(choose_lookup(table, table.context->text, info));
-  return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
-}
-
-int open(sqlite3_vtab*, sqlite3_vtab_cursor** out) {
-  *out = new Cursor;
-  return SQLITE_OK;
-}
-
-int close(sqlite3_vtab_cursor* cursor) {
-  delete static_cast<Cursor*>(cursor);
-  return SQLITE_OK;
-}
-
-int filter(sqlite3_vtab_cursor* base, int number, const char*, int, sqlite3_value** operands) {
-  Cursor& cursor = *static_cast<Cursor*>(base);
-  const Table& table = cursor.table();
-  const Lookup& lookup = table.lookups[static_cast<size_t>(number)];
-  auto plan = plan_scan(table, lookup, operands,
-                        engine::StateView(*table.context->store, table.state_number));
-  if (!plan) return cursor.fail_with(plan.error());
-  cursor.scan.emplace(*table.context, *table.channel, table.state_number, std::move(*plan));
-  return cursor.read_batch();
-}
-
-int next(sqlite3_vtab_cursor* base) {
-  Cursor& cursor = *static_cast<Cursor*>(base);
-  return ++cursor.at < cursor.rows.size() ? SQLITE_OK : cursor.read_batch();
-}
-
-int eof(sqlite3_vtab_cursor* base) {
-  const Cursor& cursor = *static_cast<Cursor*>(base);
-  return cursor.at >= cursor.rows.size();
-}
-
-int column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
-  const Cursor& cursor = *static_cast<Cursor*>(base);
-  const auto& [key, shown] = cursor.rows[cursor.at];
+int Cursor::column(sqlite3_context* to, int which) const {
+  const auto& [key, shown] = rows[at];
   if (which == kKey) {
-    sql::Value::of_text(cursor.key()).set_result(to);
-  } else if (which == cursor.table().order_column()) {
+    sql::Value::of_text(place()).set_result(to);
+  } else if (which == table().order_column()) {
     sql::Value::of_text(log_order_of(key)).set_result(to);
-  } else if (which == kValue && cursor.table().type->is_sum()) {
+  } else if (which == kValue && table().type->is_sum()) {
     sqlite3_result_int64(to, ipld::CborReader(shown.value).integer());
   } else if (which == kValue) {
     std::string json;
@@ -146,40 +114,15 @@ int column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
   } else if (which == kTime && shown.writer) {
     sqlite3_result_int64(to, static_cast<sqlite3_int64>(shown.time_ms));
   } else if (which >= kFirstPath) {
-    const auto cell = types::doc_cell(shown.value, cursor.table().path(which));
+    const auto cell = types::doc_cell(shown.value, table().path(which));
     if (!cell) return SQLITE_ERROR;
-    QueryContext& context = *cursor.table().context;
+    QueryContext& context = table().context;
     context.has_read_paths = true;
-    if (*cell != types::Cell()) context.unseen_paths.erase(cursor.table().path(which));
+    if (*cell != types::Cell()) context.unseen_paths.erase(table().path(which));
     sql::Value::of(*cell).set_result(to);
   }
   return SQLITE_OK;
 }
-
-/// Returns a hash of the key as the rowid. SQLite uses it to drop rows that several branches of an
-/// OR find.
-int row_number(sqlite3_vtab_cursor* base, sqlite3_int64* out) {
-  const Cursor& cursor = *static_cast<Cursor*>(base);
-  *out = static_cast<sqlite3_int64>(read_be64(ipld::sha256(cursor.key())));
-  return SQLITE_OK;
-}
-
-/// There is no xCreate, so the table exists under the module's name, and CREATE VIRTUAL TABLE
-/// cannot use the module.
-const sqlite3_module kModule = [] {
-  sqlite3_module module{};
-  module.xConnect = connect;
-  module.xDisconnect = disconnect;
-  module.xBestIndex = best_index;
-  module.xOpen = open;
-  module.xClose = close;
-  module.xFilter = filter;
-  module.xNext = next;
-  module.xEof = eof;
-  module.xColumn = column;
-  module.xRowid = row_number;
-  return module;
-}();
 
 }  // namespace
 
@@ -192,9 +135,9 @@ std::string columns_of(const types::Type& type, const std::vector<std::string>& 
 
 void add_table(sqlite3* connection, const std::string& name, const engine::ChannelRef& channel,
                QueryContext& context, std::vector<UnindexedPath> paths) {
-  sqlite3_create_module_v2(connection, name.c_str(), &kModule,
-                           new Aux{channel, &context, std::move(paths)},
-                           [](void* aux) { delete static_cast<Aux*>(aux); });
+  sql::add_virtual_table<Table, Cursor>(
+      connection, name,
+      std::make_unique<ChannelSource>(ChannelSource{channel, context, std::move(paths)}));
 }
 
 }  // namespace ptwop::query

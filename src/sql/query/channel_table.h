@@ -41,6 +41,12 @@ struct QueryContext {
   bool has_read_paths = false;
   /// Set while an internal statement runs, which the authorizer must allow.
   bool trusted = false;
+
+  /// Records `error`, and returns the result code for SQLite.
+  int fail_with(const Error& error) {
+    failed = error;
+    return SQLITE_ERROR;
+  }
 };
 
 /// A column that is computed from each document or log entry.

@@ -10,6 +10,7 @@
 #include "sql/query/condition.h"
 #include "sql/query/partitions.h"
 #include "sql/sqlite/statement.h"
+#include "sql/sqlite/virtual_table.h"
 
 namespace ptwop::query {
 namespace {
@@ -101,13 +102,8 @@ struct PartitionTable : sqlite3_vtab {
   PartitionQuery query_for(const sqldb::TableKind& kind, const Plan& plan,
                            const std::vector<Operand>& operands) const;
 
-  static int connect(sqlite3* connection, void* aux, int, const char* const*, sqlite3_vtab** out,
-                     char**);
-  static int disconnect(sqlite3_vtab* table) {
-    delete static_cast<PartitionTable*>(table);
-    return SQLITE_OK;
-  }
-  static int best_index(sqlite3_vtab* table, sqlite3_index_info* info);
+  int declare(sqlite3* connection) const;
+  int best_index(sqlite3_index_info* info);
 };
 
 struct PartitionCursor : sqlite3_vtab_cursor {
@@ -127,44 +123,23 @@ struct PartitionCursor : sqlite3_vtab_cursor {
   void choose_partitions();
   Result<void> start_next_partition();
   Result<bool> next_row();
-  int advance();
 
-  static int open(sqlite3_vtab*, sqlite3_vtab_cursor** out) {
-    *out = new PartitionCursor{};
-    return SQLITE_OK;
-  }
-  static int close(sqlite3_vtab_cursor* cursor) {
-    delete static_cast<PartitionCursor*>(cursor);
-    return SQLITE_OK;
-  }
-  static int filter(sqlite3_vtab_cursor* cursor, int plan, const char*, int count,
-                    sqlite3_value** values);
-  static int next(sqlite3_vtab_cursor* cursor) {
-    return static_cast<PartitionCursor*>(cursor)->advance();
-  }
-  static int eof(sqlite3_vtab_cursor* cursor) {
-    return !static_cast<PartitionCursor*>(cursor)->has_row;
-  }
-  static int column(sqlite3_vtab_cursor* cursor, sqlite3_context* to, int which);
-  static int row_number(sqlite3_vtab_cursor* cursor, sqlite3_int64* out);
+  int filter(size_t number, sqlite3_value** values);
+  int next();
+  bool at_end() const { return !has_row; }
+  int column(sqlite3_context* to, int which) const;
+  int64_t rowid() const;
 };
 
-int PartitionTable::connect(sqlite3* connection, void* aux, int, const char* const*,
-                            sqlite3_vtab** out, char**) {
-  const PartitionedTable& its = *static_cast<const PartitionedTable*>(aux);
+int PartitionTable::declare(sqlite3* connection) const {
   std::string columns = its.partitions->hidden() ? "partition TEXT HIDDEN" : "partition TEXT";
   for (const sqldb::TableKind::Column& column : its.columns)
     columns +=
         fmt::format(", {} {} COLLATE {}", declared_name(column), column.affinity, column.collation);
-  const int code =
-      sqlite3_declare_vtab(connection, fmt::format("CREATE TABLE x({})", columns).c_str());
-  if (code == SQLITE_OK) *out = new PartitionTable(its);
-  return code;
+  return sqlite3_declare_vtab(connection, fmt::format("CREATE TABLE x({})", columns).c_str());
 }
 
-int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
-  PartitionTable& self = *static_cast<PartitionTable*>(vtab);
-  const PartitionedTable& its = self.its;
+int PartitionTable::best_index(sqlite3_index_info* info) {
   const QueryContext& context = its.partitions->context();
   Plan plan{.used = info->colUsed,
             .counts = info->colUsed >> kAddedColumns == 0 && !context.reads_rowid};
@@ -172,9 +147,9 @@ int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   std::string description;
   bool has_list = false;
   for (int i = 0; i < info->nConstraint; ++i) {
-    const int column = info->aConstraint[i].iColumn;
-    const bool of_partition = column < kAddedColumns;
-    const std::string name = of_partition ? "partition" : self.column(column).name;
+    const int number = info->aConstraint[i].iColumn;
+    const bool of_partition = number < kAddedColumns;
+    const std::string name = of_partition ? "partition" : column(number).name;
     const auto condition = Condition::offered(info, i, name, context.text);
     if (!condition) continue;
     const bool equal = condition->is_equality();
@@ -194,13 +169,12 @@ int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   const int first = info->nOrderBy > 0 ? info->aOrderBy[0].iColumn : -1;
   if (its.sources.size() > 1) {
     info->orderByConsumed = info->nOrderBy == 1 && first == 0 && !info->aOrderBy[0].desc;
-  } else if (first >= kAddedColumns &&
-             its.indexed_columns.contains(lower(self.column(first).name))) {
+  } else if (first >= kAddedColumns && its.indexed_columns.contains(lower(column(first).name))) {
     for (int i = 0; i < info->nOrderBy; ++i) {
       const auto& [number, backwards] = info->aOrderBy[i];
       if (number < kAddedColumns) break;
       plan.order += fmt::format("{}t.{} COLLATE {}{}", i > 0 ? ", " : " ORDER BY ",
-                                quote_name(self.column(number).name), self.column(number).collation,
+                                quote_name(column(number).name), column(number).collation,
                                 backwards ? " DESC" : "");
       info->orderByConsumed = i + 1 == info->nOrderBy;
     }
@@ -208,8 +182,8 @@ int PartitionTable::best_index(sqlite3_vtab* vtab, sqlite3_index_info* info) {
   }
   info->estimatedRows = std::max<sqlite3_int64>(1, static_cast<sqlite3_int64>(rows));
   info->estimatedCost = std::max(cost, 1.0) * 2;
-  info->idxNum = static_cast<int>(self.plans.size());
-  self.plans.push_back(std::move(plan));
+  info->idxNum = static_cast<int>(plans.size());
+  plans.push_back(std::move(plan));
   info->idxStr = sqlite3_mprintf("%s", description.empty() ? "all" : description.c_str());
   info->needToFreeIdxStr = 1;
   return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
@@ -308,86 +282,56 @@ Result<bool> PartitionCursor::next_row() {
 }
 
 /// Advances to the next row, moving on to later partitions as needed.
-int PartitionCursor::advance() {
+int PartitionCursor::next() {
   QueryContext& context = table().its.partitions->context();
-  const auto failed = [&](const Error& why) {
-    context.failed = why;
-    return SQLITE_ERROR;
-  };
   for (;;) {
     if (has_row) {
       const auto more = next_row();
-      if (!more) return failed(more.error());
+      if (!more) return context.fail_with(more.error());
       has_row = *more;
       if (has_row) return SQLITE_OK;
     }
     if (remaining.empty()) return SQLITE_OK;
     if (context.late()) return SQLITE_INTERRUPT;
-    if (const auto started = start_next_partition(); !started) return failed(started.error());
+    if (const auto started = start_next_partition(); !started)
+      return context.fail_with(started.error());
     has_row = true;
   }
 }
 
-int PartitionCursor::filter(sqlite3_vtab_cursor* base, int plan, const char*, int,
-                            sqlite3_value** values) {
-  PartitionCursor& self = *static_cast<PartitionCursor*>(base);
-  const PartitionTable& table = self.table();
-  self.plan = &table.plans[static_cast<size_t>(plan)];
-  self.operands.clear();
-  self.prefetched.clear();
-  self.counted_rows = 0;
-  self.has_row = false;
-  for (const Condition& condition : self.plan->conditions)
-    if (const int code = self.operands.emplace_back().read(condition, *values++)) return code;
-  self.choose_partitions();
-  return self.advance();
+int PartitionCursor::filter(size_t number, sqlite3_value** values) {
+  plan = &table().plans[number];
+  operands.clear();
+  prefetched.clear();
+  counted_rows = 0;
+  has_row = false;
+  for (const Condition& condition : plan->conditions)
+    if (const int code = operands.emplace_back().read(condition, *values++)) return code;
+  choose_partitions();
+  return next();
 }
 
-int PartitionCursor::column(sqlite3_vtab_cursor* base, sqlite3_context* to, int which) {
-  const PartitionCursor& self = *static_cast<PartitionCursor*>(base);
-  if (which < kAddedColumns) {
-    sql::Value::of_text(self.table().its.sources[self.current].first).set_result(to);
-    return SQLITE_OK;
-  }
-  // Value 0 identifies the row.
-  if (!self.plan->counts) self.rows->value(which - kAddedColumns + 1).set_result(to);
+int PartitionCursor::column(sqlite3_context* to, int which) const {
+  if (which < kAddedColumns)
+    sql::Value::of_text(table().its.sources[current].first).set_result(to);
+  else if (!plan->counts)
+    rows->value(which - kAddedColumns + 1).set_result(to);  // Value 0 identifies the row.
   return SQLITE_OK;
 }
 
 /// SQLite uses this to recognise rows that an earlier branch of an OR found, or that a RIGHT JOIN
 /// matched. Rows without a rowid are identified by their values: rows that are equal in all columns
 /// that the query reads satisfy the same conditions, so they need not be told apart.
-int PartitionCursor::row_number(sqlite3_vtab_cursor* base, sqlite3_int64* out) {
-  const PartitionCursor& self = *static_cast<PartitionCursor*>(base);
-  const PartitionedTable& its = self.table().its;
-  const sql::Value row = self.plan->counts ? sql::Value() : self.rows->value(0);
-  if (its.sources.size() == 1 && row.is_integer()) {
-    *out = row.integer;
-    return SQLITE_OK;
-  }
+int64_t PartitionCursor::rowid() const {
+  const PartitionedTable& its = table().its;
+  const sql::Value row = plan->counts ? sql::Value() : rows->value(0);
+  if (its.sources.size() == 1 && row.is_integer()) return row.integer;
   ipld::CborWriter identity;
-  sqldb::write_value(identity.unsigned_integer(self.current), row);
-  if (!self.plan->counts && !row.is_integer())
-    for (int i = 1; i <= std::ssize(its.columns); ++i)
-      sqldb::write_value(identity, self.rows->value(i));
-  *out = static_cast<sqlite3_int64>(read_be64(ipld::sha256(identity.out())));
-  return SQLITE_OK;
+  sqldb::write_value(identity.unsigned_integer(current), row);
+  if (!plan->counts && !row.is_integer())
+    for (int i = 1; i <= std::ssize(its.columns); ++i) sqldb::write_value(identity, rows->value(i));
+  return static_cast<int64_t>(read_be64(ipld::sha256(identity.out())));
 }
-
-const sqlite3_module kPartitionModule = [] {
-  sqlite3_module module{};
-  module.xConnect = PartitionTable::connect;
-  module.xDisconnect = PartitionTable::disconnect;
-  module.xBestIndex = PartitionTable::best_index;
-  module.xOpen = PartitionCursor::open;
-  module.xClose = PartitionCursor::close;
-  module.xFilter = PartitionCursor::filter;
-  module.xNext = PartitionCursor::next;
-  module.xEof = PartitionCursor::eof;
-  module.xColumn = PartitionCursor::column;
-  module.xRowid = PartitionCursor::row_number;
-  return module;
-}();
 
 /// A view's computed columns have no affinity, but every column of a virtual table has one. This
 /// creates `name` as a view over the virtual table `source` that strips the affinity from those
@@ -423,8 +367,7 @@ void add_table(sqlite3* connection, const std::string& name,
   if (!has_rowid) table->partitions->context().without_rowid.insert(name);
   const std::string source = "sqlite_rows of " + name;  // no channel or table has such a name
   const std::string& module = add_view(connection, name, source, *table) ? source : name;
-  sqlite3_create_module_v2(connection, module.c_str(), &kPartitionModule, table.release(),
-                           [](void* its) { delete static_cast<PartitionedTable*>(its); });
+  sql::add_virtual_table<PartitionTable, PartitionCursor>(connection, module, std::move(table));
 }
 
 }  // namespace ptwop::query
