@@ -90,25 +90,6 @@ void ChangedRows::cut(size_t count) {
   }
 }
 
-void ChangedRows::savepoint(const std::string& name) {
-  savepoints_.emplace_back(lower(name), rows_.size());
-}
-
-/// Returns the index of the latest savepoint with this name. SQLite has checked that one exists.
-size_t ChangedRows::find_savepoint(const std::string& name) const {
-  size_t at = savepoints_.size();
-  while (at > 0 && savepoints_[--at].first != lower(name)) {
-  }
-  return at;
-}
-
-void ChangedRows::release(const std::string& name) { savepoints_.resize(find_savepoint(name)); }
-
-void ChangedRows::rollback_to(const std::string& name) {
-  savepoints_.resize(find_savepoint(name) + 1);
-  cut(savepoints_.back().second);
-}
-
 std::optional<std::vector<Bytes>> ChangedRows::take() const {
   if (rows_.size() >= 2 * kRowsMax || bytes_ >= 2 * kRowsBytesMax) return std::nullopt;
   std::vector<Bytes> out;

@@ -11,13 +11,14 @@
 
 #include "base/bytes.h"
 #include "sql/sqlite/handle.h"
+#include "sql/sqlite/savepoints.h"
 
 namespace ptwop::sql {
 
 class ChangedRows {
  public:
   /// Resets the record for a new transaction.
-  void begin() { cut(0), savepoints_.clear(); }
+  void begin() { cut(0), savepoints_ = {}; }
   /// Drops the cached primary keys. Call when the schema may have changed.
   void forget_tables() { keys_.clear(); }
   /// Looks up the primary keys of `tables`. Call before running a statement that may write them.
@@ -40,10 +41,10 @@ class ChangedRows {
   /// Records that any row of `table` may have changed.
   void add_table(const std::string& table) { add(table, {}); }
 
-  /// Call these after a successful SAVEPOINT, RELEASE and ROLLBACK TO.
-  void savepoint(const std::string& name);
-  void release(const std::string& name);
-  void rollback_to(const std::string& name);
+  /// See Savepoints::apply().
+  void on_savepoint(std::string_view action, const std::string& name) {
+    cut(savepoints_.apply(action, name, rows_.size()));
+  }
 
   /// Returns the changed rows, each as DAG-CBOR [table, key]. The key is the array of primary-key
   /// values, or the rowid if the table has no primary key. [table] means that any row of the table
@@ -60,15 +61,13 @@ class ChangedRows {
             int64_t after);
   void add(const std::string& table, Bytes key);
   void cut(size_t count);
-  size_t find_savepoint(const std::string& name) const;
 
   std::map<std::string, std::vector<int>> keys_;  ///< The primary-key columns of each table.
   std::vector<Row> rows_;  ///< In the order in which they were first changed.
   std::set<Row> known_;
   size_t bytes_ = 0;
   uint64_t seen_ = 0;
-  /// Each savepoint's name, and the size of `rows_` when it was set.
-  std::vector<std::pair<std::string, size_t>> savepoints_;
+  Savepoints savepoints_;
 };
 
 }  // namespace ptwop::sql

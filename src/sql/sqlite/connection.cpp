@@ -262,11 +262,8 @@ Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std
   if (changed_.seen() == seen && sqlite3_total_changes64(made) != before)
     for (const std::string& table : written) changed_.add_table(table);
   if (prepared_.defines() || change == "ROLLBACK") changed_.forget_tables();
-  if (!done) return done;
-  if (change == "BEGIN") changed_.savepoint(savepoint);
-  if (change == "RELEASE") changed_.release(savepoint);
-  if (change == "ROLLBACK") changed_.rollback_to(savepoint);
-  return {};
+  if (done) changed_.on_savepoint(change, savepoint);
+  return done;
 }
 
 Result<void> Connection::drop_table(sqlite3_stmt* statement, const std::string& table,

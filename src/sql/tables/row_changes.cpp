@@ -63,19 +63,6 @@ Result<void> RowChanges::end_statement(const sql::Rights::Columns* assigned) {
   return {};
 }
 
-/// Returns the latest savepoint with this name. SQLite has checked that there is one.
-RowChanges::Savepoints::iterator RowChanges::find(const std::string& name) {
-  auto at = savepoints_.end();
-  while (at != savepoints_.begin() && (--at)->first != lower(name)) {
-  }
-  return at;
-}
-
-void RowChanges::roll_back_to(const std::string& name) {
-  savepoints_.erase(find(name) + 1, savepoints_.end());
-  touches_.resize(statement_start_ = savepoints_.back().second);
-}
-
 Result<std::set<std::string>> RowChanges::conflicted(const std::string& id) {
   std::set<std::string> members;
   const engine::StateView state = view_.state();

@@ -1,6 +1,7 @@
 // Records the rows that a transaction touches, and turns their net changes into operations.
 #pragma once
 #include "sql/sqlite/rights.h"
+#include "sql/sqlite/savepoints.h"
 #include "sql/tables/schema_change.h"
 #include "sql/tables/view.h"
 
@@ -18,12 +19,11 @@ class RowChanges {
   /// row cannot be replicated, so the transaction must be rolled back.
   Result<void> end_statement(const sql::Rights::Columns* assigned);
 
-  /// Call these after a successful SAVEPOINT, RELEASE and ROLLBACK TO.
-  void savepoint(const std::string& name) {
-    savepoints_.emplace_back(lower(name), touches_.size());
+  /// See sql::Savepoints::apply().
+  void on_savepoint(std::string_view action, const std::string& name) {
+    touches_.resize(savepoints_.apply(action, name, touches_.size()));
+    statement_start_ = std::min(statement_start_, touches_.size());
   }
-  void release(const std::string& name) { savepoints_.erase(find(name), savepoints_.end()); }
-  void roll_back_to(const std::string& name);
 
   /// Compares the touched rows of `connection` with their documents, and appends the operations.
   /// Fails with too_large if they do not fit into one node.
@@ -36,8 +36,6 @@ class RowChanges {
     /// The columns that its statement sets. Null if that statement has failed.
     std::shared_ptr<const sql::Rights::Columns> assigned = nullptr;
   };
-  using Savepoints = std::vector<std::pair<std::string, size_t>>;
-  Savepoints::iterator find(const std::string& name);
   Result<void> append_row(const Definition& table, std::span<const Touch> touches, const Cells& key,
                           const std::optional<Cells>& now, std::vector<Bytes>& ops);
   /// Returns the members of the row that have conflicts.
@@ -48,7 +46,7 @@ class RowChanges {
   std::vector<Touch> touches_;
   size_t statement_start_ = 0;  ///< In `touches_`.
   size_t id_bytes_ = 0, patch_key_bytes_ = 0;
-  Savepoints savepoints_;  ///< Each with the size of `touches_` when it was set.
+  sql::Savepoints savepoints_;
   std::optional<Error> failed_;
   std::unique_ptr<types::NodeSource> source_;
 };

@@ -111,14 +111,14 @@ Result<void> Transaction::define(std::string_view sql, const json::Value* args,
     return execute(handle, "SAVEPOINT ptwop_define");
   };
   PTWOP_CHECK(connection_.use(bounds, prepare));
-  open_->rows.savepoint("ptwop_define");
+  open_->rows.on_savepoint("BEGIN", "ptwop_define");
   Result<void> done = connection_.run(sql, args, bounds, out);
   if (done)
     done =
         connection_.use(bounds, [this](sqlite3* handle) { return open_->schema.update(handle); });
   if (!connection_.in_transaction()) return done;
-  open_->rows.roll_back_to("ptwop_define");  // Only a refused statement changes rows.
-  open_->rows.release("ptwop_define");
+  open_->rows.on_savepoint("ROLLBACK", "ptwop_define");  // Only a refused statement changes rows.
+  open_->rows.on_savepoint("RELEASE", "ptwop_define");
   const auto ended = connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
     if (!done) PTWOP_CHECK(execute(handle, "ROLLBACK TO ptwop_define"));
     return execute(handle, "RELEASE ptwop_define");
@@ -143,10 +143,8 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
   // EXPLAIN prepares a savepoint's statement without running it.
   const auto& [change, name] = statement.savepoint();
   if (done && !change.empty() && !first_word(sql).is({"explain"})) {
-    if (change == "BEGIN") open.rows.savepoint(name);
-    if (change == "RELEASE") open.rows.release(name);
+    open.rows.on_savepoint(change, name);
     if (change == "ROLLBACK") {
-      open.rows.roll_back_to(name);
       open.last_sql.clear();
       recorded =
           connection_.use(bounds, [&](sqlite3* handle) { return open.schema.roll_back(handle); });
