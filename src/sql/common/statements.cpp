@@ -18,13 +18,9 @@ constexpr size_t kWrittenBytesMax = 320 << 20, kTempBytesMax = size_t{1} << 30;
 /// SQLite cannot run VACUUM in a transaction. An incremental vacuum also returns all free pages.
 std::string_view without_vacuum(std::string_view sql) {
   std::string_view rest = sql;
-  const auto next = [&rest] { return sql::take_token(rest); };
-  sql::Token token = next();
-  while (token.is({";"})) token = next();
-  if (!token.is({"vacuum"})) return sql;
-  if (token = next(); token.is({"main"})) token = next();
-  while (token.is({";"})) token = next();
-  return token.source.empty() ? "PRAGMA incremental_vacuum" : sql;
+  if (!sql::take_verb(rest).is({"vacuum"})) return sql;
+  if (std::string_view after = rest; sql::take_token(after).is({"main"})) rest = after;
+  return sql::take_verb(rest).source.empty() ? "PRAGMA incremental_vacuum" : sql;
 }
 
 /// A stored migration may create a view or trigger that names REGEXP, because older daemons

@@ -167,7 +167,7 @@ void Connection::set_foreign_keys(bool on) {
   sqlite3_db_config(handle_.get(), SQLITE_DBCONFIG_ENABLE_FKEY, on ? 1 : 0, nullptr);
 }
 
-/// Sets one of the flags that Rights::flag() reports. A failure ends the transaction at its next
+/// Sets one of the flags that Effects::flag reports. A failure ends the transaction at its next
 /// statement.
 void Connection::set_flag(std::string_view name, bool on) {
   if (name == "foreign_keys") return set_foreign_keys(on);
@@ -246,8 +246,8 @@ Result<void> Connection::guarded(const Bounds& bounds, const std::function<Resul
 Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std::string& out) {
   if (setup_) return append_rows(out, statement, bounds);
   sqlite3* const made = handle_.get();
-  const std::set<std::string>& written = prepared_.written();
-  const auto& [change, savepoint] = prepared_.savepoint();
+  const std::set<std::string>& written = prepared_.written;
+  const auto& [change, savepoint] = prepared_.savepoint;
   rights_.trust();
   changed_.load_keys(made, written);
   rights_.distrust();
@@ -261,7 +261,7 @@ Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std
   // SQLite's truncate optimization deleted rows without calling the hook.
   if (changed_.seen() == seen && sqlite3_total_changes64(made) != before)
     for (const std::string& table : written) changed_.add_table(table);
-  if (prepared_.defines() || change == "ROLLBACK") changed_.forget_tables();
+  if (prepared_.defines || change == "ROLLBACK") changed_.forget_tables();
   if (done) changed_.on_savepoint(change, savepoint);
   return done;
 }
@@ -287,7 +287,7 @@ Result<Statement> Connection::prepare_to_run(std::string_view sql, const Bounds&
   PTWOP_CHECK(functions_.begin_statement(handle_.get(), bounds.functions, sql));
   PTWOP_CHECK(check_no_stored_django_function(sql));
   PTWOP_TRY(statement, prepare(handle_.get(), sql));
-  prepared_ = rights_;
+  prepared_ = rights_.effects();
   return statement;
 }
 
@@ -312,11 +312,11 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     sqlite3* const made = handle_.get();
     PTWOP_TRY(Statement statement, prepare_to_run(sql, bounds));
     const bool changes = prepared_.changes_rows(), inserts = prepared_.inserts_rows();
-    const std::optional<std::string>& dropped = prepared_.dropped();
-    const auto& flag = prepared_.flag();
+    const std::optional<std::string>& dropped = prepared_.dropped;
+    const auto& flag = prepared_.flag;
     const bool writes = !sqlite3_stmt_readonly(statement.get());
-    if (prepared_.defines()) bulk_ = true;
-    dangling_.touch(prepared_.written());
+    if (prepared_.defines) bulk_ = true;
+    dangling_.touch(prepared_.written);
     PTWOP_CHECK(bind(statement.get(), args, true));
     const int64_t before = sqlite3_total_changes64(made);
     std::string rows;

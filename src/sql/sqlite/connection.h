@@ -57,7 +57,7 @@ class Connection {
   Result<void> run(std::string_view sql, const json::Value* args, const Bounds& bounds,
                    std::string& out);
   /// What the last statement of run() was prepared to do.
-  const Rights& last_statement() const { return prepared_; }
+  const Effects& last_statement() const { return prepared_; }
   /// Fails as run() would if `sql` cannot be prepared. Runs nothing.
   Result<void> check(std::string_view sql, const Bounds& bounds);
   /// Calls `work` with the SQLite connection, for the daemon's own statements. They have no
@@ -115,7 +115,8 @@ class Connection {
   const bool writes_, low_memory_;
   Overlay overlay_;
   Files files_;
-  Rights rights_, prepared_;
+  Rights rights_;
+  Effects prepared_;
   std::function<Result<void>(sqlite3*)> setup_;
   ChangedRows changed_;
   const Bounds* bounds_ = nullptr;  ///< The limits of the running statement, or null.

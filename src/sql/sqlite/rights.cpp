@@ -73,7 +73,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_RECURSIVE:
       return true;
     case SQLITE_SAVEPOINT:
-      savepoint_ = {first, second};
+      effects_.savepoint = {first, second};
       return true;
     case SQLITE_FUNCTION:
       if (!among(kForbiddenFunctions, named(second))) return true;
@@ -83,8 +83,8 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
       if (among(kWritePragmas, name)) return true;
       if (among(kFlagPragmas, name)) {
         if (!second) return true;
-        flag_ = {name, among(kOn, named(second))};
-        return flag_->second || among(kOff, named(second)) ||
+        effects_.flag = {name, among(kOn, named(second))};
+        return effects_.flag->second || among(kOff, named(second)) ||
                refuse(fmt::format("PRAGMA {} takes ON or OFF.", name));
       }
       if (second ? among(kReadPragmasWithArgument, name) : among(kReadPragmas, name)) return true;
@@ -92,20 +92,20 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
                                 second && among(kReadPragmas, name) ? " with a value" : ""));
     }
     case SQLITE_INSERT:
-      inserts_ |= !inner;
+      effects_.inserts |= !inner;
       [[fallthrough]];
     case SQLITE_UPDATE:
     case SQLITE_DELETE:
-      data_ = true;
-      if (action == SQLITE_UPDATE) assigned_.emplace(first, second);
-      if (!std::string_view(first).starts_with("sqlite_")) written_.insert(first);
+      effects_.writes_data = true;
+      if (action == SQLITE_UPDATE) effects_.assigned.emplace(first, second);
+      if (!std::string_view(first).starts_with("sqlite_")) effects_.written.insert(first);
       return true;
     case SQLITE_DROP_TABLE:
-      dropped_ = first;
+      effects_.dropped = first;
       [[fallthrough]];
     case SQLITE_ALTER_TABLE:
-      written_.insert(action == SQLITE_DROP_TABLE ? first : second);
-      definitions_ = true;
+      effects_.written.insert(action == SQLITE_DROP_TABLE ? first : second);
+      effects_.defines = true;
       return true;
     case SQLITE_CREATE_VTABLE:
       if (!among(kModules, named(second)))
@@ -122,7 +122,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_DROP_VIEW:
     case SQLITE_DROP_VTABLE:
     case SQLITE_REINDEX:
-      definitions_ = true;
+      effects_.defines = true;
       return true;
     case SQLITE_TRANSACTION:
       return refuse(

@@ -7,17 +7,6 @@
 namespace ptwop::sql {
 namespace {
 
-Token take_verb(std::string_view& rest) {
-  Token verb = take_token(rest);
-  while (verb.is({";"})) verb = take_token(rest);
-  return verb;
-}
-
-std::string lower_name(const Token& token) {
-  const bool is_quoted = token.type == Token::Type::name || token.type == Token::Type::string;
-  return lower(is_quoted ? token.unquoted() : std::string(token.source));
-}
-
 /// Whether a name that "(" follows is a table, view, module or type if it comes after `token`.
 bool precedes_other_name(const Token& token) {
   return token.is({"table", "exists", "into", "references", "as", "."});
@@ -57,7 +46,7 @@ std::optional<RoutineName> find_schema_call(std::string_view sql, const NameFilt
                       is_operator_call(before, token, next) ||
                       (next.is({"("}) && !precedes_other_name(before));
     if (!in_header && (collation || call))
-      if (RoutineName name{lower_name(token), collation}; wanted(name)) return name;
+      if (RoutineName name{lower(name_of(token)), collation}; wanted(name)) return name;
     before = std::exchange(token, next);
   }
   return std::nullopt;

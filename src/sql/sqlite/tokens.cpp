@@ -71,4 +71,10 @@ Token take_token(std::string_view& rest) {
   return {};
 }
 
+Token take_verb(std::string_view& rest) {
+  Token verb = take_token(rest);
+  while (verb.is({";"})) verb = take_token(rest);
+  return verb;
+}
+
 }  // namespace ptwop::sql

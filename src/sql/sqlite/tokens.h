@@ -39,5 +39,12 @@ Token first_token(std::string_view rest);
 /// Removes the next token from `rest`, with the whitespace and comments before it. Returns a token
 /// with an empty `source` at the end.
 Token take_token(std::string_view& rest);
+/// Like take_token(), but also skips empty statements.
+Token take_verb(std::string_view& rest);
+
+/// Returns the name that a bare or quoted token stands for.
+inline std::string name_of(const Token& token) {
+  return token.is_quoted() ? token.unquoted() : std::string(token.source);
+}
 
 }  // namespace ptwop::sql

@@ -38,10 +38,6 @@ std::vector<std::string_view> items_of(const sql::Token& group) {
   }
 }
 
-std::string name_of(const sql::Token& token) {
-  return token.is_quoted() ? token.unquoted() : std::string(token.source);
-}
-
 bool has_term(std::string_view text, std::initializer_list<std::string_view> words) {
   return std::ranges::any_of(terms_of(text), [&](const auto& term) { return term.is(words); });
 }

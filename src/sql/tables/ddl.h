@@ -19,8 +19,6 @@ inline bool is_group(const sql::Token& term) {
 std::string_view text_of(Terms terms);
 /// Returns the comma-separated items in a group, without the whitespace and comments around them.
 std::vector<std::string_view> items_of(const sql::Token& group);
-/// Returns the name that a bare or quoted token stands for.
-std::string name_of(const sql::Token& token);
 /// Whether one of the terms of `text` is one of these lower-case keywords.
 bool has_term(std::string_view text, std::initializer_list<std::string_view> words);
 /// Returns a form of `text` that ignores whitespace, comments, the quoting of names, and case.

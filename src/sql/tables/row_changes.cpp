@@ -52,13 +52,13 @@ void RowChanges::note(sqlite3* connection, int action, const char* name, int64_t
 }
 
 // The rows of a failed statement stay recorded, because OR FAIL keeps their changes.
-Result<void> RowChanges::end_statement(const sql::Rights::Columns* assigned) {
+Result<void> RowChanges::end_statement(const sql::Effects::Columns* assigned) {
   const size_t from = std::exchange(statement_start_, touches_.size());
   if (failed_) return *failed_;
   if (!assigned || from == touches_.size()) return {};
-  std::shared_ptr<const sql::Rights::Columns> shared =
+  std::shared_ptr<const sql::Effects::Columns> shared =
       from > 0 ? touches_[from - 1].assigned : nullptr;
-  if (!shared || *shared != *assigned) shared = std::make_shared<sql::Rights::Columns>(*assigned);
+  if (!shared || *shared != *assigned) shared = std::make_shared<sql::Effects::Columns>(*assigned);
   for (Touch& touch : std::span(touches_).subspan(from)) touch.assigned = shared;
   return {};
 }

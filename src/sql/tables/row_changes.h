@@ -17,7 +17,7 @@ class RowChanges {
             int64_t new_rowid);
   /// Call after each statement. `assigned` is null if it has failed. An error means that a changed
   /// row cannot be replicated, so the transaction must be rolled back.
-  Result<void> end_statement(const sql::Rights::Columns* assigned);
+  Result<void> end_statement(const sql::Effects::Columns* assigned);
 
   /// See sql::Savepoints::apply().
   void on_savepoint(std::string_view action, const std::string& name) {
@@ -34,7 +34,7 @@ class RowChanges {
     std::string id;
     bool inserts = false;
     /// The columns that its statement sets. Null if that statement has failed.
-    std::shared_ptr<const sql::Rights::Columns> assigned = nullptr;
+    std::shared_ptr<const sql::Effects::Columns> assigned = nullptr;
   };
   Result<void> append_row(const Definition& table, std::span<const Touch> touches, const Cells& key,
                           const std::optional<Cells>& now, std::vector<Bytes>& ops);

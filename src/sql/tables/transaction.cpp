@@ -35,11 +35,7 @@ Result<void> check_unchanged(const View& view, const types::StateReader& now,
   return {};
 }
 
-sql::Token first_word(std::string_view sql) {
-  sql::Token first = sql::take_token(sql);
-  while (first.is({";"})) first = sql::take_token(sql);
-  return first;
-}
+sql::Token first_word(std::string_view sql) { return sql::take_verb(sql); }
 
 /// These pragmas write to the database's header, which is not replicated.
 bool sets_header(std::string_view sql) {
@@ -136,12 +132,12 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
         with_generated_keys(sql, [&](const std::string& name) { return open.schema.named(name); });
   }
   Result<void> done = connection_.run(open.rewritten, args, bounds, out);
-  const sql::Rights& statement = connection_.last_statement();
-  Result<void> recorded = open.rows.end_statement(done ? &statement.assigned() : nullptr);
+  const sql::Effects& statement = connection_.last_statement();
+  Result<void> recorded = open.rows.end_statement(done ? &statement.assigned : nullptr);
   if (!done && recorded && open.rewritten != sql && connection_.in_transaction())
     PTWOP_CHECK(connection_.check(sql, bounds));  // Errors should refer to the client's text.
   // EXPLAIN prepares a savepoint's statement without running it.
-  const auto& [change, name] = statement.savepoint();
+  const auto& [change, name] = statement.savepoint;
   if (done && !change.empty() && !first_word(sql).is({"explain"})) {
     open.rows.on_savepoint(change, name);
     if (change == "ROLLBACK") {
