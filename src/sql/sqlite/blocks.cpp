@@ -21,10 +21,7 @@ off_t offset_of_slot(uint32_t slot) { return static_cast<off_t>(uint64_t{slot} *
 void Blocks::crypt(Bytes& data, uint64_t nonce) const {
   Bytes its_nonce;
   append_be64(its_nonce, nonce);
-  auto* const bytes = reinterpret_cast<unsigned char*>(data.data());
-  crypto_stream_chacha20_xor(bytes, bytes, data.size(),
-                             reinterpret_cast<const unsigned char*>(its_nonce.data()),
-                             reinterpret_cast<const unsigned char*>(key_.data()));
+  crypto_stream_chacha20_xor(u8(data), u8(data), data.size(), u8(its_nonce), u8(key_));
 }
 
 std::vector<uint32_t> Blocks::numbers() const {

@@ -7,71 +7,58 @@
 #include <cstring>
 
 #include "sql/sqlite/statement.h"
+#include "sql/sqlite/temp_file.h"
 
 namespace ptwop::sql {
 namespace {
 
-int record_failure(Overlay& overlay, const Error& error, int code) {
-  if (!overlay.failed) overlay.failed = error;
-  return code;
-}
-
-/// A journal or temporary file. Unwritten parts read as zeros.
-struct TempFile {
-  Blocks blocks;
-  uint64_t size = 0;
-};
-
 struct File : sqlite3_file {
   Overlay* overlay;
-  std::atomic<size_t>* used;  ///< The temporary blocks that count against its Capacity.
-  TempFile* temp;             ///< Null for the database file.
+  TempFile* temp;  ///< Null for the database file.
 };
 
 File& of(sqlite3_file* file) { return *static_cast<File*>(file); }
 
-/// Splits a byte range at multiples of `chunk`, and calls `part(chunk number, offset in the chunk,
-/// offset in the range, size)` for each piece. Stops at the first error.
-template <class Part>
-int in_parts(size_t chunk, sqlite3_int64 from, int size, const Part& part) {
-  const auto start = static_cast<uint64_t>(from);
-  for (size_t done = 0; done < static_cast<size_t>(size);) {
-    const size_t offset = (start + done) % chunk,
-                 bytes = std::min(static_cast<size_t>(size) - done, chunk - offset);
-    if (const int code = part((start + done) / chunk, offset, done, bytes)) return code;
-    done += bytes;
+/// Returns SQLITE_OK, or records the failure in the overlay and returns `code`.
+int report(sqlite3_file* file, const Result<void>& done, int code) {
+  if (!done && !of(file).overlay->failed) of(file).overlay->failed = done.error();
+  return done ? SQLITE_OK : code;
+}
+
+/// Reads from a file of `file_size` bytes. `block_at` returns the block that holds a byte.
+int read_blocks(sqlite3_file* file, void* to, int size, sqlite3_int64 from, uint64_t file_size,
+                const auto& block_at) {
+  auto* out = static_cast<char*>(to);
+  for (auto at = static_cast<uint64_t>(from), end = at + static_cast<uint64_t>(size); at < end;) {
+    if (at >= file_size) {
+      std::memset(out, 0, end - at);
+      return SQLITE_IOERR_SHORT_READ;
+    }
+    const Result<Bytes> block = block_at(at);
+    if (!block) return report(file, block.error(), SQLITE_IOERR_READ);
+    const size_t bytes = block->copy(out, std::min(end, file_size) - at, at % kPageBytes);
+    out += bytes;
+    at += bytes;
   }
   return SQLITE_OK;
 }
 
 int read_pages(sqlite3_file* file, void* to, int size, sqlite3_int64 from) {
-  Overlay& overlay = *of(file).overlay;
+  const Overlay& overlay = *of(file).overlay;
   if (overlay.late && overlay.late())
-    return record_failure(overlay, sqlite_error(nullptr, SQLITE_INTERRUPT), SQLITE_IOERR_READ);
-  auto* const out = static_cast<char*>(to);
-  return in_parts(kPageBytes, from, size,
-                  [&](uint64_t before, size_t offset, size_t done, size_t bytes) -> int {
-                    if (before >= overlay.count()) {
-                      std::memset(out + done, 0, static_cast<size_t>(size) - done);
-                      return SQLITE_IOERR_SHORT_READ;
-                    }
-                    const auto page = overlay.page(static_cast<uint32_t>(before + 1));
-                    if (!page) return record_failure(overlay, page.error(), SQLITE_IOERR_READ);
-                    std::memcpy(out + done, page->data() + offset, bytes);
-                    return SQLITE_OK;
-                  });
+    return report(file, sqlite_error(nullptr, SQLITE_INTERRUPT), SQLITE_IOERR_READ);
+  return read_blocks(
+      file, to, size, from, uint64_t{overlay.count()} * kPageBytes,
+      [&](uint64_t at) { return overlay.page(static_cast<uint32_t>(at / kPageBytes + 1)); });
 }
 
 int write_page(sqlite3_file* file, const void* from, int size, sqlite3_int64 at) {
-  Overlay& overlay = *of(file).overlay;
   const uint64_t number = static_cast<uint64_t>(at) / kPageBytes + 1;
   if (size != kPageBytes || at % kPageBytes != 0 || number > UINT32_MAX)
-    return record_failure(overlay,
-                          fail(Code::corrupt, "The database's page size is not 4096 bytes."),
-                          SQLITE_IOERR_WRITE);
-  const auto written =
-      overlay.write(static_cast<uint32_t>(number), {static_cast<const char*>(from), kPageBytes});
-  return written ? SQLITE_OK : record_failure(overlay, written.error(), SQLITE_FULL);
+    return report(file, fail(Code::corrupt, "The database's page size is not 4096 bytes."),
+                  SQLITE_IOERR_WRITE);
+  const BytesView page(static_cast<const char*>(from), kPageBytes);
+  return report(file, of(file).overlay->write(static_cast<uint32_t>(number), page), SQLITE_FULL);
 }
 
 int truncate_pages(sqlite3_file* file, sqlite3_int64 size) {
@@ -81,54 +68,20 @@ int truncate_pages(sqlite3_file* file, sqlite3_int64 size) {
 
 int read_temp(sqlite3_file* file, void* to, int size, sqlite3_int64 from) {
   const TempFile& temp = *of(file).temp;
-  auto* const out = static_cast<char*>(to);
-  const int code =
-      in_parts(kPageBytes, from, size,
-               [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
-                 const auto block = temp.blocks.read(static_cast<uint32_t>(number));
-                 if (!block)
-                   return record_failure(*of(file).overlay, block.error(), SQLITE_IOERR_READ);
-                 std::memcpy(out + done, block->data() + offset, bytes);
-                 return SQLITE_OK;
-               });
-  const bool whole = static_cast<uint64_t>(from + size) <= temp.size;
-  return code != SQLITE_OK || whole ? code : SQLITE_IOERR_SHORT_READ;
+  return read_blocks(file, to, size, from, temp.size(),
+                     [&](uint64_t at) { return temp.block_at(at); });
 }
 
 int truncate_temp(sqlite3_file* file, sqlite3_int64 size) {
-  TempFile& temp = *of(file).temp;
-  temp.size = std::min(temp.size, static_cast<uint64_t>(size));
-  const size_t before = temp.blocks.size(), end = temp.size % kPageBytes;
-  temp.blocks.truncate((temp.size + kPageBytes - 1) / kPageBytes);
-  *of(file).used -= before - temp.blocks.size();
-  const auto last = static_cast<uint32_t>(temp.size / kPageBytes);
-  if (!temp.blocks.contains(last)) return SQLITE_OK;
-  const auto cleared = temp.blocks.write(last, end, Bytes(kPageBytes - end, '\0'), {});
-  return cleared ? SQLITE_OK
-                 : record_failure(*of(file).overlay, cleared.error(), SQLITE_IOERR_TRUNCATE);
+  return report(file, of(file).temp->truncate(static_cast<uint64_t>(size)), SQLITE_IOERR_TRUNCATE);
 }
 
 int write_temp(sqlite3_file* file, const void* from, int size, sqlite3_int64 at) {
-  File& its = of(file);
-  TempFile& temp = *its.temp;
-  const Capacity& capacity = its.overlay->capacity;
-  const auto* const in = static_cast<const char*>(from);
-  const int code = in_parts(
-      kPageBytes, at, size, [&](uint64_t number, size_t offset, size_t done, size_t bytes) -> int {
-        if (number >= capacity.temp_pages || *its.used >= capacity.temp_pages)
-          return record_failure(*its.overlay, capacity.no_temp_space(), SQLITE_FULL);
-        const size_t before = temp.blocks.size();
-        const auto written = temp.blocks.write(static_cast<uint32_t>(number), offset,
-                                               {in + done, bytes}, capacity.overflow_at(*its.used));
-        *its.used += temp.blocks.size() - before;
-        return written ? SQLITE_OK : record_failure(*its.overlay, written.error(), SQLITE_FULL);
-      });
-  if (code == SQLITE_OK) temp.size = std::max(temp.size, static_cast<uint64_t>(at + size));
-  return code;
+  const BytesView bytes(static_cast<const char*>(from), static_cast<size_t>(size));
+  return report(file, of(file).temp->write(static_cast<uint64_t>(at), bytes), SQLITE_FULL);
 }
 
 int close_temp(sqlite3_file* file) {
-  truncate_temp(file, 0);
   delete of(file).temp;
   return SQLITE_OK;
 }
@@ -165,7 +118,7 @@ constexpr sqlite3_io_methods kTempMethods = [] {
   methods.xWrite = write_temp;
   methods.xTruncate = truncate_temp;
   methods.xFileSize = [](sqlite3_file* file, sqlite3_int64* size) {
-    *size = static_cast<sqlite3_int64>(of(file).temp->size);
+    *size = static_cast<sqlite3_int64>(of(file).temp->size());
     return SQLITE_OK;
   };
   return methods;
@@ -211,8 +164,8 @@ struct Files::Vfs : sqlite3_vfs {
     if (!main && !(flags & kTempFlags)) return SQLITE_CANTOPEN;
     of(file).overlay = &its.overlay;
     std::atomic<size_t>* const shared = its.overlay.capacity.shared_temp;
-    of(file).used = shared ? shared : &its.used;
-    of(file).temp = main ? nullptr : new TempFile;
+    of(file).temp =
+        main ? nullptr : new TempFile(its.overlay.capacity, shared ? *shared : its.used);
     file->pMethods = main ? &kOverlayMethods : &kTempMethods;
     if (out_flags) *out_flags = flags;
     return SQLITE_OK;

@@ -1,5 +1,5 @@
 // A SQLite VFS (https://sqlite.org/vfs.html) for one connection. The database file is an Overlay,
-// and journals and sort files are Blocks, within the overlay's Capacity.
+// and journals and sort files are TempFiles, within the overlay's Capacity.
 #pragma once
 #include "sql/sqlite/handle.h"
 #include "sql/sqlite/overlay.h"

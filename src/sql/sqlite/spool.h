@@ -6,7 +6,7 @@
 
 #include "sql/sqlite/bounds.h"
 #include "sql/sqlite/handle.h"
-#include "sql/sqlite/overlay.h"
+#include "sql/sqlite/temp_file.h"
 
 namespace ptwop::sql {
 
@@ -15,9 +15,6 @@ class Spool {
  public:
   /// The rows count against Capacity::for_cursors(), and overflow to a file in `folder`.
   explicit Spool(std::string folder) : capacity_(Capacity::for_cursors(std::move(folder))) {}
-  ~Spool() { release(); }
-  Spool(const Spool&) = delete;
-  Spool& operator=(const Spool&) = delete;
 
   /// Adds the statement's current row. Returns false if this or an earlier row could not be stored;
   /// append_page() then reports why.
@@ -29,14 +26,12 @@ class Spool {
   Result<bool> append_page(const Bounds& bounds, std::string& out);
 
  private:
-  Result<void> store(sqlite3_stmt* row, const Bounds& bounds);
   Result<void> read_row(std::string& out);
-  void release();
 
   const Capacity capacity_;
   std::string columns_;
-  Blocks blocks_;  ///< One line of JSON per row.
-  uint64_t size_ = 0, read_ = 0;
+  TempFile file_{capacity_, *capacity_.shared_temp};  ///< One line of JSON per row.
+  uint64_t read_ = 0;
   Bytes block_;  ///< The block that was read last.
   uint64_t block_number_ = UINT64_MAX;
   std::optional<Error> failed_;
