@@ -9,7 +9,6 @@
 #include "base/limits.h"
 #include "engine/engine.h"
 #include "ipld/dag_cbor.h"
-#include "sql/remote/remote_cursor.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -17,10 +16,10 @@ namespace {
 using ipld::CborReader;
 using ipld::CborWriter;
 
-constexpr std::string_view kQuery = "ask", kExec = "exec";
+constexpr std::string_view kQuery = "ask", kExec = "exec", kPageRequest = "page";
 constexpr std::string_view kUnknownRequest = "The question is not strict DAG-CBOR";
 constexpr uint64_t kRowsServedMax = 100'000;
-constexpr uint64_t kApplyWaitMs = 5'000;
+constexpr uint64_t kApplyWaitMs = 5'000, kCloseCursorMs = 5'000;
 constexpr size_t kStatementsServedMax = 1000;
 /// Errors that concern only this daemon. The request is declined, so that its sender tries another.
 constexpr std::array kLocalErrors = {Code::shutting_down, Code::no_read_key, Code::disk_full,
@@ -55,6 +54,13 @@ std::optional<Bytes> encode_response(const Result<Bytes>& item) {
       .text(error.message)
       .text(error.data)
       .take();
+}
+
+/// Whether `text` is one JSON object without control characters. A response is passed to the client
+/// unchanged, so a line break in it would break the framing.
+bool is_json_object(std::string_view text) {
+  return text.starts_with('{') && json::valid(text) &&
+         std::ranges::none_of(text, [](char c) { return static_cast<unsigned char>(c) < ' '; });
 }
 
 Error error_from(CborReader& in) {
@@ -119,6 +125,63 @@ bool is_page_request(BytesView request) {
   CborReader in(request);
   return in.array() == 3 && in.text() == kPageRequest;
 }
+
+/// The local side of a cursor whose query runs on `holder`. append_page() blocks until the page
+/// arrives, so it must be called on a query thread.
+class RemoteCursor final : public OpenQuery {
+ public:
+  /// `cursor` is the holder's cursor for the query of `task`.
+  RemoteCursor(const Forwarding& forwarding, const SqlTask& task, const list::PublicKey& holder,
+               std::string cursor)
+      : remote_{.forwarding = &forwarding, .channel = task.channel},
+        partition_(task.partition),
+        holder_(holder),
+        cursor_(std::move(cursor)) {}
+
+  Result<bool> append_page(const sql::Bounds& bounds, std::string& out) override {
+    RemotePartitions remote = remote_;
+    remote.until_ms = bounds.until_ms;
+    remote.late = [&bounds, &clock = remote.forwarding->ports().clock] {
+      return clock.mono_ms() >= bounds.until_ms || bounds.ending();
+    };
+    PTWOP_TRY(const auto response,
+              remote.wait(remote.send(partition_, page_request(bounds.rows), holder_)));
+    if (!response)
+      return fail(Code::not_found,
+                  "This cursor is lost, because the daemon that ran its query no longer serves the "
+                  "partition or is unreachable. Run the query again.");
+    CborReader in(response->bytes);
+    std::string page(in.text());
+    if (!in.ok() || !is_json_object(page)) return malformed_response();
+    cursor_ = Cursors::remove_from(page);
+    const bool more = !cursor_.empty();
+    if (json::member_text(page, "more") != (more ? "true" : "false")) return malformed_response();
+    out.append(page, 1, page.size() - 2);
+    return more;
+  }
+
+  /// If the request is lost, the holder's cursor expires.
+  void close() override {
+    const engine::ForwardRequest request{.partition = partition_,
+                                         .bytes = page_request(0),
+                                         .timeout_ms = kCloseCursorMs,
+                                         .only = holder_};
+    remote_.forwarding->ports().submit(
+        [channel = remote_.channel, request](engine::Engine& engine) {
+          engine.forward(channel->address, request, [](const auto&) {});
+        });
+  }
+
+ private:
+  Bytes page_request(size_t rows) const {
+    return CborWriter().array(3).text(kPageRequest).text(cursor_).unsigned_integer(rows).take();
+  }
+
+  const RemotePartitions remote_;
+  const std::string partition_;
+  const list::PublicKey holder_;
+  std::string cursor_;
+};
 
 }  // namespace
 
@@ -313,11 +376,6 @@ Result<std::optional<engine::ForwardResponse>> RemotePartitions::wait(
   answer->bytes = Bytes(in.item());
   if (!in.ok() || !in.at_end()) return malformed_response();
   return std::optional(std::move(answer));
-}
-
-bool is_json_object(std::string_view text) {
-  return text.starts_with('{') && json::valid(text) &&
-         std::ranges::none_of(text, [](char c) { return static_cast<unsigned char>(c) < ' '; });
 }
 
 Error malformed_response() {

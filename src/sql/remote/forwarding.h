@@ -14,8 +14,6 @@
 
 namespace ptwop::sqldb {
 
-inline constexpr std::string_view kPageRequest = "page";
-
 class Forwarding {
  public:
   /// `run_locally` runs a task on this replica.
@@ -70,10 +68,6 @@ struct RemotePartitions {
   Result<std::optional<engine::ForwardResponse>> wait(
       const Forwarding::PendingResponse& waiting) const;
 };
-
-/// Whether `text` is one JSON object without control characters. A response is passed to the client
-/// unchanged, so a line break in it would break the framing.
-bool is_json_object(std::string_view text);
 
 /// The error for a response from another daemon that cannot be decoded.
 Error malformed_response();
