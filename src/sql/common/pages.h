@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -97,9 +98,8 @@ class PendingPages final : public sql::Pages {
       base_ = in_flight_.front().second;
     std::erase_if(pages_, [&](const auto& item) { return item.second.by <= applied; });
     const Bytes& there = stored_->head().id;
-    const bool ours = there == base_ || std::ranges::any_of(in_flight_, [&](const auto& item) {
-                        return item.second == there;
-                      });
+    const bool ours =
+        there == base_ || std::ranges::count(in_flight_ | std::views::values, there) > 0;
     if (ours) return Since::nothing;
     if (!in_flight_.empty()) return Since::ours_lost;
     base_ = there;

@@ -149,7 +149,6 @@ Result<bool> Partitions::add_table(sqlite3* connection, const std::string& name,
 
   const auto most = std::ranges::max_element(of_kind, {}, &std::vector<std::string>::size);
   const size_t usual = static_cast<size_t>(most - of_kind.begin());
-  aux->columns = aux->kinds[usual].columns;
   sqldb::TableKind whole = aux->kinds[usual];
   for (size_t i = 0; i < aux->kinds.size(); ++i) {
     if (i == usual) continue;

@@ -22,12 +22,12 @@ constexpr std::string_view kMissing = "no such table: ";
 
 class Query final : public OpenQuery {
  public:
-  Query(std::shared_ptr<const engine::StoreReader> store, const sqldb::Forwarding* forwarding,
-        bool stale, const Bounds& bounds, const Clock& clock)
-      : context_{.store = std::move(store),
+  Query(const Channels& channels, bool stale, const Bounds& bounds, const Clock& clock)
+      : context_{.store = channels.store,
                  .clock = clock,
                  .wall_ms = clock.wall_ms(),
-                 .forwarding = forwarding,
+                 .forwarding = channels.forwarding,
+                 .databases = channels.databases,
                  .stale = stale,
                  .until_ms = bounds.until_ms},
         bounds_(bounds) {
@@ -48,24 +48,22 @@ class Query final : public OpenQuery {
   Result<void> open();
   Result<void> add_channels(const Channels& channels, std::string_view sql);
   Result<void> list_channels(const std::map<std::string, engine::ChannelRef>& tables);
-  /// Adds a table that SQLite reported as missing. Returns false if there is no such table.
-  using Find = std::function<Result<bool>(const std::string& table)>;
   Result<bool> add_named(const std::string& table);
-  Result<sql::Statement> prepare_adding_tables(std::string_view sql, const Find& find);
-  Result<sql::Statement> prepare(std::string_view sql, const Find& find);
+  Result<sql::Statement> prepare_adding_tables(std::string_view sql);
+  Result<sql::Statement> prepare(std::string_view sql);
   bool allows(int action, const std::string& first, const std::string& second);
   bool allows_read(const std::string& table, const std::string& column);
-  Result<void> start(std::string_view sql, const json::Value* args, const Find& find);
+  Result<void> start(std::string_view sql, const json::Value* args);
   Error explain(Error error) const;
   Error interruption() const;
   std::string take_warning(bool is_complete);
 
   QueryContext context_;
-  Bounds bounds_;                 ///< The limits of the current call.
-  bool all_partitions_ = false;   ///< The query is a sql.query over all partitions.
-  bool reads_channels_ = false;   ///< The query reads a channel whose type is not `sql`.
-  std::optional<Error> refused_;  ///< Why the authorizer denied a read.
-  bool reads_key_hash_ = false;   ///< The query reads the rowid of a channel.
+  Bounds bounds_;                         ///< The limits of the current call.
+  Partitions* all_partitions_ = nullptr;  ///< Set for a sql.query over all partitions.
+  bool reads_channels_ = false;           ///< The query reads a channel whose type is not `sql`.
+  std::optional<Error> refused_;          ///< Why the authorizer denied a read.
+  bool reads_key_hash_ = false;           ///< The query reads the rowid of a channel.
   PathColumns paths_{context_};
   /// By lower-case name or address: all readable channels, and the `sql` channels among them.
   std::map<std::string, engine::ChannelRef> tables_, databases_;
@@ -96,7 +94,6 @@ Result<void> Query::open() {
 }
 
 Result<void> Query::add_channels(const Channels& channels, std::string_view sql) {
-  context_.databases = channels.databases;
   // A channel is available only by its address if SQLite reserves its name, or if the name differs
   // only in case from another channel's.
   std::set<std::string> taken{std::string(kOverview)};
@@ -170,7 +167,7 @@ Result<bool> Query::add_named(const std::string& table) {
 
 /// Prepares the query, adding each table when SQLite reports it as missing. Adding all tables first
 /// would open every partition, and SQLite would resolve shop.people to any table named "people".
-Result<sql::Statement> Query::prepare_adding_tables(std::string_view sql, const Find& find) {
+Result<sql::Statement> Query::prepare_adding_tables(std::string_view sql) {
   for (std::string added;;) {
     auto made = sql::prepare(connection_.get(), sql);
     const std::string_view message = sqlite3_errmsg(connection_.get());
@@ -181,14 +178,16 @@ Result<sql::Statement> Query::prepare_adding_tables(std::string_view sql, const 
       error.message += fmt::format(" Quote the whole table name: \"{}\".", table);
       return error;
     }
-    PTWOP_TRY(const bool found, find(table));
+    PTWOP_TRY(const bool found, all_partitions_
+                                    ? all_partitions_->add_table(connection_.get(), table, table)
+                                    : add_named(table));
     if (!found) return made;
     added = table;
   }
 }
 
-Result<sql::Statement> Query::prepare(std::string_view sql, const Find& find) {
-  auto statement = prepare_adding_tables(sql, find);
+Result<sql::Statement> Query::prepare(std::string_view sql) {
+  auto statement = prepare_adding_tables(sql);
   const auto failed_with = [this](std::string_view message) {
     return std::string_view(sqlite3_errmsg(connection_.get())).starts_with(message);
   };
@@ -246,7 +245,7 @@ bool Query::allows_read(const std::string& table, const std::string& column) {
   return true;
 }
 
-Result<void> Query::start(std::string_view sql, const json::Value* args, const Find& find) {
+Result<void> Query::start(std::string_view sql, const json::Value* args) {
   sqlite3_set_authorizer(
       connection_.get(),
       [](void* its, int action, const char* first, const char* second, const char*, const char*) {
@@ -262,11 +261,11 @@ Result<void> Query::start(std::string_view sql, const json::Value* args, const F
                 "A query may have at most 1,000,000 words, literals and symbols. Pass a long list "
                 "as one argument, and read it with json_each(?).");
   sql::Watch watch(connection_.get(), context_.late);
-  auto prepared = prepare(sql, find);
+  auto prepared = prepare(sql);
   if (!watch.finish()) return interruption();
   if (!prepared) return explain(prepared.error());
   statement_ = std::move(*prepared);
-  PTWOP_CHECK(sql::bind(statement_.get(), args, all_partitions_));
+  PTWOP_CHECK(sql::bind(statement_.get(), args, all_partitions_ != nullptr));
   // Tables of `sql` channels hold bytes as blobs; other channels show them as JSON. A missing named
   // argument, which this second pass reports last, stays NULL in query.run.
   if (!all_partitions_ && !reads_channels_ && !partitions_.empty())
@@ -328,20 +327,18 @@ Result<void> Query::open_on_channels(const Channels& channels, std::string_view 
                                      const json::Value* args) {
   PTWOP_CHECK(open());
   PTWOP_CHECK(add_channels(channels, sql));
-  return start(sql, args, [this](const std::string& table) { return add_named(table); });
+  return start(sql, args);
 }
 
 Result<bool> Query::run_on_partitions(const engine::ChannelRef& channel, std::string_view sql,
                                       const json::Value* args, std::string& out) {
   PTWOP_CHECK(open());
-  Partitions& all = partitions_.try_emplace("", channel, false, context_).first->second;
-  all_partitions_ = true;
-  PTWOP_CHECK(start(sql, args, [&](const std::string& table) {
-    return all.add_table(connection_.get(), table, table);
-  }));
+  all_partitions_ = &partitions_.try_emplace("", channel, false, context_).first->second;
+  PTWOP_CHECK(start(sql, args));
   out += '{';
   PTWOP_TRY(const bool more, append_page(bounds_, out));
-  if (!all.differences().empty()) out += fmt::format(R"(,"differs":[{}])", all.differences());
+  const std::string& differences = all_partitions_->differences();
+  if (!differences.empty()) out += fmt::format(R"(,"differs":[{}])", differences);
   out += '}';
   return more;
 }
@@ -351,7 +348,7 @@ Result<bool> Query::run_on_partitions(const engine::ChannelRef& channel, std::st
 Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::string_view sql,
                                               const json::Value* args, const Bounds& bounds,
                                               const Clock& clock) {
-  auto query = std::make_unique<Query>(channels.store, channels.forwarding, true, bounds, clock);
+  auto query = std::make_unique<Query>(channels, true, bounds, clock);
   PTWOP_CHECK(query->open_on_channels(channels, sql, args));
   return std::unique_ptr<OpenQuery>(std::move(query));
 }
@@ -360,7 +357,8 @@ Result<std::unique_ptr<OpenQuery>> query_partitions(
     std::shared_ptr<const engine::StoreReader> store, const sqldb::Forwarding* forwarding,
     bool stale, const engine::ChannelRef& channel, std::string_view sql, const json::Value* args,
     const Bounds& bounds, const Clock& clock, std::string& out) {
-  auto query = std::make_unique<Query>(std::move(store), forwarding, stale, bounds, clock);
+  auto query = std::make_unique<Query>(
+      Channels{.store = std::move(store), .forwarding = forwarding}, stale, bounds, clock);
   PTWOP_TRY(const bool more, query->run_on_partitions(channel, sql, args, out));
   return std::unique_ptr<OpenQuery>(more ? std::move(query) : nullptr);
 }

@@ -22,18 +22,19 @@ constexpr const char* kKeyColumns =
 
 }  // namespace
 
-ChangedRows::Recording::Recording(ChangedRows& rows, sqlite3* connection)
-    : connection_(connection) {
+bool ChangedRows::record(sqlite3* connection, const std::function<void()>& work) {
+  has_noted_ = false;
   sqlite3_preupdate_hook(
       connection,
       [](void* self, sqlite3* its, int action, const char*, const char* table, sqlite3_int64 before,
          sqlite3_int64 after) {
         static_cast<ChangedRows*>(self)->note(its, action, table, before, after);
       },
-      &rows);
+      this);
+  work();
+  sqlite3_preupdate_hook(connection, nullptr, nullptr);
+  return has_noted_;
 }
-
-ChangedRows::Recording::~Recording() { sqlite3_preupdate_hook(connection_, nullptr, nullptr); }
 
 void ChangedRows::load_keys(sqlite3* connection, const std::set<std::string>& tables) {
   for (const std::string& table : tables) {
@@ -49,7 +50,7 @@ void ChangedRows::load_keys(sqlite3* connection, const std::set<std::string>& ta
 
 void ChangedRows::note(sqlite3* connection, int action, const std::string& table, int64_t before,
                        int64_t after) {
-  ++seen_;
+  has_noted_ = true;
   if (known_.contains({table, {}})) return;
   const auto key = keys_.find(table);
   // No statement names this table, so it is a shadow table such as "notes_data". Record its virtual

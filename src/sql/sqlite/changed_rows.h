@@ -3,6 +3,7 @@
 // but those of a failed statement may remain listed.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -24,20 +25,9 @@ class ChangedRows {
   /// Looks up the primary keys of `tables`. Call before running a statement that may write them.
   void load_keys(sqlite3* connection, const std::set<std::string>& tables);
 
-  /// Records the connection's changes for the lifetime of this object. Do not prepare statements
-  /// meanwhile: the hook would disable SQLite's truncate optimization.
-  class Recording {
-   public:
-    Recording(ChangedRows& rows, sqlite3* connection);
-    ~Recording();
-    Recording(const Recording&) = delete;
-    Recording& operator=(const Recording&) = delete;
-
-   private:
-    sqlite3* const connection_;
-  };
-  /// Counts the row changes that the hook has reported, including repeated ones. Never decreases.
-  uint64_t seen() const { return seen_; }
+  /// Records the changes that `work` makes, and returns whether the hook has reported any. Do not
+  /// prepare statements meanwhile: the hook would disable SQLite's truncate optimization.
+  bool record(sqlite3* connection, const std::function<void()>& work);
   /// Records that any row of `table` may have changed.
   void add_table(const std::string& table) { add(table, {}); }
 
@@ -66,7 +56,7 @@ class ChangedRows {
   std::vector<Row> rows_;  ///< In the order in which they were first changed.
   std::set<Row> known_;
   size_t bytes_ = 0;
-  uint64_t seen_ = 0;
+  bool has_noted_ = false;
   Savepoints savepoints_;
 };
 

@@ -251,15 +251,11 @@ Result<void> Connection::step(sqlite3_stmt* statement, const Bounds& bounds, std
   rights_.trust();
   changed_.load_keys(made, written);
   rights_.distrust();
-  const uint64_t seen = changed_.seen();
   const int64_t before = sqlite3_total_changes64(made);
   Result<void> done;
-  {
-    const ChangedRows::Recording recording(changed_, made);
-    done = append_rows(out, statement, bounds);
-  }
+  const bool has_noted = changed_.record(made, [&] { done = append_rows(out, statement, bounds); });
   // SQLite's truncate optimization deleted rows without calling the hook.
-  if (changed_.seen() == seen && sqlite3_total_changes64(made) != before)
+  if (!has_noted && sqlite3_total_changes64(made) != before)
     for (const std::string& table : written) changed_.add_table(table);
   if (prepared_.defines || change == "ROLLBACK") changed_.forget_tables();
   if (done) changed_.on_savepoint(change, savepoint);
@@ -448,13 +444,11 @@ Result<Changes> Connection::commit(const Bounds& bounds) {
       return verified.error();
     }
   }
-  const auto end = [&] {
-    // Virtual tables flush buffered writes at commit.
-    std::optional<ChangedRows::Recording> recording;
-    if (!setup_) recording.emplace(changed_, made);
-    return run_script(made, "COMMIT");
-  };
-  if (const int code = end()) {
+  int code = SQLITE_OK;
+  const auto end = [&] { code = run_script(made, "COMMIT"); };
+  setup_ ? end()
+         : void(changed_.record(made, end));  // Virtual tables flush their writes at commit.
+  if (code != SQLITE_OK) {
     const Error error = step_error(code);
     rollback();
     return error;

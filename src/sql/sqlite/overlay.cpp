@@ -119,21 +119,15 @@ Result<Changes> Overlay::take_changes() {
 }
 
 void append_ranges(std::vector<Range>& out, uint32_t page, BytesView before, Bytes now) {
-  const size_t first = out.size();
   for (size_t at = 0; at < now.size();) {
-    const size_t from =
-        static_cast<size_t>(std::mismatch(now.begin() + static_cast<std::ptrdiff_t>(at), now.end(),
-                                          before.begin() + static_cast<std::ptrdiff_t>(at))
-                                .first -
-                            now.begin());
+    const char* const bytes = now.data();
+    const auto from = static_cast<size_t>(
+        std::mismatch(bytes + at, bytes + now.size(), before.data() + at).first - bytes);
     if (from == now.size()) break;
     size_t end = from + 1;
     for (size_t i = end; i < now.size() && i - end <= kGapMax; ++i)
       if (now[i] != before[i]) end = i + 1;
-    if (from == 0 && end == now.size() && out.size() == first) {
-      out.push_back({page, 0, std::move(now)});
-      return;
-    }
+    if (from == 0 && end == now.size()) return out.push_back({page, 0, std::move(now)});
     out.push_back({page, static_cast<uint32_t>(from), now.substr(from, end - from)});
     at = end;
   }
