@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "sql/sqlite/free_pages.h"
+#include "sql/sqlite/statement.h"
 #include "stored.h"
 #include "support/temp_folder.h"
 
@@ -298,4 +299,33 @@ TEST_CASE("a question is stepped through by who asked it") {
       "WITH RECURSIVE i(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM i) SELECT max(x) FROM i", soon);
   REQUIRE(endless.ok());
   CHECK(connection.step_error(sqlite3_step(endless->get())).code == Code::timed_out);
+}
+
+TEST_CASE("a value is read as it was bound, also in a UTF-16 database") {
+  using sql::Value;
+  sql::Handle handle;
+  REQUIRE(sql::open_database(handle, ":memory:", SQLITE_OPEN_READWRITE) == SQLITE_OK);
+  REQUIRE(sql::run_script(handle.get(), "PRAGMA encoding='UTF-16le'") == SQLITE_OK);
+  const auto select = sql::prepare(handle.get(), "SELECT ?");
+  REQUIRE(select.ok());
+  sqlite3_stmt* const row = select->get();
+  for (const Value& value :
+       {Value::of_integer(INT64_MIN), Value(), Value::of_real(0.5), Value::of_text("ü"),
+        Value::of_text({}), Value::of_blob("\xff"), Value::of_blob({})}) {
+    sqlite3_reset(row);
+    REQUIRE(value.bind(row, 1) == SQLITE_OK);
+    REQUIRE(sqlite3_step(row) == SQLITE_ROW);
+    CHECK((Value::at(row, 0) == value));
+  }
+}
+
+TEST_CASE("a null argument replaces the statement's previous one") {
+  sql::Handle handle;
+  REQUIRE(sql::open_database(handle, ":memory:", SQLITE_OPEN_READWRITE) == SQLITE_OK);
+  const auto select = sql::prepare(handle.get(), "SELECT ?");
+  const auto first = json::parse("[1]"), second = json::parse("[null]");
+  REQUIRE(sql::bind(select->get(), &*first, true).ok());
+  REQUIRE(sql::bind(select->get(), &*second, true).ok());
+  REQUIRE(sqlite3_step(select->get()) == SQLITE_ROW);
+  CHECK(sql::Value::at(select->get(), 0).is_null());
 }
