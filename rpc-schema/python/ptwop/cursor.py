@@ -2,23 +2,22 @@
 
 import contextlib
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from sqlite3 import (
     PARSE_DECLTYPES,
     NotSupportedError,
     OperationalError,
     ProgrammingError,
 )
-from typing import TYPE_CHECKING, Any, Self, cast
+from typing import TYPE_CHECKING, Any, Protocol, Self, cast
 
 from ptwop.conversions import Converter, column_name, converted, converter_of
+from ptwop.functions import Registry, Used
 from ptwop.methods import SqlExecStatements
 from ptwop.statements import Statement, parsed, split
 from ptwop.step import EMPTY_RESULT, Result, Step, last_id
 
 if TYPE_CHECKING:
-    from ptwop.dbapi import Connection
-
     BaseCursor = object
 else:
     BaseCursor = sqlite3.Cursor
@@ -26,13 +25,38 @@ else:
 BATCH_MAX, BATCH_CHARACTERS = 1000, 1 << 18  # Limits of one executemany() request.
 
 
-class Cursor(BaseCursor):
+class CursorConnection(Protocol):
+    """The part of `ptwop.dbapi.Connection` that a cursor uses."""
+
+    row_factory: Callable[[Any, Any], Any] | None
+    text_factory: Callable[[Any], Any]
+    _accepts_begin: bool
+    _closed: bool
+    _detect_types: int
+    _empty: sqlite3.Connection
+    _failure: str
+    _functions: Registry
+    _inserted: Step
+    _level: str | None
+    _trace: Callable[[str], object] | None
+    _tx: str
+
+    def commit(self) -> None: ...
+    def _begin_implicitly(self) -> None: ...
+    def _exec(self, statements: list[SqlExecStatements], functions: Used) -> list[Result]: ...
+    def _guard(self) -> contextlib.AbstractContextManager[None]: ...
+    def _report(self, sql: str) -> None: ...
+    def _run(self, statement: Statement, parameters: Any) -> Step: ...
+    def _run_in_transaction(self, statements: list[SqlExecStatements], functions: Used) -> Step: ...
+
+
+class CursorCore(BaseCursor):
     # These hide the read-only attributes of the base class.
-    connection: "Connection" = cast("Connection", None)
+    connection: CursorConnection = cast(CursorConnection, None)
     description: tuple[tuple[str, None, None, None, None, None, None], ...] | None = None
     rowcount = -1
 
-    def __init__(self, connection: "Connection") -> None:
+    def __init__(self, connection: CursorConnection) -> None:
         sqlite3.Cursor.__init__(cast(sqlite3.Cursor, self), connection._empty)
         self.connection = connection
         self.row_factory = connection.row_factory
@@ -114,7 +138,7 @@ class Cursor(BaseCursor):
         level, connection._level = connection._level, None
         try:
             for sql in split(script):
-                Cursor.execute(self, sql)
+                CursorCore.execute(self, sql)
         finally:
             connection._level = level
         self.description, self._rows = None, iter(())

@@ -48,7 +48,7 @@ from typing import TYPE_CHECKING, Any, Literal, NoReturn, Self, TypeVar, cast
 
 from ptwop import errors
 from ptwop.client import Client
-from ptwop.cursor import Cursor
+from ptwop.cursor import CursorCore
 from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.pragmas import Settings
@@ -127,6 +127,16 @@ if TYPE_CHECKING:
     BaseConnection = object
 else:
     BaseConnection = sqlite3.Connection
+
+
+class Cursor(CursorCore):
+    """A cursor whose `connection` is a whole `Connection`, not only the part that `CursorCore` uses."""
+
+    connection: "Connection"
+    description: tuple[tuple[str, None, None, None, None, None, None], ...] | None
+
+    def __init__(self, connection: "Connection") -> None:
+        super().__init__(connection)
 
 
 def __getattr__(name: str) -> int:
@@ -679,8 +689,9 @@ class Connection(BaseConnection):
 def rebased(factory: Any, base: type) -> Any:
     """Makes a subclass of sqlite3.Connection or sqlite3.Cursor inherit from `base`, its counterpart
     in this module. Returns any other factory unchanged."""
-    if isinstance(factory, type) and issubclass(factory, base.__bases__) and not issubclass(factory, base):
-        return base if factory in base.__bases__ else type(factory.__name__, (factory, base), {})
+    original = base.__mro__[-2]  # The class of sqlite3, whose own base is `object`.
+    if isinstance(factory, type) and issubclass(factory, original) and not issubclass(factory, base):
+        return base if factory is original else type(factory.__name__, (factory, base), {})
     return factory
 
 

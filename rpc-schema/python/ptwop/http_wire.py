@@ -11,9 +11,9 @@ import urllib.parse
 from typing import Any
 
 from ptwop import errors
+from ptwop.exchange import Disconnected, parse_json, send_request
 from ptwop.runtime import Runtime
 from ptwop.stream import Broken, Stream, TlsStream
-from ptwop.wire import Disconnected, parse_json, send_request
 
 HEADERS_MAX = 200
 # Maps a proxy's HTTP status to the closest daemon error. Any other status becomes InvalidRequest.

@@ -1,41 +1,16 @@
 """How a request reaches the daemon: the interface, and the unix socket."""
 
-import json
 import os
 import pathlib
 import socket
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
+from ptwop.exchange import Disconnected as Disconnected
+from ptwop.exchange import parse_json as parse_json
+from ptwop.exchange import send_request as send_request
+from ptwop.http_wire import Http as Http  # For released programs.
 from ptwop.runtime import Runtime
 from ptwop.stream import Broken, Stream
-
-if TYPE_CHECKING:
-    from ptwop.http_wire import Http as Http
-else:
-
-    def __getattr__(name: str) -> type:
-        """Re-exports `Http` for released programs. The import is deferred, because its module imports this one."""
-        if name != "Http":
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        from ptwop.http_wire import Http
-
-        return Http
-
-
-class Disconnected(ConnectionError):
-    """The daemon did not answer. If `sent` is true, the call may have taken effect.
-
-    `request` is the idempotency key of a write: a call that passes it again is applied only once.
-    """
-
-    def __init__(self, message: str, sent: bool) -> None:
-        super().__init__(message + (": whether it took effect is not known" if sent else ": nothing was sent"))
-        self.reason = message
-        self.sent = sent
-        self.request: str | None = None
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), (self.reason, self.sent), self.__dict__
 
 
 class Wire(Protocol):
@@ -54,25 +29,6 @@ def socket_paths() -> list[str]:
     run = os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{os.getuid()}"
     state = os.environ.get("XDG_STATE_HOME") or str(pathlib.Path.home() / ".local/state")
     return [f"{run}/ptwop/rpc.sock", "/run/ptwop/rpc.sock", f"{state}/ptwop/rpc.sock", "/var/lib/ptwop/rpc.sock"]
-
-
-async def send_request(stream: Stream, data: bytes) -> None:
-    """Sends `data`, ignoring a connection error. A peer that rejects a request may close before it
-    has read all of it, and its response gives the reason. If there is no response, the caller's
-    next read fails."""
-    try:
-        await stream.send(data)
-    except Broken as error:
-        if not isinstance(error.__cause__, ConnectionError):
-            raise
-
-
-def parse_json(data: bytes) -> Any:
-    """Returns the parsed value, or None if `data` is not valid JSON."""
-    try:
-        return json.loads(data.decode())
-    except (ValueError, RecursionError):
-        return None
 
 
 class Socket:

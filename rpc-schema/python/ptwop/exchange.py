@@ -1,0 +1,43 @@
+"""What the unix socket and HTTP share in exchanging a request for a response."""
+
+import json
+from typing import Any
+
+from ptwop.stream import Broken, Stream
+
+
+class Disconnected(ConnectionError):
+    """The daemon did not answer. If `sent` is true, the call may have taken effect.
+
+    `request` is the idempotency key of a write: a call that passes it again is applied only once.
+    """
+
+    __module__ = "ptwop.wire"  # The name in tracebacks and pickles, which released clients can load.
+
+    def __init__(self, message: str, sent: bool) -> None:
+        super().__init__(message + (": whether it took effect is not known" if sent else ": nothing was sent"))
+        self.reason = message
+        self.sent = sent
+        self.request: str | None = None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.reason, self.sent), self.__dict__
+
+
+async def send_request(stream: Stream, data: bytes) -> None:
+    """Sends `data`, ignoring a connection error. A peer that rejects a request may close before it
+    has read all of it, and its response gives the reason. If there is no response, the caller's
+    next read fails."""
+    try:
+        await stream.send(data)
+    except Broken as error:
+        if not isinstance(error.__cause__, ConnectionError):
+            raise
+
+
+def parse_json(data: bytes) -> Any:
+    """Returns the parsed value, or None if `data` is not valid JSON."""
+    try:
+        return json.loads(data.decode())
+    except (ValueError, RecursionError):
+        return None
