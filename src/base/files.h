@@ -24,6 +24,7 @@ class Fd {
   ~Fd() { close(); }
   void close();
   int get() const { return number_; }
+  int release() { return std::exchange(number_, -1); }
   explicit operator bool() const { return number_ >= 0; }
 
  private:

@@ -76,10 +76,7 @@ NumberForm number_form(std::string_view text) {
 
 /// The token without the white space that simdjson leaves behind it.
 std::string_view trimmed(std::string_view token) {
-  while (!token.empty() && (token.back() == ' ' || token.back() == '\t' || token.back() == '\n' ||
-                            token.back() == '\r'))
-    token.remove_suffix(1);
-  return token;
+  return token.substr(0, token.find_last_not_of(" \t\n\r") + 1);
 }
 
 /// The index of the first name that an earlier member has too, or `names.size()`.
@@ -353,7 +350,7 @@ bool plain_8(const char* bytes) {
 }
 
 void append_escaped(std::string& out, std::string_view text) {
-  constexpr char kDigits[] = "0123456789abcdef";
+  constexpr std::string_view kSpecial = "\"\\\b\f\n\r\t", kEscapes = "\"\\bfnrt";
   size_t copied = 0;
   for (size_t i = 0; i < text.size(); ++i) {
     while (i + 8 <= text.size() && plain_8(text.data() + i)) i += 8;
@@ -363,31 +360,10 @@ void append_escaped(std::string& out, std::string_view text) {
     out.append(text, copied, i - copied);
     copied = i + 1;
     out += '\\';
-    switch (byte) {
-      case '"':
-      case '\\':
-        out += text[i];
-        break;
-      case '\b':
-        out += 'b';
-        break;
-      case '\f':
-        out += 'f';
-        break;
-      case '\n':
-        out += 'n';
-        break;
-      case '\r':
-        out += 'r';
-        break;
-      case '\t':
-        out += 't';
-        break;
-      default:
-        out += "u00";
-        out += kDigits[byte >> 4];
-        out += kDigits[byte & 15];
-    }
+    if (const size_t at = kSpecial.find(text[i]); at != kSpecial.npos)
+      out += kEscapes[at];
+    else
+      fmt::format_to(std::back_inserter(out), "u{:04x}", byte);
   }
   out.append(text, copied);
 }

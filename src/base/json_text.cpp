@@ -8,10 +8,7 @@ std::vector<std::string_view> element_texts(std::string_view array) {
   std::vector<std::string_view> out;
   Scanner walk(array);
   walk.take('[');
-  while (walk.peek() != ']' && walk.peek() != '\0') {
-    out.push_back(walk.value());
-    walk.take(',');
-  }
+  while (walk.more()) out.push_back(walk.value());
   return out;
 }
 

@@ -27,30 +27,22 @@ int connected(const std::string& path) {
   address.sun_family = AF_UNIX;
   if (path.size() >= sizeof address.sun_path) return -ENAMETOOLONG;
   path.copy(address.sun_path, path.size());
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return -errno;
+  files::Fd fd(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (!fd) return -errno;
   // Bounds connecting to a daemon that takes no connections; what follows does not block.
   const timeval limit{5, 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-  int failed = 0;
+  ::setsockopt(fd.get(), SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
   // A full backlog blocks here, and a signal interrupts that.
-  while (::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
-    failed = errno;
-    if (failed != EINTR) break;
-    failed = 0;
-  }
-  if (failed == 0 && ::fcntl(fd, F_SETFL, O_NONBLOCK) != 0) failed = errno;
-  if (failed == 0) return fd;
-  ::close(fd);
-  return -failed;
+  while (::connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+    if (errno != EINTR) return -errno;
+  return ::fcntl(fd.get(), F_SETFL, O_NONBLOCK) == 0 ? fd.release() : -errno;
 }
 
 }  // namespace
 
 Result<Answer> read_answer(std::string_view line) {
   auto parsed = json::parse(line, kDepthMax);
-  if (!parsed)
-    return broken("The server on this socket does not speak JSON-RPC. Check that it is ptwopd.");
+  if (!parsed) parsed = json::Value();
   const json::Value* result = parsed->find("result");
   const json::Value* error = parsed->find("error");
   const json::Value* id = parsed->find("id");
@@ -86,25 +78,6 @@ std::optional<Client> Client::connect(const std::vector<std::string>& paths,
   return std::nullopt;
 }
 
-Client::Client(Client&& other) noexcept { *this = std::move(other); }
-
-Client& Client::operator=(Client&& other) noexcept {
-  std::swap(fd_, other.fd_);
-  stop_ = other.stop_;
-  path_.swap(other.path_);
-  next_id_ = other.next_id_;
-  outgoing_.swap(other.outgoing_);
-  std::swap(sent_, other.sent_);
-  incoming_.swap(other.incoming_);
-  std::swap(taken_, other.taken_);
-  std::swap(searched_, other.searched_);
-  return *this;
-}
-
-Client::~Client() {
-  if (fd_ >= 0) ::close(fd_);
-}
-
 void Client::queue(std::string_view line) {
   outgoing_.erase(0, sent_);
   sent_ = 0;
@@ -114,7 +87,7 @@ void Client::queue(std::string_view line) {
 
 Result<void> Client::send_some() {
   while (has_unsent()) {
-    const ssize_t count = ::send(fd_, outgoing_.data() + sent_, unsent_bytes(), MSG_NOSIGNAL);
+    const ssize_t count = ::send(fd(), outgoing_.data() + sent_, unsent_bytes(), MSG_NOSIGNAL);
     if (count < 0 && errno == EINTR) continue;
     if (count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return {};
     // A daemon that refuses and closes has said why: that is still there to read.
@@ -137,7 +110,7 @@ Result<void> Client::read_some() {
   const size_t before = incoming_.size();
   incoming_.resize(before + kChunkBytes);
   ssize_t count;
-  do count = ::recv(fd_, incoming_.data() + before, kChunkBytes, 0);
+  do count = ::recv(fd(), incoming_.data() + before, kChunkBytes, 0);
   while (count < 0 && errno == EINTR);
   const int error = errno;
   incoming_.resize(before + static_cast<size_t>(std::max<ssize_t>(count, 0)));
@@ -192,7 +165,7 @@ Result<void> Client::transfer(Time deadline) {
           .count();
   if (left <= 0) return fail(Code::timed_out, "Timed out waiting for a response.");
   if (stop_ && *stop_) return fail(Code::shutting_down, "Interrupted.");
-  pollfd ready{fd_, static_cast<short>(POLLIN | (has_unsent() ? POLLOUT : 0)), 0};
+  pollfd ready{fd(), static_cast<short>(POLLIN | (has_unsent() ? POLLOUT : 0)), 0};
   const int count =
       ::poll(&ready, 1, static_cast<int>(std::min<int64_t>(left, stop_ ? 200 : 60'000)));
   if (count < 0 && errno != EINTR)

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/files.h"
 #include "base/json.h"
 #include "base/result.h"
 
@@ -44,9 +45,6 @@ class Client {
   /// The first of the paths that takes the connection; else nothing, and each one's failure.
   static std::optional<Client> connect(const std::vector<std::string>& paths,
                                        std::vector<Tried>& tried);
-  Client(Client&& other) noexcept;
-  Client& operator=(Client&& other) noexcept;
-  ~Client();
 
   /// Sends one request and waits for its answer.
   Result<Answer> call(std::string_view method, std::string_view params, Time deadline);
@@ -60,7 +58,7 @@ class Client {
   void stop_when(const volatile std::sig_atomic_t* flag) { stop_ = flag; }
 
   // For pipelining: the caller polls.
-  int fd() const { return fd_; }
+  int fd() const { return fd_.get(); }
   void queue(std::string_view line);
   bool has_unsent() const { return sent_ < outgoing_.size(); }
   size_t unsent_bytes() const { return outgoing_.size() - sent_; }
@@ -76,7 +74,7 @@ class Client {
   /// Waits until something can be sent or read, and does that.
   Result<void> transfer(Time deadline);
 
-  int fd_ = -1;
+  files::Fd fd_;
   const volatile std::sig_atomic_t* stop_ = nullptr;
   std::string path_;
   int64_t next_id_ = 1;

@@ -7,6 +7,7 @@
 #include <array>
 #include <vector>
 
+#include "base/parsing.h"
 #include "ctl/arguments.h"
 #include "ctl/schemas.h"
 #include "ctl/text.h"
@@ -177,9 +178,7 @@ std::string wrapped(std::string_view text, size_t columns, size_t indent) {
   std::string out;
   size_t used = indent;
   while (!text.empty()) {
-    const size_t end = std::min(text.find(' '), text.size());
-    const std::string_view word = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
+    const std::string_view word = take_until(text, ' ');
     const size_t size = width(word);
     if (used > indent && used + 1 + size > columns) {
       out += '\n' + std::string(indent, ' ');

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/files.h"
 #include "base/limits.h"
 #include "ctl/decode.h"
 #include "ctl/values.h"
@@ -20,15 +21,13 @@ Result<std::string> read_all(int fd, std::string_view name) {
   for (;;) {
     const ssize_t got = ::read(fd, chunk, sizeof chunk);
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0)
-      return fail(Code::invalid_params,
-                  fmt::format("{} cannot be read: {}.", name, std::strerror(errno)));
+    if (got < 0) return wrong(fmt::format("{} cannot be read: {}.", name, std::strerror(errno)));
     if (got == 0) return out;
     out.append(chunk, static_cast<size_t>(got));
     if (out.size() > limits::kRequestBytesMax)
-      return fail(Code::invalid_params,
-                  fmt::format("{} exceeds the request limit of {} MiB: nothing was sent. Split it.",
-                              name, limits::kRequestBytesMax >> 20));
+      return wrong(
+          fmt::format("{} exceeds the request limit of {} MiB: nothing was sent. Split it.", name,
+                      limits::kRequestBytesMax >> 20));
   }
 }
 
@@ -57,25 +56,21 @@ Result<std::string> read_text(Input& input, std::string_view word) {
 }
 
 Result<std::string> SystemInput::file(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0)
-    return fail(Code::invalid_params,
-                fmt::format("{} cannot be opened: {}. (Text that starts with @ goes after --.)",
-                            path, std::strerror(errno)));
-  auto content = read_all(fd, path);
-  ::close(fd);
-  return content;
+  const files::Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!fd)
+    return wrong(fmt::format("{} cannot be opened: {}. (Text that starts with @ goes after --.)",
+                             path, std::strerror(errno)));
+  return read_all(fd.get(), path);
 }
 
 Result<std::string> SystemInput::standard_input() {
-  if (used_) return fail(Code::invalid_params, "Standard input (-) can be read only once.");
+  if (used_) return wrong("Standard input (-) can be read only once.");
   used_ = true;
   return read_all(STDIN_FILENO, "standard input");
 }
 
 Result<std::string> BatchInput::standard_input() {
-  return fail(Code::invalid_params,
-              "In a batch, - is not available: standard input holds the lines. Use @file.");
+  return wrong("In a batch, - is not available: standard input holds the lines. Use @file.");
 }
 
 }  // namespace ptwop::ctl

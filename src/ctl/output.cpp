@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/files.h"
 #include "ctl/options.h"
 #include "ctl/text.h"
 
@@ -14,17 +15,6 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr size_t kFlushBytes = 64 << 10;
-
-/// 0, or errno.
-int write_all(int fd, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t count = ::write(fd, text.data(), text.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return errno;
-    text.remove_prefix(static_cast<size_t>(count));
-  }
-  return 0;
-}
 
 }  // namespace
 
@@ -36,7 +26,7 @@ void Output::write(std::string_view text) {
 }
 
 bool Output::flush() {
-  if (error_ == 0) error_ = write_all(STDOUT_FILENO, buffer_);
+  if (error_ == 0 && !files::write_all(STDOUT_FILENO, buffer_)) error_ = errno;
   buffer_.clear();
   return error_ == 0;
 }
@@ -61,7 +51,9 @@ void complain(std::string_view message) { note("ptwopctl: " + std::string(messag
 
 void warn(std::string_view message) { complain("warning: " + std::string(message)); }
 
-void note(std::string_view message) { write_all(STDERR_FILENO, clean_lines(message) + "\n"); }
+void note(std::string_view message) {
+  files::write_all(STDERR_FILENO, clean_lines(message) + "\n");
+}
 
 std::string_view next_step(Code code) {
   switch (code) {

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/files.h"
 #include "ctl/client.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -20,13 +21,7 @@ constexpr size_t kBarMax = 40;
 constexpr size_t kTextColumns = 60;
 constexpr size_t kPathColumns = 16;
 
-void write_all(std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t written = ::write(STDERR_FILENO, text.data(), text.size());
-    if (written <= 0) return;
-    text.remove_prefix(static_cast<size_t>(written));
-  }
-}
+void write_all(std::string_view text) { files::write_all(STDERR_FILENO, text); }
 
 uint64_t count(const json::Value& info, std::string_view member) {
   return static_cast<uint64_t>(std::max<int64_t>(0, member_integer(info, member)));
@@ -53,10 +48,10 @@ std::string nodes_line(const json::Value& info, size_t columns) {
 }
 
 std::string work_line(const json::Value& info, size_t columns) {
-  const json::Value* work = info.find("work");
-  if (!work || !work->is(json::Kind::object)) return "";
-  const uint64_t done = count(*work, "done_bytes"), all = count(*work, "bytes");
-  const std::string method = clean(member_text(*work, "method"));
+  const json::Value& work = member(info, "work");
+  if (!work.is(json::Kind::object)) return "";
+  const uint64_t done = count(work, "done_bytes"), all = count(work, "bytes");
+  const std::string method = clean(member_text(work, "method"));
   if (all == 0) return fmt::format("{}: {} MiB", method, done >> 20);
   return fmt::format("{}: {}, {} of {} MiB", method, bar(done, all, columns), done >> 20,
                      all >> 20);

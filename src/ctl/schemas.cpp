@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 
+#include "base/parsing.h"
 #include "ctl/values.h"
 #include "rpc/schema.h"
 
@@ -39,11 +40,8 @@ const json::Value& Schemas::resolved(const json::Value& schema) const {
     const json::Value& all = member(*at, "allOf");
     if (ref.starts_with("#/")) {
       const json::Value* target = &document_;
-      for (std::string_view rest = ref.substr(2); !rest.empty();) {
-        const size_t slash = std::min(rest.find('/'), rest.size());
-        target = &member(*target, rest.substr(0, slash));
-        rest.remove_prefix(std::min(slash + 1, rest.size()));
-      }
+      for (std::string_view rest = ref.substr(2); !rest.empty();)
+        target = &member(*target, take_until(rest, '/'));
       at = target;
     } else if (all.items.size() == 1) {
       at = &all.items.front();

@@ -2,12 +2,12 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <ctime>
 #include <optional>
 #include <string>
 
 #include "base/duration.h"
+#include "base/parsing.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -15,14 +15,6 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr uint64_t kAgoDaysMax = 20'000, kSpanDaysMax = 1'000'000;
-
-/// Returns nothing unless all of `text` is an integer.
-std::optional<int64_t> integer_from(std::string_view text) {
-  int64_t out = 0;
-  const char* const end = text.data() + text.size();
-  const auto [rest, error] = std::from_chars(text.data(), end, out);
-  return error == std::errc() && rest == end ? std::optional(out) : std::nullopt;
-}
 
 /// Parses a local date or time into Unix milliseconds. Returns nothing for an unknown format or a
 /// date that does not exist.
@@ -50,7 +42,7 @@ Result<uint64_t> time_span(std::string_view name, std::string_view text, uint64_
 }
 
 Result<int64_t> span_from(std::string_view name, std::string_view text) {
-  if (const auto ms = integer_from(text)) return *ms;
+  if (const auto ms = parse_integer<int64_t>(text)) return *ms;
   // As for other integers, white space around the number is allowed.
   if (const auto ms = json::parse(text); ms && ms->is(json::Kind::integer)) return ms->integer;
   if (const auto ms = time_span(name, text, kSpanDaysMax)) return static_cast<int64_t>(*ms);
@@ -61,7 +53,7 @@ Result<int64_t> span_from(std::string_view name, std::string_view text) {
 }
 
 Result<int64_t> moment_from(std::string_view name, std::string_view text, int64_t now_ms) {
-  if (const auto ms = integer_from(text)) return *ms;
+  if (const auto ms = parse_integer<int64_t>(text)) return *ms;
   if (const auto ago = time_span(name, text, kAgoDaysMax))
     return now_ms - static_cast<int64_t>(*ago);
   if (const auto then = parse_local_time(std::string(text))) return *then;

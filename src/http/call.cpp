@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/json_text.h"
+#include "base/parsing.h"
 #include "http/caller.h"
 #include "http/conditions.h"
 #include "http/fields.h"
@@ -60,18 +61,12 @@ class Call final : public Caller {
 
   /// Builds the Link header for the next page: the same request with a new `after` parameter.
   std::string next_link(std::string_view next) const {
-    std::string target(peer_.message().target());
-    const size_t mark = target.find('?');
+    std::string_view rest = peer_.message().target();
+    const std::string_view target = take_until(rest, '?');
     std::string query;
-    if (mark != target.npos) {
-      std::string_view all = std::string_view(target).substr(mark + 1);
-      while (!all.empty()) {
-        const std::string_view pair = all.substr(0, all.find('&'));
-        if (!pair.starts_with("after=")) query.append(pair).append("&");
-        all.remove_prefix(std::min(pair.size() + 1, all.size()));
-      }
-      target.resize(mark);
-    }
+    while (!rest.empty())
+      if (const std::string_view pair = take_until(rest, '&'); !pair.starts_with("after="))
+        query.append(pair).append("&");
     return fmt::format("Link: <{}?{}after={}>; rel=\"next\"\r\n", target, query, next);
   }
 

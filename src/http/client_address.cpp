@@ -6,8 +6,9 @@
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
+
+#include "base/parsing.h"
 
 namespace ptwop::http {
 namespace {
@@ -66,19 +67,14 @@ Result<TrustedProxies> TrustedProxies::parse(const std::vector<std::string>& ent
     const size_t slash = entry.find('/');
     const size_t implied = entry.find(':') == entry.npos ? kMappedBits : 0;
     const auto ip = ip_from(entry.substr(0, slash));
-    size_t bits = kIpBits - implied;
-    bool valid = ip.has_value();
-    if (slash != entry.npos) {
-      const char* const end = entry.data() + entry.size();
-      const auto read = std::from_chars(entry.data() + slash + 1, end, bits);
-      valid = valid && read.ec == std::errc() && read.ptr == end && bits <= kIpBits - implied;
-    }
-    if (!valid)
+    const auto bits =
+        slash == entry.npos ? kIpBits - implied : parse_integer<size_t>(entry.substr(slash + 1));
+    if (!ip || !bits || *bits > kIpBits - implied)
       return fail(Code::invalid_params,
                   fmt::format("--http-trusted-proxy: {} is not an address. Use the form 127.0.0.1, "
                               "10.0.0.0/8, ::1 or unix",
                               entry));
-    out.networks_.push_back({*ip, implied + bits});
+    out.networks_.push_back({*ip, implied + *bits});
   }
   return out;
 }

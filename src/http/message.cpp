@@ -9,6 +9,7 @@
 #include <ctime>
 
 #include "base/json_value.h"
+#include "base/parsing.h"
 #include "http/fields.h"
 
 namespace ptwop::http {
@@ -110,19 +111,12 @@ const std::string* Target::find(std::string_view name) const {
 
 std::optional<Target> read_target(std::string_view text) {
   if (!text.starts_with('/')) return std::nullopt;
-  const size_t mark = std::min(text.find('?'), text.size());
-  std::string_view path = text.substr(1, mark - 1),
-                   query = text.substr(std::min(mark + 1, text.size()));
+  std::string_view query = text.substr(1), path = take_until(query, '?');
   Target target;
-  const auto next = [](std::string_view& rest, char end) {
-    const std::string_view part = rest.substr(0, rest.find(end));
-    rest.remove_prefix(std::min(part.size() + 1, rest.size()));
-    return part;
-  };
   const size_t segments = static_cast<size_t>(std::ranges::count(path, '/'));
-  target.noun = next(path, '/');
+  target.noun = take_until(path, '/');
   if (segments > 0) {
-    target.channel = decoded(next(path, '/'), false);
+    target.channel = decoded(take_until(path, '/'), false);
     if (!target.channel) return std::nullopt;
   }
   if (segments > 1) {
@@ -130,8 +124,8 @@ std::optional<Target> read_target(std::string_view text) {
     if (!target.key) return std::nullopt;
   }
   while (!query.empty()) {
-    std::string_view pair = next(query, '&');
-    const auto name = decoded(next(pair, '='), true), value = decoded(pair, true);
+    std::string_view pair = take_until(query, '&');
+    const auto name = decoded(take_until(pair, '='), true), value = decoded(pair, true);
     if (!name || !value) return std::nullopt;
     if (!name->empty() || !value->empty()) target.query.emplace_back(*name, *value);
   }

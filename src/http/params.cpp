@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/bytes.h"
 #include "base/json_lazy.h"
 #include "base/json_value.h"
+#include "base/parsing.h"
 #include "http/fields.h"
 #include "http/unsupported.h"
 #include "rpc/reply.h"
@@ -41,11 +41,7 @@ json::Value tokens_from(std::string_view text) {
 Result<json::Value> param_from(const rpc::Param& param, const std::string& text) {
   if (param.type == ParamType::integer || param.type == ParamType::moment ||
       param.type == ParamType::span) {
-    int64_t number = 0;
-    const char* const end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, number);
-    if (read.ptr == end && read.ec == std::errc() && !text.empty())
-      return json::integer_value(number);
+    if (const auto number = parse_integer<int64_t>(text)) return json::integer_value(*number);
     return bad(fmt::format("\"{}\" must be an integer.", param.name));
   }
   if (param.type == ParamType::boolean) {

@@ -6,11 +6,11 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <charconv>
 #include <unordered_set>
 
 #include "base/limits.h"
 #include "base/log.h"
+#include "base/parsing.h"
 #include "http/connection.h"
 #include "net/tcp.h"
 #include "net/unix_server.h"
@@ -37,12 +37,11 @@ Result<Address> address_from(const std::string& text) {
     out.ip = out.ip.substr(1, out.ip.size() - 2);
   boost::system::error_code error;
   boost::asio::ip::make_address(out.ip, error);
-  const char* const end = text.data() + text.size();
-  const auto port = colon == text.npos ? std::from_chars_result{end, std::errc::invalid_argument}
-                                       : std::from_chars(text.data() + colon + 1, end, out.port);
-  if (error || port.ec != std::errc() || port.ptr != end)
+  const auto port = parse_integer<uint16_t>(text.substr(colon + 1));
+  if (error || colon == text.npos || !port)
     return fail(Code::invalid_params,
                 "--http: the address must be 127.0.0.1:PORT, [::1]:PORT or unix:/path/to/socket");
+  out.port = *port;
   return out;
 }
 

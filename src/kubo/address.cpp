@@ -4,12 +4,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <cstdlib>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/files.h"
+#include "base/parsing.h"
 
 namespace ptwop::kubo {
 namespace {
@@ -22,11 +22,7 @@ Error unreadable_address(std::string_view text) {
                   "\" (use http://127.0.0.1:5001, /ip4/127.0.0.1/tcp/5001 or /unix/<path>)");
 }
 
-bool valid_port(std::string_view text) {
-  unsigned port = 0;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  return error == std::errc() && end == text.data() + text.size() && port > 0 && port < 65536;
-}
+bool valid_port(std::string_view text) { return parse_integer<uint16_t>(text).value_or(0) > 0; }
 
 // Letters, digits, dots, dashes (and colons inside brackets): nothing that could end the host part
 // of a URL.
@@ -59,9 +55,7 @@ Result<ApiAddress> parse_url(std::string_view text) {
       rest.substr(ip6 ? 1 : 0, host_end == std::string_view::npos ? host_end : host_end - ip6);
   std::string_view port = host_end == std::string_view::npos ? "" : rest.substr(host_end + ip6);
   if (ip6 && host_end == std::string_view::npos) return unreadable_address(text);
-  if (port.empty()) {
-    port = ":80";
-  }
+  if (port.empty()) port = ":80";
   if (port.front() != ':' || !valid_port(port.substr(1)) || !valid_host(host, ip6))
     return unreadable_address(text);
   const std::string name = ip6 ? "[" + std::string(host) + "]" : std::string(host);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/json.h"
+#include "base/json_value.h"
 
 namespace ptwop::kubo {
 namespace {
@@ -32,8 +33,7 @@ std::string as_file(const ipld::Cid& cid) {
 
 std::string text_in(std::string_view body, std::string_view name) {
   const auto parsed = json::parse(body, kJsonDepthMax);
-  const json::Value* found = parsed ? parsed->find(name) : nullptr;
-  return found && found->is(json::Kind::string) ? found->text : "";
+  return parsed ? std::string(json::member_text(*parsed, name)) : "";
 }
 
 }  // namespace

@@ -3,7 +3,9 @@
 #include <charconv>
 
 #include "base/json.h"
+#include "base/json_value.h"
 #include "base/limits.h"
+#include "base/parsing.h"
 
 namespace ptwop::kubo {
 namespace {
@@ -101,21 +103,14 @@ Result<PubsubMessage> parse_message(std::string_view line) {
 
 namespace {
 
-const json::Value* array_of(const json::Value& value, std::string_view name) {
-  const json::Value* found = value.find(name);
-  return found && found->is(json::Kind::array) ? found : nullptr;
-}
-
 std::string text_of(const json::Value& value, std::string_view name) {
-  const json::Value* found = value.find(name);
-  return found && found->is(json::Kind::string) ? found->text : "";
+  return std::string(json::member_text(value, name));
 }
 
 std::vector<std::string> texts_of(const json::Value& value, std::string_view name) {
   std::vector<std::string> out;
-  if (const json::Value* array = array_of(value, name))
-    for (const json::Value& item : array->items)
-      if (item.is(json::Kind::string)) out.push_back(item.text);
+  for (const json::Value& item : json::member(value, name).items)
+    if (item.is(json::Kind::string)) out.push_back(item.text);
   return out;
 }
 
@@ -140,10 +135,9 @@ Result<std::vector<Peering>> parse_peerings(std::string_view body) {
   const auto parsed = json::parse(body, kDepthMax);
   if (!parsed || !parsed->find("Peers")) return odd("swarm/peering/ls");
   std::vector<Peering> out;
-  if (const json::Value* peers = array_of(*parsed, "Peers"))
-    for (const json::Value& one : peers->items)
-      if (std::string id = text_of(one, "ID"); is_peer_id(id))
-        out.push_back({std::move(id), texts_of(one, "Addrs")});
+  for (const json::Value& one : json::member(*parsed, "Peers").items)
+    if (std::string id = text_of(one, "ID"); is_peer_id(id))
+      out.push_back({std::move(id), texts_of(one, "Addrs")});
   return out;
 }
 
@@ -184,16 +178,12 @@ Result<std::vector<SwarmPeer>> parse_swarm_peers(std::string_view body) {
     if (!is_peer_id(peer.peer)) continue;
     peer.is_relayed = scope_of(peer.address) == AddressScope::relayed;
     if (!is_address_of(peer.address, peer.peer)) peer.address.clear();
-    const json::Value* direction = one.find("Direction");
-    peer.is_outbound = direction && direction->is(json::Kind::integer) && direction->integer == 2;
-    const json::Value* identify = one.find("Identify");
-    const json::Value* protocols = identify ? array_of(*identify, "Protocols") : nullptr;
-    if (protocols)
-      for (const json::Value& protocol : protocols->items)
-        peer.streams |= protocol.is(json::Kind::string) && protocol.text == "/x/";
+    peer.is_outbound = json::member_integer(one, "Direction") == 2;
+    const json::Value& identify = json::member(one, "Identify");
+    for (const json::Value& protocol : json::member(identify, "Protocols").items)
+      peer.streams |= protocol.is(json::Kind::string) && protocol.text == "/x/";
     // Where it listens rather than where it called from, which nobody can call.
-    const json::Value* addresses = identify ? array_of(*identify, "Addresses") : nullptr;
-    if (addresses) peer.address = best_address(peer, *addresses);
+    peer.address = best_address(peer, json::member(identify, "Addresses"));
     out.push_back(std::move(peer));
   }
   return out;
@@ -215,9 +205,7 @@ void each_event(std::string_view body, QueryEvent wanted,
   LineSplitter lines(kLineBytesMax);
   const auto take = [&](std::string_view line) {
     const auto event = json::parse(line, kDepthMax);
-    const json::Value* type = event ? event->find("Type") : nullptr;
-    if (type && type->is(json::Kind::integer) && type->integer == static_cast<int64_t>(wanted))
-      use(*event);
+    if (event && json::member_integer(*event, "Type") == static_cast<int64_t>(wanted)) use(*event);
     return true;
   };
   (void)lines.feed(body, take);
@@ -229,9 +217,8 @@ void each_event(std::string_view body, QueryEvent wanted,
 std::vector<std::string> parse_providers(std::string_view body) {
   std::vector<std::string> out;
   each_event(body, QueryEvent::provider, [&](const json::Value& event) {
-    if (const json::Value* responses = array_of(event, "Responses"))
-      for (const json::Value& one : responses->items)
-        if (std::string id = text_of(one, "ID"); is_peer_id(id)) out.push_back(std::move(id));
+    for (const json::Value& one : json::member(event, "Responses").items)
+      if (std::string id = text_of(one, "ID"); is_peer_id(id)) out.push_back(std::move(id));
   });
   return out;
 }
@@ -248,10 +235,7 @@ constexpr std::string_view kLoopback = "/ip4/127.0.0.1/tcp/";
 
 uint16_t loopback_port(std::string_view address) {
   if (!address.starts_with(kLoopback)) return 0;
-  address.remove_prefix(kLoopback.size());
-  uint16_t port = 0;
-  const auto [end, error] = std::from_chars(address.data(), address.data() + address.size(), port);
-  return error == std::errc() && end == address.data() + address.size() ? port : 0;
+  return parse_integer<uint16_t>(address.substr(kLoopback.size())).value_or(0);
 }
 
 std::string loopback_address(uint16_t port) {

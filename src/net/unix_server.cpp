@@ -16,6 +16,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/files.h"
 #include "base/log.h"
 #include "net/once_a_minute.h"
 
@@ -65,17 +66,6 @@ Result<struct stat> checked_folder(const std::string& folder) {
   return info;
 }
 
-struct Descriptor {
-  int fd;
-  explicit Descriptor(int number) : fd(number) {}
-  ~Descriptor() {
-    if (fd >= 0) ::close(fd);
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  int release() { return std::exchange(fd, -1); }
-};
-
 sockaddr_un address_of(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -92,10 +82,10 @@ Result<void> clear_stale(const std::string& path) {
   }
   if (!S_ISSOCK(info.st_mode))
     return configuration(fmt::format("{} exists and is not a socket. It was not changed.", path));
-  const Descriptor probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  const files::Fd probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   const sockaddr_un address = address_of(path);
   // A full backlog (EAGAIN) is somebody alive, too.
-  if (connect(probe.fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
+  if (connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
       errno == EAGAIN)
     return fail(
         Code::exists,
@@ -111,19 +101,19 @@ Result<void> clear_stale(const std::string& path) {
 }
 
 Result<int> bind_at(const std::string& path) {
-  Descriptor made(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  if (made.fd < 0)
+  files::Fd made(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (!made)
     return fail(Code::internal, fmt::format("Cannot create a socket: {}.", strerror(errno)));
   const sockaddr_un address = address_of(path);
   const mode_t before = umask(0177);
-  const int bound = bind(made.fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+  const int bound = bind(made.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address);
   const int why = errno;
   umask(before);
   if (bound != 0 && why == EADDRINUSE)
     return fail(Code::exists, fmt::format("Another daemon has just taken {}.", path));
   if (bound != 0)
     return configuration(fmt::format("Cannot create the socket {}: {}.", path, strerror(why)));
-  if (::listen(made.fd, SOMAXCONN) != 0)
+  if (::listen(made.get(), SOMAXCONN) != 0)
     return fail(Code::internal, fmt::format("Cannot listen on {}: {}.", path, strerror(errno)));
   return made.release();
 }
@@ -242,7 +232,7 @@ Result<void> UnixServer::listen(const std::string& path) {
   PTWOP_CHECK(checked_folder(folder_of(path)));
   PTWOP_CHECK(clear_stale(path));
   PTWOP_TRY(const int fd, bind_at(path));
-  Descriptor socket(fd);
+  files::Fd socket(fd);
   impl_->made_path = path;
   lstat(path.c_str(), &impl_->made);
   PTWOP_CHECK(follow_folder());
@@ -266,7 +256,7 @@ Result<void> UnixServer::follow_folder() {
 }
 
 Result<void> UnixServer::adopt(int fd) {
-  Descriptor socket(fd);
+  files::Fd socket(fd);
   sockaddr_un address{};
   socklen_t size = sizeof address;
   int listening = 0;

@@ -7,9 +7,9 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <set>
 
+#include "base/parsing.h"
 #include "ipld/cid.h"
 
 namespace ptwop::store {
@@ -49,21 +49,6 @@ bool is_name(std::string_view name) {
            return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
                   c == '.' || c == '-' || c == '_';
          });
-}
-
-/// Removes the text up to and including the next `end`, and returns it without `end`.
-std::string_view cut(std::string_view& text, char end) {
-  const size_t at = std::min(text.find(end), text.size());
-  const std::string_view part = text.substr(0, at);
-  text.remove_prefix(std::min(at + 1, text.size()));
-  return part;
-}
-
-std::optional<uint64_t> number_from(std::string_view text) {
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || text.empty()) return {};
-  return value;
 }
 
 Error damaged(const std::string& path) {
@@ -122,21 +107,21 @@ Result<BackupList> read_backup_list(const std::string& path) {
   std::set<std::string_view> names;
   std::string_view rest = std::string_view(text).substr(0, last);
   while (!rest.empty()) {
-    std::string_view line = cut(rest, '\n');
-    const std::string_view word = cut(line, ' ');
+    std::string_view line = take_until(rest, '\n');
+    const std::string_view word = take_until(line, ' ');
     if (word == "identity") list.identity = line;
-    if (word == "time_ms") list.made_ms = number_from(line).value_or(0);
-    if (word == "generation") list.generation = number_from(line).value_or(1);
-    if (word == "keep") list.keep = number_from(line).value_or(1);
+    if (word == "time_ms") list.made_ms = parse_integer<uint64_t>(line).value_or(0);
+    if (word == "generation") list.generation = parse_integer<uint64_t>(line).value_or(1);
+    if (word == "keep") list.keep = parse_integer<uint64_t>(line).value_or(1);
     if (word == "channels") list.channels.emplace();
     if (word == "channel" && list.channels) {
-      BackupChannel& channel = (*list.channels)[std::string(cut(line, ' '))];
-      channel.nodes = number_from(cut(line, ' ')).value_or(0);
-      channel.sound = cut(line, ' ') == "sound";
+      BackupChannel& channel = (*list.channels)[std::string(take_until(line, ' '))];
+      channel.nodes = parse_integer<uint64_t>(take_until(line, ' ')).value_or(0);
+      channel.sound = take_until(line, ' ') == "sound";
     }
     if (word != "file" && word != "extra" && word != "gateway" && word != "names") continue;
-    const std::string_view hash = cut(line, ' ');
-    const auto bytes = number_from(cut(line, ' '));
+    const std::string_view hash = take_until(line, ' ');
+    const auto bytes = parse_integer<uint64_t>(take_until(line, ' '));
     if (!is_hash(hash) || !bytes || !is_name(line) || !names.insert(line).second)
       return damaged(path);
     list.files.push_back({std::string(line), std::string(hash), *bytes});
@@ -153,7 +138,7 @@ std::string older_list_name(uint64_t made_ms, uint64_t generation) {
 std::optional<uint64_t> generation_in(std::string_view name) {
   const size_t at = name.rfind("Z-");
   if (!name.starts_with(kOlderPrefix) || at == name.npos) return std::nullopt;
-  return number_from(name.substr(at + 2));
+  return parse_integer<uint64_t>(name.substr(at + 2));
 }
 
 std::string aside_list_name(const BackupList& list) {

@@ -8,13 +8,13 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <filesystem>
 #include <utility>
 
 #include "base/files.h"
 #include "base/log.h"
+#include "base/parsing.h"
 #include "base/spare_file.h"
 #include "store/database_files.h"
 
@@ -32,11 +32,8 @@ std::string format_text() {
 std::optional<int> format_from(std::string_view text) {
   if (!text.starts_with(kFormatLine)) return std::nullopt;
   text.remove_prefix(kFormatLine.size());
-  int version = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), version);
-  const bool whole_line = end != text.data() + text.size() && *end == '\n';
-  if (error != std::errc() || !whole_line) return std::nullopt;
-  return version;
+  const size_t end = text.find('\n');
+  return end == text.npos ? std::nullopt : parse_integer<int>(text.substr(0, end));
 }
 
 /// The line after the version: which program made the folder.
@@ -60,33 +57,14 @@ Result<DataFolder> DataFolder::lock(std::string path) {
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return files::system_error("make", path);
 
   const std::string lock = path + "/LOCK";
-  const int fd = ::open(lock.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (fd < 0) return files::system_error("open", lock);
-  if (::flock(fd, LOCK_EX | LOCK_NB) != 0) {
-    const int number = errno;
-    ::close(fd);
-    if (number == EWOULDBLOCK)
-      return fail(Code::exists,
-                  fmt::format("the data folder {} is in use by another ptwopd: stop that one, or "
-                              "name another folder with --data",
-                              path));
-    errno = number;
-    return files::system_error("lock", lock);
-  }
-  return DataFolder(std::move(path), fd);
-}
-
-DataFolder::DataFolder(DataFolder&& other) noexcept
-    : path_(std::move(other.path_)), lock_fd_(std::exchange(other.lock_fd_, -1)) {}
-
-DataFolder& DataFolder::operator=(DataFolder&& other) noexcept {
-  std::swap(path_, other.path_);
-  std::swap(lock_fd_, other.lock_fd_);
-  return *this;
-}
-
-DataFolder::~DataFolder() {
-  if (lock_fd_ >= 0) ::close(lock_fd_);
+  files::Fd fd(::open(lock.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (!fd) return files::system_error("open", lock);
+  if (::flock(fd.get(), LOCK_EX | LOCK_NB) == 0) return DataFolder(std::move(path), std::move(fd));
+  if (errno != EWOULDBLOCK) return files::system_error("lock", lock);
+  return fail(Code::exists,
+              fmt::format("the data folder {} is in use by another ptwopd: stop that one, or "
+                          "name another folder with --data",
+                          path));
 }
 
 Result<void> DataFolder::check_format() const {
@@ -147,7 +125,7 @@ bool DataFolder::has(std::string_view name) const {
 }
 
 bool DataFolder::is_gone() const {
-  return !files::is_same_file(lock_fd_, in("LOCK")) && (has("LOCK") || !has("FORMAT"));
+  return !files::is_same_file(lock_.get(), in("LOCK")) && (has("LOCK") || !has("FORMAT"));
 }
 
 Result<void> DataFolder::remove(std::string_view name) const {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "base/files.h"
 #include "base/result.h"
 
 namespace ptwop::store {
@@ -42,9 +43,6 @@ class DataFolder {
   static Result<DataFolder> open(std::string path);
   /// The same without a look at what is in it.
   static Result<DataFolder> lock(std::string path);
-  DataFolder(DataFolder&& other) noexcept;
-  DataFolder& operator=(DataFolder&& other) noexcept;
-  ~DataFolder();
 
   const std::string& path() const { return path_; }
   std::string in(std::string_view name) const { return path_ + '/' + std::string(name); }
@@ -63,9 +61,9 @@ class DataFolder {
   Result<void> check_format() const;
 
  private:
-  DataFolder(std::string path, int lock_fd) : path_(std::move(path)), lock_fd_(lock_fd) {}
+  DataFolder(std::string path, files::Fd lock) : path_(std::move(path)), lock_(std::move(lock)) {}
   std::string path_;
-  int lock_fd_ = -1;
+  files::Fd lock_;
 };
 
 /// Returns the database's folder or one of its files, if this process lacks the permission for it.

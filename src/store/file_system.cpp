@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cerrno>
 
+#include "base/files.h"
 #include "store/encryption.h"
 #include "store/log_space.h"
 
@@ -22,15 +23,14 @@ uint64_t without_nonce(uint64_t size) { return size < kNonceBytes ? 0 : size - k
 
 /// True once the file is at most `size` bytes long, durably, or gone.
 bool cut(const std::string& path, uint64_t size) {
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
-  if (fd < 0) return errno == ENOENT;
+  const files::Fd fd(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  if (!fd) return errno == ENOENT;
   struct stat now {};
-  bool done = ::fstat(fd, &now) == 0;
-  if (done && static_cast<uint64_t>(now.st_size) > size)
-    done = ::ftruncate(fd, static_cast<off_t>(size)) == 0;
-  done = done && ::fsync(fd) == 0;
-  ::close(fd);
-  return done;
+  if (::fstat(fd.get(), &now) != 0) return false;
+  if (now.st_size > static_cast<off_t>(size) &&
+      ::ftruncate(fd.get(), static_cast<off_t>(size)) != 0)
+    return false;
+  return ::fsync(fd.get()) == 0;
 }
 
 }  // namespace

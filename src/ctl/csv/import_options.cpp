@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/parsing.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -36,13 +36,6 @@ then written in several transactions. If one fails, the error shows the command 
   --as-is           pass every row and cell to SQLite unchanged
 )";
 
-std::optional<uint64_t> parse_count(std::string_view text) {
-  uint64_t count = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return count;
-}
-
 std::optional<char> parse_separator(std::string_view text) {
   for (const char known : {',', ';', '\t', '|'})
     if (text == separator_name(known)) return known;
@@ -58,11 +51,11 @@ std::optional<char> parse_separator(std::string_view text) {
 Result<void> set_import_option(ImportOptions& options, std::string_view name,
                                const std::string& value) {
   if (name == "--skip") {
-    const auto count = parse_count(value);
+    const auto count = parse_integer<uint64_t>(value);
     if (!count) return wrong("--skip takes a number of rows.");
     options.skip = *count;
   } else if (name == "--header-line") {
-    options.header_line = parse_count(value).value_or(0);
+    options.header_line = parse_integer<uint64_t>(value).value_or(0);
     if (options.header_line == 0) return wrong("--header-line takes a line number, from 1.");
   } else if (name == "--separator") {
     options.separator = parse_separator(value);
