@@ -1,8 +1,10 @@
 // JSON for the socket, the CLI, Kubo's answers: a strict reader (simdjson underneath) and a writer.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -59,6 +61,7 @@ void append(std::string& out, const Value& value);
 
 /// Writes compact JSON by appending to a string: commas are its business, nesting the caller's.
 ///   Writer w(out); w.object(); w.key("at").string(at); w.end_object();
+///   Writer(out).object_of("at", at, "more", true);
 class Writer {
  public:
   explicit Writer(std::string& out) : out_(out) {}
@@ -96,26 +99,10 @@ class Writer {
     append_string(out_, text);
     return *this;
   }
-  Writer& number(int64_t value) {
-    before();
-    out_ += std::to_string(value);
-    return *this;
-  }
-  Writer& number(uint64_t value) {
-    before();
-    out_ += std::to_string(value);
-    return *this;
-  }
-  Writer& boolean(bool value) {
-    before();
-    out_ += value ? "true" : "false";
-    return *this;
-  }
-  Writer& null() {
-    before();
-    out_ += "null";
-    return *this;
-  }
+  Writer& number(int64_t value) { return raw(std::to_string(value)); }
+  Writer& number(uint64_t value) { return raw(std::to_string(value)); }
+  Writer& boolean(bool value) { return raw(value ? "true" : "false"); }
+  Writer& null() { return raw("null"); }
   Writer& string_or_null(std::string_view text) { return text.empty() ? null() : string(text); }
   /// Text that already is one JSON value.
   Writer& raw(std::string_view text) {
@@ -123,6 +110,37 @@ class Writer {
     out_ += text;
     return *this;
   }
+
+  /// Writes a bool, an integer, a string, a Value, an optional (null if it is empty) or a range (as
+  /// an array).
+  template <class T>
+  Writer& value(const T& any) {
+    if constexpr (std::is_same_v<T, bool>) {
+      boolean(any);
+    } else if constexpr (std::is_integral_v<T>) {
+      raw(std::to_string(any));
+    } else if constexpr (std::is_convertible_v<T, std::string_view>) {
+      string(any);
+    } else if constexpr (std::is_same_v<T, Value>) {
+      before();
+      append(out_, any);
+    } else if constexpr (requires { any.has_value(); }) {
+      any ? value(*any) : null();
+    } else {
+      array();
+      for (const auto& item : any) value(item);
+      end_array();
+    }
+    return *this;
+  }
+  /// Writes members of the open object. The arguments are names and values in turn.
+  Writer& members(std::string_view name, const auto& any, const auto&... rest) {
+    key(name).value(any);
+    if constexpr (sizeof...(rest) > 0) members(rest...);
+    return *this;
+  }
+  /// Writes a whole object with these members.
+  Writer& object_of(const auto&... all) { return object().members(all...).end_object(); }
 
  private:
   void before() {
@@ -132,5 +150,18 @@ class Writer {
   std::string& out_;
   bool first_ = true;
 };
+
+/// Returns what Writer::object_of writes.
+std::string object_text(const auto&... all) {
+  std::string out;
+  Writer(out).object_of(all...);
+  return out;
+}
+
+/// Makes a Writer write null for 0 or an empty container.
+template <class T>
+std::optional<T> or_null(const T& value) {
+  return value == T() ? std::nullopt : std::optional(value);
+}
 
 }  // namespace ptwop::json

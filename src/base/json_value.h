@@ -3,33 +3,28 @@
 #include <string>
 #include <utility>
 
+#include "base/bytes.h"
 #include "base/json.h"
 
 namespace ptwop::json {
 
 inline Value text_value(std::string text) {
-  Value value;
-  value.kind = Kind::string;
-  value.text = std::move(text);
-  return value;
+  return {.kind = Kind::string, .text = std::move(text)};
 }
+
 inline Value integer_value(int64_t integer) {
-  Value value;
-  value.kind = Kind::integer;
-  value.integer = integer;
-  value.text = std::to_string(integer);
-  return value;
+  return {.kind = Kind::integer, .integer = integer, .text = std::to_string(integer)};
 }
-inline Value boolean_value(bool boolean) {
-  Value value;
-  value.kind = Kind::boolean;
-  value.boolean = boolean;
-  return value;
+
+inline Value boolean_value(bool boolean) { return {.kind = Kind::boolean, .boolean = boolean}; }
+
+inline Value object_value(std::vector<Member> members = {}) {
+  return {.kind = Kind::object, .members = std::move(members)};
 }
-inline Value object_value() {
-  Value value;
-  value.kind = Kind::object;
-  return value;
+
+/// Returns the DAG-JSON form of `bytes`.
+inline Value bytes_value(BytesView bytes) {
+  return object_value({{"/", object_value({{"bytes", text_value(base64(bytes))}})}});
 }
 /// Adds the member `name` to `object`, or replaces its value.
 inline void set(Value& object, std::string_view name, Value value) {
@@ -38,9 +33,7 @@ inline void set(Value& object, std::string_view name, Value value) {
       held = std::move(value);
       return;
     }
-  Member& member = object.members.emplace_back();
-  member.name = name;
-  member.value = std::move(value);
+  object.members.push_back({std::string(name), std::move(value)});
 }
 inline std::string to_json(const Value& value) {
   std::string out;

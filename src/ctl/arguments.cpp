@@ -29,14 +29,6 @@ bool reads_sources(ParamType type) {
          type == ParamType::tokens || type == ParamType::secret;
 }
 
-json::Value bytes_value(BytesView bytes) {
-  json::Value inner = object_value();
-  set(inner, "bytes", text_value(base64(bytes)));
-  json::Value outer = object_value();
-  set(outer, "/", std::move(inner));
-  return outer;
-}
-
 /// One argument as it was typed, or the content that it stands for.
 struct Given {
   std::string text;
@@ -59,7 +51,7 @@ size_t broken_line(std::string_view text) {
 }
 
 Result<json::Value> value_of(const Param& param, Given given, ValueAs as) {
-  if (as == ValueAs::bytes) return bytes_value(given.text);
+  if (as == ValueAs::bytes) return json::bytes_value(given.text);
   if (!valid_utf8(given.text))
     return wrong(
         fmt::format("{}: line {} is not valid UTF-8: nothing was sent. Convert it, for example "

@@ -15,6 +15,7 @@
 #include "ctl/reverting.h"
 #include "ctl/schemas.h"
 #include "ctl/values.h"
+#include "rpc/reply.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -26,40 +27,6 @@ constexpr size_t kStrayWarningsMax = 5;
 Error too_long() {
   return fail(Code::too_large, fmt::format("The request is longer than {} MiB: it was not sent.",
                                            limits::kRequestBytesMax >> 20));
-}
-
-std::string answer_line(std::string_view id, std::string_view name, std::string_view body) {
-  std::string out;
-  json::Writer(out)
-      .object()
-      .key("jsonrpc")
-      .string("2.0")
-      .key("id")
-      .raw(id)
-      .key(name)
-      .raw(body)
-      .end_object();
-  return out;
-}
-
-std::string local_error(const Error& error) {
-  const ErrorRow& row = error_row(error.code);
-  std::string out;
-  json::Writer(out)
-      .object()
-      .key("code")
-      .number(int64_t{static_cast<int>(error.code)})
-      .key("message")
-      .string(error.message)
-      .key("data")
-      .object()
-      .key("kind")
-      .string(row.kind)
-      .key("retryable")
-      .boolean(row.retryable)
-      .end_object()
-      .end_object();
-  return out;
 }
 
 Result<Call> read_object(const json::Value& object) {
@@ -182,7 +149,8 @@ class Batch {
 
   void refuse(const std::string& id, const Error& error) {
     failed_ = true;
-    slots_.push_back({id, {}, true, answer_line(id, "error", local_error(error))});
+    slots_.push_back({id, {}, true});
+    rpc::append_error(slots_.back().line, id, error);
   }
 
   void print() {
@@ -237,7 +205,8 @@ class Batch {
         return fail(Code::internal, "The daemon sent two responses to one request.");
       slot.answered = true;
       --under_way_;
-      slot.line = answer_line(slot.id, answer.ok ? "result" : "error", to_json(answer.body));
+      slot.line = fmt::format(R"({{"jsonrpc":"2.0","id":{},"{}":{}}})", slot.id,
+                              answer.ok ? "result" : "error", to_json(answer.body));
       failed_ |= !answer.ok;
     }
     return {};

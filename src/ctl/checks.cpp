@@ -116,16 +116,8 @@ std::string findings_json(const std::vector<Finding>& findings) {
   json::Writer w(out);
   w.array();
   for (const Finding& finding : findings)
-    w.object()
-        .key("check")
-        .string(finding.check)
-        .key("verdict")
-        .string(kVerdicts[static_cast<size_t>(finding.verdict)])
-        .key("text")
-        .string(finding.text)
-        .key("remedy")
-        .string(finding.remedy)
-        .end_object();
+    w.object_of("check", finding.check, "verdict", kVerdicts[static_cast<size_t>(finding.verdict)],
+                "text", finding.text, "remedy", finding.remedy);
   w.end_array();
   return out;
 }

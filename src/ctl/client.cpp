@@ -53,17 +53,9 @@ Result<Answer> read_answer(std::string_view line) {
 
 std::string request_line(int64_t id, std::string_view method, std::string_view params) {
   std::string line;
-  json::Writer(line)
-      .object()
-      .key("jsonrpc")
-      .string("2.0")
-      .key("id")
-      .number(id)
-      .key("method")
-      .string(method)
-      .key("params")
-      .raw(params)
-      .end_object();
+  json::Writer w(line);
+  w.object().members("jsonrpc", "2.0", "id", id, "method", method);
+  w.key("params").raw(params).end_object();
   return line;
 }
 

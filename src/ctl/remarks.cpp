@@ -14,10 +14,9 @@ namespace {
 
 std::string about_backup(const json::Value& result) {
   std::string paths;
-  if (const json::Value* older = result.find("older"))
-    for (const json::Value& generation : older->items)
-      if (member_true(generation, "damaged"))
-        paths += "\n  " + clean(member_text(generation, "path"));
+  for (const json::Value& generation : member(result, "older").items)
+    if (member_true(generation, "damaged"))
+      paths += "\n  " + clean(member_text(generation, "path"));
   std::string warning = clean(member_text(result, "warning"));
   if (paths.empty()) return warning;
   return warning + (warning.empty() ? "" : "\n") +
@@ -54,9 +53,8 @@ std::string about_import(const json::Value& result) {
 
 /// Returns channel.info for the channel that `call` names, or null if there is no response.
 json::Value info_of(const Call& call, Connection& connection) {
-  json::Value params = object_value();
-  set(params, "channel", text_value(std::string(member_text(call.params, "channel"))));
-  auto info = connection.call("channel.info", params);
+  const json::Value channel = text_value(std::string(member_text(call.params, "channel")));
+  auto info = connection.call("channel.info", object_value({{"channel", channel}}));
   return info ? std::move(info->body) : json::Value();
 }
 

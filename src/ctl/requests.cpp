@@ -60,12 +60,11 @@ class Request {
         (call_.method == "channel.wait" || call_.method == "channel.sync" ||
          call_.method.ends_with(".index")) &&
         channel && channel->is(json::Kind::string)) {
-      json::Value params = object_value();
-      set(params, "channel", *channel);
+      const std::string params = json::object_text("channel", *channel);
       if (call_.method.ends_with(".index"))
-        progress.emplace(connection_.client().path(), call_.method, to_json(params), index_line);
+        progress.emplace(connection_.client().path(), call_.method, params, index_line);
       else
-        progress.emplace(connection_.client().path(), "channel.info", to_json(params), nodes_line);
+        progress.emplace(connection_.client().path(), "channel.info", params, nodes_line);
     } else if (takes_long(call_)) {
       progress.emplace(connection_.client().path(), "system.info", "{}", work_line);
     }
@@ -137,17 +136,16 @@ class Request {
       show_fallback();
       return kDone;
     }
-    const json::Value* data = error.find("data");
-    const std::string_view kind = data ? member_text(*data, "kind") : "";
+    const json::Value& data = member(error, "data");
+    const std::string_view kind = member_text(data, "kind");
     if (options_.json) {
       note(clean_json(to_json(error)));
     } else {
       complain(fmt::format("{}: {} ({}{}{})", call_.method, member_text(error, "message"),
                            static_cast<int>(code), kind.empty() ? "" : " ", kind));
       if (const std::string_view next = next_step(code); !next.empty()) note(next);
-      if (const json::Value* lost = data ? data->find("conflicts") : nullptr;
-          lost && !lost->items.empty())
-        note("Its conflicts: " + clean_json(to_json(*lost)));
+      if (const json::Value& lost = member(data, "conflicts"); !lost.items.empty())
+        note("Its conflicts: " + clean_json(to_json(lost)));
     }
     return error_row(code).exit_code;
   }
@@ -155,9 +153,7 @@ class Request {
   void show_fallback() {
     if (options_.raw || (out_.terminal() && !options_.json && !call_.direct))
       return out_.line(*options_.fallback);
-    json::Value result = object_value();
-    set(result, "value", json_or_text(*options_.fallback));
-    show(result);
+    show(object_value({{"value", json_or_text(*options_.fallback)}}));
   }
 
   void show(const json::Value& result) {

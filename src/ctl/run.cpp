@@ -31,9 +31,8 @@ std::vector<std::string> channel_names(std::span<const std::string> begun) {
   auto connection = Connection::open(options);
   if (!connection) return names;
   const auto answer = connection->call("channel.list", object_value());
-  const json::Value* channels = answer && answer->ok ? answer->body.find("channels") : nullptr;
-  if (!channels) return names;
-  for (const json::Value& channel : channels->items)
+  if (!answer || !answer->ok) return names;
+  for (const json::Value& channel : member(answer->body, "channels").items)
     names.emplace_back(member_text(channel, "name"));
   return names;
 }

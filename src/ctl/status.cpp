@@ -23,9 +23,8 @@ std::string access_of(const json::Value& channel) {
 
 std::string last_heard(const json::Value& channel, int64_t now_ms) {
   int64_t newest = 0;
-  if (const json::Value* peers = channel.find("peers"))
-    for (const json::Value& peer : peers->items)
-      newest = std::max(newest, member_integer(peer, "last_seen_ms"));
+  for (const json::Value& peer : member(channel, "peers").items)
+    newest = std::max(newest, member_integer(peer, "last_seen_ms"));
   return newest == 0 ? "never" : rough_duration(std::max<int64_t>(0, now_ms - newest)) + " ago";
 }
 
@@ -41,12 +40,12 @@ std::string channel_table(const Overview& overview, int64_t now_ms, size_t colum
     if (rows.size() == kRowsShown) break;
     const json::Value& channel = *shown;
     const std::string_view type = member_text(channel, "type");
-    const json::Value* peers = channel.find("peers");
+    const size_t peers = member(channel, "peers").items.size();
     const json::Value& space = member(channel, "space");
     rows.push_back({clean(member_text(channel, "name")), type.empty() ? "unknown" : clean(type),
                     std::to_string(member_integer(channel, "nodes")),
                     std::to_string(member_integer(channel, "missing")), access_of(channel),
-                    std::to_string(peers ? peers->items.size() : 0), last_heard(channel, now_ms),
+                    std::to_string(peers), last_heard(channel, now_ms),
                     size_text(member_integer(space, "state") + member_integer(space, "nodes")),
                     size_text(member_integer(space, "kubo"))});
   }
@@ -131,16 +130,14 @@ Result<Overview> read_overview(Connection& connection) {
   PTWOP_TRY(out.stats, result_or_null(connection, "system.stats"));
   PTWOP_TRY(out.health, result_or_null(connection, "system.health"));
   PTWOP_TRY(const json::Value list, result_or_null(connection, "channel.list"));
-  const json::Value* channels = list.find("channels");
-  if (!channels) return out;
-  for (const json::Value& channel : channels->items) {
+  const auto& channels = member(list, "channels").items;
+  for (const json::Value& channel : channels) {
     if (out.channels.size() == kChannelsShown) {
-      out.channels_left = channels->items.size() - kChannelsShown;
+      out.channels_left = channels.size() - kChannelsShown;
       break;
     }
-    json::Value params = object_value();
     // By address: a name may be used again meanwhile.
-    set(params, "channel", text_value(std::string(member_text(channel, "address"))));
+    const json::Value params = object_value({{"channel", member(channel, "address")}});
     PTWOP_TRY(json::Value info, result_or_null(connection, "channel.info", params));
     out.channels.push_back(info.is(json::Kind::object) ? std::move(info) : channel);
   }
@@ -148,11 +145,7 @@ Result<Overview> read_overview(Connection& connection) {
 }
 
 std::string status_text(const Overview& overview, int64_t now_ms, size_t columns) {
-  const json::Value nothing;
-  const json::Value* kubo = overview.info.find("kubo");
-  const json::Value* queues = overview.stats.find("queues");
-  if (!kubo) kubo = &nothing;
-  if (!queues) queues = &nothing;
+  const json::Value& kubo = member(overview.info, "kubo");
   int64_t missing = 0;
   for (const json::Value& channel : overview.channels)
     missing += member_integer(channel, "missing");
@@ -166,15 +159,15 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
                          ? "ready"
                          : "not ready: " + clean(member_text(overview.ready, "reason")));
   out += fmt::format("Role      {}\n", clean(member_text(overview.info, "role")));
-  const bool connected = member_text(*kubo, "state") == "connected";
-  out += connected ? fmt::format(
-                         "Kubo      connected, {}, peer {}{}\n",
-                         clean(member_text(*kubo, "version")), clean(member_text(*kubo, "peer_id")),
-                         member_true(*kubo, "refuses_messages")
-                             ? ", its pubsub rejects messages (run ptwopctl doctor)"
-                         : kubo->find("pubsub") && !member_true(*kubo, "pubsub") ? ", pubsub is off"
+  const bool connected = member_text(kubo, "state") == "connected";
+  out += connected
+             ? fmt::format("Kubo      connected, {}, peer {}{}\n",
+                           clean(member_text(kubo, "version")), clean(member_text(kubo, "peer_id")),
+                           member_true(kubo, "refuses_messages")
+                               ? ", its pubsub rejects messages (run ptwopctl doctor)"
+                           : kubo.find("pubsub") && !member_true(kubo, "pubsub") ? ", pubsub is off"
                                                                                  : "")
-                   : "Kubo      offline: replication is paused, local data is still available\n";
+             : "Kubo      offline: replication is paused, local data is still available\n";
   if (const json::Value* work = overview.info.find("work"); work && work->is(json::Kind::object)) {
     const int64_t all = member_integer(*work, "bytes");
     out += fmt::format("Working   {}, {} MiB{}\n", clean(member_text(*work, "method")),
@@ -185,7 +178,7 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
   out += fmt::format(
       "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies\n\n",
       counted(member_integer(overview.info, "outbox"), "node"), missing,
-      member_integer(*queues, "waiting_nodes"));
+      member_integer(member(overview.stats, "queues"), "waiting_nodes"));
   return out + channel_table(overview, now_ms, columns) + health_text(overview.health, columns);
 }
 
@@ -197,22 +190,8 @@ void warn_if_channels_left(const Overview& overview) {
 }
 
 std::string status_json(const Overview& overview) {
-  std::string out;
-  json::Writer w(out);
-  w.object()
-      .key("ready")
-      .raw(to_json(overview.ready))
-      .key("info")
-      .raw(to_json(overview.info))
-      .key("stats")
-      .raw(to_json(overview.stats))
-      .key("health")
-      .raw(to_json(overview.health))
-      .key("channels")
-      .array();
-  for (const json::Value& channel : overview.channels) w.raw(to_json(channel));
-  w.end_array().end_object();
-  return out;
+  return json::object_text("ready", overview.ready, "info", overview.info, "stats", overview.stats,
+                           "health", overview.health, "channels", overview.channels);
 }
 
 }  // namespace ptwop::ctl

@@ -17,13 +17,10 @@ constexpr uint64_t kSyncDefaultMs = 10'000, kMembersDefaultMs = 30'000, kSyncGra
 int wait_for_peer(const Options& options, Connection& connection, const json::Value& channel,
                   std::string_view token) {
   const uint64_t limit_ms = options.timeout_ms.value_or(kSyncDefaultMs);
-  json::Value params = object_value();
-  set(params, "channel", channel);
-  set(params, "at", text_value(std::string(token)));
-  set(params, "timeout_ms", integer_value(static_cast<int64_t>(limit_ms)));
-  set(params, "peer", text_value(*options.sync));
+  const std::string params = json::object_text("channel", channel, "at", token, "timeout_ms",
+                                               limit_ms, "peer", *options.sync);
   const auto answer =
-      connection.client().call("channel.wait", to_json(params), in_ms(limit_ms + kSyncGraceMs));
+      connection.client().call("channel.wait", params, in_ms(limit_ms + kSyncGraceMs));
   if (answer && answer->ok) return kDone;
   const std::string_view whom =
       *options.sync == "any" ? "any other replica" : std::string_view(*options.sync);
@@ -39,10 +36,8 @@ int wait_for_peer(const Options& options, Connection& connection, const json::Va
 
 int wait_for_members(const Options& options, Connection& connection, std::string_view channel) {
   const uint64_t patience_ms = options.timeout_ms.value_or(kMembersDefaultMs);
-  json::Value params = object_value();
-  set(params, "channel", text_value(std::string(channel)));
-  const std::string of_channel = to_json(params);
-  set(params, "timeout_ms", integer_value(static_cast<int64_t>(patience_ms)));
+  const std::string of_channel = json::object_text("channel", channel);
+  const std::string params = json::object_text("channel", channel, "timeout_ms", patience_ms);
   const auto nodes = [&] {
     const auto info = connection.client().call("channel.info", of_channel, in_ms(kSyncGraceMs));
     return info ? member_integer(info->body, "nodes") : 0;
@@ -50,8 +45,8 @@ int wait_for_members(const Options& options, Connection& connection, std::string
   const auto answer = [&] {
     const Progress progress(connection.client().path(), "channel.info", of_channel, nodes_line);
     for (int64_t before = nodes();;) {
-      auto synced = connection.client().call("channel.sync", to_json(params),
-                                             in_ms(patience_ms + kSyncGraceMs));
+      auto synced =
+          connection.client().call("channel.sync", params, in_ms(patience_ms + kSyncGraceMs));
       if (!says(synced, Code::not_reached) && !says(synced, Code::no_majority)) return synced;
       if (const int64_t now = nodes(); std::exchange(before, now) >= now) return synced;
     }

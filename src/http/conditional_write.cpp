@@ -88,10 +88,8 @@ class ConditionalWrite final : public Caller {
               json::integer_value(may_write(version) ? version : WriteConditions::kImpossible));
     const auto then = [this](const Outcome& outcome) { on_written(outcome); };
     if (!deletes_once(method_, peer_.message())) return call(method_, params_, then);
-    json::Value ops;
-    ops.kind = json::Kind::array;
-    json::set(ops.items.emplace_back(json::object_value()), "del",
-              only({key_param(method_), "if_version"}));
+    json::Value ops{.kind = json::Kind::array};
+    ops.items.push_back(json::object_value({{"del", only({key_param(method_), "if_version"})}}));
     json::Value batch = only({"channel"});
     json::set(batch, "ops", std::move(ops));
     json::set(batch, "request", json::text_value(std::string(peer_.message()["Idempotency-Key"])));

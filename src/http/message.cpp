@@ -41,6 +41,10 @@ std::optional<std::string> decoded(std::string_view text, bool form) {
   return out;
 }
 
+std::string_view reason_of(int status) {
+  return boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(status));
+}
+
 /// Returns the headers common to all responses. They are cached and rebuilt once a second.
 const std::string& common_lines() {
   thread_local std::string text;
@@ -137,14 +141,9 @@ Response problem(const Error& error, int status) {
   Response response{.status = status ? status : row.http_status,
                     .type = "application/problem+json"};
   json::Writer w(response.body);
-  w.object()
-      .key("status")
-      .number(int64_t{response.status})
-      .key("title")
-      .string(boost::beast::http::obsolete_reason(
-          static_cast<boost::beast::http::status>(response.status)));
-  w.key("detail").string(error.message).key("code").number(static_cast<int64_t>(row.code));
-  w.key("kind").string(row.kind).key("retryable").boolean(row.retryable);
+  w.object().members("status", response.status, "title", reason_of(response.status));
+  w.members("detail", error.message, "code", static_cast<int>(row.code));
+  w.members("kind", row.kind, "retryable", row.retryable);
   const auto data = json::parse('{' + error.data + '}');
   for (const std::string_view name : {"retry_ms", "now_ms"})
     if (data && data->find(name)) w.key(name).number(json::member_integer(*data, name));
@@ -167,10 +166,8 @@ Response problem_from(std::string_view text) {
 }
 
 void append_head(std::string& out, int status) {
-  const auto reason =
-      boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(status));
   out.append("HTTP/1.1 ").append(std::to_string(status)).append(" ");
-  out.append(reason.data(), reason.size()).append("\r\n").append(common_lines());
+  out.append(reason_of(status)).append("\r\n").append(common_lines());
 }
 
 void append(std::string& out, const Response& response, const Message& to) {

@@ -70,11 +70,7 @@ Result<json::Value> value_from(const Message& message) {
       return bad("The body is not valid UTF-8. Send it as application/octet-stream.");
     return json::text_value(message.body);
   }
-  json::Value bytes = json::object_value();
-  json::set(bytes, "bytes", json::text_value(base64(message.body)));
-  json::Value value = json::object_value();
-  json::set(value, "/", std::move(bytes));
-  return value;
+  return json::bytes_value(message.body);
 }
 
 Result<json::Value> params_in_body(const rpc::Method& method, const Message& message) {
@@ -113,11 +109,10 @@ Result<std::optional<json::Value>> wait_params(const Target& target) {
     if (limit->integer < 0) return bad("\"wait_ms\" must not be negative.");
   }
   if (!tokens) return std::optional<json::Value>();
-  json::Value params = json::object_value();
-  json::set(params, "channel", json::text_value(target.channel.value_or("")));
-  json::set(params, "at", tokens_from(*tokens));
-  json::set(params, "timeout_ms", limit.value_or(json::integer_value(kAtWaitMs)));
-  return std::optional(std::move(params));
+  return std::optional(
+      json::object_value({{"channel", json::text_value(target.channel.value_or(""))},
+                          {"at", tokens_from(*tokens)},
+                          {"timeout_ms", limit.value_or(json::integer_value(kAtWaitMs))}}));
 }
 
 }  // namespace

@@ -82,9 +82,7 @@ Response session(const Message& message, const ServerState& server) {
   if (auto refusal = unsupported_conditions(message)) return std::move(*refusal);
   const auto token = backend.tokens.exchange(secret_of(message), backend.clock->wall_ms());
   if (!token) return unauthorized();
-  Response response{.type = kJson};
-  json::Writer(response.body).object().key("token").string(*token).end_object();
-  return response;
+  return {.type = kJson, .body = json::object_text("token", *token)};
 }
 
 /// The methods that have a route, keyed by the first path segment and the number of path

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "base/json.h"
+#include "base/json_value.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -31,15 +32,14 @@ std::string_view text_of(const json::Value& object, std::string_view name) {
 
 Result<AccessToken> token_from(const json::Value& stored) {
   AccessToken token{.name = std::string(text_of(stored, "name"))};
-  const auto* const role = std::ranges::find(kRoleNames, text_of(stored, "role"));
+  const auto role = role_from(text_of(stored, "role"));
   const json::Value* channels = stored.find("channels");
   const json::Value* expires = stored.find("expires_ms");
-  if (token.name.empty() || role == kRoleNames.end() || !channels || !expires)
-    return fail(Code::corrupt, "");
-  token.role = static_cast<ClientRole>(role - kRoleNames.begin());
+  if (token.name.empty() || !role || !channels || !expires) return fail(Code::corrupt, "");
+  token.role = *role;
   for (const json::Value& channel : channels->items) token.channels.push_back(channel.text);
-  if (const json::Value* prefixes = stored.find("prefixes"))
-    for (const json::Value& prefix : prefixes->items) token.prefixes.push_back(prefix.text);
+  for (const json::Value& prefix : json::member(stored, "prefixes").items)
+    token.prefixes.push_back(prefix.text);
   token.expires_ms = static_cast<uint64_t>(expires->integer);
   return token;
 }
@@ -73,11 +73,7 @@ Result<void> AccessTokens::save(ByHash tokens) {
     if (!token->persistent) continue;
     w.object().key("name").string(token->name).key("hash").string(hex(hash));
     w.key("role").string(role_name(token->role)).key("expires_ms").number(token->expires_ms);
-    w.key("channels").array();
-    for (const std::string& channel : token->channels) w.string(channel);
-    w.end_array().key("prefixes").array();
-    for (const std::string& prefix : token->prefixes) w.string(prefix);
-    w.end_array().end_object();
+    w.members("channels", token->channels, "prefixes", token->prefixes).end_object();
   }
   w.end_array();
   PTWOP_CHECK(file_.write(text));
@@ -89,11 +85,10 @@ Result<std::string> AccessTokens::add(AccessToken token) {
   const std::lock_guard lock(mutex_);
   for (const auto& [hash, other] : by_hash_)
     if (other->name == token.name)
-      return fail(
-          Code::exists,
-          fmt::format(
-              "A token named \"{}\" already exists. Remove it first, or choose another name.",
-              token.name));
+      return fail(Code::exists,
+                  fmt::format("A token named \"{}\" already exists. Remove it first, or "
+                              "choose another name.",
+                              token.name));
   if (!token.persistent) return put(by_hash_, std::move(token));
   ByHash next = by_hash_;
   std::string secret = put(next, std::move(token));

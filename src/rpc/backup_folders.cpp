@@ -42,15 +42,11 @@ bool BackupFolder::is_overdue(uint64_t now_ms) const {
 }
 
 void write_backup_folder(json::Writer& w, const BackupFolder& folder) {
-  const auto time = [&](std::string_view name, uint64_t ms) {
-    ms ? w.key(name).number(ms) : w.key(name).null();
-  };
-  w.key("path").string(folder.path).key("failed").boolean(folder.has_failed);
-  time("success_ms", folder.success_ms);
-  time("error_ms", folder.error_ms);
-  w.key("error").string_or_null(folder.error);
-  time("interval_ms", folder.interval_ms);
-  time("vanished_ms", folder.vanished_ms);
+  using json::or_null;
+  w.members("path", folder.path, "failed", folder.has_failed);
+  w.members("success_ms", or_null(folder.success_ms), "error_ms", or_null(folder.error_ms));
+  w.members("error", or_null(folder.error), "interval_ms", or_null(folder.interval_ms));
+  w.members("vanished_ms", or_null(folder.vanished_ms));
 }
 
 Result<void> BackupFolders::load(std::string path) {

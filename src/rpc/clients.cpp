@@ -3,7 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/parsing.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -18,14 +19,10 @@ std::optional<Clients::Rule> Clients::rule_from(std::string_view text) {
   const bool group = text.starts_with("gid:");
   if (!group && !text.starts_with("uid:")) return std::nullopt;
   text.remove_prefix(4);
-  uint32_t id = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
-  if (error != std::errc()) return std::nullopt;
-  text.remove_prefix(static_cast<size_t>(end - text.data()));
-  if (!text.starts_with('=')) return std::nullopt;
-  const auto* const name = std::ranges::find(kRoleNames, text.substr(1));
-  if (name == kRoleNames.end()) return std::nullopt;
-  return Rule{group, id, static_cast<ClientRole>(name - kRoleNames.begin())};
+  const auto id = parse_integer<uint32_t>(take_until(text, '='));
+  const auto role = role_from(text);
+  if (!id || !role) return std::nullopt;
+  return Rule{group, *id, *role};
 }
 
 Result<Clients> Clients::parse(const std::vector<std::string>& rules) {

@@ -73,14 +73,6 @@ Result<Prefixes> prefixes_from(const json::Value& list) {
   return out;
 }
 
-void write_prefixes(json::Writer& w, const Prefixes& prefixes) {
-  w.key("prefixes");
-  if (prefixes.empty()) return void(w.null());
-  w.array();
-  for (const std::string& prefix : prefixes) w.string(prefix);
-  w.end_array();
-}
-
 Result<void> check_prefixes(const Prefixes& prefixes, const Method& method, const Bound& bound,
                             const engine::ChannelRef& channel) {
   if (prefixes.empty()) return {};
@@ -117,8 +109,7 @@ std::optional<std::string> confined_idempotency_key(const Prefixes& prefixes,
                                                     std::string_view key) {
   if (key.empty() || key.size() > limits::kRequestIdBytesMax) return std::nullopt;
   std::string all;
-  json::Writer w(all);
-  write_prefixes(w.object(), prefixes);
+  json::Writer(all).object().members("prefixes", json::or_null(prefixes));
   return base64url(ipld::sha256(all.append(key)));
 }
 

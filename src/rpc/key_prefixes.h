@@ -13,8 +13,6 @@ using Prefixes = std::vector<std::string>;
 
 /// Reads the parameter `prefixes`. Error: invalid_params.
 Result<Prefixes> prefixes_from(const json::Value& list);
-/// Writes the member `prefixes`: null if there are none.
-void write_prefixes(json::Writer& w, const Prefixes& prefixes);
 
 /// Returns the key in a signed record, without validating the rest. Error: invalid_params.
 Result<std::string> key_of_record(std::string_view text);

@@ -41,8 +41,7 @@ Result<void> MemberNames::set(const std::string& did, const std::string& name) {
   std::string text;
   json::Writer w(text);
   w.array();
-  for (const auto& [its_name, its_did] : names)
-    w.object().key("name").string(its_name).key("did").string(its_did).end_object();
+  for (const auto& [its_name, its_did] : names) w.object_of("name", its_name, "did", its_did);
   w.end_array();
   PTWOP_CHECK(file_.write(text));
   const std::lock_guard lock(mutex_);

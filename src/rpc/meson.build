@@ -8,12 +8,12 @@ from_schemas = custom_target('openrpc.cpp', input: methods, output: ['openrpc.cp
   command: [import('python').find_installation(), '-B', files('../../rpc-schema/generate.py'),
     '--version', meson.project_version(), '--types', types, '--depfile', '@DEPFILE@', '--folder', '@OUTDIR@', '--sources', '@INPUT@'])
 
-# What ptwopctl needs too: the method table and the schemas. Depends on base only.
-rpc_wire_lib = static_library('rpc_wire', 'method.cpp', from_schemas[0], from_schemas[1], dependencies: [base_dep])
+# What ptwopctl needs too: the method table, the schemas and the form of responses. Depends on base only.
+rpc_wire_lib = static_library('rpc_wire', 'method.cpp', 'reply.cpp', from_schemas[0], from_schemas[1], dependencies: [base_dep])
 rpc_wire_dep = declare_dependency(link_with: rpc_wire_lib, dependencies: [base_dep])
 
 rpc_lib = static_library('rpc',
-  'access_tokens.cpp', 'clients.cpp', 'cursor.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'framing.cpp', 'input_budget.cpp', 'mailbox.cpp', 'reply.cpp', 'request.cpp',
+  'access_tokens.cpp', 'clients.cpp', 'cursor.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'framing.cpp', 'input_budget.cpp', 'mailbox.cpp', 'request.cpp',
   'request_id.cpp', 'server.cpp', 'session.cpp', 'unix_connection.cpp', 'wait_queues.cpp',
   'allowances.cpp', 'key_prefixes.cpp', 'openings.cpp', 'visitors.cpp', methods, 'methods/batch.cpp', 'methods/past.cpp', from_schemas[2], from_schemas[3],
   'health/backup_rules.cpp', 'health/channel_rules.cpp', 'health/daemon_rules.cpp', 'health/dial_rules.cpp', 'health/kubo_rules.cpp', 'health/retention_rules.cpp',

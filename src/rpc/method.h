@@ -33,6 +33,7 @@ enum class ClientRole : uint8_t {
 
 inline constexpr std::array<std::string_view, 3> kRoleNames = {"read", "write", "admin"};
 inline std::string_view role_name(ClientRole role) { return kRoleNames[static_cast<size_t>(role)]; }
+std::optional<ClientRole> role_from(std::string_view name);
 
 struct Param {
   std::string_view name;

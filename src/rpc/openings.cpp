@@ -36,8 +36,7 @@ OpeningRef stored_opening(const json::Value& stored, const Clock& clock) {
 }  // namespace
 
 void Opening::write_settings(json::Writer& w) const {
-  w.key("write").boolean(write);
-  write_prefixes(w, prefixes);
+  w.members("write", write, "prefixes", json::or_null(prefixes));
   for (const auto& [name, limit] : kVisitorLimits) w.key(name).number(limits.*limit);
 }
 

@@ -30,22 +30,11 @@ void append_error(std::string& out, std::string_view id, const Error& error) {
   out += id;
   out += R"(,"error":)";
   json::Writer w(out);
-  w.object()
-      .key("code")
-      .number(static_cast<int64_t>(row.code))
-      .key("message")
-      .string(error.message);
-  w.key("data").object().key("kind").string(row.kind).key("retryable").boolean(row.retryable);
+  w.object().members("code", static_cast<int>(row.code), "message", error.message);
+  w.key("data").object().members("kind", row.kind, "retryable", row.retryable);
   if (!error.data.empty()) out += ',' + error.data;
   w.end_object().end_object();
   out += '}';
-}
-
-void write_strings(json::Writer& w, std::string_view name,
-                   const std::vector<std::string>& strings) {
-  w.key(name).array();
-  for (const std::string& text : strings) w.string(text);
-  w.end_array();
 }
 
 }  // namespace ptwop::rpc

@@ -19,9 +19,6 @@ std::string_view result_in(std::string_view answer, std::string_view id);
 /// Appends a whole answer with the error's row of the table as `data`.
 void append_error(std::string& out, std::string_view id, const Error& error);
 
-/// Writes an object member that is an array of strings.
-void write_strings(json::Writer& w, std::string_view name, const std::vector<std::string>& strings);
-
 /// A caller's text cut short, to be named in a message.
 inline std::string_view shown(std::string_view text) { return text.substr(0, 64); }
 

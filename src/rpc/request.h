@@ -58,17 +58,22 @@ class Later {
   bool cancelled() const;
   bool behind() const;
 
+  /// Responds with the members that `render(json::Writer&)` writes into an open object.
+  template <class Render>
+  void respond(const Render& render) const {
+    std::string object;
+    json::Writer w(object);
+    render(w.object());
+    w.end_object();
+    result(object);
+  }
+
   /// A callback that renders what it is given: `render(json::Writer&, T&)` inside an open object.
   template <class T, class Render>
   std::function<void(Result<T>)> done(Render render) const {
     return [later = *this, render](Result<T> outcome) {
       if (!outcome.ok()) return later.fail(outcome.error());
-      std::string object;
-      json::Writer w(object);
-      w.object();
-      render(w, *outcome);
-      w.end_object();
-      later.result(object);
+      later.respond([&](json::Writer& w) { render(w, *outcome); });
     };
   }
 

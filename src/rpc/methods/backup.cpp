@@ -17,12 +17,12 @@ void render_backup(json::Writer& w, const BackupDone& done) {
   w.key("copied_bytes").number(done.copied_bytes);
   w.key("private_key").boolean(done.identity);
   if (!done.warning.empty()) w.key("warning").string(done.warning);
-  if (!done.aside.empty()) write_strings(w, "aside", done.aside);
+  if (!done.aside.empty()) w.members("aside", done.aside);
   if (done.keep == 1) return;
   w.key("keep").number(done.keep).key("older").array();
   for (const std::string& path : done.older) {
     const bool damaged = std::ranges::count(done.damaged, path) > 0;
-    w.object().key("path").string(path).key("damaged").boolean(damaged).end_object();
+    w.object_of("path", path, "damaged", damaged);
   }
   w.end_array();
 }

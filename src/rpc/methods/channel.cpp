@@ -25,17 +25,9 @@ void render_summary(json::Writer& w, const ChannelView& channel, uint64_t nodes)
   w.key("writable").boolean(channel.writable.load());
 }
 
-/// Nothing where there are none.
-void render_ids(json::Writer& w, std::string_view key, const std::vector<std::string>& ids) {
-  if (ids.empty()) return;
-  w.key(key).array();
-  for (const std::string& id : ids) w.string(id);
-  w.end_array();
-}
-
 void render_unready(json::Writer& w, const engine::UnreadyMembers& unready) {
-  render_ids(w, "older", unready.older);
-  render_ids(w, "unheard", unready.unheard);
+  if (!unready.older.empty()) w.members("older", unready.older);
+  if (!unready.unheard.empty()) w.members("unheard", unready.unheard);
 }
 
 void render_set(json::Writer& w, const engine::RetentionResult& set) {
@@ -46,42 +38,29 @@ void render_set(json::Writer& w, const engine::RetentionResult& set) {
 void render_stays(json::Writer& w, const std::vector<engine::RetainedList>& lists) {
   if (lists.empty()) return;
   w.key("stays").array();
-  for (const engine::RetainedList& list : lists) {
-    w.object().key("list").string(list.list).key("writer").string(list.writer);
-    w.key("bytes").number(list.bytes).key("why").string(list.why).end_object();
-  }
+  for (const engine::RetainedList& list : lists)
+    w.object_of("list", list.list, "writer", list.writer, "bytes", list.bytes, "why", list.why);
   w.end_array();
 }
 
 void render_late(json::Writer& w, const engine::LateWrites& late) {
   if (late.nodes == 0) return;
-  w.key("late").object().key("nodes").number(late.nodes);
-  w.key("writer").string(access::did_from(late.writer));
-  w.key("seen_ms").number(late.seen_ms).end_object();
+  w.key("late").object_of("nodes", late.nodes, "writer", access::did_from(late.writer), "seen_ms",
+                          late.seen_ms);
 }
 
 void render_losses(json::Writer& w, const engine::ChannelInfo& info) {
   if (!info.cut_off.empty()) {
     w.key("cut_off").array();
-    for (const auto& [writer, count] : info.cut_off) {
-      w.object().key("writer").string(access::did_from(writer)).key("writes").number(count.writes);
-      w.key("needed").number(count.needed).key("kept").number(count.kept);
-      write_strings(w, "kept_keys", count.kept_keys);
-      w.end_object();
-    }
+    for (const auto& [writer, count] : info.cut_off)
+      w.object_of("writer", access::did_from(writer), "writes", count.writes, "needed",
+                  count.needed, "kept", count.kept, "kept_keys", count.kept_keys);
     w.end_array();
   }
   if (info.lost.empty()) return;
   w.key("lost").array();
   for (const auto& [list, writer, seen_ms] : info.lost)
-    w.object()
-        .key("list")
-        .string(list)
-        .key("writer")
-        .string(writer)
-        .key("seen_ms")
-        .number(seen_ms)
-        .end_object();
+    w.object_of("list", list, "writer", writer, "seen_ms", seen_ms);
   w.end_array();
 }
 
@@ -112,16 +91,8 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   }
   w.end_array().key("peers").array();
   for (const engine::PeerInfo& peer : info.peers)
-    w.object()
-        .key("id")
-        .string(peer.id)
-        .key("last_seen_ms")
-        .number(peer.last_seen_ms)
-        .key("clock_lead_ms")
-        .number(peer.clock_lead_ms)
-        .key("lane")
-        .string(peer.stream ? "stream" : "pubsub")
-        .end_object();
+    w.object_of("id", peer.id, "last_seen_ms", peer.last_seen_ms, "clock_lead_ms",
+                peer.clock_lead_ms, "lane", peer.stream ? "stream" : "pubsub");
   w.end_array().key("epoch").number(info.epoch).key("missing").number(info.missing);
   if (info.missing > 0) w.key("missing_for_ms").number(info.missing_for_ms);
   if (info.channel->first_sync) w.key("first_sync").boolean(true);
@@ -140,7 +111,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   render_late(w, info.late);
   render_losses(w, info);
   if (info.only_admin) w.key("only_admin").boolean(true);
-  render_ids(w, "older", info.older);
+  if (!info.older.empty()) w.members("older", info.older);
   if (info.not_for_older) w.key("not_for_older").boolean(true);
   if (!info.damaged.empty()) w.key("damaged").string(info.damaged);
   if (info.outdated) w.key("outdated").boolean(true);
@@ -220,18 +191,8 @@ void render_members(json::Writer& w, const std::vector<engine::Member>& members)
 void render_invitations(json::Writer& w, const std::vector<engine::Invitation>& invitations) {
   w.key("invitations").array();
   for (const engine::Invitation& invitation : invitations)
-    w.object()
-        .key("id")
-        .string(invitation.id)
-        .key("by")
-        .string(invitation.by)
-        .key("role")
-        .string(invitation.role)
-        .key("expires_ms")
-        .number(invitation.expires_ms)
-        .key("once")
-        .boolean(invitation.once)
-        .end_object();
+    w.object_of("id", invitation.id, "by", invitation.by, "role", invitation.role, "expires_ms",
+                invitation.expires_ms, "once", invitation.once);
   w.end_array();
 }
 
@@ -246,16 +207,8 @@ Result<void> check_role(std::string_view role) {
 void render_history(json::Writer& w, const std::vector<engine::MemberEvent>& history) {
   w.key("history").array();
   for (const engine::MemberEvent& event : history)
-    w.object()
-        .key("time_ms")
-        .number(event.time_ms)
-        .key("by")
-        .string(event.by)
-        .key("id")
-        .string(event.id)
-        .key("role")
-        .string_or_null(event.role)
-        .end_object();
+    w.object_of("time_ms", event.time_ms, "by", event.by, "id", event.id, "role",
+                json::or_null(event.role));
   w.end_array();
 }
 
@@ -309,7 +262,7 @@ Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
             w.key("done").boolean(result.done);
             render_unready(w, result.unready);
             render_stays(w, info.staying);
-            if (!aside.empty()) write_strings(w, "set_aside", aside);
+            if (!aside.empty()) w.members("set_aside", aside);
           };
           backend.submit([=](engine::Engine& now) {
             now.info(channel, later.done<engine::ChannelInfo>(render));
@@ -507,15 +460,11 @@ Result<void> channel_sync(Request& request, const ChannelSyncParams& params) {
 }
 
 Result<void> channel_clock(Request& request, const ChannelClockParams&) {
-  return with_channel(
-      request, [](engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.clock(channel,
-                     later.done<std::vector<std::string>>([](json::Writer& w, const auto& tokens) {
-                       w.key("at").array();
-                       for (const std::string& token : tokens) w.string(token);
-                       w.end_array();
-                     }));
-      });
+  const auto render = [](json::Writer& w, const auto& tokens) { w.members("at", tokens); };
+  return with_channel(request,
+                      [=](engine::Engine& engine, const std::string& channel, const Later& later) {
+                        engine.clock(channel, later.done<std::vector<std::string>>(render));
+                      });
 }
 
 }  // namespace ptwop::rpc

@@ -42,14 +42,7 @@ void render_adopted(json::Writer& w, const engine::Adopted& adopted) {
   if (!adopted.at.empty()) w.key("at").string(adopted.at);
   w.key("first").array();
   for (const auto& [op, key, time_ms] : adopted.first)
-    w.object()
-        .key("op")
-        .string(op)
-        .key("key")
-        .string(key)
-        .key("time_ms")
-        .number(time_ms)
-        .end_object();
+    w.object_of("op", op, "key", key, "time_ms", time_ms);
   w.end_array();
 }
 

@@ -92,17 +92,7 @@ Result<std::string> write_export(Backend& backend, const Export& what,
   PTWOP_CHECK(flush());
   PTWOP_CHECK(overwrite(what.to + kPartSuffix, length_at, length_section(file->written())));
   if (const auto finished = file->finish(); !finished) return path_error(finished.error());
-  std::string out;
-  json::Writer(out)
-      .object()
-      .key("lists")
-      .number(done.lists)
-      .key("nodes")
-      .number(done.nodes)
-      .key("bytes")
-      .number(file->written())
-      .end_object();
-  return out;
+  return json::object_text("lists", done.lists, "nodes", done.nodes, "bytes", file->written());
 }
 
 /// Starts again if compaction erases nodes that the export has yet to read.
@@ -233,18 +223,8 @@ class Import {
     std::string out;
     json::Writer w(out);
     render_opened(w.object(), *channel_);
-    w.key("nodes")
-        .number(blocks_)
-        .key("taken")
-        .number(taken)
-        .key("here")
-        .number(here_)
-        .key("refused")
-        .number(refused_)
-        .key("cut_off")
-        .number(cut_off_)
-        .key("waiting")
-        .number(blocks_ - std::min(blocks_, taken + known));
+    w.members("nodes", blocks_, "taken", taken, "here", here_, "refused", refused_);
+    w.members("cut_off", cut_off_, "waiting", blocks_ - std::min(blocks_, taken + known));
     if (refused_ > 0) w.key("damaged").number(damaged_);
     if (!length_) w.key("length_unknown").boolean(true);
     w.end_object();

@@ -72,12 +72,8 @@ class Revert {
 
  private:
   static std::string done(int64_t changed, const std::string& at) {
-    std::string out;
-    json::Writer w(out);
-    w.object().key("changed").number(changed);
-    if (!at.empty()) w.key("at").string(at);
-    w.end_object();
-    return out;
+    return at.empty() ? json::object_text("changed", changed)
+                      : json::object_text("changed", changed, "at", at);
   }
 
   /// Scans the key range `left` and appends reverting operations to `ops`, until the batch is full

@@ -284,15 +284,9 @@ class Verify {
     const engine::KuboChecked kubo = kubo_.value_or(engine::KuboChecked{});
     w.key("checked").number(kubo.blocks + kubo.missing + kubo.spoiled);
     w.key("missing").number(kubo.missing).key("spoiled").number(kubo.spoiled).key("pinned");
-    if (kubo_)
-      w.boolean(kubo.pinned);
-    else
-      w.null();
+    kubo_ ? w.boolean(kubo.pinned) : w.null();
     w.key("waiting").number(kubo.waiting).end_object().key("repaired");
-    if (repair_)
-      w.object().key("nodes").number(mended_).key("lists").number(put_again_).end_object();
-    else
-      w.null();
+    repair_ ? w.object_of("nodes", mended_, "lists", put_again_) : w.null();
     if (rebuilding) w.key("rebuilding").boolean(true);
     w.key("by_list").array();
     for (size_t i = 0; i < std::min(lists_.lists.size(), kListsShownMax); ++i)
@@ -307,21 +301,15 @@ class Verify {
   }
 
   static void render_list(json::Writer& w, const engine::ListChecked& list) {
-    w.object().key("list").string(hex(list.list.view()));
-    w.key("writer").string(access::did_from(list.name.writer));
-    w.key("control").boolean(list.name.control);
-    w.key("nodes").number(list.nodes).key("bytes").number(list.bytes);
-    w.key("problems").number(list.problems).end_object();
+    w.object_of("list", hex(list.list.view()), "writer", access::did_from(list.name.writer),
+                "control", list.name.control, "nodes", list.nodes, "bytes", list.bytes, "problems",
+                list.problems);
   }
 
   static void render_problem(json::Writer& w, const Problem& problem) {
-    w.object().key("kind").string(problem.kind).key("list");
-    if (problem.list)
-      w.string(hex(problem.list->view()));
-    else
-      w.null();
-    w.key("number").number(problem.number).key("count").number(problem.count);
-    w.key("why").string(problem.why).end_object();
+    const auto list = problem.list ? std::optional(hex(problem.list->view())) : std::nullopt;
+    w.object_of("kind", problem.kind, "list", list, "number", problem.number, "count",
+                problem.count, "why", problem.why);
   }
 
   Backend& backend_;

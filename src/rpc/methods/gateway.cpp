@@ -137,7 +137,7 @@ Result<void> gateway_open(Request& request, const GatewayOpenParams& params) {
   json::Writer w(result);
   write_open_channel(w.object(), *channel, *opening);
   if (const auto names = withdrawn_settings(last ? *last : *opening, *opening); !names.empty())
-    write_strings(w, "withdrawn", names);
+    w.members("withdrawn", names);
   if (const std::string_view warning = opening_warning(backend, *channel, *opening);
       !warning.empty())
     w.key("warning").string(warning);
@@ -173,7 +173,7 @@ Result<void> gateway_describe(Request& request, const GatewayDescribeParams&) {
   json::Writer w(request.result());
   w.object().key("address").string(channel->address);
   w.key("type").string_or_null(type ? type->name() : "");
-  write_strings(w, "features", {"behind", "path", "seen_ms"});
+  w.key("features").raw(R"(["behind","path","seen_ms"])");
   w.key("now_ms").number(request.backend.clock->wall_ms()).key("open");
   if (const OpeningRef opening = request.backend.openings.find(channel)) {
     opening->write_settings(w.object());

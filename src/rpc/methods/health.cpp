@@ -46,11 +46,10 @@ void write_problems(json::Writer& w, const std::vector<HealthProblem>& problems)
   for (const HealthProblem& problem : problems) {
     w.object().key("kind").string(HealthProblem::name_of(problem.kind));
     w.key("blocks_writes").boolean(problem.blocks_writes);
-    w.key("channel").string_or_null(problem.channel).key("partitions").array();
-    for (const std::string& name : first_partitions(problem, kPartitionsListedMax)) w.string(name);
-    w.end_array().key("voter").string_or_null(problem.voter);
-    w.key("message").string(problem_message(problem)).key("advice").string(problem.advice);
-    w.end_object();
+    w.key("channel").string_or_null(problem.channel);
+    w.members("partitions", first_partitions(problem, kPartitionsListedMax));
+    w.key("voter").string_or_null(problem.voter);
+    w.members("message", problem_message(problem), "advice", problem.advice).end_object();
   }
   w.end_array();
 }
@@ -61,8 +60,7 @@ void write_group_status(json::Writer& w, const engine::ChannelHealth& health) {
   w.key("committed").number(status.committed).key("applied").number(status.applied);
   w.key("voters").array();
   for (const auto& voter : status.voters) {
-    w.object().key("id").string(voter.id).key("state").string(voter.state).key("last_seen_ms");
-    voter.last_seen_ms ? w.number(*voter.last_seen_ms) : w.null();
+    w.object().members("id", voter.id, "state", voter.state, "last_seen_ms", voter.last_seen_ms);
     w.key("problem").string_or_null(voter.problem ? HealthProblem::name_of(*voter.problem) : "");
     w.end_object();
   }
@@ -77,8 +75,7 @@ void write_group_status(json::Writer& w, const engine::ChannelHealth& health) {
 
 void write_repair(json::Writer& w, const RepairStatus& repair) {
   w.key("repair").object().key("running").boolean(repair.running).key("step").string(repair.step);
-  w.key("done").number(repair.done).key("all").number(repair.all);
-  write_strings(w, "report", repair.report);
+  w.members("done", repair.done, "all", repair.all, "report", repair.report);
   if (!repair.error.empty()) w.key("error").string(repair.error);
   w.end_object();
 }
@@ -126,7 +123,7 @@ void write_health(json::Writer& w, const health::Facts& facts, bool writes_only)
   if (facts.backed_up) w.key("backed_up").boolean(true);
   if (!writes_only && !facts.backups.empty()) write_backups(w, facts);
   if (facts.disk.repair) write_repair(w, *facts.disk.repair);
-  if (!facts.set_aside.empty()) write_strings(w, "set_aside", facts.set_aside);
+  if (!facts.set_aside.empty()) w.members("set_aside", facts.set_aside);
 }
 
 /// One call of system.health. It is created on the event loop, and continues on other threads.
@@ -184,11 +181,7 @@ class Examination : public std::enable_shared_from_this<Examination> {
     std::error_code unknown;
     const auto space = std::filesystem::space(facts_.data_folder, unknown);
     if (!unknown) facts_.free_bytes = space.available;
-    std::string result;
-    json::Writer w(result);
-    write_health(w.object(), facts_, writes_only_);
-    w.end_object();
-    later_.result(result);
+    later_.respond([this](json::Writer& w) { write_health(w, facts_, writes_only_); });
   }
 
   Backend& backend_;

@@ -15,16 +15,9 @@ constexpr int64_t kIndexWaitMsMax = 600'000;
 constexpr uint64_t kUntilBuiltMs = UINT64_MAX / 2;
 
 void render_indexes(json::Writer& w, const engine::IndexStatus& status) {
-  const auto render_paths = [&w](const std::vector<std::string>& paths) {
-    w.key("paths").array();
-    for (const std::string& one : paths) w.string(one);
-    w.end_array();
-  };
-  render_paths(status.ready);
+  w.members("paths", status.ready);
   if (status.building.empty()) return;
-  w.key("building").object();
-  render_paths(status.building);
-  w.key("done").number(status.done).key("total").number(status.total).end_object();
+  w.key("building").object_of("paths", status.building, "done", status.done, "total", status.total);
 }
 
 template <class Params>

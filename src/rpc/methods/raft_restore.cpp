@@ -77,10 +77,8 @@ std::string render_outcomes(const std::string& at, const std::vector<PartitionOu
   w.object().key("at").string(at).key("ok");
   w.boolean(std::ranges::count(outcomes, "failed", &PartitionOutcome::outcome) == 0);
   w.key("partitions").array();
-  for (const PartitionOutcome& one : outcomes) {
-    w.object().key("partition").string(one.name).key("outcome").string(one.outcome);
-    w.key("why").string_or_null(one.why).end_object();
-  }
+  for (const PartitionOutcome& one : outcomes)
+    w.object_of("partition", one.name, "outcome", one.outcome, "why", json::or_null(one.why));
   w.end_array().end_object();
   return out;
 }

@@ -42,8 +42,7 @@ Result<void> system_repair(Request& request, const SystemRepairParams& params) {
   if (!is_open && (accepts || !backend.is_closed_for_repair())) return backend.unready();
   if (accepts) {
     const auto render = [](json::Writer& w, const std::vector<std::string>& channels) {
-      w.key("rebuilding").boolean(false);
-      write_strings(w, "accepted", channels);
+      w.members("rebuilding", false, "accepted", channels);
     };
     backend.submit(
         [force = params.force, done = request.later().done<std::vector<std::string>>(render)](

@@ -180,16 +180,13 @@ void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel
   progress->pending += found->size();
   const auto one_done = [progress, later, at](const std::string& name, const std::string& reason) {
     const std::scoped_lock lock(progress->mutex);
-    if (!reason.empty()) {
-      json::Value& entry = progress->failed.items.emplace_back(json::object_value());
-      json::set(entry, "partition", json::text_value(name));
-      json::set(entry, "reason", json::text_value(reason));
-    }
+    if (!reason.empty())
+      progress->failed.items.push_back(json::object_value(
+          {{"partition", json::text_value(name)}, {"reason", json::text_value(reason)}}));
     if (--progress->pending > 0) return;
-    json::Value result = json::object_value();
-    json::set(result, "at", json::text_value(at));
-    if (!progress->failed.items.empty()) json::set(result, "failed", progress->failed);
-    later.result(json::to_json(result));
+    later.result(progress->failed.items.empty()
+                     ? json::object_text("at", at)
+                     : json::object_text("at", at, "failed", progress->failed));
   };
   for (const std::string& name : *found)
     backend.databases->run(

@@ -38,9 +38,7 @@ Result<void> append_partition(std::string& out, Backend& backend, const engine::
   w.key("leader").string_or_null(one.group ? one.group->leader : "").key("schema");
   one.group ? w.number(head.schema) : w.null();
   w.key("behind").string_or_null(backend.databases->migration_error(channel->number, one.name));
-  w.key("voters").array();
-  for (const std::string& voter : one.voters) w.string(voter);
-  w.end_array().key("can_write");
+  w.members("voters", one.voters).key("can_write");
   one.group ? w.boolean(one.group->why_not.empty()) : w.null();
   w.end_object();
   return {};

@@ -15,54 +15,23 @@ std::string info_head(const Backend& backend, ClientRole role) {
   w.string_or_null(backend.identity).key("uptime_s").number(uptime_ms / 1000);
   w.key("role").string(role_name(role));
   const KuboSnapshot kubo = backend.kubo();
-  w.key("kubo")
-      .object()
-      .key("state")
-      .string(kubo.connected ? "connected" : "offline")
-      .key("version");
-  w.string_or_null(kubo.connected ? kubo.version : "").key("peer_id");
-  w.string_or_null(kubo.connected ? kubo.peer_id : "").key("pubsub");
-  if (kubo.connected && kubo.pubsub)
-    w.boolean(*kubo.pubsub);
-  else
-    w.null();
-  w.key("streams");
-  if (kubo.connected && kubo.streams)
-    w.boolean(*kubo.streams);
-  else
-    w.null();
+  w.key("kubo").object().members("state", kubo.connected ? "connected" : "offline");
+  w.key("version").string_or_null(kubo.connected ? kubo.version : "");
+  w.key("peer_id").string_or_null(kubo.connected ? kubo.peer_id : "");
+  w.members("pubsub", kubo.connected ? kubo.pubsub : std::nullopt);
+  w.members("streams", kubo.connected ? kubo.streams : std::nullopt);
   if (kubo.relayed_channels > 0) w.key("relayed_channels").number(kubo.relayed_channels);
   w.key("refuses_messages").boolean(kubo.connected && kubo.refuses_messages).key("trouble");
   w.string_or_null(kubo.trouble).end_object();
   w.key("work");
   if (const char* method = backend.progress->method)
-    w.object()
-        .key("method")
-        .string(method)
-        .key("done_bytes")
-        .number(backend.progress->done_bytes.load())
-        .key("bytes")
-        .number(backend.progress->bytes.load())
-        .end_object();
+    w.object_of("method", method, "done_bytes", backend.progress->done_bytes.load(), "bytes",
+                backend.progress->bytes.load());
   else
     w.null();
-  w.key("channels")
-      .number(uint64_t{backend.directory ? backend.directory->all().size() : 0})
-      .key("data")
-      .string(backend.data)
-      .key("outbox");
+  w.members("channels", backend.directory ? backend.directory->all().size() : 0);
+  w.members("data", backend.data).key("outbox");
   return out;
-}
-
-struct Counter {
-  std::string_view name;
-  uint64_t value;
-};
-
-void group(json::Writer& w, std::string_view name, std::initializer_list<Counter> counters) {
-  w.key(name).object();
-  for (const Counter& counter : counters) w.key(counter.name).number(counter.value);
-  w.end_object();
 }
 
 /// Requests refused by the kind of their error, what came from other replicas by the engine's
@@ -82,36 +51,27 @@ std::string render_stats(const Stats& rpc, const KuboSnapshot& kubo,
   std::string out;
   json::Writer w(out);
   w.object();
-  group(w, "requests",
-        {{"total", rpc.requests}, {"notifications", rpc.notifications}, {"batches", rpc.batches}});
-  group(w, "writes",
-        {{"operations", engine.writes}, {"nodes", engine.nodes_written}, {"turns", engine.turns}});
+  w.key("requests")
+      .object_of("total", rpc.requests, "notifications", rpc.notifications, "batches", rpc.batches);
+  w.key("writes").object_of("operations", engine.writes, "nodes", engine.nodes_written, "turns",
+                            engine.turns);
   refused_group(w, rpc, kubo.bad_answers, engine);
-  group(w, "messages",
-        {{"sent", engine.messages_sent},
-         {"received", engine.messages_received},
-         {"nodes", engine.nodes_received},
-         {"dropped", kubo.messages_dropped}});
-  group(w, "blocks", {{"put", engine.blocks_put}, {"fetched", engine.blocks_fetched}});
-  group(w, "bytes", {{"sent", engine.bytes_sent}, {"received", engine.bytes_received}});
+  w.key("messages")
+      .object_of("sent", engine.messages_sent, "received", engine.messages_received, "nodes",
+                 engine.nodes_received, "dropped", kubo.messages_dropped);
+  w.key("blocks").object_of("put", engine.blocks_put, "fetched", engine.blocks_fetched);
+  w.key("bytes").object_of("sent", engine.bytes_sent, "received", engine.bytes_received);
   uint64_t refused = 0;
   for (const auto& [kind, count] : kubo.streams_refused) refused += count;
-  group(w, "streams",
-        {{"open", kubo.streams_open},
-         {"refused", refused},
-         {"messages_sent", engine.stream_messages_sent},
-         {"messages_received", engine.stream_messages_received},
-         {"bytes_sent", engine.stream_bytes_sent},
-         {"bytes_received", engine.stream_bytes_received}});
-  group(w, "compaction",
-        {{"lists", engine.lists_compacted}, {"longest_ms", engine.compaction_ms_max}});
-  group(w, "queues",
-        {{"connections", rpc.connections},
-         {"in_flight", rpc.in_flight},
-         {"waiting_nodes", engine.waiting_nodes},
-         {"outbox", engine.outbox},
-         {"outgoing", engine.outgoing},
-         {"waiters", engine.waiters}});
+  w.key("streams").object().members("open", kubo.streams_open, "refused", refused);
+  w.members("messages_sent", engine.stream_messages_sent);
+  w.members("messages_received", engine.stream_messages_received);
+  w.members("bytes_sent", engine.stream_bytes_sent, "bytes_received", engine.stream_bytes_received);
+  w.end_object().key("compaction");
+  w.object_of("lists", engine.lists_compacted, "longest_ms", engine.compaction_ms_max);
+  w.key("queues").object_of("connections", rpc.connections, "in_flight", rpc.in_flight,
+                            "waiting_nodes", engine.waiting_nodes, "outbox", engine.outbox,
+                            "outgoing", engine.outgoing, "waiters", engine.waiters);
   w.end_object();
   return out;
 }
@@ -138,13 +98,7 @@ Result<void> system_info(Request& request, const SystemInfoParams&) {
 Result<void> system_ready(Request& request, const SystemReadyParams&) {
   const Backend& backend = request.backend;
   const bool ready = backend.phase == Phase::ready;
-  json::Writer(request.result())
-      .object()
-      .key("ready")
-      .boolean(ready)
-      .key("reason")
-      .string(ready ? "" : backend.reason)
-      .end_object();
+  json::Writer(request.result()).object_of("ready", ready, "reason", ready ? "" : backend.reason);
   return {};
 }
 

@@ -12,6 +12,11 @@
 namespace ptwop::rpc {
 namespace {
 
+Result<ClientRole> role_of_token(std::string_view name) {
+  if (const auto role = role_from(name)) return *role;
+  return fail(Code::invalid_params, "\"role\" must be read, write or admin.");
+}
+
 /// Resolves a non-empty list of channel names or addresses to the addresses that a token stores.
 Result<std::vector<std::string>> addresses(const Request& request, const json::Value& channels) {
   std::vector<std::string> out;
@@ -34,10 +39,7 @@ Result<std::vector<std::string>> addresses(const Request& request, const json::V
 Result<void> token_add(Request& request, const TokenAddParams& params) {
   AccessToken token{.name = std::string(params.name)};
   PTWOP_CHECK(check_name(token.name));
-  const auto* const role = std::ranges::find(kRoleNames, params.role);
-  if (role == kRoleNames.end())
-    return fail(Code::invalid_params, "\"role\" must be read, write or admin.");
-  token.role = static_cast<ClientRole>(role - kRoleNames.begin());
+  PTWOP_TRY(token.role, role_of_token(params.role));
   if (params.channels) {
     PTWOP_TRY(token.channels, addresses(request, *params.channels));
   }
@@ -51,9 +53,7 @@ Result<void> token_add(Request& request, const TokenAddParams& params) {
   request.backend.work([&tokens = request.backend.tokens, token, later = request.later()] {
     auto secret = tokens.add(token);
     if (!secret) return later.fail(secret.error());
-    std::string object;
-    json::Writer(object).object().key("token").string(*secret).end_object();
-    later.result(object);
+    later.result(json::object_text("token", *secret));
   });
   return {};
 }
@@ -64,24 +64,18 @@ Result<void> token_link(Request& request, const TokenLinkParams& params) {
     return fail(
         Code::not_found,
         "The HTTP server is not enabled: start ptwopd with --http 127.0.0.1:8421, and try again.");
-  const auto* const role = std::ranges::find(kRoleNames, params.role);
-  if (role == kRoleNames.end())
-    return fail(Code::invalid_params, "\"role\" must be read, write or admin.");
+  PTWOP_TRY(const ClientRole role, role_of_token(params.role));
   const uint64_t now = request.backend.clock->wall_ms();
   // Several links can be requested in one millisecond, and their names must differ.
   const std::string unique = fmt::format("{} {}", now, request.stats.requests);
   PTWOP_TRY(const std::string secret,
             request.backend.tokens.add(
                 {.name = fmt::format("page {}", ipld::Cid::of(unique).text().substr(50)),
-                 .role = static_cast<ClientRole>(role - kRoleNames.begin()),
+                 .role = role,
                  .expires_ms = now + kLinkTtlMs,
                  .persistent = false,
                  .once = true}));
-  json::Writer(request.result())
-      .object()
-      .key("url")
-      .string(fmt::format("{}/#once={}", request.backend.http, secret))
-      .end_object();
+  request.result() += json::object_text("url", request.backend.http + "/#once=" + secret);
   return {};
 }
 
@@ -90,18 +84,9 @@ Result<void> token_list(Request& request, const TokenListParams&) {
   w.object().key("tokens").array();
   for (const AccessToken& token : request.backend.tokens.all()) {
     w.object().key("name").string(token.name).key("role").string(role_name(token.role));
-    w.key("channels");
-    if (token.channels.empty()) {
-      w.null();
-    } else {
-      w.array();
-      for (const std::string& address : token.channels) w.string(address);
-      w.end_array();
-    }
-    if (!token.prefixes.empty()) write_prefixes(w, token.prefixes);
-    w.key("expires_ms");
-    token.expires_ms ? w.number(token.expires_ms) : w.null();
-    w.end_object();
+    w.members("channels", json::or_null(token.channels));
+    if (!token.prefixes.empty()) w.members("prefixes", token.prefixes);
+    w.members("expires_ms", json::or_null(token.expires_ms)).end_object();
   }
   w.end_array().end_object();
   return {};
