@@ -29,7 +29,8 @@ class Call final : public Caller {
     auto params = read_params(method_, target_, message);
     if (!params) return peer_.respond(problem(params.error()));
     if (!params->wait) return call_method(params->call);
-    wait(*params->wait, [this, later = std::move(params->call)] { call_method(later); });
+    request("channel.wait", *params->wait,
+            [this, later = std::move(params->call)](const Outcome&) { call_method(later); });
   }
 
  private:

@@ -20,12 +20,10 @@ void Caller::call(const rpc::Method& method, const json::Value& params, Then the
     on_answer({.text = std::move(response)});
 }
 
-void Caller::wait(const json::Value& params, std::function<void()> then) {
-  call(*rpc::find_method("channel.wait"), params,
-       [this, then = std::move(then)](const Outcome& reached) {
-         if (!reached.error.empty()) return peer_.respond(problem_from(reached.error));
-         then();
-       });
+void Caller::request(std::string_view method, const json::Value& params, Then then) {
+  call(*rpc::find_method(method), params, [this, then = std::move(then)](const Outcome& outcome) {
+    outcome.error.empty() ? then(outcome) : peer_.respond(problem_from(outcome.error));
+  });
 }
 
 engine::ChannelRef Caller::find_channel(const Target& target) const {

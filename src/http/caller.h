@@ -25,9 +25,8 @@ class Caller : public Exchange, protected rpc::Caller {
   /// Calls `method` and passes its outcome to `then`, possibly before returning. Only one call may
   /// be in progress at a time.
   void call(const rpc::Method& method, const json::Value& params, Then then);
-  /// Calls channel.wait with `params`, then `then` if it succeeds. On failure, responds with the
-  /// error.
-  void wait(const json::Value& params, std::function<void()> then);
+  /// Like call(), but if the method fails, responds with its error instead of calling `then`.
+  void request(std::string_view method, const json::Value& params, Then then);
   /// Returns the channel that the target names, or null if it does not exist or the token has no
   /// access to it.
   engine::ChannelRef find_channel(const Target& target) const;

@@ -43,28 +43,32 @@ constexpr std::array kMetrics = {
     Metric{"queues", "waiters", "waiters", "Calls waiting for data to arrive"},
 };
 
-void append(std::string& out, std::string_view name, std::string_view help,
-            std::string_view value) {
-  const bool counts = name.ends_with("_total");
-  out += fmt::format("# HELP ptwop_{0} {1}.\n# TYPE ptwop_{0} {2}\nptwop_{0} {3}\n", name, help,
-                     counts ? "counter" : "gauge", value);
+void describe_metric(std::string& out, std::string_view name, std::string_view help) {
+  out += fmt::format("# HELP ptwop_{0} {1}.\n# TYPE ptwop_{0} {2}\n", name, help,
+                     name.ends_with("_total") ? "counter" : "gauge");
 }
 
-struct ChannelMetric {
-  std::string_view member;  ///< In an item of system.health's `channels`.
+void append(std::string& out, std::string_view name, std::string_view help,
+            std::string_view value) {
+  describe_metric(out, name, help);
+  out += fmt::format("ptwop_{} {}\n", name, value);
+}
+
+struct ItemMetric {
+  std::string_view member;  ///< In an item of system.health's `channels` or `backups`.
   std::string_view name, help;
 };
 
 constexpr std::array kChannelMetrics = {
-    ChannelMetric{"can_write", "can_write", "Whether this daemon can write to the main group"},
-    ChannelMetric{"leader", "has_leader", "Whether the main group has a reachable leader"},
-    ChannelMetric{"voters", "voters", "Voters of the main group"},
-    ChannelMetric{"healthy_voters", "healthy_voters", "Voters of the main group without a problem"},
-    ChannelMetric{"failures_tolerated", "failures_tolerated",
-                  "Voters that can still fail before the main group loses its quorum"},
-    ChannelMetric{"partitions", "partitions", "Partitions with a Raft group of their own"},
-    ChannelMetric{"partitions_unavailable", "partitions_unavailable",
-                  "Partitions that cannot be written"},
+    ItemMetric{"can_write", "can_write", "Whether this daemon can write to the main group"},
+    ItemMetric{"leader", "has_leader", "Whether the main group has a reachable leader"},
+    ItemMetric{"voters", "voters", "Voters of the main group"},
+    ItemMetric{"healthy_voters", "healthy_voters", "Voters of the main group without a problem"},
+    ItemMetric{"failures_tolerated", "failures_tolerated",
+               "Voters that can still fail before the main group loses its quorum"},
+    ItemMetric{"partitions", "partitions", "Partitions with a Raft group of their own"},
+    ItemMetric{"partitions_unavailable", "partitions_unavailable",
+               "Partitions that cannot be written"},
 };
 
 /// Integers give their value. Other values give 0 if they are null or false, and otherwise 1.
@@ -73,17 +77,12 @@ int64_t gauge_of(const json::Value& value) {
   return value.is(json::Kind::string) || (value.is(json::Kind::boolean) && value.boolean) ? 1 : 0;
 }
 
-struct BackupMetric {
-  std::string_view member;  ///< In an item of system.health's `backups`.
-  std::string_view name, help;
-};
-
 constexpr std::array kBackupMetrics = {
-    BackupMetric{"success_ms", "last_success_timestamp_seconds",
-                 "When a backup last succeeded, or 0"},
-    BackupMetric{"error_ms", "last_error_timestamp_seconds", "When a backup last failed, or 0"},
-    BackupMetric{"failed", "failed", "Whether the last backup has failed"},
-    BackupMetric{"overdue", "overdue", "Whether a backup is overdue"},
+    ItemMetric{"success_ms", "last_success_timestamp_seconds",
+               "When a backup last succeeded, or 0"},
+    ItemMetric{"error_ms", "last_error_timestamp_seconds", "When a backup last failed, or 0"},
+    ItemMetric{"failed", "failed", "Whether the last backup has failed"},
+    ItemMetric{"overdue", "overdue", "Whether a backup is overdue"},
 };
 
 std::string label_value(std::string_view text) {
@@ -96,9 +95,8 @@ std::string label_value(std::string_view text) {
 }
 
 void append_backups(std::string& out, const json::Value& backups) {
-  for (const BackupMetric& metric : kBackupMetrics) {
-    out += fmt::format("# HELP ptwop_backup_{0} {1}.\n# TYPE ptwop_backup_{0} gauge\n", metric.name,
-                       metric.help);
+  for (const ItemMetric& metric : kBackupMetrics) {
+    describe_metric(out, fmt::format("backup_{}", metric.name), metric.help);
     for (const json::Value& folder : backups.items)
       out += fmt::format("ptwop_backup_{}{{folder=\"{}\"}} {}\n", metric.name,
                          label_value(json::member_text(folder, "path")),
@@ -111,16 +109,15 @@ void append_health(std::string& out, const json::Value& health) {
   append(out, "can_write", "Whether the daemon can write, as /readyz reports it",
          json::member_true(health, "can_write") ? "1" : "0");
   const auto& problems = json::member(health, "problems").items;
-  out += "# HELP ptwop_problems Current problems, by kind.\n# TYPE ptwop_problems gauge\n";
+  describe_metric(out, "problems", "Current problems, by kind");
   for (const std::string_view kind : rpc::kProblemKinds)
     out += fmt::format("ptwop_problems{{kind=\"{}\"}} {}\n", kind,
                        std::ranges::count(problems, kind, [](const json::Value& problem) {
                          return json::member_text(problem, "kind");
                        }));
   append_backups(out, json::member(health, "backups"));
-  for (const ChannelMetric& metric : kChannelMetrics) {
-    out += fmt::format("# HELP ptwop_raft_{0} {1}.\n# TYPE ptwop_raft_{0} gauge\n", metric.name,
-                       metric.help);
+  for (const ItemMetric& metric : kChannelMetrics) {
+    describe_metric(out, fmt::format("raft_{}", metric.name), metric.help);
     // A channel name has no control characters, so its JSON form is a valid label value.
     for (const json::Value& channel : json::member(health, "channels").items)
       out += fmt::format("ptwop_raft_{}{{channel={}}} {}\n", metric.name,
@@ -136,8 +133,7 @@ class Metrics final : public Caller {
   void start() override {
     // The counters belong to the engine, which is closed then.
     if (services_.backend.is_closed_for_repair()) return request_info();
-    call(*rpc::find_method("system.stats"), json::object_value(), [this](const Outcome& stats) {
-      if (!stats.error.empty()) return peer_.respond(problem_from(stats.error));
+    request("system.stats", json::object_value(), [this](const Outcome& stats) {
       for (const Metric& metric : kMetrics)
         append(text_, metric.name, metric.help,
                json::member_text(json::member_text(stats.result, metric.group), metric.member));
@@ -148,21 +144,17 @@ class Metrics final : public Caller {
 
  private:
   void request_info() {
-    call(*rpc::find_method("system.info"), json::object_value(),
-         [this](const Outcome& info) { on_info(info); });
+    request("system.info", json::object_value(), [this](const Outcome& info) { on_info(info); });
   }
 
   void append_refused(std::string_view refused) {
-    text_ +=
-        "# HELP ptwop_refused_total Rejected input from other replicas, by kind.\n"
-        "# TYPE ptwop_refused_total counter\n";
+    describe_metric(text_, "refused_total", "Rejected input from other replicas, by kind");
     if (const auto kinds = json::parse(refused))
       for (const auto& [kind, times] : kinds->members)
         text_ += fmt::format("ptwop_refused_total{{kind=\"{}\"}} {}\n", kind, times.text);
   }
 
   void on_info(const Outcome& info) {
-    if (!info.error.empty()) return peer_.respond(problem_from(info.error));
     append(text_, "uptime_seconds", "Seconds since the daemon started",
            json::member_text(info.result, "uptime_s"));
     append(text_, "channels", "Channels on this daemon",
@@ -171,16 +163,13 @@ class Metrics final : public Caller {
         json::member_text(json::member_text(info.result, "kubo"), "state");
     append(text_, "kubo_connected", "Whether Kubo is reachable",
            state == R"("connected")" ? "1" : "0");
-    text_ += fmt::format(
-        "# HELP ptwop_build_info The running version.\n# TYPE ptwop_build_info gauge\n"
-        "ptwop_build_info{{version={}}} 1\n",
-        json::member_text(info.result, "version"));
-    call(*rpc::find_method("system.health"), json::object_value(),
-         [this](const Outcome& health) { end(health); });
+    describe_metric(text_, "build_info", "The running version");
+    text_ += fmt::format("ptwop_build_info{{version={}}} 1\n",
+                         json::member_text(info.result, "version"));
+    request("system.health", json::object_value(), [this](const Outcome& health) { end(health); });
   }
 
   void end(const Outcome& health) {
-    if (!health.error.empty()) return peer_.respond(problem_from(health.error));
     if (const auto parsed = json::parse(health.result)) append_health(text_, *parsed);
     peer_.respond({.type = "text/plain; version=0.0.4; charset=utf-8", .body = std::move(text_)});
   }

@@ -26,25 +26,9 @@ struct Envelope {
   const json::Value* id = nullptr;
 };
 
-Envelope open(const json::Value& request) {
-  Envelope out;
-  for (const auto& [name, value] : request.members) {
-    if (name == "jsonrpc")
-      out.version = &value;
-    else if (name == "method")
-      out.method = &value;
-    else if (name == "params")
-      out.params = &value;
-    else if (name == "id")
-      out.id = &value;
-  }
-  return out;
-}
-
 /// Returns a folded request without the members that JSON-RPC does not define.
 json::Value known_members(const json::Value& request) {
-  json::Value out;
-  out.kind = Kind::object;
+  json::Value out = json::object_value();
   for (const json::Member& member : json::Members(request))
     for (const std::string_view known : {"jsonrpc", "method", "params", "id"})
       if (member.name == known) out.members.push_back(member);
@@ -93,7 +77,8 @@ Dispatcher::Outcome Dispatcher::start(const json::Value& request, std::string_vi
     refuse(Code::invalid_request, "A request must be an object.", out);
     return std::nullopt;
   }
-  const Envelope envelope = open(request);
+  const Envelope envelope{request.find("jsonrpc"), request.find("method"), request.find("params"),
+                          request.find("id")};
   const std::optional<std::string> id = envelope.id ? id_text(request, source) : std::nullopt;
   if (const std::string_view wrong = fault(envelope, !envelope.id || id); !wrong.empty()) {
     stats_.refuse(Code::invalid_request);
@@ -136,7 +121,7 @@ Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* par
                          method.name, role_name(method.role), role_name(caller->role()))),
         id, out);
   json::Value positional;
-  auto bound = bind_any(method, params, positional);
+  auto bound = bind_params(method, params, positional);
   if (!bound.ok()) return refused(bound.error(), id, out);
   if (!(handler_of(method).phases & in_phase(backend_.phase)))
     return refused(backend_.unready(), id, out);
@@ -173,7 +158,7 @@ Dispatcher::Outcome Dispatcher::run_for_visitor(const Method& method, const json
   const auto opening = Visit::opening_for(backend_, *visitor, method, params);
   if (!opening) return refuse(opening.error());
   json::Value positional;
-  auto bound = bind_any(method, params, positional);
+  auto bound = bind_params(method, params, positional);
   if (!bound) return refuse(bound.error());
   // A name could refer to another channel by the time the engine looks it up.
   const json::Value address = json::text_value((*opening)->address);

@@ -31,10 +31,7 @@ void Mailbox::hand_over(std::vector<Answer> answers) {
   const std::lock_guard lock(mutex_);
   if (!loop_) return;
   const bool told = !waiting_.empty();
-  if (told)
-    std::ranges::move(answers, std::back_inserter(waiting_));
-  else
-    waiting_ = std::move(answers);
+  std::ranges::move(answers, std::back_inserter(waiting_));
   if (!told) boost::asio::post(*loop_, [self = shared_from_this()] { self->deliver(); });
 }
 

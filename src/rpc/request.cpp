@@ -13,58 +13,37 @@ namespace {
 
 using json::Kind;
 
-std::string_view type_words(ParamType type) {
-  switch (type) {
-    case ParamType::string:
-    case ParamType::secret:
-    case ParamType::path:
-      return "a string";
-    case ParamType::integer:
-    case ParamType::moment:
-      return "an integer from -2^63 to 2^63-1";
-    case ParamType::span:
-      return "a duration in milliseconds, from 0 to 2^53-1";
-    case ParamType::boolean:
-      return "true or false";
-    case ParamType::object:
-      return "an object";
-    case ParamType::array:
-      return "a list";
-    case ParamType::tokens:
-      return "a string or a list of strings";
-    case ParamType::value:
-      break;
-  }
-  return "a value";
-}
-
-bool fits(ParamType type, const json::Value& value) {
-  switch (type) {
-    case ParamType::string:
-    case ParamType::secret:
-    case ParamType::path:
-      return value.is(Kind::string);
-    case ParamType::integer:
-    case ParamType::moment:
-      return value.is(Kind::integer);
-    case ParamType::span:
-      return value.is(Kind::integer) && value.integer >= 0 && value.integer < int64_t{1} << 53;
-    case ParamType::boolean:
-      return value.is(Kind::boolean);
-    case ParamType::object:
-      return value.is(Kind::object);
-    case ParamType::array:
-      return value.is(Kind::array);
-    case ParamType::value:
-      return true;
-    case ParamType::tokens:
-      break;
-  }
-  if (value.is(Kind::string)) return true;
-  if (!value.is(Kind::array)) return false;
+bool is_tokens(const json::Value& value) {
   for (const json::Value& item : json::Items(value))
     if (!item.is(Kind::string)) return false;
-  return true;
+  return value.is(Kind::string) || value.is(Kind::array);
+}
+
+/// Returns whether `value` has the type, and the type's name for an error.
+std::pair<bool, std::string_view> fits(ParamType type, const json::Value& value) {
+  switch (type) {
+    case ParamType::string:
+    case ParamType::secret:
+    case ParamType::path:
+      return {value.is(Kind::string), "a string"};
+    case ParamType::integer:
+    case ParamType::moment:
+      return {value.is(Kind::integer), "an integer from -2^63 to 2^63-1"};
+    case ParamType::span:
+      return {value.is(Kind::integer) && value.integer >= 0 && value.integer < int64_t{1} << 53,
+              "a duration in milliseconds, from 0 to 2^53-1"};
+    case ParamType::boolean:
+      return {value.is(Kind::boolean), "true or false"};
+    case ParamType::object:
+      return {value.is(Kind::object), "an object"};
+    case ParamType::array:
+      return {value.is(Kind::array), "a list"};
+    case ParamType::tokens:
+      return {is_tokens(value), "a string or a list of strings"};
+    case ParamType::value:
+      break;
+  }
+  return {true, "a value"};
 }
 
 size_t index_of(const Method& method, std::string_view name) {
@@ -75,13 +54,15 @@ size_t index_of(const Method& method, std::string_view name) {
 
 }  // namespace
 
-Result<Bound> bind_params(const Method& method, const json::Value* params) {
+Result<Bound> bind_params(const Method& method, const json::Value* params,
+                          json::Value& positional) {
   Bound bound{};
   if (params && params->is(Kind::array)) {
     if (json::count(*params) > method.params.size())
       return fail(Code::invalid_params, fmt::format("{} takes at most {} parameters.", method.name,
                                                     method.params.size()));
-    for (size_t i = 0; i < params->items.size(); ++i) bound[i] = &params->items[i];
+    positional = json::with_items(*params);
+    for (size_t i = 0; i < positional.items.size(); ++i) bound[i] = &positional.items[i];
   } else if (params) {
     // A folded object has more members than any method has parameters, so it is always refused.
     static_assert(kParamsMax <= json::kUnfoldedMembersMax);
@@ -99,18 +80,11 @@ Result<Bound> bind_params(const Method& method, const json::Value* params) {
     if (!bound[i] && param.required)
       return fail(Code::invalid_params,
                   fmt::format("{} needs the parameter \"{}\".", method.name, param.name));
-    if (bound[i] && !fits(param.type, *bound[i]))
-      return fail(Code::invalid_params,
-                  fmt::format("\"{}\" must be {}.", param.name, type_words(param.type)));
+    if (!bound[i]) continue;
+    if (const auto [ok, words] = fits(param.type, *bound[i]); !ok)
+      return fail(Code::invalid_params, fmt::format("\"{}\" must be {}.", param.name, words));
   }
   return bound;
-}
-
-Result<Bound> bind_any(const Method& method, const json::Value* params, json::Value& positional) {
-  if (!params || !params->is(Kind::array) || json::count(*params) > method.params.size())
-    return bind_params(method, params);
-  positional = json::with_items(*params);
-  return bind_params(method, &positional);
 }
 
 const json::Value* bound_param(const Method& method, const Bound& bound, std::string_view name) {
@@ -134,16 +108,6 @@ Error token_removed() {
 }
 
 struct Later::State {
-  State(std::shared_ptr<Mailbox> mailbox_in, std::shared_ptr<Caller> caller_in, Tag tag_in,
-        AnswerSize size_in, std::optional<std::string> id_in, std::shared_ptr<Visit> visit_in)
-      : mailbox(std::move(mailbox_in)),
-        caller(std::move(caller_in)),
-        tag(tag_in),
-        size(size_in),
-        id(std::move(id_in)),
-        visit(std::move(visit_in)) {}
-  State(const State&) = delete;
-  State& operator=(const State&) = delete;
   ~State() {
     if (answered) return;
     fail(ptwop::fail(Code::shutting_down,
@@ -187,13 +151,6 @@ struct Later::State {
   std::atomic<bool> answered{false};
 };
 
-Later::Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, Tag tag,
-             AnswerSize size, std::optional<std::string> id, std::shared_ptr<Visit> visit,
-             bool first_sync)
-    : state_(std::make_shared<State>(std::move(mailbox), std::move(caller), tag, size,
-                                     std::move(id), std::move(visit))) {
-  state_->first_sync = first_sync;
-}
 void Later::result(std::string_view object) const { state_->result(object); }
 bool Later::left() const {
   return state_->caller->left() || (state_->visit && state_->visit->ended());
@@ -226,8 +183,15 @@ void Request::take_back() { out_.resize(mark_); }
 
 Later Request::later(AnswerSize size) {
   later_ = size;
-  return {context_.mailbox, context_.caller,   context_.tag, size, id_,
-          context_.visit,   is_in_first_sync()};
+  const auto state = std::make_shared<Later::State>();
+  state->mailbox = context_.mailbox;
+  state->caller = context_.caller;
+  state->tag = context_.tag;
+  state->size = size;
+  state->id = id_;
+  state->visit = context_.visit;
+  state->first_sync = is_in_first_sync();
+  return Later(state);
 }
 
 std::string Request::client() const {

@@ -25,10 +25,8 @@ using Bound = std::array<const json::Value*, kParamsMax>;
 
 /// Sorts `params` (an object, an array, or null when there are none) into the method's row.
 /// invalid_params for unknown names, too many, missing ones and wrong types. A null counts as
-/// absent but for the type `value`.
-Result<Bound> bind_params(const Method& method, const json::Value* params);
-/// Like bind_params, also for a folded list, whose items `positional` then holds.
-Result<Bound> bind_any(const Method& method, const json::Value* params, json::Value& positional);
+/// absent but for the type `value`. `positional` holds the items of an array afterwards.
+Result<Bound> bind_params(const Method& method, const json::Value* params, json::Value& positional);
 
 /// Returns the value of the parameter `name`, or null if it is absent or the method has none.
 const json::Value* bound_param(const Method& method, const Bound& bound, std::string_view name);
@@ -43,10 +41,6 @@ Error token_removed();  ///< What its user is told.
 /// any more.
 class Later {
  public:
-  Later(std::shared_ptr<Mailbox> mailbox, std::shared_ptr<Caller> caller, Tag tag, AnswerSize size,
-        std::optional<std::string> id, std::shared_ptr<Visit> visit = nullptr,
-        bool first_sync = false);
-
   void result(std::string_view object) const;  ///< One JSON object.
   void fail(const Error& error) const;
   void answer(const Result<void>& outcome, std::string_view object) const;
@@ -78,7 +72,10 @@ class Later {
   }
 
  private:
+  friend class Request;
   struct State;
+  explicit Later(std::shared_ptr<State> state) : state_(std::move(state)) {}
+
   std::shared_ptr<State> state_;
 };
 

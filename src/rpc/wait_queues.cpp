@@ -47,7 +47,7 @@ std::optional<Wait> wait_of(const Backend& backend, const json::Value& request) 
   const Method* const method = name ? find_method(name->text) : nullptr;
   if (!method || backend.phase != Phase::ready || !may_wait(*method)) return std::nullopt;
   json::Value positional;
-  const auto bound = bind_any(*method, request.find("params"), positional);
+  const auto bound = bind_params(*method, request.find("params"), positional);
   if (!bound) return std::nullopt;
   const auto text = [&](std::string_view param, std::string_view absent = {}) {
     const json::Value* const given = bound_param(*method, *bound, param);

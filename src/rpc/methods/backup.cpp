@@ -52,8 +52,7 @@ Result<void> system_backup(Request& request, const SystemBackupParams& params) {
   constexpr int64_t kIntervalMsMax = int64_t{3660} * 86'400'000;
   PTWOP_CHECK(check_path(params.to));
   const auto keep = static_cast<uint64_t>(params.keep.value_or(0));
-  if (params.keep && (keep < 1 || keep > kKeepMax))
-    return fail(Code::invalid_params, fmt::format("\"keep\" must be from 1 to {}.", kKeepMax));
+  if (params.keep) PTWOP_CHECK(check_range("keep", *params.keep, 1, kKeepMax));
   if (params.interval_ms && (*params.interval_ms < 0 || *params.interval_ms > kIntervalMsMax))
     return fail(Code::invalid_params, "\"interval_ms\" must be from 0 to ten years.");
   request.backend.work([&backend = request.backend, later = request.later(),

@@ -99,13 +99,7 @@ Result<void> submit_if(Request& request, Write write, VersionAt version_at) {
     for (const auto& [key, version] : expected) {
       if (!checked.emplace(key, version).second) continue;
       PTWOP_TRY(const uint64_t there, version_at(state, key, clock.wall_ms()));
-      if (there == version) continue;
-      Error error =
-          fail(Code::other_version,
-               fmt::format("\"{}\" {}: nothing was written. Read it again before you retry.",
-                           shown(key), there ? "has a different version" : "does not exist"));
-      error.data = fmt::format(R"("version":{})", there);
-      return error;
+      if (there != version) return other_version(key, there);
     }
     return then ? then(state, ops) : Result<void>();
   };
@@ -135,11 +129,8 @@ Result<Write> read_additions(const Request& request, const json::Value& ops,
                              std::optional<std::string_view> request_id,
                              const types::CrdtType& type, AppendOp append) {
   PTWOP_CHECK(check_channel(request.channel()));
-  PTWOP_CHECK(check_request_id(request_id));
-  Write write{.channel = std::string(request.channel()),
-              .type = &type,
-              .request = std::string(request_id.value_or("")),
-              .time_ms = static_cast<int64_t>(request.backend.clock->wall_ms())};
+  PTWOP_TRY(Write write, new_write(request, type, request_id));
+  write.time_ms = static_cast<int64_t>(request.backend.clock->wall_ms());
   PTWOP_CHECK(read_ops(request, ops, write, append));
   return write;
 }

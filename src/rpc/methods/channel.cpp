@@ -145,9 +145,9 @@ Result<void> with_majority(Request& request, Use use) {
   });
 }
 
-auto done_at(const Later& later) {
-  return later.done<std::string>(
-      [](json::Writer& w, const std::string& at) { w.key("at").string(at); });
+engine::Done<engine::ChannelRef> done_opened(const Later& later) {
+  return later.done<engine::ChannelRef>(
+      [](json::Writer& w, const auto& channel) { render_opened(w, *channel); });
 }
 
 template <class Params>
@@ -229,10 +229,7 @@ Result<void> channel_create(Request& request, const ChannelCreateParams& params)
   request.backend.submit([name = std::string(params.name), type = std::string(type),
                           is_public = params.public_, kept,
                           later = request.later()](engine::Engine& engine) {
-    engine.create(name, type, is_public,
-                  later.done<engine::ChannelRef>(
-                      [](json::Writer& w, const auto& channel) { render_opened(w, *channel); }),
-                  kept);
+    engine.create(name, type, is_public, done_opened(later), kept);
   });
   return {};
 }
@@ -252,7 +249,7 @@ Result<void> channel_set(Request& request, const ChannelSetParams& params) {
 
 Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
   return with_channel(
-      request, [timeout_ms = static_cast<uint64_t>(params.timeout_ms), &backend = request.backend](
+      request, [timeout_ms = params.timeout_ms, &backend = request.backend](
                    engine::Engine& engine, const std::string& channel, const Later& later) {
         engine.purge(channel, timeout_ms, [=, &backend](const Result<engine::PurgeResult>& purge) {
           if (!purge) return later.fail(purge.error());
@@ -285,10 +282,7 @@ Result<void> channel_join(Request& request, const ChannelJoinParams& params) {
   request.backend.submit([address = std::string(params.address),
                           name = std::string(params.name.value_or("")), options,
                           later = request.later()](engine::Engine& engine) {
-    engine.join(address, name,
-                later.done<engine::ChannelRef>(
-                    [](json::Writer& w, const auto& channel) { render_opened(w, *channel); }),
-                options);
+    engine.join(address, name, done_opened(later), options);
   });
   return {};
 }
@@ -402,9 +396,9 @@ Result<void> channel_settle(Request& request, const ChannelSettleParams& params)
 }
 
 Result<void> channel_members(Request& request, const ChannelMembersParams& params) {
-  const bool history = params.history;
-  return with_channel(request, [history](engine::Engine& engine, const std::string& channel,
-                                         const Later& later) {
+  return with_channel(request, [history = params.history](engine::Engine& engine,
+                                                          const std::string& channel,
+                                                          const Later& later) {
     engine.members(channel, later.done<engine::Members>([history](json::Writer& w, const auto& m) {
       render_members(w, m.now);
       if (!history) return;

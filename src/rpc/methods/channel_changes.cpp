@@ -204,15 +204,11 @@ void Call::respond_or_wait(const TimedView& now) {
 }  // namespace
 
 Result<void> channel_changes(Request& request, const ChannelChangesParams& params) {
-  const std::string_view name = params.channel;
-  PTWOP_CHECK(check_channel(name));
+  PTWOP_CHECK(check_channel(params.channel));
   PTWOP_TRY(Since since, since_from(params.since));
   const int64_t limit = params.limit, wait_ms = params.wait_ms;
-  if (limit < 1 || limit > static_cast<int64_t>(limits::kPageMax))
-    return fail(Code::invalid_params,
-                fmt::format("\"limit\" must be from 1 to {}.", limits::kPageMax));
-  if (wait_ms < 0 || wait_ms > kWaitMsMax)
-    return fail(Code::invalid_params, fmt::format("\"wait_ms\" must be from 0 to {}.", kWaitMsMax));
+  PTWOP_CHECK(check_range("limit", limit, 1, limits::kPageMax));
+  PTWOP_CHECK(check_range("wait_ms", wait_ms, 0, kWaitMsMax));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
   if (channel->is_derived() && !std::string_view("main").starts_with(params.prefix.value_or("")))
     return fail(Code::invalid_params,

@@ -51,7 +51,7 @@ std::optional<uint64_t> stated_length(const ipld::CarBlock& block) {
 // --- export --------------------------------------------------------------------------------------
 
 struct Export {
-  std::string channel, to;
+  std::string to;
   engine::ArchiveOf of;
 };
 
@@ -244,10 +244,9 @@ class Import {
 }  // namespace
 
 Result<void> channel_export(Request& request, const ChannelExportParams& params) {
-  const std::string_view name = params.channel;
-  PTWOP_CHECK(check_channel(name));
+  PTWOP_CHECK(check_channel(params.channel));
   PTWOP_CHECK(check_path(params.to));
-  Export what{std::string(name), std::string(params.to), {}};
+  Export what{std::string(params.to), {}};
   if (params.list) {
     const auto id = from_hex(*params.list);
     if (!id || id->size() != list::ListId::kSize)
@@ -260,8 +259,7 @@ Result<void> channel_export(Request& request, const ChannelExportParams& params)
     PTWOP_TRY(const auto ats, tokens_from(*params.since));
     for (const list::At& at : ats) what.of.since[at.list] = at.position;
   }
-  const engine::ChannelRef channel = request.backend.directory->find(name);
-  if (!channel) return no_channel(name);
+  PTWOP_TRY(const engine::ChannelRef channel, joined_channel(request));
   if (const types::Type* type = channel->type; type && !type->is_crdt())
     return fail(Code::wrong_type,
                 "`raft` and `sql` channels cannot be exported as CAR files. Use system.backup, or "

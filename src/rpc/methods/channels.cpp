@@ -61,6 +61,13 @@ Error no_pointer() {
               "and / as ~1.");
 }
 
+Error other_version(std::string_view key, uint64_t version) {
+  return {Code::other_version,
+          fmt::format("\"{}\" {}: nothing was written. Read it again before you retry.", shown(key),
+                      version ? "has a different version" : "does not exist"),
+          fmt::format(R"("version":{})", version)};
+}
+
 Error no_key(std::string_view key) {
   return fail(Code::not_found, fmt::format("There is no key \"{}\".", shown(key)));
 }
@@ -90,6 +97,12 @@ Result<void> check_path(std::string_view path) {
             "\"{}\" is not a valid path. Give an absolute path in the daemon's file system.",
             shown(path)));
   return {};
+}
+
+Result<void> check_range(std::string_view name, int64_t value, int64_t least, int64_t most) {
+  if (value >= least && value <= most) return {};
+  return fail(Code::invalid_params,
+              fmt::format("\"{}\" must be from {} to {}.", name, least, most));
 }
 
 Result<void> check_key(std::string_view key, std::string_view name) {
@@ -125,14 +138,27 @@ void render_opened(json::Writer& w, const engine::ChannelView& channel) {
   w.key("type").string_or_null(type ? type->name() : "");
 }
 
+engine::Done<std::string> done_at(const Later& later) {
+  return later.done<std::string>([](json::Writer& w, const auto& at) { w.members("at", at); });
+}
+
+Result<engine::ChannelRef> joined_channel(const Request& request) {
+  PTWOP_CHECK(check_channel(request.channel()));
+  if (auto channel = request.backend.directory->find(request.channel())) return channel;
+  return no_channel(request.channel());
+}
+
+const types::Type& type_among(const Request& request, const types::Type& special,
+                              const types::Type& usual) {
+  const engine::ChannelRef channel = request.backend.directory->find(request.channel());
+  return channel && channel->type.load() == &special ? special : usual;
+}
+
 namespace {
 
 /// `type`: null for any that is known.
 Result<engine::ChannelRef> find_to_read(const Request& request, const types::Type* type) {
-  const std::string_view name = request.channel();
-  PTWOP_CHECK(check_channel(name));
-  engine::ChannelRef channel = request.backend.directory->find(name);
-  if (!channel) return no_channel(name);
+  PTWOP_TRY(engine::ChannelRef channel, joined_channel(request));
   if (!channel->read.load(std::memory_order_relaxed)) channel->read = true;
   const types::Type* is = channel->type.load();
   if (!is)
@@ -185,15 +211,11 @@ Result<Page> page_to_read(const Request& request, const types::Type& type,
                           const PageParams& params) {
   const std::string_view name = request.channel();
   PTWOP_CHECK(check_channel(name));
-  Page page;
-  page.method = request.method();
-  page.prefix = params.prefix.value_or("");
-  page.reverse = params.reverse;
-  const int64_t limit = params.limit;
-  if (limit < 1 || limit > static_cast<int64_t>(limits::kPageMax))
-    return fail(Code::invalid_params,
-                fmt::format("\"limit\" must be from 1 to {}.", limits::kPageMax));
-  page.limit = static_cast<size_t>(limit);
+  PTWOP_CHECK(check_range("limit", params.limit, 1, limits::kPageMax));
+  Page page{.method = request.method(),
+            .prefix = std::string(params.prefix.value_or("")),
+            .reverse = params.reverse,
+            .limit = static_cast<size_t>(params.limit)};
   if (params.after) {
     // What no page of any channel gave is refused even when the channel is not here.
     const engine::ChannelRef channel = request.backend.directory->find(name);
@@ -209,6 +231,12 @@ void end_page(std::string& out, const Page& page, const std::optional<std::strin
   json::Writer(out).string_or_null(
       last ? cursor_from({page.method, page.prefix, page.reverse}, page.channel->cid, *last) : "");
   out += '}';
+}
+
+Result<Write> new_write(const Request& request, const types::CrdtType& type,
+                        std::optional<std::string_view> request_id) {
+  PTWOP_CHECK(check_request_id(request_id));
+  return Write{std::string(request.channel()), &type, {}, std::string(request_id.value_or(""))};
 }
 
 Result<void> submit_write(Request& request, Write write) {

@@ -29,16 +29,28 @@ Result<void> check_key_size(std::string_view key);  ///< too_large
 Result<void> check_value_size(BytesView cbor);      ///< too_large
 /// invalid_params unless it is an absolute path.
 Result<void> check_path(std::string_view path);
+/// invalid_params unless the parameter `name` is from `least` to `most`.
+Result<void> check_range(std::string_view name, int64_t value, int64_t least, int64_t most);
 /// Tokens: a string or a list of them. invalid_params for what is none.
 Result<std::vector<list::At>> tokens_from(const json::Value& value);
 Error no_channel(std::string_view channel);
 Error no_key(std::string_view key);
 Error no_pointer();
+/// `version` is the one that the key has, or 0.
+Error other_version(std::string_view key, uint64_t version);
 Result<void> check_request_id(std::optional<std::string_view> id);
 
 /// Appends name, address and type.
 void render_opened(json::Writer& w, const engine::ChannelView& channel);
 
+/// A callback that responds with a position token.
+engine::Done<std::string> done_at(const Later& later);
+
+/// The request's channel, which need not be readable. Errors: invalid_params, no_channel.
+Result<engine::ChannelRef> joined_channel(const Request& request);
+/// Returns `special` if the request's channel has that type, and otherwise `usual`.
+const types::Type& type_among(const Request& request, const types::Type& special,
+                              const types::Type& usual);
 /// The channel for a read of that type. Errors in the contract's order: -32602, 101, 301, 103, 401.
 Result<engine::ChannelRef> channel_to_read(const Request& request, const types::Type& type);
 /// The same for a channel of any type that this version knows.
@@ -140,6 +152,9 @@ struct Write {
   /// idempotency key, so a retry gets the time of the first request.
   std::optional<int64_t> time_ms = {};
 };
+/// Returns a write to the request's channel, without operations. Fails for an invalid `request_id`.
+Result<Write> new_write(const Request& request, const types::CrdtType& type,
+                        std::optional<std::string_view> request_id);
 /// Answers the token, and what else a type says of its writes (types::OpResult).
 Result<void> submit_write(Request& request, Write write);
 

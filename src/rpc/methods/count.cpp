@@ -22,13 +22,8 @@ Result<void> count_add(Request& request, const CountAddParams& params) {
   const std::string_view channel = params.channel, key = params.key;
   PTWOP_CHECK(check_channel(channel));
   PTWOP_CHECK(check_key(key));
-  PTWOP_CHECK(check_request_id(params.request));
-  Write write{std::string(channel),
-              &types::count_type(),
-              {},
-              std::string(params.request.value_or("")),
-              check_key_size(key),
-              {}};
+  PTWOP_TRY(Write write, new_write(request, types::count_type(), params.request));
+  write.size = check_key_size(key);
   if (write.size.ok()) write.ops.push_back(types::count_add_op(key, params.by));
   return submit_write(request, std::move(write));
 }

@@ -25,9 +25,7 @@ Result<VisitorLimits> visitor_limits_from(const GatewayOpenParams& params) {
   for (const auto& [name, limit] : kVisitorLimits) {
     const int64_t most =
         limit == &VisitorLimits::record_bytes ? int64_t{limits::kValueBytesMax} : kVisitorLimitMax;
-    const auto value = static_cast<int64_t>(out.*limit);
-    if (value < 1 || value > most)
-      return fail(Code::invalid_params, fmt::format("\"{}\" must be from 1 to {}.", name, most));
+    PTWOP_CHECK(check_range(name, static_cast<int64_t>(out.*limit), 1, most));
   }
   return out;
 }
@@ -83,13 +81,6 @@ std::string_view opening_warning(const Backend& backend, const engine::ChannelVi
   if (opening.write && !channel.writable)
     return "Writes will fail until an admin of the channel grants this daemon the role write.";
   return "";
-}
-
-Result<engine::ChannelRef> joined_channel(const Request& request) {
-  const std::string_view name = request.channel();
-  PTWOP_CHECK(check_channel(name));
-  if (engine::ChannelRef channel = request.backend.directory->find(name)) return channel;
-  return no_channel(name);
 }
 
 /// Saves the openings and responds with `result`. The change is in effect before that, because a

@@ -26,9 +26,7 @@ Result<void> change_index(Request& request, const types::Type& type, const Param
   const bool drop = params.drop;
   if (!ipld::valid_pointer(path)) return no_pointer();
   if (drop && path.empty()) return fail(Code::invalid_params, "\"drop\" needs a \"path\".");
-  if (params.wait_ms && (*params.wait_ms < 0 || *params.wait_ms > kIndexWaitMsMax))
-    return fail(Code::invalid_params,
-                fmt::format("\"wait_ms\" must be from 0 to {}.", kIndexWaitMsMax));
+  if (params.wait_ms) PTWOP_CHECK(check_range("wait_ms", *params.wait_ms, 0, kIndexWaitMsMax));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, type));
   const engine::IndexRequest change{
       path, drop, params.wait_ms ? static_cast<uint64_t>(*params.wait_ms) : kUntilBuiltMs};

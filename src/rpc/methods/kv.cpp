@@ -59,6 +59,14 @@ Result<void> append_entry(std::string& out, const types::KvEntry& entry) {
   return {};
 }
 
+/// Appends the result of kv.get without its closing brace.
+Result<void> begin_value(std::string& out, const types::KvEntry& entry) {
+  PTWOP_CHECK(append_entry(out += '{', entry));
+  append_version(out, entry);
+  append_expiry(out, entry.expires_ms);
+  return {};
+}
+
 /// Appends `"siblings":[…]`: those after the first that have not expired.
 Result<void> append_siblings(std::string& out, const std::vector<types::KvEntry>& entries,
                              uint64_t now_ms) {
@@ -84,10 +92,7 @@ Result<void> render_value(const KvFormat& format, const ReadView& view, std::str
                           std::string& out) {
   PTWOP_TRY(const auto entry, types::kv_get(view.state, key, format));
   if (!entry || !entry->live(view.now_ms)) return no_key(key);
-  out += '{';
-  PTWOP_CHECK(append_entry(out, *entry));
-  append_version(out, *entry);
-  append_expiry(out, entry->expires_ms);
+  PTWOP_CHECK(begin_value(out, *entry));
   out += '}';
   return {};
 }
@@ -97,10 +102,7 @@ Result<void> render_siblings(const KvFormat& format, const ReadView& view, std::
   PTWOP_TRY(const auto entries, format.siblings(view.state, *view.source, key));
   const uint64_t now_ms = view.now_ms;
   if (!entries.empty() && entries.front().live(now_ms)) {
-    out += '{';
-    PTWOP_CHECK(append_entry(out, entries.front()));
-    append_version(out, entries.front());
-    append_expiry(out, entries.front().expires_ms);
+    PTWOP_CHECK(begin_value(out, entries.front()));
     out += ',';
     PTWOP_CHECK(append_siblings(out, entries, now_ms));
     out += '}';
@@ -277,14 +279,9 @@ Result<void> kv_put(Request& request, const KvPutParams& params) {
   PTWOP_CHECK(check_key(key));
   PTWOP_TRY(const Bytes value, ipld::cbor_from_json(params.value));
   PTWOP_TRY(const auto expires, expiry(*request.backend.clock, params.ttl_ms));
-  PTWOP_CHECK(check_request_id(params.request));
   const KvFormat& format = format_of(request);
-  Write write{std::string(channel),
-              &format.type,
-              {},
-              std::string(params.request.value_or("")),
-              check_key_size(key),
-              {}};
+  PTWOP_TRY(Write write, new_write(request, format.type, params.request));
+  write.size = check_key_size(key);
   if (write.size.ok()) write.size = check_value_size(value);
   if (write.size.ok()) write.ops.push_back(types::kv_put_op(key, value, expires));
   PTWOP_CHECK(expect_version(write, key, params.if_version));
@@ -407,12 +404,9 @@ Result<void> kv_del(Request& request, const KvDelParams& params) {
 }
 
 Result<void> kv_batch(Request& request, const KvBatchParams& params) {
-  const std::string_view channel = params.channel;
-  PTWOP_CHECK(check_channel(channel));
-  PTWOP_CHECK(check_request_id(params.request));
+  PTWOP_CHECK(check_channel(params.channel));
   const KvFormat& format = format_of(request);
-  Write write{
-      std::string(channel), &format.type, {}, std::string(params.request.value_or("")), {}, {}};
+  PTWOP_TRY(Write write, new_write(request, format.type, params.request));
   PTWOP_CHECK(read_ops(request, params.ops, write, append_op));
   write.admit = admit_always;
   return submit_if(request, std::move(write), version_in(format));

@@ -36,16 +36,10 @@ Result<void> append_log_op(Write& write, const Clock&, const json::Value& op) {
 }  // namespace
 
 Result<void> log_add(Request& request, const LogAddParams& params) {
-  const std::string_view channel = params.channel;
-  PTWOP_CHECK(check_channel(channel));
+  PTWOP_CHECK(check_channel(params.channel));
   PTWOP_TRY(const Bytes value, ipld::cbor_from_json(params.value));
-  PTWOP_CHECK(check_request_id(params.request));
-  Write write{std::string(channel),
-              &types::log_type(),
-              {},
-              std::string(params.request.value_or("")),
-              check_value_size(value),
-              {}};
+  PTWOP_TRY(Write write, new_write(request, types::log_type(), params.request));
+  write.size = check_value_size(value);
   if (write.size.ok()) write.ops.push_back(types::log_add_op(value));
   return submit_write(request, std::move(write));
 }

@@ -139,14 +139,12 @@ Result<void> set_blocked(Request& request, std::string_view did, bool blocked) {
 }  // namespace
 
 Result<void> owned_relay(Request& request, const OwnedRelayParams& params) {
-  const std::string_view name = params.channel;
-  PTWOP_CHECK(check_channel(name));
+  PTWOP_CHECK(check_channel(params.channel));
   auto bytes = from_base64url(params.record);
   if (!bytes) return fail(Code::invalid_params, "\"record\" must be base64url without padding.");
   if (params.seen_ms.value_or(0) < 0)
     return fail(Code::invalid_params, "\"seen_ms\" must not be negative.");
-  const engine::ChannelRef channel = request.backend.directory->find(name);
-  if (!channel) return no_channel(name);
+  PTWOP_TRY(const engine::ChannelRef channel, joined_channel(request));
   // A member with the role `send` may relay without a read key, but not for a visitor: the engine
   // then skips `admit`, which applies the limits and `seen_ms`.
   if (request.visit() || params.seen_ms || channel->type.load() != &types::owned_type())
@@ -171,9 +169,7 @@ Result<void> owned_relay(Request& request, const OwnedRelayParams& params) {
 
 Result<void> owned_count(Request& request, const OwnedCountParams& params) {
   const auto limit = static_cast<size_t>(params.limit);
-  if (limit < 1 || limit > limits::kPageMax)
-    return fail(Code::invalid_params,
-                fmt::format("\"limit\" must be from 1 to {}.", limits::kPageMax));
+  PTWOP_CHECK(check_range("limit", params.limit, 1, limits::kPageMax));
   if (params.prefix) PTWOP_CHECK(check_key_size(*params.prefix));
   PTWOP_TRY(const auto ranges, ranges_to_count(params));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::owned_type()));

@@ -31,11 +31,8 @@ using QueryToRead = std::function<Result<std::unique_ptr<query::OpenQuery>>(cons
 /// If `keep` is set and rows remain, the response includes a cursor.
 Result<void> respond_with_page(Request& request, int64_t rows, int64_t time_ms, bool keep,
                                QueryToRead open) {
-  if (rows < 1 || rows > kRowsMax)
-    return fail(Code::invalid_params, fmt::format("\"limit\" must be from 1 to {}.", kRowsMax));
-  if (time_ms < 1 || time_ms > kTimeMsMax)
-    return fail(Code::invalid_params,
-                fmt::format("\"timeout_ms\" must be from 1 to {}.", kTimeMsMax));
+  PTWOP_CHECK(check_range("limit", rows, 1, kRowsMax));
+  PTWOP_CHECK(check_range("timeout_ms", time_ms, 1, kTimeMsMax));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   const auto page = [&backend, owner = cursor_owner(request), later, rows, time_ms, keep,
@@ -60,8 +57,7 @@ Result<void> query_run(Request& request, const QueryRunParams& params) {
   if (params.args && !params.args->is(json::Kind::array) && !params.args->is(json::Kind::object))
     return fail(Code::invalid_params,
                 "\"args\" must be an array, or an object for :name parameters.");
-  std::string args = "null";
-  if (params.args) args = json::to_json(*params.args);
+  std::string args = params.args ? json::to_json(*params.args) : "null";
   const auto open = [&backend = request.backend, token = request.token(),
                      sql = std::string(params.sql),
                      args = std::move(args)](const query::Bounds& bounds) {

@@ -16,15 +16,6 @@ using engine::ProposalResult;
 using types::RaftStep;
 using types::VersionedValue;
 
-Error other_version(std::string_view key, uint64_t version) {
-  Error error =
-      fail(Code::other_version,
-           fmt::format("\"{}\" {}: nothing was written. Read it again before you retry.",
-                       shown(key), version ? "has a different version" : "does not exist"));
-  error.data = fmt::format(R"("version":{})", version);
-  return error;
-}
-
 /// Returns the time left until `ends` on the Raft group's clock. The lock or key is guaranteed to
 /// last that long, regardless of clock skew.
 uint64_t left_ms(const ProposalResult& proposal, uint64_t ends) {
@@ -228,8 +219,7 @@ Result<void> set_voter(Request& request, const Params& params, engine::VoterChan
   // A restored daemon that adds itself forces a new group.
   const bool may_resume =
       how == engine::VoterChange::add && !params.force && params.id == request.backend.identity;
-  const auto done = request.later().done<std::string>(
-      [](json::Writer& w, const std::string& at) { w.key("at").string(at); });
+  const auto done = done_at(request.later());
   request.backend.submit([channel = std::string(request.channel()), id = std::string(params.id),
                           how, timeout_ms = params.timeout_ms, may_resume,
                           done](engine::Engine& engine) {
@@ -285,7 +275,7 @@ Result<void> raft_get(Request& request, const RaftGetParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::raft_type()));
   PTWOP_CHECK(check_key_size(key));
   if (params.stale) return read_point(request, channel, key, render_key);
-  read_linearizable(request, channel, static_cast<uint64_t>(params.timeout_ms), true,
+  read_linearizable(request, channel, params.timeout_ms, true,
                     [key = std::string(key)](const types::StateReader& state, std::string& out) {
                       return render_key(state, key, out);
                     });
@@ -300,8 +290,7 @@ Result<void> raft_list(Request& request, const RaftListParams& params) {
   if (params.stale)
     read_scan(request, page.channel, render);
   else
-    read_linearizable(request, page.channel, static_cast<uint64_t>(params.timeout_ms), false,
-                      render);
+    read_linearizable(request, page.channel, params.timeout_ms, false, render);
   return {};
 }
 
@@ -323,7 +312,7 @@ Result<void> raft_txn(Request& request, const RaftTxnParams& params) {
   }
   auto op = txn_op(params.request.value_or(""), txn);
   return submit(
-      request, &types::raft_type(), std::move(op), static_cast<uint64_t>(params.timeout_ms),
+      request, &types::raft_type(), std::move(op), params.timeout_ms,
       [txn = std::move(txn)](const ProposalResult& proposal, std::string& out) -> Result<void> {
         const auto& steps = proposal.outcome.held ? txn.then : txn.otherwise;
         const auto& results = proposal.outcome.results;
@@ -343,12 +332,9 @@ Result<void> raft_lock(Request& request, const RaftLockParams& params) {
   PTWOP_CHECK(check_request_id(params.request));
   const auto render = [](const ProposalResult& proposal, std::string& out) -> Result<void> {
     const uint64_t left = left_ms(proposal);
-    if (!proposal.outcome.held) {
-      Error error =
-          fail(Code::lock_held, "Another client holds the lock. Wait, or try again later.");
-      error.data = fmt::format(R"("left_ms":{})", left);
-      return error;
-    }
+    if (!proposal.outcome.held)
+      return Error{Code::lock_held, "Another client holds the lock. Wait, or try again later.",
+                   fmt::format(R"("left_ms":{})", left)};
     out = fmt::format(R"({{"token":{},"left_ms":{},"at":"{}"}})", proposal.outcome.lock.token, left,
                       proposal.at);
     return {};
@@ -357,8 +343,7 @@ Result<void> raft_lock(Request& request, const RaftLockParams& params) {
                           ttl_ms = static_cast<uint64_t>(params.ttl_ms),
                           wait_ms = static_cast<uint64_t>(params.wait_ms),
                           id = std::string(params.request.value_or("")),
-                          timeout_ms = static_cast<uint64_t>(params.timeout_ms),
-                          later = request.later(AnswerSize::waits),
+                          timeout_ms = params.timeout_ms, later = request.later(AnswerSize::waits),
                           render](engine::Engine& engine) {
     engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, respond_with(later, render),
                 [later] { return later.left(); });
@@ -372,8 +357,7 @@ Result<void> raft_renew(Request& request, const RaftRenewParams& params) {
   const auto ttl_ms = static_cast<uint64_t>(params.ttl_ms.value_or(0));
   return submit(
       request, nullptr, types::renew_op(params.name, static_cast<uint64_t>(params.token), ttl_ms),
-      static_cast<uint64_t>(params.timeout_ms),
-      [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+      params.timeout_ms, [](const ProposalResult& proposal, std::string& out) -> Result<void> {
         PTWOP_CHECK(check_lock_held(proposal));
         out = fmt::format(R"({{"left_ms":{},"at":"{}"}})", left_ms(proposal), proposal.at);
         return {};
@@ -383,14 +367,13 @@ Result<void> raft_renew(Request& request, const RaftRenewParams& params) {
 Result<void> raft_unlock(Request& request, const RaftUnlockParams& params) {
   PTWOP_CHECK(check_channel(params.channel));
   PTWOP_CHECK(check_key(params.name, "name"));
-  return submit(request, nullptr,
-                types::unlock_op(params.name, static_cast<uint64_t>(params.token)),
-                static_cast<uint64_t>(params.timeout_ms),
-                [](const ProposalResult& proposal, std::string& out) -> Result<void> {
-                  PTWOP_CHECK(check_lock_held(proposal));
-                  out = fmt::format(R"({{"at":"{}"}})", proposal.at);
-                  return {};
-                });
+  return submit(
+      request, nullptr, types::unlock_op(params.name, static_cast<uint64_t>(params.token)),
+      params.timeout_ms, [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+        PTWOP_CHECK(check_lock_held(proposal));
+        out = fmt::format(R"({{"at":"{}"}})", proposal.at);
+        return {};
+      });
 }
 
 Result<void> raft_add(Request& request, const RaftAddParams& params) {
@@ -402,10 +385,8 @@ Result<void> raft_remove(Request& request, const RaftRemoveParams& params) {
 }
 
 Result<void> raft_aside(Request& request, const RaftAsideParams& params) {
-  const engine::ChannelRef channel = request.backend.directory->find(params.channel);
-  const bool sql = channel && channel->type.load() == &types::sql_type();
-  PTWOP_TRY(const Page page,
-            page_to_read(request, sql ? types::sql_type() : types::raft_type(), params));
+  const types::Type& type = type_among(request, types::sql_type(), types::raft_type());
+  PTWOP_TRY(const Page page, page_to_read(request, type, params));
   request.backend.submit([page, later = request.later(AnswerSize::large)](engine::Engine& engine) {
     engine.discarded_writes(
         page.channel->address, page.after.value_or(""), page.limit,

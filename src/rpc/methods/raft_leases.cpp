@@ -37,10 +37,8 @@ void read_with_group_clock(Request& request, const engine::ChannelRef& channel, 
 }  // namespace
 
 Result<void> raft_locks(Request& request, const RaftLocksParams& params) {
-  const engine::ChannelRef channel = request.backend.directory->find(params.channel);
-  const bool sql = channel && channel->type.load() == &types::sql_type();
-  PTWOP_TRY(const Page page,
-            page_to_read(request, sql ? types::sql_type() : types::raft_type(), params));
+  const types::Type& type = type_among(request, types::sql_type(), types::raft_type());
+  PTWOP_TRY(const Page page, page_to_read(request, type, params));
   read_with_group_clock(
       request, page.channel,
       [page](const types::StateReader& state, uint64_t group_ms, std::string& out) -> Result<void> {

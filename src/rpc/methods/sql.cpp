@@ -76,9 +76,7 @@ Result<std::string> statements_of(const json::Value& statements,
 
 Result<void> check_busy_timeout(std::optional<int64_t> ms) {
   constexpr int64_t kBusyMsMax = 600'000;
-  if (!ms || (*ms >= 1 && *ms <= kBusyMsMax)) return {};
-  return fail(Code::invalid_params,
-              fmt::format("\"busy_timeout_ms\" must be from 1 to {}.", kBusyMsMax));
+  return ms ? check_range("busy_timeout_ms", *ms, 1, kBusyMsMax) : Result<void>();
 }
 
 /// Creates a task whose result becomes the response to `request`.
@@ -243,7 +241,7 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
                 "\"cursor\" requires \"tx\". Outside a transaction, use sql.query. The statements "
                 "were not run.");
   PTWOP_TRY(auto functions, functions_of(params.functions));
-  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms), params.busy_timeout_ms);
+  SqlTask task = task_of(request, params.timeout_ms, params.busy_timeout_ms);
   if (params.tx && request.on_socket()) task.client_closed = request.ended();
   if (cursor) task.cursor = cursor_owner(request);
   task.tx = params.tx.value_or("");
@@ -292,7 +290,7 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
 
 Result<void> sql_commit(Request& request, const SqlCommitParams& params) {
   PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
-  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms), params.busy_timeout_ms);
+  SqlTask task = task_of(request, params.timeout_ms, params.busy_timeout_ms);
   task.kind = SqlTask::Kind::commit;
   task.tx = params.tx;
   request.backend.databases->run(std::move(task));
@@ -304,7 +302,7 @@ Result<void> sql_outcome(Request& request, const SqlOutcomeParams& params) {
   PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
   if (params.tx.size() != 2 * sqldb::kTxBytes)
     return fail(Code::invalid_params, "\"tx\" must be an ID that sql.begin returned.");
-  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms));
+  SqlTask task = task_of(request, params.timeout_ms);
   task.kind = SqlTask::Kind::recall;
   task.channel = channel;
   task.partition = partition;
@@ -349,7 +347,7 @@ Result<void> sql_migrate(Request& request, const SqlMigrateParams& params) {
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   const uint64_t version = static_cast<uint64_t>(params.version),
-                 until_ms = backend.clock->mono_ms() + static_cast<uint64_t>(params.timeout_ms);
+                 until_ms = backend.clock->mono_ms() + params.timeout_ms;
   backend.databases->run(
       {.channel = channel,
        .partition = std::string(sqldb::kMigrations),
@@ -393,15 +391,13 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   if (!functions.empty() && partition == kAllPartitions)
     return fail(Code::invalid_params,
                 "User-defined functions require a single partition, not \"*\".");
-  const int64_t rows = params.limit;
-  if (rows < 1 || rows > kSqlRowsMax)
-    return fail(Code::invalid_params, fmt::format("\"limit\" must be from 1 to {}.", kSqlRowsMax));
+  PTWOP_CHECK(check_range("limit", params.limit, 1, kSqlRowsMax));
   Backend& backend = request.backend;
-  SqlTask task = task_of(request, static_cast<uint64_t>(params.timeout_ms), params.busy_timeout_ms);
+  SqlTask task = task_of(request, params.timeout_ms, params.busy_timeout_ms);
   task.kind = SqlTask::Kind::query;
   task.channel = channel;
   task.partition = partition;
-  task.rows = static_cast<size_t>(rows);
+  task.rows = static_cast<size_t>(params.limit);
   task.stale = params.stale;
   task.dispatch = [&backend, guest = !request.on_socket()](std::function<void()> job) {
     return backend.ask(std::move(job), guest);

@@ -182,11 +182,7 @@ Result<void> sql_place(Request& request, const SqlPlaceParams& params) {
   if (params.voters)
     for (const json::Value& voter : json::Items(*params.voters)) voters.push_back(voter.text);
   Backend& backend = request.backend;
-  const Later later = request.later();
-  const auto answer = [later](const Result<std::string>& at) {
-    if (!at) return later.fail(at.error());
-    later.result(fmt::format(R"({{"at":"{}"}})", *at));
-  };
+  const auto answer = done_at(request.later());
   const engine::GroupRef of = sqldb::group_of(channel, partition);
   if (params.drop) {
     if (!voters.empty())
