@@ -66,16 +66,10 @@ void give_to_owner(const std::string& folder) {
 
 int restore(const Config& config) {
   ::umask(0077);
-  if (sodium_init() < 0) {
-    fmt::print(stderr, "ptwopd: libsodium cannot start\n");
-    return kExitOther;
-  }
+  if (sodium_init() < 0) return told(fail(Code::internal, "libsodium cannot start"), "");
   const auto done = store::restore(config.restore, config.data, is_unused);
   give_to_owner(config.data);
-  if (!done) {
-    fmt::print(stderr, "ptwopd: {}\n", done.error().message);
-    return exit_code_of(done.error());
-  }
+  if (!done) return told(done.error(), "");
   fmt::print(
       "Restored {} into {}: {} files, {} bytes, all checksums verified. With this folder, ptwopd "
       "runs as\n{} and starts a new list (write log) in every channel.\n{}{}{}{}",

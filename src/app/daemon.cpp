@@ -123,13 +123,13 @@ class Daemon {
   std::vector<EngineJob> engine_jobs_;    ///< Not handed over yet.
   Inbox inbox_;
   ParallelLoop verifiers_;
-  Worker engine_worker_;
-  Worker reader_worker_;
+  Worker engine_worker_{"ptwop-engine", [this] { return engine_turn(); }};
+  Worker reader_worker_{"ptwop-reader", nullptr};
   FairWorker visitor_worker_{"ptwop-visitors"};  ///< Reads for clients without a token.
   WorkerPool compute_pool_{"ptwop-compute"};
   std::atomic<bool> ending_ = false;
   kubo::Look look_{loop_, kubo_, [this] { return ending_.load(); }};
-  Worker files_worker_;  ///< What takes long.
+  Worker files_worker_{"ptwop-files", nullptr};  ///< What takes long.
   SqlThreads sql_{loop_};
   int exit_code_ = kExitStopped;
 };
@@ -145,10 +145,7 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
              .connects = !config.no_connect},
             kubo_events(std::bind_front(&Daemon::to_engine, this), inbox_, adapter_,
                         [this] { follow_kubo(); })),
-      identity_(std::move(identity)),
-      engine_worker_("ptwop-engine", [this] { return engine_turn(); }),
-      reader_worker_("ptwop-reader", nullptr),
-      files_worker_("ptwop-files", nullptr) {
+      identity_(std::move(identity)) {
   backend_.clock = &clock_;
   backend_.started_mono_ms = clock_.mono_ms();
   backend_.identity = identity_->did();
@@ -161,18 +158,14 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   };
   backend_.kubo = [this] { return to_rpc(kubo_.snapshot(), config_.kubo != "none", inbox_); };
   backend_.read = [this](std::function<void()> job) { reader_worker_.run(std::move(job)); };
-  backend_.read_for_visitor = [this](const std::string& client, std::function<void()> job) {
-    visitor_worker_.run(client, std::move(job));
-  };
+  backend_.read_for_visitor = std::bind_front(&FairWorker::run, &visitor_worker_);
   backend_.compute = std::bind_front(&WorkerPool::run, &compute_pool_);
   backend_.work = [this](std::function<void()> job) {
     files_worker_.run([this, job = std::move(job)] {
       if (!ending_) job();
     });
   };
-  backend_.ask = [this](std::function<void()> question, bool guests) {
-    return sql_.ask(std::move(question), guests);
-  };
+  backend_.ask = std::bind_front(&SqlThreads::ask, &sql_);
   backend_.kubo_blocks = &look_;
   backend_.ending = [this] { return ending_.load(); };
   backend_.files.backup = [this](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
@@ -189,9 +182,7 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
     note_key_saved();
     return {};
   };
-  backend_.files.import_identity = [this](const std::string& from, auto done) {
-    import_identity(from, std::move(done));
-  };
+  backend_.files.import_identity = std::bind_front(&Daemon::import_identity, this);
   backend_.files.rotate_identity = [this] { return rotate_identity(); };
   backend_.stop = [this] { asio::post(loop_, [this] { stop(); }); };
   backend_.disk = {
@@ -308,16 +299,7 @@ bool Daemon::listen(std::optional<int> passed) {
   }
   if (listening) return true;
   log::error("app", listening.error().message, {{"address", where}});
-  switch (listening.error().code) {
-    case Code::exists:
-      exit_code_ = kExitInUse;
-      break;
-    case Code::invalid_params:
-      exit_code_ = kExitConfig;
-      break;
-    default:
-      exit_code_ = kExitOther;
-  }
+  exit_code_ = exit_code_of(listening.error());
   return false;
 }
 

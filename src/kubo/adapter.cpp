@@ -46,57 +46,40 @@ void Adapter::enqueue(Call call, bool soon) {
   });
 }
 
-void Adapter::subscribe(const ipld::Cid& channel) {
-  enqueue([channel](Client& client) { client.subscribe(channel); });
-}
-void Adapter::unsubscribe(const ipld::Cid& channel) {
-  enqueue([channel](Client& client) { client.unsubscribe(channel); });
-}
+void Adapter::subscribe(const ipld::Cid& channel) { forward(&Client::subscribe, channel); }
+void Adapter::unsubscribe(const ipld::Cid& channel) { forward(&Client::unsubscribe, channel); }
+void Adapter::get(const ipld::Cid& cid) { forward(&Client::get, cid); }
+void Adapter::read(const ipld::Cid& cid) { forward(&Client::read, cid); }
+void Adapter::unpin(const ipld::Cid& cid) { forward(&Client::unpin, cid); }
+void Adapter::remove(std::vector<ipld::Cid> cids) { forward(&Client::remove, std::move(cids)); }
+void Adapter::drop(const list::PublicKey& peer) { forward(&Client::drop, peer); }
+
 void Adapter::publish(const ipld::Cid& channel, Bytes message) {
-  enqueue([channel, message = std::move(message)](Client& client) mutable {
-    client.publish(channel, std::move(message));
-  });
+  forward(&Client::publish, channel, std::move(message));
 }
+
 void Adapter::put(uint64_t ticket, std::vector<engine::Block> blocks) {
-  enqueue([ticket, blocks = std::move(blocks)](Client& client) mutable {
-    client.put(ticket, std::move(blocks));
-  });
+  forward(&Client::put, ticket, std::move(blocks));
 }
-void Adapter::get(const ipld::Cid& cid) {
-  enqueue([cid](Client& client) { client.get(cid); });
-}
-void Adapter::read(const ipld::Cid& cid) {
-  enqueue([cid](Client& client) { client.read(cid); });
-}
+
 void Adapter::keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search) {
-  enqueue([channel, contacts = std::move(contacts), search](Client& client) mutable {
-    client.keep(channel, std::move(contacts), search);
-  });
+  forward(&Client::keep, channel, std::move(contacts), search);
 }
+
 void Adapter::pin(const ipld::Cid& last, const ipld::Cid& next) {
-  enqueue([last, next](Client& client) { client.pin(last, next); });
+  forward(&Client::pin, last, next);
 }
-void Adapter::unpin(const ipld::Cid& cid) {
-  enqueue([cid](Client& client) { client.unpin(cid); });
-}
-void Adapter::remove(std::vector<ipld::Cid> cids) {
-  enqueue([cids = std::move(cids)](Client& client) mutable { client.remove(std::move(cids)); });
-}
+
 void Adapter::want(std::vector<engine::PeerAddress> peers) {
-  enqueue([peers = std::move(peers)](Client& client) mutable { client.want(std::move(peers)); });
+  forward(&Client::want, std::move(peers));
 }
+
 void Adapter::meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sought) {
-  enqueue([channels = std::move(channels), sought = std::move(sought)](Client& client) mutable {
-    client.meet(std::move(channels), std::move(sought));
-  });
+  forward(&Client::meet, std::move(channels), std::move(sought));
 }
+
 void Adapter::send(const list::PublicKey& to, uint64_t ticket, Bytes message, bool urgent) {
-  enqueue([to, ticket, message = std::move(message), urgent](Client& client) mutable {
-    client.send(to, ticket, std::move(message), urgent);
-  });
-}
-void Adapter::drop(const list::PublicKey& peer) {
-  enqueue([peer](Client& client) { client.drop(peer); });
+  forward(&Client::send, to, ticket, std::move(message), urgent);
 }
 void Adapter::consumed(uint64_t link, size_t message_bytes) {
   enqueue([link, message_bytes](Client& client) { client.consumed(link, message_bytes); },

@@ -42,6 +42,13 @@ class Adapter final : public engine::Gossip,
   using Call = std::function<void(Client&)>;
   struct Queue;
   void enqueue(Call call, bool soon = true);
+  /// Enqueues a call of the client's `method`, which owns its arguments.
+  template <class Method, class... Arguments>
+  void forward(Method method, Arguments... arguments) {
+    enqueue([method, ... owned = std::move(arguments)](Client& client) mutable {
+      (client.*method)(std::move(owned)...);
+    });
+  }
   std::shared_ptr<Queue> queue_;
 };
 

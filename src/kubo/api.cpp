@@ -45,7 +45,6 @@ net::HttpClient::Id Api::start(Call call) {
   request.parts = std::move(call.parts);
   request.total_timeout_ms = call.timeout_ms;
   request.body_bytes_max = call.body_bytes_max;
-  request.on_open = std::move(call.on_open);
   request.on_data = std::move(call.on_data);
   request.on_done = [this, optional = call.optional, error_bytes_max = call.error_bytes_max,
                      name = call.path.substr(0, call.path.find('?')),

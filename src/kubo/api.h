@@ -20,8 +20,7 @@ struct Call {
   size_t body_bytes_max = 64 << 10;
   size_t error_bytes_max = kErrorBytesMax;
   bool optional = false;          ///< Nothing is amiss where Kubo does not allow it.
-  std::function<void()> on_open;  ///< As net::HttpRequest's.
-  std::function<void(BytesView data)> on_data;
+  std::function<void(BytesView data)> on_data;  ///< As net::HttpRequest's.
   /// The whole body of a good answer. Errors: kubo_offline, timed_out, too_large, not_permitted
   /// (401, 403), kubo_refused (any other answer, with Kubo's own words; timed_out when those say
   /// so).

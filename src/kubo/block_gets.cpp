@@ -73,9 +73,7 @@ void BlockGets::watch() {
 void BlockGets::measure() {
   watching_ = !in_flight_.empty();
   if (!watching_) return;
-  Call call;
-  call.path = "stats/bw?proto=/ipfs/bitswap/1.2.0";
-  call.timeout_ms = timeout_ms_;
+  Call call{.path = "stats/bw?proto=/ipfs/bitswap/1.2.0", .timeout_ms = timeout_ms_};
   call.optional = true;
   call.done = [this](const Result<Bytes>& body) {
     on_measured(body ? parse_received_bytes(*body) : std::nullopt);

@@ -27,9 +27,7 @@ bool BlockPuts::add(uint64_t ticket, std::vector<engine::Block> blocks) {
 }
 
 void BlockPuts::send_next() {
-  Call call;
-  call.path = "block/put?cid-codec=dag-cbor&mhtype=sha2-256";
-  call.timeout_ms = kPutTimeoutMs;
+  Call call{.path = "block/put?cid-codec=dag-cbor&mhtype=sha2-256", .timeout_ms = kPutTimeoutMs};
   size_t bytes = 0;
   while (!waiting_.empty() && sent_.size() < kRequestBlocksMax) {
     Item& item = waiting_.front();

@@ -43,6 +43,10 @@ std::string refusal_remedy(const std::string& peer_id) {
          "streams if those are enabled (Experimental.Libp2pStreamMounting)";
 }
 
+bool is_gone(const Result<Bytes>& body) {
+  return !body && (body.error().code == Code::kubo_offline || body.error().code == Code::timed_out);
+}
+
 std::string pubsub_remedy(const Error& error) {
   if (error.message.find("not enabled") != std::string::npos) return kPubsubRemedy;
   return "Kubo's pubsub does not work (" + error.message + "); blocks are still shared";
@@ -78,7 +82,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
     auto ready = prepare();
     if (!ready) return went_down(ready.error());
     ask("version", [this](const Result<Bytes>& body) {
-      auto version = body ? parse_version(*body) : Result<std::string>(body.error());
+      auto version = body ? parse_version(*body) : body.error();
       if (!version) return went_down(version.error());
       if (!version_at_least(*version, kOldestMajor, kOldestMinor)) {
         return went_down(fail(Code::kubo_refused,
@@ -91,7 +95,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
 
   void probe_identity() {
     ask("id", [this](const Result<Bytes>& body) {
-      auto peer_id = body ? parse_peer_id(*body) : Result<std::string>(body.error());
+      auto peer_id = body ? parse_peer_id(*body) : body.error();
       if (!peer_id) return went_down(peer_id.error());
       found.peer_id = *peer_id;
       found.addresses = parse_own_addresses(*body, *peer_id);
@@ -101,9 +105,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
 
   void probe_pubsub() {
     ask("pubsub/ls", [this](const Result<Bytes>& body) {
-      const bool gone = !body && (body.error().code == Code::kubo_offline ||
-                                  body.error().code == Code::timed_out);
-      if (gone) return went_down(body.error());
+      if (is_gone(body)) return went_down(body.error());
       // A long list of topics is not ours to bound: that it answers is enough.
       const bool ok = body || body.error().code == Code::too_large;
       probe_streams(ok, ok ? "" : pubsub_remedy(body.error()));
@@ -112,15 +114,10 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
 
   // The second lane: where it is off, nobody needs to be told but who asks (system.info).
   void probe_streams(bool pubsub_ok, const std::string& trouble) {
-    Call call;
-    call.path = "p2p/ls";
+    Call call{.path = "p2p/ls", .timeout_ms = options.probe_timeout_ms, .body_bytes_max = 1 << 20};
     call.optional = true;
-    call.timeout_ms = options.probe_timeout_ms;
-    call.body_bytes_max = 1 << 20;
     call.done = [this, pubsub_ok, trouble](const Result<Bytes>& body) {
-      const bool gone = !body && (body.error().code == Code::kubo_offline ||
-                                  body.error().code == Code::timed_out);
-      if (gone) return went_down(body.error());
+      if (is_gone(body)) return went_down(body.error());
       streams_on = body && parse_listeners(*body);
       came_up(pubsub_ok, trouble);
     };
@@ -128,11 +125,8 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
   }
 
   void ask(std::string path, std::function<void(const Result<Bytes>&)> done) {
-    Call call;
-    call.path = std::move(path);
-    call.timeout_ms = options.probe_timeout_ms;
-    call.done = std::move(done);
-    api.start(std::move(call));
+    api.start(
+        {.path = std::move(path), .timeout_ms = options.probe_timeout_ms, .done = std::move(done)});
   }
 
   // Address and secret, looked up anew: Kubo may be started later, or move.
@@ -163,7 +157,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
     routing.set_kubo(found.peer_id, found.version);
     const engine::Contact own{found.peer_id, found.addresses};
     swarm.set_kubo(own);
-    if (std::exchange(told_contact, own) != own && events.on_contact) events.on_contact(own);
+    if (std::exchange(told_contact, own) != own) events.on_contact(own);
     const auto streams = peers.set_ready(streams_on, found.peer_id);
     if (!streams) {
       streams_on = false;
@@ -239,13 +233,13 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
     if (told_streams != streams_on || told_id != id) {
       told_streams = streams_on;
       told_id = id;
-      if (events.on_streams) events.on_streams(streams_on, id);
+      events.on_streams(streams_on, id);
     }
     if (told_connected == connected && told_pubsub == pubsub && told_alone == alone) return;
     told_connected = connected;
     told_pubsub = pubsub;
     told_alone = alone;
-    if (events.on_state) events.on_state(connected, pubsub, alone);
+    events.on_state(connected, pubsub, alone);
   }
 
   // Each trouble is told when it begins, not at every attempt.
@@ -262,16 +256,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       presence.published();
     else
       suspect();  // also when Kubo answered: pubsub may have been switched off
-    tell_published(channel, ok);
-  }
-  void tell_published(const ipld::Cid& channel, bool ok) {
-    if (events.on_published) events.on_published(channel, ok);
-  }
-  void stored(uint64_t ticket, bool ok) {
-    if (events.on_stored) events.on_stored(ticket, ok);
-  }
-  void got(const ipld::Cid& cid, Result<Bytes> block) {
-    if (events.on_block) events.on_block(cid, std::move(block));
+    events.on_published(channel, ok);
   }
   void refused() {
     status->change([](Snapshot& shown) { ++shown.bad_answers; });
@@ -310,38 +295,28 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
   Retry clock{loop, options.check_ms, options.check_ms};
   Publisher publisher{api, [this](const ipld::Cid& channel, bool ok) { published(channel, ok); },
                       [this](bool takes) { tried_pubsub(takes); }};
-  BlockPuts puts{api, [this](uint64_t ticket, bool ok) { stored(ticket, ok); },
-                 [this] { refused(); }};
+  BlockPuts puts{api, events.on_stored, [this] { refused(); }};
   BlockGets gets{loop,
                  api,
                  options.block_timeout_ms,
-                 {[this](const ipld::Cid& cid, Result<Bytes> block) { got(cid, std::move(block)); },
-                  [this] { refused(); },
-                  [this] {
-                    if (events.on_blocks_progress) events.on_blocks_progress();
-                  }}};
-  Pins pins{api, [this](const ipld::Cid& next, bool ok) {
-              if (events.on_pinned) events.on_pinned(next, ok);
-            }};
+                 {events.on_block, [this] { refused(); }, events.on_blocks_progress}};
+  Pins pins{api, events.on_pinned};
   Presence presence{loop, api,
                     [this](const std::string& id, const std::set<ipld::Cid>& channels) {
                       peers.call_soon(id);
-                      for (const ipld::Cid& channel : channels) tell_published(channel, false);
+                      for (const ipld::Cid& channel : channels) events.on_published(channel, false);
                     },
                     [this](bool nobody) {
                       alone = nobody;
                       tell_state();
                     }};
-  Removals removals{api, [this](std::vector<ipld::Cid> gone) {
-                      if (events.on_removed) events.on_removed(std::move(gone));
-                    }};
+  Removals removals{api, events.on_removed};
   Subscriptions subscriptions{loop,
                               api,
                               options.stream_retry_ms_max,
                               {[this](const ipld::Cid& channel, std::string_view from, Bytes data) {
                                  presence.heard(channel, from);
-                                 if (events.on_message)
-                                   events.on_message(channel, from, std::move(data));
+                                 events.on_message(channel, from, std::move(data));
                                },
                                [this] { refused(); }, [this] { suspect(); }}};
   Routing routing{api, options.seek_ms};
@@ -351,14 +326,12 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
               {[this](const ipld::Cid& channel, const std::string& id) {
                  peers.call_soon(id);
                  peers.found(channel, id);
-                 tell_published(channel, false);
+                 events.on_published(channel, false);
                },
                [this](size_t channels) {
                  status->change([&](Snapshot& shown) { shown.relayed_channels = channels; });
                },
-               [this](const ipld::Cid& channel, const std::string& address) {
-                 if (events.on_dialled) events.on_dialled(channel, address);
-               },
+               events.on_dialled,
                [this](engine::Connectivity seen) {
                  status->change([&](Snapshot& shown) {
                    shown.connectivity.connected = std::move(seen.connected);
@@ -370,18 +343,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       api,
       routing,
       options.seek_ms,
-      {[this](const list::PublicKey& peer, bool up, Bytes binding, uint64_t round_trip_ms) {
-         if (events.on_peer) events.on_peer(peer, up, std::move(binding), round_trip_ms);
-       },
-       [this](const list::PublicKey& peer, const std::string& id, const std::string& address) {
-         if (events.on_peer_address) events.on_peer_address(peer, id, address);
-       },
-       [this](const list::PublicKey& peer, uint64_t link, Bytes message) {
-         if (events.on_peer_message) events.on_peer_message(peer, link, std::move(message));
-       },
-       [this](const list::PublicKey& peer, uint64_t ticket, bool ok) {
-         if (events.on_sent) events.on_sent(peer, ticket, ok);
-       },
+      {events.on_peer, events.on_peer_address, events.on_peer_message, events.on_sent,
        [this](const std::string& kind) {
          status->change([&](Snapshot& shown) { ++shown.streams_refused[kind]; });
        },
@@ -390,9 +352,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
          presence.broke(id);
          swarm.look_soon();
        },
-       [this](const list::PublicKey& peer) {
-         if (events.on_peer_progress) events.on_peer_progress(peer);
-       }}};
+       events.on_peer_progress}};
 };
 
 Client::Client(boost::asio::io_context& loop, Options options, Events events)
@@ -430,14 +390,14 @@ void Client::publish(const ipld::Cid& channel, Bytes message) {
   if (!impl_) return;
   if (impl_->connected && impl_->pubsub && impl_->publisher.add(channel, std::move(message)))
     return;
-  impl_->later([channel](Impl& impl) { impl.tell_published(channel, false); });
+  impl_->later([channel](Impl& impl) { impl.events.on_published(channel, false); });
 }
 
 void Client::put(uint64_t ticket, std::vector<engine::Block> blocks) {
   if (!impl_) return;
   const bool nothing = blocks.empty();
   if (!nothing && impl_->connected && impl_->puts.add(ticket, std::move(blocks))) return;
-  impl_->later([ticket, nothing](Impl& impl) { impl.stored(ticket, nothing); });
+  impl_->later([ticket, nothing](Impl& impl) { impl.events.on_stored(ticket, nothing); });
 }
 
 void Client::get(const ipld::Cid& cid) {
@@ -445,9 +405,9 @@ void Client::get(const ipld::Cid& cid) {
   const bool connected = impl_->connected;
   if (connected && impl_->gets.add(cid)) return;
   impl_->later([cid, connected](Impl& impl) {
-    impl.got(cid, connected
-                      ? fail(Code::overloaded, "too many blocks are being fetched; retry later")
-                      : fail(Code::kubo_offline, "Kubo is unreachable"));
+    impl.events.on_block(
+        cid, connected ? fail(Code::overloaded, "too many blocks are being fetched; retry later")
+                       : fail(Code::kubo_offline, "Kubo is unreachable"));
   });
 }
 
@@ -455,7 +415,7 @@ void Client::read(const ipld::Cid& cid) {
   if (!impl_) return;
   look(cid, false, [impl = impl_.get(), cid](Result<Bytes> block) {
     impl->later([cid, block = std::move(block)](Impl& its) mutable {
-      if (its.events.on_local_block) its.events.on_local_block(cid, std::move(block));
+      its.events.on_local_block(cid, std::move(block));
     });
   });
 }
@@ -494,9 +454,7 @@ void Client::look(const ipld::Cid& cid, bool fetch, std::function<void(Result<By
 
 void Client::look_at_pin(const ipld::Cid& cid, std::function<void(Result<bool>)> done) {
   if (!impl_ || !impl_->connected) return done(fail(Code::kubo_offline, "Kubo is unreachable"));
-  Call call;
-  call.path = "pin/ls?type=recursive&arg=" + cid.text();
-  call.timeout_ms = kLookMs;
+  Call call{.path = "pin/ls?type=recursive&arg=" + cid.text(), .timeout_ms = kLookMs};
   call.done = [done = std::move(done)](const Result<Bytes>& body) {
     if (body) return done(true);
     if (body.error().message.find("is not pinned") != std::string::npos) return done(false);
@@ -507,9 +465,7 @@ void Client::look_at_pin(const ipld::Cid& cid, std::function<void(Result<bool>)>
 
 void Client::list_pins(std::function<void(Result<std::vector<ipld::Cid>>)> done) {
   if (!impl_ || !impl_->connected) return done(fail(Code::kubo_offline, "Kubo is unreachable"));
-  Call call;
-  call.path = "pin/ls?type=recursive";
-  call.timeout_ms = 120'000;
+  Call call{.path = "pin/ls?type=recursive", .timeout_ms = 120'000};
   call.body_bytes_max = 128 << 20;  // More than a million pins.
   call.done = [done = std::move(done)](const Result<Bytes>& body) {
     const auto listed = body ? json::parse(*body) : body.error();

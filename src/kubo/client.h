@@ -59,40 +59,44 @@ struct Snapshot {
   engine::Connectivity connectivity;
 };
 
+inline constexpr auto kIgnore = [](const auto&...) {};
+
 /// What comes out; on the loop's thread, never from inside a call. The same outcomes as Engine's
-/// on_… functions. Unset ones are not called.
+/// on_… functions. None may be null.
 struct Events {
   /// At every change; offline to begin with. `alone`: Kubo has no connection to any other.
-  std::function<void(bool connected, bool pubsub, bool alone)> on_state;
-  std::function<void(const ipld::Cid& channel, std::string_view from, Bytes message)> on_message;
+  std::function<void(bool connected, bool pubsub, bool alone)> on_state = kIgnore;
+  std::function<void(const ipld::Cid& channel, std::string_view from, Bytes message)> on_message =
+      kIgnore;
   /// Not ok: somebody may have missed it. That is also told, with no call, of whoever listens to
   /// the topic and was out of reach, when they are there again.
-  std::function<void(const ipld::Cid& channel, bool ok)> on_published;
-  std::function<void(uint64_t ticket, bool ok)> on_stored;
-  std::function<void(const ipld::Cid& next, bool ok)> on_pinned;
-  std::function<void(std::vector<ipld::Cid> gone)> on_removed;
+  std::function<void(const ipld::Cid& channel, bool ok)> on_published = kIgnore;
+  std::function<void(uint64_t ticket, bool ok)> on_stored = kIgnore;
+  std::function<void(const ipld::Cid& next, bool ok)> on_pinned = kIgnore;
+  std::function<void(std::vector<ipld::Cid> gone)> on_removed = kIgnore;
   /// The bytes hash to the CID. Errors: kubo_offline, timed_out (nobody had it in time),
   /// kubo_refused, overloaded.
-  std::function<void(const ipld::Cid& cid, Result<Bytes> block)> on_block;
+  std::function<void(const ipld::Cid& cid, Result<Bytes> block)> on_block = kIgnore;
   /// Whether Kubo takes p2p streams, and its peer id (empty when it is gone); at every change.
-  std::function<void(bool streams, const std::string& peer_id)> on_streams;
+  std::function<void(bool streams, const std::string& peer_id)> on_streams = kIgnore;
   /// Kubo's peer ID and best addresses, at every change while it is available.
-  std::function<void(const engine::Contact& own)> on_contact;
+  std::function<void(const engine::Contact& own)> on_contact = kIgnore;
   /// Kubo has opened a connection to a member of the channel at this address.
-  std::function<void(const ipld::Cid& channel, const std::string& address)> on_dialled;
+  std::function<void(const ipld::Cid& channel, const std::string& address)> on_dialled = kIgnore;
   /// A block, or a message from `peer`, is arriving over a slow link.
-  std::function<void()> on_blocks_progress;
-  std::function<void(const list::PublicKey& peer)> on_peer_progress;
+  std::function<void()> on_blocks_progress = kIgnore;
+  std::function<void(const list::PublicKey& peer)> on_peer_progress = kIgnore;
   /// The outcome of `read`.
-  std::function<void(const ipld::Cid& cid, Result<Bytes> block)> on_local_block;
+  std::function<void(const ipld::Cid& cid, Result<Bytes> block)> on_local_block = kIgnore;
   /// As Peers::Hooks.
   std::function<void(const list::PublicKey& peer, bool up, Bytes binding, uint64_t round_trip_ms)>
-      on_peer;
+      on_peer = kIgnore;
   std::function<void(const list::PublicKey& peer, const std::string& id,
                      const std::string& address)>
-      on_peer_address;
-  std::function<void(const list::PublicKey& peer, uint64_t link, Bytes message)> on_peer_message;
-  std::function<void(const list::PublicKey& peer, uint64_t ticket, bool sent)> on_sent;
+      on_peer_address = kIgnore;
+  std::function<void(const list::PublicKey& peer, uint64_t link, Bytes message)> on_peer_message =
+      kIgnore;
+  std::function<void(const list::PublicKey& peer, uint64_t ticket, bool sent)> on_sent = kIgnore;
 };
 
 /// The pubsub topic of a channel: `ptwop/1/<manifest CID>`.

@@ -46,8 +46,7 @@ class Peers::Link final : public net::UnixStream {
     if (!before && session.established()) peers->on_established(*this);
     if (!peers || closed()) return;
     for (Bytes& message : session.take_received())
-      if (peers->hooks_.on_message)
-        peers->hooks_.on_message(session.peer(), id, std::move(message));
+      peers->hooks_.on_message(session.peer(), id, std::move(message));
     peers->pump(*this);
   }
   void on_end() override { close(); }
@@ -58,7 +57,7 @@ class Peers::Link final : public net::UnixStream {
     if (peers) peers->on_gone(*this);
   }
   void end(const std::string& kind) {
-    if (peers) peers->refuse(kind);
+    if (peers) peers->hooks_.on_refused(kind);
     close();
   }
 
@@ -126,18 +125,15 @@ Result<void> Peers::set_ready(bool ready, const std::string& own_id) {
 
 void Peers::ask(std::string path, std::function<void(const Result<Bytes>&)> done,
                 uint64_t timeout_ms, size_t bytes_max) {
-  Call call;
-  call.path = std::move(path);
-  call.timeout_ms = timeout_ms;
-  call.body_bytes_max = bytes_max;
+  Call call{.path = std::move(path), .timeout_ms = timeout_ms, .body_bytes_max = bytes_max};
   call.optional = true;
-  call.done = guarded([done = std::move(done)](const Result<Bytes>& body) { done(body); });
+  call.done = guarded(std::move(done));
   api_.start(std::move(call));
 }
 
 void Peers::ask_listeners(std::function<void(const Result<std::vector<Listener>>&)> done) {
   ask("p2p/ls", [done = std::move(done)](const Result<Bytes>& body) {
-    done(body ? parse_listeners(*body) : Result<std::vector<Listener>>(body.error()));
+    done(body ? parse_listeners(*body) : body.error());
   });
 }
 
@@ -145,8 +141,7 @@ void Peers::ask_swarm(std::function<void(const std::vector<SwarmPeer>&)> done) {
   ask(
       "swarm/peers?identify=true",
       [done = std::move(done)](const Result<Bytes>& body) {
-        const auto swarm =
-            body ? parse_swarm_peers(*body) : Result<std::vector<SwarmPeer>>(body.error());
+        const auto swarm = body ? parse_swarm_peers(*body) : body.error();
         done(swarm ? *swarm : std::vector<SwarmPeer>{});
       },
       10'000, 4 << 20);
@@ -164,8 +159,7 @@ void Peers::tick() {
       link->close();
     else
       pump(*link);
-    if (link->session.is_receiving_slowly(now) && hooks_.on_progress)
-      hooks_.on_progress(link->session.peer());
+    if (link->session.is_receiving_slowly(now)) hooks_.on_progress(link->session.peer());
   }
   if (ready_) {
     call_wanted(now);
@@ -188,7 +182,7 @@ void Peers::accept(int fd) {
     }
   if (unproven >= kUnprovenMax) oldest->end("crowded");
   if (links_.size() >= kLinksMax) {
-    refuse("crowded");
+    hooks_.on_refused("crowded");
     return net::close_fd(fd);
   }
   const auto answers = [this](const std::function<bool(const lane::Knock&)>& fits) {
@@ -357,9 +351,8 @@ void Peers::on_established(Link& link) {
   }
   open_[peer] = link.id;
   link.counted = true;
-  if (hooks_.on_count) hooks_.on_count(open_.size());
-  if (hooks_.on_peer)
-    hooks_.on_peer(peer, true, link.session.binding(), link.session.round_trip_ms());
+  hooks_.on_count(open_.size());
+  hooks_.on_peer(peer, true, link.session.binding(), link.session.round_trip_ms());
   if (link.attempt && link.attempt->id != own_id_) tell_addresses({{link.attempt->id, peer}});
 }
 
@@ -374,11 +367,10 @@ void Peers::on_gone(Link& link) {
   if (const auto pace = paces_.find(peer); pace != paces_.end() && me_->key() > peer)
     pace->second.next_ms =
         std::max(pace->second.next_ms, now_ms() + kLetThemMs + jitter(kLetThemMs));
-  if (hooks_.on_count) hooks_.on_count(open_.size());
-  if (hooks_.on_peer) hooks_.on_peer(peer, false, {}, 0);
+  hooks_.on_count(open_.size());
+  hooks_.on_peer(peer, false, {}, 0);
   for (const engine::PeerAddress& known : wanted_)
-    if (known.identity == peer && hooks_.on_broken)
-      return hooks_.on_broken(std::string(known.peer));
+    if (known.identity == peer) return hooks_.on_broken(std::string(known.peer));
 }
 
 void Peers::pump(Link& link) {
@@ -390,7 +382,7 @@ void Peers::pump(Link& link) {
 }
 
 void Peers::tell_sent(const PublicKey& peer, uint64_t ticket, bool sent) {
-  if (ticket && hooks_.on_sent) hooks_.on_sent(peer, ticket, sent);
+  if (ticket) hooks_.on_sent(peer, ticket, sent);
 }
 
 void Peers::send(const PublicKey& to, uint64_t ticket, Bytes message, bool urgent) {
@@ -429,7 +421,6 @@ void Peers::find_addresses(uint64_t now) {
 // Of those that are here, and that may be somewhere else when they are wanted again.
 void Peers::tell_addresses(std::map<std::string, PublicKey> peers) {
   ask_swarm([this, peers = std::move(peers)](const std::vector<SwarmPeer>& swarm) {
-    if (!hooks_.on_address) return;
     for (const SwarmPeer& one : swarm)
       if (const auto peer = peers.find(one.peer); peer != peers.end() && !one.address.empty())
         hooks_.on_address(peer->second, one.peer, one.address);

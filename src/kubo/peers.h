@@ -131,9 +131,6 @@ class Peers {
   void find_addresses(uint64_t now_ms);
   void tell_addresses(std::map<std::string, PublicKey> peers);  ///< By Kubo's peer id.
   void close_all();
-  void refuse(const std::string& kind) {
-    if (hooks_.on_refused) hooks_.on_refused(kind);
-  }
   static uint64_t now_ms() { return steady_ms(); }
   /// Runs only while this object lives.
   template <class F>

@@ -67,16 +67,12 @@ void Presence::poll() {
   next_poll_ms_ = 0;
   if (polling_) return poll_within(kSoonMs);
   polling_ = true;
-  Call call;
-  call.path = "swarm/peers";
-  call.timeout_ms = kSwarmMs;
-  call.body_bytes_max = 4 << 20;
+  Call call{.path = "swarm/peers", .timeout_ms = kSwarmMs, .body_bytes_max = 4 << 20};
   call.optional = true;
   call.done = [this](const Result<Bytes>& body) {
     polling_ = false;
     last_poll_ms_ = steady_ms();
-    const auto swarm =
-        body ? parse_swarm_peers(*body) : Result<std::vector<SwarmPeer>>(body.error());
+    const auto swarm = body ? parse_swarm_peers(*body) : body.error();
     if (!swarm || !ready_) return;
     std::set<std::string> there;
     for (const SwarmPeer& peer : *swarm) there.insert(peer.peer);

@@ -71,10 +71,7 @@ void Swarm::keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts
 
 void Swarm::ask(std::string path, std::function<void(const Result<Bytes>&)> done,
                 uint64_t timeout_ms) {
-  Call call;
-  call.path = std::move(path);
-  call.timeout_ms = timeout_ms;
-  call.body_bytes_max = 4 << 20;
+  Call call{.path = std::move(path), .timeout_ms = timeout_ms, .body_bytes_max = 4 << 20};
   call.error_bytes_max = 8 << 10;
   call.optional = true;
   call.done = [done = std::move(done)](const Result<Bytes>& body) {
