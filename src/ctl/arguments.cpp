@@ -75,8 +75,7 @@ Result<json::Value> tokens(const Param& param, const Given& given) {
   const std::string& text = given.text;
   if (text.find('\n') == std::string::npos)
     return value.is(json::Kind::string) ? value : text_value(text);  // it may look like a number
-  json::Value lines;                                                 // as --raw shows them
-  lines.kind = json::Kind::array;
+  json::Value lines{.kind = json::Kind::array};                      // as --raw shows them
   std::istringstream in(text);
   for (std::string line; std::getline(in, line);) lines.items.push_back(text_value(line));
   return lines;
@@ -331,13 +330,9 @@ std::string_view type_name(ParamType type) {
 
 std::string usage_of(const Method& method) {
   std::string out = "ptwopctl " + words_of(method);
-  for (const Param& param : method.params) {
-    std::string upper(param.name);
-    for (char& c : upper)
-      if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    out += param.required ? " " + upper
+  for (const Param& param : method.params)
+    out += param.required ? " " + upper(param.name)
                           : fmt::format(" [{}={}]", param.name, type_name(argument_type(param)));
-  }
   return out;
 }
 

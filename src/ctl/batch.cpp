@@ -12,7 +12,7 @@
 
 #include "base/limits.h"
 #include "ctl/batch_lines.h"
-#include "ctl/reverting.h"
+#include "ctl/confirm.h"
 #include "ctl/schemas.h"
 #include "ctl/values.h"
 #include "rpc/reply.h"
@@ -186,9 +186,7 @@ class Batch {
     for (const Slot& slot : slots_)
       if (!slot.answered && (!first || slot.deadline < *first)) first = slot.deadline;
     if (!first) return -1;
-    const auto left =
-        std::chrono::ceil<std::chrono::milliseconds>(*first - std::chrono::steady_clock::now())
-            .count();
+    const int64_t left = ms_until(*first);
     if (left <= 0) return fail(Code::timed_out, "Timed out waiting for a response.");
     return static_cast<int>(std::min<int64_t>(left, 60'000));
   }

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/phrases.h"
 #include "ctl/help.h"
 #include "ctl/render.h"
 #include "ctl/text.h"
@@ -105,9 +106,7 @@ std::string findings_text(const std::vector<Finding>& findings, size_t columns) 
       out += fmt::format("{:>{}}{}\n", "-> ", kIndent, wrapped(finding.remedy, columns, kIndent));
   }
   const size_t problems = count_problems(findings);
-  return out + (problems == 0
-                    ? "No problems found.\n"
-                    : fmt::format("{} problem{} found.\n", problems, problems == 1 ? "" : "s"));
+  return out + (problems == 0 ? "No problems" : counted(problems, "problem")) + " found.\n";
 }
 
 std::string findings_json(const std::vector<Finding>& findings) {

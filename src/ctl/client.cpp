@@ -21,6 +21,10 @@ constexpr size_t kChunkBytes = 256 << 10;
 
 Error broken(std::string message) { return fail(Code::internal, std::move(message)); }
 
+Error connection_lost(int error) {
+  return broken(fmt::format("The connection was lost: {}.", std::strerror(error)));
+}
+
 /// A connected, non-blocking socket, or -errno.
 int connected(const std::string& path) {
   sockaddr_un address{};
@@ -87,7 +91,7 @@ Result<void> Client::send_some() {
       sent_ = outgoing_.size();
       return {};
     }
-    if (count < 0) return broken(fmt::format("The connection was lost: {}.", std::strerror(errno)));
+    if (count < 0) return connection_lost(errno);
     sent_ += static_cast<size_t>(count);
   }
   return {};
@@ -107,8 +111,7 @@ Result<void> Client::read_some() {
   const int error = errno;
   incoming_.resize(before + static_cast<size_t>(std::max<ssize_t>(count, 0)));
   if (count == 0) return broken("The daemon closed the connection.");
-  if (count < 0 && error != EAGAIN && error != EWOULDBLOCK)
-    return broken(fmt::format("The connection was lost: {}.", std::strerror(error)));
+  if (count < 0 && error != EAGAIN && error != EWOULDBLOCK) return connection_lost(error);
   if (incoming_.size() > kReplyBytesMax && incoming_.find('\n') == std::string::npos)
     return broken(fmt::format("The response is larger than {} MiB.", kReplyBytesMax >> 20));
   return {};
@@ -152,16 +155,13 @@ Result<Answer> Client::receive(Time deadline) {
 }
 
 Result<void> Client::transfer(Time deadline) {
-  const auto left =
-      std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now())
-          .count();
+  const int64_t left = ms_until(deadline);
   if (left <= 0) return fail(Code::timed_out, "Timed out waiting for a response.");
   if (stop_ && *stop_) return fail(Code::shutting_down, "Interrupted.");
   pollfd ready{fd(), static_cast<short>(POLLIN | (has_unsent() ? POLLOUT : 0)), 0};
   const int count =
       ::poll(&ready, 1, static_cast<int>(std::min<int64_t>(left, stop_ ? 200 : 60'000)));
-  if (count < 0 && errno != EINTR)
-    return broken(fmt::format("The connection was lost: {}.", std::strerror(errno)));
+  if (count < 0 && errno != EINTR) return connection_lost(errno);
   if (count <= 0) return {};
   if (ready.revents & POLLOUT) PTWOP_CHECK(send_some());
   if (ready.revents & (POLLIN | POLLHUP | POLLERR)) PTWOP_CHECK(read_some());

@@ -16,6 +16,9 @@ using Time = std::chrono::steady_clock::time_point;
 inline Time in_ms(uint64_t ms) {
   return std::chrono::steady_clock::now() + std::chrono::milliseconds(ms);
 }
+inline int64_t ms_until(Time time) {
+  return std::chrono::ceil<std::chrono::milliseconds>(time - Time::clock::now()).count();
+}
 
 /// The longest line that is read: a page of the longest values, written in their longest form, is
 /// under half of it.

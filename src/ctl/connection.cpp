@@ -29,6 +29,15 @@ int report_open_failure(const Error& error) {
   return error.code == Code::invalid_params ? kUsage : kUnreachable;
 }
 
+int report_failed_call(const Result<Answer>& answer) {
+  complain(message_of(answer));
+  return answer ? kFailed : kUnreachable;
+}
+
+std::string message_of(const Result<Answer>& answer) {
+  return answer ? std::string(member_text(answer->body, "message")) : answer.error().message;
+}
+
 bool says(const Result<Answer>& answer, Code code) {
   return answer && !answer->ok && member_integer(answer->body, "code") == static_cast<int>(code);
 }

@@ -34,6 +34,12 @@ class Connection {
 /// Prints why Connection::open failed, and returns the exit code.
 int report_open_failure(const Error& error);
 
+/// Prints why a request failed. Returns kFailed if the daemon responded, and otherwise
+/// kUnreachable.
+int report_failed_call(const Result<Answer>& answer);
+
+/// The message of the daemon's error, or of the connection's.
+std::string message_of(const Result<Answer>& answer);
 /// The daemon answered with that error.
 bool says(const Result<Answer>& answer, Code code);
 /// Whether the same request may succeed later.

@@ -79,10 +79,7 @@ Result<std::vector<Finding>> diagnose(const Options& options) {
 
 int run_doctor(const Options& options, Output& out) {
   const auto findings = diagnose(options);
-  if (!findings) {
-    complain(findings.error().message);
-    return kUsage;
-  }
+  if (!findings) return wrong_usage(findings.error().message);
   if (options.json)
     out.line(findings_json(*findings));
   else

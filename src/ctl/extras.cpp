@@ -102,10 +102,7 @@ std::optional<std::string> leading_to(const std::string& url) {
 
 int open_page(Connection& connection, const Options&, Output& out) {
   const auto answer = connection.call("token.link", object_value());
-  if (!answer || !answer->ok) {
-    complain(answer ? std::string(member_text(answer->body, "message")) : answer.error().message);
-    return answer ? kFailed : kUnreachable;
-  }
+  if (!answer || !answer->ok) return report_failed_call(answer);
   const std::string url(member_text(answer->body, "url"));
   out.line(url);
   out.flush();
@@ -336,11 +333,6 @@ std::span<const Extra> extras() { return kExtras; }
 const Extra* find_extra(std::string_view name) {
   const auto found = std::ranges::find(kExtras, name, &Extra::name);
   return found == kExtras.end() ? nullptr : found;
-}
-
-int wrong_usage(std::string_view message) {
-  complain(message);
-  return kUsage;
 }
 
 int print_help(std::span<const Word> words, Output& out) {

@@ -22,8 +22,6 @@ struct Extra {
 std::span<const Extra> extras();
 const Extra* find_extra(std::string_view name);
 
-/// Reports a usage error, and returns its exit code.
-int wrong_usage(std::string_view message);
 int print_help(std::span<const Word> words, Output& out);
 
 }  // namespace ptwop::ctl

@@ -100,8 +100,7 @@ class Keep {
       auto opened = Connection::open(options_);
       options_.wait_ms.reset();  // later attempts must not delay a check
       if (!opened && opened.error().code == Code::invalid_params) {
-        complain(opened.error().message);
-        exit_code_ = kUsage;
+        exit_code_ = wrong_usage(opened.error().message);
         return;
       }
       if (!opened) return lose_connection(opened.error());
@@ -139,8 +138,8 @@ class Keep {
       if (holding_) report(fmt::format("{} was deleted: registering it again.", name_));
       return put_again(0);
     }
-    const std::string message(member_text(answer->body, "message"));
-    if (member_true(member(answer->body, "data"), "retryable")) return report(message);
+    const std::string message = message_of(answer);
+    if (is_retryable(answer)) return report(message);
     complain(written_ ? fmt::format("{} is no longer registered. {}", name_, message) : message);
     exit_code_ = error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
   }
@@ -234,10 +233,8 @@ class Keep {
 }  // namespace
 
 int run_keep(const Options& options) {
-  if (options.words.size() < 4) {
-    complain("Usage: ptwopctl keep CHANNEL ID @FILE [--check CMD] [--every SEC]");
-    return kUsage;
-  }
+  if (options.words.size() < 4)
+    return wrong_usage("Usage: ptwopctl keep CHANNEL ID @FILE [--check CMD] [--every SEC]");
   Options as_put = options;
   as_put.given.clear();  // They were checked for `keep`.
   as_put.words[0].text = "put";
@@ -245,10 +242,7 @@ int run_keep(const Options& options) {
   as_put.words.push_back({"held=true"});
   SystemInput input;
   auto put = read_call(as_put, input);
-  if (!put) {
-    complain(put.error().message);
-    return kUsage;
-  }
+  if (!put) return wrong_usage(put.error().message);
   for (const StrayWord& word : put->stray_words) warn(stray_word_warning(word));
   return Keep(options, std::move(*put)).run();
 }

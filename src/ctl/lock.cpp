@@ -30,10 +30,6 @@ constexpr Ms kReleaseWait{5'000};
 constexpr Ms kTtlMin{100}, kTimeoutMax{600'000};  // rpc-schema/raft.json
 constexpr int kCannotRun = 126, kNotFound = 127;  // the exit codes that shells use
 
-std::string message_of(const Result<Answer>& answer) {
-  return answer ? std::string(member_text(answer->body, "message")) : answer.error().message;
-}
-
 /// Acquires a lock, and renews its lease while a command runs. All times come from boot_time(). A
 /// lease is measured from when its request was sent, so a late response cannot extend it. The
 /// command's supervisor is told of each lease, and ends the command in time whatever happens to
@@ -133,8 +129,8 @@ class Lock {
   }
 
   static int refused(const Result<Answer>& answer) {
+    if (!answer) return report_open_failure(answer.error());
     complain(message_of(answer));
-    if (!answer) return answer.error().code == Code::invalid_params ? kUsage : kUnreachable;
     const auto code = static_cast<Code>(member_integer(answer->body, "code"));
     return code == Code::lock_held ? kLockHeld : error_row(code).exit_code;
   }
@@ -267,8 +263,8 @@ int run_lock(const Options& options) {
   const auto command = std::ranges::find(options.words, true, &Word::literal);
   if (command != options.words.end() && command - options.words.begin() == 3)
     return Lock(options).run({command, options.words.end()});
-  complain("Usage: ptwopctl lock CHANNEL NAME [--wait TIME] [--hold TIME] -- CMD [ARG …]");
-  return kUsage;
+  return wrong_usage(
+      "Usage: ptwopctl lock CHANNEL NAME [--wait TIME] [--hold TIME] -- CMD [ARG …]");
 }
 
 }  // namespace ptwop::ctl

@@ -95,11 +95,8 @@ constexpr std::string_view kDaemonOperation =
     "rpc.discover returns the full OpenRPC document.\n";
 
 std::string header(std::string_view name, int section, std::string_view summary) {
-  std::string upper(name);
-  for (char& c : upper)
-    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-  return fmt::format(".TH {} {} \"\" \"PtwopDB {}\" \"PtwopDB\"\n.SH NAME\n{} \\- {}\n", upper,
-                     section, roff(PTWOP_VERSION), name, roff(summary));
+  return fmt::format(".TH {} {} \"\" \"PtwopDB {}\" \"PtwopDB\"\n.SH NAME\n{} \\- {}\n",
+                     upper(name), section, roff(PTWOP_VERSION), name, roff(summary));
 }
 
 std::string flag_items(std::span<const Flag> list) {

@@ -49,6 +49,11 @@ size_t Output::columns() const {
 
 void complain(std::string_view message) { note("ptwopctl: " + std::string(message)); }
 
+int wrong_usage(std::string_view message) {
+  complain(message);
+  return kUsage;
+}
+
 void warn(std::string_view message) { complain("warning: " + std::string(message)); }
 
 void note(std::string_view message) {

@@ -30,6 +30,8 @@ class Output {
 
 /// `ptwopctl: message` on standard error, with nothing in it that a terminal would act on.
 void complain(std::string_view message);
+/// Reports a usage error, and returns its exit code.
+int wrong_usage(std::string_view message);
 /// `ptwopctl: warning: message` on standard error. The command continues.
 void warn(std::string_view message);
 /// A message without the name in front.

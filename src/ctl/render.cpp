@@ -135,11 +135,7 @@ std::string render_table(const std::vector<std::string>& headings,
     out += line.substr(0, line.find_last_not_of(' ') + 1) + '\n';
   };
   std::vector<std::string> shown = headings;
-  for (std::string& heading : shown) {
-    heading = shown_name(heading);
-    for (char& c : heading)
-      if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-  }
+  for (std::string& heading : shown) heading = upper(shown_name(heading));
   add(shown);
   for (const auto& row : rows) add(row);
   return out;

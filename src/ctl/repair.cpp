@@ -93,8 +93,7 @@ int run_repair(Connection& connection, const Options& options, Output& out) {
   progress.emplace(connection.client().path(), "system.info", "{}", work_line);
   const auto answer = connection.call("system.repair", object_value(), kCheckMsMax);
   progress.reset();
-  if (!answer) return complain(answer.error().message), kUnreachable;
-  if (!answer->ok) return complain(member_text(answer->body, "message")), kFailed;
+  if (!answer || !answer->ok) return report_failed_call(answer);
   if (member_true(answer->body, "rebuilding")) {
     const int code = follow_repair(connection, options);
     if (code == kDone) out.line("The repair is complete, and no data is known to be missing.");

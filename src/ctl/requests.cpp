@@ -7,17 +7,15 @@
 
 #include "base/limits.h"
 #include "ctl/command.h"
+#include "ctl/confirm.h"
 #include "ctl/connection.h"
 #include "ctl/csv/writer.h"
 #include "ctl/help.h"
-#include "ctl/leaving.h"
 #include "ctl/name_book.h"
-#include "ctl/opening.h"
 #include "ctl/progress.h"
 #include "ctl/remarks.h"
 #include "ctl/render.h"
 #include "ctl/repair.h"
-#include "ctl/reverting.h"
 #include "ctl/schemas.h"
 #include "ctl/sync.h"
 #include "ctl/text.h"
@@ -159,9 +157,7 @@ class Request {
   void show(const json::Value& result) {
     const bool table = !options_.raw && !options_.json && !call_.direct && out_.terminal();
     if (options_.raw) {
-      const std::string raw = render_raw(result);
-      // What was stored must not act on a terminal; a file or a pipe gets it as it is.
-      out_.write(out_.terminal() ? clean_lines(raw) : raw);
+      show_raw(result);
     } else if (table) {
       json::Value shown = without_plain_ticket(result);
       NameBook(connection_).label_result(call_.method, shown);
@@ -257,7 +253,8 @@ class Request {
       if (!answer->ok) return refused(answer->body);
       const json::Value* entries = answer->body.find("entries");
       if (!entries) return lost(fail(Code::internal, "The response has no entries field."));
-      for (const json::Value& entry : entries->items) show_entry(entry);
+      for (const json::Value& entry : entries->items)
+        options_.raw ? show_raw(entry) : out_.line(clean_json(to_json(entry)));
       const std::string_view next = member_text(answer->body, "next");
       if (next.empty() || !out_.flush()) return kDone;
       if (next == member_text(params, "after"))
@@ -266,9 +263,9 @@ class Request {
     }
   }
 
-  void show_entry(const json::Value& entry) {
-    if (!options_.raw) return out_.line(clean_json(to_json(entry)));
-    const std::string raw = render_raw(entry);
+  void show_raw(const json::Value& value) {
+    const std::string raw = render_raw(value);
+    // What was stored must not act on a terminal; a file or a pipe gets it as it is.
     out_.write(out_.terminal() ? clean_lines(raw) : raw);
   }
 
@@ -307,14 +304,8 @@ std::string misfit(const Options& options, const Call& call) {
 int run_request(const Options& options, Output& out) {
   SystemInput input;
   auto call = read_call(options, input);
-  if (!call) {
-    complain(call.error().message);
-    return kUsage;
-  }
-  if (const std::string why = misfit(options, *call); !why.empty()) {
-    complain(why);
-    return kUsage;
-  }
+  if (!call) return wrong_usage(call.error().message);
+  if (const std::string why = misfit(options, *call); !why.empty()) return wrong_usage(why);
   auto connection = Connection::open(options);
   if (!connection) return report_open_failure(connection.error());
   if (!call->direct) NameBook(*connection).resolve(*call);

@@ -14,19 +14,6 @@ std::string system_environment(const char* name) {
   return value ? value : "";
 }
 
-std::vector<std::string> data_candidates(Environment environment) {
-  std::vector<std::string> out;
-  if (const std::string data = environment("PTWOP_DATA"); !data.empty())
-    out.push_back(with_home(data));
-  const std::string state = environment("XDG_STATE_HOME"), home = environment("HOME");
-  if (!state.empty())
-    out.push_back(state + "/ptwop");
-  else if (!home.empty())
-    out.push_back(home + "/.local/state/ptwop");
-  out.emplace_back("/var/lib/ptwop");
-  return out;
-}
-
 Result<std::vector<std::string>> socket_candidates(const std::string& flag,
                                                    Environment environment) {
   const std::string given = with_home(flag.empty() ? environment("PTWOP_SOCKET") : flag);
@@ -42,7 +29,13 @@ Result<std::vector<std::string>> socket_candidates(const std::string& flag,
   if (runtime.empty()) runtime = fmt::format("/run/user/{}", ::getuid());
   out.push_back(runtime + "/ptwop/rpc.sock");
   out.emplace_back("/run/ptwop/rpc.sock");
-  for (const std::string& data : data_candidates(environment)) out.push_back(data + "/rpc.sock");
+  // The data folders of a daemon that was started without --data.
+  if (const std::string data = environment("PTWOP_DATA"); !data.empty())
+    out.push_back(with_home(data) + "/rpc.sock");
+  const std::string state = environment("XDG_STATE_HOME"), home = environment("HOME");
+  if (!state.empty() || !home.empty())
+    out.push_back((state.empty() ? home + "/.local/state" : state) + "/ptwop/rpc.sock");
+  out.emplace_back("/var/lib/ptwop/rpc.sock");
   std::erase_if(out, [](const std::string& path) { return path.size() > kSocketPathBytesMax; });
   return out;
 }

@@ -19,8 +19,5 @@ std::string system_environment(const char* name);
 /// /run/ptwop/rpc.sock, and rpc.sock in the data folders. Refused: a given path that is too long.
 Result<std::vector<std::string>> socket_candidates(const std::string& flag,
                                                    Environment environment);
-/// Where a daemon started without --data keeps its data: PTWOP_DATA, $XDG_STATE_HOME/ptwop,
-/// ~/.local/state/ptwop, /var/lib/ptwop.
-std::vector<std::string> data_candidates(Environment environment);
 
 }  // namespace ptwop::ctl

@@ -24,10 +24,8 @@ int wait_for_peer(const Options& options, Connection& connection, const json::Va
   if (answer && answer->ok) return kDone;
   const std::string_view whom =
       *options.sync == "any" ? "any other replica" : std::string_view(*options.sync);
-  complain(fmt::format(
-      "The write is committed locally, but {} did not confirm it within {} s: {}", whom,
-      static_cast<double>(limit_ms) / 1000,
-      answer ? member_text(answer->body, "message") : std::string_view(answer.error().message)));
+  complain(fmt::format("The write is committed locally, but {} did not confirm it within {} s: {}",
+                       whom, static_cast<double>(limit_ms) / 1000, message_of(answer)));
   note(
       "It will replicate automatically once the replicas are connected. Run ptwopctl doctor to "
       "check the connection.");
@@ -51,10 +49,7 @@ int wait_for_members(const Options& options, Connection& connection, std::string
       if (const int64_t now = nodes(); std::exchange(before, now) >= now) return synced;
     }
   }();
-  if (answer && answer->ok) return kDone;
-  complain(answer ? member_text(answer->body, "message")
-                  : std::string_view(answer.error().message));
-  return answer ? kFailed : kUnreachable;
+  return answer && answer->ok ? kDone : report_failed_call(answer);
 }
 
 }  // namespace ptwop::ctl

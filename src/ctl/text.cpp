@@ -111,6 +111,13 @@ std::string clean_json(std::string_view json) {
   return out;
 }
 
+std::string upper(std::string_view text) {
+  std::string out(text);
+  for (char& c : out)
+    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+  return out;
+}
+
 size_t width(std::string_view text) {
   size_t columns = 0;
   while (!text.empty()) columns += columns_of(take(text));

@@ -17,6 +17,9 @@ std::string clean_lines(std::string_view text);
 /// JSON text with the same characters escaped as JSON does it: the same document.
 std::string clean_json(std::string_view json);
 
+/// Converts ASCII letters to upper case.
+std::string upper(std::string_view text);
+
 /// Columns on a terminal: wide characters count 2, combining ones 0. Estimated from ranges, without
 /// a locale.
 size_t width(std::string_view text);

@@ -28,11 +28,11 @@ class Watch {
 
   int run() {
     if (!options_.state.empty())
-      if (const auto read = read_state(); !read) return stop(read.error());
+      if (const auto read = read_state(); !read) return wrong_usage(read.error().message);
     for (;;) {
       auto connection = Connection::open(options_);
       if (!connection && connection.error().code == Code::invalid_params)
-        return stop(connection.error());
+        return wrong_usage(connection.error().message);
       const int done = connection ? follow(*connection) : kUnreachable;
       if (done != kUnreachable) return done;
       if (!std::exchange(outage_reported_, true))
@@ -43,11 +43,6 @@ class Watch {
   }
 
  private:
-  int stop(const Error& error) {
-    complain(error.message);
-    return kUsage;
-  }
-
   Result<void> read_state() {
     auto file = files::Input::open(options_.state);
     if (!file && file.error().code == Code::not_found) return {};  // write_state() creates it
@@ -76,11 +71,9 @@ class Watch {
     for (;;) {
       set(params_, "wait_ms", integer_value(changed_ ? 0 : wait_ms));
       const auto answer = connection.call("channel.changes", params_, kWaitMs);
-      if (!answer) return kUnreachable;
-      if (!answer->ok && member_true(member(answer->body, "data"), "retryable"))
-        return kUnreachable;
+      if (is_retryable(answer)) return kUnreachable;
       if (!answer->ok) {
-        complain(std::string(member_text(answer->body, "message")));
+        complain(message_of(answer));
         return error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
       }
       outage_reported_ = false;
@@ -102,7 +95,7 @@ class Watch {
       changed_ = false;
       if (!options_.state.empty())
         if (const auto saved = write_state(member_text(answer->body, "at")); !saved)
-          return stop(saved.error());
+          return wrong_usage(saved.error().message);
     }
   }
 
@@ -128,11 +121,10 @@ class Watch {
 
 int run_watch(const Options& options, Output& out) {
   const auto usage = [](std::string_view what) {
-    complain(
+    return wrong_usage(
         fmt::format("{}Usage: ptwopctl watch CHANNEL [prefix=P] [path=P] [since=now] "
                     "[--state FILE] [--exec CMD]",
                     what));
-    return kUsage;
   };
   json::Value params = object_value();
   for (size_t i = 1; i < options.words.size(); ++i) {
