@@ -30,6 +30,7 @@ export interface Change<V = Value> {
   key?: any;
   id?: string;
   value?: V;
+  conflicts?: number;
   record?: string;
   expires_ms?: number;
   deleted?: boolean;
@@ -67,6 +68,7 @@ export interface ChannelImportResult {
   refused: number;
   cut_off: number;
   waiting: number;
+  conflicts?: number;
   length_unknown?: boolean;
   damaged?: number;
 }
@@ -85,6 +87,7 @@ export interface ChannelInfoResult {
   missing_for_ms?: number;
   first_sync?: boolean;
   carry?: boolean;
+  conflicts?: number;
   only_here: number;
   listening: boolean;
   root: string | null;
@@ -451,6 +454,10 @@ export interface DocPatchResult {
 }
 
 export interface DocPutResult {
+  at: string;
+}
+
+export interface DocResolveResult {
   at: string;
 }
 
@@ -1100,6 +1107,7 @@ export interface SystemHealthResult {
   problems: Array<Problem>;
   findings?: Array<SystemHealthResultFindings>;
   backed_up?: boolean;
+  conflicts?: Array<SystemHealthResultConflicts>;
   set_aside?: Array<string>;
   repair?: SystemHealthResultRepair;
   channels: Array<SystemHealthResultChannels>;
@@ -1112,6 +1120,11 @@ export interface SystemHealthResultFindings {
   channel: string | null;
   message: string;
   advice: string;
+}
+
+export interface SystemHealthResultConflicts {
+  channel: string;
+  count: number;
 }
 
 export interface SystemHealthResultRepair {
@@ -1306,6 +1319,8 @@ export interface Methods<Long = bigint> {
     patch(channel: string, id: string, patch: { [name: string]: Value }, more?: { request?: string; if_version?: number }): Promise<DocPatchResult>;
     /** Create or replace a document. */
     put(channel: string, id: string, value: { [name: string]: Value }, more?: { ttl_ms?: number; request?: string; if_version?: number; held?: boolean }): Promise<DocPutResult>;
+    /** End a document's conflicts. */
+    resolve(channel: string, id: string, more?: { restore?: boolean; path?: string; writer?: string; if_version?: number; request?: string }): Promise<DocResolveResult>;
   };
   gateway: {
     /** Close a channel to HTTP clients without a token. */
@@ -1429,11 +1444,11 @@ export interface Methods<Long = bigint> {
   };
   sql: {
     /** Begin an interactive transaction. */
-    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean }): Promise<SqlBeginResult>;
+    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean; split?: boolean }): Promise<SqlBeginResult>;
     /** Commit a transaction. */
     commit(tx: string, more?: { timeout_ms?: number; busy_timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run SQL statements in one atomic transaction. */
-    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number }): Promise<SqlExecResult<ResultValue>>;
+    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number; split?: boolean }): Promise<SqlExecResult<ResultValue>>;
     /** Export a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */

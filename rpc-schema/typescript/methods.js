@@ -40,6 +40,7 @@ export const METHODS = {
   "doc.list": read(CHANNEL),
   "doc.patch": idempotent(CHANNEL, "id", "patch"),
   "doc.put": idempotent(CHANNEL, "id", "value"),
+  "doc.resolve": idempotent(CHANNEL, "id"),
   "gateway.close": write(CHANNEL),
   "gateway.describe": read(CHANNEL),
   "gateway.list": write(),

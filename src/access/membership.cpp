@@ -413,8 +413,9 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
     } else if (const auto* purge = std::get_if<PurgeOp>(&op)) {
       purges_.try_emplace(purge->before_ms, control.writer);
     } else if (const auto* compact = std::get_if<CompactOp>(&op)) {
-      compactions_.emplace(list::list_id(manifest_.cid, compact->list),
-                           Compacted{*compact, place.time >> 16, control.writer});
+      compactions_.emplace(
+          list::list_id(manifest_.cid, compact->list),
+          Compacted{*compact, place.time >> 16, control.writer, control.counts_at});
       for (const list::At& at : compact->copy)
         copies_[at.list] = std::max(copies_[at.list], at.position.number);
     } else if (auto* sums = std::get_if<SumsOp>(&op)) {

@@ -184,6 +184,7 @@ class Membership {
     CompactOp op;
     uint64_t said_ms = 0;
     PublicKey writer;
+    list::At at;  ///< The control node that holds `op`.
   };
   const std::multimap<list::ListId, Compacted>& compactions() const { return compactions_; }
   /// True if `holds` is true for some valid compaction of the list.

@@ -43,6 +43,9 @@ std::string about_import(const json::Value& result) {
         "admin "
         "can accept with ptwopctl channel adopt.",
         out.empty() ? "" : "\n", refused - damaged);
+  if (const int64_t open = member_integer(result, "conflicts"); open > 0)
+    out += fmt::format("{}Open conflicts: {}. ptwopctl doctor tells how to list them.",
+                       out.empty() ? "" : "\n", open);
   if (const int64_t cut = member_integer(result, "cut_off"); cut > 0)
     out += fmt::format(
         "{}Cut-off nodes: {}. They are on the losing branch of a forked list, and were not "

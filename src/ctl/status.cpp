@@ -175,6 +175,9 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
                        all > 0 ? fmt::format(" of {}", all >> 20) : "");
   }
   out += backups_text(overview.health, now_ms);
+  for (const json::Value& one : member(overview.health, "conflicts").items)
+    out += fmt::format("Conflicts {} open in {} (run ptwopctl doctor)\n",
+                       member_integer(one, "count"), clean(member_text(one, "channel")));
   out += fmt::format(
       "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies\n\n",
       counted(member_integer(overview.info, "outbox"), "node"), missing,

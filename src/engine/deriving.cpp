@@ -23,8 +23,8 @@ void Engine::watch_journals(std::function<void(const ChannelRef&)> on_news) {
 void Engine::update_derived(const ChannelRef& ref, PageUpdate update, Done<bool> done) {
   const auto channel = derived_channel(impl_->channels, ref);
   if (!channel) return impl_->refuse(done, channel.error());
-  impl_->world.turn.reply<bool>(std::move(done),
-                                as_crdt(*channel)->derived().update(std::move(update)));
+  impl_->world.turn.reply<bool>(
+      std::move(done), as_crdt(&impl_->touch(**channel))->derived().update(std::move(update)));
 }
 
 void Engine::commit_rows(const ChannelRef& ref, RowCommit commit, Done<std::string> done) {

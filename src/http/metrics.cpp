@@ -116,6 +116,11 @@ void append_health(std::string& out, const json::Value& health) {
                          return json::member_text(problem, "kind");
                        }));
   append_backups(out, json::member(health, "backups"));
+  describe_metric(out, "conflicts", "Open conflicts of each doc or tables channel that has any");
+  for (const json::Value& one : json::member(health, "conflicts").items)
+    out += fmt::format("ptwop_conflicts{{channel={}}} {}\n",
+                       json::to_json(json::member(one, "channel")),
+                       json::member_integer(one, "count"));
   for (const ItemMetric& metric : kChannelMetrics) {
     describe_metric(out, fmt::format("raft_{}", metric.name), metric.help);
     // A channel name has no control characters, so its JSON form is a valid label value.

@@ -11,7 +11,7 @@ sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 
 sql_dep = declare_dependency(link_with: sql_lib, dependencies: [ipld_dep, sql_text_dep])
 
 tables_lib = static_library('tables',
-  'tables/cell.cpp', 'tables/conflicts.cpp', 'tables/conflicts_table.cpp', 'tables/ddl.cpp', 'tables/definition.cpp',
+  'tables/cell.cpp', 'tables/conflicts.cpp', 'tables/conflicts_constraints.cpp', 'tables/conflicts_table.cpp', 'tables/ddl.cpp', 'tables/definition.cpp',
   'tables/derivation.cpp', 'tables/feed.cpp', 'tables/generated_keys.cpp',
   'tables/row.cpp', 'tables/row_changes.cpp', 'tables/schema.cpp', 'tables/schema_change.cpp', 'tables/sqlite.cpp',
   'tables/transaction.cpp', 'tables/view.cpp',

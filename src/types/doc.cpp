@@ -7,7 +7,6 @@
 
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
-#include "types/doc_conflicts.h"
 #include "types/doc_ephemeral.h"
 #include "types/doc_judge.h"
 #include "types/keys.h"
@@ -126,8 +125,6 @@ class Doc final : public CrdtType {
   }
 
   std::optional<BytesView> past_prefix() const override { return "o"; }
-
-  Result<void> upgrade(State& state, StateVersion) const override { return add_doc_hints(state); }
 
   Result<uint64_t> stamp(const StateReader& state, const OpId& id, BytesView bytes,
                          uint64_t unseen) const override {

@@ -1,8 +1,8 @@
-// Conflicts in documents: values that lost to a write whose writer had not seen them.
-//
-// They are computed on demand from a document's operations. To find such documents, Space::index
-// has a hint, `c` id → empty, for each document that was written concurrently. Unlike the other
-// rows, hints depend on the order of arrival, and they stay after a conflict is resolved.
+// The stored conflicts of documents: values that lost to a write whose writer had not seen them.
+// README.md has the rules, and conflict_tracker.h keeps these rows of Space::index up to date:
+//   c id → DocConflicts, unless the document has none
+//   c    → the number of conflicts in the channel (8 bytes), unless it is 0
+// Unlike the other rows, they differ between replicas, and outlast the operations that they name.
 #pragma once
 #include <optional>
 #include <string>
@@ -13,32 +13,50 @@
 
 namespace ptwop::types {
 
-inline constexpr BytesView kDocHintPrefix = "c";
-/// Only this many of a document's conflicts are returned, and only about 1 MiB of their values.
-inline constexpr size_t kDocConflictsMax = 1000;
+inline constexpr BytesView kConflictPrefix = "c";
+/// A patch that also removes this member has computed its values from the old ones, as `n + 1`.
+inline constexpr std::string_view kAddsMember = "ptwop_adds";
 
 struct DocConflict {
   Path path;
   Bytes value;  ///< DAG-CBOR. Empty if the write removed the field, or deleted the document.
   list::PublicKey writer;
-  uint64_t time_ms = 0;
+  Rank rank;
+  uint64_t lost_ms = 0;     ///< When both writes had been made.
+  uint64_t learned_ms = 0;  ///< When this replica had both.
+  bool may_add = false;     ///< The write may have been an increment...
+  bool is_twin = false;     ///< ...and a concurrent one had the same result.
+
+  uint64_t time_ms() const { return rank.id.time >> 16; }
+  bool operator==(const DocConflict&) const = default;
 };
 
-/// Returns the document's unresolved conflicts, newest first. A write resolves those that its
-/// writer had seen, at and below the paths that it sets. `since_ms` is the start of the history
-/// window (Causality::since_ms).
-Result<std::vector<DocConflict>> doc_conflicts(const StateReader& state, const NodeSource& source,
-                                               std::string_view id, uint64_t now_ms,
-                                               uint64_t since_ms);
+struct DocConflicts {
+  std::vector<DocConflict> lost;  ///< The newest first.
+  /// If the document is deleted: its value after the newest of those writes, on that writer's
+  /// replica, and the time of the deletion.
+  Bytes deleted;
+  uint64_t deleted_ms = 0;
+};
 
-/// Returns the first `limit` ids after `after` that start with `prefix` and have a hint.
-Result<std::vector<std::string>> doc_hints(const StateReader& state, std::string_view prefix,
-                                           const std::optional<std::string>& after, size_t limit);
-inline Bytes doc_hint_key(std::string_view id) { return Bytes(kDocHintPrefix).append(id); }
-/// Whether the operation at `rank`, which is about to be applied to `row`, needs a hint.
-Result<bool> may_conflict(const StateReader& state, std::string_view id, const DocRow& row,
-                          const OpContext& at, const Rank& rank);
-/// Adds the hints to a state from a version without them.
-Result<void> add_doc_hints(State& state);
+inline Bytes conflicts_key(std::string_view id) { return Bytes(kConflictPrefix).append(id); }
+/// Both use an empty string for a document without conflicts.
+Bytes encode(const DocConflicts& conflicts);
+Result<DocConflicts> decode_conflicts(BytesView stored);
+
+Result<uint64_t> count_conflicts(const StateReader& state);
+Result<DocConflicts> doc_conflicts(const StateReader& state, std::string_view id);
+/// Returns the documents after `after` that start with `prefix` and have conflicts: up to `limit`,
+/// and about 1 MiB of them. It returns none only at the end.
+using ConflictPage = std::vector<std::pair<std::string, DocConflicts>>;
+Result<ConflictPage> conflicted_docs(const StateReader& state, std::string_view prefix,
+                                     const std::optional<std::string>& after, size_t limit);
+/// True if the document has expired, which hides its conflicts.
+Result<bool> has_expired(const StateReader& state, std::string_view id, uint64_t now_ms);
+
+/// Returns the operations, for doc_ops_upon(), that end the `chosen` ones of a document's
+/// conflicts. With `restore`, they write the lost values, of which the newest wins.
+Result<std::vector<Bytes>> resolving_ops(const StateReader& state, std::string_view id,
+                                         const DocConflicts& chosen, bool restore);
 
 }  // namespace ptwop::types

@@ -5,7 +5,7 @@
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
-#include "types/doc_conflicts.h"
+#include "types/conflict_tracker.h"
 #include "types/doc_ephemeral.h"
 #include "types/doc_index.h"
 #include "types/keys.h"
@@ -201,8 +201,8 @@ Result<void> Document::apply(const OpContext& at, const Operation& op) {
                       Bytes(1, static_cast<char>(its_word)));
   };
   const bool too_late = needs_rebuild(rank, word);
-  PTWOP_TRY(const bool is_concurrent, may_conflict(state_, id_, row_, at, rank));
-  if (is_concurrent) PTWOP_CHECK(state_.put(Space::index, doc_hint_key(id_), {}));
+  at_ = at.causality ? &at : nullptr;
+  if (at_) PTWOP_CHECK(note_rivals(rank, op));
   if (rank > row_.last) {
     if (row_.last != kNone) PTWOP_CHECK(note(row_.last, row_.last_word));
     if (row_.shown == row_.last) row_.shown_writer = row_.last_writer;
@@ -213,7 +213,41 @@ Result<void> Document::apply(const OpContext& at, const Operation& op) {
     PTWOP_CHECK(note(rank, word));
   }
   PTWOP_CHECK(too_late ? mark() : apply_effect(at, op));
+  at_ = nullptr;
   return save();
+}
+
+void Document::note_replaced(const Rank& rank) const {
+  if (!at_ || rank == kNone || rank.id.list == at_->id.list) return;
+  const auto seen = at_->causality->seen;
+  const auto named = std::ranges::find(seen, rank.id.list, &list::At::list);
+  if (named == seen.end() || named->position.number < rank.id.number)
+    at_->causality->conflicts.note_concurrent(id_, rank);
+}
+
+// apply_patch() and drop_places() note the other writes that the operation replaces.
+Result<void> Document::note_rivals(const Rank& rank, const Operation& op) const {
+  ConflictTracker& conflicts = at_->causality->conflicts;
+  PTWOP_CHECK(conflicts.note_applied(state_, id_, rank));
+  if (rank < row_.last) conflicts.note_concurrent(id_, rank);
+  if (op.upon && *op.upon < row_.over.stamp) conflicts.note_concurrent(id_, row_.over);
+  note_replaced(row_.del);
+  const DocWord word = doc_word(op);
+  if (word != DocWord::patch) note_replaced(row_.root);
+  // A `del` keeps the content, but hides it.
+  if (word != DocWord::del) return {};
+  return each_patched(state_, id_, {},
+                      [this](BytesView, const Rank& by, BytesView) { note_replaced(by); });
+}
+
+Result<void> Document::note_replaced_above(BytesView path) const {
+  note_replaced(row_.root);
+  for (const BytesView above : path_prefixes(path)) {
+    if (!at_ || row_.places == 0 || above.empty() || above == path) continue;
+    PTWOP_TRY(const Rank by, patched_by(state_, id_, above));
+    note_replaced(by);
+  }
+  return {};
 }
 
 /// True if the operation arrives out of rank order and its effect depends on that order, so that
@@ -273,11 +307,13 @@ Result<void> Document::apply_patch(const Rank& rank, const Operation& op) {
   if (paths > kFewPlaces && !first_patch && row_.places < kFewPlaces * paths)
     PTWOP_CHECK(read_places());
   const auto apply_path = [&](const Path& path, BytesView value) -> Result<void> {
+    const uint64_t places = row_.places;
     if (!first_patch) {
       PTWOP_TRY(const bool late, replaced(path, rank));
       if (late) return {};
       PTWOP_CHECK(drop_places(path, rank));
     }
+    if (row_.places == places) PTWOP_CHECK(note_replaced_above(path));
     PTWOP_CHECK(state_.put(Space::index, key('p', path), rank_bytes(rank).append(value)));
     ++row_.places;
     const Patched added{rank, bytes_of(path, value), removed_bytes_of(path, value)};
@@ -364,6 +400,7 @@ Result<void> Document::drop_places(BytesView path, const std::optional<Rank>& un
   }
   for (const auto& [place, patched] : below) {
     if (until && patched.rank > *until) continue;
+    note_replaced(patched.rank);
     PTWOP_CHECK(state_.erase(Space::index, key('p', place)));
     if (places_) places_->erase(place);
     --row_.places;
@@ -452,10 +489,14 @@ Result<void> Document::reindex() {
   return doc_reindex(state_, indexes.all(), id_, now);
 }
 
-Result<void> Document::mark() { return state_.put(Space::index, key('m'), {}); }
+Result<void> Document::mark() {
+  if (at_) at_->causality->conflicts.note_concurrent(id_, kNone);
+  return state_.put(Space::index, key('m'), {});
+}
 
 Result<void> Document::undo(const OpContext& at, const Operation& op, const NodeSource& source) {
   const Rank rank = rank_of(at.id, op.stamp);
+  if (at.causality) at.causality->conflicts.note_undone(id_, at.id);
   Rank gone = rank;
   if (rank == row_.last) {  // the previous operation becomes `last`
     bool found = false;
@@ -521,7 +562,6 @@ Result<void> Document::forget() {
   PTWOP_CHECK(drop_places({}, std::nullopt));
   PTWOP_CHECK(move_expiry(state_, id_, stored_expiry_ms_, 0));
   for (const char kind : {'b', 'm'}) PTWOP_CHECK(state_.erase(Space::index, key(kind)));
-  PTWOP_CHECK(state_.erase(Space::index, doc_hint_key(id_)));
   PTWOP_CHECK(state_.erase(Space::state, id_));
   row_ = {};
   PTWOP_CHECK(index_holders());

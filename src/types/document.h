@@ -18,7 +18,7 @@
 //   p path → the winning patch of the path, unless a later patch overwrote an ancestor
 //   m → empty: the document must be rebuilt, after an undo or a late arrival
 // The index also has `h` holder id → empty for each holder, the expiry queue (keys.h), the
-// secondary indexes (doc_index.h) and the hints at conflicts (doc_conflicts.h).
+// secondary indexes (doc_index.h) and the conflicts (doc_conflicts.h).
 #pragma once
 #include <functional>
 #include <map>
@@ -70,6 +70,10 @@ class Document {
   Result<void> apply_patch(const Rank& rank, const Operation& op);
   Result<void> apply_over(const Rank& rank);
   Result<void> apply_free(const Rank& rank, const list::PublicKey& holder);
+  /// These tell the ConflictTracker what the operation that is being applied may conflict with.
+  Result<void> note_rivals(const Rank& rank, const Operation& op) const;
+  Result<void> note_replaced_above(BytesView path) const;
+  void note_replaced(const Rank& rank) const;
   bool needs_rebuild(const Rank& rank, DocWord word) const;
   /// True if undoing the operation may change the row or the patched paths.
   Result<bool> matters(const OpContext& at, const Operation& op, const NodeSource& source) const;
@@ -105,8 +109,9 @@ class Document {
   State& state_;
   std::string id_;
   Row row_;
-  std::optional<Places> places_;  ///< All patched paths, once loaded.
-  std::optional<Bytes> base_;     ///< Value of the winning `put`, once loaded.
+  const OpContext* at_ = nullptr;  ///< Set while an operation with a Causality is applied.
+  std::optional<Places> places_;   ///< All patched paths, once loaded.
+  std::optional<Bytes> base_;      ///< Value of the winning `put`, once loaded.
   /// If set, the paths to apply to `row_.value`, which then need not be merged from all its parts.
   std::optional<std::vector<PatchedPlace>> delta_;
   bool new_base_ = false, changed_ = false, has_indexes_ = true;

@@ -23,17 +23,19 @@ struct OpId {
   auto operator<=>(const OpId&) const = default;  ///< Orders by (time, list, number, index).
 };
 
-/// What the writer of an operation had seen.
+class ConflictTracker;
+
+/// For an operation that is new to this replica, or has become invalid.
 struct Causality {
   std::span<const list::At> seen;  ///< The version vector of its node.
-  uint64_t since_ms = 0;           ///< The start of the channel's history window.
+  ConflictTracker& conflicts;
 };
 
 /// Who wrote an operation, besides where.
 struct OpContext {
   OpId id;
   list::PublicKey writer;
-  /// Null unless the operation is new to this replica. No merge result depends on it.
+  /// Null if compaction or a read applies or undoes it. No merge result depends on it.
   const Causality* causality = nullptr;
 };
 

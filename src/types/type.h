@@ -23,7 +23,13 @@ namespace ptwop::types {
 enum class Space : uint8_t { state, index };
 
 /// The versions of the stored state, each named after what it added.
-enum class StateVersion : uint8_t { first, expiry_index, conflict_hints, current = conflict_hints };
+enum class StateVersion : uint8_t {
+  first,
+  expiry_index,
+  conflict_hints,
+  conflicts,
+  current = conflicts
+};
 
 /// Gets (key, value) in key order; returns false to stop.
 using Visit = std::function<bool(BytesView key, BytesView value)>;
@@ -61,6 +67,8 @@ class NodeSource {
   virtual Result<SourceNode> node(const OpId& id) const = 0;
   /// Strict DAG-CBOR.
   virtual Result<Bytes> operation(const OpId& id) const = 0;
+  /// Call if another form of a node may apply since the last read.
+  virtual void clear_cache() const {}
 };
 
 /// What a channel shows at one place: of a key, an entry, a document.
@@ -125,6 +133,8 @@ class Type {
   bool is_crdt() const { return !has(Feature::consensus); }
   /// True if each replica derives a SQLite database from the state (tables.h).
   bool is_derived() const { return is_crdt() && has(Feature::tables); }
+  /// True if the state has the rows of doc_conflicts.h.
+  bool lists_conflicts() const { return has(Feature::documents) || is_derived(); }
 
   // How others read it, without knowing it.
   /// What clients call a place: "key" or "id".

@@ -230,6 +230,46 @@ def sql_rows(run, values):
     run.measure_join("`sql`: a new replica syncs", "read")
 
 
+def merged_tables(run, values):
+    def write(one, sql):
+        one.call("sql.exec", statements=[{"sql": sql}], split=True, timeout_ms=LIMIT_MS)
+
+    def rows(sql):
+        return run.call("sql.query", sql=sql, timeout_ms=LIMIT_MS)["rows"]
+
+    def export(one):
+        file = str(run.fresh("export.car"))
+        one.call("channel.export", to=file)
+        return {"name": "bench", "from": file}
+
+    size, other = len(values) // 2, run.another()
+    run.create("tables")
+    run.call("channel.grant", id=other.daemon.call("identity.show")["id"], role="write")
+    write(run, "create table item(id integer primary key, price)")
+    write(run, f"with n(i) as (select 1 union all select i + 1 from n limit {size}) insert into item select i, 0 from n")
+    other.connection.call("channel.import", **export(run))
+    write(other, "replace into item select id, 1 from item")
+    write(run, "update item set price = 2")
+    file = export(other)
+    with run.measure("`tables`: merge a `REPLACE` with an `UPDATE`"):
+        run.connection.call("channel.import", **file)
+        require(rows("select count(*) from item where price = 1") == [[size]], "the merge misses rows")
+    with run.measure("`tables`: list all conflicts"):
+        require(rows("select count(*) from ptwop_conflicts") == [[size]], "conflicts are missing")
+    with run.measure("`tables`: 100 times the count, a page and one row's conflicts"):
+        for key in range(1, 101):
+            require(run.call("channel.info")["conflicts"] == size, "the count is wrong")
+            require(len(rows("select * from ptwop_conflicts limit 50")) == 50, "the page is short")
+            require(len(rows(f"select * from ptwop_conflicts where row_key = {key}")) == 1, "a row's conflict is missing")
+    with run.measure("`tables`: update a row that had a conflict"):
+        for _ in range(size // 20):
+            write(run, "update item set price = price + 1 where id = 1")
+    with run.measure("`tables`: create tables with two indexes"):
+        for n in range(size // 1_000):
+            for sql in (f"table t{n}(id integer primary key, a, b default '')", f"index a{n} on t{n}(a)", f"index b{n} on t{n}(b)"):
+                write(run, "create " + sql)
+
+
 def partitions(run, values):
     insert = [{"sql": "insert into t values (1)"}]
     run.create("sql")
@@ -253,7 +293,7 @@ def channels(run, values):
 
 def measure_all(fresh, values, rounds):
     """Yields each kind of work with its figures for a tenth of `values` and for all of them: the median of the rounds."""
-    for scenario in (key_values, documents, log_entries, counters, raft_keys, sql_rows, partitions, channels):
+    for scenario in (key_values, documents, log_entries, counters, raft_keys, sql_rows, merged_tables, partitions, channels):
         small, large = {}, {}
         for found, size in ((small, len(values) // 10), (large, len(values))) * rounds:
             with contextlib.ExitStack() as stack:

@@ -27,6 +27,7 @@ class Conflicts(BrowserCase):
     def open_conflicts(self):
         self.carry(self.van, self.till)
         self.open_console(self.till)
+        self.has(f"{self.till.call('channel.info', channel='shop')['conflicts']} conflicts")
         self.visit("shop")
         self.page.click("Conflicts")
 
@@ -61,7 +62,8 @@ class Conflicts(BrowserCase):
         values = {one["id"]: one["value"] for one in self.till.call("doc.list", channel="shop")["entries"]}
         lines = {"lines": {"a/b": {"n": 1}}}
         self.assertEqual(
-            values, {"order1": cancelled | lines, "order2": paid | lines, "order3": {"status": "open", "lines": {}}, "order5": paid}
+            values,
+            {"order1": cancelled | lines, "order2": paid | lines, "order3": {"status": "open", "lines": {}}, "order5": paid | lines},
         )
 
     def test_tables(self):
@@ -73,11 +75,17 @@ class Conflicts(BrowserCase):
             self.till,
             'CREATE TABLE "it""em"(name TEXT, size INT, cents INT, low INT, high INT CHECK (low <= high), PRIMARY KEY (name, size))',
             "INSERT INTO [it\"em] VALUES ('tea', 1, 400, 1, 9), ('rice', 9007199254740993, 200, 1, 9), ('gin', 1, 900, 1, 9)",
+            "CREATE TABLE note(id TEXT PRIMARY KEY, author NOT NULL, text)",
+            "INSERT INTO note VALUES ('menu', 'Ann', ''), ('draft', 'Ann', '')",
         )
         self.carry(self.till, self.van)
         write(self.till, "UPDATE [it\"em] SET cents = cents + 1 WHERE name <> 'gin'", "UPDATE [it\"em] SET low = 8 WHERE name = 'gin'")
         write(self.van, "UPDATE [it\"em] SET cents = cents + 2 WHERE name <> 'gin'", "UPDATE [it\"em] SET high = 2 WHERE name = 'gin'")
+        write(self.till, "UPDATE note SET text = 'soup'", "ALTER TABLE note ADD pinned INT")
+        write(self.van, "DELETE FROM note", "ALTER TABLE note ADD pinned TEXT")
         self.open_conflicts()
+        self.resolve([("menu", "Restore"), ("draft", "Keep"), ("also defined", "Dismiss")])
+        self.assertEqual(self.till.call("sql.query", channel="shop", sql="SELECT * FROM note")["rows"], [["menu", "Ann", "soup", None]])
         self.has("Violates CHECK (low <= high)")
         self.keep("conflicts-tables")
         self.resolve([("tea", "Keep"), ("rice", "Restore")])

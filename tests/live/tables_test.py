@@ -225,6 +225,40 @@ class TwoDaemons(fixtures.FolderCase):
         self.till.call("doc.batch", channel="orders", ops=[{"patch": {"id": "b", "patch": {"status": "paid"}}}, {"del": {"id": "c"}}])
         self.assertEqual(self.till.entries("doc.conflicts", channel="orders"), [])
 
+    def test_one_call_resolves_a_conflict_in_a_document(self):
+        self.till.call("channel.create", name="orders", type="doc")
+        self.till.call("channel.grant", channel="orders", id=self.van.call("identity.show")["id"], role="write")
+        self.till.call("doc.batch", channel="orders", ops=[{"put": {"id": key, "value": {"n": 1, "s": "open"}}} for key in "ab"])
+        self.carry(self.till, self.van, "orders")
+        self.till.call("doc.batch", channel="orders", ops=[{"patch": {"id": key, "patch": {"n": 2, "s": "paid"}}} for key in "ab"])
+        self.van.call("doc.batch", channel="orders", ops=[{"patch": {"id": "a", "patch": {"n": 3, "s": "late"}}}, {"del": {"id": "b"}}])
+        self.carry(self.van, self.till, "orders")
+        self.assertEqual(self.till.call("channel.info", channel="orders")["conflicts"], 4)
+        self.till.ctl("doc", "resolve", "orders", "a", "path=/n")
+        self.assertEqual(self.till.refusal("doc.resolve", channel="orders", id="a", path="/n").code, 102)
+        for key in "ab":
+            self.till.call("doc.resolve", channel="orders", id=key, restore=True)
+        self.carry(self.till, self.van, "orders")
+        for one in (self.till, self.van):
+            values = [entry["value"] for entry in one.entries("doc.list", channel="orders")]
+            self.assertEqual(values, [{"n": 3, "s": "paid"}, {"n": 2, "s": "paid"}])
+            self.assertNotIn("conflicts", one.call("channel.info", channel="orders"))
+
+    def test_a_conflict_is_announced(self):
+        self.write(self.till, "CREATE TABLE item(id INTEGER PRIMARY KEY, cents)", "INSERT INTO item VALUES (1, 400)")
+        self.carry(self.till, self.van)
+        self.write(self.van, "UPDATE item SET cents = 450")
+        self.write(self.till, "UPDATE item SET cents = 350")
+        since = self.till.call("channel.changes", channel="shop", since="now")["at"]
+        self.van.call("channel.export", channel="shop", to=str(self.folder / "van.car"))
+        self.assertIn("Open conflicts: 1.", self.till.ctl("channel", "import", str(self.folder / "van.car")).stderr)
+        (change,) = self.till.call("channel.changes", channel="shop", since=since)["changes"]
+        self.assertEqual((change["value"]["cents"], change["conflicts"]), (350, 1))
+        self.assertIn("Conflicts 1 open in shop", self.till.ctl("status").stdout)
+        health = self.till.call("system.health")
+        self.assertEqual(health["conflicts"], [{"channel": "shop", "count": 1}])
+        self.assertEqual([one["verdict"] for one in health["findings"] if "conflict" in one["message"]], ["note"])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -2463,11 +2463,11 @@ void Checker::check_all(const std::vector<size_t>& connected) {
         for (auto it = disk.table(table).lower_bound(prefix);
              it != disk.table(table).end() && it->first.starts_with(prefix); ++it)
           dump[Bytes(1, static_cast<char>(table)) + it->first.substr(prefix.size())] = it->second;
-      // Hints at conflicts depend on the order of arrival. tables_sim checks that none is missing.
+      // Conflicts hold the time of their arrival. tables_sim compares them with its model.
       if (channels_.at(mirror.channel).type == "doc")
         std::erase_if(dump, [](const auto& row) {
           return row.first.starts_with(static_cast<char>(engine::Table::index) +
-                                       types::doc_hint_key(""));
+                                       types::conflicts_key(""));
         });
       std::set<Bytes> alike = unshared_keys(mirror);
       for (const auto& [id, record] : mirror.lists)  // what went from one of them is in no index

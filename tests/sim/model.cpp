@@ -414,8 +414,8 @@ std::string Model::compare_replayed(const types::StateReader& state) const {
     auto row = rows.begin();
     std::optional<Bytes> differing;
     const auto read = state.scan(space, {}, {}, false, [&](BytesView key, BytesView value) {
-      // Hints at conflicts depend on the order of arrival. tables_sim checks that none is missing.
-      if (type_ == "doc" && space == types::Space::index && key.starts_with(types::kDocHintPrefix))
+      // Conflicts hold the time of their arrival. tables_sim compares them with its model.
+      if (type_ == "doc" && space == types::Space::index && key.starts_with(types::kConflictPrefix))
         return true;
       if (row == rows.end() || row->first != key || row->second != value)
         differing = row == rows.end() ? key : std::min<BytesView>(key, row->first);

@@ -19,6 +19,7 @@ namespace {
 constexpr size_t kTablesReplicas = 4;
 constexpr int kTablesRounds = 5;
 constexpr uint64_t kTablesHistoryMs = 60'000;
+constexpr uint64_t kSkewMs = 5'000;  ///< Above the difference between two replicas' clocks.
 
 /// A transaction in the making: its statements, and how to read each one's result.
 struct Planned {
@@ -61,7 +62,7 @@ class TablesWorld {
       for (uint64_t left = random_.between(15, 60); left > 0; --left) step();
       agree();
       if (random_.percent(35)) revoke(random_.between(1, kTablesReplicas - 1));
-      if (forgets_ && random_.percent(60)) compact();
+      if (forgets_ && random_.percent(60)) compact(random_.percent(50));
     }
     out.acknowledged = acknowledged_;
     out.digest = digest_of(all_.net);
@@ -94,9 +95,7 @@ class TablesWorld {
       all_.disk(i).full = false;
     } else if (forgets_ && !all_.disk(0).dead()) {
       trace("0 purges");
-      all_[0]->purge("c", 0, [](const auto&) {});
-      all_[0]->turn();
-      all_.run_ms(1);
+      purge();
     }
     if (random_.percent(50)) all_.run_ms(random_.below(300));
     const size_t reader = any();
@@ -104,6 +103,15 @@ class TablesWorld {
     if (sum ? *sum != "[[0.0]]" : sum.error().code != Code::shutting_down)
       throw std::runtime_error(fmt::format("replica {} shows a part of a transaction: {}", reader,
                                            sum ? *sum : sum.error().message));
+  }
+
+  void purge() {
+    last_purge_ms_ = all_[0].clock().wall_ms();
+    all_[0]->purge("c", 0, [this](const Result<engine::PurgeResult>& purge) {
+      if (purge) purged_ms_ = purge->before_ms;
+    });
+    all_[0]->turn();
+    all_.run_ms(1);
   }
 
   /// A column always has the same definition, but replicas create tables with different columns.
@@ -261,12 +269,21 @@ class TablesWorld {
     agree();
   }
 
-  void compact() {
+  /// With `late`, one replica writes first, and the others receive that only afterwards.
+  void compact(bool late) {
+    for (const auto& [conflict, time] : model_.lost_values()) may_have_expired_.insert(conflict);
+    const size_t laptop = random_.between(1, kTablesReplicas - 1);
+    if (late) {
+      for (size_t i = 0; i < kTablesReplicas; ++i) all_[i].set_side(i == laptop ? 2 : 0);
+      for (int left = 8; left > 0; --left, all_.run_ms(200)) write(left % 2 ? laptop : 0);
+    }
     trace("-- time passes");
     for (int left = 3; left > 0; --left) {
       all_.run_ms(3'000);
+      // A write that is later than the tombstones are old has other effects.
+      const uint64_t days = late ? 70 : 400;
       all_.net.now_ms +=
-          random_.pick<uint64_t>({kTablesHistoryMs, test::kHourMs, 400 * 24 * test::kHourMs});
+          random_.pick<uint64_t>({kTablesHistoryMs, test::kHourMs, days * 24 * test::kHourMs});
     }
     agree();
   }
@@ -290,17 +307,30 @@ class TablesWorld {
     if (must(all_.query(i, "SELECT count(*) / 2 FROM ledger")) !=
         fmt::format("[[{}]]", acknowledged_ - revoked_))
       throw std::runtime_error(fmt::format("replica {} lacks or repeats a transaction", i));
-    if (forgets_) return;
-    std::multiset<std::string> lost;
+    compare_conflicts(i);
+  }
+
+  /// With retention, a conflict may go once its replica has known it for the window, or a purge
+  /// has followed its write. It must go once a purge has followed all writes of its row.
+  void compare_conflicts(size_t i) {
+    std::map<std::string, uint64_t> listed, expected = model_.lost_values();
     for (ModelRow& row : select(i,
                                 "SELECT * FROM ptwop_conflicts WHERE kind = 'value' AND "
                                 "(column_name, lost_value) NOT IN (VALUES ('c', 7), ('d', 8)) AND "
                                 "lost_value NOT NULL"))
-      lost.insert(fmt::format("{} {} {} {}", json::parse(row["table_name"])->text, row["row_key"],
-                              json::parse(row["column_name"])->text, row["lost_value"]));
-    if (lost != model_.lost_values())
-      throw std::runtime_error(fmt::format("replica {} lists the conflicts\n{}\nand the model\n{}",
-                                           i, lost, model_.lost_values()));
+      listed[fmt::format("{} {} {} {} at {}", json::parse(row["table_name"])->text, row["row_key"],
+                         json::parse(row["column_name"])->text, row["lost_value"],
+                         row["time_ms"])] = 0;
+    std::erase_if(expected, [&](const auto& one) { return one.second + kSkewMs < purged_ms_; });
+    std::erase_if(listed, [&](const auto& one) { return expected.erase(one.first) > 0; });
+    std::erase_if(expected, [&](const auto& one) {
+      const uint64_t written_ms = std::stoull(one.first.substr(one.first.rfind(' ')));
+      return may_have_expired_.contains(one.first) || written_ms < last_purge_ms_ + kSkewMs;
+    });
+    if (!listed.empty() || !expected.empty())
+      throw std::runtime_error(fmt::format(
+          "replica {} lists the conflicts\n{}\nthat the model lacks, and does not list\n{}", i,
+          listed, expected));
   }
 
   void agree() {
@@ -328,6 +358,8 @@ class TablesWorld {
   TablesReplicas all_;
   TablesModel model_;
   uint64_t last_value_ = 1'000, acknowledged_ = 0, revoked_ = 0;
+  uint64_t last_purge_ms_ = 0, purged_ms_ = 0;  ///< The last attempt, and the last sure purge.
+  std::set<std::string> may_have_expired_;
 };
 
 }  // namespace

@@ -75,23 +75,49 @@ TablesModel::Rows TablesModel::rows() const {
   return out;
 }
 
-std::multiset<std::string> TablesModel::lost_values() const {
-  std::multiset<std::string> out;
+/// An insert that repeats the value of a column, beside a new `born`, decides nothing about it.
+bool TablesModel::decides(const History& history, const Placed& write,
+                          const std::string& column) const {
+  if (write.event.kind == Kind::update) return write.event.cells.contains(column);
+  History seen;
+  for (const Placed* one : history)
+    if (one->node.time < write.node.time && has_seen(write.node, one->node)) seen.push_back(one);
+  ModelRow before, after = write.event.cells;
+  return write.event.kind == Kind::erase || !fold(seen, before) || before[column] != after[column];
+}
+
+bool TablesModel::is_lost(const History& history, History::const_iterator one,
+                          const std::string& column) const {
+  const std::string& value = (*one)->event.cells.at(column);
+  bool lost = (*one)->event.kind == Kind::update && is_void(**one, {history.begin(), one});
+  for (auto later = one + 1; later != history.end(); ++later) {
+    const auto& [node, event] = **later;
+    if (event.kind == Kind::update && !event.cells.contains(column)) continue;
+    const bool saw_it = has_seen(node, (*one)->node);
+    if (event.kind == Kind::update && is_void(**later, {history.begin(), later})) {
+      if (saw_it && lost) return false;
+      continue;
+    }
+    if (event.cells.contains(column) && event.cells.at(column) == value) return false;
+    if (saw_it && (!lost || decides(history, **later, column))) return false;
+    lost = true;
+  }
+  return lost;
+}
+
+std::map<std::string, uint64_t> TablesModel::lost_values() const {
+  std::map<std::string, uint64_t> out;
   auto tables = defaults();
   for (const auto& [row, history] : histories()) {
     ModelRow now;
     fold(history, now);
     for (auto one = history.begin(); one != history.end(); ++one)
-      for (const auto& cell : (*one)->event.cells) {
-        const auto& [column, value] = cell;
-        const bool is_resolved = std::any_of(one + 1, history.end(), [&](const Placed* later) {
-          return (later->event.kind != Kind::update || later->event.cells.contains(cell.first)) &&
-                 has_seen(later->node, (*one)->node);
-        });
+      for (const auto& [column, value] : (*one)->event.cells) {
         const ModelRow& columns = tables[row.first];
-        if (!is_resolved && column != "k" && columns.contains(column) && value != "null" &&
-            value != columns.at(column) && value != now[column])
-          out.insert(fmt::format("{} {} {} {}", row.first, row.second, column, value));
+        if (column != "k" && columns.contains(column) && value != "null" &&
+            value != columns.at(column) && value != now[column] && is_lost(history, one, column))
+          out[fmt::format("{} {} {} {} at {}", row.first, row.second, column, value,
+                          (*one)->node.time >> 16)] = history.back()->node.time >> 16;
       }
   }
   return out;

@@ -29,8 +29,9 @@ class TablesModel {
   /// By table and key.
   using Rows = std::map<std::string, std::map<std::string, ModelRow>>;
   Rows rows() const;
-  /// Each is "table key column value". Omits NULL and default values.
-  std::multiset<std::string> lost_values() const;
+  /// Each is "table key column value at time", with the time of the row's last write. Omits NULL
+  /// and default values.
+  std::map<std::string, uint64_t> lost_values() const;
 
  private:
   struct Placed {
@@ -43,6 +44,9 @@ class TablesModel {
   bool is_void(const Placed& update, const History& history) const;
   /// Returns whether the row exists.
   bool fold(const History& history, ModelRow& cells) const;
+  bool decides(const History& history, const Placed& write, const std::string& column) const;
+  bool is_lost(const History& history, History::const_iterator one,
+               const std::string& column) const;
 
   std::multimap<std::pair<uint64_t, list::ListId>, Placed> events_;
   std::map<std::string, uint64_t> born_at_;

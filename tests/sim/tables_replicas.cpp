@@ -132,8 +132,9 @@ Result<std::string> TablesReplicas::exec(size_t i, const std::vector<std::string
   return ask(i, {.tx = tx, .statements = statements_json(statements), .request = request});
 }
 
-std::string TablesReplicas::begin(size_t i) {
-  const auto response = must(ask(i, {.kind = sqldb::SqlTask::Kind::begin, .is_immediate = true}));
+std::string TablesReplicas::begin(size_t i, bool splits) {
+  const auto response =
+      must(ask(i, {.kind = sqldb::SqlTask::Kind::begin, .is_immediate = true, .splits = splits}));
   return must(json::parse(response)).find("tx")->text;
 }
 

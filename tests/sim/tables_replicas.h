@@ -31,7 +31,7 @@ class TablesReplicas {
   /// Runs the statements in one transaction, or in `tx`.
   Result<std::string> exec(size_t i, const std::vector<std::string>& statements,
                            const std::string& tx = {}, const std::string& request = {});
-  std::string begin(size_t i);
+  std::string begin(size_t i, bool splits = false);
   Result<std::string> commit(size_t i, const std::string& tx);
   void roll_back(size_t i, const std::string& tx);
   /// Returns the rows as JSON.

@@ -40,6 +40,7 @@ class Change:
     anew: bool = False
     table: str = ""
     key: Value = None
+    conflicts: int = 0  # In `doc` and `tables` channels: how many lost values the document or row has.
 
 
 def change_from(entry: dict[str, Any]) -> Change:
@@ -52,6 +53,7 @@ def change_from(entry: dict[str, Any]) -> Change:
         entry.get("anew", False),
         entry.get("table", ""),
         entry.get("key") if "table" in entry else None,
+        entry.get("conflicts", 0),
     )
 
 

@@ -10,7 +10,7 @@ Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
 READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.sync", "channel.wait", "count.get", "count.list", "doc.conflicts", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.names", "owned.blocked", "owned.count", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
-ONCE = frozenset(["channel.revert", "count.add", "count.batch", "doc.batch", "doc.patch", "doc.put", "kv.batch", "kv.put", "log.add", "log.batch", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
+ONCE = frozenset(["channel.revert", "count.add", "count.batch", "doc.batch", "doc.patch", "doc.put", "doc.resolve", "kv.batch", "kv.put", "log.add", "log.batch", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
 class ChannelAdoptResult(TypedDict):
@@ -42,6 +42,7 @@ class Change(TypedDict):
     key: NotRequired[Any]
     id: NotRequired[str]
     value: NotRequired[Value]
+    conflicts: NotRequired[int]
     record: NotRequired[str]
     expires_ms: NotRequired[int]
     deleted: NotRequired[bool]
@@ -79,6 +80,7 @@ class ChannelImportResult(TypedDict):
     refused: int
     cut_off: int
     waiting: int
+    conflicts: NotRequired[int]
     length_unknown: NotRequired[bool]
     damaged: NotRequired[int]
 
@@ -97,6 +99,7 @@ class ChannelInfoResult(TypedDict):
     missing_for_ms: NotRequired[int]
     first_sync: NotRequired[bool]
     carry: NotRequired[bool]
+    conflicts: NotRequired[int]
     only_here: int
     listening: bool
     root: str | None
@@ -459,6 +462,10 @@ class DocPatchResult(TypedDict):
 
 
 class DocPutResult(TypedDict):
+    at: str
+
+
+class DocResolveResult(TypedDict):
     at: str
 
 
@@ -1106,6 +1113,7 @@ class SystemHealthResult(TypedDict):
     problems: List[Problem]
     findings: NotRequired[List[SystemHealthResultFindings]]
     backed_up: NotRequired[bool]
+    conflicts: NotRequired[List[SystemHealthResultConflicts]]
     set_aside: NotRequired[List[str]]
     repair: NotRequired[SystemHealthResultRepair]
     channels: List[SystemHealthResultChannels]
@@ -1118,6 +1126,11 @@ class SystemHealthResultFindings(TypedDict):
     channel: str | None
     message: str
     advice: str
+
+
+class SystemHealthResultConflicts(TypedDict):
+    channel: str
+    count: int
 
 
 class SystemHealthResultRepair(TypedDict):
@@ -1390,6 +1403,10 @@ class Doc:
         """Create or replace a document."""
         return cast("DocPutResult", self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held}))
 
+    def resolve(self, channel: str, id: str, *, restore: bool | None = None, path: str | None = None, writer: str | None = None, if_version: int | None = None, request: str | None = None) -> DocResolveResult:
+        """End a document's conflicts."""
+        return cast("DocResolveResult", self._call("doc.resolve", {"channel": channel, "id": id, "restore": restore, "path": path, "writer": writer, "if_version": if_version, "request": request}))
+
 
 class Gateway:
     def __init__(self, call: Call) -> None:
@@ -1644,17 +1661,17 @@ class Sql:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None) -> SqlBeginResult:
+    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle}))
+        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split}))
 
     def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
         return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlExecResult:
+    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
+        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split}))
 
     def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
@@ -1924,6 +1941,10 @@ class AsyncDoc:
         """Create or replace a document."""
         return cast("DocPutResult", await self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held}))
 
+    async def resolve(self, channel: str, id: str, *, restore: bool | None = None, path: str | None = None, writer: str | None = None, if_version: int | None = None, request: str | None = None) -> DocResolveResult:
+        """End a document's conflicts."""
+        return cast("DocResolveResult", await self._call("doc.resolve", {"channel": channel, "id": id, "restore": restore, "path": path, "writer": writer, "if_version": if_version, "request": request}))
+
 
 class AsyncGateway:
     def __init__(self, call: AsyncCall) -> None:
@@ -2178,17 +2199,17 @@ class AsyncSql:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None) -> SqlBeginResult:
+    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle}))
+        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split}))
 
     async def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
         return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlExecResult:
+    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
+        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split}))
 
     async def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""

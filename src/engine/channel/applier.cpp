@@ -185,7 +185,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   stamps_.note(ops);
   stamps_.note_time(node.time);  // An orphan is in no list.
   note_added(ops);
-  const types::Causality causality{node.seen, core_.view->since_ms};
+  const types::Causality causality{node.seen, conflicts_.tracker()};
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
     for (uint32_t index = 0; index < ops.size(); ++index) {
       if (type.unknown(ops[index]) != types::CrdtType::Unknown::no) continue;
@@ -204,10 +204,11 @@ void Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   const auto source = make_source(nullptr);
   unfinished_ |= !quiet_;
   undoing_ = &node;
+  const types::Causality causality{node.seen, conflicts_.tracker()};
   for (uint32_t index = 0; index < ops.size() && !turn_.broken; ++index) {
     const Bytes& op = ops[index];
     if (type.unknown(op) != types::CrdtType::Unknown::no) continue;
-    const types::OpContext at = op_context(node, index);
+    const types::OpContext at{op_id(node, index), node.list.writer, quiet_ ? nullptr : &causality};
     core_.break_if_failed(type.undo(state, at, op, *source));
     if (quiet_) continue;
     note_change(type, at.id, op);

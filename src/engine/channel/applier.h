@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "engine/channel/authorship.h"
+#include "engine/channel/conflicts.h"
 #include "engine/channel/rescue_guard.h"
 #include "engine/channel/roles.h"
 #include "engine/channel/stamps.h"
@@ -45,6 +46,8 @@ class Applier : ChannelPart {
   }
   /// The documents that have changed since the database of a `tables` channel was derived.
   Journal& journal() { return journal_; }
+  Conflicts& conflicts() { return conflicts_; }
+  const Conflicts& conflicts() const { return conflicts_; }
   RescueGuard& rescue_guard() { return rescue_guard_; }
   const RescueGuard& rescue_guard() const { return rescue_guard_; }
 
@@ -165,6 +168,7 @@ class Applier : ChannelPart {
   Stamps& stamps_;
   RecordChecker records_{core_};
   mutable Journal journal_{turn_.txn, core_.number};
+  Conflicts conflicts_{core_, *this};
   RescueGuard rescue_guard_;
   std::vector<list::Node> summed_copies_;
   Added added_;

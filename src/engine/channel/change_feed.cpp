@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "base/mutant.h"
+#include "types/doc_conflicts.h"
 #include "types/keys.h"
 
 namespace ptwop::engine {
@@ -237,6 +238,10 @@ Result<void> ChangeFeed::emit_row(BytesView row, const std::optional<Bytes>& sto
   } else {
     if (by->writer != list::PublicKey{}) change.writer = by->writer;
     change.time_ms = by->time_ms;
+  }
+  if (type_.lists_conflicts()) {
+    PTWOP_TRY(const auto conflicts, types::doc_conflicts(*state_, row));
+    change.conflicts = conflicts.lost.size();
   }
   touched_.insert({Bytes(row)});
   changes_.push_back(std::move(change));

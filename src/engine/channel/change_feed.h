@@ -73,7 +73,8 @@ struct PlaceChange {
   /// Author of the latest write to the key, if known.
   std::optional<list::PublicKey> writer;
   uint64_t time_ms = 0;
-  Bytes record;  ///< The signed record in effect, if there is one.
+  Bytes record;          ///< The signed record in effect, if there is one.
+  size_t conflicts = 0;  ///< Of a document or a row.
 };
 
 /// Reads parts of a value, for types that track changes within a value (types::Touched).

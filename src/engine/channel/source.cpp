@@ -5,7 +5,7 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kSeenKept = 16'384;
+constexpr size_t kOpenedBytesMax = 32 << 20;
 
 }  // namespace
 
@@ -29,24 +29,21 @@ DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint3
 }
 
 Result<DecryptingSource::Opened*> DecryptingSource::open(const types::OpId& id) const {
-  if (last_ && Place(last_->node) == Place(id)) return &*last_;
+  const types::OpId first{id.time, id.list, id.number, 0};
+  if (const auto known = opened_.find(first); known != opened_.end()) return &known->second;
   PTWOP_TRY(auto found, load_(Place(id), epochs_));
   if (!found) return fail(Code::corrupt, "an expected node is missing from the store");
-  return &last_.emplace(Opened{std::move(*found), {}});
+  // Callers read in cycles. Dropping the oldest nodes keeps the rest of a long cycle cached.
+  while (bytes_ > kOpenedBytesMax) bytes_ -= opened_.extract(opened_.begin()).mapped().bytes;
+  const size_t bytes = sizeof(Opened) + list::approximate_size(*found);
+  bytes_ += bytes;
+  return &opened_.emplace(first, Opened{std::move(*found), {}, bytes}).first->second;
 }
 
 Result<types::SourceNode> DecryptingSource::node(const types::OpId& id) const {
-  const types::OpId first{id.time, id.list, id.number, 0};
-  if (const auto known = nodes_.find(first); known != nodes_.end()) return known->second;
   PTWOP_TRY(const Opened* opened, open(id));
   types::SourceNode out{opened->node.list.writer, {}};
   for (const list::At& at : opened->node.seen) out.seen[at.list] = at.position;
-  seen_ += 1 + out.seen.size();
-  if (seen_ > kSeenKept) {
-    nodes_.clear();
-    seen_ = 0;
-  }
-  nodes_[first] = out;
   return out;
 }
 
@@ -54,6 +51,9 @@ Result<Bytes> DecryptingSource::operation(const types::OpId& id) const {
   PTWOP_TRY(Opened* const opened, open(id));
   if (!opened->ops) {
     PTWOP_TRY(opened->ops, open_operations(opened->node, epochs_));
+    bytes_ -= opened->bytes;
+    for (const Bytes& op : *opened->ops) opened->bytes += sizeof op + op.size();
+    bytes_ += opened->bytes;
   }
   if (id.index >= opened->ops->size())
     return fail(Code::corrupt, "a stored node has fewer operations than expected");

@@ -23,22 +23,25 @@ class DecryptingSource : public types::NodeSource {
 
   Result<types::SourceNode> node(const types::OpId& id) const override;
   Result<Bytes> operation(const types::OpId& id) const override;
+  void clear_cache() const override {
+    opened_.clear();
+    bytes_ = 0;
+  }
 
  private:
   struct Opened {
     list::Node node;
     std::optional<std::vector<Bytes>> ops;  ///< Decrypted on first use.
+    size_t bytes = 0;                       ///< About how much memory both take.
   };
-  /// Loads the node that contains `id`. The last node is cached, because callers usually read many
-  /// of its operations in a row.
+  /// Loads the node that contains `id`. Nodes are cached, because the histories of many rows
+  /// usually lie in the same few batches.
   Result<Opened*> open(const types::OpId& id) const;
 
   Load load_;
   Epochs epochs_;
-  mutable std::optional<Opened> last_;
-  /// Bounded cache of the results of `node`.
-  mutable std::map<types::OpId, types::SourceNode> nodes_;
-  mutable size_t seen_ = 0;  ///< Size of that cache, in positions.
+  mutable std::map<types::OpId, Opened> opened_;  ///< By the ID of the first operation.
+  mutable size_t bytes_ = 0;
 };
 
 /// Returns a loader that uses only `store`, so that it can run outside the engine thread.

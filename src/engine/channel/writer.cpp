@@ -53,7 +53,7 @@ bool Writer::write(Write&& write) {
   state.end_checks();
   Pending pending;
   pending.request = std::move(record_key);
-  const types::Causality causality{open_->node.seen, core_.view->since_ms};
+  const types::Causality causality{open_->node.seen, applier_.conflicts().tracker()};
   for (Bytes& op : ops) {
     const types::OpContext at{next_id(), world_.me.key(), &causality};
     if (open_->stamped) {

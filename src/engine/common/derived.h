@@ -10,6 +10,7 @@
 #pragma once
 #include "engine/common/channel_results.h"
 #include "engine/common/ports.h"
+#include "types/doc_conflicts.h"
 
 namespace ptwop::engine {
 
@@ -40,11 +41,14 @@ struct PageUpdate {
   DerivedStatus status;
   bool replaces = false;  ///< The old pages are erased first.
   std::vector<std::pair<uint32_t, Bytes>> pages;
+  /// Conflicts to erase, by row, because the schema shows that they have lost nothing.
+  std::vector<std::pair<std::string, types::DocConflict>> moot_conflicts = {};
 };
 
 /// A local SQL transaction.
 struct RowCommit {
-  std::vector<Bytes> ops;  ///< Written in one node. May be empty.
+  std::vector<Bytes> ops;      ///< May be empty.
+  std::vector<size_t> splits;  ///< The indices in `ops` at which another node may begin.
   Admit admit;
   /// The effect of `ops` on the pages. If it is missing or does not apply, the rows are journaled.
   std::optional<PageUpdate> update;

@@ -6,17 +6,6 @@
 
 namespace ptwop::engine {
 
-std::unique_ptr<types::NodeSource> ChannelView::source(
-    std::shared_ptr<const StoreReader> store) const {
-  const std::scoped_lock lock(mutex_);
-  return make_source_(std::move(store));
-}
-
-void ChannelView::set_source(MakeSource make) {
-  const std::scoped_lock lock(mutex_);
-  make_source_ = std::move(make);
-}
-
 ChannelRef Directory::find(std::string_view name_or_address) const {
   const std::lock_guard lock(mutex_);
   const auto& map = name_or_address.starts_with('/') ? by_address_ : by_name_;

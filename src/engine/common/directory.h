@@ -35,7 +35,10 @@ struct ChannelView {
   std::atomic<bool> read{false};     ///< Set by readers: it is in use.
   /// Set by exports and backups: `nodes` when the last one began.
   std::atomic<uint64_t> saved_nodes{0};
+  /// The conflicts of a `doc` or `tables` channel. Derivation sets the second number.
+  std::atomic<uint64_t> lost_values{0}, schema_conflicts{0};
 
+  uint64_t conflicts() const { return lost_values + schema_conflicts; }
   /// False until the manifest is here.
   bool has(types::Feature feature) const {
     const types::Type* known = type;
@@ -45,16 +48,6 @@ struct ChannelView {
     const types::Type* known = type;
     return known && known->is_derived();
   }
-
-  /// Like Engine::source, but on any thread, and only if `is_derived`.
-  std::unique_ptr<types::NodeSource> source(std::shared_ptr<const StoreReader> store) const;
-  using MakeSource =
-      std::function<std::unique_ptr<types::NodeSource>(std::shared_ptr<const StoreReader>)>;
-  void set_source(MakeSource make);
-
- private:
-  mutable std::mutex mutex_;
-  MakeSource make_source_;
 };
 using ChannelRef = std::shared_ptr<ChannelView>;
 

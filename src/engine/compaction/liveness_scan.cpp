@@ -48,6 +48,7 @@ LivenessScan::LivenessScan(ChannelCore& core, const Applier& applier, const list
 
 Result<bool> LivenessScan::advance(Throttle& throttle) {
   const uint64_t first = lists_.find(end_.list)->record.compacted.number + 1;
+  source_->clear_cache();
   while (!parts_.empty() || number_ > first) {
     if (!throttle.has_budget()) return false;
     if (!parts_.empty()) {

@@ -21,7 +21,7 @@ void CrdtChannel::tick() {
 uint64_t CrdtChannel::due_ms() const {
   if (core_.quarantine) return UINT64_MAX;
   return std::min({MemberChannel::due_ms(), ephemerals_.due_ms(), indexer_.due_ms(),
-                   writer_.redating().due_ms(),
+                   writer_.redating().due_ms(), applier_.conflicts().due_ms(),
                    core_.carries() ? compactor_.due_ms() : UINT64_MAX});
 }
 
@@ -31,13 +31,11 @@ void CrdtChannel::apply() {
   MemberChannel::apply();
   if (!core_.quarantine) indexer_.advance();
   if (core_.quarantine || !core_.is_derived()) return;
-  derived_.publish_keys();
   const uint64_t purged_ms = last_purge_ms(*core_.membership, core_.world.trusted_ms());
   if (compactor_.has_swept(purged_ms)) derived_.purge(purged_ms);
 }
 
 void CrdtChannel::show() {
-  if (core_.is_derived()) derived_.publish_keys();
   MemberChannel::show();
   // Once a bulk fetch is applied in full, the rows can be derived in key order, which is faster.
   if (core_.bulk.jobs() == 0 && !applier_.behind() &&
@@ -72,7 +70,7 @@ bool CrdtChannel::is_purged(uint64_t before_ms) const {
   const auto goes_soon = [](const RetainedList& list) {
     return list.why == retained::kWriterAway || list.why == retained::kPending;
   };
-  return compactor_.has_swept(before_ms) &&
+  return compactor_.has_swept(before_ms) && applier_.conflicts().is_purged(before_ms) &&
          (!core_.talk.online() || core_.world.wall_ms() >= before_ms + kExcerptWaitMs ||
           std::ranges::none_of(staying(), goes_soon));
 }

@@ -51,7 +51,7 @@ class CrdtChannel final : public MemberChannel {
 
   Ephemerals ephemerals_{core_, applier_, writer_};
   Indexer indexer_{core_, applier_};
-  DerivedStore derived_{core_, writer_, applier_.journal()};
+  DerivedStore derived_{core_, writer_, applier_};
   Compactor compactor_{core_, stamps_, applier_, writer_, eraser_};
 };
 

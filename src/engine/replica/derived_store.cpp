@@ -1,7 +1,6 @@
 #include "engine/replica/derived_store.h"
 
 #include "base/mutant.h"
-#include "engine/channel/source.h"
 
 namespace ptwop::engine {
 
@@ -39,7 +38,36 @@ void DerivedStore::write(DerivedHead head, PageUpdate update) {
 bool DerivedStore::update(PageUpdate update) {
   DerivedHead head = read_head();
   if (head.version != update.base) return false;
+  for (const auto& [id, moot] : update.moot_conflicts) {
+    ChannelState state = applier_.state();
+    core_.break_if_failed(applier_.conflicts().tracker().erase(state, id, moot));
+  }
   write(std::move(head), std::move(update));
+  return true;
+}
+
+// All parts are written in one turn, so they reach the disk together.
+bool DerivedStore::write_ops(RowCommit& commit, Done<std::string> done) {
+  if (const auto admitted = commit.admit(applier_.state(), commit.ops); !admitted) {
+    turn_.reply<std::string>(std::move(done), admitted.error());
+    return false;
+  }
+  const auto pending = std::make_shared<Done<std::string>>(std::move(done));
+  commit.splits.push_back(commit.ops.size());
+  const auto first = std::make_move_iterator(commit.ops.begin());
+  for (ptrdiff_t from = 0; const size_t until : commit.splits) {
+    const auto respond = [pending,
+                          is_last = until == commit.ops.size()](const Result<Written>& part) {
+      if (*pending && (is_last || !part))
+        std::exchange(*pending, nullptr)(part ? Result<std::string>(part->at) : part.error());
+    };
+    std::vector<Bytes> ops(first + from, first + static_cast<ptrdiff_t>(until));
+    if (!writer_.write({*core_.type(), std::move(ops), {}, respond})) {
+      if (from > 0) core_.break_turn(fail(Code::internal, "a part of a transaction was refused"));
+      return false;
+    }
+    from = static_cast<ptrdiff_t>(until);
+  }
   return true;
 }
 
@@ -51,12 +79,8 @@ void DerivedStore::commit(RowCommit commit, Done<std::string> done) {
   if (commit.ops.empty()) {
     turn_.reply<std::string>(std::move(done), at);
   } else {
-    const auto respond = [done = std::move(done)](const Result<Written>& written) {
-      written ? done(written->at) : done(written.error());
-    };
     journal_.is_paused = has_pages;
-    const bool is_written =
-        writer_.write({*core_.type(), std::move(commit.ops), {}, respond, std::move(commit.admit)});
+    const bool is_written = write_ops(commit, std::move(done));
     journal_.is_paused = false;
     if (!is_written) return;
     writer_.close_node();
@@ -92,16 +116,6 @@ void DerivedStore::purge(uint64_t purged_ms) {
   world_.ports.store.reclaim(Table::meta, requests);
   turn_.sync_with_commit();
   journal_.has_news = true;
-}
-
-void DerivedStore::publish_keys() {
-  const Epochs& epochs = membership_->epochs();
-  const auto count = static_cast<size_t>(
-      std::ranges::count_if(epochs, [](const auto& one) { return !one.second.secret.empty(); }));
-  if (std::exchange(published_keys_, count) == count) return;
-  core_.view->set_source([epochs, number = core_.number](std::shared_ptr<const StoreReader> store) {
-    return std::make_unique<DecryptingSource>(load_from(std::move(store), number), epochs);
-  });
 }
 
 }  // namespace ptwop::engine

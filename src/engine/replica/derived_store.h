@@ -7,8 +7,8 @@ namespace ptwop::engine {
 
 class DerivedStore : ChannelPart {
  public:
-  DerivedStore(ChannelCore& core, Writer& writer, Journal& journal)
-      : ChannelPart(core), writer_(writer), journal_(journal) {}
+  DerivedStore(ChannelCore& core, Writer& writer, Applier& applier)
+      : ChannelPart(core), writer_(writer), applier_(applier) {}
 
   /// Returns false, and changes nothing, if the update's base is not the current version.
   bool update(PageUpdate update);
@@ -18,19 +18,19 @@ class DerivedStore : ChannelPart {
   /// copies of deleted content in the unused parts of pages. Also erases the recorded responses
   /// that contain rows.
   void purge(uint64_t purged_ms);
-  /// Lets other threads decrypt the nodes of this turn. Call before it is committed.
-  void publish_keys();
 
  private:
   /// An error breaks the turn.
   DerivedHead read_head();
   void write(DerivedHead head, PageUpdate update);
+  /// Returns false if the write is refused. It responds in either case.
+  bool write_ops(RowCommit& commit, Done<std::string> done);
   std::string newest_token() const;
 
   Writer& writer_;
-  Journal& journal_;
+  Applier& applier_;
+  Journal& journal_ = applier_.journal();
   uint64_t purged_ms_ = 0;
-  std::optional<size_t> published_keys_;
 };
 
 }  // namespace ptwop::engine

@@ -47,6 +47,8 @@ Result<void> MemberChannel::load() {
   PTWOP_CHECK(own_lists_only_.load());
   PTWOP_CHECK(recovery_.load());
   if (core_.membership && core_.carries()) eraser_.look();
+  core_.view->since_ms = eraser_.since_ms();
+  PTWOP_CHECK(applier_.conflicts().load(stamps_.version()));
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
   show();
   return {};
@@ -87,12 +89,14 @@ void MemberChannel::apply() {
     fork_recovery_.repeat(false);
     if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
     invitations_.grant();
+    core_.break_if_failed(applier_.conflicts().advance());
     if (core_.carries()) compact();
   }
   for (const list::Node& copy : applier_.take_summed_copies())
     core_.break_if_failed(cut_off_.add(copy));
   recovery_.advance();
   applier_.finish();  // No row may await its rebuild in a commit: a restart would not resume it.
+  core_.break_if_failed(applier_.conflicts().advance());
   core_.lists.save();
   applier_.end_turn();
 }
@@ -179,6 +183,7 @@ void MemberChannel::show() {
   const bool readable = core_.membership && core_.membership->readable();
   core_.view->nodes = core_.lists.count(readable);
   core_.view->since_ms = eraser_.since_ms();
+  core_.view->lost_values = applier_.conflicts().count();
   core_.view->traceless_ms = applier_.traceless_ms();
   core_.view->keep_ms = core_.membership ? core_.membership->kept().keep_ms : 0;
   if (core_.membership) {

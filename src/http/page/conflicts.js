@@ -12,33 +12,17 @@ import {quoted, TIMEOUT_MS} from "./sql_source.js";
 import {action, card, confirmed, empty, failure, table} from "./widgets.js";
 
 const SHOWN = 50;
+const KEEP = "DELETE FROM ptwop_conflicts", RESTORE = "UPDATE ptwop_conflicts SET restore = 1";
 const CHANGED = "Nothing was written: the value has changed. Look at it again.";
 
 const namesIn = (path) => path.split("/").slice(1).map((name) => name.replaceAll("~1", "/").replaceAll("~0", "~"));
 const fieldAt = (value, names) =>
   names.reduce((inner, name) => (isRecord(inner) && Object.hasOwn(inner, name) ? inner[name] : undefined), value);
 
-/** Returns a copy of `value` with the field at `names` set to `field`, or removed if that is undefined. */
-function withField(value, [name, ...rest], field) {
-  if (name === undefined) return field;
-  const inner = withField(fieldAt(value, [name]), rest, field);
-  const others = Object.entries(isRecord(value) ? value : {}).filter(([one]) => one !== name);
-  return Object.fromEntries(inner === undefined ? others : [...others, [name, inner]]);
-}
-
-/** The operation that sets one field. A patch keeps concurrent edits to others, but cannot hold every value. */
-function settingOp(id, stored, names, field) {
-  const common = {id, if_version: stored?.version ?? 0};
-  if (!names.length && field === undefined) return {del: common};
-  if (!names.length || field === null || isRecord(field))
-    return {put: {...common, value: withField(stored?.value, names, field), expires_ms: stored?.expires_ms}};
-  return {patch: {...common, patch: withField({}, names, field ?? null)}};
-}
-
 /**
  * These resolve to {conflicts, more}. A conflict is {place, key, field, current, lost, writer, time_ms}.
- * It has `note` instead of the two values if there is nothing to choose, and otherwise the functions
- * `keep` and `restore`, if they are possible. An undefined value is a deletion.
+ * It has `note` instead of the two values if there is nothing to choose, and the functions `keep` and
+ * `restore`, as far as they are possible. An undefined value is a deletion.
  */
 async function inDocuments(channel, signal) {
   const found = [];
@@ -51,13 +35,13 @@ async function inDocuments(channel, signal) {
   const conflicts = await Promise.all(found.slice(0, SHOWN).map(async ({id, path, value, writer, time_ms}) => {
     const read = () => find("doc.get", {channel, id});
     const names = namesIn(path), current = fieldAt((await read())?.value, names);
-    const choose = (field, keeps) => async () => {
+    const choose = (restore) => async () => {
       const stored = await read();
       if (!same(fieldAt(stored?.value, names), current)) throw new Error(CHANGED);
-      await call("doc.batch", {channel, ops: [settingOp(id, stored, keeps && !stored ? [] : names, field)]});
+      await call("doc.resolve", {channel, id, path, writer, restore, if_version: stored?.version ?? 0});
     };
     return {place: id, field: path || "the document", current, lost: value, writer, time_ms,
-      keep: choose(current, true), restore: choose(value, false)};
+      keep: choose(false), restore: choose(true)};
   }));
   return {conflicts, more: found.length > SHOWN};
 }
@@ -65,43 +49,50 @@ async function inDocuments(channel, signal) {
 async function inTables(channel, signal) {
   const query = async (sql, args) =>
     (await call("sql.query", {channel, sql, args, timeout_ms: TIMEOUT_MS}, signal)).rows;
-  const rows = await query(`SELECT kind, table_name, row_key, column_name, lost_value, detail, writer, time_ms
+  const rows = await query(`SELECT rowid, kind, table_name, row_key, column_name, lost_value, detail, writer, time_ms
     FROM ptwop_conflicts LIMIT ${SHOWN + 1}`);
   const conflicts = await Promise.all(rows.slice(0, SHOWN).map(async (one) => {
-    const [kind, name, key, column, lost, detail, writer, time] = one;
+    const [rowid, kind, name, key, column, lost, detail, writer, time] = one;
     const conflict = {place: [name, key !== null && shortText(key)].filter(Boolean).join(" ") || "the schema",
       key, field: column, writer, time_ms: time};
-    if (kind === "schema") return {...conflict, note: [detail, lost].join(" ")};
-    if (kind !== "value") return {...conflict, note: `Violates ${detail}`};
-    const keys = (await query("SELECT name FROM pragma_table_info(?) WHERE pk ORDER BY pk", [name])).flat();
-    const where = `WHERE ${keys.map((part) => `${quoted(part)} = ?`).join(" AND ")}`;
-    const args = keys.length > 1 ? parse(key) : [key];
-    const [row] = await query(`SELECT ${quoted(column)} FROM ${quoted(name)} ${where}`, args);
-    if (!row) return {...conflict, lost};
-    const choose = (value) => async () => {
-      const sql = `UPDATE ${quoted(name)} SET ${quoted(column)} = ? ${where} AND ${quoted(column)} IS ? COLLATE BINARY`;
-      const {results} = await call("sql.exec", {channel, statements: [{sql, args: [value, ...args, row[0]]}]});
+    // The other conditions only spare a search through all conflicts.
+    const choose = (verb, guard = "1", guardArgs = []) => async () => {
+      const place = kind === "value" ? "AND table_name = ? AND row_key = ?" : "";
+      const sql = `${verb} WHERE rowid = ? AND kind = ? ${place} AND ${guard}`;
+      const args = [rowid, kind, ...(place ? [name, key] : []), ...guardArgs];
+      const {results} = await call("sql.exec", {channel, statements: [{sql, args}]});
       if (!results[0].changed) throw new Error(CHANGED);
     };
-    return {...conflict, current: row[0], lost, keep: choose(row[0]), restore: choose(lost)};
+    if (kind === "schema") return {...conflict, note: [detail, lost].join(" "), keep: choose(KEEP)};
+    if (kind !== "value") return {...conflict, note: `Violates ${detail}`};
+    if (detail === "row deleted")
+      return {...conflict, lost: column === null ? "the row" : lost, keep: choose(KEEP), restore: choose(RESTORE)};
+    const keys = (await query("SELECT name FROM pragma_table_info(?) WHERE pk ORDER BY pk", [name])).flat();
+    const select = `SELECT ${quoted(column)} FROM ${quoted(name)}
+      WHERE ${keys.map((part) => `${quoted(part)} = ?`).join(" AND ")}`;
+    const args = keys.length > 1 ? parse(key) : [key];
+    const [row] = await query(select, args);
+    if (!row) return {...conflict, lost};
+    const unchanged = [`(${select}) IS ? COLLATE BINARY`, [...args, row[0]]];
+    return {...conflict, current: row[0], lost, keep: choose(KEEP, ...unchanged), restore: choose(RESTORE, ...unchanged)};
   }));
   return {conflicts, more: rows.length > SHOWN};
 }
 
-const identity = ({place, key, field, current, lost}) => stringify({place, key, field, current, lost});
+const identity = ({place, key, field, current, lost, note}) => stringify({place, key, field, current, lost, note});
 
 export function conflictsTab(info, signal) {
   const out = h("div", {class: "flow", id: "conflicts"});
-  const choice = (one, value, label, run, asks) => h("div", {class: "row choice"},
-    run && mayWrite(info) && action(label, async () => {
-      if (asks && !await confirmed("Delete it?", "It is deleted on all replicas.", "Delete")) return;
-      await run();
-      await refresh();
-    }, {"data-key": `${label} ${identity(one)}`}),
+  const button = (one, label, run, asks) => run && mayWrite(info) && action(label, async () => {
+    if (asks && !await confirmed("Delete it?", "It is deleted on all replicas.", "Delete")) return;
+    await run();
+    await refresh();
+  }, {"data-key": `${label} ${identity(one)}`});
+  const choice = (one, value, ...rest) => h("div", {class: "row choice"}, button(one, ...rest),
     value === undefined ? h("span", {class: "dim"}, "deleted") : cell(value));
   const row = (one) => [h("bdi", {}, one.place), h("bdi", {}, one.field ?? ""),
     one.note ? h("bdi", {}, shortText(one.note)) : choice(one, one.current, "Keep", one.keep),
-    one.note ? "" : choice(one, one.lost, "Restore", one.restore, one.lost === undefined),
+    one.note ? button(one, "Dismiss", one.keep) || "" : choice(one, one.lost, "Restore", one.restore, one.lost === undefined),
     one.writer ? `${who(one.writer)} · ${when(one.time_ms)}` : ""];
   const places = info.has.tables ? ["Row", "Column"] : ["Document", "Field"];
   const refresh = poll(signal, 30_000, async () => {

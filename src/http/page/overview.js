@@ -17,6 +17,7 @@ function verdict({level, channels, system}, findings) {
   const local = count("local")
     ? ` ${plural(count("local"), "channel has", "channels have")} no other member.` : "";
   const problems = findings.filter((one) => one.level === "problem").length;
+  const conflicts = channels.reduce((sum, channel) => sum + (channel.conflicts ?? 0), 0);
   return {
     problem: [`${plural(problems, "problem needs", "problems need")} attention`,
       "Data may be stuck until this is resolved."],
@@ -28,7 +29,7 @@ function verdict({level, channels, system}, findings) {
     local: ["Nothing is replicated yet", channels.length
       ? "Your channels exist only on this machine. Invite a member to share one."
       : "Create a channel, or join one with an invitation."],
-    good: ["Everything is in sync",
+    good: [conflicts ? `In sync, with ${plural(conflicts, "open conflict")}` : "Everything is in sync",
       `The members have confirmed all writes, and none are known to be missing here.${local}`],
   }[level];
 }
@@ -48,7 +49,10 @@ function channelTable(channels) {
     {title: "Size", number: true}];
   return table("Channels", columns, channels.map((channel) => [
     h("a", {class: "name", href: channelUrl(channel.name)}, icon(channel.type), channel.name),
-    channel.type ?? "unknown", badge(channel.level, channel.label), lag(channel),
+    channel.type ?? "unknown",
+    h("span", {}, badge(channel.level, channel.label), channel.conflicts > 0 && [" ",
+      h("a", {href: channelUrl(channel.name, "Conflicts")}, plural(channel.conflicts, "conflict"))]),
+    lag(channel),
     channel.members ? number(channel.members.length) : "–",
     channel.space ? size(channel.space.state + channel.space.nodes) : "–",
   ]), {stack: true});

@@ -268,6 +268,15 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   if (out.size() == before && std::ranges::count(facts.engine.problems, report.channel,
                                                  &engine::HealthProblem::channel) == 0)
     report.ok("");
+  if (const uint64_t open = info.channel->conflicts())
+    report.note(
+        fmt::format("{} open conflict{}: a write has lost to a concurrent one", open,
+                    open == 1 ? "" : "s"),
+        fmt::format(
+            fmt::runtime(info.channel->is_derived()
+                             ? "To list them, run: ptwopctl sql {} 'SELECT * FROM ptwop_conflicts'"
+                             : "To list them, run: ptwopctl doc conflicts {}"),
+            shell_quoted(report.channel)));
   if (info.only_admin && !facts.backed_up)
     report.note("this daemon is the only admin, and no backup of its key is known",
                 "Without that key nobody can manage the members or erase old data. Run "

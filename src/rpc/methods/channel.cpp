@@ -97,6 +97,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.missing > 0) w.key("missing_for_ms").number(info.missing_for_ms);
   if (info.channel->first_sync) w.key("first_sync").boolean(true);
   if (!info.carries) w.key("carry").boolean(false);
+  if (const uint64_t open = info.channel->conflicts()) w.members("conflicts", open);
   w.key("only_here").number(info.only_here);
   w.key("listening").boolean(info.listening).key("root").string_or_null(info.root);
   if (info.channel->revoked) w.key("revoked").boolean(true);

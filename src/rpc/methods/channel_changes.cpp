@@ -124,6 +124,7 @@ Result<void> append(std::string& out, std::string_view word, const engine::Place
     PTWOP_CHECK(ipld::append_json_from_cbor(out, change.shown->value));
     append_expiry(out, change.shown->expires_ms);
   }
+  if (change.conflicts) out += fmt::format(R"(,"conflicts":{})", change.conflicts);
   if (change.writer) {
     out += R"(,"writer":)";
     append_writer(out, *change.writer);

@@ -226,6 +226,7 @@ class Import {
     w.members("nodes", blocks_, "taken", taken, "here", here_, "refused", refused_);
     w.members("cut_off", cut_off_, "waiting", blocks_ - std::min(blocks_, taken + known));
     if (refused_ > 0) w.key("damaged").number(damaged_);
+    if (const uint64_t open = channel_->conflicts()) w.members("conflicts", open);
     if (!length_) w.key("length_unknown").boolean(true);
     w.end_object();
     return out;

@@ -1,7 +1,9 @@
 #include "types/doc.h"
 
 #include <fmt/format.h>
+#include <ranges>
 
+#include "access/identity.h"
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 #include "ipld/dag_json.h"
@@ -42,17 +44,19 @@ Result<void> render_at(const ReadView& view, std::string_view id, std::string_vi
   return append_document(out, *entry, *value);
 }
 
-/// Appends `"conflicts":[…]`.
-Result<void> append_conflicts(std::string& out, const std::vector<types::DocConflict>& conflicts) {
+/// Appends `"conflicts":[…]`, with at most a page of them.
+Result<void> append_conflicts(std::string& out, const types::DocConflicts& conflicts) {
+  const size_t size_max = out.size() + limits::kPageBytesMax;
   out += R"("conflicts":[)";
-  for (const types::DocConflict& conflict : conflicts) {
+  for (const types::DocConflict& conflict : conflicts.lost | std::views::take(limits::kPageMax)) {
+    if (out.size() >= size_max) break;
     out += out.back() == '}' ? R"(,{"path":)" : R"({"path":)";
     json::append_string(out, types::pointer_to(conflict.path));
     out += conflict.value.empty() ? R"(,"deleted":true)" : R"(,"value":)";
     if (!conflict.value.empty()) PTWOP_CHECK(ipld::append_json_from_cbor(out, conflict.value));
     out += R"(,"writer":)";
     append_writer(out, conflict.writer);
-    out += fmt::format(R"(,"time_ms":{}}})", conflict.time_ms);
+    out += fmt::format(R"(,"time_ms":{}}})", conflict.time_ms());
   }
   out += ']';
   return {};
@@ -60,13 +64,14 @@ Result<void> append_conflicts(std::string& out, const std::vector<types::DocConf
 
 /// Like render_at(), with the conflicts of the whole document. If that finds nothing, they go into
 /// the error.
-Result<void> render_with_conflicts(const ReadView& view, uint64_t since_ms, std::string_view id,
-                                   std::string_view path, std::string& out) {
-  PTWOP_TRY(const auto conflicts,
-            types::doc_conflicts(view.state, *view.source, id, view.now_ms, since_ms));
+Result<void> render_with_conflicts(const ReadView& view, std::string_view id, std::string_view path,
+                                   std::string& out) {
+  PTWOP_TRY(const bool has_expired, types::has_expired(view.state, id, view.now_ms));
+  if (has_expired) return no_document(id);
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(view.state, id));
   if (const auto rendered = render_at(view, id, path, out); !rendered) {
     Error error = rendered.error();
-    if (error.code == Code::not_found && !conflicts.empty())
+    if (error.code == Code::not_found && !conflicts.lost.empty())
       PTWOP_CHECK(append_conflicts(error.data, conflicts));
     return error;
   }
@@ -76,28 +81,21 @@ Result<void> render_with_conflicts(const ReadView& view, uint64_t since_ms, std:
   return {};
 }
 
-Result<void> render_conflicted(const ReadView& view, const Page& page, const Clock& clock,
-                               std::string& out) {
-  constexpr uint64_t kPageMs = 50;  // Other reads share the thread.
-  const uint64_t until_ms = clock.mono_ms() + kPageMs;
-  PTWOP_TRY(const auto ids,
-            types::doc_hints(view.state, page.prefix, page.after, limits::kPageMax + 1));
+Result<void> render_conflicted(const ReadView& view, const Page& page, std::string& out) {
+  PTWOP_TRY(const auto found,
+            types::conflicted_docs(view.state, page.prefix, page.after, page.limit));
   out += R"({"entries":[)";
-  for (size_t i = 0, entries = 0; i < ids.size(); ++i) {
-    if (i > 0 && (entries == page.limit || i == limits::kPageMax ||
-                  out.size() >= limits::kPageBytesMax || clock.mono_ms() >= until_ms)) {
-      end_page(out, page, ids[i - 1]);
-      return {};
-    }
-    PTWOP_TRY(const auto conflicts, types::doc_conflicts(view.state, *view.source, ids[i],
-                                                         view.now_ms, page.channel->since_ms));
-    if (conflicts.empty()) continue;
-    out += entries++ > 0 ? R"(,{"id":)" : R"({"id":)";
-    json::append_string(out, ids[i]);
+  for (const auto& [id, conflicts] : found) {
+    PTWOP_TRY(const bool has_expired, types::has_expired(view.state, id, view.now_ms));
+    if (has_expired) continue;
+    out += out.back() == '}' ? R"(,{"id":)" : R"({"id":)";
+    json::append_string(out, id);
     PTWOP_CHECK(append_conflicts(out += ',', conflicts));
     out += '}';
   }
-  end_page(out, page, std::nullopt);
+  const auto last = found.empty() ? page.after : found.back().first;
+  PTWOP_TRY(const auto rest, types::conflicted_docs(view.state, page.prefix, last, 1));
+  end_page(out, page, rest.empty() ? std::nullopt : last);
   return {};
 }
 
@@ -301,10 +299,9 @@ Result<void> doc_get(Request& request, const DocGetParams& params) {
   PTWOP_CHECK(check_key_size(id));
   if (const bool conflicts = params.conflicts; conflicts || as_of) {
     read_with_history(request, channel, as_of,
-                      [channel, conflicts, wanted = std::string(id), path = std::string(path)](
+                      [conflicts, wanted = std::string(id), path = std::string(path)](
                           const ReadView& view, std::string& out) {
-                        return conflicts ? render_with_conflicts(view, channel->since_ms, wanted,
-                                                                 path, out)
+                        return conflicts ? render_with_conflicts(view, wanted, path, out)
                                          : render_at(view, wanted, path, out);
                       });
     return {};
@@ -336,12 +333,37 @@ Result<void> doc_list(Request& request, const DocListParams& params) {
 
 Result<void> doc_conflicts(Request& request, const DocConflictsParams& params) {
   PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(), params));
-  read_with_history(
-      request, page.channel, {},
-      [page, &clock = *request.backend.clock](const ReadView& view, std::string& out) {
-        return render_conflicted(view, page, clock, out);
-      });
+  read_with_history(request, page.channel, {}, [page](const ReadView& view, std::string& out) {
+    return render_conflicted(view, page, out);
+  });
   return {};
+}
+
+Result<void> doc_resolve(Request& request, const DocResolveParams& params) {
+  PTWOP_CHECK(check_key(params.id, "id"));
+  if (!ipld::valid_pointer(params.path.value_or(""))) return no_pointer();
+  PTWOP_CHECK(check_request_id(params.request));
+  PTWOP_CHECK(channel_to_read(request, types::doc_type()));
+  Write write = write_to(request, params.request.value_or(""));
+  write.admit = [rebase = std::move(write.admit), &clock = *request.backend.clock,
+                 id = std::string(params.id), path = std::optional<std::string>(params.path),
+                 writer = std::optional<std::string>(params.writer), restore = params.restore](
+                    const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
+    PTWOP_TRY(types::DocConflicts chosen, types::doc_conflicts(state, id));
+    PTWOP_TRY(const bool has_expired, types::has_expired(state, id, clock.wall_ms()));
+    std::erase_if(chosen.lost, [&](const types::DocConflict& one) {
+      return (path && types::pointer_to(one.path) != *path) ||
+             (writer && access::did_from(one.writer) != *writer);
+    });
+    if (chosen.lost.empty() || has_expired)
+      return fail(Code::not_found,
+                  fmt::format("The document \"{}\" has no such conflict, so nothing was written. "
+                              "doc.conflicts lists them.",
+                              shown(id)));
+    PTWOP_TRY(ops, types::resolving_ops(state, id, chosen, restore));
+    return rebase(state, ops);
+  };
+  return submit_if_version(request, std::move(write), params);
 }
 
 Result<void> doc_history(Request& request, const DocHistoryParams& params) {

@@ -120,6 +120,14 @@ void write_health(json::Writer& w, const health::Facts& facts, bool writes_only)
     w.key("partitions_unavailable").number(channel.partitions_unavailable).end_object();
   }
   w.end_array();
+  bool has_conflicts = false;
+  for (const engine::ChannelFacts& one : facts.channels) {
+    const engine::ChannelView& channel = *one.info.channel;
+    if (channel.conflicts() == 0) continue;
+    if (!std::exchange(has_conflicts, true)) w.key("conflicts").array();
+    w.object_of("channel", channel.name, "count", channel.conflicts());
+  }
+  if (has_conflicts) w.end_array();
   if (facts.backed_up) w.key("backed_up").boolean(true);
   if (!writes_only && !facts.backups.empty()) write_backups(w, facts);
   if (facts.disk.repair) write_repair(w, *facts.disk.repair);

@@ -256,6 +256,7 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
   task.local = has_flag("foreign_keys", false) || has_flag("legacy_alter_table", true) ||
                has_flag("recursive_triggers", true);
   task.request = params.request.value_or("");
+  task.splits = params.split;
   attach_functions(request, std::move(functions), task);
   request.backend.databases->run(std::move(task));
   return {};
@@ -270,6 +271,7 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
   SqlTask task = task_of(request, wait_ms);
   task.kind = SqlTask::Kind::begin;
   task.is_immediate = params.immediate;
+  task.splits = params.split;
   task.client = request.client();
   task.yields_when_idle = params.yield_when_idle;
   if (request.on_socket()) task.client_closed = request.ended();

@@ -112,7 +112,8 @@ void TablesWriter::begin(const SharedView& view) {
     const auto earlier = recorded(ports_.store, task, task.request);
     if (!earlier || *earlier) return finish(earlier ? replay(task, **earlier) : earlier.error());
   }
-  if (const auto begun = transaction_.begin(view); !begun) return finish(begun.error());
+  if (const auto begun = transaction_.begin(view, task.splits); !begun)
+    return finish(begun.error());
   {
     const std::scoped_lock lock(mutex_);
     view_ = view;

@@ -1,4 +1,4 @@
-// Connects a pair of classes to SQLite's interface for read-only virtual tables
+// Connects a pair of classes to SQLite's interface for virtual tables
 // (https://sqlite.org/vtab.html).
 #pragma once
 #include <sqlite3.h>
@@ -10,7 +10,8 @@ namespace ptwop::sql {
 
 /// Registers the virtual table `name`, replacing any earlier one. The connection owns `source`.
 /// `Table` derives from sqlite3_vtab, and is constructed from `source`. `Cursor` derives from
-/// sqlite3_vtab_cursor. Their methods follow SQLite's, and return its result codes.
+/// sqlite3_vtab_cursor. Their methods follow SQLite's, and return its result codes. A table
+/// without `update` is read-only.
 template <class Table, class Cursor, class Source>
 void add_virtual_table(sqlite3* connection, const std::string& name,
                        std::unique_ptr<Source> source) {
@@ -53,6 +54,10 @@ void add_virtual_table(sqlite3* connection, const std::string& name,
       *out = static_cast<Cursor*>(at)->rowid();
       return SQLITE_OK;
     };
+    if constexpr (requires { &Table::update; })
+      module.xUpdate = [](sqlite3_vtab* table, int count, sqlite3_value** values, sqlite3_int64*) {
+        return static_cast<Table*>(table)->update({values, static_cast<size_t>(count)});
+      };
     return module;
   }();
   sqlite3_create_module_v2(connection, name.c_str(), &kModule, source.release(),

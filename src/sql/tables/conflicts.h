@@ -2,8 +2,11 @@
 // definitions that have not taken effect.
 #pragma once
 #include "sql/tables/view.h"
+#include "types/doc_conflicts.h"
 
 namespace ptwop::tables {
+
+inline constexpr const char* kRowDeleted = "row deleted";
 
 struct Conflict {
   std::string_view kind;
@@ -14,11 +17,65 @@ struct Conflict {
   std::string detail = {};
   std::optional<list::PublicKey> writer = {};
   uint64_t time_ms = 0;
+  std::string id = {};  ///< The document to write in order to end it. Empty for a constraint.
 };
 
-/// Returns the conflicts of one `kind`, or all if it is empty. `connection` must have a transaction
-/// on the pages of `view`. If there are too many, the last has the kind "more".
-Result<std::vector<Conflict>> find_conflicts(const View& view, sqlite3* connection,
-                                             std::string_view kind);
+/// Narrows a search. It may still return other conflicts.
+struct ConflictFilter {
+  std::optional<std::string> kind, table;
+  Bytes key;  ///< The cell of `row_key`, or empty.
+  bool operator==(const ConflictFilter&) const = default;
+};
+
+class ConflictSearch {
+ public:
+  /// `connection` must have a transaction on the pages of `view`, whose schema is `schema`.
+  ConflictSearch(const View& view, std::shared_ptr<const Schema> schema, sqlite3* connection,
+                 ConflictFilter filter)
+      : state_(view.state()),
+        schema_(std::move(schema)),
+        connection_(connection),
+        filter_(std::move(filter)) {}
+
+  const ConflictFilter& filter() const { return filter_; }
+  /// Returns some more conflicts, or none at the end. If too many rows break constraints, the last
+  /// has the kind "more".
+  Result<std::vector<Conflict>> next();
+
+ private:
+  enum class Stage : uint8_t { schema, values, constraints, done };
+  bool wants(std::string_view kind) const { return !filter_.kind || kind == *filter_.kind; }
+  bool wants(const Definition& table) const {
+    return !filter_.table || table.name() == *filter_.table;
+  }
+  /// Returns the only key of `table` that can pass the filter, if that is known.
+  std::optional<Cells> key_in(const Definition& table) const;
+  Result<void> find_in_schema();
+  Result<void> find_waiting_rows();
+  /// Reads a page of the current table. Returns false at its end.
+  Result<bool> find_lost_values(const Definition& table);
+  Result<void> add_lost_values(const Definition& table, const std::string& id,
+                               const types::DocConflicts& conflicts);
+  Result<void> find_broken_constraints();
+  Result<void> find_failed_checks(const Definition& table);
+  Result<void> find_dangling_rows(const Definition& table);
+  /// Adds a copy of `conflict` for each row that meets `condition`.
+  Result<void> add_rows(const Definition& table, std::string_view condition, Conflict conflict);
+  bool is_full() const;
+
+  const engine::StateView state_;
+  const std::shared_ptr<const Schema> schema_;
+  sqlite3* const connection_;
+  const ConflictFilter filter_;
+  Stage stage_ = Stage::schema;
+  decltype(Schema::tables)::const_iterator table_ = schema_->tables.begin();
+  std::optional<std::string> after_;  ///< The last row of `table_` that was read.
+  std::vector<Conflict> found_;
+  size_t bytes_ = 0;  ///< Of the broken constraints.
+};
+
+/// True if the table's definition shows that `lost` is no loss. `object` is the row, if it exists.
+bool is_moot(const Definition& table, const std::optional<Bytes>& object,
+             const types::DocConflict& lost);
 
 }  // namespace ptwop::tables

@@ -1,136 +1,164 @@
 #include "sql/tables/conflicts_table.h"
 
-#include <sqlite3.h>
+#include <fmt/format.h>
 
 #include "access/identity.h"
-#include "sql/tables/conflicts.h"
+#include "sql/sqlite/virtual_table.h"
 
 namespace ptwop::tables {
 namespace {
 
 constexpr const char* kConflictColumns =
     "CREATE TABLE x(kind TEXT, table_name TEXT, row_key, column_name TEXT, lost_value, "
-    "detail TEXT, writer TEXT, time_ms INTEGER)";
+    "detail TEXT, writer TEXT, time_ms INTEGER, restore INTEGER HIDDEN)";
+constexpr int kFilteredColumns = 3, kRestoreColumn = 8;
+/// A join reads the table many times, so a cursor keeps up to this many rows.
+constexpr size_t kCachedConflictsMax = 10'000;
 
-struct ConflictsTable : sqlite3_vtab {
+struct ConflictSource {
   sqlite3* handle;
   const sql::Connection* connection;
+  ConflictChoices* choices;
 };
 
-struct ConflictsCursor : sqlite3_vtab_cursor {
-  std::optional<std::string> kind;  ///< Of `rows`, which a join reads many times.
-  std::vector<Conflict> rows;
-  size_t next = 0;
+struct ConflictsTable : sqlite3_vtab {
+  explicit ConflictsTable(const ConflictSource& its) : sqlite3_vtab{}, source(its) {}
+
+  static int declare(sqlite3* to) {
+    const int code = sqlite3_declare_vtab(to, kConflictColumns);
+    return code == SQLITE_OK ? sqlite3_vtab_config(to, SQLITE_VTAB_INNOCUOUS) : code;
+  }
+
+  /// Each bit of the plan stands for an equality on one of the first columns.
+  static int best_index(sqlite3_index_info* plan) {
+    for (int column = 0, operands = 0; column < kFilteredColumns; ++column)
+      for (int i = 0; i < plan->nConstraint && !(plan->idxNum >> column & 1); ++i) {
+        const auto& constraint = plan->aConstraint[i];
+        if (!constraint.usable || constraint.iColumn != column ||
+            constraint.op != SQLITE_INDEX_CONSTRAINT_EQ ||
+            sqlite3_stricmp(sqlite3_vtab_collation(plan, i), "BINARY") != 0)
+          continue;
+        plan->aConstraintUsage[i].argvIndex = ++operands;
+        plan->idxNum |= 1 << column;
+      }
+    return SQLITE_OK;
+  }
+
+  int update(std::span<sqlite3_value*> values) {
+    const auto refuse = [this](const char* why) { return report(fail(Code::invalid_params, why)); };
+    const bool restores = values.size() > 1;
+    if (!source.choices || Value::of(values[0]).is_null() ||
+        (restores && Value::of(values[2 + kRestoreColumn]) != Value::of_integer(1)))
+      return refuse(
+          "To keep the winners, DELETE from ptwop_conflicts. To restore the lost values, UPDATE it "
+          "with SET restore = 1.");
+    const Conflict& conflict = source.choices->by_rowid.at(sqlite3_value_int64(values[0]));
+    if (conflict.id.empty())
+      return refuse(
+          "A broken constraint ends only when you correct or delete its row. Select other "
+          "conflicts with WHERE kind = 'value' or 'schema'.");
+    if (restores && conflict.kind != "value")
+      return refuse(
+          "A definition cannot be restored: run it again. Select the lost values with WHERE kind = "
+          "'value'.");
+    (restores ? source.choices->restored : source.choices->kept).push_back(conflict);
+    return SQLITE_OK;
+  }
+
+  int report(const Error& error) {
+    sqlite3_free(zErrMsg);
+    zErrMsg = sqlite3_mprintf("%s", error.message.c_str());
+    return error.code == Code::timed_out ? SQLITE_INTERRUPT
+           : error.code == Code::corrupt ? SQLITE_CORRUPT
+                                         : SQLITE_ERROR;
+  }
+
+  const ConflictSource source;
 };
 
-ConflictsCursor& cursor_of(sqlite3_vtab_cursor* cursor) {
-  return *static_cast<ConflictsCursor*>(cursor);
-}
-
-int connect_conflicts(sqlite3* handle, void* connection, int, const char* const*,
-                      sqlite3_vtab** table, char**) {
-  if (const int code = sqlite3_declare_vtab(handle, kConflictColumns)) return code;
-  sqlite3_vtab_config(handle, SQLITE_VTAB_INNOCUOUS);
-  *table = new ConflictsTable{{}, handle, static_cast<const sql::Connection*>(connection)};
-  return SQLITE_OK;
-}
-
-/// A constant `kind = …` saves the search for the other kinds.
-int plan_conflicts(sqlite3_vtab*, sqlite3_index_info* plan) {
-  for (int i = 0; i < plan->nConstraint; ++i) {
-    const auto& constraint = plan->aConstraint[i];
-    sqlite3_value* kind = nullptr;
-    if (constraint.usable && constraint.iColumn == 0 &&
-        constraint.op == SQLITE_INDEX_CONSTRAINT_EQ &&
-        sqlite3_stricmp(sqlite3_vtab_collation(plan, i), "BINARY") == 0 &&
-        sqlite3_vtab_rhs_value(plan, i, &kind) == SQLITE_OK) {
-      plan->aConstraintUsage[i].argvIndex = 1;
-      break;
+class ConflictsCursor : public sqlite3_vtab_cursor {
+ public:
+  int filter(size_t plan, sqlite3_value** operands) {
+    ConflictFilter wanted;
+    for (int column = 0; column < kFilteredColumns; ++column) {
+      const Value value = plan >> column & 1 ? Value::of(*operands++) : Value();
+      if (column == 2 && !value.is_null()) wanted.key = encode_cell(value);
+      if (column < 2 && value.is_text()) (column ? wanted.table : wanted.kind) = value.bytes;
     }
+    at_ = 0;
+    if (search_ && search_->filter() == wanted && has_first_) return SQLITE_OK;
+    const View& view = static_cast<const View&>(*table().source.connection->pages());
+    const auto schema = schema_ ? Result<std::shared_ptr<const Schema>>(schema_) : view.schema();
+    if (!schema) return table().report(schema.error());
+    search_.emplace(view, schema_ = *schema, table().source.handle, std::move(wanted));
+    rows_.clear();
+    has_first_ = true;
+    return read();
   }
-  return SQLITE_OK;
-}
+  int next() { return ++at_ < rows_.size() ? SQLITE_OK : read(); }
+  bool at_end() const { return at_ >= rows_.size(); }
 
-int filter_conflicts(sqlite3_vtab_cursor* base, int, const char*, int count,
-                     sqlite3_value** arguments) {
-  ConflictsCursor& cursor = cursor_of(base);
-  auto& table = *static_cast<ConflictsTable*>(base->pVtab);
-  const auto* const given = count > 0 ? sqlite3_value_text(*arguments) : nullptr;
-  const std::string kind = given ? reinterpret_cast<const char*>(given) : "";
-  cursor.next = 0;
-  if (cursor.kind == kind) return SQLITE_OK;
-  auto rows =
-      find_conflicts(static_cast<const View&>(*table.connection->pages()), table.handle, kind);
-  if (!rows) {
-    sqlite3_free(table.zErrMsg);
-    table.zErrMsg = sqlite3_mprintf("%s", rows.error().message.c_str());
-    return rows.error().code == Code::timed_out ? SQLITE_INTERRUPT
-           : rows.error().code == Code::corrupt ? SQLITE_CORRUPT
-                                                : SQLITE_ERROR;
+  int column(sqlite3_context* to, int column) const {
+    const Conflict& row = rows_[at_];
+    const auto text = [to](std::string_view value) {
+      if (!value.empty()) Value::of_text(value).set_result(to);
+    };
+    if (column == 0) text(row.kind);
+    if (column == 1) text(row.table);
+    if (column == 2 && row.key.size() == 1) value_of(row.key.front()).set_result(to);
+    if (std::string key; column == 2 && row.key.size() > 1) {
+      append_key_json(key, row.key);
+      text(key);
+    }
+    if (column == 3) text(row.column);
+    if (column == 4) value_of(row.value).set_result(to);
+    if (column == 5) text(row.detail);
+    if (column == 6 && row.writer) text(access::did_from(*row.writer));
+    if (column == 7 && row.writer) sqlite3_result_int64(to, static_cast<int64_t>(row.time_ms));
+    return SQLITE_OK;
   }
-  cursor.kind = kind;
-  cursor.rows = std::move(*rows);
-  return SQLITE_OK;
-}
 
-int conflict_column(sqlite3_vtab_cursor* base, sqlite3_context* to, int column) {
-  const Conflict& row = cursor_of(base).rows[cursor_of(base).next];
-  const auto text = [to](std::string_view value) {
-    if (!value.empty()) Value::of_text(value).set_result(to);
-  };
-  if (column == 0) text(row.kind);
-  if (column == 1) text(row.table);
-  if (column == 2 && row.key.size() == 1) value_of(row.key.front()).set_result(to);
-  if (std::string key; column == 2 && row.key.size() > 1) {
-    append_key_json(key, row.key);
-    text(key);
+  /// A hash, so that it names the same conflict in later statements, and fits into JSON.
+  int64_t rowid() {
+    const Conflict& row = rows_[at_];
+    std::string all = fmt::format("{} {} {} {} {} {} {} ", row.kind, row.table, row.id, row.column,
+                                  row.detail, row.time_ms, row.writer ? row.writer->view() : "");
+    for (const Bytes& cell : row.key) all += cell;
+    const auto hash = static_cast<int64_t>(read_be64(ipld::sha256(all + row.value)) >> 11);
+    if (ConflictChoices* choices = table().source.choices) choices->by_rowid.try_emplace(hash, row);
+    return hash;
   }
-  if (column == 3) text(row.column);
-  if (column == 4) value_of(row.value).set_result(to);
-  if (column == 5) text(row.detail);
-  if (column == 6 && row.writer) text(access::did_from(*row.writer));
-  if (column == 7 && row.writer) sqlite3_result_int64(to, static_cast<int64_t>(row.time_ms));
-  return SQLITE_OK;
-}
 
-constexpr sqlite3_module kConflictsModule = [] {
-  sqlite3_module module{};
-  module.xConnect = connect_conflicts;
-  module.xBestIndex = plan_conflicts;
-  module.xDisconnect = [](sqlite3_vtab* table) {
-    delete static_cast<ConflictsTable*>(table);
+ private:
+  ConflictsTable& table() { return *static_cast<ConflictsTable*>(pVtab); }
+
+  int read() {
+    auto more = search_->next();
+    if (!more) return table().report(more.error());
+    if (rows_.size() > kCachedConflictsMax && !more->empty()) {
+      rows_.clear();
+      at_ = 0;
+      has_first_ = false;
+    }
+    std::ranges::move(*more, std::back_inserter(rows_));
     return SQLITE_OK;
-  };
-  module.xOpen = [](sqlite3_vtab*, sqlite3_vtab_cursor** cursor) {
-    *cursor = new ConflictsCursor{};
-    return SQLITE_OK;
-  };
-  module.xClose = [](sqlite3_vtab_cursor* cursor) {
-    delete &cursor_of(cursor);
-    return SQLITE_OK;
-  };
-  module.xFilter = filter_conflicts;
-  module.xNext = [](sqlite3_vtab_cursor* cursor) {
-    ++cursor_of(cursor).next;
-    return SQLITE_OK;
-  };
-  module.xEof = [](sqlite3_vtab_cursor* cursor) {
-    return static_cast<int>(cursor_of(cursor).next >= cursor_of(cursor).rows.size());
-  };
-  module.xColumn = conflict_column;
-  module.xRowid = [](sqlite3_vtab_cursor* cursor, sqlite3_int64* rowid) {
-    *rowid = static_cast<int64_t>(cursor_of(cursor).next) + 1;
-    return SQLITE_OK;
-  };
-  return module;
-}();
+  }
+
+  std::shared_ptr<const Schema> schema_;
+  std::optional<ConflictSearch> search_;
+  std::vector<Conflict> rows_;
+  size_t at_ = 0;
+  bool has_first_ = false;  ///< `rows_` begins with the search's first result.
+};
 
 }  // namespace
 
-Result<void> add_conflicts_table(sqlite3* handle, const sql::Connection& connection) {
-  const int code = sqlite3_create_module(handle, "ptwop_conflicts", &kConflictsModule,
-                                         const_cast<sql::Connection*>(&connection));
-  return code == SQLITE_OK ? Result<void>() : sql::sqlite_error(handle, code);
+Result<void> add_conflicts_table(sqlite3* handle, const sql::Connection& connection,
+                                 ConflictChoices* choices) {
+  sql::add_virtual_table<ConflictsTable, ConflictsCursor>(
+      handle, "ptwop_conflicts",
+      std::make_unique<ConflictSource>(ConflictSource{handle, &connection, choices}));
+  return {};
 }
 
 }  // namespace ptwop::tables

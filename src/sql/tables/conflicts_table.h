@@ -1,10 +1,20 @@
-// The read-only virtual table `ptwop_conflicts`.
+// The virtual table `ptwop_conflicts`. DELETE keeps the winners, and `UPDATE … SET restore = 1`
+// chooses the lost values. The table only records these choices; the transaction carries them out.
 #pragma once
 #include "sql/sqlite/connection.h"
+#include "sql/tables/conflicts.h"
 
 namespace ptwop::tables {
 
-/// `handle` is the SQLite connection of `connection`, whose pages must always be a View.
-Result<void> add_conflicts_table(sqlite3* handle, const sql::Connection& connection);
+/// Of one statement.
+struct ConflictChoices {
+  std::map<int64_t, Conflict> by_rowid;  ///< Those whose rowid SQLite has read.
+  std::vector<Conflict> kept, restored;
+};
+
+/// `handle` is the SQLite connection of `connection`, whose pages must always be a View. `choices`
+/// may be null if it is read-only.
+Result<void> add_conflicts_table(sqlite3* handle, const sql::Connection& connection,
+                                 ConflictChoices* choices = nullptr);
 
 }  // namespace ptwop::tables

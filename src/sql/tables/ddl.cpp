@@ -55,6 +55,36 @@ size_t count_tokens(std::string_view text) {
   return count;
 }
 
+std::set<std::string> incremented_columns(std::string_view sql) {
+  std::set<std::string> out;
+  const auto check = [&out](Terms assignment) {
+    if (assignment.size() < 3) return;
+    std::set<std::string> read;
+    bool adds = false;
+    std::string_view rest = text_of(assignment.subspan(2));
+    for (sql::Token token; !(token = sql::take_token(rest)).source.empty();) {
+      adds |= token.is({"+", "-", "||"});
+      if (lower(name_of(token)) == "excluded" && rest.starts_with('.'))  // The row to insert.
+        for (int i = 0; i < 2; ++i) sql::take_token(rest);
+      else if (token.type != sql::Token::Type::string)
+        read.insert(lower(name_of(token)));
+    }
+    rest = assignment.front().source;
+    for (sql::Token token; adds && !(token = sql::take_token(rest)).source.empty();)
+      if (read.contains(lower(name_of(token)))) out.insert(lower(name_of(token)));
+  };
+  const auto terms = terms_of(sql);
+  for (auto at = terms.begin(); at != terms.end(); ++at)
+    for (bool more = at->is({"set"}); more; more = at->is({","})) {
+      const auto end = std::find_if(at + 1, terms.end(), [](const sql::Token& term) {
+        return term.is({",", "from", "where", "on", "returning", ";"});
+      });
+      check({at + 1, end});
+      if ((at = end) == terms.end()) return out;
+    }
+  return out;
+}
+
 std::optional<TableText> split_table(std::string_view sql) {
   const auto terms = terms_of(sql);
   if (terms.size() < 4 || !terms[0].is({"create"}) || !terms[1].is({"table"}) ||

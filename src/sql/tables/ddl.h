@@ -1,6 +1,7 @@
 // Takes SQL text apart at its parentheses and commas. It accepts any text, so callers let SQLite
 // check the syntax.
 #pragma once
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -25,6 +26,9 @@ bool has_term(std::string_view text, std::initializer_list<std::string_view> wor
 std::string normalized(std::string_view text);
 
 size_t count_tokens(std::string_view text);
+
+/// Returns the columns, in lower case, that a statement sets from their old value with +, - or ||.
+std::set<std::string> incremented_columns(std::string_view sql);
 
 /// The parts of a CREATE TABLE statement.
 struct TableText {

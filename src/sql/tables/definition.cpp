@@ -236,7 +236,8 @@ Result<void> check_index(sqlite3* connection, const std::string& name) {
   constexpr const char* kFacts =
       "WITH part AS (SELECT * FROM pragma_index_xinfo(?1) WHERE key),"
       " its AS (SELECT t.name AS owner, i.* FROM sqlite_schema t, pragma_index_list(t.name) i"
-      "   WHERE t.type = 'table' AND i.name = ?1)"
+      "   WHERE t.type = 'table' AND i.name = ?1 AND t.name = ifnull("
+      "     (SELECT tbl_name FROM sqlite_schema WHERE type = 'index' AND name = ?1), t.name))"
       " SELECT (SELECT min(cid) < 0 OR count(DISTINCT cid) < count(*) FROM part), origin = 'pk',"
       "   \"unique\" AND EXISTS (SELECT 1 FROM pragma_table_info(owner) WHERE pk AND cid NOT IN"
       "     (SELECT cid FROM part WHERE upper(coll) = 'BINARY')) FROM its";

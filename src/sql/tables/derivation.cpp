@@ -7,6 +7,7 @@
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
+#include "sql/tables/conflicts.h"
 #include "sql/tables/row.h"
 #include "types/keys.h"
 
@@ -85,13 +86,14 @@ Result<void> set_up_derivation(sqlite3* connection) {
 class Derivation {
  public:
   Derivation(const View& view, const Schema& schema, const DerivationOptions& options,
-             sqlite3* connection)
-      : view_(view), schema_(schema), options_(options), connection_(connection) {}
+             sqlite3* connection, DerivationStep& step)
+      : view_(view), schema_(schema), options_(options), connection_(connection), step_(step) {}
 
   Result<engine::DerivedStatus> run() {
     engine::DerivedStatus status = view_.head().status;
     if (status.stage == Stage::invalid) status.position = view_.journal_end();
     progress_ = Progress::decode(status.progress);
+    PTWOP_TRY(conflicts_, types::count_conflicts(state_));
     PTWOP_CHECK(create_tables());
     if (options_.indexes_first) PTWOP_CHECK(create_objects());
     const auto relaxed = progress_.relaxed;
@@ -204,6 +206,11 @@ class Derivation {
                                                                table.key_condition())));
     }
     PTWOP_TRY(const auto object, document_of(state_, id, stored));
+    if (conflicts_ > 0) {
+      PTWOP_TRY(auto conflicts, types::doc_conflicts(state_, id));
+      for (types::DocConflict& lost : conflicts.lost)
+        if (is_moot(table, object, lost)) step_.moot_conflicts.emplace_back(id, std::move(lost));
+    }
     if (!object) {
       PTWOP_CHECK(bind_cells(delete_.get(), *key));
       return run_statement(delete_.get());
@@ -239,6 +246,8 @@ class Derivation {
   const DerivationOptions& options_;
   size_t rows_left_ = options_.rows_max, bytes_ = 0;
   sqlite3* const connection_;
+  DerivationStep& step_;
+  uint64_t conflicts_ = 0;
   Progress progress_;
   /// Tables in which this step has relaxed a column. The next step creates and fills them again.
   std::set<const Definition*> outdated_;
@@ -263,7 +272,7 @@ Result<DerivationStep> derive_step(View view, const DerivationOptions& options,
   PTWOP_CHECK(
       connection.use({.until_ms = UINT64_MAX, .ending = {}}, [&](sqlite3* handle) -> Result<void> {
         sqlite3_db_config(handle, SQLITE_DBCONFIG_ENABLE_FKEY, 0, nullptr);
-        PTWOP_TRY(step.status, Derivation(view, *schema, options, handle).run());
+        PTWOP_TRY(step.status, Derivation(view, *schema, options, handle, step).run());
         return {};
       }));
   PTWOP_TRY(step.changes, connection.commit());

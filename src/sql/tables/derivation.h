@@ -12,6 +12,7 @@ struct DerivationStep {
   engine::DerivedStatus status;
   bool replaces = false;  ///< The step began with an empty database.
   sql::Changes changes;   ///< Its pages are in `database`, unless it wrote none.
+  decltype(engine::PageUpdate::moot_conflicts) moot_conflicts;
 };
 
 struct DerivationOptions {

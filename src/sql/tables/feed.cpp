@@ -35,7 +35,10 @@ Result<std::vector<engine::PlaceChange>> as_row_changes(
                          .take();
   bool has_partition = false;
   for (const engine::PlaceChange& change : changes) {
-    engine::PlaceChange row{.place = "main", .writer = change.writer, .time_ms = change.time_ms};
+    engine::PlaceChange row{.place = "main",
+                            .writer = change.writer,
+                            .time_ms = change.time_ms,
+                            .conflicts = change.conflicts};
     const Definition* const table = schema->table_of(change.place);
     if (const auto key = table ? key_of(*table, change.place) : std::nullopt)
       row.part = members_of(*table, *key, change.shown);

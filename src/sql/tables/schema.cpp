@@ -13,6 +13,13 @@
 namespace ptwop::tables {
 namespace {
 
+Error malformed_definition() { return fail(Code::invalid_params, "The definition is malformed."); }
+
+std::string hashed_id(char kind, std::string_view text) {
+  constexpr size_t kHashDigits = 32;
+  return fmt::format("{}{}{}", kSchemaId, kind, hex(ipld::sha256(text)).substr(0, kHashDigits));
+}
+
 /// Returns the schema documents, oldest first.
 Result<std::vector<SchemaEntry>> read_entries(const types::StateReader& state) {
   std::vector<std::pair<Bytes, Bytes>> rows;
@@ -30,6 +37,7 @@ Result<std::vector<SchemaEntry>> read_entries(const types::StateReader& state) {
   size_t bytes = 0;
   for (const auto& [rank, index] : by_rank) {
     const auto& [id, stored] = rows[index];
+    if (is_dismissal(id)) entries.push_back({id});
     PTWOP_TRY(const auto object, document_of(state, id, stored));
     ipld::CborReader in(object ? BytesView(*object) : BytesView());
     in.map(1);
@@ -43,24 +51,54 @@ Result<std::vector<SchemaEntry>> read_entries(const types::StateReader& state) {
   return entries;
 }
 
+/// Creates an index or a view in an empty database, after the statements in `tables`.
+Result<SchemaObject> try_object(const SchemaObject& object, const std::set<std::string>& tables) {
+  PTWOP_TRY(const sql::Handle scratch, open_scratch());
+  for (const std::string& table : tables) PTWOP_CHECK(execute(scratch.get(), table));
+  PTWOP_CHECK(execute(scratch.get(), object.sql));
+  PTWOP_TRY(const auto objects, read_objects(scratch.get()));
+  if (std::ranges::find(objects, object) == objects.end()) return malformed_definition();
+  if (object.type == "index") PTWOP_CHECK(check_index(scratch.get(), object.name));
+  return object;
+}
+
+/// Moves the result for `key` from `earlier` to `now`, or computes it.
+template <class T, class Compute>
+Result<T> remembered(std::map<std::string, Result<T>>& earlier,
+                     std::map<std::string, Result<T>>& now, const std::string& key,
+                     Compute compute) {
+  now.insert(earlier.extract(key));
+  if (const auto known = now.find(key); known != now.end()) return known->second;
+  Result<T> result = compute();
+  if (result || result.error().code == Code::invalid_params) now.emplace(key, result);
+  return result;
+}
+
 class SchemaMerger {
  public:
+  explicit SchemaMerger(TriedDefinitions& tried)
+      : earlier_(std::exchange(tried, {})), tried_(tried) {}
+
   Result<Schema> run(const std::vector<SchemaEntry>& entries) {
     std::vector<const SchemaEntry*> objects;
     for (const SchemaEntry& entry : entries) {
       schema_.bytes += entry.sql.size();
-      if (entry.sql.empty())
+      if (entry.sql.empty() && is_dismissal(entry.id))
+        schema_.dismissed.insert(entry.id);
+      else if (entry.sql.empty())
         PTWOP_CHECK(unless_refused(entry, schema_too_large()));
       else if (entry.id == definition_id(entry.sql))
         PTWOP_CHECK(unless_refused(entry, add_version(entry)));
       else
         objects.push_back(&entry);
     }
-    PTWOP_TRY(scratch_, open_scratch());
     for (const std::string& prefix : created_ | std::views::reverse)
       PTWOP_CHECK(unless_refused(*versions_[prefix].back().entry, add_table(versions_[prefix])));
     for (const SchemaEntry* entry : objects)
       PTWOP_CHECK(unless_refused(*entry, add_object(*entry)));
+    std::erase_if(schema_.conflicts, [this](const SchemaConflict& one) {
+      return schema_.dismissed.contains(one.dismissal());
+    });
     return std::move(schema_);
   }
 
@@ -85,11 +123,16 @@ class SchemaMerger {
     return {};
   }
 
+  Result<Definition> describe(const std::string& sql) {
+    return remembered(earlier_.tables, tried_.tables, sql, [&] { return describe_table(sql); });
+  }
+
   Result<void> add_version(const SchemaEntry& entry) {
-    PTWOP_TRY(Definition table, describe_table(entry.sql));
+    PTWOP_TRY(Definition table, describe(entry.sql));
     if (table.is_displaced()) return fail(Code::invalid_params, "The table's name is reserved.");
     std::vector<Version>& versions = versions_[table.prefix];
     if (versions.empty()) created_.push_back(table.prefix);
+    schema_.definition_ids.emplace(table.prefix, entry.id);
     versions.push_back({std::move(table), &entry});
     return {};
   }
@@ -131,7 +174,7 @@ class SchemaMerger {
     const auto& [newest, entry] = versions.back();
     const TableText text = merge(versions);
     const auto same = std::ranges::find(versions, text, [](auto& one) { return one.table.text; });
-    auto table = same != versions.end() ? same->table : describe_table(join_table(text));
+    auto table = same != versions.end() ? same->table : describe(join_table(text));
     if (table && table->prefix != newest.prefix)
       table = fail(Code::invalid_params, "The table's definitions disagree on its key.");
     if (!table) {
@@ -149,7 +192,8 @@ class SchemaMerger {
            *entry});
     }
     PTWOP_CHECK(spend_tokens(table->sql));
-    PTWOP_CHECK(execute(scratch_.get(), table->sql));
+    if (!sql_by_name_.emplace(lower(table->name()), table->sql).second)
+      return fail(Code::invalid_params, fmt::format("The table {} exists already.", table->name()));
     schema_.tables.emplace(newest.prefix, std::move(*table));
     return {};
   }
@@ -157,27 +201,32 @@ class SchemaMerger {
   Result<void> add_object(const SchemaEntry& entry) {
     PTWOP_TRY(SchemaObject object, describe_object(entry.sql));
     PTWOP_CHECK(spend_tokens(object.sql));
-    PTWOP_CHECK(execute(scratch_.get(), "SAVEPOINT object"));
-    Result<void> added = execute(scratch_.get(), object.sql);
-    std::string stored;
-    if (added)
-      added = execute(
-          scratch_.get(), "SELECT sql FROM sqlite_schema WHERE name = ?",
-          [&](sqlite3_stmt* row) { return (stored = text_at(row, 0)).empty(); }, object.name);
-    if (added && (stored != object.sql || entry.id != object_id(object.name)))
-      added = fail(Code::invalid_params, "The definition is malformed.");
-    if (added && object.type == "index") added = check_index(scratch_.get(), object.name);
-    PTWOP_CHECK(execute(scratch_.get(), added ? "RELEASE object" : "ROLLBACK TO object"));
-    if (added) schema_.objects.push_back(std::move(object));
-    return added;
+    // Only an index's own table matters, and one with the object's name.
+    std::set<std::string> tables;
+    const auto terms = terms_of(object.sql);
+    const auto on =
+        std::ranges::find_if(terms, [](const sql::Token& one) { return one.is({"on"}); });
+    const bool has_table = object.type == "index" && terms.end() - on > 1;
+    for (const std::string& name : {object.name, has_table ? name_of(on[1]) : ""})
+      if (const auto table = sql_by_name_.find(lower(name)); table != sql_by_name_.end())
+        tables.insert(table->second);
+    std::string key = fmt::format("{} {}", object.sql.size(), object.sql);
+    for (const std::string& table : tables) key += table;
+    PTWOP_TRY(object, remembered(earlier_.objects, tried_.objects, key,
+                                 [&] { return try_object(object, tables); }));
+    if (entry.id != object_id(object.name)) return malformed_definition();
+    schema_.objects.push_back(std::move(object));
+    return {};
   }
 
+  TriedDefinitions earlier_;
+  TriedDefinitions& tried_;
   Schema schema_;
   std::map<std::string, std::vector<Version>> versions_;  ///< By prefix, oldest first.
   std::vector<std::string> created_;                      ///< Those prefixes, oldest first.
   std::set<std::string> names_;
   size_t tokens_left_ = kSchemaTokensMax;
-  sql::Handle scratch_;  ///< Has all that was added to `schema_`.
+  std::map<std::string, std::string> sql_by_name_;  ///< Of `schema_.tables`, in lower case.
 };
 
 }  // namespace
@@ -188,9 +237,10 @@ Error schema_too_large() {
               "Drop views or indexes, or use another channel.");
 }
 
-std::string definition_id(std::string_view sql) {
-  constexpr size_t kHashDigits = 32;
-  return fmt::format("{}t{}", kSchemaId, hex(ipld::sha256(sql)).substr(0, kHashDigits));
+std::string definition_id(std::string_view sql) { return hashed_id('t', sql); }
+std::string dismissal_id(std::string_view conflict) { return hashed_id('d', conflict); }
+bool is_dismissal(std::string_view id) {
+  return id.size() > 1 && id[0] == kSchemaId && id[1] == 'd';
 }
 
 std::string object_id(const std::string& name) {
@@ -210,7 +260,7 @@ Result<std::shared_ptr<const Schema>> SchemaCache::get(const types::StateReader&
   PTWOP_TRY(auto entries, read_entries(state));
   const std::scoped_lock lock(mutex_);
   if (schema_ && entries == entries_) return schema_;
-  PTWOP_TRY(Schema schema, SchemaMerger().run(entries));
+  PTWOP_TRY(Schema schema, SchemaMerger(tried_).run(entries));
   entries_ = std::move(entries);
   return schema_ = std::make_shared<const Schema>(std::move(schema));
 }

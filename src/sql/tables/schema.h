@@ -1,13 +1,15 @@
 // Merges a channel's schema documents into the one schema that all replicas derive.
 //
 // Each document is {"sql": statement}. Their ids sort before those of rows:
-// - \x01 t and the hash of the statement: a table's definition. These are only ever added, so
-//   ALTER TABLE adds the table's whole new definition.
+// - \x01 t and the hash of the statement: a table's definition. ALTER TABLE adds the table's
+//   whole new definition, and DROP TABLE deletes those that it knows.
 // - \x01 o and the name in lower case: an index or a view. The last writer wins.
+// - \x01 d and a hash: an empty document, which dismisses a conflict. Older daemons ignore it.
 #pragma once
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 
 #include "sql/tables/definition.h"
 #include "types/type.h"
@@ -22,6 +24,9 @@ Error schema_too_large();
 
 std::string definition_id(std::string_view sql);
 std::string object_id(const std::string& name);
+/// `conflict` is any text that identifies it on all replicas.
+std::string dismissal_id(std::string_view conflict);
+bool is_dismissal(std::string_view id);
 Bytes schema_document(std::string_view sql);
 
 /// A schema document.
@@ -37,19 +42,29 @@ struct SchemaEntry {
 struct SchemaConflict {
   std::string table, column, detail;
   SchemaEntry entry;
+  std::string dismissal() const { return dismissal_id(entry.id + table + kSeparator + column); }
 };
 
 struct Schema {
-  std::map<std::string, Definition, std::less<>> tables;  ///< By Definition::prefix.
-  std::vector<SchemaObject> objects;                      ///< The indexes and views.
-  std::vector<SchemaConflict> conflicts;
+  std::map<std::string, Definition, std::less<>> tables;   ///< By Definition::prefix.
+  std::vector<SchemaObject> objects;                       ///< The indexes and views.
+  std::multimap<std::string, std::string> definition_ids;  ///< By Definition::prefix.
+  std::vector<SchemaConflict> conflicts;                   ///< Those that were not dismissed.
+  std::set<std::string> dismissed;
   size_t bytes = 0;  ///< Counts against kSchemaBytesMax.
 
   /// Returns the table that a row's id belongs to, or null.
   const Definition* table_of(std::string_view id) const;
 };
 
-/// Keeps the last result, because merging takes a millisecond for each table. Thread-safe.
+/// What SQLite has made of single definitions, by their text.
+struct TriedDefinitions {
+  std::map<std::string, Result<Definition>> tables;
+  std::map<std::string, Result<SchemaObject>> objects;  ///< With the tables that they refer to.
+};
+
+/// Keeps the last result and its parts, because trying a definition takes a millisecond.
+/// Thread-safe.
 class SchemaCache {
  public:
   Result<std::shared_ptr<const Schema>> get(const types::StateReader& state);
@@ -58,6 +73,7 @@ class SchemaCache {
   std::mutex mutex_;
   std::vector<SchemaEntry> entries_;
   std::shared_ptr<const Schema> schema_;
+  TriedDefinitions tried_;
 };
 
 }  // namespace ptwop::tables

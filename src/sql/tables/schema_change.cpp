@@ -20,17 +20,15 @@ Result<std::map<std::string, SchemaObject>> objects_by_name(sqlite3* connection)
   return out;
 }
 
-Error cannot_merge() {
-  return fail(Code::invalid_params,
-              "A tables channel cannot drop or rename a table or a column, because an offline "
-              "device may still write to it. Add a new one, copy the data, and clear the old one.");
-}
-
-/// Whether `now` is the table `before`, perhaps with more columns.
-bool extends(const SchemaObject& now, std::string_view before) {
-  const auto old = split_table(before), text = split_table(now.sql);
-  return old && text && old->columns.size() <= text->columns.size() &&
-         std::equal(old->columns.begin(), old->columns.end(), text->columns.begin());
+/// Whether `objects` has `old`, or for a table the same with more columns.
+bool stays_in(const std::map<std::string, SchemaObject>& objects, const SchemaObject& old) {
+  const auto now = objects.find(lower(old.name));
+  if (now == objects.end() || now->second == old) return now != objects.end();
+  auto text = split_table(now->second.sql);
+  const auto before = split_table(old.sql);
+  if (!before || !text || text->columns.size() < before->columns.size()) return false;
+  text->columns.resize(before->columns.size());
+  return text == before;
 }
 
 /// `old` is the table's definition before the transaction, or null.
@@ -48,28 +46,48 @@ Result<void> check_change(const SchemaObject* old, const Definition& table) {
 
 }  // namespace
 
+Error cannot_merge() {
+  return fail(
+      Code::invalid_params,
+      "A tables channel cannot drop or rename a table or a column, because an offline device may "
+      "still write to it. Add a new one, copy the data, and clear the old one. Only an empty "
+      "table can be dropped.");
+}
+
 Result<void> SchemaChange::remember(sqlite3* connection) {
   if (original_) return {};
   PTWOP_TRY(original_, objects_by_name(connection));
+  current_ = *original_;
   return {};
 }
 
-Result<void> SchemaChange::update(sqlite3* connection) {
+Result<void> SchemaChange::update(sqlite3* connection, const std::string& dropped) {
+  PTWOP_TRY(Objects objects, objects_by_name(connection));
+  for (const auto& [name, old] : current_)
+    if (old.type == "table" && old.name != dropped && !stays_in(objects, old))
+      return cannot_merge();
+  return adopt(connection, std::move(objects));
+}
+
+Result<void> SchemaChange::roll_back(sqlite3* connection) {
   if (!original_) return {};
-  PTWOP_TRY(const auto objects, objects_by_name(connection));
-  const auto stays = [&](const std::string& name, const std::string& sql) {
-    const auto now = objects.find(lower(name));
-    return now != objects.end() && (now->second.sql == sql || extends(now->second, sql));
-  };
-  for (const auto& [prefix, table] : changed_)
-    if (!stays(table->name(), table->sql)) return cannot_merge();
+  PTWOP_TRY(Objects objects, objects_by_name(connection));
+  return adopt(connection, std::move(objects));
+}
+
+Result<void> SchemaChange::adopt(sqlite3* connection, Objects objects) {
   std::vector<Bytes> ops;
-  for (const auto& [name, old] : *original_) {
-    if (stays(name, old.sql)) continue;
-    if (old.type == "table") return cannot_merge();
-    ops.push_back(types::doc_over_op(object_id(name)));
-  }
   decltype(changed_) changed;
+  for (const auto& [name, old] : *original_)
+    if (old.type != "table" && !stays_in(objects, old))
+      ops.push_back(types::doc_over_op(object_id(name)));
+  for (const auto& [prefix, table] : base_->tables) {
+    const auto old = original_->find(lower(table.name()));
+    if (old == original_->end() || stays_in(objects, old->second)) continue;
+    changed[prefix] = nullptr;
+    for (auto [id, end] = base_->definition_ids.equal_range(prefix); id != end; ++id)
+      ops.push_back(types::doc_over_op(id->second));
+  }
   size_t bytes = base_->bytes, tokens = 0;
   for (const auto& [name, object] : objects) {
     const auto found = original_->find(name);
@@ -79,7 +97,7 @@ Result<void> SchemaChange::update(sqlite3* connection) {
     bytes += object.sql.size();
     if (object.type != "table") {
       PTWOP_TRY(const SchemaObject checked, describe_object(object.sql));
-      PTWOP_CHECK(check_index(connection, object.name));
+      if (!stays_in(current_, object)) PTWOP_CHECK(check_index(connection, object.name));
       ops.push_back(types::doc_put_op(object_id(name), schema_document(checked.sql), {}));
       continue;
     }
@@ -88,13 +106,14 @@ Result<void> SchemaChange::update(sqlite3* connection) {
       described_.emplace(object.sql, std::move(table));
     }
     const Definition& table = described_.at(object.sql);
-    PTWOP_CHECK(check_change(old, table));
+    PTWOP_CHECK(check_change(old && stays_in(objects, *old) ? old : nullptr, table));
     changed[table.prefix] = &table;
     ops.push_back(types::doc_put_op(definition_id(table.sql), schema_document(table.sql), {}));
   }
   if (bytes > std::max(kSchemaBytesMax, base_->bytes) || tokens > kSchemaTokensMax)
     return schema_too_large();
   changed_ = std::move(changed);
+  current_ = std::move(objects);
   ops_ = std::move(ops);
   index();
   return {};
@@ -102,8 +121,10 @@ Result<void> SchemaChange::update(sqlite3* connection) {
 
 void SchemaChange::index() {
   by_name_.clear();
-  for (const auto& [prefix, table] : base_->tables) by_name_[lower(table.name())] = &table;
-  for (const auto& [prefix, table] : changed_) by_name_[lower(table->name())] = table;
+  for (const auto& [prefix, table] : base_->tables)
+    if (!changed_.contains(prefix)) by_name_[lower(table.name())] = &table;
+  for (const auto& [prefix, table] : changed_)
+    if (table) by_name_[lower(table->name())] = table;
 }
 
 const Definition* SchemaChange::named(const std::string& lower_case_name) const {

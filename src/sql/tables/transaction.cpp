@@ -3,7 +3,6 @@
 #include <sqlite3.h>
 
 #include "base/answers.h"
-#include "sql/tables/conflicts_table.h"
 #include "types/document.h"
 #include "types/tables.h"
 
@@ -66,14 +65,14 @@ Result<void> Transaction::set_up(sqlite3* handle) {
       this);
   PTWOP_CHECK(execute(handle, "PRAGMA secure_delete=ON"));
   PTWOP_CHECK(add_key_function(handle, keys_));
-  return add_conflicts_table(handle, connection_);
+  return add_conflicts_table(handle, connection_, &choices_);
 }
 
-Result<void> Transaction::begin(std::shared_ptr<const View> view) {
+Result<void> Transaction::begin(std::shared_ptr<const View> view, bool splits) {
   PTWOP_TRY(auto schema, view->schema());
   const uint64_t version = view->head().version;
   PTWOP_CHECK(connection_.begin(view, std::exchange(cached_version_, version) == version));
-  open_.emplace(std::move(view), std::move(schema));
+  open_.emplace(std::move(view), std::move(schema), splits);
   if (!std::exchange(repeats_keys_, false)) keys_.seed = entropy_.bytes(KeySequence::kSeedBytes);
   keys_.taken = 0;
   return {};
@@ -94,7 +93,24 @@ Result<void> Transaction::run(std::string_view sql, const json::Value* args,
                 "value in a table.");
   Result<void> done = first.is({"create", "alter", "drop"}) ? define(sql, args, bounds, out)
                                                             : manipulate(sql, args, bounds, out);
+  choices_ = {};
   if (!connection_.in_transaction()) open_.reset();
+  return done;
+}
+
+Result<void> Transaction::atomically(const sql::Bounds& bounds,
+                                     const std::function<Result<void>()>& work) {
+  const auto run = [&](const char* action, const char* sql) {
+    open_->rows.on_savepoint(action, "ptwop_step");
+    auto done = connection_.use(bounds, [&](sqlite3* handle) { return execute(handle, sql); });
+    if (!done) connection_.rollback();
+    return done;
+  };
+  PTWOP_CHECK(run("BEGIN", "SAVEPOINT ptwop_step"));
+  Result<void> done = work();
+  if (!connection_.in_transaction()) return done;
+  if (!done) PTWOP_CHECK(run("ROLLBACK", "ROLLBACK TO ptwop_step"));
+  PTWOP_CHECK(run("RELEASE", "RELEASE ptwop_step"));
   return done;
 }
 
@@ -102,25 +118,37 @@ Result<void> Transaction::run(std::string_view sql, const json::Value* args,
 Result<void> Transaction::define(std::string_view sql, const json::Value* args,
                                  const sql::Bounds& bounds, std::string& out) {
   open_->last_sql.clear();
-  const auto prepare = [this](sqlite3* handle) -> Result<void> {
+  std::string dropped;
+  if (first_word(sql).is({"drop"})) {
+    PTWOP_CHECK(connection_.check(sql, bounds));
+    dropped = connection_.last_statement().dropped.value_or("");
+  }
+  const auto prepare = [&](sqlite3* handle) -> Result<void> {
     PTWOP_CHECK(open_->schema.remember(handle));
-    return execute(handle, "SAVEPOINT ptwop_define");
+    if (dropped.empty()) return {};
+    PTWOP_TRY(const bool has_rows,
+              sql::finds_row(handle, "SELECT 1 FROM " + sql::quote_name(dropped)));
+    return has_rows ? cannot_merge() : Result<void>();
   };
   PTWOP_CHECK(connection_.use(bounds, prepare));
-  open_->rows.on_savepoint("BEGIN", "ptwop_define");
-  Result<void> done = connection_.run(sql, args, bounds, out);
-  if (done)
-    done =
-        connection_.use(bounds, [this](sqlite3* handle) { return open_->schema.update(handle); });
-  if (!connection_.in_transaction()) return done;
-  open_->rows.on_savepoint("ROLLBACK", "ptwop_define");  // Only a refused statement changes rows.
-  open_->rows.on_savepoint("RELEASE", "ptwop_define");
-  const auto ended = connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
-    if (!done) PTWOP_CHECK(execute(handle, "ROLLBACK TO ptwop_define"));
-    return execute(handle, "RELEASE ptwop_define");
+  return atomically(bounds, [&]() -> Result<void> {
+    PTWOP_CHECK(connection_.run(sql, args, bounds, out));
+    return connection_.use(bounds,
+                           [&](sqlite3* handle) { return open_->schema.update(handle, dropped); });
   });
-  if (!ended) connection_.rollback();
-  return ended ? done : ended;
+}
+
+/// Carries out what a statement has done to ptwop_conflicts. Of several lost values, the newest
+/// wins.
+Result<void> Transaction::resolve(const sql::Bounds& bounds) {
+  std::ranges::stable_sort(choices_.restored, {}, &Conflict::time_ms);
+  return atomically(bounds, [&] {
+    return connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
+      for (const Conflict& one : choices_.kept) PTWOP_CHECK(open_->rows.keep(one));
+      for (const Conflict& one : choices_.restored) PTWOP_CHECK(open_->rows.restore(handle, one));
+      return {};
+    });
+  });
 }
 
 Result<void> Transaction::manipulate(std::string_view sql, const json::Value* args,
@@ -128,12 +156,20 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
   Open& open = *open_;
   if (sql != open.last_sql || sql.empty()) {
     open.last_sql = sql;
+    open.assigned.reset();
     open.rewritten =
         with_generated_keys(sql, [&](const std::string& name) { return open.schema.named(name); });
   }
   Result<void> done = connection_.run(open.rewritten, args, bounds, out);
   const sql::Effects& statement = connection_.last_statement();
-  Result<void> recorded = open.rows.end_statement(done ? &statement.assigned : nullptr);
+  // A pragma can change which columns the same text sets.
+  if (done && (!open.assigned || open.assigned->columns != statement.assigned)) {
+    open.assigned = {statement.assigned};
+    if (!statement.assigned.empty()) open.assigned->incremented = incremented_columns(sql);
+  }
+  Result<void> recorded = open.rows.end_statement(done ? &*open.assigned : nullptr);
+  if (done && recorded && choices_.kept.size() + choices_.restored.size() > 0)
+    return resolve(bounds);
   if (!done && recorded && open.rewritten != sql && connection_.in_transaction())
     PTWOP_CHECK(connection_.check(sql, bounds));  // Errors should refer to the client's text.
   // EXPLAIN prepares a savepoint's statement without running it.
@@ -154,7 +190,7 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
 Result<std::optional<engine::PageUpdate>> Transaction::update_from(const sql::Changes& changes) {
   const engine::DerivedHead& head = open_->view->head();
   if (changes.written.empty() || changes.written.size() > kCommitPagesMax ||
-      !open_->schema.ops().empty() || !head.status.progress.empty())
+      open_->rows.changes_schema() || !head.status.progress.empty())
     return std::optional<engine::PageUpdate>();
   engine::PageUpdate update{head.version, read_be64(entropy_.bytes(8)), head.status};
   update.status.count = changes.count;
@@ -168,9 +204,9 @@ Result<std::optional<engine::PageUpdate>> Transaction::update_from(const sql::Ch
 Result<engine::RowCommit> Transaction::commit(const sql::Bounds& bounds) {
   const auto end = [&]() -> Result<engine::RowCommit> {
     engine::RowCommit commit;
-    PTWOP_CHECK(connection_.use(bounds, [&](sqlite3* handle) {
-      commit.ops = open_->schema.ops();
-      return open_->rows.append_ops(handle, commit.ops);
+    PTWOP_CHECK(connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
+      PTWOP_TRY(commit, open_->rows.take_ops(handle));
+      return {};
     }));
     const uint64_t version = std::exchange(cached_version_, 0);
     PTWOP_TRY(const sql::Changes changes, connection_.commit(bounds));

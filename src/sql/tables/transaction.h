@@ -1,6 +1,7 @@
 // Runs a client's transaction on a derived database, and turns it into operations.
 #pragma once
 #include "sql/sqlite/connection.h"
+#include "sql/tables/conflicts_table.h"
 #include "sql/tables/generated_keys.h"
 #include "sql/tables/row_changes.h"
 
@@ -12,8 +13,8 @@ class Transaction {
   /// `capacity` needs a `range_pages` of 0.
   Transaction(const Clock& clock, Entropy& entropy, sql::Capacity capacity);
 
-  /// `view` must be current.
-  Result<void> begin(std::shared_ptr<const View> view);
+  /// `view` must be current. With `splits`, other replicas may see the transaction in parts.
+  Result<void> begin(std::shared_ptr<const View> view, bool splits = false);
   /// Like sql::Connection::run. It also refuses statements whose effect cannot be replicated.
   Result<void> run(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                    std::string& out);
@@ -32,15 +33,19 @@ class Transaction {
  private:
   /// The state of the open transaction.
   struct Open {
-    Open(std::shared_ptr<const View> its_view, std::shared_ptr<const Schema> base)
-        : view(std::move(its_view)), schema(std::move(base)) {}
+    Open(std::shared_ptr<const View> its_view, std::shared_ptr<const Schema> base, bool splits)
+        : view(std::move(its_view)), schema(std::move(base)), rows(*view, schema, splits) {}
     const std::shared_ptr<const View> view;
     SchemaChange schema;
-    RowChanges rows{*view, schema};
-    std::string last_sql, rewritten;  ///< A cache for with_generated_keys().
+    RowChanges rows;
+    std::string last_sql, rewritten;               ///< A cache for with_generated_keys()...
+    std::optional<RowChanges::Assigned> assigned;  ///< ...and the columns that it sets.
   };
 
   Result<void> set_up(sqlite3* handle);
+  /// Undoes `work` if it fails.
+  Result<void> atomically(const sql::Bounds& bounds, const std::function<Result<void>()>& work);
+  Result<void> resolve(const sql::Bounds& bounds);
   Result<void> define(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                       std::string& out);
   Result<void> manipulate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
@@ -51,6 +56,7 @@ class Transaction {
   KeySequence keys_;
   bool repeats_keys_ = false;
   std::optional<Open> open_;
+  ConflictChoices choices_;
   sql::Connection connection_;
   uint64_t cached_version_ = 0;  ///< Of the pages in SQLite's cache, or 0.
 };

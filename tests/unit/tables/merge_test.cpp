@@ -34,7 +34,8 @@ TEST_CASE("a lost value is listed until its column is set again") {
   CHECK(shop.conflicts() == R"([["value",1,"status","paid"]])");
   shop.write(kVan, "UPDATE orders SET status = status");
   CHECK(shop.conflicts() == "[]");
-  CHECK(mentions(shop.error_of(kVan, "DELETE FROM ptwop_conflicts"), "may not be modified"));
+  CHECK(mentions(shop.error_of(kVan, "INSERT INTO ptwop_conflicts(kind) VALUES ('value')"),
+                 "DELETE from ptwop_conflicts"));
 }
 
 TEST_CASE("two increments are a conflict") {

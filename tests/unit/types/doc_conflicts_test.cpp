@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "channel.h"
+#include "types/conflict_tracker.h"
 #include "types/doc.h"
 
 using namespace ptwop;
@@ -16,37 +17,67 @@ struct Devices {
     put(1, R"({"status":"open","lines":{"a":{"n":1}}})");
     meet();
   }
-  void write(int device, Bytes op) {
+  Placed write(int device, Bytes op) { return write(device, std::vector{std::move(op)}); }
+  /// Writes one node, and returns its last operation.
+  Placed write(int device, std::vector<Bytes> ops) {
     list::ClockMap& seen = seen_by[device];
-    auto placed = channel.node(device, ++all[list_id(device)].number, time += 1 << 16, {op}, seen);
+    auto placed =
+        channel.node(device, ++all[list_id(device)].number, time += 1 << 16, std::move(ops), seen);
     std::vector<list::At> positions;
     for (const auto& [list, position] : seen) positions.push_back({list, position});
-    const types::Causality causality{positions};
-    placed[0].at.causality = &causality;
-    channel.apply(placed[0]);
+    const types::Causality causality{positions, tracker};
+    for (Placed one : placed) {
+      one.at.causality = &causality;
+      channel.apply(one);
+    }
+    update();
+    return placed.back();
+  }
+  void update() { REQUIRE(tracker.update(channel.state, channel.source, context)); }
+  void revoke(Placed placed) {
+    const types::Causality causality{{}, tracker};
+    placed.at.causality = &causality;
+    channel.undo(placed);
+    update();
+  }
+  void expire(uint64_t cutoff_ms) {
+    std::optional<std::string> cursor;
+    do REQUIRE(tracker.expire(channel.state, cursor, cutoff_ms, context));
+    while (cursor);
+  }
+  void resolve(bool restore) {
+    meet();
+    const auto ops = types::resolving_ops(channel.state, "d", stored(), restore);
+    write(3, *types::doc_ops_upon(channel.state, *ops, 0));
+  }
+  std::string value() const {
+    const auto entry = *types::doc_get(channel.state, "d", 0);
+    return entry ? shown(entry->value) : "none";
   }
   void put(int device, const char* value) {
     write(device, types::doc_put_op("d", cbor(value), {}));
   }
-  void patch(int device, const char* value) {
-    write(device, types::doc_patch_op("d", cbor(value), 1 << 16));
+  Placed patch(int device, const char* value) {
+    return write(device, types::doc_patch_op("d", cbor(value), 1 << 16));
   }
   void meet() { seen_by[1] = seen_by[2] = seen_by[3] = all; }
 
-  bool is_hinted() const { return !types::doc_hints(channel.state, "", {}, 9)->empty(); }
+  types::DocConflicts stored() const { return *types::doc_conflicts(channel.state, "d"); }
   /// Returns "path=value@device" for each.
-  std::string conflicts(uint64_t since_ms = 0) const {
+  std::string conflicts() const {
     std::string out;
-    const auto found = types::doc_conflicts(channel.state, channel.source, "d", 1'000, since_ms);
-    for (const types::DocConflict& one : *found)
+    const auto found = stored().lost;
+    for (const types::DocConflict& one : found)
       out += (out.empty() ? "" : " ") + types::pointer_to(one.path) + '=' +
              (one.value.empty() ? "deleted" : shown(one.value)) + '@' +
              std::to_string(one.writer.raw[0] - 0x80);
-    if (!out.empty()) CHECK(is_hinted());
+    CHECK(*types::count_conflicts(channel.state) == found.size());
     return out;
   }
 
   Channel channel{types::doc_type()};
+  types::ConflictTracker tracker;
+  types::ConflictContext context{.now_ms = 1'000};
   uint64_t time = 0;
   list::ClockMap all;
   std::map<int, list::ClockMap> seen_by;
@@ -60,9 +91,7 @@ TEST_CASE_FIXTURE(Devices, "conflicts: overwriting what one has seen is none") {
   patch(1, R"({"status":"sent"})");
   put(1, "{}");
   CHECK(conflicts() == "");
-  CHECK_FALSE(is_hinted());
-  REQUIRE(types::add_doc_hints(channel.state));
-  CHECK(is_hinted());
+  CHECK(*channel.state.get(types::Space::index, types::conflicts_key("d")) == std::nullopt);
 }
 
 TEST_CASE_FIXTURE(Devices,
@@ -128,9 +157,10 @@ TEST_CASE_FIXTURE(Devices,
   seen_by[2].clear();
   for (int list = 100; seen_by[2].size() < limits::kSeenMax; ++list)
     seen_by[2][list_id(list)] = {1};
+  SUBCASE("within") { context.since_ms = 2; }
+  SUBCASE("before") { context.since_ms = 3; }
   patch(2, R"({"status":"cancelled"})");
-  CHECK(conflicts(2) == R"(/status="paid"@1)");
-  CHECK(conflicts(3) == "");
+  CHECK(conflicts() == (context.since_ms == 2 ? R"(/status="paid"@1)" : ""));
 }
 
 TEST_CASE_FIXTURE(Devices, "conflicts: a writer can have a write without its dependencies") {
@@ -140,4 +170,121 @@ TEST_CASE_FIXTURE(Devices, "conflicts: a writer can have a write without its dep
   seen_by[3][list_id(2)] = all[list_id(2)];
   patch(3, R"({"status":"cancelled"})");
   CHECK(conflicts() == R"(/status="paid"@1)");
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: equal results are none, unless they may be increments") {
+  for (const int device : {1, 2, 3}) patch(device, R"({"status":"paid","total":7})");
+  CHECK(conflicts() == "");
+  meet();
+  context.marks_additions = true;
+  for (const int device : {1, 2}) patch(device, R"({"total":8})");
+  CHECK(conflicts() == "");
+  meet();
+  for (const int device : {1, 2}) patch(device, R"({"total":9,"ptwop_adds":null})");
+  CHECK(conflicts() == "/total=9@1");
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: repeating a value beside another change does not end one") {
+  patch(1, R"({"status":"paid"})");
+  patch(2, R"({"status":"late"})");
+  meet();
+  const char* const saved = R"({"status":"late","note":1})";
+  patch(3, saved);
+  put(3, R"({"status":"late","note":2})");
+  write(3, {types::doc_over_op("d"), types::doc_put_op("d", cbor(saved), {})});
+  CHECK(conflicts() == R"(/status="paid"@1)");
+  SUBCASE("a write that changes nothing does") { put(3, saved); }
+  SUBCASE("a write that changes the value does") { put(3, R"({"status":"sent","note":3})"); }
+  CHECK(conflicts() == "");
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: they follow a revocation") {
+  const Placed loser = patch(1, R"({"status":"paid"})"), winner = patch(2, R"({"status":"late"})");
+  meet();
+  revoke(patch(3, R"({"status":"sent"})"));
+  CHECK(conflicts() == R"(/status="paid"@1)");
+  SUBCASE("of the loser") { revoke(loser); }
+  SUBCASE("of the winner") { revoke(winner); }
+  CHECK(conflicts() == "");
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: one outlasts its operation, for a window from its arrival") {
+  const Placed loser = patch(1, R"({"status":"paid"})");
+  patch(2, R"({"status":"late"})");
+  channel.undo(loser);
+  channel.source.nodes.erase({loser.at.id.list, loser.at.id.time});
+  patch(3, R"({"note":1})");
+  expire(1'000);
+  CHECK(conflicts() == R"(/status="paid"@1)");
+  SUBCASE("then it expires") { expire(1'001); }
+  SUBCASE("a purge erases it") {
+    context.purged_ms = time >> 16;
+    expire(0);
+  }
+  SUBCASE("a writer that knows of the compaction ends it") {
+    context.saw_compaction = [](const auto&, const auto&) { return true; };
+    seen_by[2] = {{list_id(3), all[list_id(3)]}};
+    patch(2, R"({"status":"late"})");
+  }
+  CHECK(conflicts() == "");
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: an upgrade records them, and drops the old hints") {
+  patch(1, R"({"status":"paid"})");
+  patch(2, R"({"status":"late"})");
+  REQUIRE(tracker.erase(channel.state, "d", stored().lost.at(0)));
+  auto version = types::StateVersion::expiry_index;
+  SUBCASE("from a version without hints") {}
+  SUBCASE("from a version with hints") {
+    version = types::StateVersion::conflict_hints;
+    for (const char* id : {"d", "resolved"})
+      REQUIRE(channel.state.put(types::Space::index, types::conflicts_key(id), {}));
+  }
+  REQUIRE(tracker.note_all(channel.state, version));
+  update();
+  CHECK(conflicts() == R"(/status="paid"@1)");
+  CHECK(types::conflicted_docs(channel.state, "", {}, 9)->size() == 1);
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: resolving keeps the winner or restores the lost value") {
+  std::string lost;
+  SUBCASE("a field") {
+    patch(1, R"({"status":"paid"})");
+    patch(2, R"({"status":"late"})");
+    lost = R"({"lines":{"a":{"n":1}},"status":"paid"})";
+  }
+  SUBCASE("a field below a replaced object") {
+    patch(1, R"({"lines":{"a":{"n":2}}})");
+    patch(2, R"({"lines":0})");
+    lost = R"({"lines":{"a":{"n":2}},"status":"open"})";
+  }
+  SUBCASE("the removal of an object") {
+    patch(1, R"({"lines":null})");
+    patch(2, R"({"lines":{"b":1}})");
+    lost = R"({"status":"open"})";
+  }
+  SUBCASE("an edit of a deleted document") {
+    patch(1, R"({"status":"paid"})");
+    write(2, types::doc_del_op("d"));
+    lost = R"({"lines":{"a":{"n":1}},"status":"paid"})";
+  }
+  SUBCASE("an empty document") {
+    put(1, "{}");
+    write(2, types::doc_del_op("d"));
+    lost = "{}";
+  }
+  SUBCASE("a deletion") {
+    write(1, types::doc_del_op("d"));
+    patch(2, R"({"status":"late"})");
+    lost = "none";
+  }
+  REQUIRE(conflicts() != "");
+  Devices other = *this;
+  const std::string winner = value();
+  resolve(false);
+  CHECK(value() == winner);
+  CHECK(conflicts() == "");
+  other.resolve(true);
+  CHECK(other.value() == lost);
+  CHECK(other.conflicts() == "");
 }

@@ -1,0 +1,72 @@
+#include "engine/channel/conflicts.h"
+
+#include "engine/channel/applier.h"
+#include "engine/lists/periods.h"
+
+namespace ptwop::engine {
+namespace {
+
+constexpr uint64_t kConflictSweepMs = 3'600'000;
+
+}  // namespace
+
+types::ConflictContext Conflicts::context() const {
+  const auto saw_compaction = [this](const list::ClockMap& seen, const types::OpId& op) {
+    return membership_->any_compaction(op.list, [&](const auto& one) {
+      const auto control = seen.find(one.at.list);
+      return one.op.number >= op.number && control != seen.end() &&
+             control->second.number >= one.at.position.number;
+    });
+  };
+  return {.now_ms = world_.trusted_ms(),
+          .since_ms = core_.view->since_ms,
+          .purged_ms = last_purge_ms(*membership_, world_.trusted_ms()),
+          .marks_additions = core_.is_derived(),
+          .saw_compaction = saw_compaction};
+}
+
+Result<void> Conflicts::load(types::StateVersion version) {
+  if (!core_.type() || !core_.type()->lists_conflicts()) return {};
+  ChannelState state = applier_.state();
+  PTWOP_CHECK(tracker_.load(state));
+  if (version >= types::StateVersion::conflicts) return {};
+  PTWOP_CHECK(tracker_.note_all(state, version));
+  types::ConflictContext older = context();
+  older.marks_additions = false;
+  return tracker_.update(state, *applier_.make_source(nullptr), older);
+}
+
+uint64_t Conflicts::due_ms() const {
+  if (count() == 0) return UINT64_MAX;
+  const bool has_purge = last_purge_ms(*membership_, world_.trusted_ms()) > purged_ms_;
+  return cursor_ || has_purge ? 0 : next_sweep_ms_;
+}
+
+Result<void> Conflicts::advance() {
+  if (tracker_.is_due()) applier_.finish();
+  if (turn_.broken) return {};
+  if (tracker_.is_due()) {
+    ChannelState state = applier_.state();
+    PTWOP_CHECK(tracker_.update(state, *applier_.make_source(nullptr), context()));
+  }
+  if (count() == 0) cursor_.reset();
+  return due_ms() <= world_.now_ms() ? sweep() : Result<void>();
+}
+
+// A conflict goes at the first cutoff after it was learned, like a value that was overwritten then.
+Result<void> Conflicts::sweep() {
+  const types::ConflictContext now = context();
+  if (std::exchange(purged_ms_, now.purged_ms) < now.purged_ms) cursor_.reset();
+  ChannelState state = applier_.state();
+  const uint64_t before = count();
+  PTWOP_CHECK(tracker_.expire(state, cursor_, due_boundary_ms(*membership_, now.now_ms), now));
+  has_erased_ |= count() < before;
+  if (cursor_ && count() > 0) return {};
+  next_sweep_ms_ = world_.now_ms() + kConflictSweepMs;
+  if (std::exchange(has_erased_, false))
+    world_.ports.store.reclaim(Table::index,
+                               channel_prefix(core_.number).append(types::kConflictPrefix));
+  return {};
+}
+
+}  // namespace ptwop::engine

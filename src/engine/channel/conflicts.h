@@ -1,0 +1,39 @@
+// Records the conflicts of a `doc` or `tables` channel, and erases them once retention or a purge
+// requires it (types/README.md, "Conflicts").
+#pragma once
+#include "engine/channel/core.h"
+#include "types/conflict_tracker.h"
+
+namespace ptwop::engine {
+
+class Applier;
+
+class Conflicts : ChannelReader {
+ public:
+  Conflicts(const ChannelCore& core, Applier& applier) : ChannelReader(core), applier_(applier) {}
+
+  /// Call once the state is loaded. It may be of an earlier `version`.
+  Result<void> load(types::StateVersion version);
+  types::ConflictTracker& tracker() { return tracker_; }
+  uint64_t count() const { return tracker_.count(); }
+  /// Call before compaction and before the commit, with no node open.
+  Result<void> advance();
+  uint64_t due_ms() const;  ///< Monotonic time.
+  /// True if no conflict is left that the purge at `before_ms` covers.
+  bool is_purged(uint64_t before_ms) const {
+    return count() == 0 || (purged_ms_ >= before_ms && !cursor_);
+  }
+
+ private:
+  types::ConflictContext context() const;
+  Result<void> sweep();
+
+  Applier& applier_;
+  types::ConflictTracker tracker_;
+  std::optional<std::string> cursor_;  ///< Set during a sweep.
+  uint64_t purged_ms_ = 0;             ///< The last purge when the last sweep began.
+  uint64_t next_sweep_ms_ = 0;
+  bool has_erased_ = false;  ///< In this sweep.
+};
+
+}  // namespace ptwop::engine

@@ -1,0 +1,323 @@
+#include "types/conflict_search.h"
+
+#include <map>
+#include <memory>
+#include <ranges>
+#include <set>
+
+#include "base/limits.h"
+#include "ipld/dag_cbor.h"
+#include "types/doc.h"
+
+namespace ptwop::types {
+namespace {
+
+/// The values of a document or a patch by path. Null counts as missing.
+class Fields {
+ public:
+  /// `object` is empty for a document that does not exist. One whose paths would take too much
+  /// memory counts as a single field.
+  explicit Fields(Bytes object) : object_(std::move(object)) {
+    if (object_.empty()) return;
+    if (!has_short_paths(object_) || patch_key_bytes({}, object_) > kPatchKeyBytesMax)
+      all_.emplace(Path(), object_);
+    else
+      each_patched_path(object_, [&](const Path& path, BytesView its) { all_.emplace(path, its); });
+  }
+  Fields(const Fields&) = delete;
+  Fields& operator=(const Fields&) = delete;
+
+  const Bytes& object() const { return object_; }
+  const std::map<Path, BytesView>& all() const { return all_; }
+  /// Returns an empty value if the field is missing, and nullopt if it has members.
+  std::optional<BytesView> at(const Path& path) const {
+    if (path.empty()) return object_;
+    const auto field = all_.lower_bound(path);
+    if (field == all_.end() || !field->first.starts_with(path)) return BytesView();
+    return field->first == path ? std::optional(field->second) : std::nullopt;
+  }
+
+ private:
+  const Bytes object_;
+  std::map<Path, BytesView> all_;
+};
+
+struct Edit {
+  Edit(const Rank& its_rank, SourceNode its_node, const Operation& op)
+      : rank(its_rank),
+        node(std::move(its_node)),
+        word(doc_word(op) == DocWord::hold ? DocWord::put : doc_word(op)),
+        upon(op.upon),
+        fields(Bytes(op.value)) {}
+
+  Bytes applied_to(BytesView document) const {
+    if (word != DocWord::patch) return fields.object();
+    std::vector<PatchedPlace> places;
+    each_patched_path(fields.object(), [&](const Path& path, BytesView value) {
+      places.push_back({path, Bytes(value)});
+    });
+    return apply_paths(document, places);
+  }
+
+  const Rank rank;
+  const SourceNode node;
+  const DocWord word;
+  const std::optional<uint64_t> upon;
+  const Fields fields;
+  /// The document on the writer's replica, once loaded. For a patch, other fields may be missing.
+  std::optional<Fields> before, after;
+};
+
+bool in_one_node(const Rank& a, const Rank& b) {
+  return a.id.list == b.id.list && a.id.number == b.id.number && a.id.time == b.id.time;
+}
+
+bool is_number_item(std::optional<BytesView> value) {
+  const ipld::CborKind kind = ipld::CborReader(value.value_or("")).peek();
+  return kind == ipld::CborKind::uint || kind == ipld::CborKind::nint ||
+         kind == ipld::CborKind::real;
+}
+
+class ConflictSearch {
+ public:
+  ConflictSearch(const StateReader& state, const NodeSource& source, const ConflictContext& context,
+                 std::string_view id, const DocRow& row)
+      : state_(state), source_(source), context_(context), id_(id), row_(row) {}
+
+  Result<DocConflicts> run(const Rank& from, DocConflicts known) {
+    for (const DocConflict& one : known.lost) open_.emplace(one.path, Value{one, true});
+    if (row_.over < from) over_ = row_.over.stamp;
+    std::vector<std::pair<Rank, DocWord>> ops;
+    PTWOP_CHECK(Document::operations(state_, id_, row_, {}, [&](const Rank& rank, DocWord word) {
+      if (rank >= from) ops.emplace_back(rank, word);
+      return rank > from;
+    }));
+    for (size_t i = ops.size(); i-- > 0;) {
+      const auto& [rank, word] = ops[i];
+      const bool is_last_release = word == DocWord::free && rank == row_.over;
+      if (word == DocWord::over || is_last_release) {
+        over_ = rank.stamp;
+        is_released_ = is_last_release;
+      }
+      // An ephemeral document is meant to vanish with all its changes.
+      if (is_last_release)
+        std::erase_if(open_, [&](const auto& one) { return one.second.rank < row_.over; });
+      if (word == DocWord::free) continue;
+      // With the `put` that follows it, an `over` is one write.
+      if (word == DocWord::over && i > 0 && ops[i - 1].second == DocWord::put &&
+          in_one_node(rank, ops[i - 1].first)) {
+        std::erase_if(open_, [](const auto& one) { return one.second.is_deletion(); });
+        continue;
+      }
+      PTWOP_TRY(const auto edit, read(rank));
+      PTWOP_CHECK(replay(*edit));
+    }
+    return conclude(std::move(known));
+  }
+
+ private:
+  /// A value that no later write has replaced knowingly.
+  struct Value : DocConflict {
+    bool is_lost = false;
+    bool is_deletion() const { return path.empty() && value.empty(); }
+  };
+  using Open = std::multimap<Path, Value, std::less<>>;
+
+  Result<std::unique_ptr<Edit>> read(const Rank& rank) const {
+    PTWOP_TRY(SourceNode node, source_.node(rank.id));
+    PTWOP_TRY(const Bytes bytes, source_.operation(rank.id));
+    PTWOP_TRY(const Operation op, doc_type().read(bytes));
+    return std::make_unique<Edit>(rank, std::move(node), op);
+  }
+
+  /// A full version vector may have had no room for the list of `other`. That is assumed for the
+  /// writer's own lists, and for writes before the window.
+  bool had_seen(const Edit& edit, const OpId& other, const list::PublicKey& writer) const {
+    const list::ClockMap& seen = edit.node.seen;
+    if (edit.rank.id.list == other.list) return true;
+    if (const auto named = seen.find(other.list); named != seen.end())
+      return named->second.number >= other.number;
+    return context_.saw_compaction(seen, other) ||
+           (seen.size() == limits::kSeenMax && written_ms(edit.rank) >= other.time >> 16 &&
+            (edit.node.writer == writer || other.time >> 16 < context_.since_ms));
+  }
+
+  /// Loads `before` and `after` from the operations that the writer had seen.
+  Result<void> load_documents(Edit& edit, bool whole = false) const {
+    if (edit.before) return {};
+    std::set<Path> missing;
+    for (const auto& field : edit.fields.all()) missing.insert(field.first);
+    whole |= edit.word != DocWord::patch;
+    std::vector<std::unique_ptr<Edit>> earlier;
+    Result<bool> more = true;
+    const auto take = [&](const Rank& rank, DocWord word) -> Result<bool> {
+      if (word == DocWord::free ||
+          (word == DocWord::over && rank.id.index + 1 == edit.rank.id.index &&
+           in_one_node(rank, edit.rank) && edit.word == DocWord::put))
+        return true;
+      PTWOP_TRY(auto one, read(rank));
+      if (!had_seen(edit, rank.id, one->node.writer)) return true;
+      if (word == DocWord::over || word == DocWord::del)
+        return word == DocWord::del && !earlier.empty();
+      for (const auto& field : one->fields.all()) missing.erase(field.first);
+      earlier.push_back(std::move(one));
+      return word == DocWord::patch && (whole || !missing.empty());
+    };
+    PTWOP_CHECK(Document::operations(
+        state_, id_, row_, edit.rank,
+        [&](const Rank& at, DocWord word) { return (more = take(at, word)) && *more; }));
+    if (!more) return more.error();
+    Bytes document;
+    for (const auto& one : earlier | std::views::reverse) document = one->applied_to(document);
+    edit.after.emplace(edit.applied_to(document));
+    edit.before.emplace(std::move(document));
+    return {};
+  }
+
+  /// False if `edit` only repeats the value at `path`, and changes something else.
+  Result<bool> decides(Edit& edit, const Path& path) const {
+    if (edit.fields.object().empty()) return true;
+    PTWOP_CHECK(load_documents(edit));
+    const Fields &before = *edit.before, &after = *edit.after;
+    return before.object().empty() || before.object() == after.object() || !after.at(path) ||
+           before.at(path) != after.at(path);
+  }
+
+  bool is_marker(const Path& path) const { return context_.marks_additions && path == marker_; }
+  bool may_add(const Edit& edit) const {
+    return edit.word == DocWord::patch &&
+           (!context_.marks_additions || edit.fields.all().contains(marker_));
+  }
+
+  /// For concurrent writes of equal values: true if an increment may be lost.
+  Result<bool> are_twins(Edit& edit, const Value& other) const {
+    if (context_.marks_additions)
+      return edit.word == DocWord::patch && (may_add(edit) || other.may_add);
+    if (!may_add(edit) || !other.may_add || !is_number_item(other.value)) return false;
+    PTWOP_CHECK(load_documents(edit));
+    const auto before = edit.before->at(other.path);
+    return is_number_item(before) && before != other.value;
+  }
+
+  /// Returns false if `value`, which `edit` covers, can no longer be a conflict.
+  Result<bool> survives(Edit& edit, bool is_void, Value& value) const {
+    if (value.rank >= edit.rank) return true;
+    // A tombstone tells what an admin's replica held, and not what a user has seen.
+    const bool is_seen = !(is_tombstone(edit.rank) && value.learned_ms) &&
+                         had_seen(edit, value.rank.id, value.writer);
+    if (is_void) return !(is_seen && value.is_lost);
+    const bool is_equal = edit.fields.at(value.path) == value.value ||
+                          (value.path.empty() && value.value.size() == 1 &&  // An empty document.
+                           !edit.fields.object().empty());
+    if (is_seen) {
+      if (!value.is_lost || (is_equal && !value.is_twin)) return false;
+      PTWOP_TRY(const bool is_decided, decides(edit, value.path));
+      return !is_decided;
+    }
+    if (is_equal) {
+      PTWOP_TRY(value.is_twin, are_twins(edit, value));
+      if (!value.is_twin) return false;
+    }
+    value.is_lost = true;
+    if (!value.lost_ms) value.lost_ms = std::max(value.time_ms(), written_ms(edit.rank));
+    return true;
+  }
+
+  /// Lets `edit` meet the values at, above and below `path`.
+  Result<void> overwrite(Edit& edit, bool is_void, const Path& path) {
+    for (const BytesView above : path_prefixes(path))
+      for (auto at = open_.lower_bound(above);
+           at != open_.end() &&
+           (above == path ? at->first.starts_with(path) : at->first == above);) {
+        PTWOP_TRY(const bool stays, survives(edit, is_void, at->second));
+        at = stays ? std::next(at) : open_.erase(at);
+      }
+    return {};
+  }
+
+  void add(const Edit& edit, bool is_void, const Path& path, BytesView bytes) {
+    Value value{{path, Bytes(bytes), edit.node.writer, edit.rank}, is_void};
+    value.may_add = may_add(edit);
+    if (is_void) value.lost_ms = std::max(value.time_ms(), over_ >> 16);
+    for (auto [at, end] = open_.equal_range(path); at != end; ++at) {
+      Value& other = at->second;
+      if (is_void && !other.is_lost && other.value == bytes) return;
+      if (other.rank != edit.rank) continue;
+      // It is known already, but the write that it lost to may have been undone.
+      other.is_lost = is_void;
+      other.is_twin = false;
+      return;
+    }
+    open_.emplace(path, std::move(value));
+  }
+
+  Result<void> replay(Edit& edit) {
+    // A patch to a document that was deleted or created again.
+    const bool is_void = edit.upon && *edit.upon < over_;
+    if (is_void && is_released_) return {};
+    if (edit.word != DocWord::patch) PTWOP_CHECK(overwrite(edit, false, {}));
+    bool has_fields = false;
+    for (const auto& [path, value] : edit.fields.all()) {
+      if (edit.word == DocWord::patch) PTWOP_CHECK(overwrite(edit, is_void, path));
+      if (path.ends_with(kBeObject) || is_tombstone(edit.rank) || is_marker(path)) continue;
+      add(edit, is_void, path, value);
+      has_fields = true;
+    }
+    const bool is_whole = edit.word == DocWord::put || edit.word == DocWord::del;
+    if (is_whole && !has_fields && !is_tombstone(edit.rank) && edit.fields.object().size() <= 1)
+      add(edit, false, {}, edit.fields.object());
+    return {};
+  }
+
+  Result<DocConflicts> conclude(DocConflicts out) {
+    out.lost.clear();
+    std::erase_if(open_, [](const auto& one) { return !one.second.is_lost; });
+    if (open_.empty()) return out;
+    PTWOP_TRY(Bytes document, row_.there() ? Document::value(state_, id_, row_) : Bytes());
+    const Fields now(std::move(document));
+    for (auto& [path, value] : open_)
+      if (value.is_twin || now.at(path) != value.value) out.lost.push_back(std::move(value));
+    std::ranges::stable_sort(out.lost, std::greater(), &DocConflict::rank);
+    if (row_.there()) {
+      out.deleted.clear();
+    } else if (!out.lost.empty()) {
+      PTWOP_CHECK(keep_deleted(out));
+    }
+    for (DocConflict& one : out.lost)
+      if (!one.learned_ms) one.learned_ms = context_.now_ms;
+    return out;
+  }
+
+  /// A conflict that was known before may have lost its operation to compaction.
+  Result<void> keep_deleted(DocConflicts& out) const {
+    const auto newest = std::ranges::find(out.lost, 0U, &DocConflict::learned_ms);
+    if (newest == out.lost.end() || (newest != out.lost.begin() && !out.deleted.empty())) return {};
+    PTWOP_TRY(const auto edit, read(newest->rank));
+    PTWOP_CHECK(load_documents(*edit, true));
+    out.deleted = edit->after->object();
+    out.deleted_ms = written_ms(std::max(row_.over, row_.del));
+    return {};
+  }
+
+  const StateReader& state_;
+  const NodeSource& source_;
+  const ConflictContext& context_;
+  const std::string_view id_;
+  const DocRow& row_;
+  const Path marker_ = member_path({}, kAddsMember);
+  Open open_;
+  uint64_t over_ = 0;         ///< The stamp of the last operation that ended the document...
+  bool is_released_ = false;  ///< ...and whether that was the release of its last holder.
+};
+
+}  // namespace
+
+Result<DocConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
+                                      const ConflictContext& context, std::string_view id,
+                                      const Rank& from, DocConflicts known) {
+  PTWOP_TRY(const auto row, Document::row(state, id));
+  if (!row) return known;
+  return ConflictSearch(state, source, context, id, *row).run(from, std::move(known));
+}
+
+}  // namespace ptwop::types

@@ -1,0 +1,24 @@
+// Finds a document's conflicts by replaying its operations in rank order (README.md, "Conflicts").
+#pragma once
+#include "types/doc_conflicts.h"
+
+namespace ptwop::types {
+
+struct ConflictContext {
+  uint64_t now_ms = 0;
+  uint64_t since_ms = 0;   ///< The start of the channel's history window.
+  uint64_t purged_ms = 0;  ///< The time of its last purge.
+  /// True if writers mark their increments (kAddsMember). Otherwise each patch of a number is one.
+  bool marks_additions = false;
+  /// True if a writer with this version vector knew that the operation's list was compacted.
+  std::function<bool(const list::ClockMap& seen, const OpId& op)> saw_compaction =
+      [](const list::ClockMap&, const OpId&) { return false; };
+};
+
+/// Returns the conflicts of a document that had the `known` ones before its operations from `from`
+/// on were applied. Those must not have overwritten a lower-ranked value without having seen it.
+Result<DocConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
+                                      const ConflictContext& context, std::string_view id,
+                                      const Rank& from, DocConflicts known);
+
+}  // namespace ptwop::types

@@ -1,0 +1,46 @@
+// Keeps the stored conflicts of one channel (doc_conflicts.h) in step with its documents. Applying
+// an operation only notes the document; `update` then reads the affected part of its history.
+#pragma once
+#include <map>
+#include <set>
+
+#include "types/conflict_search.h"
+
+namespace ptwop::types {
+
+class ConflictTracker {
+ public:
+  Result<void> load(const StateReader& state);
+  uint64_t count() const { return count_; }
+
+  /// Call when the operation at `rank` is applied. It may end a conflict.
+  Result<void> note_applied(const StateReader& state, std::string_view id, const Rank& rank);
+  /// Call if the operations from `rank` on may be concurrent.
+  void note_concurrent(std::string_view id, const Rank& rank);
+  /// Call when a fork or a revocation undoes an operation, but not when compaction erases it.
+  void note_undone(std::string_view id, const OpId& op);
+  /// Notes the documents that may have conflicts, in a state of a version that stored none.
+  Result<void> note_all(const StateReader& state, StateVersion version);
+  bool is_due() const { return !due_.empty(); }
+  /// Call before the commit, and before compaction. No document may await its rebuild.
+  Result<void> update(State& state, const NodeSource& source, const ConflictContext& context);
+
+  /// Erases the conflicts that a purge covers, that were learned before `cutoff_ms`, or whose
+  /// document has expired. Takes one page after `cursor`, which is unset again at the end.
+  Result<void> expire(State& state, std::optional<std::string>& cursor, uint64_t cutoff_ms,
+                      const ConflictContext& context);
+  Result<void> erase(State& state, std::string_view id, const DocConflict& conflict);
+
+ private:
+  struct Due {
+    Rank from;
+    std::set<OpId> undone = {};
+  };
+  Result<void> store(State& state, std::string_view id, const DocConflicts& before,
+                     DocConflicts after, uint64_t purged_ms);
+
+  std::map<std::string, Due, std::less<>> due_;
+  uint64_t count_ = 0;
+};
+
+}  // namespace ptwop::types

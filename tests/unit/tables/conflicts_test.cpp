@@ -1,0 +1,213 @@
+// How conflicts are counted, found, kept and ended, and the statements that used to be refused.
+#include "shop.h"
+
+using namespace ptwop;
+using namespace ptwop::test;
+using sim::must;
+
+namespace {
+
+/// The till's price of tea has lost.
+struct LostPrice : Shop {
+  LostPrice()
+      : Shop({"CREATE TABLE item(id TEXT PRIMARY KEY, cents INT, shelf NOT NULL, CHECK (cents < "
+              "999))",
+              "INSERT INTO item VALUES ('tea', 400, 'A'), ('rice', 200, 'B')"}) {
+    separate();
+    write(kTill, "UPDATE item SET cents = 450 WHERE id = 'tea'");
+    write(kVan, "UPDATE item SET cents = 350 WHERE id = 'tea'");
+  }
+  std::string tea() { return merged("SELECT cents, shelf FROM item WHERE id = 'tea'"); }
+  uint64_t count() {
+    merged("SELECT 1");
+    run_ms(500);
+    CHECK(channel(kVan)->conflicts() == channel(kTill)->conflicts());
+    return channel(kTill)->conflicts();
+  }
+};
+
+const std::string kLostPrice = R"([["value","tea","cents",450]])";
+
+}  // namespace
+
+TEST_CASE_FIXTURE(LostPrice, "saving a whole row ends only the conflicts of its changed columns") {
+  sync();
+  write(kTill, "UPDATE item SET cents = 350, shelf = 'C' WHERE id = 'tea'");
+  write(kVan, "REPLACE INTO item VALUES ('rice', 1, 'B')");
+  sync();
+  write(kVan, "REPLACE INTO item VALUES ('tea', 350, 'D')");
+  CHECK(conflicts() == kLostPrice);
+  CHECK(count() == 1);
+  must(exec(kTill, {"UPDATE item SET cents = cents", "UPDATE item SET shelf = 'E'"}));
+  CHECK(conflicts() == "[]");
+  CHECK(count() == 0);
+}
+
+TEST_CASE("equal results are a conflict only where a statement adds to the old value") {
+  const std::pair<const char*, bool> statements[] = {
+      {"UPDATE t SET n = 5 WHERE n < 2 + 3", false},
+      {"UPDATE t SET n = m + 1, m = 7", false},
+      {"UPDATE t SET n = n * 100", false},
+      {"INSERT INTO t VALUES (1, 2, 3) ON CONFLICT DO UPDATE SET n = excluded.n + 1", false},
+      {"INSERT INTO t VALUES (1, 2, 3) ON CONFLICT DO UPDATE SET n = t.n + excluded.n", true},
+      {"UPDATE t SET m = 7, \"N\" = (\"t\".\"n\" - 1)", true},
+      {"UPDATE t SET n = n || 'x' RETURNING m", true}};
+  for (const auto& statement : statements) {
+    INFO(std::string(statement.first));
+    Shop shop({"CREATE TABLE t(id INTEGER PRIMARY KEY, n, m)", "INSERT INTO t VALUES (1, 1, 1)"});
+    shop.separate();
+    for (const size_t i : {kTill, kVan}) shop.write(i, statement.first);
+    CHECK(shop.merged("SELECT column_name FROM ptwop_conflicts") ==
+          (statement.second ? R"([["n"]])" : "[]"));
+  }
+}
+
+TEST_CASE_FIXTURE(LostPrice, "one statement keeps the winner or restores the lost value") {
+  std::string kept = R"([[350,"A"]])";
+  SUBCASE("of a column") {}
+  SUBCASE("of a deleted row") {
+    write(kVan, "DELETE FROM item");
+    kept = "[]";
+  }
+  REQUIRE(conflicts() == kLostPrice);
+  const std::string tx = begin(kTill);
+  must(exec(kTill, {"SAVEPOINT s", "DELETE FROM ptwop_conflicts", "ROLLBACK TO s"}, tx));
+  must(commit(kTill, tx));
+  CHECK(conflicts() == kLostPrice);
+  separate();
+  write(kTill, "DELETE FROM ptwop_conflicts WHERE row_key = 'tea'");
+  CHECK(must(query(kTill, "SELECT cents, shelf FROM item WHERE id = 'tea'")) == kept);
+  CHECK(must(query(kTill, "SELECT * FROM ptwop_conflicts")) == "[]");
+  write(kVan, "UPDATE ptwop_conflicts SET restore = 1");
+  CHECK(must(query(kVan, "SELECT * FROM ptwop_conflicts")) == "[]");
+  CHECK(tea() == R"([[450,"A"]])");
+}
+
+TEST_CASE_FIXTURE(LostPrice, "a choice that cannot be carried out changes nothing") {
+  write(kTill, "ALTER TABLE item ADD low INT CHECK (low <= cents)");
+  write(kVan, "UPDATE item SET cents = 100 WHERE id = 'rice'");
+  write(kTill, "UPDATE item SET low = 150 WHERE id = 'rice'");
+  sync();
+  CHECK(mentions(error_of(kTill, "DELETE FROM ptwop_conflicts"), "correct or delete its row"));
+  CHECK(mentions(error_of(kTill, "UPDATE ptwop_conflicts SET detail = ''"), "SET restore = 1"));
+  separate();
+  write(kTill, "UPDATE item SET cents = 160 WHERE id = 'rice'");
+  write(kVan, "UPDATE item SET cents = 300, low = 300 WHERE id = 'rice'");
+  const std::string before = conflicts(), tx = begin(kTill);
+  CHECK(mentions(error_of(kTill, "UPDATE ptwop_conflicts SET restore = 1", tx), "CHECK"));
+  must(commit(kTill, tx));
+  CHECK(conflicts() == before);
+}
+
+TEST_CASE("an insert that lost to a deletion is listed, also without other columns") {
+  Shop shop({"CREATE TABLE tag(item, name, PRIMARY KEY (item, name))",
+             "INSERT INTO tag VALUES (1, 'hot')"});
+  shop.separate();
+  shop.write(kTill, "DELETE FROM tag");
+  shop.write(kTill, "INSERT INTO tag VALUES (1, 'hot')");
+  shop.write(kVan, "DELETE FROM tag");
+  CHECK(shop.conflicts() == R"([["value","[1,\"hot\"]",null,null]])");
+  shop.write(kVan, "UPDATE ptwop_conflicts SET restore = 1 WHERE row_key = json_array(1, 'hot')");
+  CHECK(shop.merged("SELECT * FROM tag") == R"([[1,"hot"]])");
+  CHECK(shop.conflicts() == "[]");
+}
+
+TEST_CASE_FIXTURE(LostPrice, "schema conflicts are counted, and can be dismissed") {
+  for (const size_t i : {kTill, kVan}) {
+    write(i, i == kTill ? "ALTER TABLE item ADD note INT" : "ALTER TABLE item ADD note TEXT");
+    write(i, "CREATE VIEW v AS SELECT " + std::to_string(i));
+  }
+  CHECK(count() == 3);
+  const std::string schema = dump(kTill);
+  CHECK(mentions(error_of(kTill, "UPDATE ptwop_conflicts SET restore = 1"), "run it again"));
+  write(kTill, "DELETE FROM ptwop_conflicts WHERE kind = 'schema'");
+  CHECK(conflicts() == kLostPrice);
+  CHECK(count() == 1);
+  CHECK(merged("SELECT * FROM v") == "[[1]]");
+}
+
+TEST_CASE_FIXTURE(LostPrice, "a default that the winner did not know is not counted") {
+  write(kTill, "ALTER TABLE item ADD sold DEFAULT 0");
+  for (const size_t i : {kTill, kVan}) write(i, "INSERT INTO item(id, shelf) VALUES ('gin', 'C')");
+  CHECK(conflicts() == kLostPrice);
+  CHECK(count() == 1);
+}
+
+TEST_CASE_FIXTURE(LostPrice, "a late conflict stays for the history window, or until a purge") {
+  const auto pass_days = [&](uint64_t days) {
+    for (int step = 0; step < 2; ++step, run_ms(20'000)) net.now_ms += days * 12 * kHourMs;
+  };
+  (*this)[kTill]->keep("c", {30 * 24 * kHourMs, {}, {}}, [](auto kept) { must(kept); });
+  pass_days(70);
+  sync();
+  pass_days(29);
+  CHECK((*this)[kTill]->stats().lists_compacted > 0);
+  CHECK(conflicts() == kLostPrice);
+  SUBCASE("the window") { pass_days(20); }
+  SUBCASE("a purge") {
+    (*this)[kTill]->purge("c", 0, [](const auto&) {});
+  }
+  SUBCASE("a choice") { write(kVan, "DELETE FROM ptwop_conflicts"); }
+  run_ms(1'000);
+  CHECK(conflicts() == "[]");
+  CHECK(count() == 0);
+}
+
+TEST_CASE("a search for one row or one table finds what a scan finds") {
+  Shop shop({"CREATE TABLE a(id INTEGER PRIMARY KEY, v)", "CREATE TABLE b(id TEXT PRIMARY KEY, v)",
+             "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300)"
+             " INSERT INTO a SELECT i, 0 FROM n",
+             "INSERT INTO b SELECT * FROM a WHERE id < 10"});
+  shop.separate();
+  for (const size_t i : {kTill, kVan})
+    for (const char* table : {"a", "b"})
+      shop.write(i, "UPDATE " + std::string(table) + " SET v = 1 + " + std::to_string(i));
+  const auto count = [&](const std::string& rest) {
+    return shop.merged("SELECT count(*) FROM " + rest);
+  };
+  CHECK(count("ptwop_conflicts") == "[[309]]");
+  CHECK(count("ptwop_conflicts WHERE table_name = 'b'") == "[[9]]");
+  CHECK(count("ptwop_conflicts WHERE row_key = 5.0") == "[[1]]");
+  CHECK(count("ptwop_conflicts WHERE row_key IN ('5', 200, NULL)") == "[[2]]");
+  CHECK(count("a CROSS JOIN ptwop_conflicts ON row_key = id") ==
+        count("a CROSS JOIN ptwop_conflicts ON (row_key = id) + 0"));
+}
+
+TEST_CASE("a split transaction is atomic here, and no row of it is split") {
+  Shop shop({"CREATE TABLE t(id INTEGER PRIMARY KEY, a, b)"});
+  const std::string fill =
+      "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300)"
+      " INSERT INTO t SELECT i, zeroblob(10000), i FROM n";
+  CHECK(mentions(shop.error_of(kTill, fill), "940 KiB"));
+  CHECK(mentions(shop.error_of(kTill, fill), "split=true"));
+  const uint64_t nodes = shop.channel(kTill)->nodes;
+  for (const bool commits : {false, true}) {
+    const std::string tx = shop.begin(kTill, true);
+    must(shop.exec(kTill, {fill}, tx));
+    commits ? void(must(shop.commit(kTill, tx))) : shop.roll_back(kTill, tx);
+    CHECK(must(shop.query(kTill, "SELECT count(*) FROM t")) == (commits ? "[[300]]" : "[[0]]"));
+  }
+  CHECK(shop.channel(kTill)->nodes == nodes + 4);
+  CHECK(shop.merged("SELECT count(*), sum(b = id AND length(a) = 10000) FROM t") == "[[300,300]]");
+}
+
+TEST_CASE("an empty table can be dropped, and rows that arrive for it later are listed") {
+  Shop shop({"CREATE TABLE t(id INTEGER PRIMARY KEY, a CHECK (a > 0))", "CREATE INDEX i ON t(a)",
+             "INSERT INTO t VALUES (1, 1)"});
+  shop.write(kTill, "ALTER TABLE t ADD b");
+  shop.separate();
+  shop.write(kVan, "INSERT INTO t(id, a) VALUES (2, 2)");
+  CHECK(mentions(shop.error_of(kTill, "DROP TABLE t"), "Only an empty table"));
+  must(shop.exec(kTill, {"SAVEPOINT s", "DELETE FROM t", "DROP TABLE t", "ROLLBACK TO s"}));
+  CHECK(must(shop.query(kTill, "SELECT count(*) FROM t")) == "[[1]]");
+  must(shop.exec(kTill, {"DELETE FROM t", "DROP TABLE IF EXISTS main.T"}));
+  CHECK(shop.merged("SELECT name FROM sqlite_schema") == "[]");
+  CHECK(shop.merged("SELECT kind, table_name FROM ptwop_conflicts") == R"([["schema","t"]])");
+  shop.write(kVan, "DELETE FROM ptwop_conflicts");
+  CHECK(shop.conflicts() == "[]");
+  must(shop.exec(kTill,
+                 {"CREATE TABLE t(id INTEGER PRIMARY KEY, x)", "DROP TABLE t",
+                  "CREATE TABLE t(id INTEGER PRIMARY KEY, a)", "INSERT INTO t VALUES (3, -3)"}));
+  CHECK(shop.merged("SELECT * FROM t") == "[[2,2],[3,-3]]");
+  CHECK(shop.conflicts() == "[]");
+}
