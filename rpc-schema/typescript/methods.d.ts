@@ -1252,7 +1252,7 @@ export interface Methods<Long = bigint> {
     /** Get this replica's version vector as position tokens. */
     clock(channel: string): Promise<ChannelClockResult>;
     /** Create a channel. */
-    create(name: string, type: string, more?: { public?: boolean; history_ms?: number; keep_ms?: number; tombstone_ms?: number }): Promise<ChannelOpened>;
+    create(name: string, type: string, more?: { public?: boolean; history_ms?: number; keep_ms?: number; tombstone_ms?: number; schema?: string }): Promise<ChannelOpened>;
     /** Export a channel to a CAR file. */
     export(channel: string, to: string, more?: { list?: string; since?: string | Array<string> }): Promise<ChannelExportResult>;
     /** Grant a role in a channel. */
@@ -1444,11 +1444,11 @@ export interface Methods<Long = bigint> {
   };
   sql: {
     /** Begin an interactive transaction. */
-    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean; split?: boolean }): Promise<SqlBeginResult>;
+    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean; split?: boolean; migration?: boolean }): Promise<SqlBeginResult>;
     /** Commit a transaction. */
     commit(tx: string, more?: { timeout_ms?: number; busy_timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run SQL statements in one atomic transaction. */
-    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number; split?: boolean }): Promise<SqlExecResult<ResultValue>>;
+    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number; split?: boolean; migration?: boolean }): Promise<SqlExecResult<ResultValue>>;
     /** Export a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */

@@ -1,6 +1,5 @@
 // The engine's part of SQL on `tables` channels.
 #include "engine/impl.h"
-#include "types/tables.h"
 
 namespace ptwop::engine {
 namespace {
@@ -29,7 +28,7 @@ void Engine::update_derived(const ChannelRef& ref, PageUpdate update, Done<bool>
 
 void Engine::commit_rows(const ChannelRef& ref, RowCommit commit, Done<std::string> done) {
   auto channel = derived_channel(impl_->channels, ref);
-  if (channel && !commit.ops.empty()) channel = impl_->writable(ref->address, types::tables_type());
+  if (channel && !commit.ops.empty()) channel = impl_->writable(ref->address, *ref->type);
   if (!channel) return impl_->refuse(done, channel.error());
   as_crdt(&impl_->touch(**channel))->derived().commit(std::move(commit), std::move(done));
 }

@@ -278,7 +278,7 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
   if (channel->quarantine()) return *channel->quarantine();
   const access::Membership* membership = channel->membership();
   if (!membership) return no_manifest();
-  if (membership->manifest().type != type.name())
+  if (membership->manifest().type != type.manifest_name())
     return fail(Code::wrong_type, fmt::format("the channel is of type {}, not {}",
                                               membership->manifest().type, type.name()));
   if (!membership->may_write(world.me.key()))

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 #include "types/doc.h"
+#include "types/tables.h"
 
 namespace ptwop::types {
 namespace {
@@ -183,7 +184,11 @@ class ConflictSearch {
            before.at(path) != after.at(path);
   }
 
-  bool is_marker(const Path& path) const { return context_.marks_additions && path == marker_; }
+  /// Neither the marker of an increment nor a weak value can be lost.
+  bool is_marker(const Path& path) const {
+    return context_.marks_additions &&
+           (path == marker_ || (path.size() > 2 && path[2] == kWeakPrefix.front()));
+  }
   bool may_add(const Edit& edit) const {
     return edit.word == DocWord::patch &&
            (!context_.marks_additions || edit.fields.all().contains(marker_));

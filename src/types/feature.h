@@ -18,10 +18,11 @@ enum class Feature : uint8_t {
   signatures,  ///< Authors sign their writes (record.h). Tombstones are kept for good.
   tables,      ///< Clients read and write the state in SQL, as SQLite databases.
   revert,      ///< An earlier state can be written again.
+  own_schema,  ///< Only rows replicate, and each replica has its own SQL schema.
 };
 inline constexpr auto kFeatureNames =
     std::to_array<std::string_view>({"consensus", "keys", "ids", "sequence", "sums", "documents",
-                                     "signatures", "tables", "revert"});
+                                     "signatures", "tables", "revert", "own_schema"});
 
 class Features {
  public:

@@ -9,8 +9,20 @@
 namespace ptwop::types {
 
 const CrdtType& tables_type();
+/// The variant with `schema=own`. Daemons up to 0.4.0 carry such a channel without showing it.
+const CrdtType& own_tables_type();
 
-/// A row exists only while a `put` is in effect. Patches alone do not create it.
-inline bool row_exists(const DocRow& row) { return row.root != Rank{}; }
+/// With `schema=own`, a member whose name begins with this holds weak values (sql/tables/row.h). If
+/// it has a member of just this name, it is a seed.
+inline constexpr std::string_view kWeakPrefix = "\x01";
+/// Returns the name of the document's oldest seed, or an empty string.
+std::string_view first_seed(BytesView object);
+
+/// A row exists only while a `put` or, with `schema=own`, a seed is in effect. Other patches do not
+/// create it.
+inline bool has_put(const DocRow& row) { return row.root != Rank{}; }
+/// Returns the row's document, or nullopt if the row does not exist.
+Result<std::optional<Bytes>> row_object(const StateReader& state, std::string_view id,
+                                        const DocRow& row, bool has_seeds);
 
 }  // namespace ptwop::types

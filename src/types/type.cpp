@@ -9,6 +9,7 @@
 #include "types/lww.h"
 #include "types/merge_patch.h"
 #include "types/record.h"
+#include "types/tables.h"
 
 namespace ptwop::types {
 namespace {
@@ -155,7 +156,7 @@ std::vector<const CrdtType*> crdt_types() {
 const Type* find_type(std::string_view name) {
   for (const Type* type : all_types())
     if (type->name() == name) return type;
-  return nullptr;
+  return name == own_tables_type().manifest_name() ? &own_tables_type() : nullptr;
 }
 
 Result<void> State::erase_prefix(Space space, BytesView prefix) {

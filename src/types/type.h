@@ -124,6 +124,8 @@ class Type {
  public:
   virtual ~Type() = default;
   virtual std::string_view name() const = 0;  ///< "kv"
+  /// The name in manifests, which also tells the variants of a type apart.
+  virtual std::string_view manifest_name() const { return name(); }
   /// The noun of the methods that read and write it.
   virtual std::string_view noun() const { return name(); }
   virtual Features features() const { return {}; }

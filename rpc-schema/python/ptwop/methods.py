@@ -1265,9 +1265,9 @@ class Channel:
         """Get this replica's version vector as position tokens."""
         return cast("ChannelClockResult", self._call("channel.clock", {"channel": channel}))
 
-    def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelOpened:
+    def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None, schema: str | None = None) -> ChannelOpened:
         """Create a channel."""
-        return cast("ChannelOpened", self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms}))
+        return cast("ChannelOpened", self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "schema": schema}))
 
     def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
         """Export a channel to a CAR file."""
@@ -1661,17 +1661,17 @@ class Sql:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None) -> SqlBeginResult:
+    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split}))
+        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration}))
 
     def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
         return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None) -> SqlExecResult:
+    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split}))
+        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration}))
 
     def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
@@ -1803,9 +1803,9 @@ class AsyncChannel:
         """Get this replica's version vector as position tokens."""
         return cast("ChannelClockResult", await self._call("channel.clock", {"channel": channel}))
 
-    async def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelOpened:
+    async def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None, schema: str | None = None) -> ChannelOpened:
         """Create a channel."""
-        return cast("ChannelOpened", await self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms}))
+        return cast("ChannelOpened", await self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "schema": schema}))
 
     async def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
         """Export a channel to a CAR file."""
@@ -2199,17 +2199,17 @@ class AsyncSql:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None) -> SqlBeginResult:
+    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split}))
+        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration}))
 
     async def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
         return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None) -> SqlExecResult:
+    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split}))
+        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration}))
 
     async def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""

@@ -23,6 +23,10 @@ Bytes derived_page_key(uint32_t channel, uint32_t number) {
   return key;
 }
 
+Bytes derived_note_key(uint32_t channel, BytesView key) {
+  return state_key(channel, "Dn").append(key);
+}
+
 Bytes journal_key(uint32_t channel, uint64_t number) {
   Bytes key = state_key(channel, "Dj");
   append_be64(key, number);

@@ -5,6 +5,7 @@
 // Its rows are in the channel's index, so they are erased together with the state:
 //   "Dh"             → DerivedHead
 //   "Dp" number(4)   → a page
+//   "Dn" key         → a note, which derivation keeps beside the pages
 //   "Dj" number(8)   → a journal entry: keys of state rows that changed, each after its length
 //   "De"             → the number of the last journal entry (8 bytes)
 #pragma once
@@ -43,6 +44,8 @@ struct PageUpdate {
   std::vector<std::pair<uint32_t, Bytes>> pages;
   /// Conflicts to erase, by row, because the schema shows that they have lost nothing.
   std::vector<std::pair<std::string, types::DocConflict>> moot_conflicts = {};
+  /// Notes to write, by key. An empty one is erased. They are replaced together with the pages.
+  std::vector<std::pair<Bytes, Bytes>> notes = {};
 };
 
 /// A local SQL transaction.
@@ -52,6 +55,7 @@ struct RowCommit {
   Admit admit;
   /// The effect of `ops` on the pages. If it is missing or does not apply, the rows are journaled.
   std::optional<PageUpdate> update;
+  Bytes own_schema;          ///< Unless it is empty, it replaces the row Meta::own_schema.
   std::string request;       ///< An idempotency key, or empty.
   types::OpResult response;  ///< Recorded under that key (request_key()).
 };
@@ -60,6 +64,7 @@ inline constexpr BytesView kJournalEndRow = "De";
 Bytes derived_head_key(uint32_t channel);
 Bytes derived_pages_prefix(uint32_t channel);
 Bytes derived_page_key(uint32_t channel, uint32_t number);
+Bytes derived_note_key(uint32_t channel, BytesView key = {});
 Bytes journal_key(uint32_t channel, uint64_t number);
 Bytes journal_end_key(uint32_t channel);
 

@@ -36,9 +36,9 @@ struct ChannelView {
   /// Set by exports and backups: `nodes` when the last one began.
   std::atomic<uint64_t> saved_nodes{0};
   /// The conflicts of a `doc` or `tables` channel. Derivation sets the second number.
-  std::atomic<uint64_t> lost_values{0}, schema_conflicts{0};
+  std::atomic<uint64_t> lost_values{0}, derived_conflicts{0};
 
-  uint64_t conflicts() const { return lost_values + schema_conflicts; }
+  uint64_t conflicts() const { return lost_values + derived_conflicts; }
   /// False until the manifest is here.
   bool has(types::Feature feature) const {
     const types::Type* known = type;

@@ -17,8 +17,9 @@ enum class Meta : char {
   stamps = 's',
   /// channel → History::traceless_ms (wall clock, 8), then History::reset_ms
   traceless = 'e',
-  request = 'r',  ///< channel sha256(request)[0:16] → RequestRecord
-  pins = 'p',     ///< channel → CIDs of the blocks that may be pinned, newest last
+  request = 'r',     ///< channel sha256(request)[0:16] → RequestRecord
+  pins = 'p',        ///< channel → CIDs of the blocks that may be pinned, newest last
+  own_schema = 'T',  ///< channel → this replica's SQL schema (sql/tables/own_schema.h)
   /// channel entry → an operation dated by a guess; without an entry, the correction in progress
   /// (channel/redating.h)
   guessed_date = 'G',
@@ -81,7 +82,8 @@ inline constexpr std::array kSingleRowKinds{Meta::first_sync,      Meta::loss,
                                             Meta::partly_erased,   Meta::traceless,
                                             Meta::group,           Meta::contacts,
                                             Meta::retention_marks, Meta::stamps,
-                                            Meta::group_clock,     Meta::forgotten_version};
+                                            Meta::group_clock,     Meta::forgotten_version,
+                                            Meta::own_schema};
 inline constexpr std::array kManyRowKinds{
     Meta::auto_adopted,  Meta::kept_database, Meta::claim,
     Meta::detached,      Meta::guessed_date,  Meta::summed_tags,

@@ -23,7 +23,12 @@ std::string DerivedStore::newest_token() const {
 void DerivedStore::write(DerivedHead head, PageUpdate update) {
   const DerivedStatus old = std::exchange(head.status, std::move(update.status));
   if (update.replaces && old.count > 0)
-    turn_.txn.erase_prefix(Table::index, derived_pages_prefix(core_.number));
+    for (const Bytes& prefix : {derived_pages_prefix(core_.number), derived_note_key(core_.number)})
+      turn_.txn.erase_prefix(Table::index, prefix);
+  for (auto& [key, note] : update.notes)
+    note.empty()
+        ? turn_.txn.erase(Table::index, derived_note_key(core_.number, key))
+        : turn_.txn.put(Table::index, derived_note_key(core_.number, key), std::move(note));
   for (uint32_t page = old.count; !update.replaces && page > head.status.count; --page)
     turn_.txn.erase(Table::index, derived_page_key(core_.number, page));
   for (auto& [number, page] : update.pages)
@@ -48,7 +53,9 @@ bool DerivedStore::update(PageUpdate update) {
 
 // All parts are written in one turn, so they reach the disk together.
 bool DerivedStore::write_ops(RowCommit& commit, Done<std::string> done) {
-  if (const auto admitted = commit.admit(applier_.state(), commit.ops); !admitted) {
+  if (const auto admitted =
+          commit.admit ? commit.admit(applier_.state(), commit.ops) : Result<void>();
+      !admitted) {
     turn_.reply<std::string>(std::move(done), admitted.error());
     return false;
   }
@@ -71,6 +78,15 @@ bool DerivedStore::write_ops(RowCommit& commit, Done<std::string> done) {
   return true;
 }
 
+void DerivedStore::write_own_schema(DerivedHead head, Bytes schema) {
+  turn_.txn.put(Table::meta, meta_key(Meta::own_schema, core_.number), std::move(schema));
+  PageUpdate outdated{.version = read_be64(world_.ports.entropy.bytes(8)), .status = head.status};
+  outdated.status.stage = std::min(head.status.stage, DerivedStatus::Stage::partial);
+  write(std::move(head), std::move(outdated));
+  turn_.sync_with_commit();
+  journal_.has_news = true;
+}
+
 void DerivedStore::commit(RowCommit commit, Done<std::string> done) {
   DerivedHead head = read_head();
   const bool has_pages =
@@ -87,7 +103,11 @@ void DerivedStore::commit(RowCommit commit, Done<std::string> done) {
     const list::ListId own = list::list_id(record_.cid, core_.own_list(false));
     at = list::At{own, lists_.find(own)->record.held}.token();
   }
-  if (has_pages) write(std::move(head), std::move(*commit.update));
+  if (has_pages) {
+    write(std::move(head), std::move(*commit.update));
+  } else if (!commit.own_schema.empty()) {
+    write_own_schema(std::move(head), std::move(commit.own_schema));
+  }
   if (commit.request.empty()) return;
   turn_.txn.put(Table::meta, request_key(core_.number, commit.request),
                 encode(RequestRecord{world_.trusted_clock.latest_ms(),

@@ -23,6 +23,7 @@ class DerivedStore : ChannelPart {
   /// An error breaks the turn.
   DerivedHead read_head();
   void write(DerivedHead head, PageUpdate update);
+  void write_own_schema(DerivedHead head, Bytes schema);
   /// Returns false if the write is refused. It responds in either case.
   bool write_ops(RowCommit& commit, Done<std::string> done);
   std::string newest_token() const;

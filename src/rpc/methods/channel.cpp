@@ -9,6 +9,7 @@
 #include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
+#include "types/tables.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -217,7 +218,14 @@ void render_history(json::Writer& w, const std::vector<engine::MemberEvent>& his
 
 Result<void> channel_create(Request& request, const ChannelCreateParams& params) {
   PTWOP_CHECK(check_name(params.name));
-  const std::string_view type = params.type;
+  std::string_view type = params.type;
+  if (params.schema != "shared") {
+    if (params.schema != "own" || type != types::tables_type().name())
+      return fail(Code::invalid_params,
+                  "\"schema\" is \"shared\" or \"own\", and applies only to channels of type "
+                  "tables. Nothing was created.");
+    type = types::own_tables_type().manifest_name();
+  }
   if (!types::find_type(type)) {
     std::vector<std::string_view> names;
     for (const types::Type* known : types::all_types()) names.push_back(known->name());

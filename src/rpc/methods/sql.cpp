@@ -20,7 +20,6 @@
 #include "sql/sqlite/connection.h"
 #include "sql/sqlite/regexp.h"
 #include "types/raft.h"
-#include "types/tables.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -205,7 +204,7 @@ void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel
 
 const types::Type& database_type(const Request& request) {
   const engine::ChannelRef found = request.backend.directory->find(request.channel());
-  if (found && found->is_derived()) return types::tables_type();
+  if (found && found->is_derived()) return *found->type;
   return types::sql_type();
 }
 
@@ -257,6 +256,7 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
                has_flag("recursive_triggers", true);
   task.request = params.request.value_or("");
   task.splits = params.split;
+  task.is_migration = params.migration && channel->has(types::Feature::own_schema);
   attach_functions(request, std::move(functions), task);
   request.backend.databases->run(std::move(task));
   return {};
@@ -270,7 +270,8 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
   const auto wait_ms = static_cast<uint64_t>(params.wait_ms);
   SqlTask task = task_of(request, wait_ms);
   task.kind = SqlTask::Kind::begin;
-  task.is_immediate = params.immediate;
+  task.is_migration = params.migration && channel->has(types::Feature::own_schema);
+  task.is_immediate = params.immediate || task.is_migration;
   task.splits = params.split;
   task.client = request.client();
   task.yields_when_idle = params.yield_when_idle;

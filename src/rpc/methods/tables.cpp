@@ -9,6 +9,7 @@
 #include "base/json_text.h"
 #include "base/json_value.h"
 #include "sql/databases/databases.h"
+#include "sql/tables/own_schema.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -39,6 +40,7 @@ class RowImport {
     Result<void> copied = count_rows(file);
     for (const tables::Definition& table : tables_)
       if (copied) copied = copy_rows(file, table);
+    if (copied && is_own_) copied = finish_own(file, objects);
     if (copied) return at_;
     return fail(copied.error().code,
                 fmt::format("The import stopped, and its schema and {} of its rows stay in the "
@@ -48,7 +50,7 @@ class RowImport {
 
  private:
   /// Runs one transaction. Foreign keys are off, because rows may come before their parents.
-  Result<void> write(std::span<const std::string> statements) {
+  Result<void> write(std::span<const std::string> statements, bool is_migration = false) {
     const auto answers = std::make_shared<Answers<std::string>>(1);
     backend_.databases->run(
         {.channel = channel_,
@@ -57,7 +59,8 @@ class RowImport {
                                    fmt::format("{}", fmt::join(statements, ",")).substr(1)),
          .until_ms = backend_.clock->mono_ms() + kImportBatchMs,
          .abandoned = backend_.ending,
-         .done = [answers](const Result<std::string>& answer) { answers->bring(0, answer); }});
+         .done = [answers](const Result<std::string>& answer) { answers->bring(0, answer); },
+         .is_migration = is_migration});
     PTWOP_TRY(auto all, answers->wait(backend_.ending));
     PTWOP_TRY(const std::string response, std::move(*all[0]));
     at_ = fmt::format(R"("at":{}}})", json::member_text(response, "at"));
@@ -73,19 +76,25 @@ class RowImport {
     for (const tables::SchemaObject& object : schema->objects) names.insert(lower(object.name));
     std::vector<std::string> statements{statement_json("SELECT 1")};
     std::vector<std::string> subjects{"schema"};
-    for (const auto& [type, name, sql] : objects) {
+    for (const tables::SchemaObject& object : objects) {
+      const auto& [type, name, sql] = object;
       if (names.contains(lower(name)) && !replace_)
         return fail(Code::exists,
                     fmt::format("The channel already has {}, so nothing was changed. Import into "
                                 "a new channel, or pass replace=true to overwrite its rows.",
                                 name));
       const std::string subject = fmt::format("{} {}", type, name);
-      if (type == "table") {
-        auto table = tables::describe_table(sql);
+      if (is_own_ ? tables::is_replicated(object) : type == "table") {
+        auto table = tables::describe_table(
+            sql, is_own_ ? tables::SchemaKind::own : tables::SchemaKind::shared);
         if (!table) return refused(subject, table.error());
         tables_.push_back(std::move(*table));
       }
       if (names.contains(lower(name))) continue;
+      if (is_own_ && type == "trigger") {
+        triggers_.push_back(statement_json(sql));
+        continue;
+      }
       statements.push_back(statement_json(sql));
       subjects.push_back(subject);
     }
@@ -94,6 +103,13 @@ class RowImport {
     const auto data = json::parse('{' + created.error().data + '}');
     const int64_t failed = data ? json::member_integer(*data, "statement", 1) : 1;
     return refused(subjects[static_cast<size_t>(failed) - 1], created.error());
+  }
+
+  /// The triggers come last, because the file's rows include their effects.
+  Result<void> finish_own(sqlite3* file, const std::vector<tables::SchemaObject>& objects) {
+    PTWOP_TRY(const auto state, tables::read_local_state(file, objects));
+    for (const std::string& sql : state) triggers_.push_back(statement_json(sql));
+    return write(triggers_, true);
   }
 
   static Error refused(const std::string& subject, const Error& error) {
@@ -118,7 +134,8 @@ class RowImport {
     size_t bytes = 0;
     Result<void> written;
     PTWOP_CHECK(tables::execute(
-        file, "SELECT * FROM " + sql::quote_name(table.name()), [&](sqlite3_stmt* row) {
+        file, fmt::format("SELECT {} FROM {}", table.column_list(), sql::quote_name(table.name())),
+        [&](sqlite3_stmt* row) {
           std::string sql = insert, args;
           for (const Bytes& cell : tables::cells_of(row)) {
             const sql::Value value = tables::value_of(cell);
@@ -149,7 +166,9 @@ class RowImport {
   const engine::ChannelRef channel_;
   const bool replace_;
   const std::function<void(uint64_t, uint64_t)> on_progress_;
+  const bool is_own_ = channel_->has(types::Feature::own_schema);
   std::vector<tables::Definition> tables_;
+  std::vector<std::string> triggers_;
   uint64_t rows_ = 0, all_rows_ = 0;
   std::string at_;  ///< The last response's `at` member, and a closing brace.
 };

@@ -112,7 +112,7 @@ Result<void> Deriver::derive() {
 // A large step is stored in several turns. Until the last one the pages are invalid, so a crash in
 // between causes a rebuild.
 Result<void> Deriver::store_part() {
-  auto& [status, replaces, changes, moot_conflicts] = step_->result;
+  auto& [status, replaces, changes, moot_conflicts, notes] = step_->result;
   engine::PageUpdate update{step_->version, read_be64(ports_.entropy.bytes(8)), status,
                             replaces && step_->sent_pages == 0};
   for (size_t& next = step_->sent_pages;
@@ -122,6 +122,7 @@ Result<void> Deriver::store_part() {
     update.pages.emplace_back(changes.written[next], std::move(page));
   }
   update.moot_conflicts = std::exchange(moot_conflicts, {});
+  update.notes = std::exchange(notes, {});
   const bool is_last = step_->sent_pages == changes.written.size();
   if (!is_last && !PTWOP_MUTANT(torn_pages_count))
     update.status.stage = engine::DerivedStatus::Stage::invalid;
@@ -154,8 +155,7 @@ Result<void> Deriver::end_step() {
 void Deriver::finish(const Result<SharedView>& outcome) {
   step_.reset();
   if (outcome)
-    if (const auto schema = (*outcome)->schema())
-      channel_->schema_conflicts = (*schema)->conflicts.size();
+    if (const auto count = (*outcome)->count_conflicts()) channel_->derived_conflicts = *count;
   has_left_ = !outcome && outcome.error().code == Code::no_channel;
   const bool has_failed = !outcome && !has_left_;
   if (has_failed) wake(kDeriveRetryMs);

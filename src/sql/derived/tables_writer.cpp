@@ -112,7 +112,9 @@ void TablesWriter::begin(const SharedView& view) {
     const auto earlier = recorded(ports_.store, task, task.request);
     if (!earlier || *earlier) return finish(earlier ? replay(task, **earlier) : earlier.error());
   }
-  if (const auto begun = transaction_.begin(view, task.splits); !begun)
+  if (const auto begun =
+          transaction_.begin(view, {task.splits, task.is_migration}, bounds_of(task));
+      !begun)
     return finish(begun.error());
   {
     const std::scoped_lock lock(mutex_);
@@ -141,7 +143,18 @@ void TablesWriter::run_in_tx() {
 void TablesWriter::commit(std::string response) {
   auto commit = transaction_.commit(bounds_of(*task_));
   if (!commit) return submit({}, commit.error());
-  submit(std::move(*commit), std::move(response));
+  if (!transaction_.connection().in_transaction())
+    return submit(std::move(*commit), std::move(response));
+  const auto go_on = [self = shared(), response](const Result<std::string>& stored) {
+    self->ports_.run([self, response, stored] {
+      if (stored) return self->commit(response);
+      self->transaction_.rollback();
+      self->finish(stored);
+    });
+  };
+  ports_.submit([channel = task_->channel, part = std::move(*commit), go_on](auto& engine) mutable {
+    engine.commit_rows(channel, std::move(part), go_on);
+  });
 }
 
 /// Has the engine store the transaction, and its outcome if a client may ask for that again.

@@ -48,6 +48,9 @@ class Connection {
   void resume(const json::Value& session);
   /// Returns the current `session` object as JSON.
   std::string session() const;
+  /// These require an open transaction.
+  bool foreign_keys() const;
+  void set_foreign_keys(bool on);
 
   /// Runs one statement and appends `{"changed":n,"last_id":id|null}`. If the statement returns
   /// rows, the object also has `"columns":[…],"rows":[[…],…],"more":…`.
@@ -98,8 +101,6 @@ class Connection {
   void suspend(Statement query);
   Result<Statement> prepare_to_run(std::string_view sql, const Bounds& bounds);
   Result<Changes> take_changes();
-  bool foreign_keys() const;
-  void set_foreign_keys(bool on);
   void set_flag(std::string_view name, bool on);
   int64_t changes() const;
   int64_t total_changes() const;

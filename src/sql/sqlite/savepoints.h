@@ -19,6 +19,7 @@ class Savepoints {
     open_.resize(find(name) + 1);
     return open_.back().second;
   }
+  size_t depth() const { return open_.size(); }
 
  private:
   /// Returns the index of the latest savepoint with this name. SQLite has checked that one exists.

@@ -47,6 +47,13 @@ Result<void> bind_cells(sqlite3_stmt* to, const Cells& cells) {
   return {};
 }
 
+Result<void> run_with(sqlite3* connection, std::string_view sql, const Cells& cells,
+                      const sql::VisitRow& visit) {
+  PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, sql));
+  PTWOP_CHECK(bind_cells(statement.get(), cells));
+  return sql::run_statement(statement.get(), visit);
+}
+
 void append_key_json(std::string& out, const Cells& key) {
   if (key.size() == 1) return value_of(key.front()).append_json(out);
   for (const Bytes& cell : key) value_of(cell).append_json(out += &cell == key.data() ? '[' : ',');

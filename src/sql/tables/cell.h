@@ -25,6 +25,9 @@ inline Value value_of(BytesView cell) { return decode_cell(cell).value_or(Value(
 Cells cells_of(sqlite3_stmt* row);
 /// Binds the parameters in order. `cells` must be valid, and outlive the statement's run.
 Result<void> bind_cells(sqlite3_stmt* statement, const Cells& cells);
+/// Prepares and runs one statement with these parameters.
+Result<void> run_with(sqlite3* connection, std::string_view sql, const Cells& cells,
+                      const sql::VisitRow& visit = nullptr);
 /// Appends one cell, or an array of several, as in the keys of the change feed.
 void append_key_json(std::string& out, const Cells& key);
 

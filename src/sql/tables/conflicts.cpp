@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "ipld/json_pointer.h"
 #include "sql/tables/row.h"
+#include "types/document.h"
 #include "types/tables.h"
 
 namespace ptwop::tables {
@@ -35,10 +36,17 @@ Result<std::vector<Conflict>> ConflictSearch::next() {
     } else if (stage_ == Stage::constraints) {
       PTWOP_CHECK(find_broken_constraints());
       stage_ = Stage::done;
-    } else if (table_ == schema_->tables.end() || !wants("value")) {
-      stage_ = Stage::constraints;
+    } else if (table_ == schema_->tables.end()) {
+      stage_ = stage_ == Stage::values && schema_->own ? Stage::hidden : Stage::constraints;
+      table_ = schema_->tables.begin();
     } else {
-      PTWOP_TRY(const bool more, wants(table_->second) ? find_lost_values(table_->second) : false);
+      const Definition& table = table_->second;
+      const bool is_wanted =
+          wants(table) &&
+          (stage_ == Stage::values ? wants("value") : wants("unique") || wants("rejected"));
+      PTWOP_TRY(const bool more, !is_wanted                ? false
+                                 : stage_ == Stage::values ? find_lost_values(table)
+                                                           : find_hidden_rows(table));
       if (!more) ++table_;
     }
   }
@@ -85,8 +93,7 @@ Result<void> ConflictSearch::add_lost_values(const Definition& table, const std:
                                              const types::DocConflicts& conflicts) {
   const auto key = key_of(table, id);
   if (!key) return {};
-  PTWOP_TRY(const auto stored, state_.get(types::Space::state, id));
-  PTWOP_TRY(const auto object, document_of(state_, id, stored));
+  PTWOP_TRY(const auto object, document_at(state_, id, table.is_own));
   for (const types::DocConflict& lost : conflicts.lost) {
     // A row that has only its key is listed without a column.
     const Column* const column = column_at(table, lost.path);
@@ -98,7 +105,41 @@ Result<void> ConflictSearch::add_lost_values(const Definition& table, const std:
   return {};
 }
 
+Result<bool> ConflictSearch::find_hidden_rows(const Definition& table) {
+  PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
+  if (hidden_.empty()) {
+    const auto key = key_in(table);
+    const auto only = key ? row_id(table, *key) : table.prefix;
+    if (!only) return false;
+    PTWOP_TRY(hidden_, view_.notes(kHiddenNote + *only));
+  }
+  for (size_t left = kRowsPerConflictPage; left > 0 && !hidden_.empty(); --left) {
+    const auto note = hidden_.extract(hidden_.begin());
+    const std::string id = note.key().substr(1);
+    PTWOP_TRY(const auto row, types::Document::row(state_, id));
+    PTWOP_TRY(const auto object, document_at(state_, id, true));
+    const auto key = key_of(table, id), rival = key_of(table, note.mapped());
+    if (!object || !key) continue;
+    const bool is_duplicate = note.mapped().starts_with(table.prefix) && rival;
+    std::string values, detail = is_duplicate ? "duplicate of the row " : note.mapped().substr(1);
+    if (is_duplicate) append_key_json(detail, *rival);
+    append_row_json(values, table, row_from(table, *key, *object));
+    found_.push_back({is_duplicate ? "unique" : "rejected", table.name(), *key, "",
+                      encode_cell(Value::of_text(values)), std::move(detail), row->shown_writer,
+                      row->shown.id.time >> 16, id});
+  }
+  return !hidden_.empty();
+}
+
 Result<void> ConflictSearch::find_in_schema() {
+  PTWOP_TRY(const Notes unknown, view_.notes({&kMemberNote, 1}));
+  for (const auto& [key, member] : unknown)
+    if (const Definition* const table = schema_->table_of(BytesView(key).substr(1)))
+      found_.push_back({.kind = "schema",
+                        .table = table->name(),
+                        .column = member,
+                        .detail = "Other devices write this column, and omit one of this device's. "
+                                  "Run the same migrations on all devices."});
   for (const SchemaConflict& one : schema_->conflicts)
     found_.push_back({"schema",
                       one.table,
@@ -134,15 +175,18 @@ Result<void> ConflictSearch::find_waiting_rows() {
     PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
     const auto visit = [&](BytesView id, BytesView stored) {
       const auto row = types::doc_row_from(stored);
-      const bool has_table = schema_->table_of(id) != nullptr;
-      if (!has_table && (!row || !types::row_exists(*row))) return true;
+      const std::string name(id.substr(0, id.find(kSeparator)));
+      const bool is_known = schema_->table_of(id) || schema_->has_dropped(name);
+      if (!is_known && (!row || !(schema_->own ? row->there() : types::has_put(*row)))) return true;
       if (std::string dismissal = dismissal_id(prefix_of(id));
-          !has_table && !schema_->dismissed.contains(dismissal))
+          !is_known && !schema_->dismissed.contains(dismissal))
         found_.push_back(
             {.kind = "schema",
-             .table = std::string(id.substr(0, id.find(kSeparator))),
-             .detail = "Rows are waiting for this table's definition. Sync, or create it.",
-             .id = std::move(dismissal)});
+             .table = name,
+             .detail = schema_->own
+                           ? "Rows are waiting for this table. Run your app's migrations."
+                           : "Rows are waiting for this table's definition. Sync, or create it.",
+             .id = schema_->own ? "" : std::move(dismissal)});
       from = types::after_prefix(prefix_of(id));
       return false;
     };

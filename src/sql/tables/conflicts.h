@@ -17,7 +17,7 @@ struct Conflict {
   std::string detail = {};
   std::optional<list::PublicKey> writer = {};
   uint64_t time_ms = 0;
-  std::string id = {};  ///< The document to write in order to end it. Empty for a constraint.
+  std::string id = {};  ///< The document to write in order to end it. Empty if there is none.
 };
 
 /// Narrows a search. It may still return other conflicts.
@@ -32,7 +32,8 @@ class ConflictSearch {
   /// `connection` must have a transaction on the pages of `view`, whose schema is `schema`.
   ConflictSearch(const View& view, std::shared_ptr<const Schema> schema, sqlite3* connection,
                  ConflictFilter filter)
-      : state_(view.state()),
+      : view_(view),
+        state_(view.state()),
         schema_(std::move(schema)),
         connection_(connection),
         filter_(std::move(filter)) {}
@@ -43,7 +44,7 @@ class ConflictSearch {
   Result<std::vector<Conflict>> next();
 
  private:
-  enum class Stage : uint8_t { schema, values, constraints, done };
+  enum class Stage : uint8_t { schema, values, hidden, constraints, done };
   bool wants(std::string_view kind) const { return !filter_.kind || kind == *filter_.kind; }
   bool wants(const Definition& table) const {
     return !filter_.table || table.name() == *filter_.table;
@@ -56,6 +57,8 @@ class ConflictSearch {
   Result<bool> find_lost_values(const Definition& table);
   Result<void> add_lost_values(const Definition& table, const std::string& id,
                                const types::DocConflicts& conflicts);
+  /// The same for hidden rows.
+  Result<bool> find_hidden_rows(const Definition& table);
   Result<void> find_broken_constraints();
   Result<void> find_failed_checks(const Definition& table);
   Result<void> find_dangling_rows(const Definition& table);
@@ -63,6 +66,7 @@ class ConflictSearch {
   Result<void> add_rows(const Definition& table, std::string_view condition, Conflict conflict);
   bool is_full() const;
 
+  const View& view_;
   const engine::StateView state_;
   const std::shared_ptr<const Schema> schema_;
   sqlite3* const connection_;
@@ -70,6 +74,7 @@ class ConflictSearch {
   Stage stage_ = Stage::schema;
   decltype(Schema::tables)::const_iterator table_ = schema_->tables.begin();
   std::optional<std::string> after_;  ///< The last row of `table_` that was read.
+  Notes hidden_;                      ///< Those of `table_` that remain to be read.
   std::vector<Conflict> found_;
   size_t bytes_ = 0;  ///< Of the broken constraints.
 };

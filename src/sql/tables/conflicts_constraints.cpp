@@ -5,6 +5,7 @@
 #include <sqlite3.h>
 
 #include "sql/tables/derivation.h"
+#include "sql/tables/own_schema.h"
 
 namespace ptwop::tables {
 
@@ -16,10 +17,13 @@ Result<void> ConflictSearch::find_broken_constraints() {
   for (const auto& [prefix, table] : schema_->tables) known[table.sql] = &table;
   PTWOP_TRY(const auto objects, read_objects(connection_));
   for (const SchemaObject& object : objects) {
-    if (object.type != "table" || (filter_.table && object.name != *filter_.table)) continue;
+    if (!(schema_->own ? is_replicated(object) : object.type == "table")) continue;
+    if (filter_.table && object.name != *filter_.table) continue;
     const auto same = known.find(object.sql);
     PTWOP_TRY(const Definition table,
-              same != known.end() ? *same->second : describe_table(object.sql));
+              same != known.end() ? *same->second
+                                  : describe_table(object.sql, schema_->own ? SchemaKind::own
+                                                                            : SchemaKind::shared));
     PTWOP_CHECK(find_failed_checks(table));
     if (wants("foreign_key")) PTWOP_CHECK(find_dangling_rows(table));
   }
@@ -67,7 +71,7 @@ Result<void> ConflictSearch::find_failed_checks(const Definition& table) {
       PTWOP_CHECK(add_rows(
           table, fmt::format("NOT {}", terms[i + 1].source),
           {.kind = is_relaxed ? "not_null" : "check",
-           .column = is_column ? table.columns[part].name : "",
+           .column = is_column ? name_of(terms.front()) : "",
            .detail = is_relaxed ? "NOT NULL" : std::string(text_of(Terms(terms).subspan(i, 2)))}));
     }
   }

@@ -53,13 +53,19 @@ struct ConflictsTable : sqlite3_vtab {
           "To keep the winners, DELETE from ptwop_conflicts. To restore the lost values, UPDATE it "
           "with SET restore = 1.");
     const Conflict& conflict = source.choices->by_rowid.at(sqlite3_value_int64(values[0]));
+    if (conflict.id.empty() && conflict.kind == "schema")
+      return refuse(
+          "A conflict of this device's schema ends only when you migrate it. Select other "
+          "conflicts "
+          "with WHERE kind <> 'schema'.");
     if (conflict.id.empty())
       return refuse(
           "A broken constraint ends only when you correct or delete its row. Select other "
           "conflicts with WHERE kind = 'value' or 'schema'.");
-    if (restores && conflict.kind != "value")
+    if (restores && conflict.kind != "value" && conflict.kind != "unique")
       return refuse(
-          "A definition cannot be restored: run it again. Select the lost values with WHERE kind = "
+          "A definition or a rejected row cannot be restored: write it again. Select the lost "
+          "values with WHERE kind = "
           "'value'.");
     (restores ? source.choices->restored : source.choices->kept).push_back(conflict);
     return SQLITE_OK;

@@ -100,6 +100,12 @@ std::optional<TableText> split_table(std::string_view sql) {
   return text;
 }
 
+std::string table_of_index(std::string_view sql) {
+  const auto terms = terms_of(sql);
+  const auto on = std::ranges::find_if(terms, [](const sql::Token& one) { return one.is({"on"}); });
+  return terms.end() - on > 1 ? name_of(on[1]) : "";
+}
+
 std::string join_table(const TableText& text) {
   return fmt::format("CREATE TABLE {} (\n  {}{}{}\n){}{}", sql::quote_name(text.name),
                      fmt::join(text.columns, ",\n  "), text.constraints.empty() ? "" : ",\n  ",

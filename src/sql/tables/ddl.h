@@ -30,6 +30,9 @@ size_t count_tokens(std::string_view text);
 /// Returns the columns, in lower case, that a statement sets from their old value with +, - or ||.
 std::set<std::string> incremented_columns(std::string_view sql);
 
+/// Returns the name after ON in a CREATE INDEX statement, or an empty string.
+std::string table_of_index(std::string_view sql);
+
 /// The parts of a CREATE TABLE statement.
 struct TableText {
   std::string name;

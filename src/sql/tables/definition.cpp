@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include <fmt/ranges.h>
 #include <map>
 #include <numeric>
 
@@ -23,13 +24,13 @@ Error refusal(std::string_view what, std::string_view why) {
 Error no_unique() {
   return refusal("UNIQUE beyond the primary key",
                  "two devices can write the same value offline. Make the value the primary key, "
-                 "use a plain index, or use a sql channel");
+                 "use a plain index, or use a channel with schema=own");
 }
 
 Error not_a_definition() {
   return refusal("triggers or virtual tables",
                  "replicas merge rows and do not repeat statements. Make the changes in your "
-                 "program, or use a view or a sql channel");
+                 "program, or use a view or a channel with schema=own");
 }
 
 /// A longer definition could exceed SQLite's limits on length and memory.
@@ -37,17 +38,6 @@ Result<void> check_length(std::string_view sql) {
   if (sql.size() <= 64 << 10) return {};
   return fail(Code::invalid_params,
               "A definition in a tables channel may have at most 64 KiB. Split it into several.");
-}
-
-Result<void> check_name(const std::string& name) {
-  if (!name.empty() && name.size() <= kNameBytesMax && valid_utf8(name) &&
-      std::ranges::none_of(name, [](unsigned char c) { return c < ' '; }) &&
-      !lower(name).starts_with("ptwop_"))
-    return {};
-  return fail(Code::invalid_params,
-              fmt::format("A name in a tables channel must have 1 to {} bytes and no control "
-                          "characters, and must not begin with \"ptwop_\". Change the name {}.",
-                          kNameBytesMax, sql::quote_name(valid_utf8(name) ? name : "?")));
 }
 
 /// Returns the value that SQLite gives to existing rows when it adds a column with this default.
@@ -73,48 +63,69 @@ Result<Bytes> constant_of(const std::string& expression, Affinity affinity) {
   return cell;
 }
 
-Result<void> read_columns(sqlite3* scratch, Definition& table) {
-  std::map<int, size_t> key;
-  std::map<size_t, std::string> defaults;
-  bool is_generated = false;
-  PTWOP_CHECK(execute(
-      scratch, "SELECT name, type, \"notnull\", dflt_value, pk, hidden FROM pragma_table_xinfo(?)",
-      [&](sqlite3_stmt* row) {
-        const int position = sqlite3_column_int(row, 4);
-        if (position > 0) key[position] = table.columns.size();
-        if (!text_at(row, 3).empty()) defaults[table.columns.size()] = text_at(row, 3);
-        is_generated |= sqlite3_column_int(row, 5) != 0;
-        table.columns.push_back({text_at(row, 0), lower(text_at(row, 0)),
-                                 sql::affinity_of(text_at(row, 1)), sqlite3_column_int(row, 2) != 0,
-                                 position > 0});
-        return true;
-      },
-      table.name()));
-  if (is_generated)
-    return refusal("generated columns", "an expression can fail on a merged row. Use a view");
-  if (key.empty())
-    return refusal("a table without a primary key",
-                   "replicas identify rows by it. Create the table with a key, such as \"id "
-                   "INTEGER PRIMARY KEY\", whose values are "
-                   "generated at random");
-  if (table.columns.size() != table.text.columns.size()) return not_a_definition();
-  for (size_t i = 0; i < table.columns.size(); ++i) {
-    PTWOP_CHECK(check_name(table.columns[i].name));
-    // The type "" is reported like a missing one, but has numeric affinity.
-    const auto terms = terms_of(table.text.columns[i]);
-    if (terms.size() > 1 && terms[1].is_quoted() && terms[1].unquoted().empty())
-      table.columns[i].affinity = Affinity::numeric;
-  }
-  for (const auto& [position, index] : key) table.key.push_back(index);
-  for (const auto& [index, expression] : defaults) {
-    PTWOP_TRY(table.columns[index].fallback,
-              constant_of(expression, table.columns[index].affinity));
-  }
+void order_members(Definition& table) {
   table.member_order.resize(table.columns.size());
   std::iota(table.member_order.begin(), table.member_order.end(), 0);
   std::ranges::sort(table.member_order, ipld::key_in_order,
                     [&](size_t index) -> std::string_view { return table.columns[index].member; });
+}
+
+Result<void> read_columns(sqlite3* scratch, Definition& table) {
+  std::map<int, size_t> key;
+  std::map<size_t, std::string> defaults;
+  size_t declared = 0;
+  const bool is_strict = has_term(table.text.options, {"strict"});
+  PTWOP_CHECK(execute(
+      scratch, "SELECT name, type, \"notnull\", dflt_value, pk, hidden FROM pragma_table_xinfo(?)",
+      [&](sqlite3_stmt* row) {
+        const size_t position = declared++;
+        if (sqlite3_column_int(row, 5) != 0) return true;  // A generated column.
+        const int in_key = sqlite3_column_int(row, 4);
+        if (in_key > 0) key[in_key] = table.columns.size();
+        if (!text_at(row, 3).empty()) defaults[table.columns.size()] = text_at(row, 3);
+        const bool is_any = is_strict && lower(text_at(row, 1)) == "any";
+        table.columns.push_back(
+            {.name = text_at(row, 0),
+             .member = lower(text_at(row, 0)),
+             .affinity = is_any ? Affinity::blob : sql::affinity_of(text_at(row, 1)),
+             .not_null = sqlite3_column_int(row, 2) != 0,
+             .in_key = in_key > 0,
+             .position = position});
+        return true;
+      },
+      table.name()));
+  if (declared > table.columns.size() && !table.is_own)
+    return refusal("generated columns", "an expression can fail on a merged row. Use a view");
+  if (key.empty() && !table.is_own)
+    return refusal("a table without a primary key",
+                   "replicas identify rows by it. Create the table with a key, such as \"id "
+                   "INTEGER PRIMARY KEY\", whose values are "
+                   "generated at random");
+  if (declared != table.text.columns.size()) return not_a_definition();
+  for (Column& column : table.columns) {
+    PTWOP_CHECK(check_name(column.name));
+    // The type "" is reported like a missing one, but has numeric affinity.
+    const auto terms = terms_of(table.text.columns[column.position]);
+    if (terms.size() > 1 && terms[1].is_quoted() && terms[1].unquoted().empty())
+      column.affinity = Affinity::numeric;
+  }
+  if (table.is_own && table.column_named(kHiddenKey))
+    return refusal("a column named _rowid_", "it would hide the rowid. Rename it");
+  for (const auto& [position, index] : key) table.key.push_back(index);
+  if ((table.has_hidden_key = key.empty())) {
+    table.key = {table.columns.size()};
+    table.columns.push_back({kHiddenKey, kHiddenKey, Affinity::integer, false, true});
+  }
+  for (const auto& [index, expression] : defaults) {
+    PTWOP_TRY(table.columns[index].fallback,
+              constant_of(expression, table.columns[index].affinity));
+  }
+  order_members(table);
   return {};
+}
+
+std::string hash_of_key(std::string_view shape) {
+  return hex(ipld::sha256(shape)).substr(0, kKeyHashDigits);
 }
 
 Result<void> read_key(sqlite3* scratch, Definition& table) {
@@ -124,8 +135,10 @@ Result<void> read_key(sqlite3* scratch, Definition& table) {
   PTWOP_CHECK(execute(
       scratch, "SELECT name, origin FROM pragma_index_list(?)",
       [&](sqlite3_stmt* row) {
-        indexes.push_back(text_at(row, 0));
-        table.is_keyed_by_rowid &= text_at(row, 1) != "pk";
+        const bool is_key = text_at(row, 1) == "pk";
+        table.is_keyed_by_rowid &= !is_key;
+        table.has_unique |= table.is_own && !is_key;
+        if (is_key || !table.is_own) indexes.push_back(text_at(row, 0));
         return true;
       },
       table.name()));
@@ -137,9 +150,12 @@ Result<void> read_key(sqlite3* scratch, Definition& table) {
     if (!has_rowid && table.columns[i].affinity == Affinity::real && table.key[i] != i)
       return refusal("this order of columns in a WITHOUT ROWID table",
                      "SQLite would report its keys inexactly. Declare the key's columns first");
+    if (!table.is_keyed_by_rowid && column.position != table.key[i])
+      return refusal("a generated column before a column of the key",
+                     "SQLite would report its keys wrongly. Declare the key's columns first");
     shape += fmt::format("{}{}{}", kSeparator, static_cast<int>(column.affinity), column.member);
   }
-  const std::string hash = hex(ipld::sha256(shape)).substr(0, kKeyHashDigits);
+  const std::string hash = hash_of_key(shape);
   std::string name = lower(table.name());
   if (const std::string suffix = std::string(kDisplaced) + hash; name.ends_with(suffix))
     name.resize(name.size() - suffix.size());
@@ -170,6 +186,23 @@ std::string joined_names(const Definition& table, const std::vector<size_t>& ind
 
 }  // namespace
 
+Result<void> check_name(const std::string& name) {
+  if (!name.empty() && name.size() <= kNameBytesMax && valid_utf8(name) &&
+      std::ranges::none_of(name, [](unsigned char c) { return c < ' '; }) &&
+      !lower(name).starts_with("ptwop_"))
+    return {};
+  return fail(Code::invalid_params,
+              fmt::format("A name in a tables channel must have 1 to {} bytes and no control "
+                          "characters, and must not begin with \"ptwop_\". Change the name {}.",
+                          kNameBytesMax, sql::quote_name(valid_utf8(name) ? name : "?")));
+}
+
+const Column* Definition::column_named(std::string_view wanted) const {
+  const auto found = std::ranges::find(columns, lower(std::string(wanted)),
+                                       [](const Column& one) { return lower(one.name); });
+  return found == columns.end() ? nullptr : &*found;
+}
+
 std::string Definition::displaced_name() const {
   return std::string(prefix).replace(prefix.find(kSeparator), 1, kDisplaced);
 }
@@ -186,12 +219,23 @@ std::string Definition::key_condition() const {
   return joined_names(*this, key, " = ? COLLATE BINARY", " AND ");
 }
 
-Result<Definition> describe_table(std::string_view sql) {
+std::string Definition::into_values() const {
+  return fmt::format("INTO {} AS t ({}) VALUES ({})", sql::quote_name(name()), column_list(),
+                     fmt::join(std::string(columns.size(), '?'), ", "));
+}
+
+std::string Definition::delete_by_key() const {
+  return fmt::format("DELETE FROM {} WHERE {}", sql::quote_name(name()), key_condition());
+}
+
+Result<Definition> describe_table(std::string_view sql, SchemaKind kind) {
   PTWOP_CHECK(check_length(sql));
   auto text = split_table(sql);
   if (!text) return not_a_definition();
-  Definition table{.sql = std::string(text_of(terms_of(sql))), .text = std::move(*text)};
-  if (has_term(table.text.options, {"strict"}))
+  Definition table{.sql = std::string(text_of(terms_of(sql))),
+                   .text = std::move(*text),
+                   .is_own = kind == SchemaKind::own};
+  if (!table.is_own && has_term(table.text.options, {"strict"}))
     return refusal("STRICT tables",
                    "a merge must accept every value. Use CHECK (typeof(column) = …) instead");
   PTWOP_TRY(const sql::Handle scratch, open_scratch());
@@ -202,6 +246,34 @@ Result<Definition> describe_table(std::string_view sql) {
   PTWOP_CHECK(read_columns(scratch.get(), table));
   PTWOP_CHECK(read_key(scratch.get(), table));
   return table;
+}
+
+// Tools that rebuild a table may drop WITHOUT ROWID, or turn INTEGER into BIGINT. Neither counts as
+// another key.
+void apply_names(Definition& table, const StoredTable& stored) {
+  for (Column& column : table.columns) {
+    const StoredColumn& its = stored.columns.at(lower(column.name));
+    column.member = its.member;
+    column.constant = its.constant;
+  }
+  order_members(table);
+  for (const auto& [name, column] : stored.columns) table.known_members.insert(column.member);
+  std::string shape;
+  for (const size_t index : table.key) {
+    const Column& column = table.columns[index];
+    shape +=
+        fmt::format("{}{}{}", kSeparator,
+                    static_cast<int>(std::min(column.affinity, Affinity::numeric)), column.member);
+  }
+  table.prefix = stored.name + kSeparator + hash_of_key(shape);
+}
+
+void add_index(Definition& table, const std::string& sql) {
+  const bool is_unique = sql.starts_with("CREATE UNIQUE ");
+  const auto terms = terms_of(sql);
+  const auto columns = std::ranges::find_if(terms, is_group);
+  table.has_unique |= is_unique;
+  if (is_unique || has_calls(text_of({columns, terms.end()}))) table.strict_indexes.push_back(sql);
 }
 
 // SQLite also renames the table where its own constraints name it.

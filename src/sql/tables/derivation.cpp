@@ -3,12 +3,16 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include <fmt/ranges.h>
 #include <set>
 
 #include "base/mutant.h"
+#include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
 #include "sql/tables/conflicts.h"
+#include "sql/tables/hidden_rows.h"
 #include "sql/tables/row.h"
+#include "sql/tables/triggers.h"
 #include "types/keys.h"
 
 namespace ptwop::tables {
@@ -61,16 +65,30 @@ std::string without_not_null(const std::string& text, const Column& column) {
 }
 
 std::string upsert_of(const Definition& table) {
-  std::string values, updates;
+  std::string updates;
   for (const Column& column : table.columns) {
-    values += values.empty() ? "?" : ", ?";
     if (column.in_key && table.is_keyed_by_rowid) continue;
     updates += fmt::format("{0}{1} = excluded.{1}", updates.empty() ? "UPDATE SET " : ", ",
                            sql::quote_name(column.name));
   }
-  return fmt::format("INSERT OR ABORT INTO {} AS t ({}) VALUES ({}) ON CONFLICT DO {}",
-                     sql::quote_name(table.name()), table.column_list(), values,
+  return fmt::format("INSERT OR ABORT {} ON CONFLICT {} DO {}", table.into_values(),
+                     table.is_own ? '(' + table.key_list() + ')' : "",
                      updates.empty() ? "NOTHING" : updates);
+}
+
+/// Returns a hash of all that decides the content of a table with `schema=own`.
+Bytes signature_of(const Definition& table) {
+  ipld::CborWriter out;
+  out.bytes(table.sql);
+  for (const Column& column : table.columns) out.bytes(column.member).bytes(column.constant);
+  for (const std::string& index : table.strict_indexes) out.bytes(index);
+  return ipld::sha256(out.out());
+}
+
+bool lacks_column(const Definition& table, const std::vector<StoredCell>& cells) {
+  for (size_t i = 0; i < cells.size(); ++i)
+    if (!table.columns[i].in_key && cells[i].strong.empty() && cells[i].weak.empty()) return true;
+  return false;
 }
 
 /// A step that fails is discarded as a whole, so SQLite needs no journal.
@@ -94,8 +112,11 @@ class Derivation {
     if (status.stage == Stage::invalid) status.position = view_.journal_end();
     progress_ = Progress::decode(status.progress);
     PTWOP_TRY(conflicts_, types::count_conflicts(state_));
+    PTWOP_TRY(const Notes stored_notes, view_.notes({}));
+    notes_ = stored_notes;
     PTWOP_CHECK(create_tables());
     if (options_.indexes_first) PTWOP_CHECK(create_objects());
+    if (schema_.own) PTWOP_CHECK(prepare_own());
     const auto relaxed = progress_.relaxed;
     PTWOP_CHECK(follow_journal(status.position));
     while (has_budget() && !progress_.filling.empty()) PTWOP_CHECK(fill_some());
@@ -107,6 +128,9 @@ class Derivation {
     if (is_complete()) PTWOP_CHECK(create_objects());
     status.stage = is_complete() || PTWOP_MUTANT(half_is_shown) ? Stage::complete : Stage::partial;
     status.progress = progress_.encode();
+    for (const auto& [key, note] : stored_notes)
+      if (!notes_.contains(key)) step_.notes.emplace_back(key, "");
+    std::ranges::set_difference(notes_, stored_notes, std::back_inserter(step_.notes));
     return status;
   }
 
@@ -115,9 +139,9 @@ class Derivation {
 
   std::string sql_of(const Definition& table) const {
     TableText text = table.text;
-    for (size_t i = 0; i < table.columns.size(); ++i)
-      if (progress_.relaxed.contains({table.prefix, table.columns[i].member}))
-        text.columns[i] = without_not_null(text.columns[i], table.columns[i]);
+    for (const Column& column : table.columns)
+      if (progress_.relaxed.contains({table.prefix, column.member}))
+        text.columns[column.position] = without_not_null(text.columns[column.position], column);
     return text == table.text ? table.sql : join_table(text);
   }
 
@@ -136,15 +160,52 @@ class Derivation {
     for (const auto& [prefix, table] : schema_.tables) missing[sql_of(table)] = &table;
     for (const SchemaObject& object : schema_.objects) missing[object.sql] = nullptr;
     PTWOP_TRY(const auto objects, read_objects(connection_));
-    for (const SchemaObject& object : objects)
-      if (missing.erase(object.sql) == 0)
-        PTWOP_CHECK(execute(connection_, fmt::format("DROP {} IF EXISTS {}", object.type,
-                                                     sql::quote_name(object.name))));
+    std::set<std::string> kept;
+    for (const SchemaObject& object : objects) {
+      const auto wanted = missing.find(object.sql);
+      if (wanted == missing.end() || (wanted->second && is_outdated(*wanted->second))) {
+        PTWOP_CHECK(drop(object));
+      } else {
+        missing.erase(wanted);
+        if (object.type == "table") kept.insert(lower(object.name));
+      }
+    }
+    for (const SchemaObject& object : objects) {
+      if (!object.is_virtual()) continue;
+      PTWOP_TRY(const std::string content, content_table_of(object));
+      if (!kept.contains(lower(content))) PTWOP_CHECK(drop(object));
+    }
+    std::erase_if(notes_, [&](const auto& note) {
+      const Definition* const table = schema_.table_of(BytesView(note.first).substr(1));
+      return note.first.front() != kStateNote && !(table && kept.contains(lower(table->name())));
+    });
     for (const auto& [sql, table] : missing) {
       if (!table) continue;
       PTWOP_CHECK(execute(connection_, sql));
+      for (const std::string& index : table->strict_indexes)
+        PTWOP_CHECK(execute(connection_, index));
+      if (table->is_own) notes_[kTableNote + table->prefix] = signature_of(*table);
       if (!PTWOP_MUTANT(early_rows_lost)) progress_.filling[table->prefix] = table->prefix;
     }
+    return {};
+  }
+
+  bool is_outdated(const Definition& table) const {
+    if (!table.is_own) return false;
+    const auto note = notes_.find(kTableNote + table.prefix);
+    return note == notes_.end() || note->second != signature_of(table);
+  }
+
+  Result<void> drop(const SchemaObject& object) {
+    return execute(connection_,
+                   fmt::format("DROP {} IF EXISTS {}", object.type, sql::quote_name(object.name)));
+  }
+
+  Result<void> prepare_own() {
+    hidden_.emplace(state_, notes_);
+    PTWOP_TRY(const auto objects, read_objects(connection_));
+    for (const SchemaObject& object : objects)
+      if (object.is_virtual()) PTWOP_CHECK(maintain_full_text(connection_, object));
     return {};
   }
 
@@ -152,7 +213,12 @@ class Derivation {
     PTWOP_TRY(const auto objects, read_objects(connection_));
     for (const SchemaObject& object : schema_.objects)
       if (std::ranges::find(objects, object) == objects.end())
-        PTWOP_CHECK(execute(connection_, object.sql));
+        PTWOP_CHECK(create_object(connection_, object));
+    if (!schema_.own) return {};
+    const Bytes hash = ipld::sha256(schema_.own->record);
+    if (std::exchange(notes_[Bytes(1, kStateNote)], hash) == hash) return {};
+    for (const std::string& statement : schema_.own->local_state)
+      PTWOP_CHECK(execute(connection_, statement));
     return {};
   }
 
@@ -194,48 +260,72 @@ class Derivation {
     return {};
   }
 
+  /// Also writes the rows that this one has hidden, or now displaces.
   Result<void> write_row(const Definition& table, const Bytes& id,
                          const std::optional<Bytes>& stored) {
     rows_left_ -= rows_left_ > 0;
+    PTWOP_CHECK(write_one_row(table, id, stored));
+    while (const auto other = hidden_ ? hidden_->take_retry() : std::nullopt) {
+      PTWOP_TRY(const auto its, state_.get(types::Space::state, *other));
+      PTWOP_CHECK(write_one_row(table, *other, its));
+    }
+    return {};
+  }
+
+  Result<void> write_one_row(const Definition& table, const Bytes& id,
+                             const std::optional<Bytes>& stored) {
     const auto key = key_of(table, id);
     if (!key) return {};
     if (&table != std::exchange(prepared_for_, &table)) {
       PTWOP_TRY(upsert_, sql::prepare(connection_, upsert_of(table)));
-      PTWOP_TRY(delete_, sql::prepare(connection_, fmt::format("DELETE FROM {} WHERE {}",
-                                                               sql::quote_name(table.name()),
-                                                               table.key_condition())));
+      PTWOP_TRY(delete_, sql::prepare(connection_, table.delete_by_key()));
     }
-    PTWOP_TRY(const auto object, document_of(state_, id, stored));
+    if (hidden_) PTWOP_CHECK(hidden_->release(id));
+    PTWOP_TRY(const auto object, document_of(state_, id, stored, table.is_own));
     if (conflicts_ > 0) {
       PTWOP_TRY(auto conflicts, types::doc_conflicts(state_, id));
       for (types::DocConflict& lost : conflicts.lost)
         if (is_moot(table, object, lost)) step_.moot_conflicts.emplace_back(id, std::move(lost));
     }
-    if (!object) {
-      PTWOP_CHECK(bind_cells(delete_.get(), *key));
-      return run_statement(delete_.get());
-    }
+    if (!object) return delete_row(*key);
     bytes_ += object->size();
-    const Cells row = row_from(table, *key, *object);
+    std::string_view unknown;
+    const auto cells = stored_cells(table, *object, table.is_own ? &unknown : nullptr);
+    if (!unknown.empty() && lacks_column(table, cells))
+      notes_.emplace(kMemberNote + table.prefix, unknown);
+    const Cells row = row_from(table, *key, cells);
     for (size_t i = 0; i < row.size(); ++i)
       if (table.columns[i].not_null && row[i] == kNullCell &&
           progress_.relaxed.emplace(table.prefix, table.columns[i].member).second)
         outdated_.insert(&table);
     if (outdated_.contains(&table)) return {};
     PTWOP_CHECK(bind_cells(upsert_.get(), row));
-    return run_statement(upsert_.get());
+    const Result<void> written = run_statement(upsert_.get());
+    if (written || !hidden_ || !is_refusal(connection_, written.error())) return written;
+    PTWOP_CHECK(delete_row(*key));
+    return hidden_->place(connection_, table, id, row);
+  }
+
+  Result<void> delete_row(const Cells& key) {
+    PTWOP_CHECK(bind_cells(delete_.get(), key));
+    return run_statement(delete_.get());
   }
 
   /// Restores NOT NULL where no row violates it any more, so that the schema follows from the
   /// documents alone.
   Result<void> tighten() {
     for (auto column = progress_.relaxed.begin(); column != progress_.relaxed.end();) {
+      const Definition& table = *schema_.table_of(column->first);
+      const auto& name = std::ranges::find(table.columns, column->second, &Column::member)->name;
       PTWOP_TRY(const bool has_null,
                 sql::finds_row(connection_,
                                fmt::format("SELECT 1 FROM {} WHERE {} IS NULL",
-                                           sql::quote_name(schema_.table_of(column->first)->name()),
-                                           sql::quote_name(column->second))));
-      column = has_null ? std::next(column) : progress_.relaxed.erase(column);
+                                           sql::quote_name(table.name()), sql::quote_name(name))));
+      // A hidden row with NULL would relax the column again.
+      const auto hidden = notes_.lower_bound(kHiddenNote + table.prefix);
+      const bool may_hide =
+          hidden != notes_.end() && hidden->first.starts_with(kHiddenNote + table.prefix);
+      column = has_null || may_hide ? std::next(column) : progress_.relaxed.erase(column);
     }
     return {};
   }
@@ -249,6 +339,8 @@ class Derivation {
   DerivationStep& step_;
   uint64_t conflicts_ = 0;
   Progress progress_;
+  Notes notes_;
+  std::optional<HiddenRows> hidden_;  ///< Set with `schema=own`.
   /// Tables in which this step has relaxed a column. The next step creates and fills them again.
   std::set<const Definition*> outdated_;
   const Definition* prepared_for_ = nullptr;
@@ -272,6 +364,7 @@ Result<DerivationStep> derive_step(View view, const DerivationOptions& options,
   PTWOP_CHECK(
       connection.use({.until_ms = UINT64_MAX, .ending = {}}, [&](sqlite3* handle) -> Result<void> {
         sqlite3_db_config(handle, SQLITE_DBCONFIG_ENABLE_FKEY, 0, nullptr);
+        sqlite3_db_config(handle, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
         PTWOP_TRY(step.status, Derivation(view, *schema, options, handle, step).run());
         return {};
       }));

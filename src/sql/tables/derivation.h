@@ -13,6 +13,7 @@ struct DerivationStep {
   bool replaces = false;  ///< The step began with an empty database.
   sql::Changes changes;   ///< Its pages are in `database`, unless it wrote none.
   decltype(engine::PageUpdate::moot_conflicts) moot_conflicts;
+  decltype(engine::PageUpdate::notes) notes;
 };
 
 struct DerivationOptions {

@@ -13,12 +13,8 @@ std::string members_of(const Definition& table, const Cells& key,
   json::append_string(out, table.name());
   append_key_json(out += R"(,"key":)", key);
   if (!shown || shown->value.size() > kMergedRowBytesMax) return out += R"(,"deleted":true)";
-  const Cells row = row_from(table, key, shown->value);
-  for (size_t i = 0; i < row.size(); ++i) {
-    json::append_string(out += i == 0 ? R"(,"value":{)" : ",", table.columns[i].name);
-    value_of(row[i]).append_json(out += ':');
-  }
-  return out += '}';
+  append_row_json(out += R"(,"value":)", table, row_from(table, key, shown->value));
+  return out;
 }
 
 }  // namespace

@@ -78,6 +78,31 @@ bool is_storable(const Definition& table, Affinity affinity, const Value& value)
   return affinity != Affinity::text;
 }
 
+/// Calls `visit` with the name and the value of each member, unless `object` is none.
+template <class Visit>
+void each_member(BytesView object, Visit visit) {
+  ipld::CborReader in(object);
+  for (size_t left = in.map(); left > 0 && in.ok(); --left) {
+    const std::string_view member = in.key();
+    visit(member, in.item());
+  }
+}
+
+/// Like each_member(), and also passes the index of the member's column, if it has one.
+template <class Visit>
+void each_cell(const Definition& table, BytesView object, Visit visit) {
+  auto next = table.member_order.begin();
+  each_member(object, [&](std::string_view member, BytesView cell) {
+    next = std::find_if_not(next, table.member_order.end(), [&](size_t index) {
+      return ipld::key_in_order(table.columns[index].member, member);
+    });
+    const bool is_known = next != table.member_order.end() && table.columns[*next].member == member;
+    visit(member, cell, is_known ? std::optional(*next) : std::nullopt);
+  });
+}
+
+bool is_weak(std::string_view member) { return member.starts_with(types::kWeakPrefix); }
+
 }  // namespace
 
 Result<std::string> row_id(const Definition& table, const Cells& key) {
@@ -138,27 +163,103 @@ Bytes object_of(const Definition& table, const Cells& row,
   return out.take();
 }
 
-Cells row_from(const Definition& table, const Cells& key, BytesView object) {
+BytesView StoredCell::shown(const Column& column) const {
+  const bool is_gap =
+      strong.empty() || strong == kUnsetCell || (strong == kNullCell && column.not_null);
+  if (!is_gap) return strong;
+  return !weak.empty() ? weak : strong.empty() ? BytesView(column.fallback) : kNullCell;
+}
+
+std::vector<StoredCell> stored_cells(const Definition& table, BytesView object,
+                                     std::string_view* unknown) {
+  std::vector<StoredCell> out(table.columns.size());
+  const auto take_weak = [&](std::string_view, BytesView cell, std::optional<size_t> index) {
+    if (!index) return;
+    StoredCell& its = out[*index];
+    if (!decode_cell(cell))
+      its.erased_weak = its.erased_weak.empty() ? cell : its.erased_weak;
+    else if (its.weak.empty() || its.weak == kNullCell)
+      its.weak = cell;
+  };
+  each_cell(table, object, [&](auto member, BytesView cell, std::optional<size_t> index) {
+    if (index && (decode_cell(cell) || (table.is_own && cell == kUnsetCell)))
+      out[*index].strong = cell;
+    else if (table.is_own && is_weak(member))
+      each_cell(table, cell, take_weak);
+    else if (unknown && !table.known_members.contains(member))
+      *unknown = member;
+  });
+  return out;
+}
+
+Cells row_from(const Definition& table, const Cells& key, const std::vector<StoredCell>& stored) {
   Cells row(table.columns.size());
-  for (size_t i = 0; i < key.size(); ++i) row[table.key[i]] = key[i];
-  ipld::CborReader in(object);
-  auto next = table.member_order.begin();
-  for (size_t left = in.map(); left > 0 && in.ok(); --left) {
-    const std::string_view member = in.key();
-    const BytesView cell = in.item();
-    next = std::find_if_not(next, table.member_order.end(), [&](size_t index) {
-      return ipld::key_in_order(table.columns[index].member, member);
-    });
-    if (next == table.member_order.end()) break;
-    const Column& column = table.columns[*next];
-    const bool fits = column.in_key
-                          ? !table.is_keyed_by_rowid && key_part(cell) == key_part(row[*next])
-                          : decode_cell(cell).has_value();
-    if (column.member == member && fits) row[*next] = cell;
+  for (size_t i = 0; i < key.size(); ++i) {
+    const BytesView cell = stored[table.key[i]].strong;
+    const bool fits =
+        !table.is_keyed_by_rowid && !cell.empty() && key_part(cell) == key_part(key[i]);
+    row[table.key[i]] = fits ? cell : BytesView(key[i]);
   }
-  for (size_t i = 0; i < row.size(); ++i)
-    if (row[i].empty()) row[i] = table.columns[i].fallback;
+  for (size_t i = 0; i < row.size(); ++i) {
+    const Column& column = table.columns[i];
+    if (column.in_key) continue;
+    row[i] = stored[i].shown(column);
+    if (table.is_own && column.not_null && row[i] == kNullCell)
+      row[i] = column.fallback != kNullCell || column.constant.empty() ? column.fallback
+                                                                       : column.constant;
+  }
   return row;
+}
+
+std::string weak_name(const Clock& clock, Entropy& entropy) {
+  return fmt::format("{}{:012x}{}", types::kWeakPrefix, clock.wall_ms(), hex(entropy.bytes(2)));
+}
+
+Bytes weak_patch(const std::string& name, BytesView object, bool is_seed) {
+  const Bytes marked =
+      is_seed ? types::apply_paths(object, {{types::member_path({}, types::kWeakPrefix), "\xf5"}})
+              : Bytes(object);
+  return ipld::CborWriter().map(1).key(name).raw(marked).take();
+}
+
+Bytes erased_cell(BytesView cell) {
+  const auto checksum = static_cast<uint8_t>(ipld::sha256(cell).front());
+  return ipld::CborWriter().array(1).unsigned_integer(checksum).take();
+}
+
+Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members) {
+  std::vector<types::PatchedPlace> erased;
+  each_member(object, [&](std::string_view name, BytesView values) {
+    if (!is_weak(name)) return;
+    each_member(values, [&](std::string_view member, BytesView cell) {
+      if (members.contains(member) && decode_cell(cell))
+        erased.push_back(
+            {types::member_path(types::member_path({}, name), member), erased_cell(cell)});
+    });
+  });
+  return erased.empty() ? Bytes() : types::apply_paths({}, erased);
+}
+
+Bytes with_unknown_members(const Definition& table, BytesView object, BytesView old) {
+  std::vector<types::PatchedPlace> kept;
+  each_cell(table, old, [&](auto name, BytesView value, std::optional<size_t> index) {
+    const types::Path path = types::member_path({}, name);
+    if (!index && !is_weak(name)) kept.push_back({path, Bytes(value)});
+    if (!is_weak(name)) return;
+    each_cell(table, value, [&](auto member, BytesView cell, std::optional<size_t> known) {
+      if (!known && !is_weak(member))
+        kept.push_back({types::member_path(path, member), Bytes(cell)});
+    });
+  });
+  return types::apply_paths(object, kept);
+}
+
+void append_row_json(std::string& out, const Definition& table, const Cells& row) {
+  for (size_t i = 0; i + table.has_hidden_key < row.size(); ++i) {
+    json::append_string(out += i == 0 ? '{' : ',', table.columns[i].name);
+    value_of(row[i]).append_json(out += ':');
+  }
+  out += '}';
 }
 
 std::string member_at(BytesView path) {
@@ -167,12 +268,18 @@ std::string member_at(BytesView path) {
 }
 
 Result<std::optional<Bytes>> document_of(const types::StateReader& state, std::string_view id,
-                                         const std::optional<Bytes>& stored) {
+                                         const std::optional<Bytes>& stored, bool has_seeds) {
   if (!stored) return std::optional<Bytes>();
   PTWOP_TRY(const types::DocRow row, types::doc_row_from(*stored));
-  if (!types::row_exists(row)) return std::optional<Bytes>();
-  PTWOP_TRY(Bytes object, types::Document::value(state, id, row));
-  return object.size() > kMergedRowBytesMax ? std::nullopt : std::optional(std::move(object));
+  PTWOP_TRY(auto object, types::row_object(state, id, row, has_seeds));
+  if (object && object->size() > kMergedRowBytesMax) object.reset();
+  return object;
+}
+
+Result<std::optional<Bytes>> document_at(const types::StateReader& state, std::string_view id,
+                                         bool has_seeds) {
+  PTWOP_TRY(const auto stored, state.get(types::Space::state, id));
+  return document_of(state, id, stored, has_seeds);
 }
 
 }  // namespace ptwop::tables

@@ -6,7 +6,12 @@
 //   A to P, and 1 to 16 hex digits   an integer from 0     @ and 16 hex digits   a negative one
 //   r and 16 hex digits              the bits of a real    t and the text        most text
 //   u and hex digits                 any other text        b and hex digits      a blob
+//
+// With `schema=own`, seeds and backfills write weak values, which apply only where the row has no
+// other. Each such write adds one member, named by types::kWeakPrefix and its time, whose value is
+// an object of cells. The oldest wins, so no weak value overwrites anything.
 #pragma once
+#include "base/clock.h"
 #include "sql/tables/definition.h"
 #include "types/type.h"
 
@@ -25,16 +30,50 @@ std::string describe_row(std::string_view id);
 /// Returns the document with those of the row's cells for which `wanted` returns true.
 Bytes object_of(const Definition& table, const Cells& row,
                 const std::function<bool(size_t)>& wanted);
+
+/// With `schema=own`, an insert writes this for NULL: a gap that a backfill may fill.
+inline constexpr BytesView kUnsetCell = "\x81\x80";
+/// What a document has for one column. A cell is empty if it is missing or invalid.
+struct StoredCell {
+  BytesView strong;       ///< May be kUnsetCell.
+  BytesView weak;         ///< The oldest, and NULL only if all are.
+  BytesView erased_weak;  ///< See erased_cell().
+  /// Returns the cell that the column shows, without Column::constant.
+  BytesView shown(const Column& column) const;
+};
+/// Returns one for each column. `unknown` receives a member that the table has never had, if any.
+std::vector<StoredCell> stored_cells(const Definition& table, BytesView object,
+                                     std::string_view* unknown = nullptr);
 /// Returns the cells of all columns. A member that is missing or invalid yields Column::fallback.
-Cells row_from(const Definition& table, const Cells& key, BytesView object);
+Cells row_from(const Definition& table, const Cells& key, const std::vector<StoredCell>& stored);
+inline Cells row_from(const Definition& table, const Cells& key, BytesView object) {
+  return row_from(table, key, stored_cells(table, object));
+}
+
+/// Returns a name for weak values that are written now.
+std::string weak_name(const Clock& clock, Entropy& entropy);
+/// Returns a patch that adds the cells of `object` as weak values. A seed also creates the row.
+Bytes weak_patch(const std::string& name, BytesView object, bool is_seed);
+/// An update replaces a column's weak values with this checksum of one byte, so that a purge can
+/// erase them, and a late migration can still tell that it repeats a backfill.
+Bytes erased_cell(BytesView cell);
+/// Returns the patch that does so for those members, or an empty string if they have none.
+Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members);
+/// Returns `object` with the values of `old` for which `table` has no column.
+Bytes with_unknown_members(const Definition& table, BytesView object, BytesView old);
 
 /// Returns the member that a path in a row's document names, or "" if the path is not that short.
 std::string member_at(BytesView path);
+/// Appends the row as a JSON object.
+void append_row_json(std::string& out, const Definition& table, const Cells& row);
 
 /// Merged rows can exceed the limit on a written one. Above this size they are left out.
 inline constexpr size_t kMergedRowBytesMax = 8 << 20;
 /// Returns the row's document, or nullopt if there is none. `stored` is its row of Space::state.
 Result<std::optional<Bytes>> document_of(const types::StateReader& state, std::string_view id,
-                                         const std::optional<Bytes>& stored);
+                                         const std::optional<Bytes>& stored, bool has_seeds);
+/// The same, but reads that row.
+Result<std::optional<Bytes>> document_at(const types::StateReader& state, std::string_view id,
+                                         bool has_seeds);
 
 }  // namespace ptwop::tables

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "base/limits.h"
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
 #include "sql/tables/row.h"
@@ -14,50 +13,53 @@ namespace {
 
 /// Limits the memory for touched rows, including those that end up unchanged.
 constexpr size_t kTouchBytes = 64, kTouchesBytesMax = 24 << 20, kSplitTouchesBytesMax = 96 << 20;
-/// The engine writes a transaction in one turn, and other channels wait meanwhile.
-constexpr size_t kSplitBytesMax = 64 << 20;
 
 constexpr BytesView kEmptyRow = "\xa0";
 
+Error is_not_shown(std::string_view id) {
+  return {
+      Code::invalid_params,
+      fmt::format("The row {} exists already, so nothing was written. It is hidden as a "
+                  "duplicate (see ptwop_conflicts), or has arrived before its table. Use INSERT "
+                  "OR IGNORE, or commit CREATE TABLE first.",
+                  describe_row(id)),
+      R"("constraint":"primary_key")"};
+}
+
 }  // namespace
 
-Error RowChanges::too_large(std::string_view limit) const {
-  return fail(Code::too_large,
-              fmt::format("A transaction on a tables channel may {}, so this one was rolled back. "
-                          "Change fewer rows at a time{}.",
-                          limit,
-                          splits_ ? ""
-                                  : ", or set split=true, with which other replicas may see it in "
-                                    "parts"));
+Result<std::string> hooked_row_id(sqlite3* connection, const Definition& table, bool is_new,
+                                  int64_t rowid) {
+  if (table.is_keyed_by_rowid) return row_id(table, {encode_cell(Value::of_integer(rowid))});
+  const auto read = is_new ? sqlite3_preupdate_new : sqlite3_preupdate_old;
+  Cells key;
+  for (const size_t column : table.key) {
+    sqlite3_value* value = nullptr;
+    if (const int code = read(connection, static_cast<int>(column), &value))
+      return sql::sqlite_error(nullptr, code);
+    key.push_back(encode_cell(Value::of(value)));
+  }
+  return row_id(table, key);
 }
 
 void RowChanges::note(sqlite3* connection, int action, const char* name, int64_t old_rowid,
                       int64_t new_rowid) {
   const Definition* const table = schema_.named(lower(name));
   if (!table || failed_) return;  // One of SQLite's own.
-  const auto id_from = [&](int64_t rowid, auto read) -> Result<std::string> {
-    if (table->is_keyed_by_rowid) return row_id(*table, {encode_cell(Value::of_integer(rowid))});
-    Cells key;
-    for (const size_t column : table->key) {
-      sqlite3_value* value = nullptr;
-      if (const int code = read(connection, static_cast<int>(column), &value))
-        return sql::sqlite_error(nullptr, code);
-      key.push_back(encode_cell(Value::of(value)));
-    }
-    return row_id(*table, key);
-  };
-  const auto add = [&](Result<std::string> id, bool inserts) {
+  const auto add = [&](bool inserts, int64_t rowid) {
+    Result<std::string> id = hooked_row_id(connection, *table, inserts, rowid);
     if (id) id_bytes_ += kTouchBytes + id->size();
-    if (id && id_bytes_ > (splits_ ? kSplitTouchesBytesMax : kTouchesBytesMax))
-      id = too_large(splits_ ? "touch about 1,000,000 rows with short keys"
-                             : "touch about 300,000 rows with short keys, and write 940 KiB");
+    if (id && id_bytes_ > (batch_.splits() ? kSplitTouchesBytesMax : kTouchesBytesMax))
+      id = batch_.too_large(batch_.splits()
+                                ? "touch about 1,000,000 rows with short keys"
+                                : "touch about 300,000 rows with short keys, and write 940 KiB");
     if (!id)
       failed_ = id.error();
     else if (action != SQLITE_UPDATE || !inserts || *id != touches_.back().id)
-      touches_.push_back({std::move(*id), inserts});
+      touches_.push_back({std::move(*id), inserts, sqlite3_preupdate_depth(connection) > 0});
   };
-  if (action != SQLITE_INSERT) add(id_from(old_rowid, sqlite3_preupdate_old), false);
-  if (action != SQLITE_DELETE && !failed_) add(id_from(new_rowid, sqlite3_preupdate_new), true);
+  if (action != SQLITE_INSERT) add(false, old_rowid);
+  if (action != SQLITE_DELETE && !failed_) add(true, new_rowid);
   if (failed_) sqlite3_interrupt(connection);
 }
 
@@ -72,37 +74,39 @@ Result<void> RowChanges::end_statement(const Assigned* assigned) {
   return {};
 }
 
-// It counts as setting the column, or as inserting and deleting a row that does not exist.
+// It counts as setting the column, as deleting a hidden row, or as inserting and deleting a row
+// that does not exist.
 Result<void> RowChanges::keep(const Conflict& conflict) {
   touches_.push_back({conflict.id, conflict.detail == kRowDeleted});
-  const Assigned assigned{{{conflict.table, conflict.column}}};
+  const Assigned assigned{.columns = {{conflict.table, conflict.column}},
+                          .confirms = conflict.kind == "value"};
   return end_statement(&assigned);
 }
 
 Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) {
   const Definition* const table = schema_.table_of(conflict.id);
   if (!table) return fail(Code::invalid_params, "The transaction has dropped the row's table.");
-  const auto run = [&](const std::string& sql, const Cells& cells) -> Result<void> {
-    PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, sql));
-    PTWOP_CHECK(bind_cells(statement.get(), cells));
-    return run_statement(statement.get());
-  };
   const std::string name = sql::quote_name(table->name());
   Result<void> done;
-  if (conflict.detail == kRowDeleted) {
+  if (conflict.kind == "unique") {
+    PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
+    touches_.push_back({conflict.id});
+    done = run_with(connection, "REPLACE " + table->into_values(),
+                    row_from(*table, conflict.key, object.value_or("")));
+  } else if (conflict.detail == kRowDeleted) {
     PTWOP_TRY(const auto stored, types::doc_conflicts(view_.state(), conflict.id));
-    std::string values = "?";
-    for (size_t i = 1; i < table->columns.size(); ++i) values += ", ?";
-    done = run(fmt::format("INSERT OR ABORT INTO {} ({}) VALUES ({}) ON CONFLICT DO NOTHING", name,
-                           table->column_list(), values),
-               row_from(*table, conflict.key, stored.deleted));
+    done = run_with(connection,
+                    fmt::format("INSERT OR ABORT {} ON CONFLICT ({}) DO NOTHING",
+                                table->into_values(), table->key_list()),
+                    row_from(*table, conflict.key, stored.deleted));
   }
   if (done && !conflict.column.empty()) {
     Cells cells = conflict.key;
     cells.insert(cells.begin(), conflict.value);
-    done = run(fmt::format("UPDATE OR ABORT {} SET {} = ? WHERE {}", name,
-                           sql::quote_name(conflict.column), table->key_condition()),
-               cells);
+    done = run_with(connection,
+                    fmt::format("UPDATE OR ABORT {} SET {} = ? WHERE {}", name,
+                                sql::quote_name(conflict.column), table->key_condition()),
+                    cells);
   }
   const Assigned assigned{{{conflict.table, conflict.column}}};
   PTWOP_CHECK(end_statement(&assigned));
@@ -112,140 +116,152 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
 Result<RowChanges::Ops> RowChanges::schema_ops(const std::string& id) const {
   if (is_dismissal(id)) return Ops{types::doc_put_op(id, kEmptyRow, {})};
   PTWOP_TRY(const auto stored, view_.state().get(types::Space::state, id));
-  PTWOP_TRY(const auto object, document_of(view_.state(), id, stored));
+  PTWOP_TRY(const auto object, document_of(view_.state(), id, stored, false));
   // A patch that changes nothing leaves the order of the definitions as it is.
   if (object) return Ops{types::doc_patch_op(id, *object, types::doc_row_from(*stored)->upon())};
   return Ops{types::doc_over_op(id)};
 }
 
 // A column that no statement has set can differ from the document, for example in its type.
-RowChanges::Ops RowChanges::update_ops(const Definition& table, Touches touches,
-                                       const Cells& before, const Cells& now,
-                                       const types::DocConflicts& conflicts, uint64_t upon) {
+RowChanges::Ops RowChanges::update_ops(const Row& row, const types::DocConflicts& conflicts) {
   enum class Use : uint8_t { none, changed, incremented, confirmed };
+  const Definition& table = *row.table;
+  const Cells before = row_from(table, row.key, *row.object), &now = *row.now;
   std::vector<Use> uses(now.size());
-  const auto sets = [&](const Touch& touch, size_t i) {
-    return !touch.assigned ||
-           touch.assigned->columns.contains({table.name(), table.columns[i].name});
-  };
-  for (const Touch& touch : touches) {
+  std::set<std::string_view> changed;
+  for (const Touch& touch : row.touches) {
     bool changes_row = !touch.assigned;
     for (size_t i = 0; i < now.size(); ++i) {
-      if (before[i] == now[i] || !sets(touch, i)) continue;
+      if (before[i] == now[i] || !touch.sets(table, i)) continue;
       changes_row = true;
       const bool adds =
-          touch.assigned && touch.assigned->incremented.contains(table.columns[i].member);
+          touch.assigned && touch.assigned->incremented.contains(lower(table.columns[i].name));
       uses[i] = std::max(uses[i], adds ? Use::incremented : Use::changed);
+      if (is_own_) changed.insert(table.columns[i].member);
     }
     // Only a statement that changes nothing in the row confirms the columns that it sets.
     for (const types::DocConflict& lost : conflicts.lost)
       for (size_t i = 0; !changes_row && i < now.size(); ++i)
-        if (table.columns[i].member == member_at(lost.path) && sets(touch, i))
+        if (table.columns[i].member == member_at(lost.path) && touch.sets(table, i))
           uses[i] = Use::confirmed;
   }
   Ops ops;
-  const std::string& id = touches.front().id;
   for (const Use use : {Use::changed, Use::incremented, Use::confirmed}) {
     if (std::ranges::count(uses, use) == 0) continue;
     Bytes patch = object_of(table, now, [&](size_t i) { return uses[i] == use; });
     if (use == Use::incremented)
       patch = types::apply_paths(patch, {{types::member_path({}, types::kAddsMember), "\xf6"}});
-    row_size_.key_bytes += types::patch_key_bytes(id, patch);
-    ops.push_back(types::doc_patch_op(id, patch, upon));
+    ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
   }
+  if (const Bytes patch = changed.empty() ? "" : erasing_patch(*row.object, changed);
+      !patch.empty())
+    ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
   return ops;
 }
 
-/// `table` is null if the transaction has dropped it.
-Result<RowChanges::Ops> RowChanges::row_ops(const Definition* table, Touches touches,
-                                            const Cells& key, const std::optional<Cells>& now) {
-  const std::string& id = touches.front().id;
-  const auto insert = [&] {
-    const Cells bare = row_from(*table, key, kEmptyRow);
-    const auto is_member = [&](size_t i) {
-      return !table->columns[i].in_key || bare[i] != (*now)[i];
-    };
-    Ops ops;
-    if (!PTWOP_MUTANT(insert_without_over)) ops.push_back(types::doc_over_op(id));
-    ops.push_back(types::doc_put_op(id, object_of(*table, *now, is_member), {}));
-    return ops;
-  };
-  const bool is_inserted =
-      std::ranges::any_of(touches, [](const Touch& one) { return one.inserts && one.assigned; });
-  if (now && is_inserted) return insert();
-
-  const engine::StateView state = view_.state();
-  PTWOP_TRY(const auto stored, state.get(types::Space::state, id));
-  PTWOP_TRY(const auto object, document_of(state, id, stored));
-  if (now && !object) return insert();
-  if (!now && object) return Ops{types::doc_over_op(id)};
-  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, id));
-  if (!now) return is_inserted && !conflicts.lost.empty() ? Ops{types::doc_over_op(id)} : Ops();
-  return update_ops(*table, touches, row_from(*table, key, *object), *now, conflicts,
-                    types::doc_row_from(*stored)->upon());
+RowChanges::Ops RowChanges::insert_ops(const Row& row) const {
+  const Definition& table = *row.table;
+  const Cells bare = row_from(table, row.key, kEmptyRow);
+  Cells cells = *row.now;
+  if (is_own_ && !row.object) std::ranges::replace(cells, kNullCell, kUnsetCell);
+  Bytes object = object_of(
+      table, cells, [&](size_t i) { return !table.columns[i].in_key || bare[i] != cells[i]; });
+  if (is_own_ && row.object) object = with_unknown_members(table, object, *row.object);
+  Ops ops;
+  if (!PTWOP_MUTANT(insert_without_over)) ops.push_back(types::doc_over_op(row.id));
+  ops.push_back(types::doc_put_op(row.id, object, {}));
+  return ops;
 }
 
-Result<void> RowChanges::add(Ops ops) {
-  Size size = std::exchange(row_size_, {});
-  for (const Bytes& op : ops) {
-    size.bytes += op.size() + types::kStampBytesMax;
-    if (op.size() > limits::kValueBytesMax || size.bytes > limits::kBatchBytesMax)
-      return fail(Code::too_large,
-                  "A transaction on a tables channel may write at most 900 KiB of one row, so "
-                  "this one was rolled back. Store large files in IPFS.");
+// Later statements of the transaction are ordinary updates.
+RowChanges::Ops RowChanges::seed_ops(const Row& row) {
+  const Definition& table = *row.table;
+  is_exact_ &= !row.stored.there();
+  const auto is_updated = [&](size_t i) {
+    return !table.columns[i].in_key && std::ranges::any_of(row.touches, [&](const Touch& one) {
+      return one.assigned && !one.assigned->seeds && one.sets(table, i);
+    });
+  };
+  const auto is_weak = [&](size_t i) { return !table.columns[i].in_key && !is_updated(i); };
+  Ops ops;
+  const Bytes seed = weak_patch(weak_name_, object_of(table, *row.now, is_weak), true);
+  if (!row.object) ops.push_back(batch_.patch_op(row.id, seed, row.stored.upon()));
+  if (const Bytes patch = object_of(table, *row.now, is_updated); patch != kEmptyRow)
+    ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
+  return ops;
+}
+
+Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
+  bool is_inserted = false, is_seed = row.touches.front().inserts, only_confirms = true;
+  for (const Touch& touch : row.touches) {
+    only_confirms &= touch.assigned && touch.assigned->confirms;
+    if (!touch.inserts || !touch.assigned) continue;
+    is_inserted = true;
+    is_seed &= touch.assigned->seeds && !touch.by_trigger;
   }
-  node_size_ = {node_size_.bytes + size.bytes, node_size_.key_bytes + size.key_bytes};
-  const bool is_full = node_size_.bytes > limits::kBatchBytesMax;
-  if (is_full || node_size_.key_bytes > types::kPatchKeyBytesMax) {
-    if (!splits_)
-      return too_large(is_full ? "write 940 KiB, which is about 5,000 small rows"
-                               : "update 16 MiB of cells, each counted with its key and its name");
-    commit_.splits.push_back(commit_.ops.size());
-    node_size_ = size;
+  if (row.now && is_inserted && !is_own_) return insert_ops(row);
+
+  const engine::StateView state = view_.state();
+  PTWOP_TRY(const auto stored, state.get(types::Space::state, row.id));
+  PTWOP_TRY(row.object, document_of(state, row.id, stored, is_own_));
+  if (stored) {
+    PTWOP_TRY(row.stored, types::doc_row_from(*stored));
   }
-  if ((all_bytes_ += size.bytes) > kSplitBytesMax) return too_large("write 64 MiB");
-  std::ranges::move(ops, std::back_inserter(commit_.ops));
+  if (row.now && is_inserted && is_seed) return seed_ops(row);
+  if (is_own_ && row.object && row.touches.front().inserts)
+    return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
+  if (row.now && (is_inserted || !row.object)) return insert_ops(row);
+  if (!row.now && row.object && only_confirms && row.table)  // It is hidden.
+    row.now = row_from(*row.table, row.key, *row.object);
+  if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
+  if (row.now) return update_ops(row, conflicts);
+  return is_inserted && !conflicts.lost.empty() ? Ops{types::doc_over_op(row.id)} : Ops();
+}
+
+Result<void> RowChanges::add_schema_ops() {
+  std::ranges::stable_sort(touches_, {}, &Touch::id);
+  auto touch = touches_.begin();
+  for (; touch != touches_.end() && touch->id.starts_with(kSchemaId); ++touch) {
+    PTWOP_TRY(Ops ops, schema_ops(touch->id));
+    PTWOP_CHECK(batch_.add(std::move(ops)));
+  }
+  touches_.erase(touches_.begin(), touch);
   return {};
 }
 
-Result<engine::RowCommit> RowChanges::take_ops(sqlite3* connection) {
-  std::ranges::sort(touches_, {}, &Touch::id);
-  // A dismissal comes first, because the transaction may also change that definition.
-  auto from = touches_.begin();
-  for (; from != touches_.end() && from->id.starts_with(kSchemaId); ++from) {
-    PTWOP_TRY(Ops ops, schema_ops(from->id));
-    PTWOP_CHECK(add(std::move(ops)));
-  }
-  for (const Bytes& op : schema_.ops()) PTWOP_CHECK(add({op}));
-  changes_schema_ = !commit_.ops.empty();
+Result<void> RowChanges::add_row_ops(sqlite3* connection) {
   const Definition* prepared_for = nullptr;
   sql::Statement select;
-  while (from != touches_.end()) {
-    const auto until =
+  for (auto from = touches_.begin(), until = from; from != touches_.end(); from = until) {
+    until =
         std::find_if(from, touches_.end(), [&](const Touch& one) { return one.id != from->id; });
     const Definition* const table = schema_.table_of(from->id);
-    const auto key = table ? key_of(*table, from->id) : Cells();
+    auto key = table ? key_of(*table, from->id) : Cells();
     if (!key)
       return fail(Code::internal,
                   "A changed row has a key that cannot be replicated. Nothing was written.");
     if (table && table != std::exchange(prepared_for, table)) {
-      PTWOP_TRY(select, sql::prepare(connection, fmt::format("SELECT * FROM {} WHERE {}",
-                                                             sql::quote_name(table->name()),
-                                                             table->key_condition())));
+      PTWOP_TRY(select,
+                sql::prepare(connection,
+                             fmt::format("SELECT {} FROM {} WHERE {}", table->column_list(),
+                                         sql::quote_name(table->name()), table->key_condition())));
+      // Any change can reveal a hidden row.
+      PTWOP_TRY(const Notes hidden, view_.notes(kHiddenNote + table->prefix, 1));
+      is_exact_ &= hidden.empty();
     }
-    std::optional<Cells> now;
+    Row row{from->id, table, {from, until}, std::move(*key)};
     if (table) {
-      PTWOP_CHECK(bind_cells(select.get(), *key));
-      PTWOP_CHECK(run_statement(select.get(), [&](sqlite3_stmt* row) {
-        now = cells_of(row);
+      PTWOP_CHECK(bind_cells(select.get(), row.key));
+      PTWOP_CHECK(run_statement(select.get(), [&](sqlite3_stmt* found) {
+        row.now = cells_of(found);
         return false;
       }));
     }
-    PTWOP_TRY(Ops ops, row_ops(table, {from, until}, *key, now));
-    PTWOP_CHECK(add(std::move(ops)));
-    from = until;
+    PTWOP_TRY(Ops ops, row_ops(row));
+    PTWOP_CHECK(batch_.add(std::move(ops)));
   }
-  return std::move(commit_);
+  return {};
 }
 
 }  // namespace ptwop::tables

@@ -3,21 +3,28 @@
 #include "sql/sqlite/rights.h"
 #include "sql/sqlite/savepoints.h"
 #include "sql/tables/conflicts.h"
+#include "sql/tables/op_batch.h"
 #include "sql/tables/schema_change.h"
 #include "sql/tables/view.h"
 
 namespace ptwop::tables {
 
+/// Returns the id of a row that SQLite's pre-update hook reports, before or after its change.
+Result<std::string> hooked_row_id(sqlite3* connection, const Definition& table, bool is_new,
+                                  int64_t rowid);
+
 class RowChanges {
  public:
-  /// Both must outlive this object. With `splits`, the operations may take several nodes.
-  RowChanges(const View& view, const SchemaChange& schema, bool splits)
-      : view_(view), schema_(schema), splits_(splits) {}
+  /// All must outlive this object. `weak_name` is for the transaction's seeds.
+  RowChanges(const View& view, const SchemaChange& schema, OpBatch& batch, std::string weak_name)
+      : view_(view), schema_(schema), batch_(batch), weak_name_(std::move(weak_name)) {}
 
   /// What a statement that has succeeded did with the columns of the rows that it updated.
   struct Assigned {
     sql::Effects::Columns columns;
     std::set<std::string> incremented = {};  ///< See incremented_columns().
+    bool seeds = false;     ///< It is an INSERT that loses to rows that exist elsewhere.
+    bool confirms = false;  ///< It stands for the choice of a conflict's winner.
     bool operator==(const Assigned&) const = default;
   };
 
@@ -38,46 +45,55 @@ class RowChanges {
     statement_start_ = std::min(statement_start_, touches_.size());
   }
 
-  /// Compares the touched rows of `connection` with their documents, and returns the operations,
-  /// including those of the schema. Fails with too_large if they exceed a limit.
-  Result<engine::RowCommit> take_ops(sqlite3* connection);
-  /// After take_ops(): true if some of them write schema documents.
-  bool changes_schema() const { return changes_schema_; }
+  /// Adds the operations that end conflicts of the schema.
+  Result<void> add_schema_ops();
+  /// Compares the touched rows of `connection` with their documents, and adds the operations.
+  Result<void> add_row_ops(sqlite3* connection);
+  /// After those: true if derivation would produce the transaction's pages from its operations.
+  bool is_exact() const { return is_exact_; }
 
  private:
   struct Touch {
     std::string id;
     bool inserts = false;
+    bool by_trigger = false;
     /// The columns that its statement sets. Null if that statement has failed.
     std::shared_ptr<const Assigned> assigned = nullptr;
+
+    bool sets(const Definition& table, size_t column) const {
+      return !assigned || assigned->columns.contains({table.name(), table.columns[column].name});
+    }
   };
   using Touches = std::span<const Touch>;
-  using Ops = std::vector<Bytes>;
+  using Ops = OpBatch::Ops;
+  /// A touched row.
+  struct Row {
+    const std::string& id;
+    const Definition* table;  ///< Null if the transaction has dropped it.
+    Touches touches;
+    Cells key;
+    std::optional<Cells> now = {};
+    std::optional<Bytes> object = {};  ///< Its document.
+    types::DocRow stored = {};
+  };
   /// These return the operations for one document.
   Result<Ops> schema_ops(const std::string& id) const;
-  Result<Ops> row_ops(const Definition* table, Touches touches, const Cells& key,
-                      const std::optional<Cells>& now);
-  Ops update_ops(const Definition& table, Touches touches, const Cells& before, const Cells& now,
-                 const types::DocConflicts& conflicts, uint64_t upon);
-  /// Adds operations that must share a node.
-  Result<void> add(Ops ops);
-  Error too_large(std::string_view limit) const;
+  Result<Ops> row_ops(Row& row);
+  Ops insert_ops(const Row& row) const;
+  Ops seed_ops(const Row& row);
+  Ops update_ops(const Row& row, const types::DocConflicts& conflicts);
 
   const View& view_;
   const SchemaChange& schema_;
-  const bool splits_;
+  OpBatch& batch_;
+  const std::string weak_name_;
+  const bool is_own_ = schema_.base().own.has_value();
   std::vector<Touch> touches_;
   size_t statement_start_ = 0;  ///< In `touches_`.
   size_t id_bytes_ = 0;
   sql::Savepoints savepoints_;
   std::optional<Error> failed_;
-  engine::RowCommit commit_;
-  /// The size of the operations and of their patched paths (types::kPatchKeyBytesMax).
-  struct Size {
-    size_t bytes = 0, key_bytes = 0;
-  } row_size_, node_size_;
-  size_t all_bytes_ = 0;
-  bool changes_schema_ = false;
+  bool is_exact_ = true;
 };
 
 }  // namespace ptwop::tables

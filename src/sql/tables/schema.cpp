@@ -7,6 +7,7 @@
 
 #include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
+#include "sql/tables/own_schema.h"
 #include "sql/tables/row.h"
 #include "types/tables.h"
 
@@ -31,14 +32,14 @@ Result<std::vector<SchemaEntry>> read_entries(const types::StateReader& state) {
   std::map<types::Rank, size_t> by_rank;
   for (size_t i = 0; i < rows.size(); ++i) {
     PTWOP_TRY(const types::DocRow row, types::doc_row_from(rows[i].second));
-    if (types::row_exists(row)) by_rank[row.root] = i;
+    if (types::has_put(row)) by_rank[row.root] = i;
   }
   std::vector<SchemaEntry> entries;
   size_t bytes = 0;
   for (const auto& [rank, index] : by_rank) {
     const auto& [id, stored] = rows[index];
     if (is_dismissal(id)) entries.push_back({id});
-    PTWOP_TRY(const auto object, document_of(state, id, stored));
+    PTWOP_TRY(const auto object, document_of(state, id, stored, false));
     ipld::CborReader in(object ? BytesView(*object) : BytesView());
     in.map(1);
     in.expect_key("sql");
@@ -203,11 +204,8 @@ class SchemaMerger {
     PTWOP_CHECK(spend_tokens(object.sql));
     // Only an index's own table matters, and one with the object's name.
     std::set<std::string> tables;
-    const auto terms = terms_of(object.sql);
-    const auto on =
-        std::ranges::find_if(terms, [](const sql::Token& one) { return one.is({"on"}); });
-    const bool has_table = object.type == "index" && terms.end() - on > 1;
-    for (const std::string& name : {object.name, has_table ? name_of(on[1]) : ""})
+    for (const std::string& name :
+         {object.name, object.type == "index" ? table_of_index(object.sql) : ""})
       if (const auto table = sql_by_name_.find(lower(name)); table != sql_by_name_.end())
         tables.insert(table->second);
     std::string key = fmt::format("{} {}", object.sql.size(), object.sql);
@@ -256,12 +254,26 @@ const Definition* Schema::table_of(std::string_view id) const {
   return found == tables.end() ? nullptr : &found->second;
 }
 
+bool Schema::has_dropped(const std::string& stored_name) const {
+  const auto present = tables.lower_bound(stored_name + kSeparator);
+  return own &&
+         (present == tables.end() || !present->first.starts_with(stored_name + kSeparator)) &&
+         std::ranges::count(own->names | std::views::values, stored_name, &StoredTable::name) > 0;
+}
+
 Result<std::shared_ptr<const Schema>> SchemaCache::get(const types::StateReader& state) {
   PTWOP_TRY(auto entries, read_entries(state));
   const std::scoped_lock lock(mutex_);
   if (schema_ && entries == entries_) return schema_;
   PTWOP_TRY(Schema schema, SchemaMerger(tried_).run(entries));
   entries_ = std::move(entries);
+  return schema_ = std::make_shared<const Schema>(std::move(schema));
+}
+
+Result<std::shared_ptr<const Schema>> SchemaCache::get_own(Bytes record) {
+  const std::scoped_lock lock(mutex_);
+  if (schema_ && schema_->own->record == record) return schema_;
+  PTWOP_TRY(Schema schema, decode_own_schema(std::move(record), tried_));
   return schema_ = std::make_shared<const Schema>(std::move(schema));
 }
 

@@ -53,8 +53,19 @@ struct Schema {
   std::set<std::string> dismissed;
   size_t bytes = 0;  ///< Counts against kSchemaBytesMax.
 
+  /// Set with `schema=own`. `objects` then also has journal tables, FTS5 tables and triggers.
+  struct Own {
+    Bytes record;  ///< See own_schema.h.
+    StorageNames names;
+    std::vector<std::string> local_state;  ///< See read_local_state().
+    std::vector<std::string> triggers;     ///< See copy_triggers().
+  };
+  std::optional<Own> own;
+
   /// Returns the table that a row's id belongs to, or null.
   const Definition* table_of(std::string_view id) const;
+  /// Whether the replica's own schema once had a table with this name in storage, and now has none.
+  bool has_dropped(const std::string& stored_name) const;
 };
 
 /// What SQLite has made of single definitions, by their text.
@@ -68,6 +79,8 @@ struct TriedDefinitions {
 class SchemaCache {
  public:
   Result<std::shared_ptr<const Schema>> get(const types::StateReader& state);
+  /// The same for `schema=own`. `record` is empty if the replica has no schema yet.
+  Result<std::shared_ptr<const Schema>> get_own(Bytes record);
 
  private:
   std::mutex mutex_;

@@ -1,45 +1,49 @@
-// The schema that a local transaction sees, and the operations for its changes to it.
+// The schema that a local transaction sees, and its changes to it.
 #pragma once
+#include "sql/sqlite/rights.h"
+#include "sql/tables/generated_keys.h"
+#include "sql/tables/op_batch.h"
 #include "sql/tables/schema.h"
 
 namespace ptwop::tables {
 
-/// The error for dropping or renaming.
-Error cannot_merge();
-
 class SchemaChange {
  public:
   /// `base` is the schema of the database on which the transaction begins.
-  explicit SchemaChange(std::shared_ptr<const Schema> base) : base_(std::move(base)) { index(); }
+  explicit SchemaChange(std::shared_ptr<const Schema> base) : base_(std::move(base)) { use({}); }
+  virtual ~SchemaChange() = default;
 
-  /// Call before each statement that may change the schema.
-  Result<void> remember(sqlite3* connection);
-  /// Call after such a statement, with the table that it has dropped, which must have been empty.
-  /// If it fails, the change cannot merge, and the caller must undo it.
-  Result<void> update(sqlite3* connection, const std::string& dropped);
-  /// Call after ROLLBACK TO.
-  Result<void> roll_back(sqlite3* connection);
+  /// Call these before and after each CREATE, ALTER and DROP, with the table that it drops. If one
+  /// fails, the change cannot merge, and the caller must undo it.
+  virtual Result<void> prepare(sqlite3* connection, std::string_view sql,
+                               const std::string& dropped) = 0;
+  virtual Result<void> update(sqlite3* connection, std::string_view sql,
+                              const std::string& dropped) = 0;
+  /// Call before a PRAGMA that writes to the database's header.
+  virtual Result<void> check_header_write() const = 0;
+  /// Call one of these after any other statement. If it fails, the caller must roll the transaction
+  /// back. See sql::Savepoints::apply().
+  virtual Result<void> on_savepoint(sqlite3* connection, std::string_view action,
+                                    const std::string& name) = 0;
+  virtual Result<void> check_write(const sql::Effects& /*effects*/) const { return {}; }
+  /// Adds the changes to the commit.
+  virtual Result<void> finish(sqlite3* connection, OpBatch& batch) = 0;
 
+  const Schema& base() const { return *base_; }
   /// These return null if there is no such table.
   const Definition* named(const std::string& lower_case_name) const;
   const Definition* table_of(std::string_view id) const;
+  FindTable finder() const { return std::bind_front(&SchemaChange::named, this); }
 
-  /// Empty if the schema is the original one.
-  const std::vector<Bytes>& ops() const { return ops_; }
+ protected:
+  using Changed = std::map<std::string, const Definition*, std::less<>>;  ///< Null if dropped.
+  /// Sets the tables that differ from the base, by prefix.
+  void use(Changed changed);
 
  private:
-  using Objects = std::map<std::string, SchemaObject>;  ///< By name in lower case.
-  /// Makes `objects` the current ones, and derives the operations.
-  Result<void> adopt(sqlite3* connection, Objects objects);
-  void index();
-
   const std::shared_ptr<const Schema> base_;
-  std::optional<Objects> original_;
-  Objects current_;
-  std::map<std::string, Definition> described_;  ///< A cache, by SQL text.
   std::map<std::string, const Definition*> by_name_;
-  std::map<std::string, const Definition*, std::less<>> changed_;  ///< By prefix. Null if dropped.
-  std::vector<Bytes> ops_;
+  Changed changed_;
 };
 
 }  // namespace ptwop::tables

@@ -2,6 +2,8 @@
 
 #include <sqlite3.h>
 
+#include <set>
+
 namespace ptwop::tables {
 
 Result<std::vector<SchemaObject>> read_objects(sqlite3* connection) {
@@ -13,6 +15,14 @@ Result<std::vector<SchemaObject>> read_objects(sqlite3* connection) {
         objects.push_back({text_at(row, 0), text_at(row, 1), text_at(row, 2)});
         return true;
       }));
+  std::set<std::string> shadows;
+  for (const SchemaObject& object : objects)
+    if (object.is_virtual())
+      for (const char* const end : {"_data", "_idx", "_docsize", "_config"})
+        shadows.insert(object.name + end);
+  std::erase_if(objects, [&](const SchemaObject& one) {
+    return one.type == "table" && shadows.contains(one.name);
+  });
   return objects;
 }
 
@@ -28,7 +38,7 @@ Result<sql::Handle> open_scratch() {
                             const char*) {
     const std::string_view pragma = action == SQLITE_PRAGMA ? name : "table_info";
     return pragma == "table_info" || pragma == "table_xinfo" || pragma == "index_list" ||
-                   pragma == "index_xinfo"
+                   pragma == "index_xinfo" || pragma == "data_version"
                ? SQLITE_OK
                : SQLITE_DENY;
   };

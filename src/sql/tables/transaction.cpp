@@ -3,6 +3,8 @@
 #include <sqlite3.h>
 
 #include "base/answers.h"
+#include "sql/tables/shared_schema_change.h"
+#include "sql/tables/triggers.h"
 #include "types/document.h"
 #include "types/tables.h"
 
@@ -45,10 +47,25 @@ bool sets_header(std::string_view sql) {
   return terms.end() - name > 1 && !name[1].is({";"});
 }
 
+/// Turns foreign keys off for its lifetime, without changing the client's setting.
+class WithoutForeignKeys {
+ public:
+  explicit WithoutForeignKeys(sql::Connection& connection) : connection_(connection) {
+    connection_.set_foreign_keys(false);
+  }
+  ~WithoutForeignKeys() {
+    if (connection_.in_transaction()) connection_.set_foreign_keys(were_on_);
+  }
+
+ private:
+  sql::Connection& connection_;
+  const bool were_on_ = connection_.foreign_keys();
+};
+
 }  // namespace
 
 Transaction::Transaction(const Clock& clock, Entropy& entropy, sql::Capacity capacity)
-    : entropy_(entropy), connection_(clock, true) {
+    : clock_(clock), entropy_(entropy), connection_(clock, true) {
   connection_.set_capacity(std::move(capacity));
   connection_.set_setup([this](sqlite3* handle) { return set_up(handle); });
 }
@@ -59,42 +76,68 @@ Result<void> Transaction::set_up(sqlite3* handle) {
       handle,
       [](void* self, sqlite3* its, int action, const char*, const char* table, sqlite3_int64 before,
          sqlite3_int64 after) {
-        if (auto& open = static_cast<Transaction*>(self)->open_)
+        auto& open = static_cast<Transaction*>(self)->open_;
+        if (open && open->migration)
+          open->migration->note(its, action, table, after);
+        else if (open)
           open->rows.note(its, action, table, before, after);
       },
       this);
   PTWOP_CHECK(execute(handle, "PRAGMA secure_delete=ON"));
-  PTWOP_CHECK(add_key_function(handle, keys_));
+  PTWOP_CHECK(add_key_functions(handle, keys_));
   return add_conflicts_table(handle, connection_, &choices_);
 }
 
-Result<void> Transaction::begin(std::shared_ptr<const View> view, bool splits) {
-  PTWOP_TRY(auto schema, view->schema());
+Result<void> Transaction::begin(std::shared_ptr<const View> view, Options options,
+                                const sql::Bounds& bounds) {
+  PTWOP_TRY(const auto schema, view->schema());
   const uint64_t version = view->head().version;
-  PTWOP_CHECK(connection_.begin(view, std::exchange(cached_version_, version) == version));
-  open_.emplace(std::move(view), std::move(schema), splits);
+  // A migration edits sqlite_schema, which a rollback does not tell SQLite's cache.
+  const uint64_t cached = std::exchange(cached_version_, options.is_migration ? 0 : version);
+  PTWOP_CHECK(connection_.begin(view, cached == version));
   if (!std::exchange(repeats_keys_, false)) keys_.seed = entropy_.bytes(KeySequence::kSeedBytes);
   keys_.taken = 0;
-  return {};
+  if (!schema->own) {
+    open_.emplace(std::move(view), std::make_unique<SharedSchemaChange>(schema), options.splits,
+                  "");
+    return {};
+  }
+  auto change = std::make_unique<OwnSchemaChange>(schema, options.is_migration);
+  OwnSchemaChange& own = *change;
+  const std::string name = weak_name(clock_, entropy_);
+  open_.emplace(std::move(view), std::move(change), true, name);
+  if (!options.is_migration && schema->own->triggers.empty()) return {};
+  const auto begun = connection_.use(bounds, [&](sqlite3* handle) {
+    if (!options.is_migration) return use_triggers(handle, schema->own->triggers);
+    const WithoutForeignKeys unchecked(connection_);
+    keys_.repeats.emplace();
+    return open_->migration.emplace(*open_->view, own, name).begin(handle);
+  });
+  if (!begun) rollback();
+  return begun;
 }
 
 void Transaction::rollback() {
   connection_.rollback();
   open_.reset();
+  keys_.repeats.reset();
 }
 
 Result<void> Transaction::run(std::string_view sql, const json::Value* args,
                               const sql::Bounds& bounds, std::string& out) {
   if (!connection_.in_transaction()) return connection_.run(sql, args, bounds, out);  // It fails.
   const sql::Token first = first_word(sql);
-  if (first.is({"pragma"}) && sets_header(sql))
-    return fail(Code::invalid_params,
-                "A tables channel does not replicate user_version or application_id. Store the "
-                "value in a table.");
+  if (first.is({"pragma"}) && sets_header(sql)) {
+    PTWOP_CHECK(open_->schema->check_header_write());
+    PTWOP_CHECK(connection_.use(bounds, std::bind_front(&Migration::end_step, &*open_->migration)));
+  }
+  std::optional<WithoutForeignKeys> unchecked;
+  if (open_->migration && !first.is({"pragma"})) unchecked.emplace(connection_);
   Result<void> done = first.is({"create", "alter", "drop"}) ? define(sql, args, bounds, out)
+                      : open_->migration                    ? migrate(sql, args, bounds, out)
                                                             : manipulate(sql, args, bounds, out);
   choices_ = {};
-  if (!connection_.in_transaction()) open_.reset();
+  if (!connection_.in_transaction()) rollback();
   return done;
 }
 
@@ -123,18 +166,15 @@ Result<void> Transaction::define(std::string_view sql, const json::Value* args,
     PTWOP_CHECK(connection_.check(sql, bounds));
     dropped = connection_.last_statement().dropped.value_or("");
   }
-  const auto prepare = [&](sqlite3* handle) -> Result<void> {
-    PTWOP_CHECK(open_->schema.remember(handle));
-    if (dropped.empty()) return {};
-    PTWOP_TRY(const bool has_rows,
-              sql::finds_row(handle, "SELECT 1 FROM " + sql::quote_name(dropped)));
-    return has_rows ? cannot_merge() : Result<void>();
+  if (open_->migration) open_->migration->note_drop(dropped);
+  const auto tell = [&](auto step) {
+    return connection_.use(
+        bounds, [&](sqlite3* handle) { return (*open_->schema.*step)(handle, sql, dropped); });
   };
-  PTWOP_CHECK(connection_.use(bounds, prepare));
   return atomically(bounds, [&]() -> Result<void> {
+    PTWOP_CHECK(tell(&SchemaChange::prepare));
     PTWOP_CHECK(connection_.run(sql, args, bounds, out));
-    return connection_.use(bounds,
-                           [&](sqlite3* handle) { return open_->schema.update(handle, dropped); });
+    return tell(&SchemaChange::update);
   });
 }
 
@@ -157,8 +197,7 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
   if (sql != open.last_sql || sql.empty()) {
     open.last_sql = sql;
     open.assigned.reset();
-    open.rewritten =
-        with_generated_keys(sql, [&](const std::string& name) { return open.schema.named(name); });
+    open.rewritten = with_generated_keys(sql, open.schema->finder());
   }
   Result<void> done = connection_.run(open.rewritten, args, bounds, out);
   const sql::Effects& statement = connection_.last_statement();
@@ -166,31 +205,58 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
   if (done && (!open.assigned || open.assigned->columns != statement.assigned)) {
     open.assigned = {statement.assigned};
     if (!statement.assigned.empty()) open.assigned->incremented = incremented_columns(sql);
+    open.assigned->seeds = statement.inserts && open.schema->base().own &&
+                           parse_insert(terms_of(sql), open.schema->finder()).ignores;
   }
   Result<void> recorded = open.rows.end_statement(done ? &*open.assigned : nullptr);
   if (done && recorded && choices_.kept.size() + choices_.restored.size() > 0)
     return resolve(bounds);
   if (!done && recorded && open.rewritten != sql && connection_.in_transaction())
     PTWOP_CHECK(connection_.check(sql, bounds));  // Errors should refer to the client's text.
-  // EXPLAIN prepares a savepoint's statement without running it.
-  const auto& [change, name] = statement.savepoint;
-  if (done && !change.empty() && !first_word(sql).is({"explain"})) {
-    open.rows.on_savepoint(change, name);
-    if (change == "ROLLBACK") {
-      open.last_sql.clear();
-      recorded =
-          connection_.use(bounds, [&](sqlite3* handle) { return open.schema.roll_back(handle); });
-    }
-  }
+  if (done && recorded) recorded = end_statement(sql, bounds);
   if (!recorded) connection_.rollback();
   return recorded ? done : recorded;
+}
+
+Result<void> Transaction::migrate(std::string_view sql, const json::Value* args,
+                                  const sql::Bounds& bounds, std::string& out) {
+  Migration& migration = *open_->migration;
+  std::string rewritten;
+  PTWOP_CHECK(connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
+    rewritten = migration.rewrite(handle, sql);
+    return {};
+  }));
+  Result<void> done = connection_.run(rewritten, args, bounds, out);
+  if (!connection_.in_transaction()) return done;
+  Result<void> recorded = connection_.use(bounds, [&](sqlite3* handle) {
+    return migration.end_statement(handle, sql, args,
+                                   done ? &connection_.last_statement() : nullptr);
+  });
+  if (done && recorded) recorded = end_statement(sql, bounds);
+  if (!recorded) connection_.rollback();
+  if (choices_.kept.size() + choices_.restored.size() > 0)
+    return fail(Code::invalid_params, "A migration cannot end conflicts. Use another transaction.");
+  return recorded ? done : recorded;
+}
+
+Result<void> Transaction::end_statement(std::string_view sql, const sql::Bounds& bounds) {
+  if (first_word(sql).is({"explain"})) return {};  // It prepares a statement without running it.
+  const sql::Effects& statement = connection_.last_statement();
+  const auto& [change, name] = statement.savepoint;
+  if (!change.empty()) open_->rows.on_savepoint(change, name);
+  if (change == "ROLLBACK") open_->last_sql.clear();
+  if (change.empty()) return open_->schema->check_write(statement);
+  return connection_.use(bounds, [&](sqlite3* handle) {
+    return open_->schema->on_savepoint(handle, statement.savepoint.first,
+                                       statement.savepoint.second);
+  });
 }
 
 /// Returns nothing if the pages must be derived from the operations instead.
 Result<std::optional<engine::PageUpdate>> Transaction::update_from(const sql::Changes& changes) {
   const engine::DerivedHead& head = open_->view->head();
   if (changes.written.empty() || changes.written.size() > kCommitPagesMax ||
-      open_->rows.changes_schema() || !head.status.progress.empty())
+      !open_->rows.is_exact() || !head.status.progress.empty())
     return std::optional<engine::PageUpdate>();
   engine::PageUpdate update{head.version, read_be64(entropy_.bytes(8)), head.status};
   update.status.count = changes.count;
@@ -201,27 +267,56 @@ Result<std::optional<engine::PageUpdate>> Transaction::update_from(const sql::Ch
   return std::optional(std::move(update));
 }
 
-Result<engine::RowCommit> Transaction::commit(const sql::Bounds& bounds) {
-  const auto end = [&]() -> Result<engine::RowCommit> {
-    engine::RowCommit commit;
-    PTWOP_CHECK(connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
-      PTWOP_TRY(commit, open_->rows.take_ops(handle));
-      return {};
-    }));
-    const uint64_t version = std::exchange(cached_version_, 0);
-    PTWOP_TRY(const sql::Changes changes, connection_.commit(bounds));
-    PTWOP_TRY(commit.update, update_from(changes));
-    if (changes.written.empty()) cached_version_ = version;
-    if (commit.update) cached_version_ = commit.update->version;
-    commit.admit = [weak = std::weak_ptr(open_->view)](const types::StateReader& now,
-                                                       std::vector<Bytes>& ops) -> Result<void> {
-      const auto view = weak.lock();
-      return view ? check_unchanged(*view, now, ops) : ending();
-    };
-    return commit;
+Result<engine::RowCommit> Transaction::commit_rows(const sql::Bounds& bounds) {
+  engine::RowCommit& commit = open_->batch.commit;
+  bool changes_schema = false;
+  const auto add_ops = [&](sqlite3* handle) -> Result<void> {
+    // A dismissal comes first, because the transaction may also change that definition.
+    PTWOP_CHECK(open_->rows.add_schema_ops());
+    PTWOP_CHECK(open_->schema->finish(handle, open_->batch));
+    changes_schema = !commit.ops.empty() || !commit.own_schema.empty();
+    return open_->rows.add_row_ops(handle);
   };
-  auto commit = end();
-  rollback();
+  PTWOP_CHECK(connection_.use(bounds, add_ops));
+  const uint64_t version = std::exchange(cached_version_, 0);
+  PTWOP_TRY(const sql::Changes changes, connection_.commit(bounds));
+  if (!changes_schema) {
+    PTWOP_TRY(commit.update, update_from(changes));
+  }
+  if (changes.written.empty()) cached_version_ = version;
+  if (commit.update) cached_version_ = commit.update->version;
+  commit.admit = [weak = std::weak_ptr(open_->view)](const types::StateReader& now,
+                                                     std::vector<Bytes>& ops) -> Result<void> {
+    const auto view = weak.lock();
+    return view ? check_unchanged(*view, now, ops) : ending();
+  };
+  return std::move(commit);
+}
+
+// The schema comes last, so that an interrupted migration can run again.
+Result<engine::RowCommit> Transaction::commit_migration(const sql::Bounds& bounds) {
+  OpBatch part(true);
+  bool has_more = false;
+  const auto fill = [&](sqlite3* handle) -> Result<void> {
+    if (!std::exchange(open_->is_checked, true)) {
+      PTWOP_CHECK(open_->schema->finish(handle, open_->batch));
+      PTWOP_CHECK(open_->migration->check(handle));
+    }
+    PTWOP_TRY(has_more, open_->migration->add_ops(handle, part));
+    return {};
+  };
+  PTWOP_CHECK(connection_.use(bounds, fill));
+  if (!has_more) {
+    part.commit.own_schema = std::move(open_->batch.commit.own_schema);
+    connection_.rollback();
+  }
+  return std::move(part.commit);
+}
+
+Result<engine::RowCommit> Transaction::commit(const sql::Bounds& bounds) {
+  if (!open_) return connection_.commit().error();
+  auto commit = open_->migration ? commit_migration(bounds) : commit_rows(bounds);
+  if (!commit || !connection_.in_transaction()) rollback();
   return commit;
 }
 

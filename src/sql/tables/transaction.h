@@ -2,7 +2,7 @@
 #pragma once
 #include "sql/sqlite/connection.h"
 #include "sql/tables/conflicts_table.h"
-#include "sql/tables/generated_keys.h"
+#include "sql/tables/migration.h"
 #include "sql/tables/row_changes.h"
 
 namespace ptwop::tables {
@@ -13,14 +13,20 @@ class Transaction {
   /// `capacity` needs a `range_pages` of 0.
   Transaction(const Clock& clock, Entropy& entropy, sql::Capacity capacity);
 
-  /// `view` must be current. With `splits`, other replicas may see the transaction in parts.
-  Result<void> begin(std::shared_ptr<const View> view, bool splits = false);
+  struct Options {
+    bool splits = false;        ///< Other replicas may see the transaction in parts.
+    bool is_migration = false;  ///< Only with `schema=own`.
+  };
+  /// `view` must be current.
+  Result<void> begin(std::shared_ptr<const View> view, Options options, const sql::Bounds& bounds);
   /// Like sql::Connection::run. It also refuses statements whose effect cannot be replicated.
   Result<void> run(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                    std::string& out);
   /// Ends the transaction. The engine refuses the result with other_version if another member has
   /// changed one of its rows since `begin`: it would overwrite a value that it has not read.
   /// The caller must keep the view until the engine has responded.
+  ///
+  /// A large migration stays open instead. The caller must store the result, and call this again.
   Result<engine::RowCommit> commit(const sql::Bounds& bounds);
   void rollback();
   /// Makes the next transaction generate the keys of the last one, which the engine has refused.
@@ -33,11 +39,18 @@ class Transaction {
  private:
   /// The state of the open transaction.
   struct Open {
-    Open(std::shared_ptr<const View> its_view, std::shared_ptr<const Schema> base, bool splits)
-        : view(std::move(its_view)), schema(std::move(base)), rows(*view, schema, splits) {}
+    Open(std::shared_ptr<const View> its_view, std::unique_ptr<SchemaChange> its_schema,
+         bool splits, const std::string& weak_name)
+        : view(std::move(its_view)),
+          schema(std::move(its_schema)),
+          batch(splits),
+          rows(*view, *schema, batch, weak_name) {}
     const std::shared_ptr<const View> view;
-    SchemaChange schema;
-    RowChanges rows;
+    const std::unique_ptr<SchemaChange> schema;
+    OpBatch batch;
+    RowChanges rows;  ///< Unused in a migration.
+    std::optional<Migration> migration;
+    bool is_checked = false;                       ///< The migration has begun to commit.
     std::string last_sql, rewritten;               ///< A cache for with_generated_keys()...
     std::optional<RowChanges::Assigned> assigned;  ///< ...and the columns that it sets.
   };
@@ -50,8 +63,15 @@ class Transaction {
                       std::string& out);
   Result<void> manipulate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                           std::string& out);
+  Result<void> migrate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
+                       std::string& out);
+  /// Call after each statement of manipulate() and migrate() that has succeeded.
+  Result<void> end_statement(std::string_view sql, const sql::Bounds& bounds);
+  Result<engine::RowCommit> commit_rows(const sql::Bounds& bounds);
+  Result<engine::RowCommit> commit_migration(const sql::Bounds& bounds);
   Result<std::optional<engine::PageUpdate>> update_from(const sql::Changes& changes);
 
+  const Clock& clock_;
   Entropy& entropy_;
   KeySequence keys_;
   bool repeats_keys_ = false;

@@ -1,5 +1,8 @@
 #include "sql/tables/view.h"
 
+#include "engine/common/meta_rows.h"
+#include "types/keys.h"
+
 namespace ptwop::tables {
 
 Result<View> View::open(Store store, engine::ChannelRef channel,
@@ -15,6 +18,33 @@ Result<View> View::open(Store store, engine::ChannelRef channel,
   view.channel_ = std::move(channel);
   view.schemas_ = std::move(schemas);
   return view;
+}
+
+Result<std::shared_ptr<const Schema>> View::schema() const {
+  if (!channel_->has(types::Feature::own_schema)) return schemas_->get(state());
+  const Bytes key = engine::meta_key(engine::Meta::own_schema, channel_->number);
+  PTWOP_TRY(auto record, documents_->get(engine::Table::meta, key));
+  return schemas_->get_own(std::move(record).value_or(Bytes()));
+}
+
+Result<Notes> View::notes(BytesView prefix, size_t limit) const {
+  Notes out;
+  if (count() == 0 || !channel_->has(types::Feature::own_schema)) return out;
+  const Bytes from = engine::derived_note_key(channel_->number, prefix);
+  PTWOP_CHECK(pages_->scan(engine::Table::index, from, types::after_prefix(from), false,
+                           [&](BytesView key, BytesView note) {
+                             out.emplace_hint(out.end(), key.substr(from.size() - prefix.size()),
+                                              note);
+                             return out.size() < limit;
+                           }));
+  return out;
+}
+
+Result<size_t> View::count_conflicts() const {
+  PTWOP_TRY(const auto merged, schema());
+  PTWOP_TRY(const Notes hidden, notes({&kHiddenNote, 1}));
+  PTWOP_TRY(const Notes unknown, notes({&kMemberNote, 1}));
+  return merged->conflicts.size() + hidden.size() + unknown.size();
 }
 
 Result<Bytes> View::page(uint32_t number) const {

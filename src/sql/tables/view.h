@@ -7,6 +7,15 @@
 
 namespace ptwop::tables {
 
+/// What derivation keeps beside the pages with `schema=own`. A key is one of these, followed by:
+using Notes = std::map<Bytes, Bytes>;
+/// a row's id → the id of the row that hides it, or a zero byte and SQLite's error
+inline constexpr char kHiddenNote = 'h';
+inline constexpr char kTableNote = 't';  ///< Definition::prefix → a hash of the table's definition
+/// Definition::prefix → an unknown member of a row that also lacks a column
+inline constexpr char kMemberNote = 'm';
+inline constexpr char kStateNote = 's';  ///< nothing → a hash of the schema, once it is applied
+
 class View final : public sql::Pages {
  public:
   using Store = std::shared_ptr<const engine::StoreReader>;
@@ -33,7 +42,11 @@ class View final : public sql::Pages {
   const Store& documents() const { return documents_; }
   uint64_t journal_end() const { return journal_end_; }
   engine::StateView state() const { return {*documents_, channel_->number}; }
-  Result<std::shared_ptr<const Schema>> schema() const { return schemas_->get(state()); }
+  Result<std::shared_ptr<const Schema>> schema() const;
+  /// Returns the notes that begin with `prefix`.
+  Result<Notes> notes(BytesView prefix, size_t limit = SIZE_MAX) const;
+  /// Returns the number of conflicts that the engine does not count.
+  Result<size_t> count_conflicts() const;
 
  private:
   Store pages_, documents_;

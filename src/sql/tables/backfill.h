@@ -1,0 +1,49 @@
+// Compares the tables that a migration has left with their documents. A new row becomes a seed, and
+// a value in a gap a backfill. Both are weak (row.h), so they may be written in parts, late, and by
+// every device.
+#pragma once
+#include <deque>
+
+#include "sql/tables/op_batch.h"
+#include "sql/tables/view.h"
+
+namespace ptwop::tables {
+
+class Backfill {
+ public:
+  Backfill(const View& view, std::string weak_name)
+      : state_(view.state()), weak_name_(std::move(weak_name)) {}
+
+  struct Table {
+    const Definition* now;
+    const Definition* old = nullptr;  ///< Null if the table is new on this device.
+    int64_t rows = 0;                 ///< How many of its old rows must remain.
+  };
+  /// The row is a seed, so its values may differ from those of its document.
+  void note_insert(std::string id) { inserted_.insert(std::move(id)); }
+  /// Fails if the migration has deleted a row of the table, or changed a value.
+  Result<void> check(sqlite3* connection, const Table& table);
+  /// Adds some operations for the tables that have passed. Returns false once there are no more.
+  Result<bool> add_ops(sqlite3* connection, OpBatch& batch);
+
+ private:
+  struct Change {
+    std::string id;
+    Cells key;
+    bool is_old = false;  ///< The table had the row before the migration.
+    Bytes patch = {};     ///< Empty if there is nothing to write.
+    uint64_t upon = 0;
+  };
+  /// Visits the rows after the key `after`, until `visit` returns false.
+  Result<void> scan(sqlite3* connection, const Table& table, const Cells& after,
+                    const std::function<Result<bool>(Change&)>& visit) const;
+  Result<Change> compare(sqlite3* connection, const Table& table, const Cells& row) const;
+
+  const engine::StateView state_;
+  const std::string weak_name_;
+  std::set<std::string> inserted_;
+  std::deque<Table> pending_;  ///< The tables that need operations...
+  Cells written_key_;          ///< ...and the last row of the first one that has them.
+};
+
+}  // namespace ptwop::tables

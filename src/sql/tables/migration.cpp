@@ -1,0 +1,138 @@
+#include "sql/tables/migration.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include "sql/tables/derivation.h"
+#include "sql/tables/own_schema.h"
+#include "sql/tables/row_changes.h"
+#include "sql/tables/triggers.h"
+
+namespace ptwop::tables {
+
+Result<void> Migration::begin(sqlite3* connection) {
+  PTWOP_CHECK(use_triggers(connection, {}));
+  PTWOP_CHECK(remove_violations(connection));
+  PTWOP_CHECK(restore_not_null(connection));
+  for (const auto& [prefix, table] : schema_.base().tables)
+    PTWOP_CHECK(execute(connection, "SELECT count(*) FROM " + sql::quote_name(table.name()),
+                        [&, &count = rows_[prefix]](sqlite3_stmt* row) {
+                          count = sqlite3_column_int64(row, 0);
+                          return false;
+                        }));
+  written_.clear();
+  return schema_.edit(connection);
+}
+
+// Removing a row can leave others without their parent.
+Result<void> Migration::remove_violations(sqlite3* connection) {
+  PTWOP_TRY(const auto schema, view_.schema());
+  for (bool is_done = false; !std::exchange(is_done, true);)
+    for (const char* const kind : {"not_null", "check", "foreign_key"}) {
+      PTWOP_TRY(const auto found, ConflictSearch(view_, schema, connection, {kind}).next());
+      for (const Conflict& one : found) {
+        const Definition* const table = schema_.named(lower(one.table));
+        if (!table || one.key.empty()) continue;
+        PTWOP_CHECK(run_with(connection, table->delete_by_key(), one.key));
+        is_done &= sqlite3_changes64(connection) == 0;
+      }
+    }
+  return {};
+}
+
+Result<void> Migration::restore_not_null(sqlite3* connection) {
+  PTWOP_TRY(const auto objects, read_objects(connection));
+  for (const SchemaObject& object : objects) {
+    const Definition* const table = schema_.named(lower(object.name));
+    if (!table || object.type != "table" || object.sql == table->sql) continue;
+    sqlite3_db_config(connection, SQLITE_DBCONFIG_DEFENSIVE, 0, nullptr);
+    Result<void> done = execute(connection, "PRAGMA writable_schema = ON");
+    if (done)
+      done = run_with(
+          connection, "UPDATE sqlite_schema SET sql = ? WHERE type = 'table' AND name = ?",
+          {encode_cell(Value::of_text(table->sql)), encode_cell(Value::of_text(object.name))});
+    const Result<void> reset = execute(connection, "PRAGMA writable_schema = RESET");
+    sqlite3_db_config(connection, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
+    PTWOP_CHECK(done ? reset : done);
+  }
+  return {};
+}
+
+std::string Migration::rewrite(sqlite3* connection, std::string_view sql) {
+  const FindTable find = schema_.finder();
+  const auto terms = terms_of(sql);
+  const Insert insert = parse_insert(terms, find);
+  replaces_ = insert.table && schema_.base().table_of(insert.table->prefix);
+  copy_ = parse_copy(connection, sql, find);
+  std::string out(sql);
+  if (copy_ && !copy_->with_hidden_key.empty() && !replaces_ &&
+      !schema_.names().has_copy(lower(copy_->target->name())))
+    return copy_->with_hidden_key;
+  // A device that has upgraded first may have sent this seed already.
+  if (replaces_ && insert.into[-1].is({"insert"}))
+    out.insert(static_cast<size_t>(insert.into->source.begin() - sql.begin()), "OR REPLACE ");
+  return with_generated_keys(out, find, !copy_ || !copy_->has_key);
+}
+
+void Migration::note(sqlite3* connection, int action, const char* name, int64_t new_rowid) {
+  const Definition* const table = schema_.named(lower(name));
+  if (!table || !schema_.base().table_of(table->prefix)) return;
+  written_.insert(table->prefix);
+  if (action == SQLITE_DELETE && replaces_) --rows_[table->prefix];
+  if (action != SQLITE_INSERT) return;
+  if (auto id = hooked_row_id(connection, *table, true, new_rowid)) backfill_.note_insert(*id);
+}
+
+void Migration::note_drop(const std::string& name) {
+  if (const Definition* const table = schema_.named(lower(name))) written_.insert(table->prefix);
+}
+
+Result<void> Migration::end_step(sqlite3* connection) {
+  return schema_.edit(connection, &NameTracker::end_step);
+}
+
+Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
+                                      const json::Value* args, const sql::Effects* effects) {
+  replaces_ = false;
+  auto copy = std::exchange(copy_, std::nullopt);
+  if (!effects) return {};
+  if (std::ranges::any_of(effects->written, is_journal)) return end_step(connection);
+  if (copy) {
+    written_.insert(copy->source->prefix);
+    return schema_.edit(connection, [&](NameTracker& names) {
+      names.note_copy(lower(copy->target->name()), std::move(copy->copy));
+    });
+  }
+  auto update = parse_constant_update(connection, sql, args, schema_.finder());
+  if (!update) return {};
+  return schema_.edit(connection, [&](NameTracker& names) {
+    names.set_constant(update->table, update->column, std::move(update->cell));
+  });
+}
+
+Result<void> Migration::check(sqlite3* connection) {
+  for (const auto& [name, table] : schema_.tables()) {
+    const std::string stored = schema_.names().names().at(name).name + kSeparator;
+    const auto found = schema_.base().tables.lower_bound(stored);
+    const bool is_old = found != schema_.base().tables.end() && found->first.starts_with(stored) &&
+                        !schema_.names().was_dropped(name);
+    if (is_old && found->first != table.prefix)
+      return fail(Code::invalid_params,
+                  fmt::format("A migration cannot change the primary key of {}, because devices "
+                              "identify its rows by it. Nothing was written. Copy the rows into a "
+                              "table with another name.",
+                              table.name()));
+    if (!is_old)
+      PTWOP_CHECK(backfill_.check(connection, {&table}));
+    else if (written_.contains(table.prefix))
+      PTWOP_CHECK(backfill_.check(connection, {&table, &found->second, rows_[table.prefix]}));
+  }
+  return {};
+}
+
+// A reader gets the seeds and backfills from the first writer that upgrades.
+Result<bool> Migration::add_ops(sqlite3* connection, OpBatch& batch) {
+  return view_.channel()->writable ? backfill_.add_ops(connection, batch) : false;
+}
+
+}  // namespace ptwop::tables

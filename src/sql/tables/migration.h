@@ -1,0 +1,50 @@
+// A transaction that upgrades the replica's own schema. The app's statements run on pages that are
+// then discarded. Only the new schema, and the seeds and backfills (backfill.h), are committed.
+#pragma once
+#include "sql/tables/backfill.h"
+#include "sql/tables/migration_statements.h"
+#include "sql/tables/own_schema_change.h"
+
+namespace ptwop::tables {
+
+class Migration {
+ public:
+  /// Both must outlive this object.
+  Migration(const View& view, OwnSchemaChange& schema, std::string weak_name)
+      : view_(view), schema_(schema), backfill_(view, std::move(weak_name)) {}
+
+  /// Removes the rows that break a constraint, because tools refuse to go on with them.
+  Result<void> begin(sqlite3* connection);
+
+  /// Call these before and after each statement other than CREATE, ALTER and DROP. The first
+  /// returns the statement to run instead. `effects` is null if the statement has failed.
+  std::string rewrite(sqlite3* connection, std::string_view sql);
+  Result<void> end_statement(sqlite3* connection, std::string_view sql, const json::Value* args,
+                             const sql::Effects* effects);
+  /// Call when the app sets `user_version`.
+  Result<void> end_step(sqlite3* connection);
+  /// Call before a table is dropped.
+  void note_drop(const std::string& table);
+  /// The body of SQLite's pre-update hook.
+  void note(sqlite3* connection, int action, const char* table, int64_t new_rowid);
+
+  /// Fails if the migration has done anything but fill gaps.
+  Result<void> check(sqlite3* connection);
+  /// After check(), adds some operations. Returns false once there are no more.
+  Result<bool> add_ops(sqlite3* connection, OpBatch& batch);
+
+ private:
+  Result<void> remove_violations(sqlite3* connection);
+  Result<void> restore_not_null(sqlite3* connection);
+
+  const View& view_;
+  OwnSchemaChange& schema_;
+  Backfill backfill_;
+  /// By prefix: how many of a table's rows must remain, and whether it may have changed.
+  std::map<std::string, int64_t> rows_;
+  std::set<std::string> written_;
+  std::optional<CopyStatement> copy_;  ///< Of the running statement.
+  bool replaces_ = false;              ///< The running statement inserts into an old table.
+};
+
+}  // namespace ptwop::tables

@@ -1,0 +1,121 @@
+#include "sql/tables/migration_statements.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+namespace ptwop::tables {
+namespace {
+
+using Type = sql::Token::Type;
+
+/// Returns the cell of a literal or parameter other than NULL, and otherwise an empty string.
+Bytes literal_cell(sqlite3* connection, Terms expression, const json::Value* args = nullptr) {
+  const auto is_part = [](const sql::Token& one) {
+    return one.type == Type::string || one.type == Type::number || one.type == Type::parameter ||
+           one.is({"+", "-", "x", "true", "false"});
+  };
+  if (!std::ranges::all_of(expression, is_part)) return {};
+  const auto select = sql::prepare(connection, fmt::format("SELECT {}", text_of(expression)));
+  if (!select || !sql::bind(select->get(), args, true)) return {};
+  const auto found = sql::next_row(select->get());
+  const Bytes cell = found && *found ? cells_of(select->get()).front() : "";
+  return cell == kNullCell ? "" : cell;
+}
+
+/// Where an item of a SELECT takes its values from.
+struct Origin {
+  const Column* column = nullptr;
+  Bytes constant = {};
+};
+
+/// Looks through an alias, CAST, coalesce and ifnull.
+Origin origin_of(sqlite3* connection, std::string_view item, const Definition& source) {
+  auto terms = terms_of(item);
+  terms.erase(std::ranges::find_if(terms, [](auto& one) { return one.is({"as"}); }), terms.end());
+  if (terms.size() == 2 && is_group(terms[1]) && terms[0].is({"cast", "coalesce", "ifnull"})) {
+    const auto arguments = items_of(terms[1]);
+    Origin origin = origin_of(connection, arguments.front(), source);
+    if (arguments.size() == 2) origin.constant = literal_cell(connection, terms_of(arguments[1]));
+    return origin;
+  }
+  const bool is_name = terms.size() == 1 || (terms.size() == 3 && terms[1].is({"."}));
+  if (is_name && terms.back().type != Type::string)
+    if (const Column* const column = source.column_named(name_of(terms.back()))) return {column};
+  return {nullptr, literal_cell(connection, terms)};
+}
+
+std::vector<std::string> declared_columns(const Definition& table) {
+  std::vector<std::string> names;
+  for (const Column& column : table.columns) names.push_back(sql::quote_name(column.name));
+  if (table.has_hidden_key) names.pop_back();
+  return names;
+}
+
+}  // namespace
+
+std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sql,
+                                        const FindTable& find) {
+  const auto terms = terms_of(sql);
+  const Insert insert = parse_insert(terms, find);
+  if (!insert.table || !insert.source.front().is({"select"})) return std::nullopt;
+  const auto end = insert.source.end();
+  const auto from = std::ranges::find_if(insert.source, [](auto& one) { return one.is({"from"}); });
+  const auto name =
+      from + (end - from > 3 && from[2].is({"."}) ? 3 : std::min(end - from, ptrdiff_t{1}));
+  const Definition* const source = name == end ? nullptr : find(lower(name_of(*name)));
+  if (!source || source == insert.table) return std::nullopt;
+
+  std::vector<std::string> targets = declared_columns(*insert.table), items;
+  if (insert.columns) {
+    const auto named = items_of(*insert.columns);
+    targets.assign(named.begin(), named.end());
+  }
+  const std::string list = fmt::format("({})", text_of({insert.source.begin() + 1, from}));
+  for (const std::string_view item : items_of({.source = list}))
+    if (item.ends_with('*'))
+      std::ranges::move(declared_columns(*source), std::back_inserter(items));
+    else
+      items.emplace_back(item);
+
+  CopyStatement out{insert.table, source, {lower(source->name())}};
+  for (size_t i = 0; i < std::min(targets.size(), items.size()); ++i) {
+    std::string_view text = targets[i];
+    const Column* const target = insert.table->column_named(name_of(sql::take_token(text)));
+    out.has_key |= !target || target->in_key;
+    if (!target) continue;
+    const auto [column, constant] = origin_of(connection, items[i], *source);
+    if (!constant.empty()) out.copy.constants[lower(target->name)] = constant;
+    if (column) out.copy.renamed[lower(target->name)] = lower(column->name);
+  }
+  // A column that also stays under its name is the source of a backfill.
+  std::erase_if(out.copy.renamed, [all = out.copy.renamed](const auto& one) {
+    const auto same = all.find(one.second);
+    return one.first != one.second && same != all.end() && same->second == one.second;
+  });
+  if (insert.table->has_hidden_key && source->has_hidden_key && !out.has_key &&
+      !has_term(text_of({name, end}), {",", "join", "group", "union", "except", "intersect"}) &&
+      !insert.source[1].is({"distinct"})) {
+    const sql::Token& after_table = insert.columns ? *insert.columns : insert.source.front();
+    out.with_hidden_key = fmt::format(
+        "{0} ({1}, {2}) {3}, {2} {4}", std::string_view(sql.begin(), after_table.source.begin()),
+        fmt::join(targets, ", "), kHiddenKey, text_of({insert.source.begin(), from}),
+        std::string_view(from->source.begin(), sql.end()));
+  }
+  return out;
+}
+
+std::optional<ConstantUpdate> parse_constant_update(sqlite3* connection, std::string_view sql,
+                                                    const json::Value* args,
+                                                    const FindTable& find) {
+  if (!sql::take_verb(sql).is({"update"})) return std::nullopt;
+  auto terms = terms_of(sql);
+  std::erase_if(terms, [](const sql::Token& one) { return one.is({";"}); });
+  if (terms.size() < 5 || !terms[1].is({"set"})) return std::nullopt;
+  ConstantUpdate out{lower(name_of(terms[0])), lower(name_of(terms[2])),
+                     literal_cell(connection, Terms(terms).subspan(4), args)};
+  const Definition* const table = find(out.table);
+  if (!table || !table->column_named(out.column) || out.cell.empty()) return std::nullopt;
+  return out;
+}
+
+}  // namespace ptwop::tables

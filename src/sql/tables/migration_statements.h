@@ -1,0 +1,28 @@
+// Recognizes the statements with which migration tools rebuild tables and give columns a default.
+#pragma once
+#include "base/json.h"
+#include "sql/tables/generated_keys.h"
+
+namespace ptwop::tables {
+
+/// An `INSERT INTO target … SELECT … FROM source …`.
+struct CopyStatement {
+  const Definition *target, *source;
+  TableCopy copy;
+  bool has_key = false;  ///< It sets the target's key.
+  /// The same statement that also copies kHiddenKey. Empty unless both tables have one, and each
+  /// row stems from one row.
+  std::string with_hidden_key = {};
+};
+std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sql,
+                                        const FindTable& find);
+
+/// An `UPDATE table SET column = constant` of all rows. The names are in lower case.
+struct ConstantUpdate {
+  std::string table, column;
+  Bytes cell;
+};
+std::optional<ConstantUpdate> parse_constant_update(sqlite3* connection, std::string_view sql,
+                                                    const json::Value* args, const FindTable& find);
+
+}  // namespace ptwop::tables

@@ -1,0 +1,54 @@
+#include "sql/tables/op_batch.h"
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "types/doc.h"
+
+namespace ptwop::tables {
+namespace {
+
+/// The engine writes a transaction in one turn, and other channels wait meanwhile.
+constexpr size_t kSplitBytesMax = 64 << 20;
+
+}  // namespace
+
+Error OpBatch::too_large(std::string_view limit) const {
+  return fail(Code::too_large,
+              fmt::format("A transaction on a tables channel may {}, so this one was rolled back. "
+                          "Change fewer rows at a time{}.",
+                          limit,
+                          splits_ ? ""
+                                  : ", or set split=true, with which other replicas may see it in "
+                                    "parts"));
+}
+
+Bytes OpBatch::patch_op(std::string_view id, BytesView patch, uint64_t upon) {
+  row_size_.key_bytes += types::patch_key_bytes(id, patch);
+  return types::doc_patch_op(id, patch, upon);
+}
+
+Result<void> OpBatch::add(Ops ops) {
+  Size size = std::exchange(row_size_, {});
+  for (const Bytes& op : ops) {
+    size.bytes += op.size() + types::kStampBytesMax;
+    if (op.size() > limits::kValueBytesMax || size.bytes > limits::kBatchBytesMax)
+      return fail(Code::too_large,
+                  "A transaction on a tables channel may write at most 900 KiB of one row, so "
+                  "this one was rolled back. Store large files in IPFS.");
+  }
+  node_size_ = {node_size_.bytes + size.bytes, node_size_.key_bytes + size.key_bytes};
+  const bool is_full = node_size_.bytes > limits::kBatchBytesMax;
+  if (is_full || node_size_.key_bytes > types::kPatchKeyBytesMax) {
+    if (!splits_)
+      return too_large(is_full ? "write 940 KiB, which is about 5,000 small rows"
+                               : "update 16 MiB of cells, each counted with its key and its name");
+    commit.splits.push_back(commit.ops.size());
+    node_size_ = size;
+  }
+  if ((all_bytes_ += size.bytes) > kSplitBytesMax) return too_large("write 64 MiB");
+  std::ranges::move(ops, std::back_inserter(commit.ops));
+  return {};
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,33 @@
+// Collects the operations of a transaction, and divides them into nodes.
+#pragma once
+#include "engine/common/derived.h"
+
+namespace ptwop::tables {
+
+class OpBatch {
+ public:
+  /// With `splits`, the operations may take several nodes.
+  explicit OpBatch(bool splits) : splits_(splits) {}
+
+  using Ops = std::vector<Bytes>;
+  /// Returns a patch operation, which must be part of the next add().
+  Bytes patch_op(std::string_view id, BytesView patch, uint64_t upon);
+  /// Adds operations that must share a node. Fails with too_large if they exceed a limit.
+  Result<void> add(Ops ops);
+
+  bool splits() const { return splits_; }
+  size_t bytes() const { return all_bytes_; }
+  Error too_large(std::string_view limit) const;
+
+  engine::RowCommit commit;
+
+ private:
+  const bool splits_;
+  /// The size of the operations and of their patched paths (types::kPatchKeyBytesMax).
+  struct Size {
+    size_t bytes = 0, key_bytes = 0;
+  } row_size_, node_size_;
+  size_t all_bytes_ = 0;
+};
+
+}  // namespace ptwop::tables

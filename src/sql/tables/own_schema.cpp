@@ -1,0 +1,164 @@
+#include "sql/tables/own_schema.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include "ipld/dag_cbor.h"
+#include "sql/tables/triggers.h"
+
+namespace ptwop::tables {
+namespace {
+
+constexpr auto kJournals = std::to_array<std::string_view>({"__diesel_schema_migrations",
+                                                            "__drizzle_migrations",
+                                                            "__efmigrationshistory",
+                                                            "__efmigrationslock",
+                                                            "_prisma_migrations",
+                                                            "_sqlx_migrations",
+                                                            "alembic_version",
+                                                            "ar_internal_metadata",
+                                                            "django_migrations",
+                                                            "flyway_schema_history",
+                                                            "goose_db_version",
+                                                            "gorp_migrations",
+                                                            "knex_migrations",
+                                                            "knex_migrations_lock",
+                                                            "kysely_migration",
+                                                            "kysely_migration_lock",
+                                                            "migratehistory",
+                                                            "migration_history",
+                                                            "refinery_schema_history",
+                                                            "schema_migrations",
+                                                            "schema_version",
+                                                            "seaql_migrations",
+                                                            "sequelizemeta"});
+
+constexpr size_t kRecordBytesMax = 2 * kSchemaBytesMax;
+
+/// Does in an empty database what derivation will do.
+Result<void> try_objects(const std::vector<SchemaObject>& objects) {
+  PTWOP_TRY(const sql::Handle scratch, open_scratch());
+  for (const SchemaObject& object : objects) {
+    Result<void> done = create_object(scratch.get(), object);
+    if (done && object.is_virtual()) done = maintain_full_text(scratch.get(), object);
+    if (!done)
+      return fail(done.error().code,
+                  fmt::format("The {} {} must work without your program's functions and "
+                              "collations, and an FTS5 table needs all its columns in its content "
+                              "table. Nothing was written. {}",
+                              object.type, object.name, done.error().message));
+  }
+  return {};
+}
+
+}  // namespace
+
+bool is_journal(const std::string& name) { return std::ranges::count(kJournals, lower(name)) > 0; }
+
+Result<std::vector<std::string>> read_local_state(sqlite3* connection,
+                                                  const std::vector<SchemaObject>& objects) {
+  std::vector<std::string> out;
+  for (const char* const pragma : {"PRAGMA user_version", "PRAGMA application_id"})
+    PTWOP_CHECK(execute(connection, pragma, [&](sqlite3_stmt* row) {
+      out.push_back(fmt::format("{} = {}", pragma, text_at(row, 0)));
+      return false;
+    }));
+  for (const SchemaObject& object : objects) {
+    if (object.type != "table" || !is_journal(object.name)) continue;
+    const std::string name = sql::quote_name(object.name);
+    std::string values;
+    const auto add_column = [&](sqlite3_stmt* row) {
+      values += fmt::format("{}quote({})", values.empty() ? "" : " || ',' || ",
+                            sql::quote_name(text_at(row, 0)));
+      return true;
+    };
+    PTWOP_CHECK(
+        execute(connection, "SELECT name FROM pragma_table_info(?)", add_column, object.name));
+    out.push_back("DELETE FROM " + name);
+    PTWOP_CHECK(
+        execute(connection, fmt::format("SELECT {} FROM {}", values, name), [&](sqlite3_stmt* row) {
+          out.push_back(fmt::format("INSERT INTO {} VALUES ({})", name, text_at(row, 0)));
+          return true;
+        }));
+  }
+  return out;
+}
+
+Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> objects,
+                                const StorageNames& names) {
+  // After a rebuild, a table can follow the objects that depend on it.
+  std::ranges::stable_sort(objects, {}, [](const SchemaObject& one) {
+    return std::tuple(one.type == "trigger", one.type != "table", one.is_virtual());
+  });
+  PTWOP_CHECK(try_objects(objects));
+  PTWOP_TRY(const auto state, read_local_state(connection, objects));
+  ipld::CborWriter out;
+  size_t tokens = 0;
+  out.array(3 * objects.size());
+  for (const auto& [type, name, sql] : objects) {
+    out.bytes(type).bytes(name).bytes(sql);
+    tokens += count_tokens(sql);
+  }
+  out.array(3 * names.size());
+  for (const auto& [name, table] : names) {
+    out.bytes(name).bytes(table.name).array(3 * table.columns.size());
+    for (const auto& [column, stored] : table.columns)
+      out.bytes(column).bytes(stored.member).bytes(stored.constant);
+  }
+  out.array(state.size());
+  for (const std::string& statement : state) out.bytes(statement);
+  if (tokens > kSchemaTokensMax || out.out().size() > kRecordBytesMax) return schema_too_large();
+  return out.take();
+}
+
+Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried) {
+  Schema schema{.own = Schema::Own{std::move(record)}};
+  Schema::Own& own = *schema.own;
+  if (own.record.empty()) return schema;
+  ipld::CborReader in(own.record);
+  const auto text = [&in] { return std::string(in.bytes()); };
+  for (size_t left = in.array() / 3; left > 0; --left)
+    schema.objects.push_back({text(), text(), text()});
+  for (size_t tables = in.array() / 3; tables > 0; --tables) {
+    StoredTable& table = own.names[text()];
+    table.name = text();
+    for (size_t left = in.array() / 3; left > 0; --left) {
+      StoredColumn& column = table.columns[text()];
+      column = {text(), text()};
+    }
+  }
+  for (size_t left = in.array(); left > 0; --left) own.local_state.push_back(text());
+  PTWOP_CHECK(in.finish("the replica's schema", Code::corrupt));
+
+  NameTracker names(own.names);
+  PTWOP_TRY(const auto tables, describe_own_tables(schema.objects, names, tried));
+  for (const auto& [name, table] : tables) schema.tables.emplace(table.prefix, table);
+  std::erase_if(schema.objects, is_replicated);
+  own.triggers = copy_triggers(schema.objects, tables);
+  return schema;
+}
+
+Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects,
+                                        NameTracker& names, TriedDefinitions& tried) {
+  NamedTables out;
+  auto earlier = std::exchange(tried.tables, {});
+  for (const SchemaObject& object : objects) {
+    if (!is_replicated(object)) continue;
+    if (!tried.tables.insert(earlier.extract(object.sql)).inserted) {
+      PTWOP_TRY(Definition described, describe_table(object.sql, SchemaKind::own));
+      tried.tables.emplace(object.sql, std::move(described));
+    }
+    Definition& table = out[lower(object.name)] = *tried.tables.at(object.sql);
+    std::vector<std::string> columns;
+    for (const Column& column : table.columns) columns.push_back(column.member);
+    apply_names(table, names.declare(lower(object.name), columns));
+  }
+  for (const SchemaObject& object : objects)
+    if (const auto table =
+            out.find(object.type == "index" ? lower(table_of_index(object.sql)) : "");
+        table != out.end())
+      add_index(table->second, object.sql);
+  return out;
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,126 @@
+#include "sql/tables/own_schema_change.h"
+
+#include <fmt/format.h>
+
+#include "sql/tables/derivation.h"
+#include "sql/tables/own_schema.h"
+#include "sql/tables/triggers.h"
+
+namespace ptwop::tables {
+namespace {
+
+Error needs_migration(std::string_view what) {
+  return fail(Code::invalid_params,
+              fmt::format("With schema=own, only a migration may {}. Pass migration=true to "
+                          "sql.begin or sql.exec, or in SQLAlchemy's URL, or use ptwopctl sql "
+                          "--migration.",
+                          what));
+}
+
+/// The parts of an ALTER TABLE statement, in lower case.
+struct Alteration {
+  std::string table, verb;  ///< Empty for other statements.
+  std::string column, to;   ///< Of a RENAME. `column` is empty if it renames the table.
+};
+
+Alteration parse_alteration(std::string_view sql) {
+  if (!sql::take_verb(sql).is({"alter"})) return {};
+  std::vector<std::string> words;
+  for (const sql::Token& term : terms_of(sql))
+    if (!term.is({";"})) words.push_back(lower(name_of(term)));
+  const size_t name = words.size() > 2 && words[2] == "." ? 3 : 1;
+  if (words.size() < name + 3) return {};
+  return {words[name], words[name + 1], words.size() > name + 4 ? words.end()[-3] : "",
+          words.back()};
+}
+
+}  // namespace
+
+// SQLite would check the copies of the triggers too, and rename in them.
+Result<void> OwnSchemaChange::prepare(sqlite3* connection, std::string_view sql,
+                                      const std::string& dropped) {
+  const std::string verb = parse_alteration(sql).verb;
+  if (!is_migration_ && (!dropped.empty() || verb == "rename" || verb == "drop"))
+    return needs_migration("rename or drop tables and columns");
+  return use_triggers(connection, {});
+}
+
+Result<void> OwnSchemaChange::update(sqlite3* connection, std::string_view sql,
+                                     const std::string& dropped) {
+  return edit(connection, [&, change = parse_alteration(sql)](NameTracker& names) {
+    if (!dropped.empty()) names.drop_table(lower(dropped));
+    if (change.verb != "rename") return;
+    change.column.empty() ? names.rename_table(change.table, change.to)
+                          : names.rename_column(change.table, change.column, change.to);
+  });
+}
+
+/// Also restores the NOT NULL constraints that derivation has relaxed.
+Result<void> OwnSchemaChange::check_objects(std::vector<SchemaObject>& objects) const {
+  for (SchemaObject& object : objects) {
+    PTWOP_CHECK(check_name(object.name));
+    if (object.is_virtual()) PTWOP_CHECK(content_table_of(object));
+    const Definition* const old = named(lower(object.name));
+    if (!old || object.type != "table" || object.sql.find(kRelaxedName) == std::string::npos)
+      continue;
+    if (split_table(object.sql).value_or(TableText()).columns.size() != old->text.columns.size())
+      return needs_migration("alter a table whose merged rows break NOT NULL");
+    object.sql = old->sql;
+  }
+  return {};
+}
+
+Result<void> OwnSchemaChange::edit(sqlite3* connection,
+                                   const std::function<void(NameTracker&)>& change) {
+  NameTracker names = names_ ? *names_ : NameTracker(base().own->names);
+  change(names);
+  PTWOP_TRY(auto objects, read_objects(connection));
+  PTWOP_CHECK(check_objects(objects));
+  PTWOP_TRY(NamedTables tables, describe_own_tables(objects, names, tried_));
+  PTWOP_CHECK(use_triggers(connection, copy_triggers(objects, tables)));
+  names_ = std::make_shared<NameTracker>(std::move(names));
+  objects_ = std::move(objects);
+  tables_ = std::move(tables);
+  Changed changed;
+  for (const auto& [prefix, table] : base().tables) changed[prefix] = nullptr;
+  for (const auto& [name, table] : tables_) changed[table.prefix] = &table;
+  use(std::move(changed));
+  return {};
+}
+
+Result<void> OwnSchemaChange::check_header_write() const {
+  return is_migration_ ? Result<void>() : needs_migration("set user_version or application_id");
+}
+
+Result<void> OwnSchemaChange::on_savepoint(sqlite3* connection, std::string_view action,
+                                           const std::string& name) {
+  savepoints_.apply(action, name, 0);
+  saved_names_.resize(savepoints_.depth(), names_);
+  if (action != "ROLLBACK" || names_ == saved_names_.back()) return {};
+  names_ = saved_names_.back();
+  return edit(connection);
+}
+
+Result<void> OwnSchemaChange::check_write(const sql::Effects& effects) const {
+  if (is_migration_) return {};
+  if (std::ranges::any_of(effects.written, is_journal))
+    return needs_migration("write to the journal of a migration tool");
+  if (!names_) return {};
+  // The transaction cannot see the values that other devices have given to such a column.
+  for (const auto& [name, column] : effects.assigned) {
+    const Definition* const now = named(lower(name));
+    const Definition* const old = now ? base().table_of(now->prefix) : nullptr;
+    if (old && now->column_named(column) && !old->column_named(column))
+      return needs_migration("add a column and fill it in one transaction");
+  }
+  return {};
+}
+
+Result<void> OwnSchemaChange::finish(sqlite3* connection, OpBatch& batch) {
+  if (!names_) return {};
+  PTWOP_TRY(Bytes record, encode_own_schema(connection, objects_, names_->names()));
+  if (record != base().own->record) batch.commit.own_schema = std::move(record);
+  return {};
+}
+
+}  // namespace ptwop::tables

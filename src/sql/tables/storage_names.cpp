@@ -1,0 +1,99 @@
+#include "sql/tables/storage_names.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ranges>
+
+namespace ptwop::tables {
+namespace {
+
+/// Returns `name`, with a number if one of the entries is stored under it.
+template <class Entries, class Field>
+std::string unused_name(const std::string& name, const Entries& entries, Field stored) {
+  const auto values = std::views::values(entries);
+  std::string out = name;
+  for (int number = 2; std::ranges::find(values, out, stored) != values.end(); ++number)
+    out = fmt::format("{}#{}", name, number);
+  return out;
+}
+
+/// Applies all renames at once, so that two columns can trade names.
+void rename_columns(StoredTable& table, const std::map<std::string, std::string>& renamed) {
+  std::map<std::string, StoredColumn> moved;
+  for (const auto& [to, from] : renamed)
+    if (auto entry = table.columns.extract(from)) moved[to] = std::move(entry.mapped());
+  moved.merge(table.columns);
+  table.columns = std::move(moved);
+}
+
+void declare_column(StoredTable& table, const std::string& name) {
+  if (table.columns.contains(name)) return;
+  std::string member = unused_name(name, table.columns, &StoredColumn::member);
+  table.columns[name].member = std::move(member);
+}
+
+}  // namespace
+
+const StoredTable& NameTracker::declare(const std::string& table,
+                                        const std::vector<std::string>& columns) {
+  if (!names_.contains(table)) {
+    std::string stored = unused_name(table, names_, &StoredTable::name);
+    names_[table].name = std::move(stored);
+    created_.insert(table);
+  }
+  StoredTable& entry = names_[table];
+  for (const std::string& column : columns) declare_column(entry, column);
+  return entry;
+}
+
+void NameTracker::rename_table(const std::string& from, const std::string& to) {
+  auto entry = names_.extract(from);
+  const auto copy = copies_.extract(from);
+  const bool is_new = created_.erase(from) > 0;
+  if (copy && copy.mapped().source == to) return take_over(to, copy.mapped());
+  if (is_new && names_.contains(to)) return take_over(to, {{}, names_[to].name});
+  if (!entry) return;
+  names_[to] = std::move(entry.mapped());
+  former_[to] = from;
+  dropped_.erase(from) ? void(dropped_.insert(to)) : void(dropped_.erase(to));
+}
+
+void NameTracker::rename_column(const std::string& table, const std::string& from,
+                                const std::string& to) {
+  if (names_.contains(table)) rename_columns(names_[table], {{to, from}});
+}
+
+void NameTracker::set_constant(const std::string& table, const std::string& column, Bytes cell) {
+  declare_column(names_.at(table), column);
+  names_[table].columns[column].constant = std::move(cell);
+}
+
+void NameTracker::note_copy(const std::string& target, TableCopy copy) {
+  std::string stored = names_.at(copy.source).name;
+  const auto [entry, is_first] = copies_.emplace(target, Copy{std::move(copy), std::move(stored)});
+  const auto former = former_.find(entry->second.source);
+  if (is_first && former != former_.end() && former->second == target)
+    take_over(target, entry->second);
+}
+
+void NameTracker::end_step() {
+  copies_.clear();
+  former_.clear();
+  created_.clear();
+}
+
+// If the source still exists, it becomes a new table.
+void NameTracker::take_over(const std::string& table, const Copy& copy) {
+  const auto source = std::ranges::find(names_, copy.stored_source,
+                                        [](const auto& entry) { return entry.second.name; });
+  if (source == names_.end()) return;
+  StoredTable entry = std::move(names_.extract(source).mapped());
+  rename_columns(entry, copy.renamed);
+  names_[table] = std::move(entry);
+  for (const auto& [column, cell] : copy.constants) set_constant(table, column, cell);
+  created_.erase(table);
+  dropped_.erase(table);
+}
+
+}  // namespace ptwop::tables
