@@ -291,8 +291,9 @@ constexpr std::array kExtras = {
         "If a channel has the same name as a command below, write: ptwopctl sql channel=exec\n\n"
         "See manual/sql-shell.md, manual/sql.md and manual/sql-import.md."},
     Extra{
-        "load", run_load, Operands::channel_and_file, "load CHANNEL FILE [--key COLUMN]",
-        "Load CSV or JSON into a kv, doc, log or count channel",
+        "load", run_load, Operands::channel_and_file,
+        "load CHANNEL FILE [table=NAME] [--key COLUMN]",
+        "Load CSV or JSON into a table, or a kv, doc, log or count channel",
         "FILE may be - for standard input. It is CSV with --csv or --spreadsheet, or if its name\n"
         "ends in .csv or .tsv. Otherwise it is JSON Lines, or one JSON array of rows.\n\n"
         "One field of each row is the key, and the others form the value. A log stores the whole\n"
@@ -304,9 +305,11 @@ constexpr std::array kExtras = {
         "channel does not add the same file's rows twice within a day, unless --label differs.\n\n"
         "With --follow, JSON Lines from an endless pipe are stored in batches as they arrive,\n"
         "each line once, even if the daemon restarts. A bad line is reported and left out.\n\n"
+        "In a sql or tables channel, table=NAME names the table. Fields are matched to its\n"
+        "columns, and a row updates the one with its primary key. CSV creates a missing table.\n\n"
         "See manual/load.md."},
-    Extra{"dump", run_dump, Operands::channel, "dump CHANNEL [--csv|--spreadsheet] [--stale]",
-          "Print a kv, owned, doc, log or count channel as JSON Lines or CSV",
+    Extra{"dump", run_dump, Operands::channel, "dump CHANNEL [table=NAME] [--csv] [--stale]",
+          "Print a table, or a kv, owned, doc, log or count channel, as JSON Lines or CSV",
           "JSON Lines is the default, and `load` restores it exactly, with expiry times. Log\n"
           "entries get new IDs. In CSV, each field of the values is a column.\n\n"
           "A dump is not a snapshot: it may include writes that are made while it runs. If it is\n"

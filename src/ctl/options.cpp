@@ -124,8 +124,8 @@ constexpr std::array kFlags = {
          "With backup: report a problem unless one succeeds this often, such as 1d",
          set_any<&Options::interval>, "system.backup"},
     Flag{"--partition", Takes::required, "NAME",
-         "With sql CHANNEL: the partition to use (default main)", set_filled<&Options::partition>,
-         "sql"},
+         "With sql CHANNEL, load and dump: the partition to use (default main)",
+         set_filled<&Options::partition>, "sql load dump"},
     Flag{"--stale", Takes::nothing, "",
          "With sql CHANNEL: read without a quorum; with dump: do not wait for the first sync",
          set_true<&Options::stale>, "sql dump"},
@@ -193,6 +193,16 @@ std::span<const Flag> flags() { return kFlags; }
 
 std::span<const Flag> command_flags(std::string_view command) {
   return command == "load" ? load_flags() : std::span<const Flag>();
+}
+
+std::optional<std::string> take_named(std::vector<Word>& words, std::string_view name) {
+  for (size_t i = words.size(); i-- > 2;) {
+    if (words[i].literal || !words[i].text.starts_with(fmt::format("{}=", name))) continue;
+    std::string value = words[i].text.substr(name.size() + 1);
+    words.erase(words.begin() + static_cast<ptrdiff_t>(i));
+    return value;
+  }
+  return std::nullopt;
 }
 
 std::string_view csv_flag(const Options& options) {

@@ -90,6 +90,9 @@ struct Options {
   std::vector<Word> words;
 };
 
+/// Removes the word `name=VALUE` from those after the command and its channel, and returns VALUE.
+std::optional<std::string> take_named(std::vector<Word>& words, std::string_view name);
+
 /// "--csv" or "--spreadsheet", whichever set `options.csv`.
 std::string_view csv_flag(const Options& options);
 

@@ -1,6 +1,6 @@
 """`.import` and SQL scripts read files as people save them, or refuse and name the cause.
 
-Run it when you change `ctl/csv/reader`, `ctl/decode`, `ctl/sql/import`, `ctl/csv/import_layout`, `ctl/sql/text`.
+Run it when you change `ctl/csv/reader`, `ctl/decode`, `ctl/bulk/table_load`, `ctl/csv/import_layout`, `ctl/sql/text`.
 """
 
 import contextlib

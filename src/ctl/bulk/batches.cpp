@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "ctl/bulk/operations.h"
+#include "ctl/sql/text.h"
 #include "ctl/status.h"
+#include "ctl/text.h"
 #include "ctl/values.h"
 #include "ipld/cid.h"
 
@@ -14,12 +16,23 @@ namespace ptwop::ctl {
 LoadInput::LoadInput(const LoadOptions& options, ChannelKind kind)
     : options_(options), kind_(kind), now_ms_(unix_now_ms()) {}
 
-Result<LoadInput> LoadInput::check(const LoadOptions& options, ChannelKind kind) {
+Result<LoadInput> LoadInput::check(const LoadOptions& options, ChannelKind kind,
+                                   ImportColumns columns) {
+  const std::string table = clean(options.file.table);
+  if (kind == ChannelKind::table && columns.empty() && !options.csv)
+    return wrong(fmt::format(
+        "There is no table {}. Create it first, or if the input is CSV, add --csv.", table));
+  if (options.key && !columns.empty() &&
+      lower(key_list(columns)) != lower(sql_quoted_name(*options.key)))
+    return wrong(
+        fmt::format("{} exists, and --key does not name its primary key. Leave it out.", table));
   LoadInput input(options, kind);
+  input.columns_.assign(columns.begin(), columns.end());
   StatusLine status;
   if (options.csv) {
-    PTWOP_TRY(CsvTable table, CsvTable::survey(options, kind, status));
-    input.table_.emplace(std::move(table));
+    PTWOP_TRY(CsvTable csv, CsvTable::survey(options, kind, columns, status));
+    if (columns.empty()) input.columns_ = csv.columns();
+    input.table_.emplace(std::move(csv));
   } else if (!options.jsonl) {
     input.shape_ = detect_json_shape(options.file.source);
     // Only in a log can an array be a row.
@@ -42,12 +55,6 @@ Result<void> LoadInput::read(const BatchVisitor& visit) const {
   return {};
 }
 
-Result<void> LoadInput::read_rows(const RowVisitor& visit) const {
-  if (table_) return table_->read(visit);
-  return shape_ == JsonShape::lines ? read_json_lines(options_.file.source, visit)
-                                    : read_json_array(options_.file.source, visit);
-}
-
 Error LoadInput::row_error(size_t line, uint64_t number, std::string_view what) const {
   const std::string& path = options_.file.source.path;
   if (shape_ == JsonShape::lines) return csv_error(path, line, what);
@@ -66,14 +73,21 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
   std::optional<RowForm>& form = totals.form;
   if (table_) form = table_->form();
   std::optional<DuplicateFinder> keys;
-  if (checking && (kind_ == ChannelKind::kv || kind_ == ChannelKind::doc)) keys.emplace();
-  uint64_t seen = 0;
+  if (checking && options_.replace && kind_ != ChannelKind::log && kind_ != ChannelKind::count)
+    keys.emplace();
+  RowInserter inserter(options_, columns_);
+  uint64_t seen = 0, position = 0;
   // Returns "" for a row that is left out.
   const auto operation_of = [&](size_t line, json::Value row) -> Result<std::string> {
-    if (!form) {
+    if (!form && kind_ != ChannelKind::table) {
       PTWOP_TRY(form, choose_row_form(row, options_, kind_));
     }
     if (seen <= options_.skip) return std::string();
+    if (kind_ == ChannelKind::table) {
+      auto statement = inserter.statement(row);
+      if (statement && keys && !inserter.key().empty()) keys->add(inserter.key(), line);
+      return statement;
+    }
     PTWOP_TRY(const RowEntry entry, entry_of_row(std::move(row), *form));
     if (entry.expired(now_ms_)) {
       ++totals.expired;
@@ -88,14 +102,16 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
     const auto op = operation_of(line, std::move(row));
     if (!op) return row_error(line, seen, op.error().message);
     if (op->empty()) return {};
-    if (!fits_in_batch(batch.lines.size(), batch.ops.size(), *op)) PTWOP_CHECK(end_batch());
+    if (!fits_in_batch(batch.lines.size(), batch.ops.size(), *op, kind_)) PTWOP_CHECK(end_batch());
     if (!batch.lines.empty()) batch.ops += ',';
     batch.ops += *op;
     batch.lines.push_back(line);
+    batch.positions.push_back(table_ ? position : seen);
     return {};
   };
 
-  PTWOP_CHECK(read_rows(add_row));
+  const auto read_json = shape_ == JsonShape::lines ? read_json_lines : read_json_array;
+  PTWOP_CHECK(table_ ? table_->read(add_row, position) : read_json(options_.file.source, add_row));
   if (keys) {
     PTWOP_TRY(totals.duplicates, keys->find());
   }
@@ -111,10 +127,12 @@ std::vector<std::string> LoadInput::notes() const {
   if (const Duplicates& found = totals_.duplicates; found.rows > 0)
     out.push_back(fmt::format(
         "{}, line {}: the key {} already occurred on line {}. A row replaces an earlier row "
-        "with the same key, which leaves {} of {} rows. To keep all, choose a unique "
-        "field with --key, or use a log channel.",
+        "with the same key, which leaves {} of {} rows. {}",
         path, found.line, shown_cell(found.key), found.earlier_line, totals_.rows - found.rows,
-        totals_.rows));
+        totals_.rows,
+        kind_ == ChannelKind::table
+            ? "--no-replace stops at such a row."
+            : "To keep all, choose a unique field with --key, or use a log channel."));
   if (shape_ == JsonShape::either && kind_ == ChannelKind::log && !options_.value)
     out.push_back(
         fmt::format("{}: its only line is an array, so each element is an entry. --whole-row "

@@ -1,5 +1,5 @@
-// Reads the input of `load` as batches of operations. Every pass over the same rows yields the same
-// batches, which lets a repeated load use the same idempotency keys.
+// Reads the input of `load` or `.import` as batches of operations. Every pass over the same rows
+// yields the same batches, which lets a repeated load use the same idempotency keys.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -10,12 +10,14 @@
 #include "base/bytes.h"
 #include "ctl/bulk/csv_table.h"
 #include "ctl/bulk/duplicates.h"
+#include "ctl/bulk/table_rows.h"
 
 namespace ptwop::ctl {
 
 struct LoadBatch {
-  std::string ops;            ///< JSON operations, separated by commas.
-  std::vector<size_t> lines;  ///< For each operation, the line of its row.
+  std::string ops;                  ///< JSON operations, separated by commas.
+  std::vector<size_t> lines;        ///< For each operation, the line of its row.
+  std::vector<uint64_t> positions;  ///< For each, the --skip that continues after it.
 };
 
 struct LoadTotals {
@@ -31,12 +33,14 @@ class LoadInput {
   using BatchVisitor = std::function<Result<void>(LoadBatch batch)>;
 
   /// Reads the whole input and checks every row. `options` must outlive the result. Errors name the
-  /// line and the remedy.
-  static Result<LoadInput> check(const LoadOptions& options, ChannelKind kind);
+  /// line and the remedy. `columns` are those of an existing SQL table.
+  static Result<LoadInput> check(const LoadOptions& options, ChannelKind kind,
+                                 ImportColumns columns = {});
 
   /// Reads the input again. Fails if `visit` does, or if the rows differ from those checked.
   Result<void> read(const BatchVisitor& visit) const;
   const LoadTotals& totals() const { return totals_; }
+  const std::optional<CsvTable>& csv() const { return table_; }
   /// Warnings about how the input was understood.
   std::vector<std::string> notes() const;
   /// An error about a row. In an array, where rows can share a line, it also has `number`, from 1.
@@ -44,13 +48,13 @@ class LoadInput {
 
  private:
   LoadInput(const LoadOptions& options, ChannelKind kind);
-  Result<void> read_rows(const RowVisitor& visit) const;
   Result<LoadTotals> pass(bool checking, const BatchVisitor& visit) const;
 
   const LoadOptions& options_;
   ChannelKind kind_;
   int64_t now_ms_;  ///< Decides in all passes which rows have expired.
   std::optional<CsvTable> table_;
+  std::vector<ImportColumn> columns_;   ///< Of a SQL table.
   JsonShape shape_ = JsonShape::lines;  ///< `either` is read as an array.
   LoadTotals totals_;
 };

@@ -16,11 +16,6 @@ constexpr std::array<std::string_view, 4> kKindNames = {"kv", "doc", "log", "cou
 
 /// What to use for a type that the command does not support.
 std::string other_command(const json::Value& info, bool loading, const std::string& channel) {
-  if (has_feature(info, "tables") && loading)
-    return fmt::format("Use: ptwopctl sql {} '.import FILE TABLE'", channel);
-  if (has_feature(info, "tables"))
-    return fmt::format(
-        "Use: ptwopctl sql {0} .dump, or ptwopctl --csv sql {0} 'SELECT * FROM TABLE'", channel);
   if (has_feature(info, "consensus") && loading)
     return fmt::format("Pipe lines of `raft put {} KEY VALUE` into ptwopctl batch.", channel);
   if (has_feature(info, "consensus"))
@@ -39,7 +34,8 @@ std::string_view key_member(ChannelKind kind) {
   return kind == ChannelKind::doc || kind == ChannelKind::log ? "id" : "key";
 }
 
-std::optional<BulkChannel> open_bulk_channel(const Options& options, int& exit_code) {
+std::optional<BulkChannel> open_bulk_channel(const Options& options, std::string_view table,
+                                             int& exit_code) {
   auto connection = Connection::open(options);
   if (!connection) {
     exit_code = report_open_failure(connection.error());
@@ -58,13 +54,29 @@ std::optional<BulkChannel> open_bulk_channel(const Options& options, int& exit_c
   const std::string_view type = member_text(info->body, "type");
   const auto* kind = std::ranges::find(
       kKindNames, info->body.find("noun") ? member_text(info->body, "noun") : type);
-  if (kind != kKindNames.end() && !(loading && has_feature(info->body, "signatures")))
-    return BulkChannel{std::move(*connection), name,
-                       static_cast<ChannelKind>(kind - kKindNames.begin()),
-                       member_true(info->body, "first_sync")};
+  const bool has_tables = has_feature(info->body, "tables");
+  if (!type.empty() && !has_tables && !(table.empty() && options.partition.empty())) {
+    complain(
+        fmt::format("{} has the type {}, which has no tables: nothing was written. Leave out "
+                    "table= and --partition.",
+                    name, type));
+    exit_code = kUsage;
+    return std::nullopt;
+  }
+  if (has_tables ? !table.empty()
+                 : kind != kKindNames.end() && !(loading && has_feature(info->body, "signatures")))
+    return BulkChannel{
+        std::move(*connection), name,
+        has_tables ? ChannelKind::table : static_cast<ChannelKind>(kind - kKindNames.begin()),
+        member_true(info->body, "first_sync")};
   if (type.empty())
     complain(
         fmt::format("The type of {} is not known yet. {}", name, next_step(Code::no_manifest)));
+  else if (has_tables)
+    complain(
+        fmt::format("{0} has tables, and none was named: nothing was written. Add table=NAME. "
+                    "The shell, ptwopctl sql {1}, also has .tables, .import and .dump.",
+                    name, shell_quoted(name)));
   else
     complain(fmt::format("{} has the type {}, which {} does not support: nothing was written. {}",
                          name, type, command,

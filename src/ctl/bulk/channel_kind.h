@@ -9,9 +9,9 @@
 
 namespace ptwop::ctl {
 
-enum class ChannelKind : uint8_t { kv, doc, log, count };
+enum class ChannelKind : uint8_t { kv, doc, log, count, table };
 
-/// The noun of the type's methods.
+/// The noun of the type's methods. `kind` must not be `table`.
 std::string_view kind_name(ChannelKind kind);
 /// The member that identifies an entry in the type's listings: "key" or "id".
 std::string_view key_member(ChannelKind kind);
@@ -28,8 +28,10 @@ struct BulkChannel {
 };
 
 /// Connects and finds the type of the channel that `options.words[1]` names. For `dump`, an `owned`
-/// channel counts as `kv`. On failure, reports it and sets `exit_code`.
-std::optional<BulkChannel> open_bulk_channel(const Options& options, int& exit_code);
+/// channel counts as `kv`. A channel with tables needs `table`, and others refuse it. On failure,
+/// reports it and sets `exit_code`.
+std::optional<BulkChannel> open_bulk_channel(const Options& options, std::string_view table,
+                                             int& exit_code);
 
 /// Reports why a request failed, and what to do about it. Returns the exit code.
 int report_failure(const Result<Answer>& answer);

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "ctl/bulk/dump_columns.h"
 #include "ctl/progress.h"
+#include "ctl/sql/shell.h"
 #include "ctl/sync.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -116,13 +117,15 @@ class ChannelDump {
 
 }  // namespace
 
-int run_dump(const Options& options, Output& out) {
-  if (options.words.size() != 2) {
-    complain("Usage: ptwopctl dump CHANNEL [--csv] > FILE");
+int run_dump(const Options& given, Output& out) {
+  Options options = given;
+  const auto table = take_named(options.words, "table");
+  if (options.words.size() != 2 || table == "") {
+    complain("Usage: ptwopctl dump CHANNEL [table=NAME] [--csv] > FILE");
     return kUsage;
   }
   int code = kDone;
-  auto channel = open_bulk_channel(options, code);
+  auto channel = open_bulk_channel(options, table.value_or(""), code);
   if (!channel) return code;
   if (channel->first_sync && !options.stale)
     code = wait_for_members(options, channel->connection, channel->name);
@@ -130,6 +133,9 @@ int run_dump(const Options& options, Output& out) {
     note("Nothing was dumped. --stale dumps what has arrived so far.");
     return code;
   }
+  if (table)
+    return SqlShell(options, channel->name, options.partition, out)
+        .export_table(*table, options.csv);
   ChannelDump dump(*channel, out);
   return options.csv ? dump.write_csv(*options.csv) : dump.write_json_lines();
 }

@@ -92,7 +92,7 @@ class Follower {
     }
     auto op = operation_text(*entry, kind_);
     if (!op) return reject(line.number, op.error().message);
-    if (!fits_in_batch(batch_.size(), batch_bytes_, *op)) flush();
+    if (!fits_in_batch(batch_.size(), batch_bytes_, *op, kind_)) flush();
     if (batch_.empty()) due_ = in_ms(options_.max_delay_ms);
     batch_bytes_ += op->size() + 1;
     batch_.push_back({line.number, std::move(*op)});

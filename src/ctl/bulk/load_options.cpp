@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/parsing.h"
+#include "ctl/text.h"
 #include "ctl/times.h"
 #include "ctl/values.h"
 
@@ -15,7 +17,7 @@ namespace {
 
 constexpr std::array kLoadFlags = {
     Flag{"--key", Takes::required, "COLUMN",
-         "The column, field or nested.field with the key (default: key or id)"},
+         "The key's column, field or nested.field (default: key or id; none for a table)"},
     Flag{"--value", Takes::required, "COLUMN", "Store only this column or field"},
     Flag{"--whole-row", Takes::nothing, "",
          "Store each row as an object, even if it looks like a row of a dump"},
@@ -43,9 +45,49 @@ constexpr std::array kLoadFlags = {
          "CSV: double quotes are ordinary text, as in many TSV files"},
     Flag{"--quotes", Takes::nothing, "",
          "CSV: double quotes enclose cells, even cells that look like rows"},
-    Flag{"--ignore-extra", Takes::nothing, "", "CSV: leave out cells under an empty heading"},
+    Flag{"--ignore-extra", Takes::nothing, "",
+         "Leave out cells without a heading, and fields that the table lacks"},
     Flag{"--as-is", Takes::nothing, "", "CSV: keep empty rows, repeated headings and padding"},
+    Flag{"--replace", Takes::nothing, "",
+         "Tables: a row updates the one with its primary key (the default of load)"},
+    Flag{"--no-replace", Takes::nothing, "",
+         "Tables: stop at a primary key that exists (the default of .import)"},
+    Flag{"--typed", Takes::nothing, "",
+         "Tables: read CSV cells as dump writes them (the default of load)"},
+    Flag{"--no-typed", Takes::nothing, "",
+         "Tables: cells are text, except in numeric columns (the default of .import)"},
+    Flag{"--no-foreign-keys", Takes::nothing, "",
+         "Tables: accept rows whose parent is missing, or comes later"},
 };
+constexpr auto kNotForTables = std::to_array<std::string_view>(
+    {"--value", "--whole-row", "--follow", "--max-delay", "--label"});
+
+constexpr std::string_view kImportHelp =
+    R"(Usage: .import [OPTIONS] FILE TABLE
+
+Adds the rows of a CSV file to a table. A new table gets one TEXT column per heading, and --key
+names its primary key. For an existing table, headings are matched to columns by name; without
+headings, cells go by position. Empty rows are left out. In a numeric column, an empty cell becomes
+NULL and 1.234,5 or 1,234.5 becomes a number; other text stays text, with a warning.
+
+The whole file is checked before anything is written, and an ambiguous file is refused. Rows are
+then written in several transactions. If one fails, the error shows the command that continues.
+
+)";
+
+bool is_for_tables(std::string_view flag) { return std::ranges::count(kNotForTables, flag) == 0; }
+
+std::optional<char> parse_separator(std::string_view text) {
+  for (const char known : {',', ';', '\t', '|'})
+    if (text == separator_name(known)) return known;
+  if (text == "\\t") return '\t';
+  if (text.size() != 1) return std::nullopt;
+  // An unquoted \t arrives as the letter t, so letters are refused rather than used.
+  const char c = text[0];
+  const bool letter = lower(c) >= 'a' && lower(c) <= 'z';
+  if (letter || c == '"' || (c & 0x80) != 0) return std::nullopt;
+  return c;
+}
 
 Result<void> declare_type(LoadOptions& load, const std::string& text) {
   const size_t equals = text.rfind('=');
@@ -56,69 +98,147 @@ Result<void> declare_type(LoadOptions& load, const std::string& text) {
   return {};
 }
 
-Result<void> check_follow_flags(const Options& options, const LoadOptions& load) {
-  for (const Flag* flag : options.given) {
-    if (!load.follow && flag->name == "--max-delay") return wrong("--max-delay needs --follow.");
-    if (load.follow && (flag->name == "--skip" || flag->name == "--label"))
-      return wrong(fmt::format("--follow and {} cannot be combined.", flag->name));
+/// Sets a flag whose summary does not begin with "CSV".
+Result<void> set_general_flag(LoadOptions& load, std::string_view name, const std::string& value) {
+  if (name == "--key") load.key = value;
+  if (name == "--value") load.value = value;
+  if (name == "--label") load.label = value;
+  if (name == "--whole-row") load.whole_row = true;
+  if (name == "--jsonl") load.jsonl = true;
+  if (name == "--follow") load.follow = true;
+  if (name == "--ignore-extra") load.file.ignore_extra = true;
+  if (name == "--replace" || name == "--no-replace") load.replace = name == "--replace";
+  if (name == "--typed" || name == "--no-typed") load.file.typed = name == "--typed";
+  if (name == "--no-foreign-keys") load.foreign_keys = false;
+  if (name == "--max-delay") {
+    PTWOP_TRY(load.max_delay_ms, time_span(name, value, 1));
   }
+  if (name != "--skip") return {};
+  const auto count = parse_integer<uint64_t>(value);
+  if (!count) return wrong("--skip takes a number of rows.");
+  load.skip = *count;
+  return {};
+}
+
+Result<void> set_csv_flag(LoadOptions& load, std::string_view name, const std::string& value) {
+  ImportOptions& file = load.file;
+  if (name == "--type") return declare_type(load, value);
+  if (name == "--missing") load.missing = value;
+  if (name == "--encoding") file.source.encoding = value;
+  if (name == "--quotes" || name == "--no-quotes") file.quotes = name == "--quotes";
+  if (name == "--as-is") file.as_is = true;
+  if (name == "--header" || name == "--header-line") file.header = true;
+  if (name == "--header-line") {
+    file.header_line = parse_integer<uint64_t>(value).value_or(0);
+    if (file.header_line == 0) return wrong("--header-line takes a line number, from 1.");
+  } else if (name == "--separator") {
+    file.separator = parse_separator(value);
+    if (!file.separator)
+      return wrong(
+          "--separator takes comma, semicolon, tab, pipe or one ASCII character that is not a "
+          "letter or a double quote.");
+  } else if (name == "--decimal") {
+    if (value != "point" && value != "comma") return wrong("--decimal takes point or comma.");
+    file.decimal = value == "point" ? '.' : ',';
+  }
+  return {};
+}
+
+/// Applies `options.command_flags`, which are among kLoadFlags, to the defaults in `load`.
+Result<LoadOptions> with_flags(LoadOptions load, const Options& options) {
+  ImportOptions& file = load.file;
+  const bool to_table = !file.table.empty();
+  const auto has = [&](std::string_view name) {
+    return std::ranges::any_of(options.command_flags, [&](auto& one) { return one.first == name; });
+  };
+  std::string csv_only = options.value_as == ValueAs::text ? "--text" : "";
+  for (const auto& [name, value] : options.command_flags) {
+    const std::string_view summary = std::ranges::find(kLoadFlags, name, &Flag::name)->summary;
+    if (to_table ? !is_for_tables(name) : summary.starts_with("Tables"))
+      return wrong(fmt::format("{} {} a table.", name,
+                               to_table ? "cannot be used with" : "applies only to"));
+    if (summary.starts_with("CSV") || (name == "--ignore-extra" && !to_table)) csv_only = name;
+    PTWOP_CHECK((summary.starts_with("CSV") ? set_csv_flag : set_general_flag)(load, name,
+                                                                               value.value_or("")));
+    if (name != "--skip") load.given += ' ' + name + (value ? ' ' + shell_quoted(*value) : "");
+    if (has("--follow") ? name == "--skip" || name == "--label" : name == "--max-delay")
+      return wrong(has("--follow") ? fmt::format("--follow and {} cannot be combined.", name)
+                                   : "--max-delay needs --follow.");
+  }
+  if (has("--no-header")) {
+    if (file.header || file.ignore_extra)
+      return wrong(
+          "--no-header cannot be combined with --header, --header-line or --ignore-extra.");
+    file.header = false;
+  }
+  if (file.as_is && file.decimal) return wrong("--as-is cannot be combined with --decimal.");
   if (load.follow && (options.words[2].text != "-" || options.words[2].literal))
     return wrong(
         "--follow reads only standard input. Write - for the file, and pipe the lines in.");
-  return {};
+  if (load.follow && (options.csv || !csv_only.empty()))
+    return wrong("--follow reads only JSON Lines. Convert other lines with `jq -cR --unbuffered`.");
+  if (load.jsonl && options.csv)
+    return wrong(fmt::format("--jsonl and {} cannot be combined.", csv_flag(options)));
+  const std::string path = lower(file.source.path);
+  load.csv = options.csv ||
+             (!load.jsonl && (load.in_shell || path.ends_with(".csv") || path.ends_with(".tsv")));
+  if (!load.csv && !csv_only.empty())
+    return wrong(fmt::format("{} applies only to CSV. If the input is CSV, add --csv.", csv_only));
+  if (load.value && load.whole_row) return wrong("--value and --whole-row cannot be combined.");
+  load.apostrophes = options.csv == CsvStyle::spreadsheet;
+  if (to_table && load.csv) file.skip = std::exchange(load.skip, 0);
+  if (file.typed) file.source.row_mib = 4;  // A row of 1 MiB grows if it has blobs or escapes.
+  return load;
 }
 
 }  // namespace
 
 std::span<const Flag> load_flags() { return kLoadFlags; }
 
-Result<LoadOptions> parse_load_options(const Options& options) {
-  LoadOptions load;
-  load.apostrophes = options.csv == CsvStyle::spreadsheet;
-  load.all_text = options.value_as == ValueAs::text;
-  std::string csv_only = load.all_text ? "--text" : "";
-  std::vector<std::string> shared = {"FILE", ""};  // for the parser of `.import`'s options
-  for (const auto& [name, value] : options.command_flags) {
-    if (name == "--key") {
-      load.key = value;
-    } else if (name == "--value") {
-      load.value = value;
-    } else if (name == "--label") {
-      load.label = value;
-    } else if (name == "--whole-row") {
-      load.whole_row = true;
-    } else if (name == "--jsonl") {
-      load.jsonl = true;
-    } else if (name == "--follow") {
-      load.follow = true;
-    } else if (name == "--max-delay") {
-      PTWOP_TRY(load.max_delay_ms, time_span(name, value.value_or(""), 1));
-    } else if (name == "--missing") {
-      load.missing = value;
-      csv_only = name;
-    } else if (name == "--type") {
-      PTWOP_CHECK(declare_type(load, value.value_or("")));
-      csv_only = name;
-    } else {
-      shared.push_back(value ? name + '=' + *value : name);
-      if (name != "--skip") csv_only = name;
-    }
-  }
-  PTWOP_TRY(load.file, parse_import_options(shared));
-  load.skip = std::exchange(load.file.skip, 0);
-  load.file.source.path = options.words[2].text;
+Result<LoadOptions> parse_load_options(const Options& options, const std::string& table) {
+  return with_flags(
+      {.file = {.source = {options.words[2].text}, .table = table, .typed = !table.empty()},
+       .all_text = options.value_as == ValueAs::text},
+      options);
+}
 
-  PTWOP_CHECK(check_follow_flags(options, load));
-  if (load.follow && (options.csv || !csv_only.empty()))
-    return wrong("--follow reads only JSON Lines. Convert other lines with `jq -cR --unbuffered`.");
-  const std::string path = lower(load.file.source.path);
-  if (load.jsonl && options.csv)
-    return wrong(fmt::format("--jsonl and {} cannot be combined.", csv_flag(options)));
-  load.csv = options.csv || (!load.jsonl && (path.ends_with(".csv") || path.ends_with(".tsv")));
-  if (!load.csv && !csv_only.empty())
-    return wrong(fmt::format("{} applies only to CSV. If the input is CSV, add --csv.", csv_only));
-  if (load.value && load.whole_row) return wrong("--value and --whole-row cannot be combined.");
-  return load;
+Result<LoadOptions> parse_import_options(std::span<const std::string> words) {
+  Options options;
+  std::vector<std::string> names;
+  for (size_t i = 0; i < words.size(); ++i) {
+    const size_t equals = words[i].find('=');
+    const std::string name = words[i].substr(0, equals);
+    const auto* const flag = std::ranges::find(kLoadFlags, name, &Flag::name);
+    if (!name.starts_with("--"))
+      names.push_back(words[i]);
+    else if (name == "--csv" || name == "--spreadsheet")
+      options.csv = name == "--csv" ? options.csv.value_or(CsvStyle::exact) : CsvStyle::spreadsheet;
+    else if (flag == kLoadFlags.end() || (flag->takes == Takes::nothing && equals != name.npos))
+      return wrong(fmt::format(".import has no option {}. `.import --help` lists the options.",
+                               clean(words[i])));
+    else if (flag->takes == Takes::nothing)
+      options.command_flags.emplace_back(name, std::nullopt);
+    else
+      options.command_flags.emplace_back(name, equals != name.npos  ? words[i].substr(equals + 1)
+                                               : ++i < words.size() ? words[i]
+                                                                    : "");
+  }
+  if (names.size() != 2 || names[1].empty())
+    return wrong("Usage: .import [OPTIONS] FILE TABLE. `.import --help` lists the options.");
+  return with_flags({.file = {.source = {names[0]}, .table = names[1]},
+                     .all_text = true,
+                     .replace = false,
+                     .in_shell = true,
+                     .given = options.csv == CsvStyle::spreadsheet ? " --spreadsheet" : ""},
+                    options);
+}
+
+std::string import_help() {
+  std::string out(kImportHelp);
+  for (const Flag& flag : kLoadFlags)
+    if (is_for_tables(flag.name))
+      out += fmt::format("  {:<20}{}\n", fmt::format("{} {}", flag.name, flag.value), flag.summary);
+  return out;
 }
 
 }  // namespace ptwop::ctl

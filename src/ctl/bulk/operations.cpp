@@ -19,6 +19,8 @@ constexpr size_t kBatchValueDepthMax = limits::kRequestDepthMax - 5;
 /// A batch delays the daemon's other writes while it is applied. As DAG-CBOR, it is at most 2.25
 /// times as large, and so within the daemon's limit. A larger row is a batch of its own.
 constexpr size_t kLoadBatchRows = 2000, kLoadBatchBytes = 256 << 10;
+/// A statement of sql.exec names the columns up to three times, and a `tables` channel only once.
+constexpr size_t kTableBatchRows = 1000, kTableBatchBytes = 768 << 10;
 /// Leaves room for the rest of the request.
 constexpr size_t kOperationBytesMax = limits::kRequestBytesMax - 1024;
 
@@ -80,8 +82,7 @@ Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv)
     return wrong("the key is longer than the limit of 1 KiB.");
   if (kind == ChannelKind::count && !entry.value.is(json::Kind::integer))
     return wrong("the amount to add must be a 64-bit integer.");
-  if (nesting_depth(entry.value) > kBatchValueDepthMax)
-    return wrong(fmt::format("the value has more than {} levels.", kBatchValueDepthMax));
+  PTWOP_CHECK(check_depth(entry.value));
   const auto encoded = ipld::cbor_from_json(entry.value);
   if (!encoded)
     return wrong(encoded.error().message +
@@ -104,11 +105,22 @@ Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind) {
   writer.key(kind == ChannelKind::count ? "by" : "value");
   json::append(out, entry.value);
   writer.end_object().end_object();
-  if (out.size() > kOperationBytesMax) return wrong("the row is larger than 4 MiB as JSON.");
-  return out;
+  return within_request(std::move(out));
 }
 
-bool fits_in_batch(size_t rows, size_t bytes, std::string_view op) {
+Result<std::string> within_request(std::string op) {
+  if (op.size() > kOperationBytesMax) return wrong("the row is larger than 4 MiB as JSON.");
+  return op;
+}
+
+Result<void> check_depth(const json::Value& value) {
+  if (nesting_depth(value) <= kBatchValueDepthMax) return {};
+  return wrong(fmt::format("the value has more than {} levels.", kBatchValueDepthMax));
+}
+
+bool fits_in_batch(size_t rows, size_t bytes, std::string_view op, ChannelKind kind) {
+  if (kind == ChannelKind::table)
+    return rows == 0 || (rows < kTableBatchRows && bytes + op.size() <= kTableBatchBytes);
   return rows == 0 || (rows < kLoadBatchRows && bytes + op.size() <= kLoadBatchBytes);
 }
 

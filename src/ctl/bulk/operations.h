@@ -21,7 +21,11 @@ Result<RowEntry> entry_of_row(json::Value row, const RowForm& form);
 Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv);
 /// The operation as JSON text. Fails if it is too large for a request.
 Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind);
+/// Returns `op`, unless it is too large for a request.
+Result<std::string> within_request(std::string op);
+/// Fails if the value is nested too deeply for a request.
+Result<void> check_depth(const json::Value& value);
 /// Whether `op` may join a batch that has `rows` operations in `bytes` of JSON.
-bool fits_in_batch(size_t rows, size_t bytes, std::string_view op);
+bool fits_in_batch(size_t rows, size_t bytes, std::string_view op, ChannelKind kind);
 
 }  // namespace ptwop::ctl

@@ -30,7 +30,7 @@ constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 Result<CsvFile> CsvFile::open(const CsvSource& source, CsvFormat format) {
   PTWOP_TRY(SourceReader input, SourceReader::open(source));
-  CsvFile file(std::move(input), source.path, format);
+  CsvFile file(std::move(input), source, format);
   PTWOP_TRY(const std::string chunk, file.file_.next());
   for (const BinaryFormat& binary : kBinaryFormats)
     if (chunk.starts_with(binary.signature))

@@ -17,8 +17,8 @@ class CsvFile {
   Result<std::optional<CsvRow>> next();
 
  private:
-  CsvFile(SourceReader file, std::string path, CsvFormat format)
-      : file_(std::move(file)), path_(std::move(path)), reader_(format) {}
+  CsvFile(SourceReader file, const CsvSource& source, CsvFormat format)
+      : file_(std::move(file)), path_(source.path), reader_(format, source.row_mib) {}
   void decode(std::string_view chunk);
 
   SourceReader file_;

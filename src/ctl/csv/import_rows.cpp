@@ -44,6 +44,7 @@ Result<std::optional<CsvRow>> ImportRows::next() {
     for (size_t i = 0; i < row->cells.size(); ++i) {
       const auto use =
           i < layout_.fields.size() ? layout_.fields[i].use : ImportField::Use::unnamed;
+      row->in_quotes[stored.size()] = row->in_quotes[i];
       if (use == ImportField::Use::stored)
         stored.push_back(std::move(row->cells[i]));
       else if (use == ImportField::Use::unnamed && !trimmed_cell(row->cells[i]).empty())

@@ -27,6 +27,8 @@ std::string heading_key(std::string_view name, int level) {
 
 ImportColumn::Type import_type(std::string_view declared) {
   std::string word = lower(std::string(declared));
+  const auto has = [&](const char* part) { return word.find(part) != word.npos; };
+  if (!has("int") && (has("char") || has("clob") || has("text"))) return ImportColumn::Type::text;
   word.erase(std::min(word.find_first_not_of("abcdefghijklmnopqrstuvwxyz"), word.size()));
   if (std::ranges::find(kNumberTypes, word) != kNumberTypes.end())
     return ImportColumn::Type::number;

@@ -1,4 +1,4 @@
-// The target table of `.import`, and how a row of headings matches its columns.
+// The target table of a load, and how a row of headings matches its columns.
 #pragma once
 #include <cstdint>
 #include <span>
@@ -11,11 +11,12 @@
 namespace ptwop::ctl {
 
 struct ImportColumn {
-  enum class Type : uint8_t { other, number, date };
+  enum class Type : uint8_t { other, number, date, text };
   std::string name;
   Type type = Type::other;
   bool required = false;  ///< NOT NULL, or part of the primary key.
   bool strict = false;    ///< It is the rowid, or in a STRICT table.
+  int64_t key = 0;        ///< Its position in the primary key, from 1.
 };
 /// Empty if the table does not exist yet.
 using ImportColumns = std::span<const ImportColumn>;

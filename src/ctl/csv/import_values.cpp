@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "ctl/csv/cells.h"
 #include "ctl/csv/number_text.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -45,6 +46,7 @@ ImportValues::ImportValues(const ImportOptions& options, const ImportLayout& lay
 Result<void> ImportValues::inspect(const CsvRow& row) {
   if (options_.as_is) return {};
   for (size_t i = 0; i < columns_.size(); ++i) {
+    if (tagged_value(row.cells[i])) continue;
     const std::string_view text = trimmed_cell(row.cells[i]);
     if (columns_[i].type == ImportColumn::Type::number) {
       PTWOP_CHECK(inspect_number(row, i));
@@ -120,23 +122,35 @@ Result<void> ImportValues::settle() {
   return {};
 }
 
-json::Value ImportValues::convert(CsvRow row) const {
-  json::Value out;
-  out.kind = json::Kind::array;
-  for (size_t i = 0; i < columns_.size(); ++i) {
-    std::string& cell = row.cells[i];
-    if (columns_[i].type == ImportColumn::Type::number && !options_.as_is) {
-      const std::string_view text = trimmed_cell(cell);
-      if (text.empty() && !columns_[i].required) {
-        out.items.emplace_back();  // NULL
-        continue;
-      }
-      // Still text: the column's affinity converts it, so no digit is rounded on the way.
-      if (auto number = plain_number(text, decimal_)) cell = std::move(*number);
-    }
-    out.items.push_back(text_value(std::move(cell)));
+std::optional<json::Value> ImportValues::tagged_value(const std::string& cell) const {
+  if (!options_.typed || !is_tagged(cell)) return std::nullopt;
+  return lossless_value(cell, {});
+}
+
+json::Value ImportValues::convert(CsvRow& row, size_t index) const {
+  const ImportColumn& column = columns_[index];
+  std::string& cell = row.cells[index];
+  if (options_.as_is) return text_value(std::move(cell));
+  if (auto tagged = tagged_value(cell)) return std::move(*tagged);
+  bool is_bare = options_.typed && !row.in_quotes[index];
+  if (column.type == ImportColumn::Type::number) {
+    const std::string_view text = trimmed_cell(cell);
+    if (text.empty() && !column.required) return {};
+    auto number = plain_number(text, decimal_);
+    is_bare = options_.typed && number;
+    if (number && !(is_bare && decimal_ == '.' && json::valid(cell))) cell = std::move(*number);
   }
-  return out;
+  if (is_bare && cell.empty() && !column.required) return {};
+  // SQLite rounds some reals wrongly when it converts them from text.
+  if (is_bare && column.type != ImportColumn::Type::text) {
+    const bool is_number = column.type == ImportColumn::Type::number;
+    auto value = lossless_value(cell, {separator_, is_number ? '.' : options_.decimal});
+    if (value && (value->is(json::Kind::integer) || value->is(json::Kind::real) ||
+                  value->is(json::Kind::boolean)))
+      return std::move(*value);
+  }
+  // The column's affinity converts any other number, so no digit is rounded on the way.
+  return text_value(std::move(cell));
 }
 
 std::optional<char> ImportValues::decimal() const {

@@ -1,4 +1,4 @@
-// Converts CSV cells to the values that `.import` inserts.
+// Converts CSV cells to the values of a table's columns.
 #pragma once
 #include <optional>
 #include <string>
@@ -12,6 +12,9 @@ namespace ptwop::ctl {
 /// Cells stay unchanged, except in numeric columns. There an empty cell becomes NULL, and a
 /// formatted number such as 1.234,5 becomes a number. A file has one decimal mark, which any cell
 /// may reveal: call `inspect` for every row, then `settle`, then `convert`.
+///
+/// With `typed`, a cell can also be a tagged value. Without quotes, an empty cell is NULL in any
+/// column that allows it, and a number or boolean is one in any column that is not for text.
 class ImportValues {
  public:
   /// `options` must outlive the object.
@@ -21,8 +24,8 @@ class ImportValues {
   Result<void> inspect(const CsvRow& row);
   /// Chooses the decimal mark. Fails if a number such as 1,234 remains ambiguous.
   Result<void> settle();
-  /// The row as a list of statement arguments.
-  json::Value convert(CsvRow row) const;
+  /// Takes the value of one cell out of the row.
+  json::Value convert(CsvRow& row, size_t index) const;
 
   /// The decimal mark, if the result depended on the choice.
   std::optional<char> decimal() const;
@@ -34,6 +37,7 @@ class ImportValues {
     size_t line;
     std::string shown;  ///< The value and its column, for messages.
   };
+  std::optional<json::Value> tagged_value(const std::string& cell) const;
   Result<void> inspect_number(const CsvRow& row, size_t index);
   Cell cell_at(const CsvRow& row, size_t index) const;
   Error about(const Cell& cell, std::string_view what) const;

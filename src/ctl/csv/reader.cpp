@@ -89,13 +89,14 @@ Result<void> CsvReader::take(char c) {
                     quote_line_, line_ == quote_line_ ? "" : fmt::format(" (on line {})", line_),
                     separator_name(format_.separator)));
   }
-  if (row_bytes_ + cell_.size() <= kRowBytesMax) return {};
+  if (row_bytes_ + cell_.size() <= row_mib_ << 20) return {};
   if (state_ == State::quoted)
-    return quote_error(
-        fmt::format("line {}: a quote is opened on this line and not closed within 1 MiB, the size "
-                    "limit of a row.",
-                    quote_line_));
-  return wrong(fmt::format("line {}: the row is larger than the limit of 1 MiB.", row_.line));
+    return quote_error(fmt::format(
+        "line {}: a quote is opened on this line and not closed within {} MiB, the size "
+        "limit of a row.",
+        quote_line_, row_mib_));
+  return wrong(
+      fmt::format("line {}: the row is larger than the limit of {} MiB.", row_.line, row_mib_));
 }
 
 void CsvReader::end_cell() {
@@ -103,6 +104,7 @@ void CsvReader::end_cell() {
   if (std::exchange(indented_, false) && !row_.cells.empty()) ++row_.indented;
   row_bytes_ += cell_.size() + 1;
   row_.cells.push_back(std::exchange(cell_, {}));
+  row_.in_quotes.push_back(state_ == State::after_quote || state_ == State::after_padding);
   state_ = State::cell_start;
 }
 

@@ -20,8 +20,9 @@ struct CsvFormat {
 struct CsvRow {
   size_t line = 1;  ///< The line on which the row begins, from 1.
   std::vector<std::string> cells;
-  bool quoted = false;  ///< At least one cell was in quotes.
-  size_t indented = 0;  ///< With `trim`: the number of separators that a space followed.
+  std::vector<bool> in_quotes;  ///< For each cell.
+  bool quoted = false;          ///< At least one cell was in quotes.
+  size_t indented = 0;          ///< With `trim`: the number of separators that a space followed.
 };
 
 /// The separator as a word for messages, such as "semicolon".
@@ -31,10 +32,9 @@ std::string separator_name(char separator);
 /// rows.
 class CsvReader {
  public:
-  /// SQL accepts no larger row. The limit also bounds the memory that an unclosed quote takes.
-  static constexpr size_t kRowBytesMax = 1 << 20;
-
-  explicit CsvReader(CsvFormat format = {}) : format_(format) {}
+  /// `row_mib` limits the size of a row, and so the memory that an unclosed quote takes.
+  explicit CsvReader(CsvFormat format = {}, size_t row_mib = 1)
+      : format_(format), row_mib_(row_mib) {}
   void add(std::string_view text);
   void finish() { finished_ = true; }
   /// Returns the next complete row, or nothing if more input is needed or the input has ended.
@@ -52,6 +52,7 @@ class CsvReader {
   CsvRow end_row();
 
   CsvFormat format_;
+  size_t row_mib_;
   std::string text_;
   size_t at_ = 0, line_ = 1;
   bool finished_ = false, after_cr_ = false;

@@ -13,6 +13,7 @@ struct CsvSource {
   std::optional<std::string> encoding;  ///< A name for iconv. Default: UTF-8 or UTF-16, detected.
   /// If set, this is read, and `path` only names the source in messages.
   std::shared_ptr<const ScratchFile> copy;
+  size_t row_mib = 1;  ///< The size limit of a CSV row.
 };
 
 /// One pass over a source.

@@ -107,9 +107,10 @@ std::string CsvWriter::format(const json::Value& result, CsvStyle style, bool he
   return for_output(std::move(out), style);
 }
 
-std::string CsvWriter::format_row(const json::Value& row, CsvStyle style) {
+std::string CsvWriter::format_row(const json::Value& row, CsvStyle style,
+                                  const std::vector<bool>& quoted) {
   std::string out;
-  append_row(out, row, style);
+  append_row(out, row, style, quoted);
   return for_output(std::move(out), style);
 }
 
@@ -120,11 +121,13 @@ std::string CsvWriter::for_output(std::string rows, CsvStyle style) {
   return rows;
 }
 
-void CsvWriter::append_row(std::string& out, const json::Value& row, CsvStyle style) {
+void CsvWriter::append_row(std::string& out, const json::Value& row, CsvStyle style,
+                           const std::vector<bool>& quoted) {
   // Spreadsheets may also split cells at semicolons and tabs.
   const std::string_view special = style == CsvStyle::exact ? ",\"\r\n" : ",\"\r\n;\t";
-  for (const json::Value& cell : row.items) {
-    if (&cell != &row.items.front()) out += ',';
+  for (size_t i = 0; i < row.items.size(); ++i) {
+    const json::Value& cell = row.items[i];
+    if (i > 0) out += ',';
     const bool is_text = cell.is(json::Kind::string);
     std::string text = is_text ? cell.text : cell.is(json::Kind::null) ? "" : to_json(cell);
     if (style == CsvStyle::spreadsheet) {
@@ -137,7 +140,8 @@ void CsvWriter::append_row(std::string& out, const json::Value& row, CsvStyle st
           clean(cut(text, 40))));
     }
     // Readers skip an empty line, so a row's only cell is quoted if it is empty.
-    if (text.find_first_of(special) != text.npos || (text.empty() && row.items.size() == 1))
+    if (text.find_first_of(special) != text.npos || (text.empty() && row.items.size() == 1) ||
+        (!quoted.empty() && quoted[i]))
       append_quoted_cell(out, text);
     else
       out += text;

@@ -2,6 +2,7 @@
 #pragma once
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "base/json.h"
 
@@ -25,11 +26,14 @@ class CsvWriter {
   /// cell. In the exact style, the first cell that looks like a formula causes one warning on
   /// standard error.
   std::string format(const json::Value& result, CsvStyle style, bool headings);
-  /// The same for one row, which is an array of cells.
-  std::string format_row(const json::Value& row, CsvStyle style);
+  /// The same for one row, which is an array of cells. `quoted`, unless it is empty, marks the
+  /// cells that get quotes whatever they contain.
+  std::string format_row(const json::Value& row, CsvStyle style,
+                         const std::vector<bool>& quoted = {});
 
  private:
-  void append_row(std::string& out, const json::Value& row, CsvStyle style);
+  void append_row(std::string& out, const json::Value& row, CsvStyle style,
+                  const std::vector<bool>& quoted = {});
   std::string for_output(std::string rows, CsvStyle style);
 
   bool terminal_;

@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -8,6 +9,8 @@
 #include <cstring>
 
 #include "base/files.h"
+#include "ctl/bulk/spool.h"
+#include "ctl/bulk/table_load.h"
 #include "ctl/command.h"
 #include "ctl/nearest.h"
 #include "ctl/render.h"
@@ -27,7 +30,7 @@ constexpr std::array kSqlCommands = {
                "Show rows as list, column, table, box, csv, spreadsheet, json or line"},
     SqlCommand{".headers", "on|off", "Show or hide column names"},
     SqlCommand{".import", "[OPTIONS] FILE TABLE",
-               "Load a CSV file; .import --help lists the options"},
+               "Load CSV or JSON Lines; .import --help lists the options"},
     SqlCommand{".dump", "[TABLE]", "Print the database, or one table, as SQL"},
     SqlCommand{".read", "FILE", "Run the statements in a file"},
     SqlCommand{".partitions", "", "List the channel's partitions"},
@@ -171,6 +174,29 @@ int SqlShell::set_mode(Words words, const SqlPiece& piece) {
                         "The modes are list, column, table, box, csv, spreadsheet, json and line.",
                         kUsage);
   mode_ = *mode;
+  return kDone;
+}
+
+int SqlShell::import(Words words, const SqlPiece& piece) {
+  if (std::ranges::find(words, "--help") != words.end()) {
+    out_.write(import_help());
+    return kDone;
+  }
+  auto options = parse_import_options(words);
+  if (!options) return report_error(piece.line, options.error().message, kUsage);
+  if (open_)
+    return report_error(
+        piece.line,
+        "A transaction is open, but .import runs its own transactions: COMMIT or ROLLBACK first.",
+        kUsage);
+  if (const auto copy = spool_if_needed(options->file.source, false); !copy)
+    return report_error(piece.line, copy.error().message + " Nothing was written.", kUsage);
+  out_.flush();
+  const TableLoadResult done = load_table(session_, *options);
+  if (done.exit_code != kDone) return report_error(piece.line, done.failure, done.exit_code);
+  if (source_.at_prompt || ::isatty(STDERR_FILENO) == 1)
+    note(fmt::format("Imported {} row{} into {}.", done.written, done.written == 1 ? "" : "s",
+                     options->file.table));
   return kDone;
 }
 

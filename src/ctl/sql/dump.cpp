@@ -1,11 +1,14 @@
-// The shell's .dump: prints a script that recreates the database, in this shell or in sqlite3.
+// The shell's .dump, which prints a script that recreates the database in this shell or in sqlite3,
+// and `ptwopctl dump` of a table.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "base/bytes.h"
+#include "ctl/bulk/table_rows.h"
 #include "ctl/sql/characters.h"
 #include "ctl/sql/literal.h"
 #include "ctl/sql/shell.h"
@@ -18,6 +21,10 @@ namespace {
 /// A dump starts a new transaction after this many bytes of SQL, to stay below the transaction size
 /// limit.
 constexpr size_t kDumpTransactionBytes = 128 << 10;
+
+constexpr std::string_view kChanged =
+    "The database changed during the dump, so the output is not a consistent snapshot. Dump it "
+    "again while there are no writes.";
 
 /// The last two columns are a name for the rowid that no column hides, and whether the rowid is
 /// also a declared column (INTEGER PRIMARY KEY).
@@ -49,7 +56,7 @@ struct SqlShell::DumpedTable {
 };
 
 struct SqlShell::DumpProgress {
-  std::string at;  ///< The position that the last query read.
+  std::optional<std::string> at;  ///< The position that the last query read.
   bool changed = false;
   size_t bytes = 0;  ///< Bytes of INSERT statements printed since the last BEGIN.
 };
@@ -98,10 +105,7 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   if (code != kDone) return code;
   for (const std::string& sql : last) print_sql(sql);
   print_sql("COMMIT;");
-  if (!progress.changed) return kDone;
-  return report_error(piece.line,
-                      "The database changed during the dump, so the output is not a consistent "
-                      "snapshot. Dump it again while there are no writes.");
+  return progress.changed ? report_error(piece.line, kChanged) : kDone;
 }
 
 int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
@@ -125,18 +129,77 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
   return dump_rows(table, progress);
 }
 
-/// Returns the next page from the cursor of `previous`, or else from the query `sql`. There is no
-/// cursor inside a transaction or with an older daemon, and it expires if the output is read
-/// slowly.
-Result<json::Value> SqlShell::dump_page(const std::string& sql, const json::Value& previous,
-                                        int& code) {
-  if (open_) return page_of(sql, nullptr, code);
-  const bool continues = previous.find("cursor") != nullptr;
-  auto answer = continues ? session_.next_page(previous) : session_.query(sql, nullptr, true);
-  if (continues && says(answer, Code::not_found)) answer = session_.query(sql, nullptr, true);
-  if (answer && answer->ok) return std::move(answer->body);
-  code = failed(answer, {}, "");
-  return fail(Code::internal, "");
+/// A page comes from the cursor of the one before, or else from a new query. There is no cursor
+/// inside a transaction or with an older daemon, and it expires if the output is read slowly.
+int SqlShell::each_row(const std::string& select, const std::string& rowid, DumpProgress& progress,
+                       const std::function<void(const json::Value& row)>& visit) {
+  int code = kDone;
+  int64_t count = 0, previous = 0;
+  json::Value page = object_value();
+  for (bool more = true; more;) {
+    const std::string sql =
+        select + (rowid.empty() ? fmt::format(" limit -1 offset {}", count)
+                  : count == 0  ? " order by " + rowid
+                                : fmt::format(" where {0} > {1} order by {0}", rowid, previous));
+    if (open_) {
+      auto rows = page_of(sql, nullptr, code);
+      if (!rows) return code;
+      page = std::move(*rows);
+    } else {
+      const bool continues = page.find("cursor") != nullptr;
+      auto answer = continues ? session_.next_page(page) : session_.query(sql, nullptr, true);
+      if (continues && says(answer, Code::not_found)) answer = session_.query(sql, nullptr, true);
+      if (!answer || !answer->ok) return failed(answer, {}, "The output is incomplete.");
+      page = std::move(answer->body);
+    }
+    // A cursor's later pages have no `at`: they come from the snapshot of the first.
+    if (const json::Value* const at = page.find("at"))
+      progress.changed |= std::exchange(progress.at, at->text).value_or(at->text) != at->text;
+    for (const json::Value& row : member(page, "rows").items) {
+      visit(row);
+      previous = row.items.back().integer;
+      ++count;
+    }
+    more = member_true(page, "more");
+    if (out_.flush()) continue;
+    session_.close_cursor(page);
+    return kFailed;
+  }
+  return kDone;
+}
+
+int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> style) {
+  const auto described = describe_table(session_, table);
+  if (!described || !described->ok) return failed(described, {}, "");
+  const std::vector<ImportColumn> columns = table_columns(described->body);
+  if (columns.empty())
+    return report_error(
+        0, fmt::format("There is no table {}. To list the tables, run: ptwopctl sql {} .tables",
+                       clean(table), shell_quoted(session_.channel())));
+  json::Value headings{.kind = json::Kind::array};
+  std::vector<bool> padded;
+  std::vector<std::string> selected;
+  for (const ImportColumn& column : columns) {
+    headings.items.push_back(text_value(column.name));
+    padded.push_back(trimmed_cell(column.name) != column.name);
+    selected.push_back(sql_select_marked(sql_quoted_name(column.name)));
+  }
+  if (style) out_.write(csv_.format_row(headings, *style, padded));
+  const auto print = [&](json::Value row) {
+    for (json::Value& cell : row.items) cell = dumped_value(cell);
+    if (style) return out_.write(dumped_csv_row(std::move(row), columns, csv_, *style));
+    json::Value object = object_value();
+    for (size_t i = 0; i < columns.size(); ++i)
+      object.members.push_back({columns[i].name, std::move(row.items[i])});
+    out_.line(clean_json(to_json(object)));
+  };
+  const std::string key = key_list(columns);
+  DumpProgress progress;
+  const int code =
+      each_row(fmt::format("select {} from {}{}{}", fmt::join(selected, ","),
+                           sql_quoted_name(table), key.empty() ? "" : " order by ", key),
+               "", progress, print);
+  return code == kDone && progress.changed ? report_error(0, kChanged) : code;
 }
 
 int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
@@ -147,46 +210,31 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
   const std::string& rowid = table.rowid;
   const bool hidden_rowid =
       !rowid.empty() && !table.rowid_is_column && !module.starts_with("rtree");
-  std::string select = "select " + (rowid.empty() ? "0" : rowid);
-  for (const std::string& column : *columns) select += ',' + sql_select_for_literal(column);
-  select += " from " + name;
+  std::vector<std::string> selected;
+  for (const std::string& column : *columns) selected.push_back(sql_select_for_literal(column));
+  if (!rowid.empty()) selected.push_back(rowid);
 
-  int64_t count = 0, previous = 0;
-  Result<json::Value> page = object_value();
-  for (bool more = true; more;) {
-    const std::string range = rowid.empty() ? fmt::format(" limit -1 offset {}", count)
-                              : count == 0
-                                  ? " order by 1"
-                                  : fmt::format(" where {} > {} order by 1", rowid, previous);
-    page = dump_page(select + range, *page, code);
-    if (!page) return code;
-    // A cursor's later pages have no `at`: they come from the snapshot of the first.
-    progress.changed |= page->find("at") && member_text(*page, "at") != progress.at;
-    for (const json::Value& row : member(*page, "rows").items) {
-      const int64_t id = row.items[0].integer;
-      // SQLite assigns the next rowid by itself. Any other has to be named.
-      const bool named =
-          hidden_rowid && (!module.empty() || previous == INT64_MAX || id != previous + 1);
-      std::string insert = named ? fmt::format("INSERT INTO {}({},{}) VALUES({},", name, rowid,
-                                               fmt::join(*columns, ","), id)
-                                 : fmt::format("INSERT INTO {} VALUES(", name);
-      for (size_t i = 1; i < row.items.size(); ++i)
-        insert += (i > 1 ? "," : "") + sql_literal(row.items[i]);
-      print_sql(insert + ");");
-      progress.bytes += insert.size();
-      if (progress.bytes > kDumpTransactionBytes) {
-        print_sql("COMMIT;\nBEGIN TRANSACTION;");
-        progress.bytes = 0;
-      }
-      previous = id;
-      ++count;
+  int64_t previous = 0;
+  const auto print = [&](const json::Value& row) {
+    const int64_t id = row.items.back().integer;
+    // SQLite assigns the next rowid by itself. Any other has to be named.
+    const bool named =
+        hidden_rowid && (!module.empty() || previous == INT64_MAX || id != previous + 1);
+    previous = id;
+    std::string insert = named ? fmt::format("INSERT INTO {}({},{}) VALUES({},", name, rowid,
+                                             fmt::join(*columns, ","), id)
+                               : fmt::format("INSERT INTO {} VALUES(", name);
+    for (size_t i = 0; i < columns->size(); ++i)
+      insert += (i > 0 ? "," : "") + sql_literal(row.items[i]);
+    print_sql(insert + ");");
+    progress.bytes += insert.size();
+    if (progress.bytes > kDumpTransactionBytes) {
+      print_sql("COMMIT;\nBEGIN TRANSACTION;");
+      progress.bytes = 0;
     }
-    more = member_true(*page, "more");
-    if (out_.flush()) continue;
-    session_.close_cursor(*page);
-    return kFailed;
-  }
-  return kDone;
+  };
+  return each_row(fmt::format("select {} from {}", fmt::join(selected, ","), name), rowid, progress,
+                  print);
 }
 
 /// Dumps sqlite_sequence, so that AUTOINCREMENT does not reuse ids after a reload.

@@ -36,14 +36,19 @@ bool is_hidden_control(char c) {
 
 }  // namespace
 
+std::string sql_select_marked(std::string_view column) {
+  return fmt::format(
+      "CASE typeof({0}) WHEN 'blob' THEN CAST('b'||{0} AS BLOB) WHEN 'text' THEN 't'||{0} ELSE {0} "
+      "END",
+      column);
+}
+
 std::string sql_select_for_literal(std::string_view column) {
   // A real arrives as SQLite's own literal if that reads back the same, and else as a number.
   return fmt::format(
-      "CASE typeof({0}) WHEN 'blob' THEN CAST('b'||{0} AS BLOB) WHEN 'text' THEN 't'||{0} "
-      "WHEN 'real' THEN iif(abs({0}) < 9e999 AND CAST(quote({0}) AS REAL) = {0}, 'r'||quote({0}), "
-      "{0}) "
-      "ELSE {0} END",
-      column);
+      "iif(typeof({0}) = 'real' AND abs({0}) < 9e999 AND CAST(quote({0}) AS REAL) = {0}, "
+      "'r'||quote({0}), {1})",
+      column, sql_select_marked(column));
 }
 
 std::string sql_literal(const json::Value& selected) {

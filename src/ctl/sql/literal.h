@@ -7,8 +7,10 @@
 
 namespace ptwop::ctl {
 
-/// The expression that selects `column` (already quoted) for sql_literal(). It marks each value
-/// with its type, because a response shows a blob and text that is not UTF-8 in the same way.
+/// The expression that selects `column` (already quoted), with `b` before a blob and `t` before
+/// text. A response shows a blob and text that is not UTF-8 in the same way.
+std::string sql_select_marked(std::string_view column);
+/// The same for sql_literal().
 std::string sql_select_for_literal(std::string_view column);
 /// Returns the SQL literal for a value that was selected with sql_select_for_literal().
 std::string sql_literal(const json::Value& selected);

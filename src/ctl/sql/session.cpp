@@ -30,6 +30,14 @@ Answer error_answer(Code code, std::string message) {
   return answer;
 }
 
+std::string without_statement_number(std::string_view message) {
+  constexpr std::string_view kStatement = "Statement ";
+  const size_t colon = message.find(": ");
+  return std::string(message.starts_with(kStatement) && colon != message.npos
+                         ? message.substr(colon + 2)
+                         : message);
+}
+
 Interruptible::Interruptible() {
   struct sigaction action {};
   action.sa_handler = [](int) { interrupted = 1; };  // no SA_RESTART, so it interrupts read()

@@ -16,6 +16,8 @@ struct SqlStatement {
 };
 
 Answer error_answer(Code code, std::string message);
+/// Strips a prefix such as "Statement 3: ", for a caller that reports the line instead.
+std::string without_statement_number(std::string_view message);
 
 /// Connects on first use, and reconnects after the connection is lost. An error from the daemon is
 /// an Answer that is not `ok`. A failed Result means that no response arrived; its message says
@@ -41,6 +43,8 @@ class SqlSession {
   const std::string& channel() const { return channel_; }
   const std::string& partition() const { return partition_; }
 
+  /// The position token of the last commit; empty if there was none.
+  const std::string& position() const { return written_; }
   /// Implements --sync for all writes so far, if the flag was given. Returns the exit code.
   int sync();
 
@@ -52,7 +56,7 @@ class SqlSession {
   /// Whether query() skips the quorum.
   void set_stale(bool on) { options_.stale = on; }
 
-  // For SqlTransaction.
+  // For SqlTransaction and load_table().
   Result<Answer> call(std::string_view method, const json::Value& params);
   /// Begins a plain transaction instead if the daemon is too old for an immediate one.
   Result<Answer> begin(bool immediate);
@@ -67,7 +71,7 @@ class SqlSession {
  private:
   Options options_;
   std::string channel_, partition_;
-  std::string written_;  ///< The position token of the last commit; empty if there was none.
+  std::string written_;
   uint64_t timeout_ms_;
   std::optional<Connection> connection_;
   json::Value state_{.kind = json::Kind::object};

@@ -67,15 +67,6 @@ size_t line_of(const SqlStatement& statement, int64_t offset) {
   return line;
 }
 
-/// Strips a prefix such as "Statement 3: ". The shell reports the line number instead.
-std::string without_number(std::string_view message) {
-  constexpr std::string_view kStatement = "Statement ";
-  const size_t colon = message.find(": ");
-  return std::string(message.starts_with(kStatement) && colon != message.npos
-                         ? message.substr(colon + 2)
-                         : message);
-}
-
 std::string too_long_message(const SqlText& text) {
   return fmt::format("The statement is longer than the limit of {} MiB, so it was not run. {}",
                      limits::kRequestBytesMax >> 20,
@@ -386,7 +377,7 @@ int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> st
   size_t line = 0;
   if (number >= 1 && number <= statements.size())
     line = line_of(statements[number - 1], member_integer(data, "offset"));
-  std::string what = without_number(member_text(error, "message"));
+  std::string what = without_statement_number(member_text(error, "message"));
   if (code == Code::outcome_unknown)  // a rerun of the shell has a new idempotency key
     what =
         "The outcome is unknown: the transaction may still commit. Check the data before you run "

@@ -1,6 +1,7 @@
 // The SQL shell: runs statements and dot commands. Methods that return int return an exit code, and
 // have already reported any error.
 #pragma once
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -32,6 +33,8 @@ class SqlShell {
   /// it is "" for a command-line argument.
   int run_all(std::string_view text, const std::string& source);
   int run_file(int fd, const std::string& source);
+  /// Implements `ptwopctl dump`: prints the rows of `table` as JSON Lines, or as CSV.
+  int export_table(const std::string& table, std::optional<CsvStyle> style);
 
  private:
   /// A row that a dump inserts into sqlite_schema.
@@ -91,7 +94,10 @@ class SqlShell {
   int dump(std::span<const std::string> words, const SqlPiece& piece);
   int dump_table(const DumpedTable& table, DumpProgress& progress);
   int dump_rows(const DumpedTable& table, DumpProgress& progress);
-  Result<json::Value> dump_page(const std::string& sql, const json::Value& previous, int& code);
+  /// Visits the rows of `select`, which is a query without LIMIT, in any number of pages. If it has
+  /// `rowid` as its last column, the rows are in that order.
+  int each_row(const std::string& select, const std::string& rowid, DumpProgress& progress,
+               const std::function<void(const json::Value& row)>& visit);
   int dump_sequences(std::span<const DumpedTable> tables);
   int dump_header_fields();
 

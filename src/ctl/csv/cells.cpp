@@ -1,4 +1,4 @@
-#include "ctl/bulk/cells.h"
+#include "ctl/csv/cells.h"
 
 #include <array>
 #include <charconv>

@@ -24,6 +24,9 @@ std::optional<json::Value> lossless_value(const std::string& cell, NumberStyle s
 /// Reads a number as spreadsheets write it. The error completes a sentence about the cell.
 Result<json::Value> declared_number(std::string_view cell, NumberStyle style);
 
+/// Whether the cell begins like DAG-JSON's bytes, or like another tagged value of a table's dump.
+inline bool is_tagged(std::string_view cell) { return cell.starts_with(R"({"/":{")"); }
+
 /// Whether the cell is a number with either decimal mark.
 bool resembles_number(std::string_view cell);
 

@@ -1,0 +1,173 @@
+#include "ctl/bulk/table_rows.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <map>
+
+#include "base/bytes.h"
+#include "ctl/bulk/operations.h"
+#include "ctl/csv/cells.h"
+#include "ctl/render.h"
+#include "ctl/sql/text.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+#include "ipld/dag_json.h"
+
+namespace ptwop::ctl {
+namespace {
+
+/// Returns {"/": {tag: value}}, the form that DAG-JSON reserves for what JSON cannot express.
+json::Value tagged(std::string_view tag, json::Value value) {
+  json::Value inner = object_value(), outer = object_value();
+  set(inner, tag, std::move(value));
+  set(outer, "/", std::move(inner));
+  return outer;
+}
+
+/// Fails if the daemon cannot bind the value. It stores an array or object as JSON text.
+Result<void> check_argument(const json::Value& value) {
+  if (value.is(json::Kind::out_of_range) && value.text != "9e999" && value.text != "-9e999")
+    return wrong("it is outside the range of 64-bit numbers. Write it as a string.");
+  if (!value.is(json::Kind::array) && !value.is(json::Kind::object)) return {};
+  PTWOP_CHECK(check_depth(value));
+  PTWOP_CHECK(ipld::cbor_from_json(value));
+  return {};
+}
+
+}  // namespace
+
+Result<Answer> describe_table(SqlSession& session, const std::string& table) {
+  const json::Value name{.kind = json::Kind::array, .items = {text_value(table)}};
+  return session.query(
+      "select name, type, \"notnull\" or pk, "
+      "exists(select 1 from pragma_table_list(?1) where strict) or (pk and not "
+      "exists(select 1 from pragma_index_list(?1) where origin = 'pk')), pk "
+      "from pragma_table_info(?1)",
+      &name);
+}
+
+std::vector<ImportColumn> table_columns(const json::Value& description) {
+  std::vector<ImportColumn> columns;
+  for (const json::Value& row : member(description, "rows").items)
+    columns.push_back({row.items[0].text, import_type(row.items[1].text), row.items[2].integer != 0,
+                       row.items[3].integer != 0, row.items[4].integer});
+  return columns;
+}
+
+std::string key_list(ImportColumns columns) {
+  std::map<int64_t, std::string> names;
+  for (const ImportColumn& column : columns)
+    if (column.key > 0) names[column.key] = sql_quoted_name(column.name);
+  std::string out;
+  for (const auto& [position, name] : names) out += (out.empty() ? "" : ",") + name;
+  return out;
+}
+
+Result<void> RowInserter::match(const json::Value& row) {
+  names_.cells.clear();
+  for (const json::Member& field : row.members) names_.cells.push_back(field.name);
+  match_ = match_headings(names_, columns_);
+  std::vector<std::string> names, updates;
+  for (size_t i = 0; i < names_.cells.size(); ++i) {
+    const ImportColumn* const column = match_.columns[i];
+    if (!column && options_.file.ignore_extra) continue;
+    if (!column)
+      return wrong(
+          fmt::format("{} has no column for the field {}. Rename the field, or add "
+                      "--ignore-extra to leave it out.",
+                      clean(options_.file.table), shown_cell(names_.cells[i])));
+    if (std::ranges::count(match_.columns, column) > 1)
+      return wrong(
+          fmt::format("two fields name the column {}. Remove one.", shown_cell(column->name)));
+    names.push_back(sql_quoted_name(column->name));
+    if (column->key == 0) updates.push_back(fmt::format("{0}=excluded.{0}", names.back()));
+  }
+  if (names.empty()) return wrong("none of its fields is a column of the table.");
+  before_ = fmt::format("INSERT INTO {}({}) VALUES(", sql_quoted_name(options_.file.table),
+                        fmt::join(names, ","));
+  after_ = ")";
+  // REPLACE would delete the old row, and with it the rows that refer to it.
+  if (const std::string key = key_list(columns_); options_.replace && !key.empty())
+    after_ += fmt::format(" ON CONFLICT({}) DO {}{}", key,
+                          updates.empty() ? "NOTHING" : "UPDATE SET ", fmt::join(updates, ","));
+  return {};
+}
+
+Result<std::string> RowInserter::statement(const json::Value& row) {
+  if (!row.is(json::Kind::object))
+    return wrong("each row must be a JSON object. Convert lines of arrays with `jq -c '.[]'`.");
+  if (before_.empty() || !std::ranges::equal(row.members, names_.cells, {}, &json::Member::name))
+    PTWOP_CHECK(match(row));
+  std::string sql = before_, args;
+  std::map<int64_t, std::string> key;
+  for (size_t i = 0; i < row.members.size(); ++i) {
+    const ImportColumn* const column = match_.columns[i];
+    if (!column) continue;
+    const json::Value& given = row.members[i].value;
+    const json::Value *const text = member(given, "/").find("text"), *const exact =
+                                                                         member(given, "/")
+                                                                             .find("value");
+    const json::Value& value = text ? *text : exact ? *exact : given;
+    if (const auto valid = check_argument(value); !valid)
+      return wrong(fmt::format("column {}: {}", shown_cell(column->name), valid.error().message));
+    sql.append(args.empty() ? "" : ",").append(text ? "CAST(? AS TEXT)" : "?");
+    json::append(args.append(args.empty() ? "" : ","), value);
+    if (column->key > 0 && !value.is(json::Kind::null))
+      key[column->key] = value.is(json::Kind::string) ? value.text : to_json(value);
+  }
+  key_.clear();
+  const auto in_key = [](const ImportColumn& column) { return column.key > 0; };
+  if (options_.replace && std::ssize(key) == std::ranges::count_if(columns_, in_key))
+    for (const auto& [position, part] : key) key_ += (position > 1 ? ", " : "") + part;
+  std::string out;
+  json::Writer(out)
+      .object()
+      .key("sql")
+      .string(sql + after_)
+      .key("args")
+      .raw('[' + args + ']')
+      .end_object();
+  return within_request(std::move(out));
+}
+
+json::Value dumped_value(const json::Value& selected) {
+  if (!selected.is(json::Kind::string) && !selected.is(json::Kind::object)) return selected;
+  const std::string marked = selected.is(json::Kind::string) ? selected.text : raw_text(selected);
+  json::Value text = text_value(marked.substr(1));
+  // As JSON, a control character takes six bytes, so that a row of them would exceed a request.
+  if (selected.is(json::Kind::string) && to_json(text).size() <= 3 * marked.size() + 64)
+    return text;
+  json::Value bytes = tagged("bytes", text_value(base64(text.text)));
+  return marked.starts_with('b') ? std::move(bytes) : tagged("text", std::move(bytes));
+}
+
+std::string dumped_csv_row(json::Value row, ImportColumns columns, CsvWriter& csv, CsvStyle style) {
+  using Type = ImportColumn::Type;
+  // `load` skips an empty row, and refuses one that repeats the headings.
+  const bool is_unusual =
+      std::ranges::all_of(row.items, [](const auto& cell) { return cell.is(json::Kind::null); }) ||
+      (columns.size() > 1 &&
+       std::ranges::equal(row.items, columns, [](const auto& cell, const auto& column) {
+         return trimmed_cell(cell.text) == trimmed_cell(column.name);
+       }));
+  std::vector<bool> quoted;
+  for (json::Value& cell : row.items) {
+    const ImportColumn& column = columns[quoted.size()];
+    const bool is_text = cell.is(json::Kind::string);
+    bool is_plain = !(is_unusual && quoted.empty());
+    if (cell.is(json::Kind::null))
+      is_plain &= !column.required;
+    else if (is_text)
+      is_plain &= column.type != Type::number && !is_tagged(cell.text) &&
+                  cell.text.find('\0') == cell.text.npos;
+    else if (!cell.is(json::Kind::object))
+      is_plain &= lossless_value(cell.text, {}).has_value();
+    if (!is_plain && !cell.is(json::Kind::object)) cell = tagged("value", std::move(cell));
+    quoted.push_back(is_text && (cell.text.empty() || trimmed_cell(cell.text) != cell.text ||
+                                 (column.type != Type::text && lossless_value(cell.text, {}))));
+  }
+  return csv.format_row(row, style, quoted);
+}
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,48 @@
+// The rows of a SQL table as `dump` prints them, and as statements that insert them.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "ctl/bulk/load_options.h"
+#include "ctl/csv/import_table.h"
+#include "ctl/sql/session.h"
+
+namespace ptwop::ctl {
+
+/// Queries the columns of `table` that an INSERT fills. table_columns() reads the result, which has
+/// none if the table does not exist.
+Result<Answer> describe_table(SqlSession& session, const std::string& table);
+std::vector<ImportColumn> table_columns(const json::Value& description);
+/// The quoted names of the primary key's columns, in the key's order, separated by commas.
+std::string key_list(ImportColumns columns);
+
+/// Turns rows, which are JSON objects, into the statements of sql.exec.
+class RowInserter {
+ public:
+  /// `options` must outlive it.
+  RowInserter(const LoadOptions& options, ImportColumns columns)
+      : options_(options), columns_(columns.begin(), columns.end()) {}
+
+  /// Returns the statement as JSON text. The error says what is wrong with the row.
+  Result<std::string> statement(const json::Value& row);
+  /// The primary key of the last row, if that replaces any row with the same key; otherwise "".
+  const std::string& key() const { return key_; }
+
+ private:
+  Result<void> match(const json::Value& row);
+
+  const LoadOptions& options_;
+  std::vector<ImportColumn> columns_;
+  std::string key_;
+  // For the last row. Most rows have the same fields as the one before.
+  CsvRow names_;
+  HeadingMatch match_;
+  std::string before_, after_;  ///< The SQL around the values.
+};
+
+/// A value that was selected with sql_select_marked(), as JSON that loads unchanged.
+json::Value dumped_value(const json::Value& selected);
+/// Formats a row of such values as CSV that loads unchanged into the same columns.
+std::string dumped_csv_row(json::Value row, ImportColumns columns, CsvWriter& csv, CsvStyle style);
+
+}  // namespace ptwop::ctl
