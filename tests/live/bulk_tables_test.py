@@ -93,7 +93,9 @@ class Tables(unittest.TestCase):
             ("a, b, c AS (1)", "(NULL, NULL), ('a', 'b')"),
         ):
             definition = f"CREATE TABLE t({columns})"
-            self.round_trips(self.channel(definition, f"INSERT INTO t VALUES {rows}", kind="sql"), definition, "SELECT * FROM t ORDER BY 1", "sql")
+            self.round_trips(
+                self.channel(definition, f"INSERT INTO t VALUES {rows}", kind="sql"), definition, "SELECT * FROM t ORDER BY 1", "sql"
+            )
 
     @slow
     def test_large_values_load_again(self) -> None:
@@ -105,8 +107,12 @@ class Tables(unittest.TestCase):
 
     def test_the_forms_of_a_dump(self) -> None:
         source = self.channel(PEOPLE, "INSERT INTO t VALUES (2, '', NULL), (1, 'Ann', 31), (3, NULL, x'00')")
-        self.assertEqual(self.ctl("dump", source, "table=t")[0].split()[:2], ['{"id":1,"name":"Ann","age":31}', '{"id":2,"name":"","age":null}'])
-        self.assertEqual(self.ctl("dump", source, "table=t", "--csv")[0].split(), ["id,name,age", "1,Ann,31", '2,"",', '3,,"{""/"":{""bytes"":""AA""}}"'])
+        self.assertEqual(
+            self.ctl("dump", source, "table=t")[0].split()[:2], ['{"id":1,"name":"Ann","age":31}', '{"id":2,"name":"","age":null}']
+        )
+        self.assertEqual(
+            self.ctl("dump", source, "table=t", "--csv")[0].split(), ["id,name,age", "1,Ann,31", '2,"",', '3,,"{""/"":{""bytes"":""AA""}}"']
+        )
 
     def test_json_fields_are_matched_to_columns(self) -> None:
         name = self.channel(PEOPLE)
@@ -184,6 +190,94 @@ class Tables(unittest.TestCase):
             f"dump {other} --partition north",
         ):
             self.ctl(*words.split(), code=USAGE)
+
+    # --- .dump
+
+    def reloaded(self, source: str, kind: str = "tables") -> str:
+        copy = self.channel(kind=kind)
+        self.ctl("sql", copy, stdin=self.ctl("sql", source, ".dump")[0])
+        return copy
+
+    def test_a_script_of_wide_rows_with_long_names_loads(self) -> None:
+        source = self.channel(f"CREATE TABLE t(id INTEGER PRIMARY KEY, {', '.join(f'question_{i:0100} DEFAULT 1' for i in range(40))})")
+        for _ in range(2):
+            self.write(source, *["INSERT INTO t DEFAULT VALUES"] * 150)
+        self.assert_same_rows(source, self.reloaded(source), "SELECT * FROM t ORDER BY 1")
+
+    def test_a_script_with_the_most_columns_loads(self) -> None:
+        source = self.channel(f"CREATE TABLE t({', '.join(f'c{i}' for i in range(2000))})", "INSERT INTO t(c1999) VALUES (1)", kind="sql")
+        self.assert_same_rows(source, self.reloaded(source, "sql"), "SELECT * FROM t")
+
+    def test_a_script_of_large_definitions_loads(self) -> None:
+        for kind, views, size in (("tables", 17, 60_000), ("sql", 6, 900_000)):
+            source = self.channel(kind=kind)
+            for number in range(views):
+                self.write(source, f"CREATE VIEW v{number} AS SELECT '{'x' * size}' AS x")
+            self.assert_same_rows(source, self.reloaded(source, kind), "SELECT name, length(sql) FROM sqlite_schema ORDER BY 1")
+
+    def test_a_script_of_large_rows_loads(self) -> None:
+        source = self.channel(
+            "CREATE TABLE t(k TEXT PRIMARY KEY, a NOT NULL, b)", "INSERT INTO t VALUES ('a', printf('%.100000c', 'x'), 0)"
+        )
+        self.write(source, "INSERT INTO t VALUES ('b', randomblob(900000), 0)")
+        self.write(source, "UPDATE t SET b = printf('%.100000c', 'y') WHERE k = 'b'")
+        self.assert_same_rows(source, self.reloaded(source), "SELECT * FROM t ORDER BY 1")
+
+    def merged(self, first: list[str], ours: list[str], theirs: list[str]) -> str:
+        """Returns a channel in which two daemons have written concurrently, ours later."""
+        name, file = self.channel(*first), str(self.folder / "file.car")
+        with Daemon(self.folder / name) as other:
+
+            def carry(source: Daemon, target: Daemon) -> None:
+                source.call("channel.export", channel=name, to=file)
+                target.call("channel.import", name=name, **{"from": file})
+                target.call("channel.wait", channel=name, at=source.call("channel.clock", channel=name)["at"], timeout_ms=60_000)
+
+            self.daemon.call("channel.grant", channel=name, id=other.call("identity.show")["id"], role="write")
+            carry(self.daemon, other)
+            self.write(name, *theirs, daemon=other)
+            self.write(name, *ours)
+            carry(other, self.daemon)
+        return name
+
+    def test_a_script_with_conflicts_loads(self) -> None:
+        source = self.merged(
+            [
+                "CREATE TABLE child(id INTEGER PRIMARY KEY, parent REFERENCES t)",
+                "CREATE TABLE t(id INTEGER PRIMARY KEY CHECK (id > 0), low, high, CHECK (low <= (high)))",
+                "INSERT INTO t VALUES (1, 0, 9), (2, 0, 9)",
+            ],
+            [
+                "UPDATE t SET low = 6",
+                "INSERT INTO child VALUES (1, 1), (2, 2)",
+                "CREATE TABLE u(a PRIMARY KEY)",
+                "CREATE TABLE n(k PRIMARY KEY, v NOT NULL)",
+            ],
+            [
+                "UPDATE t SET high = 3",
+                "DELETE FROM t WHERE id = 2",
+                "CREATE TABLE u(b PRIMARY KEY)",
+                "INSERT INTO u VALUES (5)",
+                "CREATE TABLE n(k PRIMARY KEY)",
+                "INSERT INTO n VALUES (1)",
+            ],
+        )
+        self.assertRegex(self.ctl("sql", source, ".dump")[1], r"(?s)names it u_recovered_.*CHECK \(low <= \(high\)\), so the dump disables")
+        copy = self.reloaded(source)
+        for table in ("child", "t", "n", "u"):
+            self.assert_same_rows(source, copy, f"SELECT * FROM {table} ORDER BY 1")
+        ((recovered,),) = self.rows(copy, "SELECT name FROM sqlite_schema WHERE name LIKE 'u_recovered%'")
+        self.assertEqual(self.rows(copy, f"SELECT * FROM {recovered}"), [[5]])
+        self.write(copy, "ALTER TABLE n ADD more")
+        self.assertIn("CHECK", self.ctl("sql", copy, "INSERT INTO t VALUES (0, 1, 2)", code=FAILED)[1])
+
+    @slow
+    def test_a_merged_row_that_no_channel_accepts_is_reported(self) -> None:
+        first = ["CREATE TABLE t(k PRIMARY KEY, a, b)", "INSERT INTO t(k) VALUES (1)"]
+        source = self.merged(first, ["UPDATE t SET a = zeroblob(600000)"], ["UPDATE t SET b = zeroblob(600000)"])
+        self.assertIn("larger than 1 MiB", self.ctl("sql", source, ".dump", code=FAILED)[1])
+        self.write(source, "UPDATE t SET a = NULL")
+        self.assert_same_rows(source, self.reloaded(source), "SELECT * FROM t")
 
 
 if __name__ == "__main__":

@@ -45,7 +45,8 @@ class TableLoader {
   }
 
   bool load() {
-    const auto described = describe_table(session_, table_);
+    const json::Value name{.kind = json::Kind::array, .items = {text_value(table_)}};
+    const auto described = session_.query(kTableColumnsSql, &name);
     if (!described || !described->ok) return stop(described);
     const std::vector<ImportColumn> columns = table_columns(described->body);
     const auto input = LoadInput::check(options_, ChannelKind::table, columns);

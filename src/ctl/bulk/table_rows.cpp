@@ -37,16 +37,6 @@ Result<void> check_argument(const json::Value& value) {
 
 }  // namespace
 
-Result<Answer> describe_table(SqlSession& session, const std::string& table) {
-  const json::Value name{.kind = json::Kind::array, .items = {text_value(table)}};
-  return session.query(
-      "select name, type, \"notnull\" or pk, "
-      "exists(select 1 from pragma_table_list(?1) where strict) or (pk and not "
-      "exists(select 1 from pragma_index_list(?1) where origin = 'pk')), pk "
-      "from pragma_table_info(?1)",
-      &name);
-}
-
 std::vector<ImportColumn> table_columns(const json::Value& description) {
   std::vector<ImportColumn> columns;
   for (const json::Value& row : member(description, "rows").items)

@@ -5,13 +5,16 @@
 
 #include "ctl/bulk/load_options.h"
 #include "ctl/csv/import_table.h"
-#include "ctl/sql/session.h"
 
 namespace ptwop::ctl {
 
-/// Queries the columns of `table` that an INSERT fills. table_columns() reads the result, which has
-/// none if the table does not exist.
-Result<Answer> describe_table(SqlSession& session, const std::string& table);
+/// Selects the columns that an INSERT fills in the table ?1. table_columns() reads the result,
+/// which has none if the table does not exist.
+inline constexpr std::string_view kTableColumnsSql =
+    "select name, type, \"notnull\" or pk, "
+    "exists(select 1 from pragma_table_list(?1) where strict) or (pk and not "
+    "exists(select 1 from pragma_index_list(?1) where origin = 'pk')), pk "
+    "from pragma_table_info(?1)";
 std::vector<ImportColumn> table_columns(const json::Value& description);
 /// The quoted names of the primary key's columns, in the key's order, separated by commas.
 std::string key_list(ImportColumns columns);

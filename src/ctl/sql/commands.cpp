@@ -11,6 +11,7 @@
 #include "base/files.h"
 #include "ctl/bulk/spool.h"
 #include "ctl/bulk/table_load.h"
+#include "ctl/bulk/table_rows.h"
 #include "ctl/command.h"
 #include "ctl/nearest.h"
 #include "ctl/render.h"
@@ -117,13 +118,18 @@ Result<json::Value> SqlShell::rows_of(std::string_view sql, const json::Value* a
   return member(page, "rows");
 }
 
-Result<std::vector<std::string>> SqlShell::columns_of(const std::string& table, int& code) {
+Result<std::vector<ImportColumn>> SqlShell::describe(const std::string& table, int& code) {
   const json::Value name = arguments(table);
-  PTWOP_TRY(const json::Value rows, rows_of("select name from pragma_table_info(?)", &name, code));
-  std::vector<std::string> columns;
-  columns.reserve(rows.items.size());
-  for (const json::Value& row : rows.items) columns.push_back(sql_quoted_name(row.items[0].text));
-  return columns;
+  PTWOP_TRY(const json::Value page, page_of(kTableColumnsSql, &name, code, true));
+  return table_columns(page);
+}
+
+Result<std::vector<std::string>> SqlShell::columns_of(const std::string& table, int& code) {
+  PTWOP_TRY(const auto columns, describe(table, code));
+  std::vector<std::string> names;
+  names.reserve(columns.size());
+  for (const ImportColumn& column : columns) names.push_back(sql_quoted_name(column.name));
+  return names;
 }
 
 int SqlShell::show_tables(Words words) {

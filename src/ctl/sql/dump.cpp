@@ -18,13 +18,14 @@
 namespace ptwop::ctl {
 namespace {
 
-/// A dump starts a new transaction after this many bytes of SQL, to stay below the transaction size
-/// limit.
+/// The most SQL in one transaction of a dump, if each row also counts the names of its columns. As
+/// operations of a `tables` channel, it is at most five times as large.
 constexpr size_t kDumpTransactionBytes = 128 << 10;
-
-constexpr std::string_view kChanged =
-    "The database changed during the dump, so the output is not a consistent snapshot. Dump it "
-    "again while there are no writes.";
+/// What a definition counts besides its text, because it takes longer than a row.
+constexpr size_t kDefinitionBytes = 2 << 10;
+/// A `tables` channel writes at most 900 KiB of a row at once, and SQLite 1 MiB in all.
+constexpr size_t kInsertBytesMax = 890 << 10, kRowBytesMax = 1 << 20;
+constexpr size_t kSelectedColumnsMax = 2000, kTableNameBytesMax = 200;
 
 /// The last two columns are a name for the rowid that no column hides, and whether the rowid is
 /// also a declared column (INTEGER PRIMARY KEY).
@@ -40,45 +41,104 @@ constexpr std::string_view kDumpedSchemaSql =
 
 /// Whether an FTS5 table of `schema` reads its rows from `table`. SQLite takes such a table for a
 /// shadow table if it has a shadow table's name.
-bool is_external_content(const json::Value& schema, const std::string& table) {
-  return std::ranges::any_of(member(schema, "rows").items, [&](const json::Value& row) {
+bool is_external_content(std::span<const json::Value> schema, const std::string& table) {
+  return std::ranges::any_of(schema, [&](const json::Value& row) {
     return lower(sql_fts5_content(row.items[3].text).value_or("")) == table;
   });
+}
+
+/// New names for the tables that lost a conflict, because a `tables` channel reserves theirs.
+std::map<std::string, std::string> names_for_displaced(std::span<const json::Value> schema,
+                                                       const std::string& only) {
+  constexpr std::string_view kDisplaced = "_displaced_";
+  constexpr size_t kSuffixBytes = kDisplaced.size() + 8;
+  std::map<std::string, std::string> names;
+  for (const json::Value& row : schema) {
+    const std::string& old = row.items[1].text;
+    const size_t at = old.rfind(kDisplaced);
+    if (row.items[0].text != "table" || at == old.npos || at + kSuffixBytes != old.size() ||
+        !from_hex(old.substr(at + kDisplaced.size())))
+      continue;
+    std::string name =
+        old.size() < kTableNameBytesMax ? old.substr(0, at) : std::to_string(names.size());
+    name += "_recovered_" + old.substr(at + kDisplaced.size());
+    while (std::ranges::count(schema, name, [](auto& one) { return one.items[1].text; }))
+      name += '_';
+    if (only.empty() || only == lower(old))
+      warn(fmt::format("{} lost a conflict, so the dump names it {}.", old, name));
+    names[lower(old)] = name;
+  }
+  return names;
+}
+
+/// The approximate size of a value that was selected with sql_select_for_literal().
+size_t stored_bytes(const json::Value& cell) {
+  return 9 + (cell.is(json::Kind::object) ? raw_text(cell).size() : cell.text.size());
+}
+
+/// Updates can make a row of a `tables` channel too large for one INSERT. If its `bytes` say so,
+/// replaces the largest `values` with empty ones, and returns what follows SET to restore each.
+std::vector<std::string> defer_values(std::vector<std::string>& values, const json::Value& row,
+                                      ImportColumns columns, size_t bytes) {
+  if (bytes <= kInsertBytesMax) return {};
+  std::vector<std::string> key, updates;
+  std::multimap<size_t, size_t, std::greater<>> by_size;
+  for (size_t i = 0; i < columns.size(); ++i)
+    if (columns[i].key > 0)
+      key.push_back(sql_quoted_name(columns[i].name) + '=' + values[i]);
+    else
+      by_size.emplace(stored_bytes(row.items[i]), i);
+  for (auto next = by_size.begin(); next != by_size.end() && bytes > kInsertBytesMax; ++next) {
+    const auto [size, i] = *next;
+    updates.push_back(fmt::format("{}={} WHERE {}", sql_quoted_name(columns[i].name), values[i],
+                                  fmt::join(key, " AND ")));
+    values[i] = !columns[i].required ? "NULL" : values[i].starts_with('x') ? "x''" : "''";
+    bytes -= size;
+  }
+  return updates;
 }
 
 }  // namespace
 
 struct SqlShell::DumpedTable {
   std::string name, sql;
-  std::string rowid;  ///< A name for it in queries; "" if there is none.
+  std::string rowid;  ///< A name for it in queries; "" if there is none to keep.
   bool rowid_is_column = false;
   std::vector<std::string> indexes;
 };
 
 struct SqlShell::DumpProgress {
-  std::optional<std::string> at;  ///< The position that the last query read.
-  bool changed = false;
-  size_t bytes = 0;  ///< Bytes of INSERT statements printed since the last BEGIN.
+  bool is_crdt = false;                        ///< The channel has the type `tables`.
+  std::map<std::string, std::string> renamed;  ///< By lower-case name.
+  std::optional<std::string> at;               ///< The position that the last query read.
+  std::string problem;                         ///< Why the output is unusable, if it is.
+  size_t bytes = 0;                            ///< Counted since the last BEGIN.
 };
 
 int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
-  int code = kDone;
   const std::string only = words.empty() ? "" : lower(words[0]);
-  const auto schema = page_of(kDumpedSchemaSql, nullptr, code, true);
-  if (!schema) return code;
-  DumpProgress progress{.at = std::string(member_text(*schema, "at"))};
+  json::Value channel = object_value();
+  set(channel, "channel", text_value(session_.channel()));
+  const auto info = session_.call("channel.info", channel);
+  if (!info || !info->ok) return failed(info, {}, "");
+  DumpProgress progress{.is_crdt = member_text(info->body, "type") == "tables"};
+  std::vector<json::Value> schema;
+  int code = each_row(std::string(kDumpedSchemaSql), "", progress,
+                      [&](const json::Value& row) { schema.push_back(row); });
+  if (code != kDone) return code;
+  if (progress.is_crdt) progress.renamed = names_for_displaced(schema, only);
   std::vector<DumpedTable> tables;
   std::map<std::string, std::vector<std::string>> indexes;
   std::vector<std::string> last;  // views and triggers
   bool has_sequences = false;
-  for (const json::Value& row : member(*schema, "rows").items) {
+  for (const json::Value& row : schema) {
     const auto& cells = row.items;
     const std::string &type = cells[0].text, &name = cells[1].text, table = lower(cells[2].text);
     has_sequences = has_sequences || name == "sqlite_sequence";
     if (lower(name).starts_with("sqlite_") || (!only.empty() && table != only)) continue;
     // A virtual table creates its own shadow tables.
-    if (cells[4].integer != 0 && !is_external_content(*schema, table)) continue;
-    const std::string sql = for_script(cells[3].text);
+    if (cells[4].integer != 0 && !is_external_content(schema, table)) continue;
+    std::string sql = for_script(cells[3].text);
     if (sql.empty() || sql_fts5_content(sql) == "")
       return report_error(
           piece.line, fmt::format("{} cannot be dumped: {}. Copy the database with `ptwopctl sql "
@@ -86,8 +146,14 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
                                   sql_quoted_name(name),
                                   sql.empty() ? "its definition is not UTF-8"
                                               : "a contentless FTS5 table does not keep its rows"));
-    if (type == "table")
-      tables.push_back({name, sql, cells[5].text, cells[6].integer != 0, {}});
+    if (progress.is_crdt) code = undo_merge_effects(sql, type == "table" ? name : "", progress);
+    if (code != kDone) return code;
+    if (type == "table")  // Hidden rowids differ between the replicas of a `tables` channel.
+      tables.push_back({name,
+                        sql,
+                        progress.is_crdt && cells[6].integer == 0 ? "" : cells[5].text,
+                        cells[6].integer != 0,
+                        {}});
     else
       (type == "index" ? indexes[table] : last).push_back(sql_terminated(sql));
   }
@@ -103,16 +169,69 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   if (has_sequences) code = dump_sequences(tables);
   if (code == kDone && only.empty()) code = dump_header_fields();
   if (code != kDone) return code;
-  for (const std::string& sql : last) print_sql(sql);
+  for (const std::string& sql : last) print_dumped(sql, kDefinitionBytes, progress);
   print_sql("COMMIT;");
-  return progress.changed ? report_error(piece.line, kChanged) : kDone;
+  return progress.problem.empty() ? kDone : report_error(piece.line, progress.problem);
+}
+
+/// Changes a definition of a `tables` channel so that it loads with its rows. `table` is the table
+/// that it defines, if any.
+int SqlShell::undo_merge_effects(std::string& sql, const std::string& table,
+                                 const DumpProgress& progress) {
+  const std::string old = std::exchange(sql, {});
+  const std::vector<std::string_view> tokens = sql_tokens(old);
+  const char* copied = old.data();
+  const auto replace = [&](std::string_view token, const std::string& text) {
+    sql.append(std::exchange(copied, token.end()), token.begin()).append(text);
+  };
+  for (size_t i = 1; i < tokens.size(); ++i) {
+    const std::string name = sql_unquoted(tokens[i]), before = lower(std::string(tokens[i - 1]));
+    if (const auto other = progress.renamed.find(lower(name));
+        other != progress.renamed.end() && tokens[i][0] != '\'')
+      replace(tokens[i], sql_quoted_name(other->second));
+    // A table with a constraint of this name cannot be altered.
+    else if (before == "constraint" && name.starts_with("ptwop_not_null "))
+      replace(tokens[i], sql_quoted_name(name.substr(name.find('_') + 1)));
+    if (table.empty() || before != "check" || tokens[i] != "(") continue;
+    size_t last = i;
+    for (int depth = 1; depth > 0 && last + 1 < tokens.size();) {
+      ++last;
+      depth += tokens[last] == "(" ? 1 : tokens[last] == ")" ? -1 : 0;
+    }
+    const std::string_view condition(tokens[i].begin(), tokens[last].end());
+    const auto broken = session_.query(
+        fmt::format("select 1 from {} where not {} limit 1", sql_quoted_name(table), condition));
+    if (!broken || (!broken->ok && !says(broken, Code::invalid_params)))
+      return failed(broken, {}, "");
+    // A condition can also fail on a row. A name is missing if the open transaction has defined it.
+    if (broken->ok ? member(broken->body, "rows").items.empty()
+                   : member_text(broken->body, "message").find("no such ") != old.npos)
+      continue;
+    replace(tokens[i], "(1 OR ");
+    warn(fmt::format(
+        "merged rows of {} break CHECK {}, so the dump disables it. To keep it, correct "
+        "the rows that ptwop_conflicts lists, and dump again.",
+        table, condition));
+  }
+  sql.append(copied, old.data() + old.size());
+  return kDone;
+}
+
+/// Prints a statement that counts `more` bytes beyond its text, in a new transaction if necessary.
+void SqlShell::print_dumped(const std::string& sql, size_t more, DumpProgress& progress) {
+  if (progress.bytes > 0 && progress.bytes + sql.size() + more > kDumpTransactionBytes) {
+    print_sql("COMMIT;\nBEGIN TRANSACTION;");
+    progress.bytes = 0;
+  }
+  progress.bytes += sql.size() + more;
+  print_sql(sql);
 }
 
 int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
-  print_sql(sql_terminated(table.sql));
+  print_dumped(sql_terminated(table.sql), kDefinitionBytes, progress);
   // Create indexes before the rows, because indexing a full table may exceed the transaction size
   // limit.
-  for (const std::string& sql : table.indexes) print_sql(sql);
+  for (const std::string& sql : table.indexes) print_dumped(sql, kDefinitionBytes, progress);
   const std::string module = sql_module(table.sql), name = sql_quoted_name(table.name);
   if (module == "fts5vocab") return kDone;  // a view of an FTS5 table, with no rows of its own
   int code = kDone;
@@ -153,8 +272,11 @@ int SqlShell::each_row(const std::string& select, const std::string& rowid, Dump
       page = std::move(answer->body);
     }
     // A cursor's later pages have no `at`: they come from the snapshot of the first.
-    if (const json::Value* const at = page.find("at"))
-      progress.changed |= std::exchange(progress.at, at->text).value_or(at->text) != at->text;
+    const json::Value* const at = page.find("at");
+    if (at && std::exchange(progress.at, at->text).value_or(at->text) != at->text)
+      progress.problem =
+          "The database changed during the dump, so the output is not a consistent "
+          "snapshot. Dump it again while there are no writes.";
     for (const json::Value& row : member(page, "rows").items) {
       visit(row);
       previous = row.items.back().integer;
@@ -169,9 +291,10 @@ int SqlShell::each_row(const std::string& select, const std::string& rowid, Dump
 }
 
 int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> style) {
-  const auto described = describe_table(session_, table);
-  if (!described || !described->ok) return failed(described, {}, "");
-  const std::vector<ImportColumn> columns = table_columns(described->body);
+  int code = kDone;
+  const auto described = describe(table, code);
+  if (!described) return code;
+  const std::vector<ImportColumn>& columns = *described;
   if (columns.empty())
     return report_error(
         0, fmt::format("There is no table {}. To list the tables, run: ptwopctl sql {} .tables",
@@ -195,23 +318,29 @@ int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> sty
   };
   const std::string key = key_list(columns);
   DumpProgress progress;
-  const int code =
-      each_row(fmt::format("select {} from {}{}{}", fmt::join(selected, ","),
-                           sql_quoted_name(table), key.empty() ? "" : " order by ", key),
-               "", progress, print);
-  return code == kDone && progress.changed ? report_error(0, kChanged) : code;
+  code = each_row(fmt::format("select {} from {}{}{}", fmt::join(selected, ","),
+                              sql_quoted_name(table), key.empty() ? "" : " order by ", key),
+                  "", progress, print);
+  return code != kDone || progress.problem.empty() ? code : report_error(0, progress.problem);
 }
 
 int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
   int code = kDone;
-  const auto columns = columns_of(table.name, code);
+  const auto columns = describe(table.name, code);
   if (!columns) return code;
-  const std::string name = sql_quoted_name(table.name), module = sql_module(table.sql);
-  const std::string& rowid = table.rowid;
+  const auto renamed = progress.renamed.find(lower(table.name));
+  const std::string name =
+      sql_quoted_name(renamed == progress.renamed.end() ? table.name : renamed->second);
+  const std::string module = sql_module(table.sql);
+  const std::string rowid = columns->size() < kSelectedColumnsMax ? table.rowid : "";
   const bool hidden_rowid =
       !rowid.empty() && !table.rowid_is_column && !module.starts_with("rtree");
   std::vector<std::string> selected;
-  for (const std::string& column : *columns) selected.push_back(sql_select_for_literal(column));
+  std::string names;
+  for (const ImportColumn& column : *columns) {
+    selected.push_back(sql_select_for_literal(sql_quoted_name(column.name)));
+    names += ',' + sql_quoted_name(column.name);
+  }
   if (!rowid.empty()) selected.push_back(rowid);
 
   int64_t previous = 0;
@@ -221,20 +350,27 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
     const bool named =
         hidden_rowid && (!module.empty() || previous == INT64_MAX || id != previous + 1);
     previous = id;
-    std::string insert = named ? fmt::format("INSERT INTO {}({},{}) VALUES({},", name, rowid,
-                                             fmt::join(*columns, ","), id)
-                               : fmt::format("INSERT INTO {} VALUES(", name);
-    for (size_t i = 0; i < columns->size(); ++i)
-      insert += (i > 0 ? "," : "") + sql_literal(row.items[i]);
-    print_sql(insert + ");");
-    progress.bytes += insert.size();
-    if (progress.bytes > kDumpTransactionBytes) {
-      print_sql("COMMIT;\nBEGIN TRANSACTION;");
-      progress.bytes = 0;
-    }
+    std::vector<std::string> values;
+    for (size_t i = 0; i < columns->size(); ++i) values.push_back(sql_literal(row.items[i]));
+    size_t bytes = 0;
+    for (const json::Value& cell : row.items) bytes += progress.is_crdt ? stored_bytes(cell) : 0;
+    if (bytes > kRowBytesMax + 9 * row.items.size())
+      progress.problem = fmt::format(
+          "A merged row of {} is larger than 1 MiB, so the dump loads into sqlite3, but into no "
+          "channel. Shorten the row, and dump again.",
+          clean(table.name));
+    const auto updates =
+        defer_values(values, row, *columns, progress.is_crdt ? bytes + names.size() : 0);
+    print_dumped(named ? fmt::format("INSERT INTO {}({}{}) VALUES({},{});", name, rowid, names, id,
+                                     fmt::join(values, ","))
+                       : fmt::format("INSERT INTO {} VALUES({});", name, fmt::join(values, ",")),
+                 names.size(), progress);
+    for (const std::string& update : updates)
+      print_dumped(fmt::format("UPDATE {} SET {};", name, update), kDumpTransactionBytes, progress);
   };
-  return each_row(fmt::format("select {} from {}", fmt::join(selected, ","), name), rowid, progress,
-                  print);
+  return each_row(
+      fmt::format("select {} from {}", fmt::join(selected, ","), sql_quoted_name(table.name)),
+      rowid, progress, print);
 }
 
 /// Dumps sqlite_sequence, so that AUTOINCREMENT does not reuse ids after a reload.

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "ctl/csv/import_table.h"
 #include "ctl/output.h"
 #include "ctl/sql/rows.h"
 #include "ctl/sql/session.h"
@@ -92,6 +93,8 @@ class SqlShell {
 
   // dump.cpp
   int dump(std::span<const std::string> words, const SqlPiece& piece);
+  int undo_merge_effects(std::string& sql, const std::string& table, const DumpProgress& progress);
+  void print_dumped(const std::string& sql, size_t more, DumpProgress& progress);
   int dump_table(const DumpedTable& table, DumpProgress& progress);
   int dump_rows(const DumpedTable& table, DumpProgress& progress);
   /// Visits the rows of `select`, which is a query without LIMIT, in any number of pages. If it has
@@ -116,7 +119,8 @@ class SqlShell {
   Result<json::Value> page_of(std::string_view sql, const json::Value* args, int& code,
                               bool whole = false);
   Result<json::Value> rows_of(std::string_view sql, const json::Value* args, int& code);
-  /// The quoted names of the columns that an INSERT fills.
+  /// The columns that an INSERT fills, and their quoted names.
+  Result<std::vector<ImportColumn>> describe(const std::string& table, int& code);
   Result<std::vector<std::string>> columns_of(const std::string& table, int& code);
 
   void show(const json::Value& answer);
