@@ -16,27 +16,31 @@ export class Transactions {
   #callers = new Map();  // By `tx`.
   #queues = new Map();  // For each partition and mode: a promise for its `last` entry, and when the daemon last `granted` a transaction.
 
-  constructor(client, newCaller) { [this.#client, this.#newCaller] = [client, newCaller]; }
+  constructor(client, newCaller) {
+    this.#client = client;
+    this.#newCaller = newCaller;
+  }
 
   /** An immediate transaction has its own connection, so that the requests which wait for it cannot hold it up. */
   callerOf(tx) { return this.#callers.get(tx); }
 
-  async run(channel, work, { partition, tries = 10, immediate, waitMs, outcomeMs = OUTCOME_MS } = {}) {
+  async run(channel, work, { partition, tries = 10, immediate, split, waitMs, outcomeMs = OUTCOME_MS } = {}) {
     waitMs = Number(waitMs ?? WAIT_MS);
-    const database = { channel, partition }, attempt = (tx) => this.#attempt(database, work, tx, outcomeMs);
+    const attempt = (tx) => this.#attempt(channel, partition, work, tx, outcomeMs);
+    const params = (leftMs) => ({ channel, partition, wait_ms: leftMs, split: split || undefined });
     // A plain transaction leaves the queue once it has begun. The daemon then sees the next one wait, and can expire this one.
     const begin = async (leftMs, granted) => {
-      const { tx } = await this.#client.sql.begin(channel, { partition, wait_ms: leftMs });
+      const { tx } = await this.#client.call("sql.begin", params(leftMs));
       granted();
       return tx;
     };
-    for (let left = tries, losses = 0; ; left--, immediate = true) {
+    for (let losses = 0; ; tries--, immediate = true) {
       const { result, failure } = await (immediate
-        ? this.#inOrder({ ...database, immediate }, waitMs, (leftMs, granted) => this.#attemptLocked(database, leftMs, granted, attempt))
-        : attempt(await this.#inOrder(database, waitMs, begin)));
+        ? this.#inOrder([channel, partition, immediate], waitMs, (leftMs, granted) => this.#attemptLocked(params(leftMs), granted, attempt))
+        : attempt(await this.#inOrder([channel, partition], waitMs, begin)));
       if (!failure) return result;
       // A restart looks like the daemon's `transaction-limit`, which the callback would exceed again on every try.
-      if (left <= 1 || (immediate && failure.kind === "not_found" && losses++)) throw failure;
+      if (tries <= 1 || (immediate && failure.kind === "not_found" && losses++)) throw failure;
     }
   }
 
@@ -59,15 +63,15 @@ export class Transactions {
     return done;
   }
 
-  async #attemptLocked(database, waitMs, granted, attempt) {
+  async #attemptLocked(params, granted, attempt) {
     const caller = this.#newCaller();
     let tx, heartbeat;
     try {
-      ({ tx } = await beginImmediate(caller, { ...database, wait_ms: waitMs }));
+      ({ tx } = await beginImmediate(caller, params));
       granted();
       this.#callers.set(tx, caller);
       // Over HTTP, only requests tell the daemon that the client is alive.
-      heartbeat = setInterval(() => caller.callOnce("sql.exec", { channel: database.channel, statements: [{ sql: "SELECT 1" }], tx }).catch(() => {}), HEARTBEAT_MS);
+      heartbeat = setInterval(() => caller.callOnce("sql.exec", { channel: params.channel, statements: [{ sql: "SELECT 1" }], tx }).catch(() => {}), HEARTBEAT_MS);
       return await attempt(tx);
     } finally {
       clearInterval(heartbeat);
@@ -77,7 +81,7 @@ export class Transactions {
   }
 
   /** Runs `work` in `tx`. `failure` is the error if nothing was written and another attempt may succeed. */
-  async #attempt({ channel, partition }, work, tx, outcomeMs) {
+  async #attempt(channel, partition, work, tx, outcomeMs) {
     const { sql } = this.#client;
     const rollback = () => sql.rollback(tx).catch(() => {});  // The daemon expires it anyway.
     const isPlain = !this.#callers.has(tx);
@@ -111,8 +115,7 @@ export class Transactions {
       await rollback();  // Ends the transaction if the commit never arrived.
       for (const until = performance.now() + outcomeMs; ; await pause(RETRY_PAUSE_MS)) {
         try {
-          const { committed } = await sql.outcome(channel, tx, { partition });
-          return committed ? { result } : { failure: error };
+          return (await sql.outcome(channel, tx, { partition })).committed ? { result } : { failure: error };
         } catch (outage) {
           if (!(isUnavailable(outage) || outage.retryable) || performance.now() > until) throw error;
         }

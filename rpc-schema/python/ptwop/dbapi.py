@@ -186,6 +186,8 @@ class Connection(BaseConnection):
         self.text_factory: Callable[[Any], Any] = str
         self.stale = False
         """Whether queries outside a transaction read this replica's copy without a quorum. It may be out of date."""
+        self.split = False
+        """Whether a transaction on a `tables` channel may exceed 940 KiB. Other replicas may then see it in parts."""
         self._client, self._channel, self._partition = client, channel, partition
         self._settings = Settings(int(timeout * 1000))
         self._timeouts = Timeouts(timeout, self._settings)
@@ -369,7 +371,7 @@ class Connection(BaseConnection):
     def _begin_attempt(self, immediate: bool) -> None:
         self._unsent_session = self._with_types(self._session_at_begin)
         try:
-            self._tx = self._transactions.begin(immediate, yield_when_idle=immediate and not self._is_immediate)
+            self._tx = self._transactions.begin(immediate, yield_when_idle=immediate and not self._is_immediate, split=self.split)
         except errors.TimedOut as error:
             raise locked(error) from error
 
@@ -594,6 +596,7 @@ class Connection(BaseConnection):
                         request=request,
                         session=self._with_types(self._session),
                         functions=declared,
+                        split=self.split or None,
                     ),
                 )
             )
@@ -712,11 +715,12 @@ def connect(
     stale: bool = False,
     statement_timeout: float | None = None,
     outcome_timeout: float = OUTCOME_S,
+    split: bool = False,
 ) -> Connection:
     """Connects to the `sql` channel named `database`.
 
     `partition` selects one of the channel's databases. `socket` overrides the daemon's socket path;
-    `url` and `token` connect over HTTP instead. `stale` sets `Connection.stale`.
+    `url` and `token` connect over HTTP instead. `stale` and `split` set the connection's attributes.
 
     `timeout` is how many seconds to wait for the write lock or a quorum. `statement_timeout` is how many
     a statement may take, up to 600. Its default is 600 or, if `timeout` is given, that but at least 5.
@@ -728,7 +732,7 @@ def connect(
     connection: Connection = rebased(cast(Any, factory), Connection)(
         Client(url or socket, token=token), os.fspath(database), partition, timeout, isolation_level
     )
-    connection.stale, connection._detect_types = stale, detect_types
+    connection.stale, connection.split, connection._detect_types = stale, split, detect_types
     connection._timeouts.outcome_s = outcome_timeout
     if statement_timeout is not None:
         connection._timeouts.statement_ms = within(1, statement_timeout * 1000)

@@ -50,6 +50,7 @@ class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
             ("outcome_timeout", float),
             ("detect_types", int),
             ("stale", bool),
+            ("split", bool),
         ):
             coerce_kw_type(options, name, kind)
         return [url.database], options

@@ -31,7 +31,7 @@ class Transactions:
         self._client, self._channel, self._partition, self._timeouts = client, channel, partition, timeouts
         self._ended = threading.Event()
 
-    def begin(self, immediate: bool, yield_when_idle: bool = False) -> str:
+    def begin(self, immediate: bool, yield_when_idle: bool = False, split: bool = False) -> str:
         wait_ms = self._timeouts.wait_ms(BUSY_MS if immediate else WAIT_MS)
         try:
             tx = self._client.sql.begin(
@@ -40,13 +40,14 @@ class Transactions:
                 wait_ms=wait_ms,
                 immediate=immediate or None,
                 yield_when_idle=yield_when_idle or None,
+                split=split or None,
             )["tx"]
         except errors.InvalidParams as error:
             if lacks(error, "yield_when_idle"):
-                return self.begin(immediate)
+                return self.begin(immediate, split=split)
             if not lacks(error, "immediate"):
                 raise
-            return self.begin(False)
+            return self.begin(False, split=split)
         if immediate and not yield_when_idle and isinstance(self._client._session.wire, Http):
             self._ended = threading.Event()
             threading.Thread(target=self._send_heartbeats, args=(tx, self._ended), daemon=True).start()

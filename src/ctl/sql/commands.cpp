@@ -36,6 +36,8 @@ constexpr std::array kSqlCommands = {
     SqlCommand{".read", "FILE", "Run the statements in a file"},
     SqlCommand{".partitions", "", "List the channel's partitions"},
     SqlCommand{".stale", "on|off", "Read without a quorum; rows may be out of date"},
+    SqlCommand{".split", "on|off",
+               "tables: allow large transactions, which replicas may see in parts"},
     SqlCommand{".help", "", "Show this help"},
     SqlCommand{".quit", "", "Exit (or press Ctrl-D)"},
 };
@@ -88,6 +90,7 @@ int SqlShell::command(const SqlPiece& piece) {
   if (found->arguments == "on|off" && words[0] != "on" && words[0] != "off") return usage();
   if (name == ".headers") headings_ = words[0] == "on";
   if (name == ".stale") session_.set_stale(words[0] == "on");
+  if (name == ".split") set_split(words[0] == "on");
   if (name == ".quit") quit_ = true;
   if (name == ".help")
     for (const SqlCommand& one : kSqlCommands)

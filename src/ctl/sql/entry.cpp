@@ -24,7 +24,8 @@ constexpr std::array<std::string_view, 10> kReservedNames = {
 }  // namespace
 
 bool is_sql_shell(const Options& options) {
-  const auto& words = options.words;
+  auto words = options.words;
+  take_named(words, "split");
   // The shell takes at most CHANNEL and SQL. More arguments suggest a misspelled subcommand, which
   // find_command() reports.
   if (words.size() < 2 || words.size() > 3 || words[0].text != "sql") return false;
@@ -33,12 +34,19 @@ bool is_sql_shell(const Options& options) {
          !rpc::find_method("sql." + words[1].text);
 }
 
-int run_sql(const Options& options, Output& out) {
+int run_sql(const Options& given, Output& out) {
+  Options options = given;
+  const std::string split = take_named(options.words, "split").value_or("false");
+  if (split != "true" && split != "false") {
+    complain("split= takes true or false. Nothing was written.");
+    return kUsage;
+  }
   const Word& first = options.words[1];
   const std::string channel = !first.literal && first.text.starts_with(kName)
                                   ? first.text.substr(kName.size())
                                   : first.text;
   SqlShell shell(options, channel, options.partition, out);
+  shell.set_split(split == "true");
   const auto run_input = [&] {
     if (options.words.size() > 2) return shell.run_all(options.words[2].text, "");
     if (::isatty(STDIN_FILENO) == 1) return shell.run_interactive();

@@ -153,6 +153,7 @@ Result<Answer> SqlSession::execute(json::Value statements, const json::Value& st
   set(params, "statements", std::move(statements));
   set(params, "request", text_value(random_id()));  // an idempotency key makes retries safe
   set(params, "session", state);
+  if (split_) set(params, "split", boolean_value(true));
   add_timeout(params);
   bool sent = connection_.has_value();
   for (int i = 1;; ++i) {
@@ -173,6 +174,7 @@ Result<Answer> SqlSession::execute(json::Value statements, const json::Value& st
 Result<Answer> SqlSession::begin(bool immediate) {
   json::Value params = database();
   set(params, "wait_ms", integer_value(static_cast<int64_t>(timeout_ms_)));
+  if (split_) set(params, "split", boolean_value(true));
   if (!immediate) return call("sql.begin", params);
   set(params, "immediate", boolean_value(true));
   auto answer = call("sql.begin", params);

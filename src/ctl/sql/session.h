@@ -55,6 +55,8 @@ class SqlSession {
   void set_foreign_keys(bool on);
   /// Whether query() skips the quorum.
   void set_stale(bool on) { options_.stale = on; }
+  /// Whether the transactions that begin from now on have the parameter `split`.
+  void set_split(bool on) { split_ = on; }
 
   // For SqlTransaction and load_table().
   Result<Answer> call(std::string_view method, const json::Value& params);
@@ -73,6 +75,7 @@ class SqlSession {
   std::string channel_, partition_;
   std::string written_;
   uint64_t timeout_ms_;
+  bool split_ = false;
   std::optional<Connection> connection_;
   json::Value state_{.kind = json::Kind::object};
 };

@@ -34,6 +34,8 @@ constexpr std::string_view kRowsMissing =
     "with LIMIT and OFFSET.";
 constexpr std::string_view kStaleAdvice =
     "To read this replica's copy, which may be out of date, use --stale or .stale on.";
+constexpr std::string_view kSplitAdvice =
+    "In the shell, that is .split on, or split=true after the channel's name.";
 constexpr size_t kBatchStatementsMax = 1000, kBatchBytesMax = 128 << 10;
 
 bool has_input(int fd) {
@@ -384,6 +386,7 @@ int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> st
         "it again.";
   else if (!outcome.empty() && what.find("othing was ") == what.npos)
     what += ' ' + std::string(outcome);
+  if (code == Code::too_large && what.find("split=true") != what.npos) advice = kSplitAdvice;
   if (!advice.empty()) what += '\n' + std::string(advice);
   if (const std::string_view next = next_step(code); !next.empty())
     what += '\n' + std::string(next);

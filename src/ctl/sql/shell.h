@@ -28,6 +28,7 @@ class SqlShell {
 
   /// Reads and runs statements at a prompt until .quit or the end of the input.
   int run_interactive();
+  void set_split(bool on) { session_.set_split(on); }
   /// See SqlSession::sync.
   int sync() { return session_.sync(); }
   /// Runs `text` as a script, and stops at the first error. `source` names the script in messages;
