@@ -256,7 +256,20 @@ class ConflictSearch {
     open_.emplace(path, std::move(value));
   }
 
+  /// Returns false unless `edit` is a keeping_patch().
+  bool keep(const Edit& edit) {
+    const auto& fields = edit.fields.all();
+    if (edit.word != DocWord::patch || fields.size() != 1) return false;
+    const auto& [path, value] = *fields.begin();
+    if (!value.empty() || path.size() < 2 || !path.substr(2).starts_with(kKeepPrefix)) return false;
+    std::erase_if(open_, [marker = path.substr(2)](const auto& one) {
+      return one.second.marker() == marker;
+    });
+    return true;
+  }
+
   Result<void> replay(Edit& edit) {
+    if (keep(edit)) return {};
     // A patch to a document that was deleted or created again.
     const bool is_void = edit.upon && *edit.upon < over_;
     if (is_void && is_released_) return {};

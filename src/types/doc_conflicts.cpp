@@ -3,6 +3,7 @@
 #include <ranges>
 
 #include "base/limits.h"
+#include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
 #include "ipld/json_pointer.h"
 #include "types/doc.h"
@@ -18,20 +19,17 @@ Bytes setting_op(std::string_view id, BytesView path, BytesView value) {
                       apply_paths({}, {{Bytes(path), Bytes(value.empty() ? kNullItem : value)}}));
 }
 
-/// Returns an operation that covers `path`, and leaves `document` as it is.
-Bytes confirming_op(std::string_view id, BytesView document, const DocRow& row, BytesView path) {
-  if (path.empty()) return doc_patch_op(id, kNoMembers);
-  for (const BytesView above : path_prefixes(path)) {
-    const BytesView value = ipld::at_pointer(document, pointer_to(above)).value_or("");
-    if (value == kNullItem)  // A patch would remove it.
-      return doc_put_op(id, document,
-                        row.expires_ms ? std::optional(row.expires_ms) : std::nullopt);
-    if (ipld::CborReader(value).peek() != ipld::CborKind::map) return setting_op(id, above, value);
-  }
-  return setting_op(id, path, kNoMembers);
+}  // namespace
+
+std::string DocConflict::marker() const {
+  constexpr size_t kHashDigits = 16;
+  const Bytes hash = ipld::sha256(be64(rank.stamp).append(writer.view()).append(path));
+  return std::string(kKeepPrefix) + hex(hash).substr(0, kHashDigits);
 }
 
-}  // namespace
+Bytes keeping_patch(std::string_view marker) {
+  return ipld::CborWriter().map(1).key(marker).null().take();
+}
 
 Bytes encode(const DocConflicts& conflicts) {
   if (conflicts.lost.empty()) return {};
@@ -102,14 +100,12 @@ Result<std::vector<Bytes>> resolving_ops(const StateReader& state, std::string_v
   PTWOP_TRY(const auto row, Document::row(state, id));
   const bool exists = row && row->there();
   if (!exists && !restore) return std::vector{doc_del_op(id)};
-  PTWOP_TRY(const Bytes document, exists ? Document::value(state, id, *row) : chosen.deleted);
   std::vector<Bytes> ops;
-  if (!exists) ops.push_back(doc_put_op(id, document.empty() ? kNoMembers : document, {}));
-  for (const DocConflict& one : chosen.lost | std::views::reverse) {
-    Bytes op =
-        restore ? setting_op(id, one.path, one.value) : confirming_op(id, document, *row, one.path);
-    if (ops.empty() || op != ops.back()) ops.push_back(std::move(op));
-  }
+  if (!exists)
+    ops.push_back(doc_put_op(id, chosen.deleted.empty() ? kNoMembers : chosen.deleted, {}));
+  for (const DocConflict& one : chosen.lost | std::views::reverse)
+    ops.push_back(restore ? setting_op(id, one.path, one.value)
+                          : doc_patch_op(id, keeping_patch(one.marker())));
   return ops;
 }
 

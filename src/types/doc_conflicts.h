@@ -16,6 +16,8 @@ namespace ptwop::types {
 inline constexpr BytesView kConflictPrefix = "c";
 /// A patch that also removes this member has computed its values from the old ones, as `n + 1`.
 inline constexpr std::string_view kAddsMember = "ptwop_adds";
+/// A patch that removes a member with this prefix ends one conflict, even if the patch is void.
+inline constexpr std::string_view kKeepPrefix = "ptwop_keep_";
 
 struct DocConflict {
   Path path;
@@ -28,6 +30,8 @@ struct DocConflict {
   bool is_twin = false;     ///< ...and a concurrent one had the same result.
 
   uint64_t time_ms() const { return rank.id.time >> 16; }
+  /// Returns the name of that member, which is the same on all replicas.
+  std::string marker() const;
   bool operator==(const DocConflict&) const = default;
 };
 
@@ -38,6 +42,9 @@ struct DocConflicts {
   Bytes deleted;
   uint64_t deleted_ms = 0;
 };
+
+/// Returns the patch that ends a conflict, and changes no value.
+Bytes keeping_patch(std::string_view marker);
 
 inline Bytes conflicts_key(std::string_view id) { return Bytes(kConflictPrefix).append(id); }
 /// Both use an empty string for a document without conflicts.

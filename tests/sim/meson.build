@@ -10,7 +10,8 @@ sim = executable('sim', 'main.cpp', 'actions.cpp', 'checker.cpp', 'erasures.cpp'
 sql_sim = executable('sql_sim', 'sql.cpp', 'sql_clients.cpp', 'sql_history.cpp', 'sql_replicas.cpp',
   dependencies: [seeds_main_dep, sqldb_dep, sqlite_dep])
 owned_sim = executable('owned_sim', 'owned.cpp', 'owned_authors.cpp', 'owned_model.cpp', dependencies: [seeds_main_dep])
-tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_replicas.cpp', dependencies: [seeds_main_dep, sqldb_dep])
+tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_replicas.cpp', 'own_tables.cpp', 'own_tables_model.cpp',
+  dependencies: [seeds_main_dep, sqldb_dep])
 older_sim = executable('older_sim', 'older.cpp', 'older_daemon.cpp', export_dynamic: true, dependencies: [sim_dep, cli11_dep])
 
 # The Raft core is small enough to have its injected bugs in every build.

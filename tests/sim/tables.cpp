@@ -2,13 +2,14 @@
 // random transactions, schema changes, partitions, kills and full disks, with revocations and
 // compaction in between. No query may see a part of a transaction. After each round, all replicas
 // must agree with each other, with the model and with a rebuild. seeds_main.h describes the command
-// line.
+// line. Every third seed has schema=own instead (own_tables.cpp).
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "base/json_value.h"
 #include "engine/common/records.h"
 #include "network_digest.h"
+#include "own_tables.h"
 #include "seeds_main.h"
 #include "tables_model.h"
 #include "tables_replicas.h"
@@ -31,17 +32,6 @@ struct Planned {
   std::vector<std::string> statements;
   std::vector<Read> reads;
 };
-
-std::vector<ModelRow> rows_in(const json::Value& result) {
-  std::vector<ModelRow> rows;
-  if (!result.find("rows")) return rows;
-  for (const json::Value& values : result.find("rows")->items) {
-    ModelRow& row = rows.emplace_back();
-    for (size_t i = 0; i < values.items.size(); ++i)
-      row[result.find("columns")->items[i].text] = json::to_json(values.items[i]);
-  }
-  return rows;
-}
 
 class TablesWorld {
  public:
@@ -371,5 +361,8 @@ int main(int argc, char** argv) {
     return fmt::format("{} transactions acknowledged, {} lists compacted", sum.acknowledged,
                        sum.compacted);
   };
-  return seeds_main(argc, argv, {"Simulates tables channels", 12, run_world<TablesWorld>, summary});
+  const auto run_seed = [](uint64_t seed, bool trace) {
+    return seed % 3 == 0 ? run_own_tables(seed, trace) : run_world<TablesWorld>(seed, trace);
+  };
+  return seeds_main(argc, argv, {"Simulates tables channels", 18, run_seed, summary});
 }

@@ -1,4 +1,5 @@
 #include "tables_model.h"
+#include "base/json_value.h"
 
 #include <fmt/format.h>
 
@@ -16,6 +17,17 @@ bool has_seen(const list::Node& later, const list::Node& earlier) {
 }
 
 }  // namespace
+
+std::vector<ModelRow> rows_in(const json::Value& result) {
+  std::vector<ModelRow> rows;
+  if (!result.find("rows")) return rows;
+  for (const json::Value& values : result.find("rows")->items) {
+    ModelRow& row = rows.emplace_back();
+    for (size_t i = 0; i < values.items.size(); ++i)
+      row[result.find("columns")->items[i].text] = json::to_json(values.items[i]);
+  }
+  return rows;
+}
 
 void TablesModel::add(const list::Node& node, const std::vector<RowEvent>& events) {
   for (const RowEvent& event : events) {
@@ -107,15 +119,13 @@ bool TablesModel::is_lost(const History& history, History::const_iterator one,
 
 std::map<std::string, uint64_t> TablesModel::lost_values() const {
   std::map<std::string, uint64_t> out;
-  auto tables = defaults();
   for (const auto& [row, history] : histories()) {
     ModelRow now;
     fold(history, now);
     for (auto one = history.begin(); one != history.end(); ++one)
       for (const auto& [column, value] : (*one)->event.cells) {
-        const ModelRow& columns = tables[row.first];
-        if (column != "k" && columns.contains(column) && value != "null" &&
-            value != columns.at(column) && value != now[column] && is_lost(history, one, column))
+        const bool is_default = value == "null" || value == "7" || value == "8";
+        if (column != "k" && !is_default && value != now[column] && is_lost(history, one, column))
           out[fmt::format("{} {} {} {} at {}", row.first, row.second, column, value,
                           (*one)->node.time >> 16)] = history.back()->node.time >> 16;
       }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/json.h"
 #include "list/node.h"
 
 namespace ptwop::sim {
@@ -20,6 +21,9 @@ struct RowEvent {
   ModelRow cells = {};    ///< For `define`, all columns of the table, with their defaults.
   std::string born = {};  ///< Identifies the insert: this one, or the one that an update saw.
 };
+
+/// Returns the rows of a statement's result.
+std::vector<ModelRow> rows_in(const json::Value& result);
 
 class TablesModel {
  public:

@@ -20,14 +20,15 @@ std::string statements_json(const std::vector<std::string>& statements) {
 
 }  // namespace
 
-TablesReplicas::TablesReplicas(size_t count, uint64_t seed, test::Faults faults, bool streams)
+TablesReplicas::TablesReplicas(size_t count, uint64_t seed, test::Faults faults, bool streams,
+                               const std::string& type)
     : net(count, seed, faults, streams), databases_(count) {
   for (size_t i = 0; i < count; ++i) {
     disks_.push_back(std::make_unique<Moments>(mix(seed, i)));
     net[i].restart_on(*disks_[i]);
     open(i);
   }
-  const std::string address = net[0].create("c", "tables")->address;
+  const std::string address = net[0].create("c", type)->address;
   for (size_t i = 1; i < count; ++i) {
     net[i].join(address, "c");
     must(net[0].grant("c", net[i].did(), "write"));
@@ -130,6 +131,12 @@ Result<std::string> TablesReplicas::ask(size_t i, sqldb::SqlTask task) {
 Result<std::string> TablesReplicas::exec(size_t i, const std::vector<std::string>& statements,
                                          const std::string& tx, const std::string& request) {
   return ask(i, {.tx = tx, .statements = statements_json(statements), .request = request});
+}
+
+Result<std::string> TablesReplicas::migrate(size_t i, const std::vector<std::string>& statements,
+                                            const std::string& request) {
+  return ask(i,
+             {.statements = statements_json(statements), .request = request, .is_migration = true});
 }
 
 std::string TablesReplicas::begin(size_t i, bool splits) {

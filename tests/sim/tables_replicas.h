@@ -20,7 +20,8 @@ T must(Result<T> result) {
 class TablesReplicas {
  public:
   /// Replica 0 creates the channel, and grants the others the role `write`.
-  TablesReplicas(size_t count, uint64_t seed, test::Faults faults = {}, bool streams = true);
+  TablesReplicas(size_t count, uint64_t seed, test::Faults faults = {}, bool streams = true,
+                 const std::string& type = "tables");
 
   test::Replica& operator[](size_t i) { return net[i]; }
   Moments& disk(size_t i) { return *disks_[i]; }
@@ -31,6 +32,8 @@ class TablesReplicas {
   /// Runs the statements in one transaction, or in `tx`.
   Result<std::string> exec(size_t i, const std::vector<std::string>& statements,
                            const std::string& tx = {}, const std::string& request = {});
+  Result<std::string> migrate(size_t i, const std::vector<std::string>& statements,
+                              const std::string& request = {});
   std::string begin(size_t i, bool splits = false);
   Result<std::string> commit(size_t i, const std::string& tx);
   void roll_back(size_t i, const std::string& tx);

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/engine.h"
+#include "sql/tables/conflicts.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -155,7 +156,8 @@ Result<void> Deriver::end_step() {
 void Deriver::finish(const Result<SharedView>& outcome) {
   step_.reset();
   if (outcome)
-    if (const auto count = (*outcome)->count_conflicts()) channel_->derived_conflicts = *count;
+    if (const auto count = tables::count_derived_conflicts(**outcome))
+      channel_->derived_conflicts = *count;
   has_left_ = !outcome && outcome.error().code == Code::no_channel;
   const bool has_failed = !outcome && !has_left_;
   if (has_failed) wake(kDeriveRetryMs);

@@ -38,7 +38,7 @@ Result<bool> holds_converted(sqlite3* connection, const Definition& table, Cells
   return is_equal;
 }
 
-Error changes_value(const Definition& table, const Column& column, const Cells& key) {
+Error value_refusal(const Definition& table, const Column& column, const Cells& key) {
   std::string row;
   append_key_json(row, key);
   return fail(
@@ -86,7 +86,7 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
     const bool was_shown =
         change.is_old && std::ranges::count(its.old->columns, column.member, &Column::member) > 0;
     const Verdict verdict = judge_value(column, cells[i], row[i], was_shown);
-    if (verdict == Verdict::refuse) return changes_value(table, column, change.key);
+    if (verdict == Verdict::refuse) return value_refusal(table, column, change.key);
     if (verdict == Verdict::fill || PTWOP_MUTANT(backfill_overwrites)) filled.insert(i);
   }
   if (filled.empty()) return change;

@@ -1,5 +1,7 @@
 #include "sql/tables/conflicts.h"
 
+#include <fmt/format.h>
+
 #include "base/limits.h"
 #include "ipld/json_pointer.h"
 #include "sql/tables/row.h"
@@ -36,8 +38,13 @@ Result<std::vector<Conflict>> ConflictSearch::next() {
     } else if (stage_ == Stage::constraints) {
       PTWOP_CHECK(find_broken_constraints());
       stage_ = Stage::done;
+    } else if (stage_ == Stage::orphans) {
+      PTWOP_TRY(const auto orphans, wants("value") ? next_orphans() : std::string());
+      PTWOP_TRY(const bool more, orphans.empty() ? false : find_lost_values(orphans));
+      if (!more) orphans_ = orphans;
+      if (orphans.empty()) stage_ = schema_->own ? Stage::hidden : Stage::constraints;
     } else if (table_ == schema_->tables.end()) {
-      stage_ = stage_ == Stage::values && schema_->own ? Stage::hidden : Stage::constraints;
+      stage_ = stage_ == Stage::values ? Stage::orphans : Stage::constraints;
       table_ = schema_->tables.begin();
     } else {
       const Definition& table = table_->second;
@@ -74,33 +81,52 @@ std::optional<Cells> ConflictSearch::key_in(const Definition& table) const {
 }
 
 Result<bool> ConflictSearch::find_lost_values(const Definition& table) {
-  if (const auto key = key_in(table)) {
-    const auto id = row_id(table, *key);
-    if (!id) return false;
-    PTWOP_TRY(const auto conflicts, types::doc_conflicts(state_, *id));
-    if (!conflicts.lost.empty()) PTWOP_CHECK(add_lost_values(table, *id, conflicts));
-    return false;
-  }
+  const auto key = key_in(table);
+  if (!key) return find_lost_values(table.prefix);
+  const auto id = row_id(table, *key);
+  if (!id) return false;
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state_, *id));
+  PTWOP_CHECK(add_lost_values(*id, conflicts));
+  return false;
+}
+
+Result<bool> ConflictSearch::find_lost_values(std::string_view prefix) {
   PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
-  PTWOP_TRY(const auto page, types::conflicted_docs(state_, table.prefix, std::exchange(after_, {}),
+  PTWOP_TRY(const auto page, types::conflicted_docs(state_, prefix, std::exchange(after_, {}),
                                                     kRowsPerConflictPage));
-  for (const auto& [id, conflicts] : page) PTWOP_CHECK(add_lost_values(table, id, conflicts));
+  for (const auto& [id, conflicts] : page) PTWOP_CHECK(add_lost_values(id, conflicts));
   if (!page.empty()) after_ = page.back().first;
   return !page.empty();
 }
 
-Result<void> ConflictSearch::add_lost_values(const Definition& table, const std::string& id,
+Result<std::string> ConflictSearch::next_orphans() const {
+  for (std::string prefix = orphans_;;) {
+    PTWOP_TRY(const auto page, types::conflicted_docs(state_, {}, prefix + '\xff', 1));
+    if (page.empty()) return std::string();
+    prefix = prefix_of(page.front().first);
+    if (!schema_->table_of(prefix) && prefix.find(kSeparator) != prefix.npos) return prefix;
+  }
+}
+
+// The schema may lack the table or the column, which are then named as in storage.
+Result<void> ConflictSearch::add_lost_values(const std::string& id,
                                              const types::DocConflicts& conflicts) {
-  const auto key = key_of(table, id);
+  const Definition* const table = schema_->table_of(id);
+  const auto key = table ? key_of(*table, id) : key_in_id(id);
   if (!key) return {};
-  PTWOP_TRY(const auto object, document_at(state_, id, table.is_own));
   for (const types::DocConflict& lost : conflicts.lost) {
+    const Column* const column = table ? column_at(*table, lost.path) : nullptr;
+    std::optional<Bytes> object;
+    if (filter_.wants_detail || !column || column->in_key || lost.value == column->fallback) {
+      PTWOP_TRY(object, document_at(state_, id, schema_->own.has_value()));
+    }
     // A row that has only its key is listed without a column.
-    const Column* const column = column_at(table, lost.path);
-    if (column ? is_moot(table, object, lost) : !lost.path.empty() || object) continue;
-    found_.push_back({"value", table.name(), *key, column ? column->name : "",
-                      column ? lost.value : Bytes(kNullCell), object ? "overwritten" : kRowDeleted,
-                      lost.writer, lost.time_ms(), id});
+    if (column ? is_moot(*table, object, lost) : lost.path.empty() && object) continue;
+    found_.push_back({"value", table ? table->name() : id.substr(0, id.find(kSeparator)), *key,
+                      column ? column->name : member_at(lost.path),
+                      lost.path.empty() ? Bytes(kNullCell) : lost.value,
+                      object ? "overwritten" : "row deleted", lost.writer, lost.time_ms(), id,
+                      lost.marker()});
   }
   return {};
 }
@@ -150,10 +176,12 @@ Result<void> ConflictSearch::find_in_schema() {
                       one.entry.writer,
                       one.entry.time_ms,
                       one.dismissal()});
+  PTWOP_TRY(auto waiting, find_waiting_rows(state_, *schema_));
+  std::ranges::move(waiting, std::back_inserter(found_));
   for (std::optional<std::string> after;;) {
     PTWOP_TRY(const auto page,
               types::conflicted_docs(state_, {&kSchemaId, 1}, after, limits::kPageMax));
-    if (page.empty()) return find_waiting_rows();
+    if (page.empty()) return {};
     after = page.back().first;
     for (const auto& [id, conflicts] : page)
       for (const types::DocConflict& lost : conflicts.lost)
@@ -165,34 +193,56 @@ Result<void> ConflictSearch::find_in_schema() {
                           "It was replaced or dropped at the same time.",
                           lost.writer,
                           lost.time_ms(),
-                          id});
+                          id,
+                          lost.marker()});
   }
 }
 
-// Rows can arrive before their table, or outlast it.
-Result<void> ConflictSearch::find_waiting_rows() {
+// Rows can arrive before their table, or outlast it. A dismissal holds until they change.
+Result<std::vector<Conflict>> find_waiting_rows(const types::StateReader& state,
+                                                const Schema& schema, bool count_only) {
+  std::vector<Conflict> out;
   for (Bytes from(1, kSchemaId + 1); !from.empty();) {
-    PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
+    std::string prefix, name;
+    uint64_t rows = 0, versions = 0;
     const auto visit = [&](BytesView id, BytesView stored) {
+      if (prefix.empty()) {
+        prefix = prefix_of(id);
+        name = id.substr(0, id.find(kSeparator));
+        from = types::after_prefix(prefix);
+        if (schema.table_of(id) || schema.has_dropped(name)) return false;
+      }
+      if (!id.starts_with(prefix)) return false;
       const auto row = types::doc_row_from(stored);
-      const std::string name(id.substr(0, id.find(kSeparator)));
-      const bool is_known = schema_->table_of(id) || schema_->has_dropped(name);
-      if (!is_known && (!row || !(schema_->own ? row->there() : types::has_put(*row)))) return true;
-      if (std::string dismissal = dismissal_id(prefix_of(id));
-          !is_known && !schema_->dismissed.contains(dismissal))
-        found_.push_back(
-            {.kind = "schema",
-             .table = name,
-             .detail = schema_->own
-                           ? "Rows are waiting for this table. Run your app's migrations."
-                           : "Rows are waiting for this table's definition. Sync, or create it.",
-             .id = schema_->own ? "" : std::move(dismissal)});
-      from = types::after_prefix(prefix_of(id));
-      return false;
+      if (!row || !(schema.own ? row->there() : types::has_put(*row))) return true;
+      ++rows;
+      versions += row->root.stamp;
+      return !count_only || !schema.dismissed.empty();
     };
-    PTWOP_CHECK(state_.scan(types::Space::state, std::exchange(from, {}), {}, false, visit));
+    PTWOP_CHECK(state.scan(types::Space::state, std::exchange(from, {}), {}, false, visit));
+    std::string dismissal = dismissal_id(prefix + be64(versions));
+    if (rows == 0 || schema.dismissed.contains(dismissal)) continue;
+    out.push_back({.kind = "schema",
+                   .table = name,
+                   .detail = fmt::format("Rows are waiting for this table: {}. {}", rows,
+                                         schema.own ? "Run your app's migrations."
+                                                    : "Create it to see them, or sync if another "
+                                                      "member has created it."),
+                   .id = schema.own ? "" : std::move(dismissal)});
   }
-  return {};
+  return out;
+}
+
+// With `schema=own`, rows for a table of a later version are normal.
+Result<size_t> count_derived_conflicts(const View& view) {
+  PTWOP_TRY(const auto schema, view.schema());
+  if (!schema->own) {
+    PTWOP_TRY(const auto waiting, find_waiting_rows(view.state(), *schema, true));
+    return schema->conflicts.size() + waiting.size();
+  }
+  PTWOP_TRY(const Notes hidden, view.notes({&kHiddenNote, 1}));
+  PTWOP_TRY(const Notes unknown, view.notes({&kMemberNote, 1}));
+  return hidden.size() + unknown.size();
 }
 
 }  // namespace ptwop::tables

@@ -6,8 +6,6 @@
 
 namespace ptwop::tables {
 
-inline constexpr const char* kRowDeleted = "row deleted";
-
 struct Conflict {
   std::string_view kind;
   std::string table;
@@ -17,13 +15,15 @@ struct Conflict {
   std::string detail = {};
   std::optional<list::PublicKey> writer = {};
   uint64_t time_ms = 0;
-  std::string id = {};  ///< The document to write in order to end it. Empty if there is none.
+  std::string id = {};      ///< The document to write in order to end it. Empty if there is none.
+  std::string marker = {};  ///< Of a lost value: types::DocConflict::marker().
 };
 
 /// Narrows a search. It may still return other conflicts.
 struct ConflictFilter {
   std::optional<std::string> kind, table;
-  Bytes key;  ///< The cell of `row_key`, or empty.
+  Bytes key;                 ///< The cell of `row_key`, or empty.
+  bool wants_detail = true;  ///< That of a lost value takes a read of its row.
   bool operator==(const ConflictFilter&) const = default;
 };
 
@@ -44,7 +44,7 @@ class ConflictSearch {
   Result<std::vector<Conflict>> next();
 
  private:
-  enum class Stage : uint8_t { schema, values, hidden, constraints, done };
+  enum class Stage : uint8_t { schema, values, orphans, hidden, constraints, done };
   bool wants(std::string_view kind) const { return !filter_.kind || kind == *filter_.kind; }
   bool wants(const Definition& table) const {
     return !filter_.table || table.name() == *filter_.table;
@@ -52,11 +52,13 @@ class ConflictSearch {
   /// Returns the only key of `table` that can pass the filter, if that is known.
   std::optional<Cells> key_in(const Definition& table) const;
   Result<void> find_in_schema();
-  Result<void> find_waiting_rows();
-  /// Reads a page of the current table. Returns false at its end.
+  /// Reads a page of the ids with this prefix. Returns false at their end.
+  Result<bool> find_lost_values(std::string_view prefix);
+  /// The same for a table, or for the one row that can pass the filter.
   Result<bool> find_lost_values(const Definition& table);
-  Result<void> add_lost_values(const Definition& table, const std::string& id,
-                               const types::DocConflicts& conflicts);
+  /// Returns the next prefix after `orphans_` that has conflicts and no table, or "".
+  Result<std::string> next_orphans() const;
+  Result<void> add_lost_values(const std::string& id, const types::DocConflicts& conflicts);
   /// The same for hidden rows.
   Result<bool> find_hidden_rows(const Definition& table);
   Result<void> find_broken_constraints();
@@ -75,9 +77,17 @@ class ConflictSearch {
   decltype(Schema::tables)::const_iterator table_ = schema_->tables.begin();
   std::optional<std::string> after_;  ///< The last row of `table_` that was read.
   Notes hidden_;                      ///< Those of `table_` that remain to be read.
+  std::string orphans_{kSchemaId};
   std::vector<Conflict> found_;
   size_t bytes_ = 0;  ///< Of the broken constraints.
 };
+
+/// Returns a conflict for each table that has rows and no definition, unless it was dismissed.
+/// `count_only` leaves out their details.
+Result<std::vector<Conflict>> find_waiting_rows(const types::StateReader& state,
+                                                const Schema& schema, bool count_only = false);
+/// Returns the number of conflicts that the engine does not count.
+Result<size_t> count_derived_conflicts(const View& view);
 
 /// True if the table's definition shows that `lost` is no loss. `object` is the row, if it exists.
 bool is_moot(const Definition& table, const std::optional<Bytes>& object,

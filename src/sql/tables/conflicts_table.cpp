@@ -11,7 +11,7 @@ namespace {
 constexpr const char* kConflictColumns =
     "CREATE TABLE x(kind TEXT, table_name TEXT, row_key, column_name TEXT, lost_value, "
     "detail TEXT, writer TEXT, time_ms INTEGER, restore INTEGER HIDDEN)";
-constexpr int kFilteredColumns = 3, kRestoreColumn = 8;
+constexpr int kFilteredColumns = 3, kDetailColumn = 5, kRestoreColumn = 8;
 /// A join reads the table many times, so a cursor keeps up to this many rows.
 constexpr size_t kCachedConflictsMax = 10'000;
 
@@ -29,7 +29,8 @@ struct ConflictsTable : sqlite3_vtab {
     return code == SQLITE_OK ? sqlite3_vtab_config(to, SQLITE_VTAB_INNOCUOUS) : code;
   }
 
-  /// Each bit of the plan stands for an equality on one of the first columns.
+  /// Each bit of the plan stands for an equality on one of the first columns, or for a use of
+  /// `detail`.
   static int best_index(sqlite3_index_info* plan) {
     for (int column = 0, operands = 0; column < kFilteredColumns; ++column)
       for (int i = 0; i < plan->nConstraint && !(plan->idxNum >> column & 1); ++i) {
@@ -41,11 +42,15 @@ struct ConflictsTable : sqlite3_vtab {
         plan->aConstraintUsage[i].argvIndex = ++operands;
         plan->idxNum |= 1 << column;
       }
+    plan->idxNum |= static_cast<int>(plan->colUsed & 1 << kDetailColumn);
     return SQLITE_OK;
   }
 
   int update(std::span<sqlite3_value*> values) {
-    const auto refuse = [this](const char* why) { return report(fail(Code::invalid_params, why)); };
+    const auto refuse = [this](const char* why) {
+      if (source.choices) source.choices->refusal = why;
+      return report(fail(Code::invalid_params, why));
+    };
     const bool restores = values.size() > 1;
     if (!source.choices || Value::of(values[0]).is_null() ||
         (restores && Value::of(values[2 + kRestoreColumn]) != Value::of_integer(1)))
@@ -85,7 +90,7 @@ struct ConflictsTable : sqlite3_vtab {
 class ConflictsCursor : public sqlite3_vtab_cursor {
  public:
   int filter(size_t plan, sqlite3_value** operands) {
-    ConflictFilter wanted;
+    ConflictFilter wanted{.wants_detail = (plan >> kDetailColumn & 1) != 0};
     for (int column = 0; column < kFilteredColumns; ++column) {
       const Value value = plan >> column & 1 ? Value::of(*operands++) : Value();
       if (column == 2 && !value.is_null()) wanted.key = encode_cell(value);
@@ -128,7 +133,8 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
   int64_t rowid() {
     const Conflict& row = rows_[at_];
     std::string all = fmt::format("{} {} {} {} {} {} {} ", row.kind, row.table, row.id, row.column,
-                                  row.detail, row.time_ms, row.writer ? row.writer->view() : "");
+                                  row.marker.empty() ? row.detail : row.marker, row.time_ms,
+                                  row.writer ? row.writer->view() : "");
     for (const Bytes& cell : row.key) all += cell;
     const auto hash = static_cast<int64_t>(read_be64(ipld::sha256(all + row.value)) >> 11);
     if (ConflictChoices* choices = table().source.choices) choices->by_rowid.try_emplace(hash, row);

@@ -10,6 +10,7 @@ namespace ptwop::tables {
 struct ConflictChoices {
   std::map<int64_t, Conflict> by_rowid;  ///< Those whose rowid SQLite has read.
   std::vector<Conflict> kept, restored;
+  std::string refusal;  ///< Why the statement has failed, if the table has refused it.
 };
 
 /// `handle` is the SQLite connection of `connection`, whose pages must always be a View. `choices`

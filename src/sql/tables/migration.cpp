@@ -7,19 +7,30 @@
 #include "sql/tables/own_schema.h"
 #include "sql/tables/row_changes.h"
 #include "sql/tables/triggers.h"
+#include "types/keys.h"
 
 namespace ptwop::tables {
+namespace {
+
+Result<int64_t> count_rows(sqlite3* connection, const Definition& table) {
+  int64_t count = 0;
+  PTWOP_CHECK(execute(connection, "SELECT count(*) FROM " + sql::quote_name(table.name()),
+                      [&](sqlite3_stmt* row) {
+                        count = sqlite3_column_int64(row, 0);
+                        return false;
+                      }));
+  return count;
+}
+
+}  // namespace
 
 Result<void> Migration::begin(sqlite3* connection) {
   PTWOP_CHECK(use_triggers(connection, {}));
   PTWOP_CHECK(remove_violations(connection));
   PTWOP_CHECK(restore_not_null(connection));
-  for (const auto& [prefix, table] : schema_.base().tables)
-    PTWOP_CHECK(execute(connection, "SELECT count(*) FROM " + sql::quote_name(table.name()),
-                        [&, &count = rows_[prefix]](sqlite3_stmt* row) {
-                          count = sqlite3_column_int64(row, 0);
-                          return false;
-                        }));
+  for (const auto& [prefix, table] : schema_.base().tables) {
+    PTWOP_TRY(rows_[prefix], count_rows(connection, table));
+  }
   written_.clear();
   return schema_.edit(connection);
 }
@@ -74,9 +85,57 @@ std::string Migration::rewrite(sqlite3* connection, std::string_view sql) {
   return with_generated_keys(out, find, !copy_ || !copy_->has_key);
 }
 
+Result<bool> Migration::has_several_writers(const Definition& table) const {
+  std::set<list::PublicKey> writers;
+  PTWOP_CHECK(view_.state().scan(types::Space::state, table.prefix,
+                                 types::after_prefix(table.prefix), false,
+                                 [&](BytesView, BytesView stored) {
+                                   if (const auto row = types::doc_row_from(stored))
+                                     writers.insert(row->last_writer);
+                                   return writers.size() < 2;
+                                 }));
+  return writers.size() > 1;
+}
+
+// Duplicates that one device has written are a fault of the app, and fail as in SQLite.
+Result<bool> Migration::skip_duplicates(sqlite3* connection, std::string_view sql,
+                                        const json::Value* args) {
+  if (sqlite3_extended_errcode(connection) != SQLITE_CONSTRAINT_UNIQUE) return false;
+  const Definition* const table = copy_ ? copy_->source : schema_.named(lower(table_of_index(sql)));
+  std::string_view rest = sql;
+  const bool applies = copy_ ? !copy_->whole_table.empty() : sql::take_verb(rest).is({"create"});
+  PTWOP_TRY(const bool is_merged, table&& applies ? has_several_writers(*table) : false);
+  if (!is_merged) return false;
+  PTWOP_TRY(const int64_t before, count_rows(connection, *table));
+  constexpr const char* kSkip = " WHERE 1 ON CONFLICT DO NOTHING";
+  int64_t kept = 0;
+  if (copy_) {
+    PTWOP_TRY(const auto copy,
+              sql::prepare(connection, rewrite(connection, copy_->whole_table + kSkip)));
+    PTWOP_CHECK(sql::bind(copy.get(), args, true));
+    PTWOP_CHECK(run_statement(copy.get()));
+    kept = sqlite3_changes64(connection);
+  } else {
+    const std::string name = sql::quote_name(table->name()), columns = table->column_list();
+    Result<void> done;
+    is_muted_ = true;
+    for (const std::string& step :
+         {fmt::format("CREATE TEMP TABLE ptwop_all AS SELECT {} FROM {}", columns, name),
+          "DELETE FROM " + name, std::string(sql),
+          fmt::format("INSERT INTO {} ({}) SELECT * FROM ptwop_all{}", name, columns, kSkip),
+          std::string("DROP TABLE ptwop_all")})
+      if (done) done = execute(connection, step);
+    is_muted_ = false;
+    PTWOP_CHECK(done);
+    PTWOP_TRY(kept, count_rows(connection, *table));
+  }
+  rows_[table->prefix] -= before - kept;
+  return true;
+}
+
 void Migration::note(sqlite3* connection, int action, const char* name, int64_t new_rowid) {
   const Definition* const table = schema_.named(lower(name));
-  if (!table || !schema_.base().table_of(table->prefix)) return;
+  if (is_muted_ || !table || !schema_.base().table_of(table->prefix)) return;
   written_.insert(table->prefix);
   if (action == SQLITE_DELETE && replaces_) --rows_[table->prefix];
   if (action != SQLITE_INSERT) return;

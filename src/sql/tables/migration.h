@@ -21,6 +21,9 @@ class Migration {
   std::string rewrite(sqlite3* connection, std::string_view sql);
   Result<void> end_statement(sqlite3* connection, std::string_view sql, const json::Value* args,
                              const sql::Effects* effects);
+  /// Call if a statement has failed. If it adds UNIQUE to merged rows, this runs it without the
+  /// duplicates, which derivation then hides. Otherwise it returns false.
+  Result<bool> skip_duplicates(sqlite3* connection, std::string_view sql, const json::Value* args);
   /// Call when the app sets `user_version`.
   Result<void> end_step(sqlite3* connection);
   /// Call before a table is dropped.
@@ -36,6 +39,7 @@ class Migration {
  private:
   Result<void> remove_violations(sqlite3* connection);
   Result<void> restore_not_null(sqlite3* connection);
+  Result<bool> has_several_writers(const Definition& table) const;
 
   const View& view_;
   OwnSchemaChange& schema_;
@@ -43,6 +47,7 @@ class Migration {
   /// By prefix: how many of a table's rows must remain, and whether it may have changed.
   std::map<std::string, int64_t> rows_;
   std::set<std::string> written_;
+  bool is_muted_ = false;              ///< Changes of rows are this class's own.
   std::optional<CopyStatement> copy_;  ///< Of the running statement.
   bool replaces_ = false;              ///< The running statement inserts into an old table.
 };

@@ -78,6 +78,7 @@ std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sq
       items.emplace_back(item);
 
   CopyStatement out{insert.table, source, {lower(source->name())}};
+  if (name + 1 == end) out.whole_table = text_of({terms.data(), &*name + 1});
   for (size_t i = 0; i < std::min(targets.size(), items.size()); ++i) {
     std::string_view text = targets[i];
     const Column* const target = insert.table->column_named(name_of(sql::take_token(text)));

@@ -13,6 +13,7 @@ struct CopyStatement {
   /// The same statement that also copies kHiddenKey. Empty unless both tables have one, and each
   /// row stems from one row.
   std::string with_hidden_key = {};
+  std::string whole_table = {};  ///< The statement, if it ends with the source's name.
 };
 std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sql,
                                         const FindTable& find);

@@ -19,7 +19,8 @@ Error OpBatch::too_large(std::string_view limit) const {
                           "Change fewer rows at a time{}.",
                           limit,
                           splits_ ? ""
-                                  : ", or set split=true, with which other replicas may see it in "
+                                  : ", or pass split=true to the sql.begin or sql.exec that begins "
+                                    "it. Other replicas may then see it in "
                                     "parts"));
 }
 

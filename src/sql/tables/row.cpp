@@ -142,15 +142,19 @@ std::optional<Cells> key_of(const Definition& table, std::string_view id) {
   return at > id.size() ? std::optional(std::move(key)) : std::nullopt;
 }
 
-std::string describe_row(std::string_view id) {
-  std::string out = std::string(id.substr(0, id.find(kSeparator))) + ' ';
+Cells key_in_id(std::string_view id) {
   Cells key;
   for (id.remove_prefix(prefix_of(id).size()); !id.empty();) {
     const std::string_view part = id.substr(0, id.find(kSeparator));
     key.push_back(cell_from(part));
     id.remove_prefix(std::min(id.size(), part.size() + 1));
   }
-  append_key_json(out, key);
+  return key;
+}
+
+std::string describe_row(std::string_view id) {
+  std::string out = std::string(id.substr(0, id.find(kSeparator))) + ' ';
+  append_key_json(out, key_in_id(id));
   return out;
 }
 

@@ -24,7 +24,8 @@ std::string_view prefix_of(std::string_view id);
 /// Returns nullopt unless SQLite could have stored a row with this id in `table`.
 std::optional<Cells> key_of(const Definition& table, std::string_view id);
 
-/// Returns the table's name and the key as JSON, for people. It needs no definition.
+/// These need no definition. The second returns the table's name and the key as JSON, for people.
+Cells key_in_id(std::string_view id);
 std::string describe_row(std::string_view id);
 
 /// Returns the document with those of the row's cells for which `wanted` returns true.

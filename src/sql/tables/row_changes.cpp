@@ -15,6 +15,19 @@ namespace {
 constexpr size_t kTouchBytes = 64, kTouchesBytesMax = 24 << 20, kSplitTouchesBytesMax = 96 << 20;
 
 constexpr BytesView kEmptyRow = "\xa0";
+/// Begins a Touch::id that has a conflict's marker, kSeparator, and the id of its document.
+constexpr char kKeepId = kSchemaId + 1;
+
+bool changes_value(sqlite3* connection) {
+  for (int column = 0; column < sqlite3_preupdate_count(connection); ++column) {
+    sqlite3_value *before = nullptr, *after = nullptr;
+    if (sqlite3_preupdate_old(connection, column, &before) == SQLITE_OK &&
+        sqlite3_preupdate_new(connection, column, &after) == SQLITE_OK &&
+        Value::of(before) != Value::of(after))
+      return true;
+  }
+  return false;
+}
 
 Error is_not_shown(std::string_view id) {
   return {
@@ -59,6 +72,8 @@ void RowChanges::note(sqlite3* connection, int action, const char* name, int64_t
       touches_.push_back({std::move(*id), inserts, sqlite3_preupdate_depth(connection) > 0});
   };
   if (action != SQLITE_INSERT) add(false, old_rowid);
+  if (action == SQLITE_UPDATE && !failed_ && view_.channel()->lost_values > 0)
+    touches_.back().changes_value = changes_value(connection);
   if (action != SQLITE_DELETE && !failed_) add(true, new_rowid);
   if (failed_) sqlite3_interrupt(connection);
 }
@@ -74,26 +89,31 @@ Result<void> RowChanges::end_statement(const Assigned* assigned) {
   return {};
 }
 
-// It counts as setting the column, as deleting a hidden row, or as inserting and deleting a row
-// that does not exist.
+// A hidden row is deleted. Other conflicts are recorded like a row, so that savepoints cover them.
 Result<void> RowChanges::keep(const Conflict& conflict) {
-  touches_.push_back({conflict.id, conflict.detail == kRowDeleted});
-  const Assigned assigned{.columns = {{conflict.table, conflict.column}},
-                          .confirms = conflict.kind == "value"};
-  return end_statement(&assigned);
+  touches_.push_back({conflict.marker.empty()
+                          ? conflict.id
+                          : kKeepId + conflict.marker + kSeparator + conflict.id});
+  const Assigned nothing;
+  return end_statement(&nothing);
 }
 
 Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) {
   const Definition* const table = schema_.table_of(conflict.id);
-  if (!table) return fail(Code::invalid_params, "The transaction has dropped the row's table.");
+  if (!table || (!conflict.column.empty() && !table->column_named(conflict.column)))
+    return fail(Code::invalid_params,
+                fmt::format("This replica lacks the table or the column of a value of {}, so "
+                            "nothing was restored. Create that first.",
+                            describe_row(conflict.id)));
+  if (!conflict.marker.empty()) PTWOP_CHECK(keep(conflict));
   const std::string name = sql::quote_name(table->name());
   Result<void> done;
+  PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
   if (conflict.kind == "unique") {
-    PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
     touches_.push_back({conflict.id});
     done = run_with(connection, "REPLACE " + table->into_values(),
                     row_from(*table, conflict.key, object.value_or("")));
-  } else if (conflict.detail == kRowDeleted) {
+  } else if (!object) {
     PTWOP_TRY(const auto stored, types::doc_conflicts(view_.state(), conflict.id));
     done = run_with(connection,
                     fmt::format("INSERT OR ABORT {} ON CONFLICT ({}) DO NOTHING",
@@ -113,15 +133,6 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
   return done;
 }
 
-Result<RowChanges::Ops> RowChanges::schema_ops(const std::string& id) const {
-  if (is_dismissal(id)) return Ops{types::doc_put_op(id, kEmptyRow, {})};
-  PTWOP_TRY(const auto stored, view_.state().get(types::Space::state, id));
-  PTWOP_TRY(const auto object, document_of(view_.state(), id, stored, false));
-  // A patch that changes nothing leaves the order of the definitions as it is.
-  if (object) return Ops{types::doc_patch_op(id, *object, types::doc_row_from(*stored)->upon())};
-  return Ops{types::doc_over_op(id)};
-}
-
 // A column that no statement has set can differ from the document, for example in its type.
 RowChanges::Ops RowChanges::update_ops(const Row& row, const types::DocConflicts& conflicts) {
   enum class Use : uint8_t { none, changed, incremented, confirmed };
@@ -130,7 +141,7 @@ RowChanges::Ops RowChanges::update_ops(const Row& row, const types::DocConflicts
   std::vector<Use> uses(now.size());
   std::set<std::string_view> changed;
   for (const Touch& touch : row.touches) {
-    bool changes_row = !touch.assigned;
+    bool changes_row = !touch.assigned || touch.changes_value;
     for (size_t i = 0; i < now.size(); ++i) {
       if (before[i] == now[i] || !touch.sets(table, i)) continue;
       changes_row = true;
@@ -192,9 +203,8 @@ RowChanges::Ops RowChanges::seed_ops(const Row& row) {
 }
 
 Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
-  bool is_inserted = false, is_seed = row.touches.front().inserts, only_confirms = true;
+  bool is_inserted = false, is_seed = row.touches.front().inserts;
   for (const Touch& touch : row.touches) {
-    only_confirms &= touch.assigned && touch.assigned->confirms;
     if (!touch.inserts || !touch.assigned) continue;
     is_inserted = true;
     is_seed &= touch.assigned->seeds && !touch.by_trigger;
@@ -211,20 +221,23 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
   if (is_own_ && row.object && row.touches.front().inserts)
     return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
   if (row.now && (is_inserted || !row.object)) return insert_ops(row);
-  if (!row.now && row.object && only_confirms && row.table)  // It is hidden.
-    row.now = row_from(*row.table, row.key, *row.object);
   if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
   if (row.now) return update_ops(row, conflicts);
   return is_inserted && !conflicts.lost.empty() ? Ops{types::doc_over_op(row.id)} : Ops();
 }
 
-Result<void> RowChanges::add_schema_ops() {
+// With a base stamp of 0, a patch to an inserted row is void, so that it leaves nothing behind.
+Result<void> RowChanges::add_keeping_ops() {
   std::ranges::stable_sort(touches_, {}, &Touch::id);
   auto touch = touches_.begin();
-  for (; touch != touches_.end() && touch->id.starts_with(kSchemaId); ++touch) {
-    PTWOP_TRY(Ops ops, schema_ops(touch->id));
-    PTWOP_CHECK(batch_.add(std::move(ops)));
+  for (; touch != touches_.end() && touch->id.front() <= kKeepId; ++touch) {
+    const std::string_view text = touch->id;
+    const size_t end = text.find(kSeparator);
+    PTWOP_CHECK(batch_.add(
+        {is_dismissal(text) ? types::doc_put_op(text, kEmptyRow, {})
+                            : batch_.patch_op(text.substr(end + 1),
+                                              types::keeping_patch(text.substr(1, end - 1)), 0)}));
   }
   touches_.erase(touches_.begin(), touch);
   return {};

@@ -23,8 +23,7 @@ class RowChanges {
   struct Assigned {
     sql::Effects::Columns columns;
     std::set<std::string> incremented = {};  ///< See incremented_columns().
-    bool seeds = false;     ///< It is an INSERT that loses to rows that exist elsewhere.
-    bool confirms = false;  ///< It stands for the choice of a conflict's winner.
+    bool seeds = false;  ///< It is an INSERT that loses to rows that exist elsewhere.
     bool operator==(const Assigned&) const = default;
   };
 
@@ -45,8 +44,8 @@ class RowChanges {
     statement_start_ = std::min(statement_start_, touches_.size());
   }
 
-  /// Adds the operations that end conflicts of the schema.
-  Result<void> add_schema_ops();
+  /// Adds the operations for keep().
+  Result<void> add_keeping_ops();
   /// Compares the touched rows of `connection` with their documents, and adds the operations.
   Result<void> add_row_ops(sqlite3* connection);
   /// After those: true if derivation would produce the transaction's pages from its operations.
@@ -57,6 +56,7 @@ class RowChanges {
     std::string id;
     bool inserts = false;
     bool by_trigger = false;
+    bool changes_value = false;  ///< Set for an update, in a channel that has conflicts.
     /// The columns that its statement sets. Null if that statement has failed.
     std::shared_ptr<const Assigned> assigned = nullptr;
 
@@ -77,7 +77,6 @@ class RowChanges {
     types::DocRow stored = {};
   };
   /// These return the operations for one document.
-  Result<Ops> schema_ops(const std::string& id) const;
   Result<Ops> row_ops(Row& row);
   Ops insert_ops(const Row& row) const;
   Ops seed_ops(const Row& row);

@@ -62,7 +62,9 @@ Result<void> SharedSchemaChange::prepare(sqlite3* connection, std::string_view,
   if (dropped.empty()) return {};
   PTWOP_TRY(const bool has_rows,
             sql::finds_row(connection, "SELECT 1 FROM " + sql::quote_name(dropped)));
-  return has_rows ? cannot_merge() : Result<void>();
+  if (!has_rows) return {};
+  return fail(Code::invalid_params,
+              fmt::format("The table {} has rows. {}", dropped, cannot_merge().message));
 }
 
 Result<void> SharedSchemaChange::update(sqlite3* connection, std::string_view,

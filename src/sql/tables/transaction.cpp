@@ -173,7 +173,7 @@ Result<void> Transaction::define(std::string_view sql, const json::Value* args,
   };
   return atomically(bounds, [&]() -> Result<void> {
     PTWOP_CHECK(tell(&SchemaChange::prepare));
-    PTWOP_CHECK(connection_.run(sql, args, bounds, out));
+    PTWOP_CHECK(run_tolerantly(sql, sql, args, bounds, out));
     return tell(&SchemaChange::update);
   });
 }
@@ -209,6 +209,11 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
                            parse_insert(terms_of(sql), open.schema->finder()).ignores;
   }
   Result<void> recorded = open.rows.end_statement(done ? &*open.assigned : nullptr);
+  for (const auto& [table, column] : statement.assigned)
+    if (!choices_.restored.empty() && table == "ptwop_conflicts" && column != "restore")
+      choices_.refusal = "Only the column restore of ptwop_conflicts can be set.";
+  if (recorded && !choices_.refusal.empty())
+    return fail(Code::invalid_params, choices_.refusal + " The statement has changed nothing.");
   if (done && recorded && choices_.kept.size() + choices_.restored.size() > 0)
     return resolve(bounds);
   if (!done && recorded && open.rewritten != sql && connection_.in_transaction())
@@ -226,7 +231,7 @@ Result<void> Transaction::migrate(std::string_view sql, const json::Value* args,
     rewritten = migration.rewrite(handle, sql);
     return {};
   }));
-  Result<void> done = connection_.run(rewritten, args, bounds, out);
+  Result<void> done = run_tolerantly(sql, rewritten, args, bounds, out);
   if (!connection_.in_transaction()) return done;
   Result<void> recorded = connection_.use(bounds, [&](sqlite3* handle) {
     return migration.end_statement(handle, sql, args,
@@ -237,6 +242,19 @@ Result<void> Transaction::migrate(std::string_view sql, const json::Value* args,
   if (choices_.kept.size() + choices_.restored.size() > 0)
     return fail(Code::invalid_params, "A migration cannot end conflicts. Use another transaction.");
   return recorded ? done : recorded;
+}
+
+Result<void> Transaction::run_tolerantly(std::string_view sql, std::string_view rewritten,
+                                         const json::Value* args, const sql::Bounds& bounds,
+                                         std::string& out) {
+  const Result<void> done = connection_.run(rewritten, args, bounds, out);
+  if (done || !open_->migration || !connection_.in_transaction()) return done;
+  return connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
+    PTWOP_TRY(const bool has_run, open_->migration->skip_duplicates(handle, sql, args));
+    if (!has_run) return done;
+    out += R"({"changed":0,"last_id":null})";
+    return {};
+  });
 }
 
 Result<void> Transaction::end_statement(std::string_view sql, const sql::Bounds& bounds) {
@@ -272,7 +290,7 @@ Result<engine::RowCommit> Transaction::commit_rows(const sql::Bounds& bounds) {
   bool changes_schema = false;
   const auto add_ops = [&](sqlite3* handle) -> Result<void> {
     // A dismissal comes first, because the transaction may also change that definition.
-    PTWOP_CHECK(open_->rows.add_schema_ops());
+    PTWOP_CHECK(open_->rows.add_keeping_ops());
     PTWOP_CHECK(open_->schema->finish(handle, open_->batch));
     changes_schema = !commit.ops.empty() || !commit.own_schema.empty();
     return open_->rows.add_row_ops(handle);

@@ -65,6 +65,9 @@ class Transaction {
                           std::string& out);
   Result<void> migrate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                        std::string& out);
+  /// Runs `rewritten` for the client's `sql`. See Migration::skip_duplicates().
+  Result<void> run_tolerantly(std::string_view sql, std::string_view rewritten,
+                              const json::Value* args, const sql::Bounds& bounds, std::string& out);
   /// Call after each statement of manipulate() and migrate() that has succeeded.
   Result<void> end_statement(std::string_view sql, const sql::Bounds& bounds);
   Result<engine::RowCommit> commit_rows(const sql::Bounds& bounds);

@@ -40,13 +40,6 @@ Result<Notes> View::notes(BytesView prefix, size_t limit) const {
   return out;
 }
 
-Result<size_t> View::count_conflicts() const {
-  PTWOP_TRY(const auto merged, schema());
-  PTWOP_TRY(const Notes hidden, notes({&kHiddenNote, 1}));
-  PTWOP_TRY(const Notes unknown, notes({&kMemberNote, 1}));
-  return merged->conflicts.size() + hidden.size() + unknown.size();
-}
-
 Result<Bytes> View::page(uint32_t number) const {
   PTWOP_TRY(auto page,
             pages_->get(engine::Table::index, engine::derived_page_key(channel_->number, number)));

@@ -45,8 +45,6 @@ class View final : public sql::Pages {
   Result<std::shared_ptr<const Schema>> schema() const;
   /// Returns the notes that begin with `prefix`.
   Result<Notes> notes(BytesView prefix, size_t limit = SIZE_MAX) const;
-  /// Returns the number of conflicts that the engine does not count.
-  Result<size_t> count_conflicts() const;
 
  private:
   Store pages_, documents_;

@@ -211,3 +211,58 @@ TEST_CASE("an empty table can be dropped, and rows that arrive for it later are 
   CHECK(shop.merged("SELECT * FROM t") == "[[2,2],[3,-3]]");
   CHECK(shop.conflicts() == "[]");
 }
+
+TEST_CASE("keeping a winner changes no data, and ends only the chosen conflict") {
+  Shop shop({"CREATE TABLE t(id INTEGER PRIMARY KEY, x, y)", "INSERT INTO t VALUES (1, 0, 0)"});
+  shop.separate();
+  shop.write(kTill, "UPDATE t SET x = 1, y = 1");
+  SUBCASE("of an update") {
+    shop.write(kVan, "UPDATE t SET x = 2, y = 2");
+    shop.sync();
+    shop.separate();
+    shop.write(kTill, "UPDATE t SET x = 3, y = y");
+    shop.write(kVan, "DELETE FROM ptwop_conflicts WHERE column_name = 'x'");
+    CHECK(shop.merged("SELECT x FROM t") == "[[3]]");
+  }
+  SUBCASE("of a deletion") {
+    shop.write(kVan, "DELETE FROM t");
+    shop.sync();
+    SUBCASE("with its table") {}
+    SUBCASE("without its table") { shop.write(kVan, "DROP TABLE t"); }
+    shop.write(kVan, "DELETE FROM ptwop_conflicts WHERE column_name = 'x'");
+  }
+  CHECK(shop.conflicts() == R"([["value",1,"y",1]])");
+  CHECK(shop.channel(kTill)->conflicts() == 1);
+}
+
+TEST_CASE("changing a value and changing it back confirms nothing") {
+  Shop shop({"CREATE TABLE t(id INTEGER PRIMARY KEY, x, y)", "INSERT INTO t VALUES (1, 0, 0)"});
+  shop.separate();
+  shop.write(kTill, "UPDATE t SET x = 1");
+  shop.write(kVan, "UPDATE t SET x = 2");
+  shop.sync();
+  sim::must(shop.exec(kVan, {"UPDATE t SET x = 2, y = 5", "UPDATE t SET x = 2, y = 0"}));
+  CHECK(mentions(shop.error_of(kVan, "UPDATE ptwop_conflicts SET lost_value = 7, restore = 1"),
+                 "Only the column restore"));
+  CHECK(shop.conflicts() == R"([["value",1,"x",1]])");
+}
+
+TEST_CASE("rows for a dropped table are counted, and listed again when more arrive") {
+  Shop shop({"CREATE TABLE t(id INTEGER PRIMARY KEY)"});
+  shop.separate();
+  shop.write(kTill, "DROP TABLE t");
+  shop.write(kVan, "INSERT INTO t VALUES (1)");
+  CHECK(shop.conflicts() == R"([["schema",null,null,null]])");
+  CHECK(shop.channel(kTill)->conflicts() == 1);
+  shop.write(kTill, "DELETE FROM ptwop_conflicts");
+  CHECK(shop.conflicts() == "[]");
+  shop.write(kVan, "CREATE TABLE t(id INTEGER PRIMARY KEY)");
+  shop.write(kVan, "INSERT INTO t VALUES (2)");
+  shop.write(kVan, "DELETE FROM t WHERE id = 1");
+  shop.sync();
+  shop.separate();
+  shop.write(kTill, "DELETE FROM t");
+  shop.write(kTill, "DROP TABLE t");
+  shop.write(kVan, "INSERT INTO t VALUES (3)");
+  CHECK(shop.conflicts() == R"([["schema",null,null,null]])");
+}

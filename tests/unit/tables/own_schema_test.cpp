@@ -1,0 +1,329 @@
+// Channels with schema=own, in which each device migrates by itself.
+#include "shop.h"
+
+using namespace ptwop;
+using namespace ptwop::test;
+
+namespace {
+
+using Script = std::vector<std::string>;
+
+struct Devices : sim::TablesReplicas {
+  /// Runs `schema` as a migration on the till and the van. The third device has no schema.
+  explicit Devices(const Script& schema = {}) : TablesReplicas(3, 1, {}, true, "own_tables") {
+    if (schema.empty()) return;
+    for (const size_t i : {kTill, kVan}) upgrade(i, schema);
+    sync();
+  }
+
+  void upgrade(size_t i, const Script& script) { REQUIRE(refusal_of(i, script) == ""); }
+  std::string refusal_of(size_t i, const Script& script) {
+    const auto response = migrate(i, script);
+    run_ms(10);
+    return response ? "" : response.error().message;
+  }
+  void write(size_t i, const std::string& sql) { CHECK(error_of(i, {sql}) == ""); }
+  std::string error_of(size_t i, const Script& script) {
+    const auto response = exec(i, script);
+    run_ms(10);
+    return response ? "" : response.error().message;
+  }
+  /// Syncs, and returns the query's rows on one device, which a rebuild must not change.
+  std::string on(size_t i, const std::string& sql) {
+    sync();
+    const std::string rows = sim::must(query(i, sql));
+    discard_pages(i);
+    CHECK(sim::must(query(i, sql)) == rows);
+    return rows;
+  }
+  std::string on_both(const std::string& sql) {
+    const std::string rows = on(kTill, sql);
+    CHECK(on(kVan, sql) == rows);
+    return rows;
+  }
+  uint64_t nodes() {
+    sync();
+    return channel(kTill)->nodes;
+  }
+};
+
+constexpr size_t kPhone = 2;
+const Script kNotes = {"CREATE TABLE note(id INTEGER PRIMARY KEY, title TEXT)"};
+const Script kSlugs = {"ALTER TABLE note ADD slug", "UPDATE note SET slug = lower(title)"};
+const std::string kConflicts = "SELECT kind, row_key, lost_value FROM ptwop_conflicts";
+
+Script rebuild(const std::string& table, const std::string& columns, const std::string& copy) {
+  return {"CREATE TABLE interim(" + columns + ")", "INSERT INTO interim" + copy + " FROM " + table,
+          "DROP TABLE " + table, "ALTER TABLE interim RENAME TO " + table};
+}
+
+}  // namespace
+
+TEST_CASE("own schema: versions exchange rows across renames, which replicate nothing") {
+  Devices all(kNotes);
+  all.write(kTill, "INSERT INTO note VALUES (1, 'a')");
+  const uint64_t nodes = all.nodes();
+  SUBCASE("ALTER") { all.upgrade(kTill, {"ALTER TABLE note RENAME title TO name"}); }
+  SUBCASE("a rebuild") {
+    all.upgrade(kTill,
+                rebuild("note", "id INTEGER NOT NULL, name VARCHAR(9), PRIMARY KEY (id)",
+                        "(id, name) SELECT note.id, CAST(note.title AS VARCHAR(9)) AS title"));
+  }
+  SUBCASE("a rebuild that begins with the rename") {
+    all.upgrade(
+        kTill, {"ALTER TABLE note RENAME TO old", "CREATE TABLE note(id INTEGER PRIMARY KEY, name)",
+                "INSERT INTO note SELECT * FROM old", "DROP TABLE old"});
+  }
+  SUBCASE("after a rollback") {
+    all.upgrade(
+        kTill, {"ALTER TABLE note RENAME COLUMN title TO name", "SAVEPOINT s",
+                "ALTER TABLE note RENAME name TO x", "ALTER TABLE note ADD name", "ROLLBACK TO s"});
+  }
+  all.upgrade(kTill, {"ALTER TABLE note RENAME TO memo", "ALTER TABLE memo ADD title",
+                      "CREATE TABLE note(id INTEGER PRIMARY KEY, title)"});
+  CHECK(all.nodes() == nodes);
+  all.write(kTill, "INSERT INTO memo VALUES (2, 'b', 'new')");
+  all.write(kVan, "INSERT INTO note VALUES (3, 'c')");
+  CHECK(all.on(kTill, "SELECT * FROM memo") == R"([[1,"a",null],[2,"b","new"],[3,"c",null]])");
+  CHECK(all.on(kTill, "SELECT * FROM note") == "[]");
+  CHECK(all.on(kVan, "SELECT * FROM note") == R"([[1,"a"],[2,"b"],[3,"c"]])");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("own schema: a late backfill overwrites no edit, and no earlier backfill") {
+  Devices all(kNotes);
+  all.write(kTill, "INSERT INTO note VALUES (1, 'A'), (2, 'B'), (3, 'C')");
+  all.sync();
+  all.separate();
+  all.upgrade(kTill, kSlugs);
+  all.write(kTill, "UPDATE note SET slug = nullif(id, 2) WHERE id < 3");
+  all.write(kTill, "INSERT INTO note VALUES (4, 'D', NULL)");
+  all.write(kVan, "UPDATE note SET title = 'E' WHERE id = 3");
+  SUBCASE("offline") {}
+  SUBCASE("after a sync") { all.sync(); }
+  all.upgrade(kVan, kSlugs);
+  CHECK(all.on_both("SELECT slug FROM note") == R"([[1],[null],["c"],[null]])");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("own schema: a backfill may follow its column in a later migration") {
+  Devices all({kNotes[0], kSlugs[0]});
+  all.write(kTill, "INSERT INTO note(id, title) VALUES (1, 'A'), (2, 'B')");
+  all.upgrade(kTill, {kSlugs[1]});
+  all.write(kTill, "UPDATE note SET slug = 'edit' WHERE id = 1");
+  all.sync();
+  all.upgrade(kVan, {kSlugs[1]});
+  CHECK(all.on_both("SELECT slug FROM note") == R"([["edit"],["b"]])");
+}
+
+TEST_CASE("own schema: an old app keeps the columns that it lacks, and gets a tool's default") {
+  Devices all(kNotes);
+  all.write(kTill, "INSERT INTO note VALUES (1, 'A'), (2, 'B')");
+  all.upgrade(kTill, kSlugs);
+  all.upgrade(kTill, rebuild("note", "id INTEGER PRIMARY KEY, title TEXT, slug, stars NOT NULL",
+                             "(id, title, slug, stars) SELECT id, title, slug, 3"));
+  all.write(kTill, "UPDATE note SET stars = 5 WHERE id = 1");
+  all.sync();
+  all.write(kVan, "REPLACE INTO note VALUES (1, NULL), (3, 'C')");
+  CHECK(all.on(kTill, "SELECT * FROM note") == R"([[1,null,"a",5],[2,"B","b",3],[3,"C",null,3]])");
+}
+
+TEST_CASE("own schema: seeds lose to rows, edits, deletions and older seeds") {
+  const Script seeds = {"CREATE TABLE setting(name TEXT PRIMARY KEY, value)",
+                        "INSERT INTO setting VALUES ('a', 1), ('b', 1), ('c', 1), ('d', random())",
+                        "CREATE TABLE tag(id INTEGER PRIMARY KEY, name)",
+                        "INSERT INTO tag(name) VALUES ('x'), ('x'), ('y')"};
+  Devices all(seeds);
+  all.write(kTill, "UPDATE setting SET value = 2 WHERE name = 'a'");
+  all.write(kTill, "DELETE FROM setting WHERE name = 'b'");
+  all.write(kTill, "REPLACE INTO setting VALUES ('c', 3)");
+  const std::string both =
+      "SELECT * FROM setting UNION ALL SELECT name, count(*) FROM tag GROUP BY 1 ORDER BY 1";
+  const std::string before = sim::must(all.query(kTill, both));
+  SUBCASE("before a sync") { all.separate(); }
+  SUBCASE("after a sync") { all.sync(); }
+  all.upgrade(kPhone, seeds);
+  CHECK(all.on(kPhone, both) == before);
+  CHECK(mentions(before, R"(["x",2],["y",1])"));
+  CHECK(all.on_both(kConflicts) == "[]");
+  all.write(kPhone, "INSERT OR IGNORE INTO setting VALUES ('b', 4)");
+  CHECK(all.on_both("SELECT value FROM setting WHERE name = 'b'") == "[[4]]");
+}
+
+TEST_CASE("own schema: a late migration repeats a seed that has arrived") {
+  Devices all(kNotes);
+  const Script seeds = {"INSERT INTO note VALUES (1, 'a')", "INSERT INTO note(title) VALUES ('b')"};
+  all.upgrade(kTill, seeds);
+  all.write(kTill, "UPDATE note SET title = upper(title)");
+  all.sync();
+  all.upgrade(kVan, seeds);
+  CHECK(all.on_both("SELECT title FROM note") == R"([["A"],["B"]])");
+}
+
+TEST_CASE("own schema: devices that add the same link add one row") {
+  Devices all({"CREATE TABLE link(id INTEGER PRIMARY KEY, a, b, UNIQUE (a, b))"});
+  all.separate();
+  for (const size_t i : {kTill, kVan})
+    all.write(i, "INSERT OR IGNORE INTO link(a, b) VALUES (1, 2)");
+  CHECK(all.on_both(kConflicts) == "[]");
+  all.write(kTill, "UPDATE link SET b = 3");
+  all.write(kTill, "INSERT INTO link(a, b) VALUES (1, 2) ON CONFLICT DO NOTHING");
+  CHECK(all.on_both("SELECT b FROM link ORDER BY b") == "[[2],[3]]");
+}
+
+TEST_CASE("own schema: of duplicates the oldest is shown, and the others are listed") {
+  Devices all({"CREATE TABLE user(id INTEGER PRIMARY KEY, mail)",
+               "CREATE UNIQUE INDEX one ON user(lower(mail))"});
+  all.separate();
+  all.write(kVan, "INSERT INTO user VALUES (2, 'a')");
+  all.write(kTill, "INSERT INTO user VALUES (1, 'A')");
+  CHECK(all.on_both("SELECT id FROM user") == "[[2]]");
+  CHECK(all.on_both(kConflicts) == R"([["unique",1,"{\"id\":1,\"mail\":\"A\"}"]])");
+  CHECK(all.channel(kTill)->conflicts() == 1);
+  CHECK(mentions(all.error_of(kTill, {"INSERT INTO user VALUES (3, 'a')"}), "UNIQUE"));
+  CHECK(mentions(all.error_of(kTill, {"INSERT INTO user VALUES (1, 'b')"}), "exists already"));
+  std::string ids = "[[1],[2]]";
+  SUBCASE("until the winner changes") { all.write(kTill, "UPDATE user SET mail = 'b'"); }
+  SUBCASE("until the index is dropped") {
+    for (const size_t i : {kTill, kVan}) all.write(i, "DROP INDEX one");
+  }
+  SUBCASE("until the winner is kept") {
+    all.write(kTill, "DELETE FROM ptwop_conflicts");
+    ids = "[[2]]";
+  }
+  SUBCASE("until the loser is restored") {
+    all.write(kTill, "UPDATE ptwop_conflicts SET restore = 1");
+    ids = "[[1]]";
+  }
+  CHECK(all.on_both("SELECT id FROM user ORDER BY id") == ids);
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("own schema: merged duplicates do not block a migration that adds UNIQUE") {
+  Devices all(kNotes);
+  Script unique = {"CREATE UNIQUE INDEX one ON note(title)"};
+  SUBCASE("by an index") {}
+  SUBCASE("by a rebuild") {
+    unique = rebuild("note", "id INTEGER PRIMARY KEY, title TEXT UNIQUE", " SELECT *");
+  }
+  all.write(kTill, "INSERT INTO note VALUES (2, 'a'), (3, 'a')");
+  CHECK(mentions(all.refusal_of(kTill, unique), "UNIQUE"));
+  all.write(kTill, "DELETE FROM note WHERE id = 3");
+  all.write(kVan, "INSERT INTO note VALUES (1, 'a')");
+  all.sync();
+  for (const size_t i : {kTill, kVan}) all.upgrade(i, unique);
+  CHECK(all.on_both("SELECT id FROM note") == "[[2]]");
+  CHECK(all.on_both("SELECT kind, row_key FROM ptwop_conflicts") == R"([["unique",1]])");
+}
+
+TEST_CASE("own schema: a row on which an expression fails is hidden and listed") {
+  Devices all(kNotes);
+  all.upgrade(kTill, {"ALTER TABLE note ADD n AS (title ->> 'n')", "CREATE INDEX i ON note(n)"});
+  all.write(kVan, R"(INSERT INTO note VALUES (1, '{"n":7}'), (2, 'no JSON'))");
+  CHECK(all.on(kTill, "SELECT id, n FROM note") == "[[1,7]]");
+  CHECK(all.on(kTill, "SELECT kind, row_key FROM ptwop_conflicts") == R"([["rejected",2]])");
+  all.write(kVan, "UPDATE note SET title = '{}'");
+  CHECK(all.on(kTill, "SELECT count(*) FROM note") == "[[2]]");
+}
+
+TEST_CASE("own schema: triggers fire once, and rows without a key survive a rebuild") {
+  Devices all(
+      {kNotes[0], "CREATE TABLE log(line)",
+       "CREATE TRIGGER t AFTER INSERT ON note BEGIN INSERT INTO log VALUES (new.title); END"});
+  all.separate();
+  for (const size_t i : {kTill, kVan}) all.write(i, "INSERT INTO note(title) VALUES ('a')");
+  CHECK(all.on_both("SELECT * FROM log") == R"([["a"],["a"]])");
+  const uint64_t nodes = all.nodes();
+  Script script = rebuild("log", "text TEXT", "(text) SELECT line");
+  script.insert(script.begin(), "DROP TRIGGER t");
+  all.upgrade(kTill, script);
+  CHECK(all.nodes() == nodes);
+  all.write(kVan, "DELETE FROM log WHERE rowid = (SELECT min(rowid) FROM log)");
+  CHECK(all.on_both("SELECT * FROM log") == R"([["a"]])");
+}
+
+TEST_CASE("own schema: a full-text index follows local and merged rows") {
+  Devices all({kNotes[0],
+               "CREATE VIRTUAL TABLE find USING fts5(title, content=note, content_rowid=id)",
+               "CREATE TRIGGER t AFTER INSERT ON note BEGIN "
+               "INSERT INTO find(rowid, title) VALUES (new.id, new.title); END"});
+  all.write(kTill, "INSERT INTO note VALUES (1, 'red tea'), (2, 'green tea')");
+  all.write(kVan, "INSERT INTO note VALUES (3, 'black tea')");
+  CHECK(all.on_both("SELECT rowid FROM find('tea')") == "[[1],[2],[3]]");
+  all.write(kTill, "UPDATE note SET title = 'red wine' WHERE id = 1");
+  all.write(kTill, "DELETE FROM note WHERE id = 2");
+  CHECK(all.on(kVan, "SELECT rowid FROM find('tea')") == "[[3]]");
+  CHECK(mentions(all.refusal_of(kTill, {"CREATE VIRTUAL TABLE f USING fts5(a)"}), "content=TABLE"));
+  const std::string refusal = all.refusal_of(kTill, {"DROP TABLE note"});
+  CHECK_MESSAGE(mentions(refusal, "FTS5"), refusal);
+}
+
+TEST_CASE("own schema: journals and user_version stay on their device") {
+  Devices all(
+      {"CREATE TABLE alembic_version(version_num)", "INSERT INTO alembic_version VALUES ('v1')"});
+  all.upgrade(kTill, {"UPDATE alembic_version SET version_num = 'v2'", "PRAGMA user_version = 2"});
+  all.restart(kTill, false);
+  const std::string versions = "SELECT * FROM alembic_version, pragma_user_version";
+  CHECK(all.on(kTill, versions) == R"([["v2",2]])");
+  CHECK(all.on(kVan, versions) == R"([["v1",0]])");
+}
+
+TEST_CASE("own schema: merged rows that break constraints do not block a migration") {
+  Devices all({kNotes[0], "CREATE TABLE line(id INTEGER PRIMARY KEY, note REFERENCES note)"});
+  all.write(kTill, "INSERT INTO note VALUES (1, 'a')");
+  all.sync();
+  all.separate();
+  all.write(kVan, "INSERT INTO line VALUES (1, 1)");
+  all.write(kTill, "DELETE FROM note");
+  all.upgrade(kTill, {"ALTER TABLE note ADD n NOT NULL DEFAULT 1"});
+  all.upgrade(kTill,
+              rebuild("note", "id INTEGER PRIMARY KEY, title TEXT NOT NULL", " SELECT id, title"));
+  all.write(kVan, "INSERT INTO note VALUES (2, NULL)");
+  all.sync();
+  const std::string seen =
+      sim::must(all.migrate(kTill, {"SELECT count(*) FROM pragma_foreign_key_check",
+                                    "SELECT count(*) FROM sqlite_schema WHERE sql LIKE '%ptwop%'",
+                                    "ALTER TABLE note ADD x"}));
+  CHECK_FALSE(mentions(seen, "[[1]]"));
+  CHECK(all.on(kTill, "SELECT kind FROM ptwop_conflicts ORDER BY 1") ==
+        R"([["foreign_key"],["not_null"]])");
+}
+
+TEST_CASE("own schema: a schema that skips a rename is reported") {
+  Devices all(kNotes);
+  all.write(kTill, "INSERT INTO note VALUES (1, 'a')");
+  all.upgrade(kPhone, {"CREATE TABLE note(id INTEGER PRIMARY KEY, name)"});
+  CHECK(all.on(kPhone, "SELECT kind, column_name FROM ptwop_conflicts") ==
+        R"([["schema","title"]])");
+}
+
+TEST_CASE("own schema: what cannot merge is refused, and nothing is written") {
+  Devices all({kNotes[0], "CREATE TABLE schema_migrations(version)"});
+  all.write(kTill, "INSERT INTO note VALUES (1, 'a')");
+  const std::string before = all.dump(kTill);
+  const uint64_t nodes = all.nodes();
+  CHECK(mentions(all.refusal_of(kTill, {kSlugs[0], kSlugs[1], "UPDATE note SET title = 'b'"}),
+                 "changes note.title in the row 1"));
+  CHECK(mentions(all.refusal_of(kTill, {"DELETE FROM note"}), "deletes 1 rows"));
+  CHECK(mentions(all.refusal_of(kTill, {"UPDATE note SET id = 2"}), "changes their keys"));
+  CHECK(mentions(all.refusal_of(kTill, rebuild("note", "id, title PRIMARY KEY", " SELECT *")),
+                 "primary key"));
+  for (const Script& script : {Script{"DROP TABLE note"},
+                               {"ALTER TABLE note DROP title"},
+                               {"PRAGMA user_version = 1"},
+                               {"ALTER TABLE note RENAME TO x"},
+                               {"INSERT INTO schema_migrations VALUES (1)"},
+                               kSlugs})
+    CHECK(mentions(all.error_of(kTill, script), "migration=true"));
+  CHECK(all.dump(kTill) == before);
+  CHECK(all.nodes() == nodes);
+}
+
+TEST_CASE("own schema: a large backfill is written in parts") {
+  Devices all(kNotes);
+  all.write(kTill,
+            "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 30) "
+            "INSERT INTO note SELECT i, 'a' FROM n");
+  all.upgrade(kTill, {kSlugs[0], "UPDATE note SET slug = zeroblob(100000)"});
+  CHECK(sim::must(all.query(kTill, "SELECT sum(length(slug)) FROM note")) == "[[3000000]]");
+}
