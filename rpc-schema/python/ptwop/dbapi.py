@@ -6,6 +6,7 @@ It shares sqlite3's exceptions, Row class, adapters and converters, so code that
 import contextlib
 import functools
 import hashlib
+import logging
 import os
 import re
 import sqlite3
@@ -51,6 +52,7 @@ from ptwop.client import Client
 from ptwop.cursor import CursorCore
 from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
+from ptwop.migration import NOTHING_WRITTEN, Migration
 from ptwop.pragmas import Settings
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
 from ptwop.statements import PLACES_MAX, Statement
@@ -109,6 +111,7 @@ VACUUM_PAGES = 100
 CURSOR_ATTEMPTS = 3  # How often a query runs if the daemon closes its cursor early.
 REQUEST_BYTES_MAX = 4 << 20
 LOCKING_MODES = ("immediate", "exclusive")
+SAVEPOINT = "ptwop_transaction"  # Stands for the program's transaction within a migration.
 SESSION_FLAGS = ("legacy_alter_table", "recursive_triggers")  # Off by default, and unknown to older daemons.
 # The limits in which the daemon differs from SQLite's defaults. The number of parameters is the oldest supported SQLite's.
 LIMITS = {
@@ -200,7 +203,10 @@ class Connection(BaseConnection):
         self._closed = False
         self._has_cursors = True  # False once the daemon has refused the parameter `cursor`.
         self._functions = Registry(client, self._timeouts)
-        self._tx = ""
+        self._migration: Migration | None = None
+        self._is_for_migrations = False  # Connected with `migration=True`.
+        self._ends_migration: list[bool] = []  # For each `with` block, outermost first.
+        self._tx = ""  # The program's transaction. In a migration, that is a savepoint.
         self._is_immediate = False  # As the program began it.
         # The SQLAlchemy dialect has taken the lock, where sqlite3 would have no transaction yet. So the program may still send BEGIN.
         self._accepts_begin = False
@@ -290,6 +296,9 @@ class Connection(BaseConnection):
         with self._guard():
             if self._failure:
                 raise OperationalError(self._failure)
+            if self._migration and self._tx:
+                self._run_in_migration(self._migration, [{"sql": f"RELEASE {SAVEPOINT}"}])
+                return self._end()
             until = 0.0
             try:
                 while self._tx and (why := self._transactions.commit(self._tx)):
@@ -309,17 +318,49 @@ class Connection(BaseConnection):
         with self._guard():
             tx, self._failure = self._tx, ""
             self._end()
-            if tx:
+            if tx and self._migration:
+                try:
+                    self._run_in_migration(self._migration, [{"sql": f"ROLLBACK TO {SAVEPOINT}"}, {"sql": f"RELEASE {SAVEPOINT}"}])
+                except (Error, errors.Error, Disconnected):
+                    self._migration.abort()
+            elif tx:
                 self._transactions.rollback(tx)
 
+    @contextlib.contextmanager
+    def migration(self) -> Iterator[None]:
+        """Runs the block as one migration, which commits at its end, or rolls back if it raises.
+
+        Within it, foreign keys are off, and the program's transactions are savepoints.
+        """
+        if self._migration:
+            yield
+            return
+        if self.in_transaction:
+            raise ProgrammingError("A migration cannot begin within a transaction. Commit or roll back first.")
+        self._set_migrating(True)
+        try:
+            yield
+            if not self._closed:
+                self.commit()
+        finally:
+            try:
+                self._end_migration()
+            finally:
+                self._set_migrating(False)
+
     def close(self) -> None:
+        """Also commits a migration, and raises if that fails."""
         if not self._closed:
             self._rollback()
-            self._closed = True
-            self._client.close()
-            self._empty.close()
+            try:
+                self._end_migration()
+            finally:
+                self._closed = True
+                self._client.close()
+                self._empty.close()
 
     def __enter__(self) -> Self:
+        self._ends_migration.append(not any(self._ends_migration) and self._is_for_migrations and not self._daemon_tx)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> Literal[False]:
@@ -328,10 +369,14 @@ class Connection(BaseConnection):
                 self.commit()
         finally:
             self.rollback()
+            if self._ends_migration and self._ends_migration.pop():
+                self._end_migration()
         return False
 
     def __del__(self) -> None:
         if not getattr(self, "_closed", True):
+            if self._migration and self._migration.tx and self._pid == os.getpid():
+                logging.getLogger("ptwop").error("%s, because its connection was not closed.", NOTHING_WRITTEN)
             self._transactions.stop_heartbeats()
             self._client.close()
             self._empty.close()
@@ -350,6 +395,8 @@ class Connection(BaseConnection):
             raise ProgrammingError("Cannot operate on a closed database.")
         if self._pid != os.getpid():
             self._lock, self._pid = threading.RLock(), os.getpid()
+            if self._migration and self._migration.tx:  # It belongs to the parent process.
+                self._set_migrating(False)
             if self._tx:
                 self._fail_transaction("The open transaction belongs to the parent process")
         with self._lock:
@@ -362,9 +409,47 @@ class Connection(BaseConnection):
                     self._session = {**self._session, "changes": 0}
                 raise as_sqlite3(error) from error
 
+    # --- migrations
+
+    @property
+    def _daemon_tx(self) -> str:
+        return self._migration.tx if self._migration else self._tx
+
+    def _set_migrating(self, on: bool) -> None:
+        self._migration, self._timeouts.is_migrating = Migration(self._transactions) if on else None, on
+
+    def _run_in_migration(self, migration: Migration, statements: list[SqlExecStatements], functions: Used = ()) -> Step:
+        if not migration.tx:  # The session turns foreign keys off also where the channel ignores `migration`.
+            self._session_at_begin, self._unsent_session = self._session, {**self._with_types(self._session), "foreign_keys": False}
+        migration.open()
+        try:
+            _, results = self._attempt(statements, functions)
+        except BaseException:
+            migration.abort()
+            raise
+        if isinstance(results, errors.Error):
+            if results.data.get("rolled_back"):
+                migration.abort()
+            raise results
+        return Step(statements, results)
+
+    def _end_migration(self) -> None:
+        """Drops a transaction that the program has left open, and ends the migration. The next write begins another."""
+        if self._closed or not self._migration or not self._migration.tx:
+            return
+        self._rollback()
+        with self._guard():
+            self._session = {**self._session, "foreign_keys": self._session_at_begin.get("foreign_keys", True)}
+            if self._migration:  # Not after a fork.
+                self._migration.end()
+
     # --- transactions
 
     def _begin(self, mode: str = "") -> None:
+        if self._migration:
+            self._run_in_migration(self._migration, [{"sql": f"SAVEPOINT {SAVEPOINT}"}])
+            self._tx, self._is_immediate = self._migration.tx, mode.lower() in LOCKING_MODES
+            return
         self._session_at_begin, self._is_immediate = self._session, mode.lower() in LOCKING_MODES
         self._begin_attempt(self._is_immediate)
 
@@ -384,7 +469,8 @@ class Connection(BaseConnection):
         self._accepts_begin = self._is_immediate
 
     def _end(self) -> None:
-        self._transactions.stop_heartbeats()
+        if not self._migration:
+            self._transactions.stop_heartbeats()
         self._tx, self._steps, self._savepoints = "", [], []
         self._accepts_begin = False
 
@@ -403,7 +489,7 @@ class Connection(BaseConnection):
                     lambda cursor: self._client.sql.exec(
                         self._channel,
                         statements,
-                        tx=self._tx,
+                        tx=self._daemon_tx,
                         timeout_ms=self._timeouts.run_ms,
                         session=self._unsent_session,
                         cursor=cursor,
@@ -430,10 +516,12 @@ class Connection(BaseConnection):
             self._fetch_rest(result, cursor)
         except (errors.Error, Disconnected):
             # The statement ran, but will not be recorded. Undo it: the next statement replays the others.
-            self._transactions.rollback(self._tx)
+            self._transactions.rollback(self._daemon_tx)
             raise
 
     def _run_in_transaction(self, statements: list[SqlExecStatements], functions: Used = ()) -> Step:
+        if self._migration:
+            return self._run_in_migration(self._migration, statements, functions)
         until = 0.0
         while True:
             try:
@@ -524,7 +612,7 @@ class Connection(BaseConnection):
         if verb == "pragma" and (result := self._run_pragma(statement)):
             return Step([], [result])
         if verb == "vacuum" and not self._tx:
-            return self._vacuum()
+            return Step([], [EMPTY_RESULT]) if self._migration else self._vacuum()
         outermost = verb == "savepoint" and not self._tx
         if outermost:
             self._begin()
@@ -532,7 +620,7 @@ class Connection(BaseConnection):
             used = self._functions.used_by(statement.text)
             step = (
                 self._run_in_transaction([bound], used)
-                if self._tx
+                if self._daemon_tx
                 else Step([], [self._query(bound, functions=used) if statement.read_only else self._exec([bound], used)[0]])
             )
         except errors.Error:
@@ -550,9 +638,11 @@ class Connection(BaseConnection):
         (name, value), on = statement.pragma, statement.flag
         if (row := self._settings.run(name, value)) is not None:
             return {**EMPTY_RESULT, "columns": list(row), "rows": [list(row.values())]}
+        if self._migration and name == "foreign_keys":
+            return EMPTY_RESULT if value else {**EMPTY_RESULT, "columns": [name], "rows": [[0]]}
         if not self._tx and (name, value) == ("foreign_keys", None) and statement.last == name:
             return {**EMPTY_RESULT, "columns": [name], "rows": [[int(self._session.get("foreign_keys", True))]]}
-        if self._tx or on is None or name not in ("foreign_keys", *SESSION_FLAGS):
+        if self._daemon_tx or on is None or name not in ("foreign_keys", *SESSION_FLAGS):
             return None
         session: dict[str, Any] = {**self._session, name: on}
         if name in SESSION_FLAGS and not on:
@@ -582,6 +672,8 @@ class Connection(BaseConnection):
         return Step([], [EMPTY_RESULT])
 
     def _exec(self, statements: list[SqlExecStatements], functions: Used = ()) -> list[Result]:
+        if self._migration:
+            return self._run_in_migration(self._migration, statements, functions).results
         request = uuid.uuid4().hex
         try:
             result = self._transactions.autocommit(
@@ -716,11 +808,15 @@ def connect(
     statement_timeout: float | None = None,
     outcome_timeout: float = OUTCOME_S,
     split: bool = False,
+    migration: bool = False,
 ) -> Connection:
     """Connects to the `sql` channel named `database`.
 
     `partition` selects one of the channel's databases. `socket` overrides the daemon's socket path;
     `url` and `token` connect over HTTP instead. `stale` and `split` set the connection's attributes.
+
+    With `migration`, all statements form one migration, as in `Connection.migration`. It commits when the
+    connection is closed, or at the end of a `with` block around it. If an exception leads there, it rolls back.
 
     `timeout` is how many seconds to wait for the write lock or a quorum. `statement_timeout` is how many
     a statement may take, up to 600. Its default is 600 or, if `timeout` is given, that but at least 5.
@@ -733,6 +829,8 @@ def connect(
         Client(url or socket, token=token), os.fspath(database), partition, timeout, isolation_level
     )
     connection.stale, connection.split, connection._detect_types = stale, split, detect_types
+    connection._is_for_migrations = migration
+    connection._set_migrating(migration)
     connection._timeouts.outcome_s = outcome_timeout
     if statement_timeout is not None:
         connection._timeouts.statement_ms = within(1, statement_timeout * 1000)

@@ -1,12 +1,14 @@
 """The SQLAlchemy dialect for `sql` channels: `create_engine("sqlite+ptwop:///shop")`.
 
 Keyword arguments of `dbapi.connect` go in the query string, such as `?partition=north`. With
-`?transaction_mode=IMMEDIATE`, each transaction takes the write lock before its first statement.
+`?transaction_mode=IMMEDIATE`, each transaction takes the write lock before its first statement. With
+`?migration=true`, all that happens on a connection is one migration, which commits when it is closed.
 """
 
 import traceback
 from typing import Any
 
+from sqlalchemy import event, exc  # type: ignore[import-not-found,unused-ignore]
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite  # type: ignore[import-not-found,unused-ignore]
 from sqlalchemy.util import coerce_kw_type  # type: ignore[import-not-found,unused-ignore]
 
@@ -18,6 +20,15 @@ def is_called_by_kombu() -> bool:
     return any(frame.f_globals.get("__name__") == "kombu.transport.sqlalchemy" for frame, _ in traceback.walk_stack(None))
 
 
+def end_migration(dbapi_connection: Any, record: Any) -> None:
+    """Runs when a connection returns to its pool. Unlike errors of a reset or of closing, this one reaches the program."""
+    if isinstance(dbapi_connection, dbapi.Connection) and dbapi_connection._is_for_migrations:
+        try:
+            dbapi_connection._end_migration()
+        except dbapi.Error as error:
+            raise exc.DBAPIError.instance(None, None, error, dbapi.Error) from error
+
+
 class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
     driver = "ptwop"
     supports_statement_cache = True
@@ -26,6 +37,10 @@ class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
     @classmethod
     def import_dbapi(cls) -> Any:
         return dbapi
+
+    @classmethod
+    def engine_created(cls, engine: Any) -> None:
+        event.listen(engine, "checkin", end_migration)
 
     def on_connect(self) -> Any:
         """Skips the base class's hook. It registers `regexp` and `floor`, which the daemon evaluates faster itself."""
@@ -51,6 +66,7 @@ class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
             ("detect_types", int),
             ("stale", bool),
             ("split", bool),
+            ("migration", bool),
         ):
             coerce_kw_type(options, name, kind)
         return [url.database], options

@@ -38,6 +38,8 @@ class Timeouts:
         self.statement_ms = None if isinstance(timeout, Default) else within(STATEMENT_MS, timeout * 1000)
         self.outcome_s = OUTCOME_S
         """How long to try to find out whether a write has committed."""
+        self.is_migrating = False
+        """If set, statements and commits get the longest timeout."""
         self._has_busy_timeout = True
 
     def wait_ms(self, least_ms: int) -> int:
@@ -46,6 +48,8 @@ class Timeouts:
     @property
     def run_ms(self) -> int:
         """An older daemon has one timeout for waiting and running, so its default stays short."""
+        if self.is_migrating:
+            return TIMEOUT_MS_MAX
         return self.statement_ms or (TIMEOUT_MS_MAX if self._has_busy_timeout else STATEMENT_MS)
 
     def retry_deadline(self) -> float:

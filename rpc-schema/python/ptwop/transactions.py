@@ -31,7 +31,7 @@ class Transactions:
         self._client, self._channel, self._partition, self._timeouts = client, channel, partition, timeouts
         self._ended = threading.Event()
 
-    def begin(self, immediate: bool, yield_when_idle: bool = False, split: bool = False) -> str:
+    def begin(self, immediate: bool, yield_when_idle: bool = False, split: bool = False, migration: bool = False) -> str:
         wait_ms = self._timeouts.wait_ms(BUSY_MS if immediate else WAIT_MS)
         try:
             tx = self._client.sql.begin(
@@ -41,8 +41,11 @@ class Transactions:
                 immediate=immediate or None,
                 yield_when_idle=yield_when_idle or None,
                 split=split or None,
+                migration=migration or None,
             )["tx"]
         except errors.InvalidParams as error:
+            if migration:
+                raise
             if lacks(error, "yield_when_idle"):
                 return self.begin(immediate, split=split)
             if not lacks(error, "immediate"):

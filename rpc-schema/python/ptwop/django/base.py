@@ -17,6 +17,7 @@ from django.db.backends.sqlite3 import base, features, operations, schema
 from django.utils.asyncio import async_unsafe
 
 from ptwop import dbapi
+from ptwop.django import migrate
 from ptwop.django.batches import batch_size
 from ptwop.django.creation import DatabaseCreation
 from ptwop.django.functions import register as register_functions
@@ -28,6 +29,8 @@ REFERRING_TABLES = """
                       UNION SELECT refs.name FROM refs JOIN found ON refs.parent = found.name COLLATE NOCASE)
     SELECT name FROM found
 """
+
+migrate.install()
 
 
 class Cursor(dbapi.Cursor):
@@ -67,6 +70,14 @@ class DatabaseFeatures(features.DatabaseFeatures):
     supports_aggregate_order_by_clause = dbapi.sqlite_version_info >= (3, 44)  # Django checks the local SQLite, not the daemon's.
     supports_json_field = True  # The inherited check begins a transaction, which needs a quorum.
     test_db_allows_multiple_connections = True
+
+    @property
+    def has_own_schema(self) -> bool:
+        """Not cached, because the test runner switches to another channel."""
+        self.connection.ensure_connection()
+        db = self.connection.connection
+        with self.connection.wrap_database_errors, db._guard():
+            return "own_schema" in db._client.channel.info(db._channel).get("features", ())
 
 
 class DatabaseOperations(operations.DatabaseOperations):
@@ -123,6 +134,10 @@ class DatabaseWrapper(base.DatabaseWrapper):
         for command in self.init_commands:
             connection.execute(command)
         return connection
+
+    def prepare_database(self) -> None:
+        if self.features.has_own_schema and not self.connection._migration:
+            raise CommandError("This database's backend was loaded after `migrate` began. Import ptwop.django.base before you call it.")
 
     def create_cursor(self, name: str | None = None) -> Any:
         return self.connection.cursor(factory=Cursor)
