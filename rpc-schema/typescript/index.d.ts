@@ -209,8 +209,9 @@ export interface Client<Long = LongInteger> extends Methods<Long> {
    * With `immediate`, and on each retry, it first waits up to `waitMs` (default 5,000) for the write lock.
    * If an outage interrupts the commit, it tries for `outcomeMs` (default 120,000) to find out whether it took effect.
    * With `split`, it may exceed the size limit of a `tables` channel, and other replicas may see it in parts.
+   * With `migration`, it is a migration of a channel with `schema=own`. It then never runs again, and each statement may take 10 minutes.
    */
-  transaction<T>(channel: string, work: (tx: Transaction) => Promise<T>, options?: { partition?: string; tries?: number; immediate?: boolean; split?: boolean; waitMs?: number; outcomeMs?: number }): Promise<T>;
+  transaction<T>(channel: string, work: (tx: Transaction) => Promise<T>, options?: { partition?: string; tries?: number; immediate?: boolean; split?: boolean; migration?: boolean; waitMs?: number; outcomeMs?: number }): Promise<T>;
   /** Ends every `changes()` loop and mirror, and closes the connection. */
   close(): Promise<void>;
 }

@@ -2,7 +2,7 @@
 import { isUnavailable, mayHaveRun, pause } from "./caller.js";
 import { OTHER_VERSION, OUTCOME_UNKNOWN } from "./errors.js";
 
-const HEARTBEAT_MS = 1000, WAIT_MS = 5000, LAST_WAIT_MS = 1000, OUTCOME_MS = 120_000, RETRY_PAUSE_MS = 200;
+const HEARTBEAT_MS = 1000, WAIT_MS = 5000, LAST_WAIT_MS = 1000, OUTCOME_MS = 120_000, RETRY_PAUSE_MS = 200, MIGRATION_MS = 600_000;
 
 /** Begins a plain transaction instead if the daemon is too old. */
 function beginImmediate(caller, params) {
@@ -24,10 +24,10 @@ export class Transactions {
   /** An immediate transaction has its own connection, so that the requests which wait for it cannot hold it up. */
   callerOf(tx) { return this.#callers.get(tx); }
 
-  async run(channel, work, { partition, tries = 10, immediate, split, waitMs, outcomeMs = OUTCOME_MS } = {}) {
+  async run(channel, work, { partition, tries = 10, split, migration, immediate = migration, waitMs, outcomeMs = OUTCOME_MS } = {}) {
     waitMs = Number(waitMs ?? WAIT_MS);
-    const attempt = (tx) => this.#attempt(channel, partition, work, tx, outcomeMs);
-    const params = (leftMs) => ({ channel, partition, wait_ms: leftMs, split: split || undefined });
+    const attempt = (tx) => this.#attempt(channel, partition, work, tx, outcomeMs, migration ? MIGRATION_MS : undefined);
+    const params = (leftMs) => ({ channel, partition, wait_ms: leftMs, split: split || undefined, migration: migration || undefined });
     // A plain transaction leaves the queue once it has begun. The daemon then sees the next one wait, and can expire this one.
     const begin = async (leftMs, granted) => {
       const { tx } = await this.#client.call("sql.begin", params(leftMs));
@@ -40,7 +40,7 @@ export class Transactions {
         : attempt(await this.#inOrder([channel, partition], waitMs, begin)));
       if (!failure) return result;
       // A restart looks like the daemon's `transaction-limit`, which the callback would exceed again on every try.
-      if (tries <= 1 || (immediate && failure.kind === "not_found" && losses++)) throw failure;
+      if (tries <= 1 || migration || (immediate && failure.kind === "not_found" && losses++)) throw failure;
     }
   }
 
@@ -81,7 +81,7 @@ export class Transactions {
   }
 
   /** Runs `work` in `tx`. `failure` is the error if nothing was written and another attempt may succeed. */
-  async #attempt(channel, partition, work, tx, outcomeMs) {
+  async #attempt(channel, partition, work, tx, outcomeMs, timeout_ms) {
     const { sql } = this.#client;
     const rollback = () => sql.rollback(tx).catch(() => {});  // The daemon expires it anyway.
     const isPlain = !this.#callers.has(tx);
@@ -94,7 +94,7 @@ export class Transactions {
       throw error;
     };
     const exec = async (text, args) => {
-      const [its] = (await sql.exec(channel, [{ sql: text, args }], { tx }).catch(noteLoss)).results;
+      const [its] = (await sql.exec(channel, [{ sql: text, args }], { tx, timeout_ms }).catch(noteLoss)).results;
       if (its.more) throw new RangeError("The result exceeds the response limit (100,000 rows, 4 MiB). Select fewer rows.");
       return its;
     };
@@ -107,7 +107,7 @@ export class Transactions {
       throw error;
     }
     try {
-      await sql.commit(tx);
+      await sql.commit(tx, { timeout_ms });
       return { result };
     } catch (error) {
       if (error.code === OTHER_VERSION || isLost(error)) return { failure: error };
