@@ -286,6 +286,8 @@ constexpr std::array kExtras = {
         "this replica's copy, which may be out of date.\n\n"
         "In a tables channel, split=true or .split on lets a transaction exceed 940 KiB. It is\n"
         "atomic on this replica, and may appear in parts on others.\n\n"
+        "With --migration, the script is one migration of a channel with schema=own. Its own\n"
+        "transactions become savepoints. See manual/own-schema.md.\n\n"
         "Foreign keys are on by default. PRAGMA foreign_keys=OFF turns them off for the\n"
         "connection, even inside a transaction. DROP TABLE never cascades.\n\n"
         "`sqlite3 x.db .dump | ptwopctl sql CHANNEL` loads a dump as one transaction. For a\n"

@@ -68,6 +68,7 @@ struct Options {
   bool repair = false;
   std::string partition;  ///< --partition
   bool stale = false;     ///< --stale
+  bool migration = false;
   bool help = false;
   bool version = false;
   std::string state, exec, check;       ///< --state, --exec, --check

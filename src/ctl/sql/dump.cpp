@@ -14,6 +14,7 @@
 #include "ctl/sql/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
+#include "sql/sqlite/journals.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -148,6 +149,8 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
                                               : "a contentless FTS5 table does not keep its rows"));
     if (progress.is_crdt) code = undo_merge_effects(sql, type == "table" ? name : "", progress);
     if (code != kDone) return code;
+    if (progress.is_crdt && sql_fts5_content(sql))  // Its rowids may change, like the hidden ones.
+      last.push_back(fmt::format("INSERT INTO {0}({0}) VALUES('rebuild');", sql_quoted_name(name)));
     if (type == "table")  // Hidden rowids differ between the replicas of a `tables` channel.
       tables.push_back({name,
                         sql,
@@ -161,10 +164,18 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
     return report_error(piece.line, fmt::format("There is no table {}.", words[0]));
 
   print_sql("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;");
-  for (DumpedTable& table : tables) {
-    table.indexes = std::move(indexes[lower(table.name)]);
-    code = dump_table(table, progress);
-    if (code != kDone) return code;
+  // Only a migration may write the local state of a channel with `schema=own`. The other rows stay
+  // outside it, because they would become seeds.
+  const bool is_own = has_feature(info->body, "own_schema");
+  for (const bool local : {false, true}) {
+    if (local && is_own)
+      print_sql(fmt::format("COMMIT;\n{};\nBEGIN TRANSACTION;", kMigrationPragma));
+    for (DumpedTable& table : tables) {
+      if (local != (is_own && std::ranges::count(sql::kJournals, lower(table.name)) > 0)) continue;
+      table.indexes = std::move(indexes[lower(table.name)]);
+      code = dump_table(table, progress);
+      if (code != kDone) return code;
+    }
   }
   if (has_sequences) code = dump_sequences(tables);
   if (code == kDone && only.empty()) code = dump_header_fields();
@@ -245,7 +256,7 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
       print_sql(fmt::format("INSERT INTO {0}({0},rank) VALUES({1},{2});", name, row.items[0].text,
                             row.items[1].text));
   }
-  return dump_rows(table, progress);
+  return progress.is_crdt && !module.empty() ? kDone : dump_rows(table, progress);
 }
 
 /// A page comes from the cursor of the one before, or else from a new query. There is no cursor

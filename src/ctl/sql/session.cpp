@@ -14,7 +14,7 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr int64_t kQueryRowsMax = 100'000;  // rpc-schema/sql.json
-constexpr uint64_t kStaleQueryTimeoutMs = 1'000, kReconnectWaitMs = 10'000;
+constexpr uint64_t kStaleQueryTimeoutMs = 1'000, kReconnectWaitMs = 10'000, kMigrationMs = 600'000;
 constexpr int kTriesMax = 3;
 
 volatile std::sig_atomic_t interrupted = 0;
@@ -70,6 +70,11 @@ void SqlSession::update_state(const json::Value& result) {
 }
 
 void SqlSession::set_foreign_keys(bool on) { set(state_, "foreign_keys", boolean_value(on)); }
+
+void SqlSession::set_migration() {
+  options_.migration = true;
+  if (!options_.timeout_ms) timeout_ms_ = kMigrationMs;
+}
 
 Result<Answer> SqlSession::call(std::string_view method, const json::Value& params) {
   if (!connection_) {
@@ -154,6 +159,7 @@ Result<Answer> SqlSession::execute(json::Value statements, const json::Value& st
   set(params, "request", text_value(random_id()));  // an idempotency key makes retries safe
   set(params, "session", state);
   if (split_) set(params, "split", boolean_value(true));
+  if (is_migration()) set(params, "migration", boolean_value(true));
   add_timeout(params);
   bool sent = connection_.has_value();
   for (int i = 1;; ++i) {
@@ -175,6 +181,7 @@ Result<Answer> SqlSession::begin(bool immediate) {
   json::Value params = database();
   set(params, "wait_ms", integer_value(static_cast<int64_t>(timeout_ms_)));
   if (split_) set(params, "split", boolean_value(true));
+  if (is_migration()) set(params, "migration", boolean_value(true));
   if (!immediate) return call("sql.begin", params);
   set(params, "immediate", boolean_value(true));
   auto answer = call("sql.begin", params);

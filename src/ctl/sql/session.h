@@ -57,6 +57,9 @@ class SqlSession {
   void set_stale(bool on) { options_.stale = on; }
   /// Whether the transactions that begin from now on have the parameter `split`.
   void set_split(bool on) { split_ = on; }
+  /// Makes all later transactions migrations. Without --timeout, they get the longest one.
+  void set_migration();
+  bool is_migration() const { return options_.migration; }
 
   // For SqlTransaction and load_table().
   Result<Answer> call(std::string_view method, const json::Value& params);

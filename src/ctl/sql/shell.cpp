@@ -193,6 +193,7 @@ int SqlShell::finish(SqlText& text) {
   if (!quit_ && text.never_closed())
     return report_error(
         text.line(), "A string or comment is never closed, so the statement was not run.", kUsage);
+  if (session_.is_migration() && depth_ == 0 && !open_->is_nested) return commit({text.line(), ""});
   // A file run by .read may leave its transaction open for the caller to finish.
   return !open_ || depth_ > 0 ? run_pending() : abandon();
 }
@@ -214,6 +215,13 @@ int SqlShell::run(const SqlPiece& piece) {
     const int code = run_pending();
     return code == kDone ? command(piece) : code;
   }
+  if (piece.text == kMigrationPragma) {
+    if (!open_ && !interactive_) begin_migration();
+    return kDone;
+  }
+  if (session_.is_migration() &&
+      (kind == SqlKind::begin || kind == SqlKind::commit || kind == SqlKind::rollback))
+    return nest(kind, piece);
   switch (kind) {
     case SqlKind::begin:
       return begin(piece);

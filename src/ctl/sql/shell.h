@@ -17,6 +17,9 @@
 
 namespace ptwop::ctl {
 
+/// Calls begin_migration() from a script. sqlite3 ignores it.
+inline constexpr std::string_view kMigrationPragma = "PRAGMA ptwop_migration";
+
 struct SqlCommand {
   std::string_view name, arguments, summary;
 };
@@ -29,6 +32,9 @@ class SqlShell {
   /// Reads and runs statements at a prompt until .quit or the end of the input.
   int run_interactive();
   void set_split(bool on) { session_.set_split(on); }
+  /// Makes the rest of the script one migration, which commits at its end. No transaction may be
+  /// open.
+  void begin_migration();
   /// See SqlSession::sync.
   int sync() { return session_.sync(); }
   /// Runs `text` as a script, and stops at the first error. `source` names the script in messages;
@@ -50,6 +56,7 @@ class SqlShell {
     SqlTransaction transaction;
     size_t line;
     bool by_savepoint = false;
+    bool is_nested = false;  ///< In a migration: the script has begun a transaction, at `line`.
     std::vector<std::string> savepoints;  ///< In lower case, outermost first.
     bool rows_pending = false;            ///< A statement that has not run yet may return rows.
     bool writable_schema = false;
@@ -78,6 +85,8 @@ class SqlShell {
   // shell_transaction.cpp
   int begin(const SqlPiece& piece);
   int savepoint(SqlKind kind, const SqlPiece& piece);
+  /// Turns BEGIN, COMMIT or ROLLBACK within a migration into a savepoint's statements.
+  int nest(SqlKind kind, const SqlPiece& piece);
   int add(const SqlPiece& piece);
   /// Runs the statements of the open transaction that have not run yet, and prints their rows.
   int run_pending();

@@ -58,6 +58,22 @@ int SqlShell::savepoint(SqlKind kind, const SqlPiece& piece) {
   return kDone;
 }
 
+void SqlShell::begin_migration() {
+  session_.set_migration();
+  open_.emplace(session_, 0);
+}
+
+int SqlShell::nest(SqlKind kind, const SqlPiece& piece) {
+  if (open_->is_nested == (kind == SqlKind::begin))
+    return report_error(piece.line, open_->is_nested ? "A transaction is already open."
+                                                     : "No transaction is open.");
+  open_->is_nested = !open_->is_nested;
+  open_->line = piece.line;
+  if (kind == SqlKind::rollback)
+    open_->transaction.add({"ROLLBACK TO ptwop_script", {}, piece.line});
+  return add({piece.line, open_->is_nested ? "SAVEPOINT ptwop_script" : "RELEASE ptwop_script"});
+}
+
 int SqlShell::add(const SqlPiece& piece) {
   SqlTransaction& transaction = open_->transaction;
   const SqlKind kind = sql_kind(piece.text);

@@ -128,7 +128,7 @@ Result<Answer> SqlTransaction::advance(bool commit) {
     }
     // Unless roll_back() has cleared it, the daemon has ended this transaction.
     const bool ended = says(answer, Code::not_found) || says(answer, Code::other_version);
-    if (!ended || tx_.empty() || attempts == kAttemptsMax) {
+    if (!ended || tx_.empty() || attempts == kAttemptsMax || session_.is_migration()) {
       // An immediate transaction still has to reproduce its rows when COMMIT is repeated.
       is_immediate_ ? roll_back() : release();
       return answer;
