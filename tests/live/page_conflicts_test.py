@@ -99,6 +99,30 @@ class Conflicts(BrowserCase):
         self.page.click("Conflicts")
         self.has("No conflicts.")
 
+    def test_duplicates_in_an_own_schema(self):
+        self.open_console(self.till)
+        self.page.click("New channel")
+        self.page.type("#name", "shop")
+        self.page.type("#type", "tables own")
+        self.confirm()
+        self.assertIn("own_schema", self.till.call("channel.info", channel="shop")["features"])
+        self.till.call("channel.grant", channel="shop", id=self.van.call("identity.show")["id"], role="write")
+        self.carry(self.till, self.van)
+        for daemon, name in ((self.till, "till"), (self.van, "van")):
+            table = "CREATE TABLE item(id TEXT PRIMARY KEY, name UNIQUE)"
+            rows = f"INSERT INTO item VALUES ('{name}1', 'tea'), ('{name}2', 'gin')"
+            daemon.call("sql.exec", channel="shop", statements=[{"sql": table}, {"sql": rows}])
+        self.carry(self.van, self.till)
+        self.visit("shop")
+        self.page.click("Conflicts")
+        self.has("tea")
+        self.keep("conflicts-unique")
+        self.resolve([("van1", "Restore")])
+        self.click_in_row("van2", "Keep")
+        self.confirm()
+        self.has("No conflicts.")
+        self.assertEqual(self.till.call("sql.query", channel="shop", sql="SELECT id FROM item ORDER BY 1")["rows"], [["till2"], ["van1"]])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -22,7 +22,7 @@ const fieldAt = (value, names) =>
 /**
  * These resolve to {conflicts, more}. A conflict is {place, key, field, current, lost, writer, time_ms}.
  * It has `note` instead of the two values if there is nothing to choose, and the functions `keep` and
- * `restore`, as far as they are possible. An undefined value is a deletion.
+ * `restore`, as far as they are possible. An undefined value is a deletion. With `deletes`, `keep` deletes a row.
  */
 async function inDocuments(channel, signal) {
   const found = [];
@@ -64,6 +64,9 @@ async function inTables(channel, signal) {
       if (!results[0].changed) throw new Error(CHANGED);
     };
     if (kind === "schema") return {...conflict, note: [detail, lost].join(" "), keep: choose(KEEP)};
+    if (kind === "unique")
+      return {...conflict, field: column ?? detail, current: "another row with this value", lost: parse(lost),
+        keep: choose(KEEP), restore: choose(RESTORE), deletes: true};
     if (kind !== "value") return {...conflict, note: `Violates ${detail}`};
     if (detail === "row deleted")
       return {...conflict, lost: column === null ? "the row" : lost, keep: choose(KEEP), restore: choose(RESTORE)};
@@ -91,7 +94,7 @@ export function conflictsTab(info, signal) {
   const choice = (one, value, ...rest) => h("div", {class: "row choice"}, button(one, ...rest),
     value === undefined ? h("span", {class: "dim"}, "deleted") : cell(value));
   const row = (one) => [h("bdi", {}, one.place), h("bdi", {}, one.field ?? ""),
-    one.note ? h("bdi", {}, shortText(one.note)) : choice(one, one.current, "Keep", one.keep),
+    one.note ? h("bdi", {}, shortText(one.note)) : choice(one, one.current, "Keep", one.keep, one.deletes),
     one.note ? button(one, "Dismiss", one.keep) || "" : choice(one, one.lost, "Restore", one.restore, one.lost === undefined),
     one.writer ? `${who(one.writer)} · ${when(one.time_ms)}` : ""];
   const places = info.has.tables ? ["Row", "Column"] : ["Document", "Field"];

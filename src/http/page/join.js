@@ -14,6 +14,7 @@ const TYPES = [
   ["owned", "owned: records that only their authors can edit"],
   ["raft", "raft: locks and compare-and-swap"],
   ["tables", "tables: SQLite tables that every device writes offline"],
+  ["tables own", "tables, schema=own: the same, and each device runs its app's migrations"],
   ["sql", "sql: SQLite tables with a quorum"],
 ];
 
@@ -28,7 +29,10 @@ function create() {
   formDialog("New channel", [field("Name", name),
     field("Type", type, "Writes to raft and sql need a quorum. The other types also work offline."),
     checkbox("Public: not encrypted, and readable by anyone", isPublic),
-  ], "Create", () => open("channel.create", {name: name.value, type: type.value, public: isPublic.checked}));
+  ], "Create", () => {
+    const [kind, schema] = type.value.split(" ");
+    return open("channel.create", {name: name.value, type: kind, ...schema && {schema}, public: isPublic.checked});
+  });
 }
 
 function join() {
