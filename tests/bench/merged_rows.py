@@ -17,6 +17,15 @@ SCHEMA = (
     "CREATE INDEX sale_by_item ON sale(item)",
     f"WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n LIMIT {ITEMS}) INSERT INTO item SELECT i, 'item ' || i FROM n",
 )
+# As migration tools rename a column and add a constraint.
+REBUILD = (
+    "CREATE TABLE new_sale(id INTEGER PRIMARY KEY, item INT, pieces INT NOT NULL, remark TEXT)",
+    "INSERT INTO new_sale(id, item, pieces, remark) SELECT id, item, pieces, note FROM sale",
+    "DROP TABLE sale",
+    "ALTER TABLE new_sale RENAME TO sale",
+    "CREATE INDEX sale_by_item ON sale(item)",
+)
+DURABLE = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
 INSERT = "INSERT INTO sale VALUES (?, ?, ?, ?)"
 
 
@@ -25,24 +34,43 @@ def batches(rows):
         yield [(n, n * 7_919 % ITEMS, n % 9, f"sold at the market, receipt {n}") for n in range(first, first + BATCH)]
 
 
-def fill(daemon, file, rows):
-    """Writes each transaction to both in turn. Returns our seconds and SQLite's, without the time that Python needs for JSON."""
-    daemon.call("sql.exec", channel="bench", statements=[{"sql": sql} for sql in SCHEMA])
-    ours = theirs = 0
-    with daemon.connect(validate=False) as connection, contextlib.closing(sqlite3.connect(file)) as plain:
-        plain.executescript("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;" + ";".join(SCHEMA))
+def fill(daemons, file, rows):
+    """Writes each transaction to all in turn. Returns each daemon's seconds and then SQLite's, without Python's time for JSON."""
+    seconds = [0] * (len(daemons) + 1)
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(daemon.connect(validate=False)) for daemon in daemons]
+        for connection in connections:
+            connection.call("sql.exec", channel="bench", statements=[{"sql": sql} for sql in SCHEMA])
+        plain = stack.enter_context(contextlib.closing(sqlite3.connect(file)))
+        plain.executescript(DURABLE + ";".join(SCHEMA))
         for batch in batches(rows):
             params = {"channel": "bench", "statements": [{"sql": INSERT, "args": row} for row in batch]}
             request = json.dumps({"jsonrpc": "2.0", "id": 1, "method": "sql.exec", "params": params}).encode() + b"\n"
+            for index, connection in enumerate(connections):
+                started = time.monotonic()
+                connection.send(request)
+                response = connection.read_line()
+                seconds[index] += time.monotonic() - started
+                assert b'"results"' in response, response
             started = time.monotonic()
-            connection.send(request)
-            response = connection.read_line()
-            between = time.monotonic()
             with plain:
                 plain.executemany(INSERT, batch)
-            ours, theirs = ours + between - started, theirs + time.monotonic() - between
-            assert b'"results"' in response, response
-    return ours, theirs
+            seconds[-1] += time.monotonic() - started
+    return seconds
+
+
+def rebuild(daemon, file, rows):
+    """Returns our seconds and SQLite's for the migration and one read."""
+    read = f"SELECT remark FROM sale WHERE id = {rows - 1}"
+    with daemon.connect(timeout_s=600) as connection, contextlib.closing(sqlite3.connect(file)) as plain:
+        plain.executescript(DURABLE)
+        started = time.monotonic()
+        connection.call("sql.exec", channel="bench", statements=[{"sql": sql} for sql in REBUILD], migration=True, timeout_ms=600_000)
+        ours = connection.call("sql.query", channel="bench", sql=read, timeout_ms=600_000)["rows"]
+        between = time.monotonic()
+        plain.executescript(";".join(("BEGIN", *REBUILD, "COMMIT")))
+        assert ours == [list(plain.execute(read).fetchone())]
+        return between - started, time.monotonic() - between
 
 
 def fill_documents(daemon, rows):

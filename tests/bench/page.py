@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable
 
 SECTIONS = (
     "reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order",
-    "databases", "tables", "owned", "crowd", "space", "compacted", "mirror", "bulk", "repair", "worst_cases", "django", "django_tests",
+    "databases", "tables", "own_schema", "owned", "crowd", "space", "compacted", "mirror", "bulk", "repair", "worst_cases", "django", "django_tests",
     "readings",
 )  # fmt: skip
 ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # They need root.

@@ -495,7 +495,7 @@ class Bench:
             with self.beside_own_kubo("tables") as (source, writer), self.offline("sql", kind="sql") as peer:
                 writer.call("channel.create", name="bench", type="tables")
                 plain = self.fresh("plain.db")
-                figures = merged_rows.fill(writer, plain, rows)
+                figures = merged_rows.fill([writer], plain, rows)
                 self.table.compare(f"`tables`: {rows:,} inserts in transactions of 1,000", figures, "durable SQLite", in_s, at_most=2.5,
                                    headline=f"{rows:,} inserts into `tables`; SQLite")
                 peer.call("sql.import", channel="bench", file=str(plain))
@@ -508,6 +508,23 @@ class Bench:
                 theirs, _ = self.first_answer(source, writer, lambda one: one.call("doc.get", channel="bench", id="sale/0"))
             self.table.compare(f"`tables`: a new replica of {rows:,} rows, until its first result", (ours, theirs), "`doc`", in_s, at_most=2)
             self.table.add(f"`tables`: peak memory of writer and new replica, {rows:,} rows", f"{peak:.0f} MiB", "", "", "< 160 MiB", peak < 160)
+
+    def own_schema(self):
+        for rows in (size // self.scale for size in merged_rows.SIZES):
+            with ptwop.Daemon(self.fresh("own")) as own, self.offline("shared", kind="tables") as shared:
+                own.call("channel.create", name="bench", type="tables", schema="own")
+                plain = self.fresh("plain.db")
+                figures = merged_rows.fill((own, shared), plain, rows)[:2]
+                self.table.compare(f"`schema=own`: {rows:,} inserts in transactions of 1,000", figures, "shared schema", in_s, at_most=1.2)
+                for what, figures in merged_rows.reads((own, shared), rows, self.rounds).items():
+                    self.table.compare(f"`schema=own`: {what} among {rows:,} rows", figures, "shared schema", us, at_most=1.2)
+                before = own.call("channel.clock", channel="bench")["at"]
+                figures = merged_rows.rebuild(own, plain, rows)
+                self.table.compare(f"`schema=own`: a rebuild of {rows:,} rows, until the next read", figures, "durable SQLite", in_s, at_most=5)
+                wrote = own.call("channel.clock", channel="bench")["at"] != before
+                self.table.add("`schema=own`: what that migration replicates", "something" if wrote else "nothing", "", "", "nothing", not wrote)
+                peak = merged_rows.peak_mib(own)
+                self.table.add(f"`schema=own`: peak memory, {rows:,} rows", f"{peak:.0f} MiB", "", "", "< 160 MiB", peak < 160)
 
     def first_answer(self, source, writer, ask):
         """Returns the median seconds from a new replica's join until `ask` has returned, and its highest peak of memory."""
