@@ -33,12 +33,12 @@ QUICK = live("""
     advice author backup_monitor backup_quick bulk bulk_tables changes changes_compaction changes_replicas children client_api
     client_outages clients clock_jump clocks ctl ctl_csv cut_off data dbapi disconnect documents findings first_sync gateway gateway_writes
     http http_headers keep kv_cache last_copy limits lock long_work manual members mirror_model_quick mirror_quick names networks node
-    owned page_quick past paths query query_random raft raft_snapshot raft_wait released released_programs repair restore retention rpc sql
-    sql_cursors sql_functions sql_import sql_lock sql_scripts sql_shell sql_split sql_timeouts start streams sync tables typed voters
-    waiting
+    own_schema owned page_quick past paths query query_random raft raft_snapshot raft_wait released released_programs repair restore
+    retention rpc sql sql_cursors sql_functions sql_import sql_lock sql_scripts sql_shell sql_split sql_timeouts start streams sync
+    tables typed voters waiting
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).
-DEEP = live("older_sql upgrade") | {"crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
+DEEP = live("older_sql own_schema_tools upgrade") | {"crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_functions sql_lock streams sync tables")
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.

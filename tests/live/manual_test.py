@@ -11,8 +11,8 @@ import unittest
 from console import MANUAL, ConsoleCase, Machine, steps_of
 from daemon import REPO
 
-# The suites recover, board, hubs, tables and yjs run these.
-OWN_SUITES = ("recover.md", "start-dapp.md", "start-hub.md", "start-shop.md", "yjs.md")
+# The suites recover, board, hubs, own_schema_tools, tables and yjs run these.
+OWN_SUITES = ("recover.md", "start-dapp.md", "start-django.md", "start-hub.md", "start-shop.md", "yjs.md")
 
 
 class Pages(ConsoleCase):

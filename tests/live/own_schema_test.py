@@ -1,0 +1,160 @@
+"""Migrations of channels with `schema=own` from `dbapi`, Node and the shell, and their `.dump`.
+
+Run it when you change `ctl/sql`, `rpc-schema/python/ptwop/migration.py`, `rpc-schema/typescript/transaction.js`.
+"""
+
+import contextlib
+import json
+import sqlite3
+import sys
+import unittest
+
+from daemon import REPO
+from own_schema_case import DevicesCase
+
+sys.path.insert(0, str(REPO / "rpc-schema/python"))
+from ptwop import dbapi  # noqa: E402
+
+RENAME = "ALTER TABLE item RENAME name TO title"
+OVERWRITE = "UPDATE item SET cents = 1"
+WITH_NODE = """
+const [client, ...statements] = process.argv.slice(1);
+const db = new (await import(client)).Client(), outcomes = [];
+for (const migration of [false, true])
+  for (const sql of statements)
+    outcomes.push(await db.transaction("shop", (tx) => tx.exec(sql), { migration }).then(() => "done", (error) => error.kind));
+console.log(JSON.stringify(outcomes));
+await db.close();
+"""
+NOTES = """
+CREATE TABLE alembic_version(version_num TEXT PRIMARY KEY);
+INSERT INTO alembic_version VALUES ('v7');
+PRAGMA user_version = 7;
+CREATE TABLE note(id INTEGER PRIMARY KEY AUTOINCREMENT, body TEXT UNIQUE, size INT AS (length(body)), loud TEXT AS (upper(body)) STORED);
+CREATE INDEX by_lower ON note(lower(body));
+CREATE TABLE event(what);
+CREATE VIRTUAL TABLE search USING fts5(body, content=note, content_rowid=id);
+CREATE TRIGGER added AFTER INSERT ON note BEGIN
+  INSERT INTO search(rowid, body) VALUES (new.id, new.body);
+  INSERT INTO event VALUES ('added');
+END;
+"""
+
+
+class Migrations(DevicesCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.write(self.till, "CREATE TABLE item(id INTEGER PRIMARY KEY, name, cents)", "INSERT INTO item VALUES (1, 'tea', 400)")
+
+    def connect(self, channel: str = "shop", **options: object) -> dbapi.Connection:
+        return self.stack.enter_context(contextlib.closing(dbapi.connect(channel, socket=str(self.till.socket_path), **options)))
+
+    def assert_renamed(self, renamed: bool) -> None:
+        self.assertEqual(self.columns("item"), ["id", "title" if renamed else "name", "cents"])
+        self.assertEqual(self.rows(self.till, "SELECT * FROM item"), [[1, "tea", 400]])
+
+    def test_transactions_are_savepoints_and_close_commits(self) -> None:
+        db = self.connect(migration=True)
+        db.executescript(f"BEGIN; {RENAME}; COMMIT; BEGIN IMMEDIATE; DROP TABLE item; ROLLBACK; PRAGMA foreign_keys = ON; VACUUM")
+        self.assertFalse(db.in_transaction)
+        with self.assertRaises(dbapi.IntegrityError), db:
+            db.execute("INSERT INTO item VALUES (1, 'gin', 900)")
+        self.assertEqual(db.execute("PRAGMA foreign_keys").fetchall(), [(0,)])
+        db.execute("INSERT INTO item(title) VALUES ('never committed')")
+        self.assert_renamed(False)
+        db.close()
+        self.assert_renamed(True)
+
+    def test_a_refused_commit_raises(self) -> None:
+        db = self.connect(migration=True, isolation_level=None)
+        db.executescript(f"{RENAME}; {OVERWRITE}")
+        self.assertRaisesRegex(dbapi.OperationalError, "cents", db.close)
+        with self.assertRaisesRegex(dbapi.OperationalError, "cents"), self.connect(migration=True) as db:
+            db.execute(OVERWRITE)
+        self.assert_renamed(False)
+
+    def test_an_exception_rolls_back(self) -> None:
+        with self.assertLogs("ptwop"), self.assertRaises(KeyError), contextlib.closing(self.connect(migration=True)) as db:
+            db.execute(RENAME)
+            raise KeyError
+        self.assert_renamed(False)
+        try:
+            raise KeyError
+        except KeyError:  # This one is older than the migration.
+            with self.connect(migration=True) as db:
+                db.execute(RENAME)
+        self.assert_renamed(True)
+
+    def test_a_block_on_an_ordinary_connection(self) -> None:
+        db = self.connect()
+        self.assertRaisesRegex(dbapi.OperationalError, "migration", db.execute, RENAME)
+        with db.migration():
+            db.execute(RENAME)
+        self.assert_renamed(True)
+        self.assertEqual(db.execute("PRAGMA foreign_keys").fetchall(), [(1,)])
+        with db:
+            db.execute(OVERWRITE)
+
+    def test_a_lost_migration_is_not_replayed(self) -> None:
+        db = self.connect(migration=True)
+        db.execute(RENAME)
+        self.till.restart()
+        for _ in range(2):
+            self.assertRaises(dbapi.OperationalError, db.execute, "DROP TABLE item")
+        self.assertRaisesRegex(dbapi.OperationalError, "rolled back", db.close)
+        self.assert_renamed(False)
+
+    def test_a_connection_that_is_never_closed_reports_it(self) -> None:
+        script = f"from ptwop import dbapi; db = dbapi.connect('shop', migration=True); db.execute({RENAME!r}); db.commit()"
+        self.assertIn("was not closed", self.run_program(self.till, sys.executable, "-c", script))
+        self.assert_renamed(False)
+
+    def test_foreign_keys_are_also_off_on_a_sql_channel(self) -> None:
+        self.till.call("channel.create", name="strict", type="sql")
+        with self.connect("strict", migration=True) as db:
+            db.executescript("CREATE TABLE a(id PRIMARY KEY); CREATE TABLE b(a REFERENCES a); INSERT INTO b VALUES (1)")
+        self.assertEqual(self.rows(self.till, "SELECT * FROM b", "strict"), [[1]])
+
+    def test_node(self) -> None:
+        command = ["node", "--input-type=module", "-e", WITH_NODE, REPO / "rpc-schema/typescript/index.js"]
+        outcomes = json.loads(self.run_program(self.till, *command, RENAME, "UPDATE item SET cents = cents + 1"))
+        self.assertEqual(outcomes, ["invalid_params", "done", "done", "invalid_params"])
+        self.write(self.till, "UPDATE item SET cents = cents - 1")
+        self.assert_renamed(True)
+
+    def test_the_shell(self) -> None:
+        self.assertIn("migration", self.till.ctl("sql", "shop", RENAME).stderr)
+        for wrong, message in ((OVERWRITE, "cents"), ("BEGIN", "no COMMIT"), ("COMMIT", "No transaction"), ("BEGIN; BEGIN", "already")):
+            done = self.till.ctl("sql", "shop", "--migration", f"{RENAME}; SELECT title FROM item; {wrong}")
+            self.assertIn(message, done.stderr)
+            self.assertNotEqual(done.returncode, 0)
+            self.assert_renamed(False)
+        script = f"PRAGMA foreign_keys=OFF;\nBEGIN IMMEDIATE; {RENAME}; COMMIT;\nBEGIN; DROP TABLE item; ROLLBACK;\n.tables\n"
+        done = self.till.ctl("sql", "shop", "--migration", stdin=script)
+        self.assertEqual((done.returncode, done.stdout.split()), (0, ["item"]), done.stderr)
+        self.assert_renamed(True)
+
+    def test_a_dump_loads_into_another_channel(self) -> None:
+        self.assertEqual(self.till.ctl("sql", "shop", "--migration", NOTES).stderr, "")
+        self.write(self.till, "INSERT INTO note(body) VALUES ('green tea'), ('dry gin')")
+        dump = self.till.ctl("sql", "shop", ".dump").stdout
+        self.till.ctl("channel", "create", "copy", "tables", "schema=own").check_returncode()
+        self.assertEqual(self.till.ctl("sql", "copy", stdin=dump).stderr, "")
+        plain = self.stack.enter_context(contextlib.closing(sqlite3.connect(":memory:")))
+        plain.executescript(dump)
+        for sql in (
+            "SELECT * FROM note ORDER BY id",
+            "SELECT * FROM event",
+            "SELECT * FROM alembic_version",
+            "PRAGMA user_version",
+            "SELECT rowid, body FROM search('tea')",
+            "SELECT name FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY name",
+        ):
+            expected = self.rows(self.till, sql)
+            self.assertTrue(expected, sql)
+            self.assertEqual(self.rows(self.till, sql, "copy"), expected, sql)
+            self.assertEqual(list(map(list, plain.execute(sql))), expected, sql)
+
+
+if __name__ == "__main__":
+    unittest.main()
