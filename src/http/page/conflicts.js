@@ -77,7 +77,8 @@ async function inTables(channel, signal) {
     const [row] = await query(select, args);
     if (!row) return {...conflict, lost};
     const unchanged = [`(${select}) IS ? COLLATE BINARY`, [...args, row[0]]];
-    return {...conflict, current: row[0], lost, keep: choose(KEEP, ...unchanged), restore: choose(RESTORE, ...unchanged)};
+    return {...conflict, current: row[0], lost,
+      keep: choose(KEEP, ...unchanged), restore: choose(RESTORE, ...unchanged)};
   }));
   return {conflicts, more: rows.length > SHOWN};
 }
@@ -95,7 +96,8 @@ export function conflictsTab(info, signal) {
     value === undefined ? h("span", {class: "dim"}, "deleted") : cell(value));
   const row = (one) => [h("bdi", {}, one.place), h("bdi", {}, one.field ?? ""),
     one.note ? h("bdi", {}, shortText(one.note)) : choice(one, one.current, "Keep", one.keep, one.deletes),
-    one.note ? button(one, "Dismiss", one.keep) || "" : choice(one, one.lost, "Restore", one.restore, one.lost === undefined),
+    one.note ? button(one, "Dismiss", one.keep) || ""
+      : choice(one, one.lost, "Restore", one.restore, one.lost === undefined),
     one.writer ? `${who(one.writer)} · ${when(one.time_ms)}` : ""];
   const places = info.has.tables ? ["Row", "Column"] : ["Document", "Field"];
   const refresh = poll(signal, 30_000, async () => {
