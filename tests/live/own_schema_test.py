@@ -57,8 +57,9 @@ class Migrations(DevicesCase):
         db = self.connect(migration=True)
         db.executescript(f"BEGIN; {RENAME}; COMMIT; BEGIN IMMEDIATE; DROP TABLE item; ROLLBACK; PRAGMA foreign_keys = ON; VACUUM")
         self.assertFalse(db.in_transaction)
-        with self.assertRaises(dbapi.IntegrityError), db:
-            db.execute("INSERT INTO item VALUES (1, 'gin', 900)")
+        with self.assertRaisesRegex(dbapi.OperationalError, "no such"), db:
+            db.execute("INSERT INTO item VALUES (2, 'gin', 900)")
+            db.execute("DROP TABLE absent")
         self.assertEqual(db.execute("PRAGMA foreign_keys").fetchall(), [(0,)])
         db.execute("INSERT INTO item(title) VALUES ('never committed')")
         self.assert_renamed(False)

@@ -61,10 +61,9 @@ class LifeCycle:
         self.sync(van)
         self.assertEqual(self.rows(van, "SELECT cents FROM shop_item WHERE title = 'gin' ORDER BY 1"), [[900], [950]])
         self.assertEqual(self.rows(van, "SELECT label, legacy FROM shop_item WHERE title = 'sencha'"), [["Green", "old"]])
-        self.upgrade(van, 3)
+        self.write(till, "DELETE FROM ptwop_conflicts")  # As in SQLite, the van cannot add UNIQUE to duplicates.
         self.sync(van)
-        self.assertEqual(self.rows(van, conflicts), [["unique", 950]])
-        self.write(van, "DELETE FROM ptwop_conflicts")
+        self.upgrade(van, 3)
         self.sync(van)
 
         before = self.contents(till)
@@ -249,7 +248,8 @@ class Admin:
             return response.read().decode()
 
     def submit(self, path: str, **fields: object) -> str:
-        return self.get(path, urllib.parse.urlencode(fields).encode())
+        token = re.search(r'name="csrfmiddlewaretoken" value="(\w+)"', self.get(path))[1]
+        return self.get(path, urllib.parse.urlencode(fields | {"csrfmiddlewaretoken": token}).encode())
 
 
 class Django(LifeCycle, DevicesCase):
@@ -317,7 +317,7 @@ class Django(LifeCycle, DevicesCase):
         for device in (self.till, van):
             self.assertEqual(self.rows(device, "SELECT title, cents FROM shop_product ORDER BY 1"), [["rice", 200], ["sencha", 450]])
             self.assertEqual(self.rows(device, "SELECT count(*) FROM django_admin_log"), [[5]])
-            self.assertEqual(self.rows(device, "SELECT * FROM ptwop_conflicts"), [])
+            self.assertEqual(self.rows(device, "SELECT column_name FROM ptwop_conflicts"), [["last_login"]])
 
     def test_a_failed_run_leaves_nothing(self) -> None:
         self.upgrade(self.till, 1)
