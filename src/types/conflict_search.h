@@ -1,4 +1,4 @@
-// Finds a document's conflicts by replaying its operations in rank order (README.md, "Conflicts").
+// Finds a document's conflicts by replaying its operations in rank order (types/README.md).
 #pragma once
 #include "types/doc_conflicts.h"
 

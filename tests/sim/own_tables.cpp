@@ -147,8 +147,9 @@ class OwnTablesWorld {
     }
     statements.back() += " RETURNING " + columns_of(i);
     const auto outcome = run_once(i, statements, false);
-    if (!outcome && outcome.error().message.find("UNIQUE") != std::string::npos) return;
-    if (!outcome && outcome.error().message.find("hidden") != std::string::npos) return;
+    // The first attempt may have been refused just before the device died.
+    for (const char* const reason : {"UNIQUE", "hidden as a duplicate", "has failed before"})
+      if (!outcome && outcome.error().message.find(reason) != std::string::npos) return;
     const auto rows = rows_in(must(outcome).find("results")->items.back());
     if (rows.empty()) return;
     event.born = rows[0].at("born");

@@ -118,6 +118,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_CREATE_TRIGGER:
     case SQLITE_CREATE_VIEW:
     case SQLITE_DROP_INDEX:
+    case SQLITE_DROP_TEMP_TRIGGER:  // The daemon's own go with their table.
     case SQLITE_DROP_TRIGGER:
     case SQLITE_DROP_VIEW:
     case SQLITE_DROP_VTABLE:

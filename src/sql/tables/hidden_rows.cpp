@@ -24,7 +24,6 @@ Result<HiddenRows::Age> HiddenRows::age_of(const std::string& id) const {
 }
 
 Result<void> HiddenRows::release(const std::string& id) {
-  if (hidden_by_.empty()) return {};
   notes_.erase(kHiddenNote + id);
   const auto hidden = hidden_by_.extract(id);
   if (!hidden || PTWOP_MUTANT(duplicate_stays_hidden)) return {};

@@ -4,34 +4,11 @@
 #include <sqlite3.h>
 
 #include "ipld/dag_cbor.h"
+#include "sql/sqlite/journals.h"
 #include "sql/tables/triggers.h"
 
 namespace ptwop::tables {
 namespace {
-
-constexpr auto kJournals = std::to_array<std::string_view>({"__diesel_schema_migrations",
-                                                            "__drizzle_migrations",
-                                                            "__efmigrationshistory",
-                                                            "__efmigrationslock",
-                                                            "_prisma_migrations",
-                                                            "_sqlx_migrations",
-                                                            "alembic_version",
-                                                            "ar_internal_metadata",
-                                                            "django_migrations",
-                                                            "flyway_schema_history",
-                                                            "goose_db_version",
-                                                            "gorp_migrations",
-                                                            "knex_migrations",
-                                                            "knex_migrations_lock",
-                                                            "kysely_migration",
-                                                            "kysely_migration_lock",
-                                                            "migratehistory",
-                                                            "migration_history",
-                                                            "refinery_schema_history",
-                                                            "schema_migrations",
-                                                            "schema_version",
-                                                            "seaql_migrations",
-                                                            "sequelizemeta"});
 
 constexpr size_t kRecordBytesMax = 2 * kSchemaBytesMax;
 
@@ -53,7 +30,9 @@ Result<void> try_objects(const std::vector<SchemaObject>& objects) {
 
 }  // namespace
 
-bool is_journal(const std::string& name) { return std::ranges::count(kJournals, lower(name)) > 0; }
+bool is_journal(const std::string& name) {
+  return std::ranges::count(sql::kJournals, lower(name)) > 0;
+}
 
 Result<std::vector<std::string>> read_local_state(sqlite3* connection,
                                                   const std::vector<SchemaObject>& objects) {

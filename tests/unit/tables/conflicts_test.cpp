@@ -119,7 +119,7 @@ TEST_CASE_FIXTURE(LostPrice, "schema conflicts are counted, and can be dismissed
   }
   CHECK(count() == 3);
   const std::string schema = dump(kTill);
-  CHECK(mentions(error_of(kTill, "UPDATE ptwop_conflicts SET restore = 1"), "run it again"));
+  CHECK(mentions(error_of(kTill, "UPDATE ptwop_conflicts SET restore = 1"), "write it again"));
   write(kTill, "DELETE FROM ptwop_conflicts WHERE kind = 'schema'");
   CHECK(conflicts() == kLostPrice);
   CHECK(count() == 1);
