@@ -89,11 +89,12 @@ class ConflictSearch {
     for (const DocConflict& one : known.lost) open_.emplace(one.path, Value{one, true});
     if (row_.over < from) over_ = row_.over.stamp;
     std::vector<std::pair<Rank, DocWord>> ops;
-    PTWOP_CHECK(Document::operations(state_, id_, row_, {}, [&](const Rank& rank, DocWord word) {
-      if (rank >= from) ops.emplace_back(rank, word);
-      return rank > from;
-    }));
-    for (size_t i = ops.size(); i-- > 0;) {
+    PTWOP_CHECK(Document::operations_after(state_, id_, row_, {from.stamp, {}},
+                                           [&](const Rank& rank, DocWord word) {
+                                             if (rank >= from) ops.emplace_back(rank, word);
+                                             return true;
+                                           }));
+    for (size_t i = 0; i < ops.size(); ++i) {
       const auto& [rank, word] = ops[i];
       const bool is_last_release = word == DocWord::free && rank == row_.over;
       if (word == DocWord::over || is_last_release) {
@@ -105,8 +106,8 @@ class ConflictSearch {
         std::erase_if(open_, [&](const auto& one) { return one.second.rank < row_.over; });
       if (word == DocWord::free) continue;
       // With the `put` that follows it, an `over` is one write.
-      if (word == DocWord::over && i > 0 && ops[i - 1].second == DocWord::put &&
-          in_one_node(rank, ops[i - 1].first)) {
+      if (word == DocWord::over && i + 1 < ops.size() && ops[i + 1].second == DocWord::put &&
+          in_one_node(rank, ops[i + 1].first)) {
         std::erase_if(open_, [](const auto& one) { return one.second.is_deletion(); });
         continue;
       }
@@ -143,6 +144,22 @@ class ConflictSearch {
             (edit.node.writer == writer || other.time >> 16 < context_.since_ms));
   }
 
+  /// True if the writer of `edit` had seen an `over` that makes `patch` void.
+  Result<bool> knew_void(const Edit& edit, const Edit& patch) const {
+    if (!patch.upon || *patch.upon >= row_.over.stamp) return false;
+    std::vector<OpId> overs;
+    PTWOP_CHECK(
+        Document::operations(state_, id_, row_, patch.rank, [&](const Rank& at, DocWord word) {
+          if (word == DocWord::over && at.stamp > *patch.upon) overs.push_back(at.id);
+          return at.stamp > *patch.upon;
+        }));
+    for (const OpId& over : overs) {
+      PTWOP_TRY(const SourceNode node, source_.node(over));
+      if (had_seen(edit, over, node.writer)) return true;
+    }
+    return false;
+  }
+
   /// Loads `before` and `after` from the operations that the writer had seen.
   Result<void> load_documents(Edit& edit, bool whole = false) const {
     if (edit.before) return {};
@@ -160,6 +177,8 @@ class ConflictSearch {
       if (!had_seen(edit, rank.id, one->node.writer)) return true;
       if (word == DocWord::over || word == DocWord::del)
         return word == DocWord::del && !earlier.empty();
+      PTWOP_TRY(const bool is_void, knew_void(edit, *one));
+      if (is_void) return true;
       for (const auto& field : one->fields.all()) missing.erase(field.first);
       earlier.push_back(std::move(one));
       return word == DocWord::patch && (whole || !missing.empty());

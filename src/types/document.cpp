@@ -598,10 +598,12 @@ Result<void> Document::rebuild(State& state, std::string_view id, const NodeSour
 Result<void> Document::replay(const NodeSource& source, const Read& read) {
   PTWOP_CHECK(state_.erase(Space::index, key('m')));
   std::vector<std::pair<Rank, DocWord>> all;
-  PTWOP_CHECK(operations(state_, id_, row_, {}, [&](const Rank& rank, DocWord word) {
+  // Scanning forward is faster.
+  PTWOP_CHECK(operations_after(state_, id_, row_, kNone, [&](const Rank& rank, DocWord word) {
     all.push_back({rank, word});
     return true;
   }));
+  std::ranges::reverse(all);
   const auto latest = [&](DocWord word) {
     const auto found = std::ranges::find(all, word, &std::pair<Rank, DocWord>::second);
     return found == all.end() ? kNone : found->first;

@@ -235,6 +235,16 @@ TEST_CASE("keeping a winner changes no data, and ends only the chosen conflict")
   CHECK(shop.channel(kTill)->conflicts() == 1);
 }
 
+TEST_CASE("replacing a row keeps the conflict of an update that an earlier REPLACE made void") {
+  Shop shop({"CREATE TABLE t(id INTEGER PRIMARY KEY, x, y)", "INSERT INTO t VALUES (1, 0, 0)"});
+  shop.separate();
+  shop.write(kTill, "REPLACE INTO t VALUES (1, 0, 1)");
+  shop.write(kVan, "UPDATE t SET x = 5");
+  shop.sync();
+  shop.write(kVan, "REPLACE INTO t VALUES (1, 0, 2)");
+  CHECK(shop.conflicts() == R"([["value",1,"x",5]])");
+}
+
 TEST_CASE("changing a value and changing it back confirms nothing") {
   Shop shop({"CREATE TABLE t(id INTEGER PRIMARY KEY, x, y)", "INSERT INTO t VALUES (1, 0, 0)"});
   shop.separate();
