@@ -56,7 +56,7 @@ TEST_CASE("CSV in other formats") {
 }
 
 TEST_CASE("a CSV row is refused at the size limit, before the input ends") {
-  const std::string largest(CsvReader::kRowBytesMax, 'x');
+  const std::string largest(1 << 20, 'x');
   CHECK(csv(largest + "\n" + largest, 1 << 16).size() == 2);
   for (const std::string& row : {'"' + largest + 'x', largest + 'x', largest + ','}) {
     CsvReader reader;
