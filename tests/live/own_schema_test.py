@@ -156,6 +156,35 @@ class Migrations(DevicesCase):
             self.assertEqual(self.rows(self.till, sql, "copy"), expected, sql)
             self.assertEqual(list(map(list, plain.execute(sql))), expected, sql)
 
+    def test_an_import_keeps_the_index_and_fires_no_trigger(self) -> None:
+        self.assertEqual(self.till.ctl("sql", "shop", "--migration", NOTES).stderr, "")
+        self.write(self.till, "INSERT INTO note(body) VALUES ('green tea'), ('dry gin')")
+        file = str(self.folder / "shop.db")
+        self.till.ctl("sql", "export", "shop", file).check_returncode()
+        self.till.call("channel.create", name="copy", type="tables", schema="own")
+        for replace in (False, True):
+            self.till.call("sql.import", channel="copy", file=file, replace=replace)
+            for sql in ("SELECT * FROM event", "SELECT * FROM alembic_version", "PRAGMA user_version", "SELECT body FROM search('tea')"):
+                self.assertEqual(self.rows(self.till, sql, "copy"), self.rows(self.till, sql), sql)
+
+    def test_a_purge_erases_a_backfill_that_lost_to_an_edit(self) -> None:
+        self.till.call("channel.leave", channel="shop", force=True)
+        self.till.call("channel.create", name="shop", type="tables", schema="own", public=True)
+        table = "CREATE TABLE item(id INTEGER PRIMARY KEY)"
+        self.write(self.till, table, "INSERT INTO item VALUES (1)")
+        van = self.device("van")
+        self.write(van, table)
+        self.write(van, "ALTER TABLE item ADD pin")
+        self.write(van, "UPDATE item SET pin = 'none'")
+        self.till.ctl("sql", "shop", "--migration", "ALTER TABLE item ADD pin; UPDATE item SET pin = 'a secret'").check_returncode()
+        self.sync(van)
+        file = self.folder / "file.car"
+        self.assertIn(b"a secret", file.read_bytes())
+        self.assertTrue(self.till.call("channel.purge", channel="shop")["done"])
+        self.carry(self.till, van)
+        self.assertNotIn(b"a secret", file.read_bytes())
+        self.assertEqual(self.rows(self.till, "SELECT pin FROM item"), [["none"]])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -367,10 +367,10 @@ int SqlShell::report_error(size_t line, std::string_view what, int code) {
   else if (source_.name.empty() || line == 0)
     complain(source_.name.empty() ? std::string(what) : fmt::format("{}: {}", source_.name, what));
   else
-    complain(
-        fmt::format("{}, line {}: {}\n"
-                    "The script stopped here. Earlier statements were run, later ones were not.",
-                    source_.name, line, what));
+    complain(fmt::format("{}, line {}: {}\nThe script stopped here. {}", source_.name, line, what,
+                         session_.is_migration()
+                             ? "Its migration was rolled back."
+                             : "Earlier statements were run, later ones were not."));
   if (open_ && !source_.at_prompt && !interactive_) {
     open_->transaction.release();
     note("Nothing in the open transaction was written.");

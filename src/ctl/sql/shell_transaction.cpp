@@ -153,10 +153,11 @@ int SqlShell::transaction_failed(const Result<Answer>& answer) {
   const bool too_much = says(answer, Code::too_large) || says(answer, Code::timed_out) ||
                         says(answer, Code::not_found);
   return failed(answer, statements, "Nothing in its transaction was written.",
-                too_much ? "If the transaction is too large, load the SQLite file itself with "
-                           "`ptwopctl sql import CHANNEL FILE`, or remove BEGIN and COMMIT to "
-                           "write the script in steps."
-                         : "");
+                too_much && !session_.is_migration()
+                    ? "If the transaction is too large, load the SQLite file itself with "
+                      "`ptwopctl sql import CHANNEL FILE`, or remove BEGIN and COMMIT to "
+                      "write the script in steps."
+                    : "");
 }
 
 /// Rolls back a transaction that is still open at the end of a script, and reports it as an error.

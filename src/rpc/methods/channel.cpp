@@ -8,6 +8,7 @@
 #include "list/position.h"
 #include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
+#include "rpc/methods/tables.h"
 #include "rpc/reply.h"
 #include "types/tables.h"
 
@@ -257,9 +258,10 @@ Result<void> channel_set(Request& request, const ChannelSetParams& params) {
 }
 
 Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
-  return with_channel(
-      request, [timeout_ms = params.timeout_ms, &backend = request.backend](
-                   engine::Engine& engine, const std::string& channel, const Later& later) {
+  Backend& backend = request.backend;
+  const auto start =
+      [timeout_ms = params.timeout_ms, &backend](engine::Engine& engine, const std::string& channel,
+                                                 const Later& later) {
         engine.purge(channel, timeout_ms, [=, &backend](const Result<engine::PurgeResult>& purge) {
           if (!purge) return later.fail(purge.error());
           const auto render = [result = *purge, aside = backend.disk.set_aside()](
@@ -274,7 +276,15 @@ Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
             now.info(channel, later.done<engine::ChannelInfo>(render));
           });
         });
-      });
+      };
+  const engine::ChannelRef own = backend.directory->find(params.channel);
+  if (!own || !own->has(types::Feature::own_schema) || !own->writable)
+    return with_channel(request, start);
+  backend.work([&backend, own, start, later = request.later()] {
+    if (const auto done = prepare_purge(backend, own); !done) return later.fail(done.error());
+    backend.submit([=](engine::Engine& engine) { start(engine, own->name, later); });
+  });
+  return {};
 }
 
 Result<void> channel_join(Request& request, const ChannelJoinParams& params) {

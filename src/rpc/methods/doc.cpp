@@ -341,6 +341,7 @@ Result<void> doc_conflicts(Request& request, const DocConflictsParams& params) {
 
 Result<void> doc_resolve(Request& request, const DocResolveParams& params) {
   PTWOP_CHECK(check_key(params.id, "id"));
+  PTWOP_CHECK(check_key_size(params.id));
   if (!ipld::valid_pointer(params.path.value_or(""))) return no_pointer();
   PTWOP_CHECK(check_request_id(params.request));
   PTWOP_CHECK(channel_to_read(request, types::doc_type()));

@@ -8,7 +8,10 @@
 #include "base/answers.h"
 #include "base/json_text.h"
 #include "base/json_value.h"
+#include "engine/engine.h"
+#include "rpc/methods/work.h"
 #include "sql/databases/databases.h"
+#include "sql/tables/backfill.h"
 #include "sql/tables/own_schema.h"
 
 namespace ptwop::rpc {
@@ -90,12 +93,11 @@ class RowImport {
         if (!table) return refused(subject, table.error());
         tables_.push_back(std::move(*table));
       }
-      if (names.contains(lower(name))) continue;
-      if (is_own_ && type == "trigger") {
-        triggers_.push_back(statement_json(sql));
-        continue;
-      }
-      statements.push_back(statement_json(sql));
+      const bool is_trigger = is_own_ && type == "trigger";
+      if (is_trigger) triggers_.push_back(statement_json(sql));
+      if (names.contains(lower(name)) != is_trigger) continue;
+      statements.push_back(
+          statement_json(is_trigger ? "DROP TRIGGER " + sql::quote_name(name) : sql));
       subjects.push_back(subject);
     }
     const auto created = write(statements);
@@ -187,6 +189,21 @@ Result<std::string> import_rows(Backend& backend, const engine::ChannelRef& chan
         return {};
       }));
   return fmt::format(R"({{"bytes":{},{})", uint64_t{file->count()} * sql::kPageBytes, end);
+}
+
+Result<void> prepare_purge(Backend& backend, const engine::ChannelRef& channel) {
+  for (std::optional<Bytes> from = Bytes(); from;) {
+    const auto store = backend.store->as_now();
+    tables::OpBatch batch(true);
+    PTWOP_TRY(from, tables::replace_lost_weak_values(engine::StateView(*store, channel->number),
+                                                     *from, batch));
+    const auto write = [channel, commit = std::move(batch.commit)](engine::Engine& engine,
+                                                                   auto done) {
+      engine.commit_rows(channel, commit, done);
+    };
+    PTWOP_CHECK(ask_engine<std::string>(backend, write));
+  }
+  return {};
 }
 
 }  // namespace ptwop::rpc

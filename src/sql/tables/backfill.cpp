@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "sql/tables/row.h"
+#include "types/tables.h"
 
 namespace ptwop::tables {
 namespace {
@@ -45,7 +46,7 @@ Error value_refusal(const Definition& table, const Column& column, const Cells& 
       Code::invalid_params,
       fmt::format("A migration may only fill gaps, because every device repeats it. This one "
                   "changes {}.{} in the row {}, so nothing was written. Fill a new column, "
-                  "or only those values that are NULL, or make the change afterwards as an "
+                  "or only those values that are NULL, or make the change once, as an "
                   "ordinary write.",
                   table.name(), column.name, row));
 }
@@ -146,6 +147,25 @@ Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch) {
     if (!written_key_.empty()) return true;
   }
   return false;
+}
+
+Result<std::optional<Bytes>> replace_lost_weak_values(const types::StateReader& state,
+                                                      const Bytes& from, OpBatch& batch) {
+  Result<std::optional<Bytes>> next = std::optional<Bytes>();
+  const auto replace = [&](BytesView id, BytesView stored) -> Result<void> {
+    PTWOP_TRY(const types::DocRow row, types::doc_row_from(stored));
+    PTWOP_TRY(const auto object, types::row_object(state, id, row, true));
+    const Bytes patch = object ? erasing_patch(*object) : Bytes();
+    return patch.empty() ? Result<void>() : batch.add({batch.patch_op(id, patch, row.upon())});
+  };
+  PTWOP_CHECK(state.scan(types::Space::state, from, {}, false, [&](BytesView id, BytesView stored) {
+    if (batch.bytes() >= kPartBytes)
+      next = std::optional<Bytes>(id);
+    else if (const auto done = replace(id, stored); !done)
+      next = done.error();
+    return next && !*next;
+  }));
+  return next;
 }
 
 }  // namespace ptwop::tables

@@ -46,4 +46,9 @@ class Backfill {
   Cells written_key_;          ///< ...and the last row of the first one that has them.
 };
 
+/// A purge erases only what a write has replaced. This adds the writes that replace the weak values
+/// which have lost, from the id `from` on. It returns the id at which to continue, or nullopt.
+Result<std::optional<Bytes>> replace_lost_weak_values(const types::StateReader& state,
+                                                      const Bytes& from, OpBatch& batch);
+
 }  // namespace ptwop::tables

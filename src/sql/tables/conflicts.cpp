@@ -224,7 +224,7 @@ Result<std::vector<Conflict>> find_waiting_rows(const types::StateReader& state,
     if (rows == 0 || schema.dismissed.contains(dismissal)) continue;
     out.push_back({.kind = "schema",
                    .table = name,
-                   .detail = fmt::format("Rows are waiting for this table: {}. {}", rows,
+                   .detail = fmt::format("Rows are waiting for this table ({}). {}", rows,
                                          schema.own ? "Run your app's migrations."
                                                     : "Create it to see them, or sync if another "
                                                       "member has created it."),

@@ -106,6 +106,14 @@ std::string table_of_index(std::string_view sql) {
   return terms.end() - on > 1 ? name_of(on[1]) : "";
 }
 
+std::string as_insert(std::string_view sql) {
+  if (!sql::take_verb(sql).is({"create"}) || !sql::take_token(sql).is({"table"})) return {};
+  const auto terms = terms_of(sql);
+  const auto as = std::ranges::find_if(terms, [](const sql::Token& one) { return one.is({"as"}); });
+  if (as == terms.begin() || as == terms.end()) return {};
+  return fmt::format("INSERT INTO {} {}", as[-1].source, text_of({as + 1, terms.end()}));
+}
+
 std::string join_table(const TableText& text) {
   return fmt::format("CREATE TABLE {} (\n  {}{}{}\n){}{}", sql::quote_name(text.name),
                      fmt::join(text.columns, ",\n  "), text.constraints.empty() ? "" : ",\n  ",

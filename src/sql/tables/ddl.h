@@ -33,6 +33,9 @@ std::set<std::string> incremented_columns(std::string_view sql);
 /// Returns the name after ON in a CREATE INDEX statement, or an empty string.
 std::string table_of_index(std::string_view sql);
 
+/// Returns the INSERT that fills the table of a `CREATE TABLE … AS`, or an empty string.
+std::string as_insert(std::string_view sql);
+
 /// The parts of a CREATE TABLE statement.
 struct TableText {
   std::string name;

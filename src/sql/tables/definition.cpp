@@ -311,7 +311,7 @@ Result<void> check_index(sqlite3* connection, const std::string& name) {
       "   WHERE t.type = 'table' AND i.name = ?1 AND t.name = ifnull("
       "     (SELECT tbl_name FROM sqlite_schema WHERE type = 'index' AND name = ?1), t.name))"
       " SELECT (SELECT min(cid) < 0 OR count(DISTINCT cid) < count(*) FROM part), origin = 'pk',"
-      "   \"unique\" AND EXISTS (SELECT 1 FROM pragma_table_info(owner) WHERE pk AND cid NOT IN"
+      "   \"unique\" AND EXISTS (SELECT 1 FROM pragma_table_xinfo(owner) WHERE pk AND cid NOT IN"
       "     (SELECT cid FROM part WHERE upper(coll) = 'BINARY')) FROM its";
   bool has_expression = false, is_key = false, is_stricter_than_key = false;
   PTWOP_CHECK(execute(

@@ -42,6 +42,7 @@ struct Definition {
   // Only with `schema=own`:
   bool is_own = false, has_hidden_key = false;
   bool has_unique = false;  ///< Beyond the primary key.
+  bool has_full_text = false;
   /// The CREATE INDEX statements whose index can refuse a row.
   std::vector<std::string> strict_indexes = {};
   std::set<std::string, std::less<>> known_members = {};  ///< Including those of dropped columns.

@@ -13,7 +13,7 @@ class Migration {
   Migration(const View& view, OwnSchemaChange& schema, std::string weak_name)
       : view_(view), schema_(schema), backfill_(view, std::move(weak_name)) {}
 
-  /// Removes the rows that break a constraint, because tools refuse to go on with them.
+  /// Removes the rows that break NOT NULL or CHECK, because a rebuild would fail on them.
   Result<void> begin(sqlite3* connection);
 
   /// Call these before and after each statement other than CREATE, ALTER and DROP. The first
@@ -26,6 +26,8 @@ class Migration {
   Result<bool> skip_duplicates(sqlite3* connection, std::string_view sql, const json::Value* args);
   /// Call when the app sets `user_version`.
   Result<void> end_step(sqlite3* connection);
+  /// Call after CREATE, ALTER and DROP.
+  Result<void> end_definition(sqlite3* connection, std::string_view sql);
   /// Call before a table is dropped.
   void note_drop(const std::string& table);
   /// The body of SQLite's pre-update hook.
@@ -46,8 +48,8 @@ class Migration {
   Backfill backfill_;
   /// By prefix: how many of a table's rows must remain, and whether it may have changed.
   std::map<std::string, int64_t> rows_;
-  std::set<std::string> written_;
-  bool is_muted_ = false;              ///< Changes of rows are this class's own.
+  std::set<std::string> written_, dropped_;
+  bool is_muted_ = false;              ///< The running statement only moves old rows.
   std::optional<CopyStatement> copy_;  ///< Of the running statement.
   bool replaces_ = false;              ///< The running statement inserts into an old table.
 };

@@ -28,10 +28,16 @@ struct Origin {
   Bytes constant = {};
 };
 
-/// Looks through an alias, CAST, coalesce and ifnull.
+/// Looks through an alias, parentheses, CAST, coalesce and ifnull.
 Origin origin_of(sqlite3* connection, std::string_view item, const Definition& source) {
   auto terms = terms_of(item);
   terms.erase(std::ranges::find_if(terms, [](auto& one) { return one.is({"as"}); }), terms.end());
+  if (terms.size() > 1 && (terms.back().type == Type::word || terms.back().type == Type::name) &&
+      (terms.end()[-2].type != Type::symbol || is_group(terms.end()[-2])) &&
+      !terms.end()[-2].is({"not"}) && !terms.back().is({"isnull", "notnull"}))
+    terms.pop_back();  // An alias without AS.
+  if (terms.size() == 1 && is_group(terms[0]))
+    return origin_of(connection, items_of(terms[0]).front(), source);
   if (terms.size() == 2 && is_group(terms[1]) && terms[0].is({"cast", "coalesce", "ifnull"})) {
     const auto arguments = items_of(terms[1]);
     Origin origin = origin_of(connection, arguments.front(), source);

@@ -19,11 +19,14 @@ Result<void> try_objects(const std::vector<SchemaObject>& objects) {
     Result<void> done = create_object(scratch.get(), object);
     if (done && object.is_virtual()) done = maintain_full_text(scratch.get(), object);
     if (!done)
-      return fail(done.error().code,
-                  fmt::format("The {} {} must work without your program's functions and "
-                              "collations, and an FTS5 table needs all its columns in its content "
-                              "table. Nothing was written. {}",
-                              object.type, object.name, done.error().message));
+      return fail(
+          done.error().code,
+          fmt::format(
+              "The {} {} must {}. Nothing was written. {}", object.type, object.name,
+              object.is_virtual()
+                  ? "have a content table, not a view, with a rowid and all the columns of FTS5"
+                  : "work without your program's functions and collations",
+              done.error().message));
   }
   return {};
 }
@@ -113,7 +116,7 @@ Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried) {
   PTWOP_TRY(const auto tables, describe_own_tables(schema.objects, names, tried));
   for (const auto& [name, table] : tables) schema.tables.emplace(table.prefix, table);
   std::erase_if(schema.objects, is_replicated);
-  own.triggers = copy_triggers(schema.objects, tables);
+  own.triggers = copy_triggers(schema.objects, tables, false);
   return schema;
 }
 
@@ -132,11 +135,15 @@ Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects
     for (const Column& column : table.columns) columns.push_back(column.member);
     apply_names(table, names.declare(lower(object.name), columns));
   }
-  for (const SchemaObject& object : objects)
-    if (const auto table =
-            out.find(object.type == "index" ? lower(table_of_index(object.sql)) : "");
-        table != out.end())
-      add_index(table->second, object.sql);
+  for (const SchemaObject& object : objects) {
+    if (object.type != "index" && !object.is_virtual()) continue;
+    PTWOP_TRY(const std::string name,
+              object.is_virtual() ? content_table_of(object) : table_of_index(object.sql));
+    const auto table = out.find(lower(name));
+    if (table == out.end()) continue;
+    if (object.is_virtual()) PTWOP_CHECK(add_full_text(table->second, object));
+    if (!object.is_virtual()) add_index(table->second, object.sql);
+  }
   return out;
 }
 

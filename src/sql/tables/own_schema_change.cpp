@@ -42,6 +42,8 @@ Result<void> OwnSchemaChange::prepare(sqlite3* connection, std::string_view sql,
   const std::string verb = parse_alteration(sql).verb;
   if (!is_migration_ && (!dropped.empty() || verb == "rename" || verb == "drop"))
     return needs_migration("rename or drop tables and columns");
+  if (!is_migration_ && !as_insert(sql).empty())
+    return needs_migration("create a table from a query");
   return use_triggers(connection, {});
 }
 
@@ -59,7 +61,6 @@ Result<void> OwnSchemaChange::update(sqlite3* connection, std::string_view sql,
 Result<void> OwnSchemaChange::check_objects(std::vector<SchemaObject>& objects) const {
   for (SchemaObject& object : objects) {
     PTWOP_CHECK(check_name(object.name));
-    if (object.is_virtual()) PTWOP_CHECK(content_table_of(object));
     const Definition* const old = named(lower(object.name));
     if (!old || object.type != "table" || object.sql.find(kRelaxedName) == std::string::npos)
       continue;
@@ -77,7 +78,7 @@ Result<void> OwnSchemaChange::edit(sqlite3* connection,
   PTWOP_TRY(auto objects, read_objects(connection));
   PTWOP_CHECK(check_objects(objects));
   PTWOP_TRY(NamedTables tables, describe_own_tables(objects, names, tried_));
-  PTWOP_CHECK(use_triggers(connection, copy_triggers(objects, tables)));
+  PTWOP_CHECK(use_triggers(connection, copy_triggers(objects, tables, is_migration_)));
   names_ = std::make_shared<NameTracker>(std::move(names));
   objects_ = std::move(objects);
   tables_ = std::move(tables);

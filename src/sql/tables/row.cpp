@@ -5,6 +5,7 @@
 #include <bit>
 #include <charconv>
 #include <cmath>
+#include <map>
 
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
@@ -102,6 +103,21 @@ void each_cell(const Definition& table, BytesView object, Visit visit) {
 }
 
 bool is_weak(std::string_view member) { return member.starts_with(types::kWeakPrefix); }
+
+/// Returns a patch for the weak values that `chooses` accepts, oldest first, or an empty string.
+template <class Chooses>
+Bytes erase_weak(BytesView object, Chooses chooses) {
+  std::vector<types::PatchedPlace> erased;
+  each_member(object, [&](std::string_view name, BytesView values) {
+    if (!is_weak(name)) return;
+    each_member(values, [&](std::string_view member, BytesView cell) {
+      if (decode_cell(cell) && chooses(member, cell))
+        erased.push_back(
+            {types::member_path(types::member_path({}, name), member), erased_cell(cell)});
+    });
+  });
+  return erased.empty() ? Bytes() : types::apply_paths({}, erased);
+}
 
 }  // namespace
 
@@ -232,16 +248,18 @@ Bytes erased_cell(BytesView cell) {
 }
 
 Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members) {
-  std::vector<types::PatchedPlace> erased;
-  each_member(object, [&](std::string_view name, BytesView values) {
-    if (!is_weak(name)) return;
-    each_member(values, [&](std::string_view member, BytesView cell) {
-      if (members.contains(member) && decode_cell(cell))
-        erased.push_back(
-            {types::member_path(types::member_path({}, name), member), erased_cell(cell)});
-    });
+  return erase_weak(object, [&](auto member, BytesView) { return members.contains(member); });
+}
+
+// A weak value can show through NULL.
+Bytes erasing_patch(BytesView object) {
+  std::map<std::string_view, BytesView> winners;
+  each_member(object, [&](std::string_view member, BytesView cell) {
+    if (!value_of(cell).is_null()) winners.emplace(member, cell);
   });
-  return erased.empty() ? Bytes() : types::apply_paths({}, erased);
+  return erase_weak(object, [&](auto member, BytesView cell) {
+    return cell != kNullCell && winners.emplace(member, cell).first->second != cell;
+  });
 }
 
 Bytes with_unknown_members(const Definition& table, BytesView object, BytesView old) {

@@ -60,6 +60,8 @@ Bytes weak_patch(const std::string& name, BytesView object, bool is_seed);
 Bytes erased_cell(BytesView cell);
 /// Returns the patch that does so for those members, or an empty string if they have none.
 Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members);
+/// The same for the weak values that have lost to a concurrent write.
+Bytes erasing_patch(BytesView object);
 /// Returns `object` with the values of `old` for which `table` has no column.
 Bytes with_unknown_members(const Definition& table, BytesView object, BytesView old);
 

@@ -259,9 +259,9 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
                 sql::prepare(connection,
                              fmt::format("SELECT {} FROM {} WHERE {}", table->column_list(),
                                          sql::quote_name(table->name()), table->key_condition())));
-      // Any change can reveal a hidden row.
+      // Any change can reveal a hidden row, and the app's triggers may not maintain an FTS5 table.
       PTWOP_TRY(const Notes hidden, view_.notes(kHiddenNote + table->prefix, 1));
-      is_exact_ &= hidden.empty();
+      is_exact_ &= hidden.empty() && !table->has_full_text;
     }
     Row row{from->id, table, {from, until}, std::move(*key)};
     if (table) {

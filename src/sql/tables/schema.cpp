@@ -258,7 +258,8 @@ bool Schema::has_dropped(const std::string& stored_name) const {
   const auto present = tables.lower_bound(stored_name + kSeparator);
   return own &&
          (present == tables.end() || !present->first.starts_with(stored_name + kSeparator)) &&
-         std::ranges::count(own->names | std::views::values, stored_name, &StoredTable::name) > 0;
+         (own->names.contains(replaced_key(stored_name)) ||
+          std::ranges::count(own->names | std::views::values, stored_name, &StoredTable::name) > 0);
 }
 
 Result<std::shared_ptr<const Schema>> SchemaCache::get(const types::StateReader& state) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <utility>
 
 namespace ptwop::tables {
 namespace {
@@ -42,6 +43,7 @@ const StoredTable& NameTracker::declare(const std::string& table,
     names_[table].name = std::move(stored);
     created_.insert(table);
   }
+  dropping_.erase(table);
   StoredTable& entry = names_[table];
   for (const std::string& column : columns) declare_column(entry, column);
   return entry;
@@ -54,9 +56,17 @@ void NameTracker::rename_table(const std::string& from, const std::string& to) {
   if (copy && copy.mapped().source == to) return take_over(to, copy.mapped());
   if (is_new && names_.contains(to)) return take_over(to, {{}, names_[to].name});
   if (!entry) return;
+  if (names_.contains(to)) names_.try_emplace(replaced_key(names_[to].name));
   names_[to] = std::move(entry.mapped());
   former_[to] = from;
   dropped_.erase(from) ? void(dropped_.insert(to)) : void(dropped_.erase(to));
+}
+
+void NameTracker::drop_table(const std::string& table) {
+  copies_.erase(table);
+  former_.erase(table);
+  created_.erase(table);
+  dropping_.insert(table);
 }
 
 void NameTracker::rename_column(const std::string& table, const std::string& from,
@@ -70,17 +80,31 @@ void NameTracker::set_constant(const std::string& table, const std::string& colu
 }
 
 void NameTracker::note_copy(const std::string& target, TableCopy copy) {
-  std::string stored = names_.at(copy.source).name;
-  const auto [entry, is_first] = copies_.emplace(target, Copy{std::move(copy), std::move(stored)});
-  const auto former = former_.find(entry->second.source);
-  if (is_first && former != former_.end() && former->second == target)
-    take_over(target, entry->second);
+  if (has_copy(target)) return;
+  Copy noted{copy, names_.at(copy.source).name};
+  if (const auto former = former_.find(copy.source);
+      former != former_.end() && former->second == target)
+    return take_over(target, noted);
+  const auto earlier = copies_.find(copy.source);
+  if (earlier == copies_.end() || earlier->second.source != target) {
+    copies_.emplace(target, std::move(noted));
+    return;
+  }
+  Copy both = earlier->second;
+  both.constants = std::move(copy.constants);
+  both.renamed.clear();
+  for (const auto& [to, between] : copy.renamed)
+    if (const auto from = earlier->second.renamed.find(between);
+        from != earlier->second.renamed.end())
+      both.renamed[to] = from->second;
+  take_over(target, both);
 }
 
 void NameTracker::end_step() {
   copies_.clear();
   former_.clear();
   created_.clear();
+  dropped_.merge(std::exchange(dropping_, {}));
 }
 
 // If the source still exists, it becomes a new table.

@@ -28,6 +28,9 @@ struct StoredTable {
 };
 using StorageNames = std::map<std::string, StoredTable>;  ///< By the table's name in SQL.
 
+/// Returns the key of the empty entry that stands for a table whose name another one has taken.
+inline std::string replaced_key(const std::string& stored_name) { return '\x01' + stored_name; }
+
 /// An `INSERT … SELECT … FROM source`, which may turn out to be part of a rebuild.
 struct TableCopy {
   std::string source;
@@ -45,14 +48,14 @@ class NameTracker {
   void rename_table(const std::string& from, const std::string& to);
   void rename_column(const std::string& table, const std::string& from, const std::string& to);
   void set_constant(const std::string& table, const std::string& column, Bytes cell);
-  void drop_table(const std::string& table) { dropped_.insert(table); }
-  /// A table is a rebuild once it has the name that the source of its first copy had. So is a
-  /// new table that is renamed to the name of a dropped one.
+  void drop_table(const std::string& table);
+  /// A table is a rebuild once it has the name that the source of its first copy had, also by way
+  /// of a third table. So is a new table that is renamed to the name of a dropped one.
   void note_copy(const std::string& target, TableCopy copy);
   bool has_copy(const std::string& target) const { return copies_.contains(target); }
   /// Call when the tool has written its journal. No rebuild spans two of its migrations.
   void end_step();
-  /// Whether the table was dropped, and not rebuilt.
+  /// Whether one step has dropped the table, and a later one may have created it again.
   bool was_dropped(const std::string& table) const { return dropped_.contains(table); }
 
  private:
@@ -64,7 +67,8 @@ class NameTracker {
   StorageNames names_;
   std::map<std::string, Copy> copies_;         ///< By target.
   std::map<std::string, std::string> former_;  ///< The name before a rename, by the one after it.
-  std::set<std::string> created_, dropped_;
+  std::set<std::string> created_, dropping_;   ///< In this step.
+  std::set<std::string> dropped_;
 };
 
 }  // namespace ptwop::tables

@@ -174,7 +174,10 @@ Result<void> Transaction::define(std::string_view sql, const json::Value* args,
   return atomically(bounds, [&]() -> Result<void> {
     PTWOP_CHECK(tell(&SchemaChange::prepare));
     PTWOP_CHECK(run_tolerantly(sql, sql, args, bounds, out));
-    return tell(&SchemaChange::update);
+    PTWOP_CHECK(tell(&SchemaChange::update));
+    if (!open_->migration) return {};
+    return connection_.use(
+        bounds, [&](sqlite3* handle) { return open_->migration->end_definition(handle, sql); });
   });
 }
 

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include <ranges>
+
 #include "ipld/cid.h"
 #include "sql/tables/generated_keys.h"
 
@@ -23,15 +25,17 @@ std::string option_of(const SchemaObject& object, std::string_view name) {
 }  // namespace
 
 std::vector<std::string> copy_triggers(const std::vector<SchemaObject>& objects,
-                                       const NamedTables& tables) {
+                                       const NamedTables& tables, bool is_migration) {
   const auto find = [&](const std::string& name) {
     const auto found = tables.find(name);
     return found == tables.end() ? nullptr : &found->second;
   };
   std::vector<std::string> copies;
-  for (const SchemaObject& object : objects) {
+  for (const SchemaObject& object :
+       objects | std::views::reverse) {  // SQLite fires the newest first.
     if (object.type != "trigger") continue;
     const auto terms = terms_of(object.sql);
+    if (is_migration && (terms[3].is({"update"}) || terms[4].is({"update"}))) continue;
     std::string& copy = copies.emplace_back();
     for (auto from = terms.begin() + 3, until = from; from != terms.end(); from = until) {
       until = std::find_if(from + 1, terms.end(), [](const sql::Token& term) {
@@ -66,6 +70,17 @@ Result<std::string> content_table_of(const SchemaObject& object) {
   return fail(Code::invalid_params,
               "The rows of a virtual table do not replicate. Keep them in an ordinary table, and "
               "index that with fts5(…, content=TABLE).");
+}
+
+Result<void> add_full_text(Definition& table, const SchemaObject& object) {
+  table.has_full_text = true;
+  const Column* const column = table.column_named(option_of(object, "content_rowid"));
+  if (!column || (column->in_key && table.is_keyed_by_rowid)) return {};
+  return fail(
+      Code::invalid_params,
+      fmt::format("The content_rowid of {} must be rowid or an INTEGER PRIMARY KEY, because "
+                  "a merge can repeat the values of any other column.",
+                  object.name));
 }
 
 Result<void> create_object(sqlite3* connection, const SchemaObject& object) {

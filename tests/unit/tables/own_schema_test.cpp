@@ -74,6 +74,19 @@ TEST_CASE("own schema: versions exchange rows across renames, which replicate no
         kTill, {"ALTER TABLE note RENAME TO old", "CREATE TABLE note(id INTEGER PRIMARY KEY, name)",
                 "INSERT INTO note SELECT * FROM old", "DROP TABLE old"});
   }
+  SUBCASE("two of those in one migration") {
+    Script script;
+    for (int i = 0; i < 2; ++i)
+      script.insert(script.end(), {"ALTER TABLE note RENAME TO old",
+                                   "CREATE TABLE note(id INTEGER PRIMARY KEY, name)",
+                                   "INSERT INTO note SELECT * FROM old", "DROP TABLE old"});
+    all.upgrade(kTill, script);
+  }
+  SUBCASE("a rebuild by way of a copy") {
+    all.upgrade(kTill, {"CREATE TABLE copy AS SELECT id, title FROM note", "DROP TABLE note",
+                        "CREATE TABLE note(id INTEGER PRIMARY KEY, name)",
+                        "INSERT INTO note SELECT (id), title name FROM copy", "DROP TABLE copy"});
+  }
   SUBCASE("after a rollback") {
     all.upgrade(
         kTill, {"ALTER TABLE note RENAME COLUMN title TO name", "SAVEPOINT s",
@@ -242,6 +255,18 @@ TEST_CASE("own schema: triggers fire once, and rows without a key survive a rebu
   CHECK(all.on_both("SELECT * FROM log") == R"([["a"]])");
 }
 
+TEST_CASE("own schema: triggers fire in SQLite's order, and not for a backfill") {
+  Script schema = kNotes;
+  for (const std::string name : {"a", "b"})
+    schema.push_back("CREATE TRIGGER " + name + " AFTER UPDATE OF id, slug ON note BEGIN " +
+                     "UPDATE note SET title = title || '" + name + "'; END");
+  Devices all(schema);
+  all.write(kTill, "INSERT INTO note VALUES (1, 'X')");
+  all.upgrade(kTill, kSlugs);
+  all.write(kTill, "UPDATE note SET slug = slug || '!'");
+  CHECK(all.on(kTill, "SELECT title, slug FROM note") == R"([["Xba","x!"]])");
+}
+
 TEST_CASE("own schema: a full-text index follows local and merged rows") {
   Devices all({kNotes[0],
                "CREATE VIRTUAL TABLE find USING fts5(title, content=note, content_rowid=id)",
@@ -252,7 +277,11 @@ TEST_CASE("own schema: a full-text index follows local and merged rows") {
   CHECK(all.on_both("SELECT rowid FROM find('tea')") == "[[1],[2],[3]]");
   all.write(kTill, "UPDATE note SET title = 'red wine' WHERE id = 1");
   all.write(kTill, "DELETE FROM note WHERE id = 2");
-  CHECK(all.on(kVan, "SELECT rowid FROM find('tea')") == "[[3]]");
+  CHECK(all.on_both("SELECT rowid FROM find('tea')") == "[[3]]");
+  CHECK(mentions(
+      all.refusal_of(kTill,
+                     {"CREATE VIRTUAL TABLE f USING fts5(id, content=note, content_rowid=title)"}),
+      "content_rowid"));
   CHECK(mentions(all.refusal_of(kTill, {"CREATE VIRTUAL TABLE f USING fts5(a)"}), "content=TABLE"));
   const std::string refusal = all.refusal_of(kTill, {"DROP TABLE note"});
   CHECK_MESSAGE(mentions(refusal, "FTS5"), refusal);
@@ -280,11 +309,13 @@ TEST_CASE("own schema: merged rows that break constraints do not block a migrati
               rebuild("note", "id INTEGER PRIMARY KEY, title TEXT NOT NULL", " SELECT id, title"));
   all.write(kVan, "INSERT INTO note VALUES (2, NULL)");
   all.sync();
-  const std::string seen =
-      sim::must(all.migrate(kTill, {"SELECT count(*) FROM pragma_foreign_key_check",
-                                    "SELECT count(*) FROM sqlite_schema WHERE sql LIKE '%ptwop%'",
-                                    "ALTER TABLE note ADD x"}));
+  const std::string seen = sim::must(all.migrate(
+      kTill,
+      {"PRAGMA foreign_key_check", "ALTER TABLE line ADD x", "UPDATE line SET x = 7",
+       "SELECT count(*) FROM sqlite_schema WHERE sql LIKE '%ptwop%'", "ALTER TABLE note ADD x"}));
   CHECK_FALSE(mentions(seen, "[[1]]"));
+  CHECK_FALSE(mentions(seen, R"("line")"));
+  CHECK(all.on(kTill, "SELECT x FROM line") == "[[7]]");
   CHECK(all.on(kTill, "SELECT kind FROM ptwop_conflicts ORDER BY 1") ==
         R"([["foreign_key"],["not_null"]])");
 }
@@ -305,6 +336,9 @@ TEST_CASE("own schema: what cannot merge is refused, and nothing is written") {
   CHECK(mentions(all.refusal_of(kTill, {kSlugs[0], kSlugs[1], "UPDATE note SET title = 'b'"}),
                  "changes note.title in the row 1"));
   CHECK(mentions(all.refusal_of(kTill, {"DELETE FROM note"}), "deletes 1 rows"));
+  CHECK(mentions(all.refusal_of(kTill, {"DROP TABLE note", kNotes[0]}), "deletes 1 rows"));
+  CHECK(mentions(all.error_of(kTill, {"CREATE TABLE x AS SELECT * FROM note"}), "migration=true"));
+  CHECK(mentions(all.refusal_of(kTill, {"CREATE TABLE x(g AS (1), k PRIMARY KEY)"}), "generated"));
   CHECK(mentions(all.refusal_of(kTill, {"UPDATE note SET id = 2"}), "changes their keys"));
   CHECK(mentions(all.refusal_of(kTill, rebuild("note", "id, title PRIMARY KEY", " SELECT *")),
                  "primary key"));
