@@ -6,18 +6,18 @@ The rest of the client is written once, as coroutines that wait only through a `
 
 import asyncio
 import contextlib
-import selectors
+import select
 import socket
 import time
-from collections.abc import Callable, Coroutine
-from typing import Any, Protocol, TypeVar, cast
+from collections.abc import Callable, Coroutine, Iterator
+from typing import Any, Protocol, TypeVar
 
 T = TypeVar("T")
 RECEIVE_BYTES = 1 << 16
 
 
 class Runtime(Protocol):
-    """The socket operations raise TimeoutError after `timeout_s`."""
+    """The socket operations take a non-blocking socket, and raise TimeoutError after `timeout_s`."""
 
     async def connect(self, sock: socket.socket, address: Any, timeout_s: float) -> None: ...
 
@@ -34,24 +34,40 @@ class Runtime(Protocol):
         """For short work that has no non-blocking form: resolving a name, syncing a file."""
 
 
+def is_ready(sock: socket.socket, writing: bool, timeout_s: float) -> bool:
+    """Blocks until the socket can be read, or written, or has failed. Returns False after `timeout_s`."""
+    if not hasattr(select, "poll"):
+        return any(select.select([] if writing else [sock], [sock] if writing else [], [], timeout_s))
+    # poll() needs no descriptor of its own, and unlike select() accepts any number.
+    poller = select.poll()
+    poller.register(sock, select.POLLOUT if writing else select.POLLIN)
+    return bool(poller.poll(timeout_s * 1000))
+
+
+@contextlib.contextmanager
+def blocking(sock: socket.socket, timeout_s: float) -> Iterator[None]:
+    sock.settimeout(timeout_s)
+    try:
+        yield
+    finally:
+        sock.setblocking(False)
+
+
 class Blocking:
     async def connect(self, sock: socket.socket, address: Any, timeout_s: float) -> None:
-        sock.settimeout(timeout_s)
-        sock.connect(address)
+        with blocking(sock, timeout_s):
+            sock.connect(address)
 
     async def send(self, sock: socket.socket, data: bytes, timeout_s: float) -> None:
-        sock.settimeout(timeout_s)
-        sock.sendall(data)
+        with blocking(sock, timeout_s):
+            sock.sendall(data)
 
     async def receive(self, sock: socket.socket, timeout_s: float) -> bytes:
-        sock.settimeout(timeout_s)
-        return sock.recv(RECEIVE_BYTES)
+        with blocking(sock, timeout_s):
+            return sock.recv(RECEIVE_BYTES)
 
     async def wait_ready(self, sock: socket.socket, writing: bool, timeout_s: float) -> bool:
-        # poll() needs no descriptor of its own, and unlike select() accepts any number.
-        with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
-            selector.register(sock, selectors.EVENT_WRITE if writing else selectors.EVENT_READ)
-            return bool(selector.select(timeout_s))
+        return is_ready(sock, writing, timeout_s)
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
@@ -70,9 +86,6 @@ class Asyncio:
         sock.getpeername()  # sock_connect reports success when a unix socket's backlog is full.
 
     async def send(self, sock: socket.socket, data: bytes, timeout_s: float) -> None:
-        # Yield to the loop. If every response arrives at once, nothing else suspends, so a loop of
-        # calls would starve other tasks and never see its cancellation.
-        await asyncio.sleep(0)
         async with asyncio.timeout(timeout_s):
             await asyncio.get_running_loop().sock_sendall(sock, data)
 
@@ -81,19 +94,24 @@ class Asyncio:
             return await asyncio.get_running_loop().sock_recv(sock, RECEIVE_BYTES)
 
     async def wait_ready(self, sock: socket.socket, writing: bool, timeout_s: float) -> bool:
-        loop, descriptor, ready = asyncio.get_running_loop(), sock.fileno(), asyncio.Event()
+        # Yield to the loop. If every response arrives at once, nothing else suspends, so a loop of
+        # calls would starve other tasks and never see its cancellation.
+        await asyncio.sleep(0)
+        if is_ready(sock, writing, 0):
+            return True
+        loop, descriptor, woken = asyncio.get_running_loop(), sock.fileno(), asyncio.Event()
         add, remove = (loop.add_writer, loop.remove_writer) if writing else (loop.add_reader, loop.remove_reader)
         try:
-            add(descriptor, ready.set)
+            add(descriptor, woken.set)
         except NotImplementedError:  # The default event loop on Windows.
             return True
+        timer = loop.call_later(timeout_s, woken.set)
         try:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(timeout_s):
-                    await ready.wait()
+            await woken.wait()
         finally:
+            timer.cancel()
             remove(descriptor)
-        return ready.is_set()
+        return is_ready(sock, writing, 0)
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -107,5 +125,6 @@ def finish(coroutine: Coroutine[Any, Any, T]) -> T:
     try:
         coroutine.send(None)
     except StopIteration as end:
-        return cast(T, end.value)
+        result: T = end.value
+        return result
     raise AssertionError("A blocking call suspended")

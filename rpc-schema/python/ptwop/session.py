@@ -9,7 +9,7 @@ from typing import Any
 from ptwop import errors
 from ptwop.request import Lane, Request
 from ptwop.runtime import Runtime
-from ptwop.stream import Broken, Stream, Unresponsive, Watch
+from ptwop.stream import Broken, Stream, Unresponsive
 from ptwop.values import from_json
 from ptwop.wire import Disconnected, Wire
 
@@ -65,16 +65,15 @@ class Session:
         the daemon to wait, have passed since `started`."""
         limit_s = timeout_s + request.wait_s
         retry_until = started + limit_s
-        watch = Watch(max(timeout_s, PATIENCE_MIN_S), self._probe) if request.watched else None
-        connect_s = min(limit_s, watch.patience_s) if watch else limit_s
+        patience_s = max(timeout_s, PATIENCE_MIN_S)
         in_doubt = False  # An attempt may have taken effect.
         while True:
             failure: errors.Error | Disconnected
             pool = self._held if request.lane is Lane.HELD else self._shared
             stream = None
             try:
-                stream = pool.take() or await self.wire.connect(self.runtime, connect_s)
-                stream.watch = watch
+                stream = pool.take() or await self.wire.connect(self.runtime, min(limit_s, patience_s) if request.watched else limit_s)
+                stream.probe, stream.patience_s = self._probe if request.watched else None, patience_s
                 response = await self._exchange(stream, pool, request, limit_s)
             except Disconnected as error:
                 failure, transient = Disconnected(error.reason, in_doubt), False

@@ -1,6 +1,5 @@
 """A buffered connection, plain or with TLS, that belongs to the process that opened it."""
 
-import dataclasses
 import os
 import socket
 import ssl
@@ -9,7 +8,7 @@ import weakref
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
-from ptwop.runtime import RECEIVE_BYTES, Runtime
+from ptwop.runtime import RECEIVE_BYTES, Runtime, is_ready
 
 T = TypeVar("T")
 CHUNK_BYTES = 8192  # A socket that is ready for writing has room for this much.
@@ -23,22 +22,15 @@ class Unresponsive(Broken):
     """The daemon responds neither to a call nor to probes."""
 
 
-@dataclasses.dataclass(frozen=True)
-class Watch:
-    """Tells a slow call from a daemon that no longer responds."""
-
-    patience_s: float
-    probe: Callable[[float], Awaitable[bool]]
-    """Returns whether the daemon responds on another connection within the given seconds."""
-
-
 class Stream:
     """One call uses it at a time. Each network operation raises Broken after `timeout_s`."""
 
     def __init__(self, runtime: Runtime, family: int, timeout_s: float) -> None:
         self.timeout_s = timeout_s
-        self.watch: Watch | None = None
-        """If set, `send` and the reads raise Unresponsive after its `patience_s` without any response from the daemon."""
+        self.probe: Callable[[float], Awaitable[bool]] | None = None
+        """Returns whether the daemon responds on another connection within the given seconds. If set, `send`
+        and the reads raise Unresponsive after `patience_s` without any response from the daemon."""
+        self.patience_s = timeout_s
         self.reusable = True
         self._runtime = runtime
         self._pid = os.getpid()
@@ -56,10 +48,14 @@ class Stream:
         await self._wait(self._runtime.connect(self._socket, address, self.timeout_s))
 
     async def send(self, data: bytes) -> None:
-        size = CHUNK_BYTES if self.watch else len(data) + 1
-        for start in range(0, len(data), size):
-            if start:
-                await self._wait_while_alive(writing=True)
+        try:
+            sent = self._socket.send(data)  # Usually all of it.
+        except OSError as error:
+            self._check(error)
+            sent = 0
+        size = CHUNK_BYTES if self.probe else len(data) + 1
+        for start in range(sent, len(data), size):
+            await self._wait_while_alive(writing=True)
             await self._wait(self._runtime.send(self._socket, data[start : start + size], self.timeout_s))
 
     async def read_line(self) -> bytes:
@@ -88,15 +84,7 @@ class Stream:
         # The pid check covers servers that fork from C and run no fork handlers, such as uWSGI.
         if not self.reusable or self._unread or self._pid != os.getpid():
             return False
-        self._socket.setblocking(False)
-        try:
-            self._socket.recv(1, socket.MSG_PEEK)
-        except BlockingIOError:
-            return True
-        except OSError as error:
-            if error.errno is None:  # Raised by a signal handler.
-                raise
-        return False
+        return not is_ready(self._socket, False, 0)
 
     def close(self) -> None:
         """Sends nothing, so another process that shares the connection is not affected."""
@@ -105,30 +93,41 @@ class Stream:
 
     async def _receive(self) -> bytes:
         await self._wait_while_alive(writing=False)
+        try:
+            return self._socket.recv(RECEIVE_BYTES)
+        except OSError as error:
+            self._check(error)
         return await self._wait(self._runtime.receive(self._socket, self.timeout_s))
 
     async def _wait_while_alive(self, writing: bool) -> None:
-        if not (watch := self.watch):
-            return
         started = heard = time.monotonic()
-        misses = 0
-        while not await self._runtime.wait_ready(
-            self._socket, writing, min(watch.patience_s / 6, started + self.timeout_s - time.monotonic())
-        ):
+        left_s, misses = self.timeout_s, 0
+        while not await self._runtime.wait_ready(self._socket, writing, min(self.patience_s / 6, left_s)):
             if (left_s := started + self.timeout_s - time.monotonic()) <= 0:
                 raise Broken("No answer in time")
+            if not self.probe:
+                continue
             # One miss proves nothing, because this process may have been suspended during the probe.
-            if misses >= 2 and time.monotonic() - heard >= watch.patience_s:
-                raise Unresponsive(f"The daemon has not responded for {watch.patience_s:g} s")
-            if await watch.probe(min(watch.patience_s / 3, left_s)):
+            if misses >= 2 and time.monotonic() - heard >= self.patience_s:
+                raise Unresponsive(f"The daemon has not responded for {self.patience_s:g} s")
+            if await self.probe(min(self.patience_s / 3, left_s)):
                 heard, misses = time.monotonic(), 0
             else:
                 misses += 1
+            left_s = max(0, started + self.timeout_s - time.monotonic())
 
     async def _fill(self) -> None:
         if not (chunk := await self._receive()):
             raise Broken("The connection ended")
         self._unread += chunk
+
+    @staticmethod
+    def _check(error: OSError) -> None:
+        """Takes the error of an operation that does not wait. Returns only if the socket was not ready."""
+        if error.errno is None:  # Raised by a signal handler.
+            raise error
+        if not isinstance(error, BlockingIOError):
+            raise Broken("No answer in time" if isinstance(error, TimeoutError) else error.strerror or str(error)) from error
 
     async def _wait(self, operation: Awaitable[T]) -> T:
         started = time.monotonic()
