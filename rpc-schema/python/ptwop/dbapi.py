@@ -13,7 +13,6 @@ import sqlite3
 import sqlite3.dump
 import threading
 import time
-import uuid
 from collections.abc import Callable, Iterable, Iterator
 from sqlite3.dbapi2 import (
     PARSE_COLNAMES,
@@ -54,6 +53,7 @@ from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.migration import NOTHING_WRITTEN, Migration
 from ptwop.pragmas import Settings
+from ptwop.request import new_key
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
 from ptwop.statements import PLACES_MAX, Statement
 from ptwop.step import EMPTY_RESULT, Result, Step
@@ -674,7 +674,7 @@ class Connection(BaseConnection):
     def _exec(self, statements: list[SqlExecStatements], functions: Used = ()) -> list[Result]:
         if self._migration:
             return self._run_in_migration(self._migration, statements, functions).results
-        request = uuid.uuid4().hex
+        request = new_key()
         try:
             result = self._transactions.autocommit(
                 lambda: self._functions.run(

@@ -4,6 +4,7 @@ import json
 from typing import Any
 
 from ptwop.stream import Broken, Stream
+from ptwop.values import from_json
 
 
 class Disconnected(ConnectionError):
@@ -41,3 +42,12 @@ def parse_json(data: bytes) -> Any:
         return json.loads(data.decode())
     except (ValueError, RecursionError):
         return None
+
+
+def parse_response(data: bytes) -> Any:
+    """Like `parse_json`, but a result has its bytes and links as Python values."""
+    response = parse_json(data)
+    # Both are objects with the key "/", so most results need no walk.
+    if b'/"' in data and isinstance(response, dict) and "result" in response:
+        response["result"] = from_json(response["result"])
+    return response

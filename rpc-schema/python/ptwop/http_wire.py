@@ -11,7 +11,7 @@ import urllib.parse
 from typing import Any
 
 from ptwop import errors
-from ptwop.exchange import Disconnected, parse_json, send_request
+from ptwop.exchange import Disconnected, parse_json, parse_response, send_request
 from ptwop.runtime import Runtime
 from ptwop.stream import Broken, Stream, TlsStream
 
@@ -134,7 +134,7 @@ class Http:
     async def exchange(self, stream: Stream, request: bytes) -> Any:
         await send_request(stream, b"%b%d\r\n\r\n%b" % (self._head, len(request), request))
         response = await read_response(stream)
-        return parse_json(response.body) if response.status == 200 else {"id": None, "error": error_of(response)}
+        return parse_response(response.body) if response.status == 200 else {"id": None, "error": error_of(response)}
 
     async def _resolve(self, runtime: Runtime) -> list[Any]:
         def look_up(flags: int = 0) -> list[Any]:

@@ -6,8 +6,9 @@ import itertools
 import json
 import logging
 import math
+import os
 import re
-import uuid
+from collections.abc import Iterable
 from typing import Any
 
 from ptwop import errors
@@ -15,7 +16,7 @@ from ptwop.methods import ONCE, READS
 from ptwop.values import to_json
 
 IDS = itertools.count(1)
-ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
+ENCODER = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":"))  # A cycle fails in the checks before.
 STRING_OR_INFINITY = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*")|Infinity')
 LONE_SURROGATE = re.compile(r"[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]")
 
@@ -63,6 +64,47 @@ def fault(value: Any) -> str:
     return ""
 
 
+def is_plain(values: Iterable[Any]) -> bool:
+    """Whether all values can be sent as they are: `fault` would find nothing, and `to_json` would change nothing."""
+    for value in values:
+        kind = type(value)
+        if kind is str:
+            plain = value.isascii() or not LONE_SURROGATE.search(value)
+        elif kind is int:
+            plain = -(1 << 63) <= value < 1 << 63
+        elif kind is dict:
+            plain = has_plain_items(value)
+        elif kind is list:
+            plain = is_plain(value)
+        else:
+            plain = value is None or kind is bool or (kind is float and not math.isnan(value))
+        if not plain:
+            return False
+    return True
+
+
+def has_plain_items(value: dict[Any, Any]) -> bool:
+    for key in value:
+        if type(key) is not str or not key.isascii():
+            return False
+    return is_plain(value.values())
+
+
+def converted(params: dict[str, Any]) -> dict[str, Any]:
+    """Returns the parameters in DAG-JSON. Raises InvalidParams if it cannot represent one."""
+    for name, value in params.items():
+        if found := fault(value):
+            raise errors.InvalidParams(
+                {"code": -32602, "message": f"{name}{found}. Nothing was sent.", "data": {"kind": "invalid_params", "retryable": False}}
+            )
+    return {name: to_json(value) for name, value in params.items()}
+
+
+def new_key() -> str:
+    """Returns a random idempotency key."""
+    return os.urandom(16).hex()
+
+
 def encode(document: dict[str, Any]) -> bytes:
     """Serializes to JSON, writing infinity as 9e999 because JSON has no literal for it. The daemon
     decides where it is allowed."""
@@ -75,11 +117,8 @@ def encode(document: dict[str, Any]) -> bytes:
 class Request:
     def __init__(self, method: str, params: dict[str, Any]) -> None:
         given = {name: value for name, value in params.items() if value is not None or name == "value"}
-        for name, value in given.items():
-            if found := fault(value):
-                raise errors.InvalidParams(
-                    {"code": -32602, "message": f"{name}{found}. Nothing was sent.", "data": {"kind": "invalid_params", "retryable": False}}
-                )
+        if not is_plain(given.values()):
+            given = converted(given)
         if given.get("held"):
             self.lane = Lane.HELD
         elif "tx" in given:
@@ -91,14 +130,14 @@ class Request:
         # The daemon does not deduplicate statements within a transaction. A deduplicated `held` put
         # would report success although the document was deleted with the first connection.
         once = method in ONCE and self.lane not in (Lane.TRANSACTION, Lane.HELD)
-        self.key: str | None = given.setdefault("request", uuid.uuid4().hex) if once else None
+        self.key: str | None = given.setdefault("request", new_key()) if once else None
         # An unused transaction expires, and relaying a record again changes nothing.
         self.repeatable = once or method in READS or method in ("sql.begin", "owned.relay")
-        waits = (given.get("wait_ms"), given.get("timeout_ms"))
-        self.wait_s = max([0, *(ms for ms in waits if isinstance(ms, (int, float)) and math.isfinite(ms))]) / 1000
+        self.wait_s = 0.0
+        for ms in (given.get("wait_ms"), given.get("timeout_ms")):
+            if isinstance(ms, (int, float)) and self.wait_s < ms / 1000 < math.inf:
+                self.wait_s = ms / 1000
         # A poll of the change feed is short enough to time out, and its many callers would flood the daemon with probes.
         self.watched = self.wait_s > 0 and method != "channel.changes"
         self.id = next(IDS)
-        self.data = encode(
-            {"jsonrpc": "2.0", "id": self.id, "method": method, "params": {name: to_json(value) for name, value in given.items()}}
-        )
+        self.data = encode({"jsonrpc": "2.0", "id": self.id, "method": method, "params": given})

@@ -10,7 +10,6 @@ from ptwop import errors
 from ptwop.request import Lane, Request
 from ptwop.runtime import Runtime
 from ptwop.stream import Broken, Stream, Unresponsive
-from ptwop.values import from_json
 from ptwop.wire import Disconnected, Wire
 
 IDLE_MAX = 8
@@ -83,7 +82,7 @@ class Session:
                 failure.__cause__ = error.__cause__
             else:
                 if "error" not in response:
-                    return from_json(response["result"])
+                    return response["result"]
                 failure = errors.BY_CODE.get(response["error"]["code"], errors.Error)(response["error"])
                 transient = isinstance(failure, (errors.Starting, errors.ShuttingDown)) or self._connection_refused(failure, response)
                 if in_doubt and request.key and failure.retryable and not isinstance(failure, (errors.LockHeld, errors.OutcomeUnknown)):

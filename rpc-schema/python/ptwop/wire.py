@@ -7,6 +7,7 @@ from typing import Any, Protocol
 
 from ptwop.exchange import Disconnected as Disconnected
 from ptwop.exchange import parse_json as parse_json
+from ptwop.exchange import parse_response
 from ptwop.exchange import send_request as send_request
 from ptwop.http_wire import Http as Http  # For released programs.
 from ptwop.runtime import Runtime
@@ -19,7 +20,7 @@ class Wire(Protocol):
     async def connect(self, runtime: Runtime, timeout_s: float) -> Stream: ...
 
     async def exchange(self, stream: Stream, request: bytes) -> Any:
-        """Sends one JSON-RPC request and returns the parsed response."""
+        """Sends one JSON-RPC request and returns the response as `parse_response` does."""
 
 
 def socket_paths() -> list[str]:
@@ -55,4 +56,4 @@ class Socket:
 
     async def exchange(self, stream: Stream, request: bytes) -> Any:
         await send_request(stream, request + b"\n")
-        return parse_json(await stream.read_line())
+        return parse_response(await stream.read_line())
