@@ -90,6 +90,8 @@ class Client(Methods):
         key, count = (os.getpid(), request.lane), CONCURRENT[request.lane]
         locks = self._locks.get(key) or self._locks.setdefault(key, [threading.Lock() for _ in range(count)])
         first = request.id % count  # Concurrent calls start their search at different slots.
+        if not locks[first].locked():
+            return locks[first]
         return next((lock for lock in locks[first:] + locks[:first] if not lock.locked()), locks[first])
 
 

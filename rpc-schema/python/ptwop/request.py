@@ -21,7 +21,7 @@ STRING_OR_INFINITY = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*")|Infinity')
 LONE_SURROGATE = re.compile(r"[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]")
 
 
-class Lane(enum.Enum):
+class Lane(enum.IntEnum):
     """A class of calls with its own concurrency limit. Calls queue only behind calls of the same lane."""
 
     ORDINARY = enum.auto()
