@@ -5,7 +5,6 @@ It shares sqlite3's exceptions, Row class, adapters and converters, so code that
 
 import contextlib
 import functools
-import hashlib
 import logging
 import os
 import re
@@ -56,7 +55,7 @@ from ptwop.pragmas import Settings
 from ptwop.request import new_key
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
 from ptwop.statements import PLACES_MAX, Statement
-from ptwop.step import EMPTY_RESULT, Result, Step
+from ptwop.step import EMPTY_RESULT, Result, Step, error_text
 from ptwop.timeouts import DEFAULT_TIMEOUT, OUTCOME_S, Timeouts, lacks, within
 from ptwop.timeouts import STATEMENT_MS as STATEMENT_MS  # For released programs, like the next two.
 from ptwop.timeouts import TIMEOUT_MS_MAX as TIMEOUT_MS_MAX
@@ -423,7 +422,7 @@ class Connection(BaseConnection):
             self._session_at_begin, self._unsent_session = self._session, {**self._with_types(self._session), "foreign_keys": False}
         migration.open()
         try:
-            _, results = self._attempt(statements, functions)
+            results = self._attempt(statements, functions)
         except BaseException:
             migration.abort()
             raise
@@ -478,9 +477,9 @@ class Connection(BaseConnection):
         self._end()
         self._failure = why + ". Call rollback() to continue."
 
-    def _attempt(self, statements: list[SqlExecStatements], functions: Used = ()) -> tuple[bytes, list[Result] | errors.Error]:
-        """Runs statements in the open transaction. Returns a fingerprint of the outcome, and the
-        results or the SQL error. An SQL error normally leaves the transaction open."""
+    def _attempt(self, statements: list[SqlExecStatements], functions: Used = ()) -> list[Result] | errors.Error:
+        """Runs statements in the open transaction. Returns the results or the SQL error.
+        An SQL error normally leaves the transaction open."""
         try:
             response = self._functions.run(
                 functions,
@@ -500,16 +499,15 @@ class Connection(BaseConnection):
             )
             self._fetch_rest_in_transaction(response["results"][-1], response.get("cursor"))
         except errors.InvalidParams as error:
-            return repr((error.data, str(error))).encode(), error
+            return error
         except (errors.Error, Disconnected, NotSupportedError):
             raise
         except BaseException:  # Such as KeyboardInterrupt: the statements may have run, but are not recorded for replay.
             self._rollback()
             self._fail_transaction("A statement was interrupted. The transaction was rolled back, and nothing was written")
             raise
-        self._session, self._unsent_session, results = response["session"], {}, response["results"]
-        summary = [(result["changed"], result.get("rows"), result.get("more")) for result in results]
-        return hashlib.sha256(repr(summary).encode(errors="surrogatepass")).digest(), results
+        self._session, self._unsent_session = response["session"], {}
+        return response["results"]
 
     def _fetch_rest_in_transaction(self, result: Result, cursor: str | None) -> None:
         try:
@@ -525,17 +523,17 @@ class Connection(BaseConnection):
         until = 0.0
         while True:
             try:
-                digest, results = self._attempt(statements, functions)
+                results = self._attempt(statements, functions)
                 break
             except (errors.Error, Disconnected) as error:
                 if not has_ended(error):
                     raise
                 self._replay(error, until := until or self._timeouts.retry_deadline())
-        step = Step(statements, [] if isinstance(results, errors.Error) else results, digest, functions)
-        self._steps.append(step)
         if isinstance(results, errors.Error):
+            self._steps.append(Step(statements, [], functions, error_text(results)))
             self._check_after_error(statements[0]["sql"], results)
             raise results
+        self._steps.append(step := Step(statements, results, functions))
         return step
 
     def _check_after_error(self, sql: str, error: errors.Error) -> None:
@@ -568,13 +566,11 @@ class Connection(BaseConnection):
             try:
                 self._begin_attempt(immediate=True)
                 for step in self._steps:
-                    digest, results = self._attempt(step.statements, step.functions)
-                    if isinstance(results, list):
-                        if not step.matches(digest, results):
-                            break
-                        step.results = results
-                    elif digest != step.digest:
+                    results = self._attempt(step.statements, step.functions)
+                    if not step.matches(results):
                         break
+                    if isinstance(results, list):
+                        step.results = results
                 else:
                     return
             except BaseException as error:
