@@ -1,6 +1,5 @@
 """The cursor of `ptwop.dbapi`. It runs statements through its connection, and converts their rows."""
 
-import contextlib
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 from sqlite3 import (
@@ -9,7 +8,7 @@ from sqlite3 import (
     OperationalError,
     ProgrammingError,
 )
-from typing import TYPE_CHECKING, Any, Protocol, Self, cast
+from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar, cast
 
 from ptwop.conversions import Converter, column_name, converted, converter_of
 from ptwop.functions import Registry, Used
@@ -23,6 +22,8 @@ else:
     BaseCursor = sqlite3.Cursor
 
 BATCH_MAX, BATCH_CHARACTERS = 1000, 1 << 18  # Limits of one executemany() request.
+
+T = TypeVar("T")
 
 
 class CursorConnection(Protocol):
@@ -44,7 +45,7 @@ class CursorConnection(Protocol):
     def commit(self) -> None: ...
     def _begin_implicitly(self) -> None: ...
     def _exec(self, statements: list[SqlExecStatements], functions: Used) -> list[Result]: ...
-    def _guard(self) -> contextlib.AbstractContextManager[None]: ...
+    def _guarded(self, work: Callable[..., T], *arguments: Any) -> T: ...
     def _report(self, sql: str) -> None: ...
     def _run(self, statement: Statement, parameters: Any) -> Step: ...
     def _run_in_transaction(self, statements: list[SqlExecStatements], functions: Used) -> Step: ...
@@ -75,17 +76,20 @@ class CursorCore(BaseCursor):
         return last_id(self._inserted.results)
 
     def execute(self, sql: str, parameters: Any = (), /) -> Self:
-        with self._guard():
-            statement = parsed(sql)
-            step = self.connection._run(statement, parameters) if statement else Step([], [EMPTY_RESULT])
-            result = step.results[0]
-            if statement and result.get("columns"):
-                self._show(statement, result)
-            if statement and statement.changes:
-                self.rowcount = result["changed"]
-            self._note_insert(step)
-            self._inserted = self.connection._inserted  # As in sqlite3, any statement updates lastrowid.
+        self._clear_result()
+        self.connection._guarded(self._run_one, sql, parameters)
         return self
+
+    def _run_one(self, sql: str, parameters: Any) -> None:
+        statement = parsed(sql)
+        step = self.connection._run(statement, parameters) if statement else Step([], [EMPTY_RESULT])
+        result = step.results[0]
+        if statement and result.get("columns"):
+            self._show(statement, result)
+        if statement and statement.changes:
+            self.rowcount = result["changed"]
+        self._note_insert(step)
+        self._inserted = self.connection._inserted  # As in sqlite3, any statement updates lastrowid.
 
     def _note_insert(self, step: Step) -> None:
         if last_id(step.results) is not None:
@@ -105,25 +109,28 @@ class CursorCore(BaseCursor):
     def executemany(self, sql: str, parameters: Iterable[Any], /) -> Self:
         """Runs the statement for each parameter set, in batches. Outside a transaction, each batch
         commits separately."""
-        with self._guard():
-            statement = parsed(sql)
-            if not statement or not statement.changes:
-                raise ProgrammingError("executemany() can only execute DML statements.")
-            connection = self.connection
-            if connection._failure:
-                raise OperationalError(connection._failure)
-            if not connection._tx and connection._level is not None:
-                connection._begin_implicitly()
-            connection._accepts_begin = False
-            if connection._trace:
-                parameters = self._reported(statement, parameters)
-            self.rowcount = 0
-            used = connection._functions.used_by(statement.text)
-            for statements in batches(statement, parameters):
-                step = connection._run_in_transaction(statements, used) if connection._tx else Step([], connection._exec(statements, used))
-                self._note_insert(step)
-                self.rowcount += sum(result["changed"] for result in step.results)
+        self._clear_result()
+        self.connection._guarded(self._run_many, sql, parameters)
         return self
+
+    def _run_many(self, sql: str, parameters: Iterable[Any]) -> None:
+        statement = parsed(sql)
+        if not statement or not statement.changes:
+            raise ProgrammingError("executemany() can only execute DML statements.")
+        connection = self.connection
+        if connection._failure:
+            raise OperationalError(connection._failure)
+        if not connection._tx and connection._level is not None:
+            connection._begin_implicitly()
+        connection._accepts_begin = False
+        if connection._trace:
+            parameters = self._reported(statement, parameters)
+        self.rowcount = 0
+        used = connection._functions.used_by(statement.text)
+        for statements in batches(statement, parameters):
+            step = connection._run_in_transaction(statements, used) if connection._tx else Step([], connection._exec(statements, used))
+            self._note_insert(step)
+            self.rowcount += sum(result["changed"] for result in step.results)
 
     def _reported(self, statement: Statement, parameters: Iterable[Any]) -> Iterator[Any]:
         for one in parameters:
@@ -183,12 +190,9 @@ class CursorCore(BaseCursor):
         if self.connection._closed:
             raise ProgrammingError("Cannot operate on a closed database.")
 
-    @contextlib.contextmanager
-    def _guard(self) -> Iterator[None]:
+    def _clear_result(self) -> None:
         self._check()
         self.description, self.rowcount, self._rows = None, -1, iter(())
-        with self.connection._guard():
-            yield
 
 
 def batches(statement: Statement, parameters: Iterable[Any]) -> Iterator[list[SqlExecStatements]]:

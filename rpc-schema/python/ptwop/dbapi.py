@@ -240,8 +240,9 @@ class Connection(BaseConnection):
         return self._session.get("total_changes", 0)
 
     def cursor(self, factory: Callable[[Any], Any] | None = None) -> Cursor:
-        with self._guard():
-            cursor = rebased(factory or Cursor, Cursor)(self)
+        if self._closed:
+            raise ProgrammingError("Cannot operate on a closed database.")
+        cursor = rebased(factory, Cursor)(self) if factory else Cursor(self)
         if not isinstance(cursor, Cursor):
             raise TypeError(f"factory must return a cursor, not {type(cursor).__name__}")
         if self.row_factory is not None:
@@ -258,72 +259,63 @@ class Connection(BaseConnection):
         return self.cursor().executescript(script)
 
     def create_function(self, name: str, narg: int, func: Callable[..., Any] | None, *, deterministic: bool = False) -> None:
-        with self._guard():
-            self._functions.define(name, "scalar", narg, func, deterministic)
+        self._guarded(self._functions.define, name, "scalar", narg, func, deterministic)
 
     def create_aggregate(self, name: str, n_arg: int, aggregate_class: Callable[[], Any] | None) -> None:
-        with self._guard():
-            self._functions.define(name, "aggregate", n_arg, aggregate_class)
+        self._guarded(self._functions.define, name, "aggregate", n_arg, aggregate_class)
 
     def create_window_function(self, name: str, num_params: int, aggregate_class: Callable[[], Any] | None, /) -> None:
-        with self._guard():
-            self._functions.define(name, "window", num_params, aggregate_class)
+        self._guarded(self._functions.define, name, "window", num_params, aggregate_class)
 
     def create_collation(self, name: str, callback: Callable[[str, str], int] | None, /) -> None:
-        with self._guard():
-            self._functions.define(name, "collation", 2, callback)
+        self._guarded(self._functions.define, name, "collation", 2, callback)
 
     def iterdump(self, **options: Any) -> Iterator[str]:
         """Yields the database as SQL. For a consistent dump while others write, call it after BEGIN."""
         return cast(Iterator[str], sqlite3.dump._iterdump(self, **options))  # type: ignore[attr-defined,unused-ignore]
 
     def getlimit(self, category: int, /) -> int:
-        with self._guard():
-            return LIMITS[category] if category in LIMITS else self._empty.getlimit(category)
+        return self._guarded(lambda: LIMITS[category] if category in LIMITS else self._empty.getlimit(category))
 
     def set_trace_callback(self, trace_callback: Callable[[str], object] | None) -> None:
         """Reports each statement before it runs. The statements of triggers and replays are not reported."""
         self._trace = trace_callback
 
     def commit(self) -> None:
-        with self._guard():
-            if self._tx:
-                self._report("COMMIT")
-            self._commit()
+        self._guarded(self._commit, "COMMIT")
 
-    def _commit(self) -> None:
-        with self._guard():
-            if self._failure:
-                raise OperationalError(self._failure)
-            if self._migration and self._tx:
-                self._run_in_migration(self._migration, [{"sql": f"RELEASE {SAVEPOINT}"}])
-                return self._end()
-            until = 0.0
-            try:
-                while self._tx and (why := self._transactions.commit(self._tx)):
-                    self._replay(why, until := until or self._timeouts.retry_deadline())
-            except UnknownOutcome as error:
-                self._fail_transaction("It is not known whether the transaction was committed. Check before you repeat it")
-                raise OperationalError(self._failure) from error.__cause__
-            self._end()
+    def _commit(self, reported: str = "") -> None:
+        if reported and self._tx:
+            self._report(reported)
+        if self._failure:
+            raise OperationalError(self._failure)
+        if self._migration and self._tx:
+            self._run_in_migration(self._migration, [{"sql": f"RELEASE {SAVEPOINT}"}])
+            return self._end()
+        until = 0.0
+        try:
+            while self._tx and (why := self._transactions.commit(self._tx)):
+                self._replay(why, until := until or self._timeouts.retry_deadline())
+        except UnknownOutcome as error:
+            self._fail_transaction("It is not known whether the transaction was committed. Check before you repeat it")
+            raise OperationalError(self._failure) from error.__cause__
+        self._end()
 
     def rollback(self) -> None:
-        with self._guard():
-            if self._tx:
-                self._report("ROLLBACK")
-            self._rollback()
+        self._guarded(self._rollback, "ROLLBACK")
 
-    def _rollback(self) -> None:
-        with self._guard():
-            tx, self._failure = self._tx, ""
-            self._end()
-            if tx and self._migration:
-                try:
-                    self._run_in_migration(self._migration, [{"sql": f"ROLLBACK TO {SAVEPOINT}"}, {"sql": f"RELEASE {SAVEPOINT}"}])
-                except (Error, errors.Error, Disconnected):
-                    self._migration.abort()
-            elif tx:
-                self._transactions.rollback(tx)
+    def _rollback(self, reported: str = "") -> None:
+        if reported and self._tx:
+            self._report(reported)
+        tx, self._failure = self._tx, ""
+        self._end()
+        if tx and self._migration:
+            try:
+                self._run_in_migration(self._migration, [{"sql": f"ROLLBACK TO {SAVEPOINT}"}, {"sql": f"RELEASE {SAVEPOINT}"}])
+            except (Error, errors.Error, Disconnected):
+                self._migration.abort()
+        elif tx:
+            self._transactions.rollback(tx)
 
     @contextlib.contextmanager
     def migration(self) -> Iterator[None]:
@@ -350,7 +342,7 @@ class Connection(BaseConnection):
     def close(self) -> None:
         """Also commits a migration, and raises if that fails."""
         if not self._closed:
-            self._rollback()
+            self._guarded(self._rollback)
             try:
                 self._end_migration()
             finally:
@@ -388,8 +380,8 @@ class Connection(BaseConnection):
     def _with_types(self, session: Session) -> Session:
         return {**session, "declared_types": True} if self._detect_types & PARSE_DECLTYPES else session
 
-    @contextlib.contextmanager
-    def _guard(self) -> Iterator[None]:
+    def _guarded(self, work: Callable[..., T], *arguments: Any) -> T:
+        """Calls `work` under the connection's lock, and converts the client's errors to those of sqlite3."""
         if self._closed:
             raise ProgrammingError("Cannot operate on a closed database.")
         if self._pid != os.getpid():
@@ -402,7 +394,7 @@ class Connection(BaseConnection):
             if self._functions.holds_writer:
                 raise ProgrammingError("A user-defined function cannot use its own connection during a write or a transaction.")
             try:
-                yield
+                return work(*arguments)
             except (errors.Error, Disconnected) as error:
                 if isinstance(error, errors.Error) and "constraint" in error.data:  # An error carries no session.
                     self._session = {**self._session, "changes": 0}
@@ -434,13 +426,14 @@ class Connection(BaseConnection):
 
     def _end_migration(self) -> None:
         """Drops a transaction that the program has left open, and ends the migration. The next write begins another."""
-        if self._closed or not self._migration or not self._migration.tx:
-            return
+        if not self._closed and self._migration and self._migration.tx:
+            self._guarded(self._finish_migration)
+
+    def _finish_migration(self) -> None:
         self._rollback()
-        with self._guard():
-            self._session = {**self._session, "foreign_keys": self._session_at_begin.get("foreign_keys", True)}
-            if self._migration:  # Not after a fork.
-                self._migration.end()
+        self._session = {**self._session, "foreign_keys": self._session_at_begin.get("foreign_keys", True)}
+        if self._migration:  # Not after a fork.
+            self._migration.end()
 
     # --- transactions
 

@@ -76,8 +76,8 @@ class DatabaseFeatures(features.DatabaseFeatures):
         """Not cached, because the test runner switches to another channel."""
         self.connection.ensure_connection()
         db = self.connection.connection
-        with self.connection.wrap_database_errors, db._guard():
-            return "own_schema" in db._client.channel.info(db._channel).get("features", ())
+        with self.connection.wrap_database_errors:
+            return "own_schema" in db._guarded(db._client.channel.info, db._channel).get("features", ())
 
 
 class DatabaseOperations(operations.DatabaseOperations):
