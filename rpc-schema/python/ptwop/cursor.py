@@ -10,7 +10,7 @@ from sqlite3 import (
 )
 from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar, cast
 
-from ptwop.conversions import Converter, column_name, converted, converter_of
+from ptwop.conversions import Converter, converted, converter_of, described
 from ptwop.functions import Registry, Used
 from ptwop.methods import SqlExecStatements
 from ptwop.statements import Statement, parsed, split
@@ -101,9 +101,8 @@ class CursorCore(BaseCursor):
             raise NotSupportedError(
                 'PARSE_DECLTYPES needs a single partition, not "*", and the current version of every daemon that holds it'
             )
-        types = result.get("declared_types") or [None] * len(columns)
-        self._converters = [converter_of(column, declared, detect_types) for column, declared in zip(columns, types, strict=True)]
-        self.description = tuple((column_name(column, detect_types), None, None, None, None, None, None) for column in columns)
+        self.description, names = described(tuple(columns), tuple(result.get("declared_types") or ()), detect_types)
+        self._converters = list(map(converter_of, names)) if detect_types else [None] * len(columns)
         self._rows = iter(result.get("rows", []))
 
     def executemany(self, sql: str, parameters: Iterable[Any], /) -> Self:
