@@ -199,7 +199,7 @@ def batches(statement: Statement, parameters: Iterable[Any]) -> Iterator[list[Sq
     statements: list[SqlExecStatements] = []
     characters = 0
     for one in parameters:
-        bound = cast(SqlExecStatements, statement.bind(one))
+        bound = statement.bind(one)
         size = len(bound["sql"]) + sum(len(value) for value in bound["args"] or () if isinstance(value, str))
         if statements and (len(statements) == BATCH_MAX or characters + size > BATCH_CHARACTERS):
             yield statements

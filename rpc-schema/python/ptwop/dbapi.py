@@ -582,7 +582,7 @@ class Connection(BaseConnection):
         ends = verb == "rollback" and "to" not in words
         if self._failure and not ends:
             raise OperationalError(self._failure)
-        bound = cast(SqlExecStatements, statement.bind(parameters))
+        bound = statement.bind(parameters)
         if not self._tx and statement.changes and self._level is not None:
             self._begin_implicitly()
         if self._trace:

@@ -5,9 +5,10 @@ import functools
 import math
 import re
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
+from ptwop.methods import SqlExecStatements
 from ptwop.pragmas import FLAGS
 
 TOKEN = re.compile(
@@ -37,10 +38,8 @@ class Statement:
     """The parameter number of each placeholder, starting at 1."""
     names: tuple[str, ...]
     """The name of each parameter with its prefix, such as ":id"; "?" for an unnamed one."""
-
-    @property
-    def changes(self) -> bool:
-        return self.verb in CHANGES
+    changes: bool
+    """Whether the verb is INSERT, UPDATE, DELETE or REPLACE."""
 
     @property
     def read_only(self) -> bool:
@@ -67,10 +66,10 @@ class Statement:
         """The value of a PRAGMA, if it is ON or OFF in one of SQLite's spellings."""
         return FLAGS.get(self.pragma[1] or "")
 
-    def bind(self, given: Any) -> dict[str, Any]:
+    def bind(self, given: Any) -> SqlExecStatements:
         """Binds the parameters and returns the statement in the form that `sql.exec` takes."""
         values = self._values(given)
-        literals = [literal(value) for value in values]
+        literals = list(map(literal, values))
         if not any(literals):
             return {"sql": self.text, "args": values}
         text, last = self.parts[0], 0
@@ -89,7 +88,8 @@ class Statement:
         )
 
     def _values(self, given: Any) -> list[Any]:
-        if isinstance(given, Mapping):
+        is_sequence = type(given) in (tuple, list)  # Much faster than the checks against abstract classes.
+        if not is_sequence and isinstance(given, Mapping):
             if "?" in self.names:
                 raise sqlite3.ProgrammingError(
                     f"Binding {self.names.index('?') + 1} has no name, but you supplied a dictionary (which has only names)."
@@ -98,7 +98,7 @@ class Statement:
                 return [adapted(given[name[1:]], number) for number, name in enumerate(self.names, 1)]
             except KeyError as error:
                 raise sqlite3.ProgrammingError(f"You did not supply a value for binding parameter :{error.args[0]}.") from None
-        if not isinstance(given, Sequence) and not (hasattr(given, "__len__") and hasattr(given, "__getitem__")):
+        if not is_sequence and not (hasattr(given, "__len__") and hasattr(given, "__getitem__")):
             raise sqlite3.ProgrammingError("parameters are of unsupported type")
         if len(given) != len(self.names):
             raise sqlite3.ProgrammingError(
@@ -129,7 +129,10 @@ def literal(value: Any) -> str:
 
 def adapted(value: Any, number: int) -> Any:
     """Converts a parameter to a type that SQLite stores, applying sqlite3's registered adapters."""
-    if type(value) not in (int, float, str, bytes, type(None)):
+    kind = type(value)
+    if value is None or (kind is int and -(1 << 63) <= value < 1 << 63) or (kind is str and value.isascii()):
+        return value
+    if kind not in (int, float, str, bytes):
         value = sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
     if isinstance(value, (bytearray, memoryview)):
         return bytes(value)
@@ -188,4 +191,4 @@ def parsed(sql: str) -> Statement | None:
             parts.append(text[begun : token.start()])
             places.append(number)
             begun = token.end()
-    return Statement(text, tuple(words[:8]), verb, (*parts, text[begun:]), tuple(places), tuple(names))
+    return Statement(text, tuple(words[:8]), verb, (*parts, text[begun:]), tuple(places), tuple(names), verb in CHANGES)
