@@ -477,22 +477,20 @@ class Connection(BaseConnection):
             response = self._functions.run(
                 functions,
                 writes=True,
-                send=lambda declared: self._with_cursor(
-                    lambda cursor: self._client.sql.exec(
-                        self._channel,
-                        statements,
-                        tx=self._daemon_tx,
-                        timeout_ms=self._timeouts.run_ms,
-                        session=self._unsent_session,
-                        cursor=cursor,
-                        functions=declared,
-                    ),
-                    wanted=len(statements) == 1,
+                send=lambda declared: self._client.sql.exec(
+                    self._channel,
+                    statements,
+                    tx=self._daemon_tx,
+                    timeout_ms=self._timeouts.run_ms,
+                    session=self._unsent_session,
+                    cursor=(self._has_cursors and len(statements) == 1) or None,
+                    functions=declared,
                 ),
             )
-            self._fetch_rest_in_transaction(response["results"][-1], response.get("cursor"))
+            if cursor := response.get("cursor"):
+                self._fetch_rest_in_transaction(response["results"][-1], cursor)
         except errors.InvalidParams as error:
-            return error
+            return self._attempt(statements, functions) if self._gives_up_cursors(error) else error
         except (errors.Error, Disconnected, NotSupportedError):
             raise
         except BaseException:  # Such as KeyboardInterrupt: the statements may have run, but are not recorded for replay.
@@ -502,7 +500,7 @@ class Connection(BaseConnection):
         self._session, self._unsent_session = response["session"], {}
         return response["results"]
 
-    def _fetch_rest_in_transaction(self, result: Result, cursor: str | None) -> None:
+    def _fetch_rest_in_transaction(self, result: Result, cursor: str) -> None:
         try:
             self._fetch_rest(result, cursor)
         except (errors.Error, Disconnected):
@@ -687,16 +685,12 @@ class Connection(BaseConnection):
         self._session = result.get("session", self._session)  # an older daemon that holds the partition returns none
         return result["results"]
 
-    def _with_cursor(self, call: Callable[[bool | None], T], wanted: bool = True) -> T:
-        """Calls `call` with the value of the parameter `cursor`, or with None if the daemon is too old to have it."""
-        if wanted and self._has_cursors:
-            try:
-                return call(True)
-            except errors.InvalidParams as error:
-                if not lacks(error, "cursor"):
-                    raise
-                self._has_cursors = False
-        return call(None)
+    def _gives_up_cursors(self, error: errors.InvalidParams) -> bool:
+        """Stops sending the parameter `cursor` if the daemon is too old to have it. If true, the request must be repeated."""
+        if not self._has_cursors or not lacks(error, "cursor"):
+            return False
+        self._has_cursors = False
+        return True
 
     def _fetch_rest(self, result: Result, cursor: str | None) -> None:
         """Adds the cursor's rows to `result`. They are read at once, so the cursor cannot expire
@@ -710,11 +704,11 @@ class Connection(BaseConnection):
         """Runs a query outside a transaction. If its cursor is lost, runs it again from the start."""
         attempts = CURSOR_ATTEMPTS
         while True:
-            response = self._functions.run(
-                functions,
-                writes=False,
-                send=lambda declared: self._with_cursor(
-                    lambda cursor: self._timeouts.call(
+            try:
+                response = self._functions.run(
+                    functions,
+                    writes=False,
+                    send=lambda declared: self._timeouts.call(
                         self._client.sql.query,
                         self._channel,
                         bound["sql"],
@@ -723,12 +717,14 @@ class Connection(BaseConnection):
                         limit=ROWS_MAX,
                         session=None if self._partition == "*" else self._with_types(self._session),
                         stale=self.stale or None,
-                        cursor=cursor,
+                        cursor=(self._has_cursors and whole) or None,
                         functions=declared,
                     ),
-                    wanted=whole,
-                ),
-            )
+                )
+            except errors.InvalidParams as error:
+                if self._gives_up_cursors(error):
+                    continue
+                raise
             if omitted := response.get("omitted"):
                 raise OperationalError(f"The result would be incomplete, because these partitions are unreachable: {', '.join(omitted)}")
             result = cast(Result, {**EMPTY_RESULT, **response})

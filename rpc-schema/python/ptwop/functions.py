@@ -188,6 +188,8 @@ class Registry:
     def run(self, functions: Used, send: Callable[[list[Functions] | None], T], *, writes: bool) -> T:
         """Calls `send` with the value of the parameter `functions`, and answers the daemon's
         callbacks. Returns the result of the request that `send` made."""
+        if not functions:
+            return send(None)
         if not self._uses_fallbacks:
             try:
                 return self._run(tuple(one for one in functions if not one.fallback), send, writes)

@@ -29,7 +29,7 @@ def is_in_doubt(error: errors.Error | Disconnected) -> bool:
 class Transactions:
     def __init__(self, client: Client, channel: str, partition: str | None, timeouts: Timeouts) -> None:
         self._client, self._channel, self._partition, self._timeouts = client, channel, partition, timeouts
-        self._ended = threading.Event()
+        self._ended: threading.Event | None = None  # None until a transaction needs heartbeats.
 
     def begin(self, immediate: bool, yield_when_idle: bool = False, split: bool = False, migration: bool = False) -> str:
         wait_ms = self._timeouts.wait_ms(BUSY_MS if immediate else WAIT_MS)
@@ -63,7 +63,8 @@ class Transactions:
                 self._client.sql.exec(self._channel, [{"sql": "SELECT 1"}], tx=tx)
 
     def stop_heartbeats(self) -> None:
-        self._ended.set()
+        if self._ended:
+            self._ended.set()
 
     def rollback(self, tx: str) -> None:
         self.stop_heartbeats()
