@@ -51,6 +51,7 @@ from ptwop.cursor import CursorCore
 from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.migration import NOTHING_WRITTEN, Migration
+from ptwop.paging import all_rows
 from ptwop.pragmas import Settings
 from ptwop.request import new_key
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
@@ -615,7 +616,8 @@ class Connection(BaseConnection):
                 self._rollback()
             raise
         if step.results[0].get("more"):
-            step = Step([], [{**step.results[0], "rows": self._pages(statement, bound)}])
+            rows = all_rows(statement, bound, self._run_page, self._timeouts.retry_deadline())
+            step = Step([], [{**step.results[0], "rows": rows}])
         if outermost or (self._savepoints and verb in ("savepoint", "release", "rollback")):
             self._track_savepoint(verb, statement.last)
         return step
@@ -736,33 +738,8 @@ class Connection(BaseConnection):
                 if not attempts:
                     raise
 
-    def _pages(self, statement: Statement, bound: SqlExecStatements) -> list[Any]:
-        """Fetches a large result without a cursor, as older daemons require: runs the query again
-        for each page. Starts over if a write intervenes, so all rows come from one snapshot."""
-        if statement.changes:
-            raise DataError("The statement was executed, but its result exceeds the response limit (4 MiB)")
-        if statement.verb not in ("select", "values") or re.search(r"\brandom(blob)?\b", statement.text, re.IGNORECASE):
-            raise DataError("The result exceeds the response limit (4 MiB, 100,000 rows), and this statement cannot be paginated")
-        until = self._timeouts.retry_deadline()
-        while True:
-            rows: list[Any] = []
-            first_at = None
-            while True:
-                page = bound.copy()
-                page["sql"] = f"SELECT * FROM (\n{bound['sql']}\n) LIMIT -1 OFFSET {len(rows)}"
-                result = self._run_in_transaction([page]).results[0] if self._tx else self._query(page, whole=False)
-                at = cast(dict[str, Any], result).get("at")
-                first_at = first_at or at
-                if at != first_at:
-                    break
-                rows += result["rows"]
-                if not result["more"]:
-                    return rows
-            if time.monotonic() > until:
-                raise OperationalError(
-                    "The result exceeds the response limit (4 MiB, 100,000 rows), and concurrent writes keep changing it. "
-                    "Select fewer rows, or run the query after BEGIN"
-                )
+    def _run_page(self, page: SqlExecStatements) -> Result:
+        return self._run_in_transaction([page]).results[0] if self._tx else self._query(page, whole=False)
 
 
 @functools.lru_cache(maxsize=128)
