@@ -6,6 +6,8 @@ from typing import Any
 from ptwop.stream import Broken, Stream
 from ptwop.values import from_json
 
+DECODER = json.JSONDecoder()
+
 
 class Disconnected(ConnectionError):
     """The daemon did not answer. If `sent` is true, the call may have taken effect.
@@ -39,9 +41,11 @@ async def send_request(stream: Stream, data: bytes) -> None:
 def parse_json(data: bytes) -> Any:
     """Returns the parsed value, or None if `data` is not valid JSON."""
     try:
-        return json.loads(data.decode())
+        text = data.strip().decode()
+        value, end = DECODER.raw_decode(text)  # json.loads() would add two regular expressions.
     except (ValueError, RecursionError):
         return None
+    return value if end == len(text) else None
 
 
 def parse_response(data: bytes) -> Any:

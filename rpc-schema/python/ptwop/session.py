@@ -109,10 +109,12 @@ class Session:
             stream.timeout_s = limit_s
             response: dict[str, Any] = await self.wire.exchange(stream, request.data)
             match response:
+                case {"id": request.id, "result": _} | {"id": request.id, "error": {"code": int(), "message": str()}}:
+                    if not stream.has_answered:
+                        self._answered.add(stream)
+                        stream.has_answered = True
                 case {"id": None, "error": {"code": int(), "message": str()}}:
                     stream.reusable = False  # The daemon could not read the request, or refuses the connection.
-                case {"id": request.id, "result": _} | {"id": request.id, "error": {"code": int(), "message": str()}}:
-                    self._answered.add(stream)
                 case _:
                     raise Broken("The response is not the daemon's response to this call")
         except BaseException:

@@ -12,6 +12,7 @@ from ptwop.runtime import RECEIVE_BYTES, Runtime, is_ready
 
 T = TypeVar("T")
 CHUNK_BYTES = 8192  # A socket that is ready for writing has room for this much.
+ENDED = "The connection ended"
 
 
 class Broken(Exception):
@@ -32,6 +33,7 @@ class Stream:
         and the reads raise Unresponsive after `patience_s` without any response from the daemon."""
         self.patience_s = timeout_s
         self.reusable = True
+        self.has_answered = False
         self._runtime = runtime
         self._pid = os.getpid()
         self._unread = bytearray()
@@ -63,12 +65,18 @@ class Stream:
         searched = 0
         while (end := self._unread.find(b"\n", searched)) < 0:
             searched = len(self._unread)
-            await self._fill()
+            if not (chunk := await self._receive()):
+                raise Broken(ENDED)
+            if not searched and chunk.find(b"\n") == len(chunk) - 1:
+                return chunk
+            self._unread += chunk
         return await self.read(end + 1)
 
     async def read(self, size: int) -> bytes:
         while len(self._unread) < size:
-            await self._fill()
+            if not (chunk := await self._receive()):
+                raise Broken(ENDED)
+            self._unread += chunk
         data = bytes(self._unread[:size])
         del self._unread[:size]
         return data
@@ -115,11 +123,6 @@ class Stream:
             else:
                 misses += 1
             left_s = max(0, started + self.timeout_s - time.monotonic())
-
-    async def _fill(self) -> None:
-        if not (chunk := await self._receive()):
-            raise Broken("The connection ended")
-        self._unread += chunk
 
     @staticmethod
     def _check(error: OSError) -> None:
