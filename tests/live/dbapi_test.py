@@ -357,6 +357,30 @@ class DbApi(fixtures.FolderCase):
             db.execute("delete from t")
         db.rollback()
 
+    def test_a_replay_must_give_the_same_types_and_errors(self):
+        db = self.connect()
+        db.execute("create table t(a unique)")
+        for theirs, is_same in (("1", True), ("1.0", False), ("2", False)):
+            for ours in ("select a from t where a = 1", "insert into t select 1.0 from t where typeof(a) = 'integer'"):
+                with self.subTest(theirs=theirs, ours=ours):
+                    db.rollback()
+                    self.write("delete from t")
+                    self.write("insert into t values (1)")
+                    db.execute("begin")
+                    with contextlib.suppress(dbapi.IntegrityError):
+                        db.execute(ours)
+                    self.daemon.call("sql.rollback", tx=db._tx)
+                    self.write(f"update t set a = {theirs}")
+                    with contextlib.nullcontext() if is_same else self.assertRaisesRegex(dbapi.OperationalError, "different results"):
+                        db.execute("select 1")
+
+    def test_a_converter_applies_to_a_statement_that_has_run_before(self):
+        self.stack.enter_context(unittest.mock.patch.dict(sqlite3.converters))
+        db, sql = self.connect(detect_types=dbapi.PARSE_COLNAMES), 'select 1 as "a [late]"'
+        self.assertEqual(db.execute(sql).fetchone(), (1,))
+        dbapi.register_converter("late", bytes)
+        self.assertEqual(db.execute(sql).fetchone(), (b"1",))
+
     def test_who_waits_too_long_for_others(self):
         db, other = self.connect(), self.connect(timeout=0)
         db.execute("create table t(a)")
