@@ -24,6 +24,7 @@ import sys
 import tempfile
 import threading
 import time
+import unittest
 
 REPO = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(REPO / "tests/support"))
@@ -36,12 +37,14 @@ import databases  # noqa: E402
 import devices  # noqa: E402
 import django_queries  # noqa: E402
 import django_suite  # noqa: E402
+import fixtures  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
 import merged_rows  # noqa: E402
 import mirror  # noqa: E402
 import order  # noqa: E402
+import postgres  # noqa: E402
 import readings  # noqa: E402
 import signed  # noqa: E402
 import space  # noqa: E402
@@ -254,6 +257,24 @@ class Bench:
                 self.table.compare(f"{what}, one client", one["per_s"], "dqlite", per_s, at_least=1, headline=named * "SQL inserts, one client; dqlite")
                 self.table.compare(f"{what}, {databases.CLIENTS} clients", many["per_s"], "dqlite", per_s, at_least=2,
                                    headline=named * f"SQL inserts, {databases.CLIENTS} clients; dqlite")
+
+    # --- beside PostgreSQL --------------------------------------------------------------------------------------------
+
+    def postgres(self):
+        if not postgres.programs():
+            return say("  skipped: PostgreSQL is not installed: scripts/setup --for postgres --packages-only")
+        try:
+            python = fixtures.python_with(*postgres.PSYCOPG)
+        except unittest.SkipTest as reason:
+            return say(f"  skipped: {reason}")
+        for rows in (size // self.scale for size in postgres.SIZES):
+            with contextlib.ExitStack() as stack:
+                daemons = [stack.enter_context(self.offline(kind, kind=kind)) for kind in postgres.KINDS]
+                address = stack.enter_context(postgres.cluster(self.folder.parent))  # Only its owner may enter self.folder.
+                for what, (*ours, theirs) in postgres.measure(python, daemons, address, rows, self.rounds, self.scale).items():
+                    for kind, figure in zip(postgres.KINDS, ours):
+                        self.table.compare(f"DB-API, `{kind}`, {rows:,} rows: {what}, p50", (figure, theirs), "PostgreSQL", us,
+                                           at_most=postgres.GOAL)
 
     # --- beside redis -------------------------------------------------------------------------------------------------
 

@@ -1,0 +1,57 @@
+"""Small statements through Python's DB-API, on our channels and on PostgreSQL."""
+
+import contextlib
+import json
+import os
+import pathlib
+import pwd
+import shutil
+import signal
+import subprocess
+import tempfile
+
+from daemon import REPO, wait_until
+
+SIZES = (10_000, 100_000)
+KINDS = ("sql", "tables")
+GOAL = 1.5
+PSYCOPG = ("psycopg==3.3.11", "psycopg-binary==3.3.11")
+
+
+def programs():
+    """Returns the folder of PostgreSQL's server programs, or None. Debian keeps them off the PATH."""
+    found = shutil.which("initdb") or max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
+    return found and pathlib.Path(found).resolve().parent
+
+
+@contextlib.contextmanager
+def cluster(parent):
+    """Runs a private cluster in a new folder under `parent`, on a Unix socket only. Yields its connection string."""
+    with tempfile.TemporaryDirectory(prefix="ptwop-postgres-", dir=parent.resolve()) as folder:
+        options = {"cwd": folder, "env": {}, "stdin": subprocess.DEVNULL}
+        if os.geteuid() == 0:  # PostgreSQL refuses to run as root.
+            user = pwd.getpwnam("nobody")
+            os.chown(folder, user.pw_uid, user.pw_gid)
+            options |= {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []}
+        initdb = [programs() / "initdb", "-D", "data", "--username=bench", "--auth=trust", "--no-locale", "--encoding=UTF8"]
+        subprocess.run(initdb, stdout=subprocess.DEVNULL, check=True, **options)
+        settings = ["--listen_addresses=", f"--unix_socket_directories={folder}", "--fsync=on", "--synchronous_commit=on"]
+        log = pathlib.Path(folder, "log")
+        with log.open("wb") as file:
+            server = subprocess.Popen([programs() / "postgres", "-D", "data", *settings], stderr=file, **options)
+        try:
+            wait_until(lambda: server.poll() is not None or "ready to accept connections" in log.read_text())
+            if server.poll() is not None:
+                raise RuntimeError(f"PostgreSQL did not start: {log.read_text()}")
+            yield f"host='{folder}' user=bench dbname=postgres"
+        finally:
+            server.send_signal(signal.SIGINT)
+            server.wait()
+
+
+def measure(python, daemons, address, rows, rounds, scale):
+    """Returns {what: [the median microseconds on each daemon's channel `bench`, and then on PostgreSQL]}."""
+    arguments = [rows, rounds, 2_000 // scale, 300 // scale, address, *(daemon.socket_path for daemon in daemons)]
+    command = [python, REPO / "tests/bench/postgres_client.py", *map(str, arguments)]
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "PTWOP_"))}
+    return json.loads(subprocess.check_output(command, env=environment | {"PYTHONPATH": str(REPO / "rpc-schema/python")}))
