@@ -43,6 +43,7 @@ import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
 import merged_rows  # noqa: E402
 import mirror  # noqa: E402
+import orbit  # noqa: E402
 import order  # noqa: E402
 import postgres  # noqa: E402
 import readings  # noqa: E402
@@ -163,6 +164,10 @@ def in_s(value):
     return f"{value:.2f} s"
 
 
+def in_mib(value):
+    return f"{value:.1f} MiB"
+
+
 @contextlib.contextmanager
 def on_one_core(*pids):
     """These processes, and what is started meanwhile."""
@@ -275,6 +280,52 @@ class Bench:
                     for kind, figure in zip(postgres.KINDS, ours):
                         self.table.compare(f"DB-API, `{kind}`, {rows:,} rows: {what}, p50", (figure, theirs), "PostgreSQL", us,
                                            at_most=postgres.GOAL)
+
+    # --- beside OrbitDB -----------------------------------------------------------------------------------------------
+
+    def orbitdb(self):
+        try:
+            node = orbit.install()
+        except unittest.SkipTest as reason:
+            return say(f"  skipped: {reason}")
+        for keys in orbit.SIZES:
+            self.beside_orbitdb(node, keys // self.scale)
+        with self.pair() as (_, (a, b)), orbit.App(node) as their_a, orbit.App(node) as their_b:
+            invitation = their_a.call("create", self.fresh("orbitdb"))
+            their_a.call("put", 0, 1)
+            their_b.call("join", self.fresh("orbitdb"), *invitation)
+            time.sleep(SETTLE_S)
+            with orbit.App(node, a) as our_a, orbit.App(node, b) as our_b:
+                figures = orbit.visible_us(((our_a, our_b), (their_a, their_b)), orbit.SAMPLES // self.scale)
+        self.table.compare("from Node: a put on A until B has read it, p50", figures, "OrbitDB", us)
+
+    def beside_orbitdb(self, node, keys):
+        folder = self.fresh("orbitdb")
+        with self.beside_own_kubo("writer") as (kubo, writer):
+            writer.call("channel.create", name="bench", type="kv")
+            with orbit.App(node, writer) as ours, orbit.App(node) as theirs:
+                invitation, both = theirs.call("create", folder), (ours, theirs)
+                self.table.compare(f"from Node: {keys:,} puts, one at a time", orbit.puts_per_s(both, keys), "OrbitDB", per_s)
+                self.table.compare(f"from Node: reads among {keys:,} keys, one at a time", orbit.reads_per_s(both, keys, self.rounds),
+                                   "OrbitDB", per_s)
+                time.sleep(SETTLE_S)
+                self.show_sum(f"resident with {keys:,} keys", orbit.resident_mib(theirs), daemon=orbit.resident_mib(writer),
+                              Kubo=orbit.resident_mib(kubo), Node=orbit.resident_mib(ours))
+                times = [(self.newcomer_takes(kubo, writer), self.orbitdb_sync_s(node, invitation, keys)) for _ in range(self.growth_rounds)]
+                self.table.compare(f"first sync of {keys:,} keys, written one by one", orbit.medians(times), "OrbitDB", in_s)
+                theirs.call("close")
+        self.show_sum(f"on disk with {keys:,} keys", orbit.allocated_mib(folder), daemon=orbit.allocated_mib(writer.data),
+                      Kubo=orbit.allocated_mib(kubo.folder))
+
+    def orbitdb_sync_s(self, node, invitation, keys):
+        with orbit.App(node) as newcomer:
+            took = newcomer.call("join", self.fresh("orbitdb"), *invitation)
+            newcomer.call("get", list(range(keys)))
+        return took
+
+    def show_sum(self, what, theirs, **parts):
+        shares = " + ".join(f"{name} {mebibytes:.1f}" for name, mebibytes in parts.items())
+        self.table.compare(f"{what}: {shares} MiB", (sum(parts.values()), theirs), "OrbitDB", in_mib)
 
     # --- beside redis -------------------------------------------------------------------------------------------------
 
