@@ -82,7 +82,8 @@ Result<ConflictPage> conflicted_docs(const StateReader& state, std::string_view 
   Result<DocConflicts> read = DocConflicts{};
   PTWOP_CHECK(
       state.scan(Space::index, range.from, range.until, false, [&](BytesView key, BytesView row) {
-        if (!(read = decode_conflicts(row))) return false;
+        read = decode_conflicts(row);
+        if (!read) return false;
         page.emplace_back(key.substr(kConflictPrefix.size()), std::move(*read));
         return page.size() < limit && (bytes += row.size()) < limits::kPageBytesMax;
       }));

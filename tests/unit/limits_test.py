@@ -45,7 +45,7 @@ ROWS = {
     "sql/derived/tables_writer.cpp": ["kept for a retry"],
     "sql/partitions/writer_proposals.cpp": ["kept for a retry"],
     "sql/tables/row.cpp": ["primary key of a row"],
-    "sql/tables/row_changes.cpp": ["operations of one transaction"],
+    "sql/tables/op_batch.cpp": ["operations of one transaction"],
     "types/count.cpp": ["integer, counter"],
     "types/doc.cpp": ["value or document"],
     "types/lww.cpp": ["clock skew"],

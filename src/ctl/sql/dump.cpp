@@ -268,9 +268,9 @@ int SqlShell::each_row(const std::string& select, const std::string& rowid, Dump
   json::Value page = object_value();
   for (bool more = true; more;) {
     const std::string sql =
-        select + (rowid.empty() ? fmt::format(" limit -1 offset {}", count)
-                  : count == 0  ? " order by " + rowid
-                                : fmt::format(" where {0} > {1} order by {0}", rowid, previous));
+        rowid.empty() ? fmt::format("{} limit -1 offset {}", select, count)
+        : count == 0  ? fmt::format("{} order by {}", select, rowid)
+                      : fmt::format("{0} where {1} > {2} order by {1}", select, rowid, previous);
     if (open_) {
       auto rows = page_of(sql, nullptr, code);
       if (!rows) return code;

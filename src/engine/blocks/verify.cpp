@@ -33,7 +33,7 @@ Result<std::map<list::ListId, ListRecord>> read_records(const StateStore& store,
     if (key.size() != prefix.size() + list::ListId::kSize) return true;
     const auto id = list::ListId::from(key.substr(prefix.size()));
     if (auto record = decode_list(value))
-      lists.emplace(id, std::move(*record));
+      lists.emplace(id, *record);
     else
       damaged.insert(id);
     return true;

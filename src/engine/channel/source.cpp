@@ -52,7 +52,7 @@ Result<Bytes> DecryptingSource::operation(const types::OpId& id) const {
   if (!opened->ops) {
     PTWOP_TRY(opened->ops, open_operations(opened->node, epochs_));
     bytes_ -= opened->bytes;
-    for (const Bytes& op : *opened->ops) opened->bytes += sizeof op + op.size();
+    for (const Bytes& op : *opened->ops) opened->bytes += sizeof(Bytes) + op.size();
     bytes_ += opened->bytes;
   }
   if (id.index >= opened->ops->size())

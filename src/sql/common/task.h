@@ -73,7 +73,7 @@ struct SqlTask {
   bool yields_when_idle = false;
   bool splits = false;        ///< In a `tables` channel, the transaction may take several nodes.
   bool is_migration = false;  ///< See tables::Migration.
-  std::string client = {};  ///< For `begin`: the sender, such as "process 1234".
+  std::string client = {};    ///< For `begin`: the sender, such as "process 1234".
   /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
   engine::ClosedFlag client_closed = nullptr;
   /// Returns true once nobody reads the response. Null unless a client of this daemon sent the

@@ -47,7 +47,7 @@ Result<void> ConflictSearch::add_rows(const Definition& table, std::string_view 
     return run_statement(select.get(), [&](sqlite3_stmt* row) {
       conflict.key = cells_of(row);
       bytes_ += sizeof conflict + conflict.detail.size();
-      for (const Bytes& cell : conflict.key) bytes_ += sizeof cell + cell.size();
+      for (const Bytes& cell : conflict.key) bytes_ += sizeof(Bytes) + cell.size();
       found_.push_back(conflict);
       return !is_full();
     });

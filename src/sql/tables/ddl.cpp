@@ -80,7 +80,8 @@ std::set<std::string> incremented_columns(std::string_view sql) {
         return term.is({",", "from", "where", "on", "returning", ";"});
       });
       check({at + 1, end});
-      if ((at = end) == terms.end()) return out;
+      if (end == terms.end()) return out;
+      at = end;
     }
   return out;
 }

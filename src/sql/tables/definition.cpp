@@ -112,7 +112,8 @@ Result<void> read_columns(sqlite3* scratch, Definition& table) {
   if (table.is_own && table.column_named(kHiddenKey))
     return refusal("a column named _rowid_", "it would hide the rowid. Rename it");
   for (const auto& [position, index] : key) table.key.push_back(index);
-  if ((table.has_hidden_key = key.empty())) {
+  table.has_hidden_key = key.empty();
+  if (table.has_hidden_key) {
     table.key = {table.columns.size()};
     table.columns.push_back({kHiddenKey, kHiddenKey, Affinity::integer, false, true});
   }

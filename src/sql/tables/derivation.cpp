@@ -300,7 +300,7 @@ class Derivation {
         outdated_.insert(&table);
     if (outdated_.contains(&table)) return {};
     PTWOP_CHECK(bind_cells(upsert_.get(), row));
-    const Result<void> written = run_statement(upsert_.get());
+    Result<void> written = run_statement(upsert_.get());
     if (written || !hidden_ || !is_refusal(connection_, written.error())) return written;
     PTWOP_CHECK(delete_row(*key));
     return hidden_->place(connection_, table, id, row);

@@ -131,7 +131,7 @@ Result<bool> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
           std::string("DROP TABLE ptwop_all")})
       if (done) done = execute(connection, step);
     is_muted_ = false;
-    PTWOP_CHECK(done);
+    if (!done) return done.error();
     PTWOP_TRY(kept, count_rows(connection, *table));
   }
   rows_[table->prefix] -= before - kept;

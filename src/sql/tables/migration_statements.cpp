@@ -52,6 +52,7 @@ Origin origin_of(sqlite3* connection, std::string_view item, const Definition& s
 
 std::vector<std::string> declared_columns(const Definition& table) {
   std::vector<std::string> names;
+  names.reserve(table.columns.size());
   for (const Column& column : table.columns) names.push_back(sql::quote_name(column.name));
   if (table.has_hidden_key) names.pop_back();
   return names;

@@ -47,7 +47,8 @@ Result<void> OpBatch::add(Ops ops) {
     commit.splits.push_back(commit.ops.size());
     node_size_ = size;
   }
-  if ((all_bytes_ += size.bytes) > kSplitBytesMax) return too_large("write 64 MiB");
+  all_bytes_ += size.bytes;
+  if (all_bytes_ > kSplitBytesMax) return too_large("write 64 MiB");
   std::ranges::move(ops, std::back_inserter(commit.ops));
   return {};
 }

@@ -132,6 +132,7 @@ Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects
     }
     Definition& table = out[lower(object.name)] = *tried.tables.at(object.sql);
     std::vector<std::string> columns;
+    columns.reserve(table.columns.size());
     for (const Column& column : table.columns) columns.push_back(column.member);
     apply_names(table, names.declare(lower(object.name), columns));
   }

@@ -107,7 +107,7 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, Options option
   const std::string name = weak_name(clock_, entropy_);
   open_.emplace(std::move(view), std::move(change), true, name);
   if (!options.is_migration && schema->own->triggers.empty()) return {};
-  const auto begun = connection_.use(bounds, [&](sqlite3* handle) {
+  auto begun = connection_.use(bounds, [&](sqlite3* handle) {
     if (!options.is_migration) return use_triggers(handle, schema->own->triggers);
     const WithoutForeignKeys unchecked(connection_);
     keys_.repeats.emplace();
@@ -250,7 +250,7 @@ Result<void> Transaction::migrate(std::string_view sql, const json::Value* args,
 Result<void> Transaction::run_tolerantly(std::string_view sql, std::string_view rewritten,
                                          const json::Value* args, const sql::Bounds& bounds,
                                          std::string& out) {
-  const Result<void> done = connection_.run(rewritten, args, bounds, out);
+  Result<void> done = connection_.run(rewritten, args, bounds, out);
   if (done || !open_->migration || !connection_.in_transaction()) return done;
   return connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
     PTWOP_TRY(const bool has_run, open_->migration->skip_duplicates(handle, sql, args));
