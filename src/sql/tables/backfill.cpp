@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "sql/tables/row.h"
+#include "types/document.h"
 #include "types/tables.h"
 
 namespace ptwop::tables {
@@ -59,12 +60,10 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
   Change change;
   for (const size_t index : table.key) change.key.push_back(row[index]);
   PTWOP_TRY(change.id, row_id(table, change.key));
-  PTWOP_TRY(const auto stored, state_.get(types::Space::state, change.id));
-  PTWOP_TRY(const auto object, document_of(state_, change.id, stored, true));
-  if (stored) {
-    PTWOP_TRY(const types::DocRow doc, types::doc_row_from(*stored));
-    change.upon = doc.upon();
-  }
+  PTWOP_TRY(auto stored, types::Document::row(state_, change.id));
+  if (!stored) stored.emplace();
+  PTWOP_TRY(const auto object, types::row_object(state_, change.id, *stored, true));
+  change.upon = stored->upon();
   // A seed that was deleted stays deleted.
   if (!object && change.upon == 0)
     change.patch =

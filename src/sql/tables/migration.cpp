@@ -22,6 +22,17 @@ Result<int64_t> count_rows(sqlite3* connection, const Definition& table) {
   return count;
 }
 
+/// Whether a plain copy of rows from `old` has the values that `now` derives from their documents.
+bool shows_same_values(const Definition& old, const Definition& now) {
+  return std::ranges::all_of(now.columns, [&](const Column& column) {
+    const auto before = std::ranges::find(old.columns, column.member, &Column::member);
+    if (before != old.columns.end())
+      return before->affinity == column.affinity && before->fallback == column.fallback;
+    return column.fallback != kNullCell ||
+           !has_term(now.text.columns[column.position], {"default"});
+  });
+}
+
 }  // namespace
 
 Result<void> Migration::begin(sqlite3* connection) {
@@ -32,6 +43,7 @@ Result<void> Migration::begin(sqlite3* connection) {
     PTWOP_TRY(rows_[prefix], count_rows(connection, table));
   }
   written_.clear();
+  plainly_copied_.emplace();
   return schema_.edit(connection);
 }
 
@@ -140,6 +152,7 @@ Result<bool> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
 
 void Migration::note(sqlite3* connection, int action, const char* name, int64_t new_rowid) {
   const Definition* const table = schema_.named(lower(name));
+  if (table && (!copy_ || !copy_->is_plain || replaces_)) plainly_copied_.reset();
   if (is_muted_ || !table || !schema_.base().table_of(table->prefix)) return;
   written_.insert(table->prefix);
   if (action == SQLITE_DELETE && replaces_) --rows_[table->prefix];
@@ -169,6 +182,7 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
   if (std::ranges::any_of(effects->written, is_journal)) return end_step(connection);
   if (copy) {
     written_.insert(copy->source->prefix);
+    if (plainly_copied_ && copy->is_plain) plainly_copied_->insert(copy->source->prefix);
     return schema_.edit(connection, [&](NameTracker& names) {
       names.note_copy(lower(copy->target->name()), std::move(copy->copy));
     });
@@ -192,6 +206,11 @@ Result<void> Migration::check(sqlite3* connection) {
                               "identify its rows by it. Nothing was written. Copy the rows into a "
                               "table with another name.",
                               table.name()));
+    if (is_old && plainly_copied_ && plainly_copied_->contains(table.prefix) &&
+        shows_same_values(found->second, table)) {
+      PTWOP_TRY(const int64_t rows, count_rows(connection, table));
+      if (rows == rows_[table.prefix]) continue;
+    }
     if (!is_old)
       PTWOP_CHECK(backfill_.check(connection, {&table}));
     else if (written_.contains(table.prefix) || dropped_.contains(table.prefix))

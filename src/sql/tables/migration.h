@@ -49,6 +49,8 @@ class Migration {
   /// By prefix: how many of a table's rows must remain, and whether it may have changed.
   std::map<std::string, int64_t> rows_;
   std::set<std::string> written_, dropped_;
+  /// The sources of plain copies. Unset once the migration has written rows in another way.
+  std::optional<std::set<std::string>> plainly_copied_{std::in_place};
   bool is_muted_ = false;              ///< The running statement only moves old rows.
   std::optional<CopyStatement> copy_;  ///< Of the running statement.
   bool replaces_ = false;              ///< The running statement inserts into an old table.

@@ -86,12 +86,15 @@ std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sq
 
   CopyStatement out{insert.table, source, {lower(source->name())}};
   if (name + 1 == end) out.whole_table = text_of({terms.data(), &*name + 1});
+  out.is_plain = !out.whole_table.empty();
   for (size_t i = 0; i < std::min(targets.size(), items.size()); ++i) {
     std::string_view text = targets[i];
     const Column* const target = insert.table->column_named(name_of(sql::take_token(text)));
     out.has_key |= !target || target->in_key;
     if (!target) continue;
     const auto [column, constant] = origin_of(connection, items[i], *source);
+    out.is_plain &=
+        column && column->in_key == target->in_key && items[i].find('(') == std::string::npos;
     if (!constant.empty()) out.copy.constants[lower(target->name)] = constant;
     if (column) out.copy.renamed[lower(target->name)] = lower(column->name);
   }
@@ -100,6 +103,13 @@ std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sq
     const auto same = all.find(one.second);
     return one.first != one.second && same != all.end() && same->second == one.second;
   });
+  std::set<std::string> copied;
+  for (const auto& [to, column] : out.copy.renamed) copied.insert(column);
+  out.is_plain &=
+      out.has_key && copied.size() == items.size() &&
+      std::ranges::all_of(source->columns, [&](const Column& one) {
+        return copied.contains(lower(one.name)) || !insert.table->column_named(one.name);
+      });
   if (insert.table->has_hidden_key && source->has_hidden_key && !out.has_key &&
       !has_term(text_of({name, end}), {",", "join", "group", "union", "except", "intersect"}) &&
       !insert.source[1].is({"distinct"})) {

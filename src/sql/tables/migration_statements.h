@@ -10,6 +10,8 @@ struct CopyStatement {
   const Definition *target, *source;
   TableCopy copy;
   bool has_key = false;  ///< It sets the target's key.
+  /// It copies all rows with their key, and each value as it is, to one column.
+  bool is_plain = false;
   /// The same statement that also copies kHiddenKey. Empty unless both tables have one, and each
   /// row stems from one row.
   std::string with_hidden_key = {};

@@ -141,6 +141,19 @@ TEST_CASE("own schema: an old app keeps the columns that it lacks, and gets a to
   CHECK(all.on(kTill, "SELECT * FROM note") == R"([[1,null,"a",5],[2,"B","b",3],[3,"C",null,3]])");
 }
 
+TEST_CASE("own schema: a rebuild keeps the values that a default has given") {
+  Devices all(kNotes);
+  all.write(kTill, "INSERT INTO note VALUES (1, 'A')");
+  const std::string old = "id INTEGER PRIMARY KEY, title TEXT, ";
+  all.upgrade(kTill, rebuild("note", old + "n DEFAULT (random())", "(id, title) SELECT *"));
+  all.upgrade(kTill, {"ALTER TABLE note ADD m DEFAULT 1"});
+  all.upgrade(kTill, rebuild("note", old + "n, m DEFAULT 2", " SELECT *"));
+  CHECK(all.on(kTill, "SELECT typeof(n), m FROM note") == R"([["integer",1]])");
+  CHECK(mentions(
+      all.refusal_of(kTill, rebuild("note", old + "n, m DEFAULT 2", "(id, n, m) SELECT id, n, m")),
+      "changes note.title"));
+}
+
 TEST_CASE("own schema: seeds lose to rows, edits, deletions and older seeds") {
   const Script seeds = {"CREATE TABLE setting(name TEXT PRIMARY KEY, value)",
                         "INSERT INTO setting VALUES ('a', 1), ('b', 1), ('c', 1), ('d', random())",
