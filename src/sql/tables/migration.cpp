@@ -187,10 +187,12 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
       names.note_copy(lower(copy->target->name()), std::move(copy->copy));
     });
   }
-  auto update = parse_constant_update(connection, sql, args, schema_.finder());
+  auto update = parse_column_update(connection, sql, args, schema_.finder());
   if (!update) return {};
   return schema_.edit(connection, [&](NameTracker& names) {
-    names.set_constant(update->table, update->column, std::move(update->cell));
+    const auto& [table, column, source, constant] = *update;
+    if (!constant.empty()) names.set_constant(table, column, constant);
+    if (!source.empty()) names.note_column_copy(table, source, column);
   });
 }
 

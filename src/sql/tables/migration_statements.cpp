@@ -29,7 +29,8 @@ struct Origin {
 };
 
 /// Looks through an alias, parentheses, CAST, coalesce and ifnull.
-Origin origin_of(sqlite3* connection, std::string_view item, const Definition& source) {
+Origin origin_of(sqlite3* connection, std::string_view item, const Definition& source,
+                 const json::Value* args = nullptr) {
   auto terms = terms_of(item);
   terms.erase(std::ranges::find_if(terms, [](auto& one) { return one.is({"as"}); }), terms.end());
   if (terms.size() > 1 && (terms.back().type == Type::word || terms.back().type == Type::name) &&
@@ -47,7 +48,19 @@ Origin origin_of(sqlite3* connection, std::string_view item, const Definition& s
   const bool is_name = terms.size() == 1 || (terms.size() == 3 && terms[1].is({"."}));
   if (is_name && terms.back().type != Type::string)
     if (const Column* const column = source.column_named(name_of(terms.back()))) return {column};
-  return {nullptr, literal_cell(connection, terms)};
+  return {nullptr, literal_cell(connection, terms, args)};
+}
+
+/// Whether the copy gives each row the key that it had.
+bool keeps_key(const CopyStatement& statement) {
+  const Definition &target = *statement.target, &source = *statement.source;
+  if (source.has_hidden_key) return !statement.with_hidden_key.empty();
+  return std::ranges::equal(target.key, source.key, [&](size_t to, size_t from) {
+    const Column &now = target.columns[to], &old = source.columns[from];
+    const auto origin = statement.copy.renamed.find(lower(now.name));
+    return origin != statement.copy.renamed.end() && origin->second == lower(old.name) &&
+           now.affinity == old.affinity;
+  });
 }
 
 std::vector<std::string> declared_columns(const Definition& table) {
@@ -119,20 +132,23 @@ std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sq
         fmt::join(targets, ", "), kHiddenKey, text_of({insert.source.begin(), from}),
         std::string_view(from->source.begin(), sql.end()));
   }
+  out.copy.keeps_rows = !out.whole_table.empty() && keeps_key(out);
   return out;
 }
 
-std::optional<ConstantUpdate> parse_constant_update(sqlite3* connection, std::string_view sql,
-                                                    const json::Value* args,
-                                                    const FindTable& find) {
+std::optional<ColumnUpdate> parse_column_update(sqlite3* connection, std::string_view sql,
+                                                const json::Value* args, const FindTable& find) {
   if (!sql::take_verb(sql).is({"update"})) return std::nullopt;
   auto terms = terms_of(sql);
   std::erase_if(terms, [](const sql::Token& one) { return one.is({";"}); });
   if (terms.size() < 5 || !terms[1].is({"set"})) return std::nullopt;
-  ConstantUpdate out{lower(name_of(terms[0])), lower(name_of(terms[2])),
-                     literal_cell(connection, Terms(terms).subspan(4), args)};
+  ColumnUpdate out{lower(name_of(terms[0])), lower(name_of(terms[2]))};
   const Definition* const table = find(out.table);
-  if (!table || !table->column_named(out.column) || out.cell.empty()) return std::nullopt;
+  if (!table || !table->column_named(out.column)) return std::nullopt;
+  auto [source, constant] = origin_of(connection, text_of(Terms(terms).subspan(4)), *table, args);
+  if (!source && constant.empty()) return std::nullopt;
+  if (source && !source->in_key) out.source = lower(source->name);
+  out.constant = std::move(constant);
   return out;
 }
 

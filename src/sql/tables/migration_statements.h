@@ -20,12 +20,14 @@ struct CopyStatement {
 std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sql,
                                         const FindTable& find);
 
-/// An `UPDATE table SET column = constant` of all rows. The names are in lower case.
-struct ConstantUpdate {
+/// An `UPDATE table SET column = …` of all rows, to a constant or from another column. The names
+/// are in lower case.
+struct ColumnUpdate {
   std::string table, column;
-  Bytes cell;
+  std::string source;  ///< This or `constant` may be empty.
+  Bytes constant;
 };
-std::optional<ConstantUpdate> parse_constant_update(sqlite3* connection, std::string_view sql,
-                                                    const json::Value* args, const FindTable& find);
+std::optional<ColumnUpdate> parse_column_update(sqlite3* connection, std::string_view sql,
+                                                const json::Value* args, const FindTable& find);
 
 }  // namespace ptwop::tables

@@ -28,10 +28,12 @@ void rename_columns(StoredTable& table, const std::map<std::string, std::string>
   table.columns = std::move(moved);
 }
 
-void declare_column(StoredTable& table, const std::string& name) {
-  if (table.columns.contains(name)) return;
+/// Returns true if the column is new.
+bool declare_column(StoredTable& table, const std::string& name) {
+  if (table.columns.contains(name)) return false;
   std::string member = unused_name(name, table.columns, &StoredColumn::member);
   table.columns[name].member = std::move(member);
+  return true;
 }
 
 }  // namespace
@@ -45,7 +47,20 @@ const StoredTable& NameTracker::declare(const std::string& table,
   }
   dropping_.erase(table);
   StoredTable& entry = names_[table];
-  for (const std::string& column : columns) declare_column(entry, column);
+  std::map<std::string, std::string>& added = added_[entry.name];
+  std::set<std::string> present;
+  for (const std::string& column : columns) {
+    if (declare_column(entry, column)) added[entry.columns[column].member].clear();
+    present.insert(entry.columns[column].member);
+  }
+  for (const std::string& column : columns) {
+    const auto copy = added.find(entry.columns[column].member);
+    if (copy == added.end() || copy->second.empty() || !present.insert(copy->second).second)
+      continue;
+    std::erase_if(entry.columns,
+                  [&](const auto& one) { return one.second.member == copy->second; });
+    entry.columns[column].member = std::move(added.extract(copy).mapped());
+  }
   return entry;
 }
 
@@ -62,7 +77,23 @@ void NameTracker::rename_table(const std::string& from, const std::string& to) {
   dropped_.erase(from) ? void(dropped_.insert(to)) : void(dropped_.erase(to));
 }
 
+void NameTracker::note_column_copy(const std::string& table, const std::string& from,
+                                   const std::string& to) {
+  const StoredTable& entry = names_.at(table);
+  auto& added = added_[entry.name];
+  if (const auto copy = added.find(entry.columns.at(to).member); copy != added.end())
+    copy->second = entry.columns.at(from).member;
+}
+
 void NameTracker::drop_table(const std::string& table) {
+  const auto is_heir = [&](const auto& one) {
+    return one.second.source == table && one.second.keeps_rows && created_.contains(one.first);
+  };
+  if (std::ranges::count_if(copies_, is_heir) == 1) {
+    const auto heir = copies_.extract(std::ranges::find_if(copies_, is_heir));
+    take_over(heir.key(), heir.mapped());
+    former_[heir.key()] = table;
+  }
   copies_.erase(table);
   former_.erase(table);
   created_.erase(table);
@@ -104,6 +135,7 @@ void NameTracker::end_step() {
   copies_.clear();
   former_.clear();
   created_.clear();
+  added_.clear();
   dropped_.merge(std::exchange(dropping_, {}));
 }
 

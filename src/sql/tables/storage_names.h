@@ -36,6 +36,7 @@ struct TableCopy {
   std::string source;
   std::map<std::string, std::string> renamed;  ///< The source's columns, by their new name.
   std::map<std::string, Bytes> constants;      ///< By column.
+  bool keeps_rows = false;                     ///< It copies all rows, and their keys.
 };
 
 class NameTracker {
@@ -48,6 +49,9 @@ class NameTracker {
   void rename_table(const std::string& from, const std::string& to);
   void rename_column(const std::string& table, const std::string& from, const std::string& to);
   void set_constant(const std::string& table, const std::string& column, Bytes cell);
+  /// A new column with the values of another counts as its rename, if the step drops that one.
+  void note_column_copy(const std::string& table, const std::string& from, const std::string& to);
+  /// So does a new table, if it is the only one with all rows of the dropped one.
   void drop_table(const std::string& table);
   /// A table is a rebuild once it has the name that the source of its first copy had, also by way
   /// of a third table. So is a new table that is renamed to the name of a dropped one.
@@ -69,6 +73,8 @@ class NameTracker {
   std::map<std::string, std::string> former_;  ///< The name before a rename, by the one after it.
   std::set<std::string> created_, dropping_;   ///< In this step.
   std::set<std::string> dropped_;
+  /// The members that this step has added, by stored table, each with that of its source or "".
+  std::map<std::string, std::map<std::string, std::string>> added_;
 };
 
 }  // namespace ptwop::tables

@@ -87,6 +87,15 @@ TEST_CASE("own schema: versions exchange rows across renames, which replicate no
                         "CREATE TABLE note(id INTEGER PRIMARY KEY, name)",
                         "INSERT INTO note SELECT (id), title name FROM copy", "DROP TABLE copy"});
   }
+  SUBCASE("a copy of the column") {
+    all.upgrade(kTill, {"ALTER TABLE note ADD copy", "UPDATE note SET copy = CAST(title AS TEXT)",
+                        "ALTER TABLE note DROP title", "ALTER TABLE note RENAME copy TO name"});
+  }
+  SUBCASE("a copy of the table") {
+    all.upgrade(kTill, {"CREATE TABLE copy(id INTEGER PRIMARY KEY, name)",
+                        "INSERT INTO copy SELECT * FROM note", "DROP TABLE note"});
+    all.upgrade(kTill, {"ALTER TABLE copy RENAME TO note"});
+  }
   SUBCASE("after a rollback") {
     all.upgrade(
         kTill, {"ALTER TABLE note RENAME COLUMN title TO name", "SAVEPOINT s",
