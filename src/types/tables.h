@@ -12,8 +12,8 @@ const CrdtType& tables_type();
 /// The variant with `schema=own`. Daemons up to 0.4.0 carry such a channel without showing it.
 const CrdtType& own_tables_type();
 
-/// With `schema=own`, a member whose name begins with this holds weak values (sql/tables/row.h). If
-/// it has a member of just this name, it is a seed.
+/// With `schema=own`, a member whose name begins with this holds weak values
+/// (sql/tables/weak_values.h). If it has a member of just this name, it is a seed.
 inline constexpr std::string_view kWeakPrefix = "\x01";
 /// Returns the name of the document's oldest seed, or an empty string.
 std::string_view first_seed(BytesView object);

@@ -4,7 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "base/mutant.h"
-#include "sql/tables/row.h"
+#include "sql/tables/weak_values.h"
 #include "types/document.h"
 #include "types/tables.h"
 

@@ -1,6 +1,6 @@
 // Compares the tables that a migration has left with their documents. A new row becomes a seed, and
-// a value in a gap a backfill. Both are weak (row.h), so they may be written in parts, late, and by
-// every device.
+// a value in a gap a backfill. Both are weak (weak_values.h), so they may be written in parts,
+// late, and by every device.
 #pragma once
 #include <deque>
 

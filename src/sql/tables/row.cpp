@@ -5,7 +5,6 @@
 #include <bit>
 #include <charconv>
 #include <cmath>
-#include <map>
 
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
@@ -77,46 +76,6 @@ bool is_storable(const Definition& table, Affinity affinity, const Value& value)
   if (affinity == Affinity::real && value.is_integer())
     return exact_integer(static_cast<double>(value.integer)) == value.integer;
   return affinity != Affinity::text;
-}
-
-/// Calls `visit` with the name and the value of each member, unless `object` is none.
-template <class Visit>
-void each_member(BytesView object, Visit visit) {
-  ipld::CborReader in(object);
-  for (size_t left = in.map(); left > 0 && in.ok(); --left) {
-    const std::string_view member = in.key();
-    visit(member, in.item());
-  }
-}
-
-/// Like each_member(), and also passes the index of the member's column, if it has one.
-template <class Visit>
-void each_cell(const Definition& table, BytesView object, Visit visit) {
-  auto next = table.member_order.begin();
-  each_member(object, [&](std::string_view member, BytesView cell) {
-    next = std::find_if_not(next, table.member_order.end(), [&](size_t index) {
-      return ipld::key_in_order(table.columns[index].member, member);
-    });
-    const bool is_known = next != table.member_order.end() && table.columns[*next].member == member;
-    visit(member, cell, is_known ? std::optional(*next) : std::nullopt);
-  });
-}
-
-bool is_weak(std::string_view member) { return member.starts_with(types::kWeakPrefix); }
-
-/// Returns a patch for the weak values that `chooses` accepts, oldest first, or an empty string.
-template <class Chooses>
-Bytes erase_weak(BytesView object, Chooses chooses) {
-  std::vector<types::PatchedPlace> erased;
-  each_member(object, [&](std::string_view name, BytesView values) {
-    if (!is_weak(name)) return;
-    each_member(values, [&](std::string_view member, BytesView cell) {
-      if (decode_cell(cell) && chooses(member, cell))
-        erased.push_back(
-            {types::member_path(types::member_path({}, name), member), erased_cell(cell)});
-    });
-  });
-  return erased.empty() ? Bytes() : types::apply_paths({}, erased);
 }
 
 }  // namespace
@@ -229,51 +188,6 @@ Cells row_from(const Definition& table, const Cells& key, const std::vector<Stor
                                                                        : column.constant;
   }
   return row;
-}
-
-std::string weak_name(const Clock& clock, Entropy& entropy) {
-  return fmt::format("{}{:012x}{}", types::kWeakPrefix, clock.wall_ms(), hex(entropy.bytes(2)));
-}
-
-Bytes weak_patch(const std::string& name, BytesView object, bool is_seed) {
-  const Bytes marked =
-      is_seed ? types::apply_paths(object, {{types::member_path({}, types::kWeakPrefix), "\xf5"}})
-              : Bytes(object);
-  return ipld::CborWriter().map(1).key(name).raw(marked).take();
-}
-
-Bytes erased_cell(BytesView cell) {
-  const auto checksum = static_cast<uint8_t>(ipld::sha256(cell).front());
-  return ipld::CborWriter().array(1).unsigned_integer(checksum).take();
-}
-
-Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members) {
-  return erase_weak(object, [&](auto member, BytesView) { return members.contains(member); });
-}
-
-// A weak value can show through NULL.
-Bytes erasing_patch(BytesView object) {
-  std::map<std::string_view, BytesView> winners;
-  each_member(object, [&](std::string_view member, BytesView cell) {
-    if (!value_of(cell).is_null()) winners.emplace(member, cell);
-  });
-  return erase_weak(object, [&](auto member, BytesView cell) {
-    return cell != kNullCell && winners.emplace(member, cell).first->second != cell;
-  });
-}
-
-Bytes with_unknown_members(const Definition& table, BytesView object, BytesView old) {
-  std::vector<types::PatchedPlace> kept;
-  each_cell(table, old, [&](auto name, BytesView value, std::optional<size_t> index) {
-    const types::Path path = types::member_path({}, name);
-    if (!index && !is_weak(name)) kept.push_back({path, Bytes(value)});
-    if (!is_weak(name)) return;
-    each_cell(table, value, [&](auto member, BytesView cell, std::optional<size_t> known) {
-      if (!known && !is_weak(member))
-        kept.push_back({types::member_path(path, member), Bytes(cell)});
-    });
-  });
-  return types::apply_paths(object, kept);
 }
 
 void append_row_json(std::string& out, const Definition& table, const Cells& row) {

@@ -6,14 +6,9 @@
 //   A to P, and 1 to 16 hex digits   an integer from 0     @ and 16 hex digits   a negative one
 //   r and 16 hex digits              the bits of a real    t and the text        most text
 //   u and hex digits                 any other text        b and hex digits      a blob
-//
-// With `schema=own`, seeds and backfills write weak values, which apply only where the row has no
-// other. Each such write adds one member, named by types::kWeakPrefix and its time, whose value is
-// an object of cells. The oldest wins, so no weak value overwrites anything.
 #pragma once
-#include "base/clock.h"
 #include "sql/tables/definition.h"
-#include "types/type.h"
+#include "types/tables.h"
 
 namespace ptwop::tables {
 
@@ -31,6 +26,32 @@ std::string describe_row(std::string_view id);
 /// Returns the document with those of the row's cells for which `wanted` returns true.
 Bytes object_of(const Definition& table, const Cells& row,
                 const std::function<bool(size_t)>& wanted);
+
+/// Calls `visit` with the name and the value of each member, unless `object` is none.
+template <class Visit>
+void each_member(BytesView object, Visit visit) {
+  ipld::CborReader in(object);
+  for (size_t left = in.map(); left > 0 && in.ok(); --left) {
+    const std::string_view member = in.key();
+    visit(member, in.item());
+  }
+}
+
+/// Like each_member(), and also passes the index of the member's column, if it has one.
+template <class Visit>
+void each_cell(const Definition& table, BytesView object, Visit visit) {
+  auto next = table.member_order.begin();
+  each_member(object, [&](std::string_view member, BytesView cell) {
+    next = std::find_if_not(next, table.member_order.end(), [&](size_t index) {
+      return ipld::key_in_order(table.columns[index].member, member);
+    });
+    const bool is_known = next != table.member_order.end() && table.columns[*next].member == member;
+    visit(member, cell, is_known ? std::optional(*next) : std::nullopt);
+  });
+}
+
+/// See weak_values.h.
+inline bool is_weak(std::string_view member) { return member.starts_with(types::kWeakPrefix); }
 
 /// With `schema=own`, an insert writes this for NULL: a gap that a backfill may fill.
 inline constexpr BytesView kUnsetCell = "\x81\x80";
@@ -50,20 +71,6 @@ Cells row_from(const Definition& table, const Cells& key, const std::vector<Stor
 inline Cells row_from(const Definition& table, const Cells& key, BytesView object) {
   return row_from(table, key, stored_cells(table, object));
 }
-
-/// Returns a name for weak values that are written now.
-std::string weak_name(const Clock& clock, Entropy& entropy);
-/// Returns a patch that adds the cells of `object` as weak values. A seed also creates the row.
-Bytes weak_patch(const std::string& name, BytesView object, bool is_seed);
-/// An update replaces a column's weak values with this checksum of one byte, so that a purge can
-/// erase them, and a late migration can still tell that it repeats a backfill.
-Bytes erased_cell(BytesView cell);
-/// Returns the patch that does so for those members, or an empty string if they have none.
-Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members);
-/// The same for the weak values that have lost to a concurrent write.
-Bytes erasing_patch(BytesView object);
-/// Returns `object` with the values of `old` for which `table` has no column.
-Bytes with_unknown_members(const Definition& table, BytesView object, BytesView old);
 
 /// Returns the member that a path in a row's document names, or "" if the path is not that short.
 std::string member_at(BytesView path);

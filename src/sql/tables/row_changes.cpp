@@ -5,7 +5,7 @@
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
-#include "sql/tables/row.h"
+#include "sql/tables/weak_values.h"
 #include "types/doc.h"
 
 namespace ptwop::tables {

@@ -5,6 +5,7 @@
 #include "base/answers.h"
 #include "sql/tables/shared_schema_change.h"
 #include "sql/tables/triggers.h"
+#include "sql/tables/weak_values.h"
 #include "types/document.h"
 #include "types/tables.h"
 
