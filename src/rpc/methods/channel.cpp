@@ -259,24 +259,22 @@ Result<void> channel_set(Request& request, const ChannelSetParams& params) {
 
 Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
   Backend& backend = request.backend;
-  const auto start =
-      [timeout_ms = params.timeout_ms, &backend](engine::Engine& engine, const std::string& channel,
-                                                 const Later& later) {
-        engine.purge(channel, timeout_ms, [=, &backend](const Result<engine::PurgeResult>& purge) {
-          if (!purge) return later.fail(purge.error());
-          const auto render = [result = *purge, aside = backend.disk.set_aside()](
-                                  json::Writer& w, const engine::ChannelInfo& info) {
-            w.key("at").string(result.at).key("before_ms").number(result.before_ms);
-            w.key("done").boolean(result.done);
-            render_unready(w, result.unready);
-            render_stays(w, info.staying);
-            if (!aside.empty()) w.members("set_aside", aside);
-          };
-          backend.submit([=](engine::Engine& now) {
-            now.info(channel, later.done<engine::ChannelInfo>(render));
-          });
-        });
+  const auto start = [timeout_ms = params.timeout_ms, &backend](
+                         engine::Engine& engine, const std::string& channel, const Later& later) {
+    engine.purge(channel, timeout_ms, [=, &backend](const Result<engine::PurgeResult>& purge) {
+      if (!purge) return later.fail(purge.error());
+      const auto render = [result = *purge, aside = backend.disk.set_aside()](
+                              json::Writer& w, const engine::ChannelInfo& info) {
+        w.key("at").string(result.at).key("before_ms").number(result.before_ms);
+        w.key("done").boolean(result.done);
+        render_unready(w, result.unready);
+        render_stays(w, info.staying);
+        if (!aside.empty()) w.members("set_aside", aside);
       };
+      backend.submit(
+          [=](engine::Engine& now) { now.info(channel, later.done<engine::ChannelInfo>(render)); });
+    });
+  };
   const engine::ChannelRef own = backend.directory->find(params.channel);
   if (!own || !own->has(types::Feature::own_schema) || !own->writable)
     return with_channel(request, start);
