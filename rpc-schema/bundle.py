@@ -7,6 +7,7 @@
 - `x-open` lets a visitor of an open channel call it without a token, and lists the parameters that a visitor may give.
 - `x-keys` lets a caller that is limited to key prefixes call it. It names the parameter that holds the keys, or is empty if the
   method touches none. Without `x-open` or `x-keys`, such callers are refused.
+- Schemas have no `title`. Each gets one from its position, which code generators use as the name of its type (see `titled`).
 - `x-any` in a schema: clients' types promise nothing of it.
 - `x-max-bytes` in a schema limits the size of a string as UTF-8, and of any other value as DAG-CBOR. An operation in a batch counts
   as the list of its name and its arguments. The suite `live limits` tests every stated limit.
@@ -98,6 +99,26 @@ def for_later(node: Any) -> Any:
     return node
 
 
+def camel(name: str) -> str:
+    return "".join(part.capitalize() for part in re.split(r"[._]", name))
+
+
+def titled(schema: Any, title: str) -> Any:
+    """Returns the schema with this title, and its parts with titles such as `KvListResultEntriesItem`."""
+    if not isinstance(schema, dict) or "$ref" in schema:
+        return schema
+    out = {"title": title, **schema}
+    for keyword, suffix in (("items", "Item"), ("additionalProperties", "Value")):
+        if keyword in schema:
+            out[keyword] = titled(schema[keyword], title + suffix)
+    for keyword in ("anyOf", "oneOf", "allOf"):
+        if keyword in schema:
+            out[keyword] = [titled(part, f"{title}{number}") for number, part in enumerate(schema[keyword], 1)]
+    if "properties" in schema:
+        out["properties"] = {name: titled(part, title + camel(name)) for name, part in schema["properties"].items()}
+    return out
+
+
 def example_pairing(example: dict[str, Any]) -> dict[str, Any]:
     pairing = {name: part for name, part in example.items() if name not in ("params", "result")}
     pairing["params"] = [{"name": name, "value": value} for name, value in example["params"].items()]
@@ -107,7 +128,9 @@ def example_pairing(example: dict[str, Any]) -> dict[str, Any]:
 
 def method_object(method: dict[str, Any]) -> dict[str, Any]:
     out = {name: part for name, part in with_local_refs(method).items() if name != "x-example-order"}
-    out["result"] = for_later(out["result"])
+    title = camel(method["name"])
+    out["params"] = [param | {"schema": titled(param["schema"], title + camel(param["name"]))} for param in out["params"]]
+    out["result"] = for_later(out["result"] | {"schema": titled(out["result"]["schema"], title + "Result")})
     out["paramStructure"] = "either"
     out["errors"] = [{"$ref": "#/components/errors/" + kind} for kind in method["errors"]]
     out["examples"] = [example_pairing(example) for example in method["examples"]]
@@ -144,7 +167,7 @@ def bundle(version: str, types: list[str], folder: pathlib.Path = FOLDER) -> dic
     while found - asked:
         asked |= found
         found = {part for name in found for part in references(common["$defs"][name.rpartition("/")[2]])}
-    schemas = {name: schema if f"common.json#/$defs/{name}" in asked else for_later(schema)
+    schemas = {name: titled(schema if f"common.json#/$defs/{name}" in asked else for_later(schema), camel(name))
                for name, schema in common["$defs"].items()}
     return {
         "openrpc": "1.2.6",

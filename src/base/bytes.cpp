@@ -51,6 +51,7 @@ constexpr Digits kStandard = digits("+/"), kUrlSafe = digits("-_");
 // Whole pubsub messages come this way: libsodium's takes ten times as long, to keep secrets that
 // these are not.
 std::optional<Bytes> decode_base64(std::string_view text, const Digits& digits) {
+  if (text.size() % 4 == 0 && text.ends_with('=')) text.remove_suffix(text.ends_with("==") ? 2 : 1);
   Bytes out(text.size() / 4 * 3 + text.size() % 4 * 3 / 4, '\0');
   char* to = out.data();
   uint32_t window = 0;

@@ -113,7 +113,8 @@ Visit::~Visit() {
 Result<void> Visit::check_record(std::string_view text) {
   Allowances& allowances = *opening_->allowances;
   PTWOP_CHECK(allowances.attempt(opening_->limits, visitor_->client));
-  cost_ = {.client = visitor_->client, .bytes = text.size() * 3 / 4, .deletes = is_deletion(text)};
+  const size_t digits = text.find_last_not_of('=') + 1;
+  cost_ = {.client = visitor_->client, .bytes = digits * 3 / 4, .deletes = is_deletion(text)};
   if (cost_.bytes <= opening_->limits.record_bytes) {
     PTWOP_TRY(const std::string key, key_of_record(text));
     cost_.author = key.substr(0, key.find('/'));

@@ -37,7 +37,7 @@ class Values(OfflineCase):
     def test_refused(self):
         cid = ELSEWHERE.removeprefix("/ptwop/")
         for text in (str(2**63), str(-2**63 - 1), "1" * 400, "1e400", "-1e400", '{"/":1}', '{"/":null}', '{"/":"x"}',
-                     '{"/":{"bytes":"A"}}', '{"/":{"bytes":"AA=="}}', '{"/":{"bytes":"A!"}}', '{"/":{"bytes":"AB"}}',
+                     '{"/":{"bytes":"A"}}', '{"/":{"bytes":"AA="}}', '{"/":{"bytes":"A!"}}', '{"/":{"bytes":"AB"}}',
                      '{"/":{"bytes":1}}', '{"/":{"bytes":"AA","x":1}}', '{"/":"%s","x":1}' % cid, '{"x":[{"/":{}}]}',
                      '{"/":"%sa"}' % cid):
             line = self.raw('{"jsonrpc":"2.0","id":1,"method":"kv.put","params":{"channel":"kv","key":"r","value":%s}}'

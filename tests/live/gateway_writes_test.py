@@ -75,6 +75,12 @@ class Writes(GatewayCase):
             self.daemon.call("gateway.open", channel=self.name, write=True, record_bytes=size_of(large) - less)
             self.assertEqual(self.relay(large), expected)
 
+    def test_padding_is_accepted_and_not_counted(self):
+        self.board()
+        for record in [self.record(value="x" * size) for size in (1000, 1001, 1002)]:
+            self.daemon.call("gateway.open", channel=self.name, write=True, record_bytes=size_of(record))
+            self.assertEqual(self.relay(record + "=" * (-len(record) % 4)), "stored")
+
     def test_author_rate(self):
         self.board(author_rate=2)
         author = Author.create()

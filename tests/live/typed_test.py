@@ -125,6 +125,17 @@ class Typed(ClientCase):
                 self.assertEqual([one.place for one in db.changes(name, state=state, wait=False)], ["a"])  # it was not done with that one
                 self.assertEqual([one.place for one in db.changes(name, state=state, wait=False)], [])
 
+    def test_python_changes_name_their_key(self):
+        with ptwop.Client(str(self.daemon.socket_path)) as db:
+            for kind in ("kv", "count", "doc", "log"):
+                db.channel.create(f"keyed-{kind}", kind)
+            db.kv.put("keyed-kv", "a", 1)
+            db.count.add("keyed-count", key="b")
+            db.doc.put("keyed-doc", "c", {"n": 1})
+            entry = db.log.add("keyed-log", 1)["id"]
+            for kind, key in (("kv", "a"), ("count", "b"), ("doc", "c"), ("log", entry)):
+                self.assertEqual([(one.key, one.place) for one in db.changes(f"keyed-{kind}", wait=False)], [(key, key)])
+
     def test_python_waits_for_a_daemon_that_starts_again(self):
         with ptwop.Client(*self.ways["socket"][:1]) as db:
             db.channel.create("c", "count")

@@ -23,7 +23,9 @@ OUTAGES = (Disconnected, errors.Starting, errors.ShuttingDown, errors.Overloaded
 
 @dataclasses.dataclass(frozen=True)
 class Change:
-    """The current state of a changed key, entry or document, which `place` names.
+    """The current state of a changed key, entry or document.
+
+    `key` is the key, or the id of a document or log entry. `place` is the same.
 
     If `anew` is true, this is a reset marker instead: discard your copy, because the full content
     follows.
@@ -52,7 +54,7 @@ def change_from(entry: dict[str, Any]) -> Change:
         entry.get("time_ms", 0),
         entry.get("anew", False),
         entry.get("table", ""),
-        entry.get("key") if "table" in entry else None,
+        entry.get("key", entry.get("id")),
         entry.get("conflicts", 0),
     )
 

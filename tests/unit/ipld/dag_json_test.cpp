@@ -117,6 +117,7 @@ TEST_CASE("JSON as it is, bytes and links in their DAG-JSON form") {
   }
   CHECK(shown(*encode(R"({"bb":1,"c":2,"a":3})")) == R"({"a":3,"c":2,"bb":1})");
   CHECK(hex(*encode("-0")) == "00");
+  CHECK(shown(*encode(R"({"/":{"bytes":"AQ=="}})")) == R"({"/":{"bytes":"AQ"}})");
   CHECK(hex(*encode(R"({"/":"QmQPeNsJPyVWPFDVHb77w8G42Fvo15z4bG2X8D2GhfbSXc"})"))
             .starts_with("d82a5823001220"));
   CHECK(shown(*encode(R"({"/":"QmQPeNsJPyVWPFDVHb77w8G42Fvo15z4bG2X8D2GhfbSXc"})")) ==
@@ -126,7 +127,7 @@ TEST_CASE("JSON as it is, bytes and links in their DAG-JSON form") {
 TEST_CASE("what is no value is invalid_params") {
   for (const std::string_view text :
        {R"({"/":1})", R"({"/":null})", R"({"/":"no cid"})", R"({"/":""})", R"({"/":{}})",
-        R"({"/":{"bytes":1}})", R"({"/":{"bytes":"AQ=="}})", R"({"/":{"bytes":"A"}})",
+        R"({"/":{"bytes":1}})", R"({"/":{"bytes":"AQ="}})", R"({"/":{"bytes":"A"}})",
         R"({"/":{"bytes":"AR"}})", R"({"/":{"bytes":"-_"}})", R"({"/":{"bytes":"AQ","x":1}})",
         R"({"/":{"Bytes":"AQ"}})", R"({"/":{"bytes":"AQ"},"x":1})",
         R"({"x":1,"/":"bafkqaa3bmjrq"})", R"({"/":["a"]})", "9223372036854775808",

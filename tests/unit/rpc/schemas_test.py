@@ -34,6 +34,26 @@ class Schemas(unittest.TestCase):
         for schema in [*components, *params, *results]:
             jsonschema.Draft7Validator.check_schema(schema)
 
+    def test_generators_can_name_every_type(self):
+        """OpenRPC's generator needs `items` in every array, and merges types that share a title."""
+        pending = list(self.document["components"]["schemas"].values())
+        for method in self.document["methods"]:
+            pending += [part["schema"] for part in (*method["params"], method["result"])]
+        titles = set()
+        while pending:
+            schema = pending.pop()
+            if isinstance(schema, bool) or "$ref" in schema:
+                continue
+            self.assertRegex(schema.get("title", ""), r"^[A-Z][A-Za-z0-9]{1,59}$", schema)
+            self.assertNotIn(schema["title"], titles)
+            titles.add(schema["title"])
+            if "array" in schema.get("type", ""):
+                self.assertIn("items", schema, schema["title"])
+            pending += [schema[name] for name in ("items", "additionalProperties") if name in schema]
+            pending += [part for name in ("anyOf", "oneOf", "allOf") for part in schema.get(name, ())]
+            pending += schema.get("properties", {}).values()
+        self.assertLessEqual({"Change", "KvGetResult", "KvPutKeepTtl"}, titles)
+
     def test_examples_fit(self):
         for method in self.document["methods"]:
             params = {param["name"]: param for param in method["params"]}
