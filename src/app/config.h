@@ -1,5 +1,5 @@
 // What the daemon is told at its start: flag over environment over configuration file
-// (manual/configure.md).
+// (manual/install.md).
 #pragma once
 #include <optional>
 #include <string>

@@ -218,7 +218,7 @@ constexpr std::array kExtras = {
         "terminal.\n\n"
         "export runs ptwopd --export-identity, and works while the daemon runs. It writes the key\n"
         "to the new file FILE under a separate passphrase. The key in the data folder is\n"
-        "unchanged. See manual/keys.md."},
+        "unchanged. See manual/security.md."},
     Extra{"call", nullptr, Operands::other, "call METHOD [JSON|@file|-]",
           "Call a method with JSON parameters (an object or an array)",
           "The result is always printed as JSON, even on a terminal."},
@@ -239,7 +239,7 @@ constexpr std::array kExtras = {
           "is a reset: discard your copy, because the full contents follow again.\n\n"
           "--state saves the position in FILE, so that a restarted watch resumes there.\n\n"
           "--exec runs CMD in a shell at least once after each group of changes, and retries it\n"
-          "until it succeeds. Terminating watch also ends a running CMD. See manual/changes.md."},
+          "until it succeeds. Terminating watch also ends a running CMD. See manual/recipes.md."},
     Extra{"keep", without_output<run_keep>, Operands::channel,
           "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
           "Maintain an ephemeral document, such as a service registration",
@@ -287,13 +287,13 @@ constexpr std::array kExtras = {
         "In a tables channel, split=true or .split on lets a transaction exceed 940 KiB. It is\n"
         "atomic on this replica, and may appear in parts on others.\n\n"
         "With --migration, the script is one migration of a channel with schema=own. Its own\n"
-        "transactions become savepoints. See manual/own-schema.md.\n\n"
+        "transactions become savepoints. See manual/tables.md.\n\n"
         "Foreign keys are on by default. PRAGMA foreign_keys=OFF turns them off for the\n"
         "connection, even inside a transaction. DROP TABLE never cascades.\n\n"
         "`sqlite3 x.db .dump | ptwopctl sql CHANNEL` loads a dump as one transaction. For a\n"
         "larger database, or one with a contentless FTS5 table, use `sql import`.\n\n"
         "If a channel has the same name as a command below, write: ptwopctl sql channel=exec\n\n"
-        "See manual/sql-shell.md, manual/sql.md and manual/sql-import.md."},
+        "See manual/sql.md and manual/load.md."},
     Extra{
         "load", run_load, Operands::channel_and_file,
         "load CHANNEL FILE [table=NAME] [--key COLUMN]",

@@ -388,8 +388,6 @@ class Tutorial(ConsoleCase):
         for name in ("src", "rpc-schema"):
             (self.folder / name).symlink_to(REPO / name)
         machines = {name: Machine(self, name, node) for name, node in zip(("one", "two"), self.nodes)}
-        for machine in machines.values():
-            machine.daemon.stop()
 
         def follow(heading):
             """Runs a section's commands, and returns the URL that it tells the reader to open, if any."""

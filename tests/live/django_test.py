@@ -101,7 +101,7 @@ class Commands(fixtures.FolderCase):
         daemons = [self.daemon(f"d{number}", node) for number, node in enumerate(voters.start_nodes(self.stack, self.folder, count=2))]
         voters.begin(daemons, "shop", "sql")
         voters.begin(daemons, "locks", "raft")
-        (line,) = re.findall("^ptwopctl lock .*", (REPO / "src/manual/django.md").read_text(), re.MULTILINE)
+        (line,) = re.findall("^ptwopctl lock .*", (REPO / "rpc-schema/python/django.md").read_text(), re.MULTILINE)
         (self.sites.folder / "manage.py").write_text("from django.core import management\nmanagement.execute_from_command_line()\n")
         self.sites.manage(daemons[0], "makemigrations", "shop")
 

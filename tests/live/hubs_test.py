@@ -27,7 +27,7 @@ class Tutorial(StepsCase, NetworkCase):
         hosts = {name: self.world.behind_nat(name) for name in ("office", "cellar", "roof")} | {"hub": self.world.public("hub")}
         self.values["hub-ip"] = hosts["hub"].address.split("/")[2]
         machines = {name: Machine(self, name, host.kubo, host.daemon()) for name, host in hosts.items()}
-        for step in steps_of((MANUAL / "start-hub.md").read_text()):
+        for step in steps_of((MANUAL / "networks.md").read_text()):
             self.take(step, machines[step.machine])
 
 

@@ -96,7 +96,7 @@ class Writes(mirror_test.Case):
         self.come_back()
         self.open(listen=False)
         self.wait("m.status.synced && m.get(p + 'list').private")
-        merge = re.search(r"## A second device.*?```js(.*?)```", (REPO / "src/manual/browser.md").read_text(), re.DOTALL)[1]
+        merge = re.search(r"## A second device.*?```js(.*?)```", (REPO / "rpc-schema/typescript/browser.md").read_text(), re.DOTALL)[1]
         self.do(f"listen(); const mirror = m; {merge}")
         self.shows({"list": list("abcd")})
         self.do("await m.flush()")

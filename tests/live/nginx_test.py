@@ -1,4 +1,4 @@
-"""The nginx recipe of src/manual/proxy.md, with a real nginx and curl. Only the daemon's port is replaced.
+"""The nginx recipe of src/manual/http.md, with a real nginx and curl. Only the daemon's port is replaced.
 
 Run it when you change `http`.
 """
@@ -17,7 +17,7 @@ from daemon import PATIENCE_S, REPO, Daemon, wait_until
 from kubo_nodes import free_port
 
 NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
-PAGE = (REPO / "src/manual/proxy.md").read_text()
+PAGE = (REPO / "src/manual/http.md").read_text()
 RECIPE = re.search(r"```\n(# nginx.*?)```", PAGE, re.DOTALL)[1]
 COMMAND = re.search(r"^ptwopd (--http .*--http-host .*)$", PAGE, re.MULTILINE)[1]
 HOST = "db.example.org"

@@ -95,7 +95,7 @@ class Units(unittest.TestCase):
 class Booted(fixtures.FolderCase):
     """Each test has a machine that was just installed. What is typed there stands in the manual, word for word."""
 
-    MANUAL = " ".join(word for page in ("install", "keys", "backup", "recover") for word in (REPO / f"src/manual/{page}.md").read_text().split())
+    MANUAL = " ".join(word for page in ("install", "security", "backup", "recover") for word in (REPO / f"src/manual/{page}.md").read_text().split())
     INSTALL = "systemd-sysusers && systemd-tmpfiles --create && systemctl enable --now ptwopd"
 
     @classmethod

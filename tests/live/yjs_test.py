@@ -1,4 +1,4 @@
-"""The recipe of src/manual/yjs.md as printed, with the real Yjs, on real daemons and Kubos. Needs the npm registry.
+"""The recipe of rpc-schema/typescript/yjs.md as printed, with the real Yjs, on real daemons and Kubos. Needs the npm registry.
 
 Run it when you change `engine/channel/change_feed`.
 """
@@ -11,10 +11,10 @@ import subprocess
 import unittest
 
 import fixtures
-from console import MANUAL, ConsoleCase, Machine, steps_of
+from console import ConsoleCase, Machine, steps_of
 from daemon import PATIENCE_S, REPO, wait_until
 
-PAGE = (MANUAL / "yjs.md").read_text()
+PAGE = (REPO / "rpc-schema/typescript/yjs.md").read_text()
 YJS = "yjs@13.6.33"
 # Opens the document, then evaluates each line of its input and prints the outcome.
 EDITOR = """

@@ -6,7 +6,7 @@ a working folder. Standard output is a terminal.
 - The lines below a command are its exact output. If there are none, only the exit code is checked.
 - `<name>` in an output captures a word, which replaces `<name>` in later commands and outputs.
 - The comment `# repeat until …` retries a command until it gives that output. `# fails …` expects exit code 1.
-- A command that ends in `&` starts the machine's daemon again.
+- A command that ends in `&` starts the machine's daemon again, or another server.
 """
 
 import contextlib
@@ -69,9 +69,11 @@ class Machine:
         )
 
     def start_daemon(self, command):
-        self.daemon_process = self.spawn(f"exec {command}", stderr=subprocess.DEVNULL)
-        self.case.stack.callback(self.daemon_process.wait)
-        self.case.stack.callback(self.daemon_process.kill)
+        process = self.spawn(f"exec {command}", stderr=subprocess.DEVNULL)
+        self.case.stack.callback(process.wait)
+        self.case.stack.callback(process.kill)
+        if command.startswith("ptwopd"):
+            self.daemon_process = process
 
     def run(self, command):
         """Returns the exit code, the output and the standard error."""

@@ -1,5 +1,5 @@
 // The SQL functions that Django's SQLite backend uses for dates, times, durations and random
-// numbers. The manual lists them in manual/sql-functions.md.
+// numbers. They are listed in sql/sqlite/README.md.
 #pragma once
 #include <string_view>
 
