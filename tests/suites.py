@@ -38,7 +38,7 @@ QUICK = live("""
     tables typed voters waiting
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).
-DEEP = live("older_sql own_schema_tools upgrade") | {"crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
+DEEP = live("node_adapters older_sql own_schema_tools upgrade") | {"crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_functions sql_lock streams sync tables")
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.

@@ -98,9 +98,11 @@ export class Transactions {
       if (its.more) throw new RangeError("The result exceeds the response limit (100,000 rows, 4 MiB). Select fewer rows.");
       return its;
     };
+    // With `tx` and `call`, adapters/replay.js reads cursors on an immediate transaction's connection. They are not public.
+    const call = (method, params) => this.callerOf(tx).call(method, params).catch(noteLoss);
     let result;
     try {
-      result = await work({ exec });
+      result = await work({ exec, tx, call });
     } catch (error) {
       await rollback();
       if (loss && error === loss) return { failure: error };

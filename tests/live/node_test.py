@@ -86,7 +86,7 @@ class Node(fixtures.FolderCase):
 
     def test_the_example_runs(self):
         page = (REPO / "rpc-schema/typescript/README.md").read_text()
-        (example,) = [block for block in re.findall(r"```js\n(.*?)```", page, re.DOTALL) if "db.transaction" in block]
+        (example,) = [block for block in re.findall(r"```js\n(.*?)```", page, re.DOTALL) if 'db.transaction("shop"' in block]
         self.assertEqual(self.run_with_client(example + "console.log(left);"), "1\n")
 
     def test_node(self):

@@ -208,5 +208,6 @@ class Package(fixtures.FolderCase):
             subprocess.run([place / "bin/python", "-c", "import ptwop.cache, ptwop.django; ptwop.Client"], check=True, cwd=self.folder)
         names = subprocess.run(["tar", "-tf", self.packages["tgz"]], check=True, capture_output=True, text=True).stdout.split()
         client = REPO / "rpc-schema/typescript"
-        wanted = [path.name for pattern in json.loads((client / "package.json").read_text())["files"] for path in client.glob(pattern)]
+        patterns = json.loads((client / "package.json").read_text())["files"]
+        wanted = [path.relative_to(client) for pattern in patterns for path in client.glob(pattern)]
         self.assertLessEqual({f"package/{name}" for name in wanted}, set(names))

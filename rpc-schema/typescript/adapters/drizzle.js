@@ -1,0 +1,115 @@
+// The Drizzle driver and its migrator: `drizzle(client, "shop", { schema })`. It extends Drizzle's `sqlite-proxy`.
+import { createTableRelationsHelpers, DefaultLogger, extractTablesRelationalConfig } from "drizzle-orm";
+import { readMigrationFiles } from "drizzle-orm/migrator";
+import { SQLiteAsyncDialect } from "drizzle-orm/sqlite-core";
+import { RemotePreparedQuery, SqliteRemoteDatabase, SQLiteProxyTransaction, SQLiteRemoteSession } from "drizzle-orm/sqlite-proxy";
+
+import { Database } from "./database.js";
+import { namedRows } from "./results.js";
+import { keywordsOf } from "./statements.js";
+
+/**
+ * @import { DrizzleConfig, RelationalSchemaConfig } from "drizzle-orm"
+ * @import { MigrationConfig } from "drizzle-orm/migrator"
+ * @import { SQLiteRemoteSessionOptions } from "drizzle-orm/sqlite-proxy"
+ * @import { Client } from "../index.js"
+ * @import { SqlOptions } from "./options.js"
+ * @import { Transaction } from "./replay.js"
+ * @import { Result } from "./results.js"
+ * @typedef {{ database: Database, dialect: SQLiteAsyncDialect, schema?: RelationalSchemaConfig<any> } & SQLiteRemoteSessionOptions} Setup
+ */
+
+/** @type {WeakMap<object, Database>} */
+const databases = new WeakMap();
+
+/**
+ * Returns `result` in the form that `sqlite-proxy` expects for `method`. Drizzle maps no rows of a raw query, so they become objects here.
+ * @param {Result} result @param {string} method @param {boolean} isRaw @returns {any}
+ */
+function toDrizzle(result, method, isRaw) {
+  if (method === "run") return { changes: result.changed ?? 0, lastInsertRowid: result.last_id ?? 0 };
+  const rows = isRaw && method !== "values" ? namedRows(result) : result.rows;
+  return { rows: method === "get" ? rows[0] : rows };
+}
+
+/**
+ * Each transaction has a session of its own. In `sqlite-proxy` they share one, so the statements of concurrent requests would mix.
+ * @extends {SQLiteRemoteSession<any, any>}
+ */
+class Session extends SQLiteRemoteSession {
+  #setup;
+  #raw;
+
+  /** @param {Setup} setup @param {Database | Transaction} runner */
+  constructor(setup, runner) {
+    /** @type {(isRaw: boolean) => ConstructorParameters<typeof SQLiteRemoteSession<any, any>>} */
+    const parameters = (isRaw) => [
+      async (sql, args, method) => toDrizzle(await runner.run(sql, args), method, isRaw), setup.dialect, setup.schema, undefined, setup,
+    ];
+    super(...parameters(false));
+    this.#raw = new SQLiteRemoteSession(...parameters(true));
+    this.#setup = setup;
+  }
+
+  /** @param {Parameters<SQLiteRemoteSession<any, any>["prepareQuery"]>} parameters @returns {RemotePreparedQuery<any>} */
+  prepareQuery(...parameters) {
+    const [, fields, , , mapper] = parameters;
+    return fields || mapper ? super.prepareQuery(...parameters) : this.#raw.prepareQuery(...parameters);
+  }
+
+  /** @template T @param {(tx: SQLiteProxyTransaction<any, any>) => Promise<T>} work @returns {Promise<T>} */
+  transaction(work) {
+    const { database, dialect, schema } = this.#setup;
+    return database.transaction((runner) => work(new SQLiteProxyTransaction("async", dialect, new Session(this.#setup, runner), schema)));
+  }
+
+  /** @param {readonly any[]} queries */
+  batch(queries) {
+    return this.#setup.database.transaction(async (transaction) => {
+      const results = [];
+      for (const prepared of queries.map((query) => query._prepare())) {
+        const { sql, params, method } = prepared.getQuery(), isRaw = !(prepared instanceof RemotePreparedQuery);
+        this.#setup.logger?.logQuery(sql, params);
+        const result = toDrizzle(await transaction.run(sql, params), method, isRaw);
+        results.push(method === "run" ? result : isRaw ? result.rows : prepared.mapResult(result, true));
+      }
+      return results;
+    });
+  }
+}
+
+/** @param {Record<string, unknown>} fullSchema */
+function relationsOf(fullSchema) {
+  const { tables, tableNamesMap } = extractTablesRelationalConfig(fullSchema, createTableRelationsHelpers);
+  return { fullSchema, schema: tables, tableNamesMap };
+}
+
+/** @param {Client} client @param {string} channel @param {DrizzleConfig<any> & SqlOptions} config */
+export function drizzle(client, channel, config = {}) {
+  const database = new Database(client, channel, config), dialect = new SQLiteAsyncDialect({ casing: config.casing });
+  const schema = config.schema && relationsOf(config.schema), { cache } = config;
+  const logger = config.logger === true ? new DefaultLogger() : config.logger || undefined;
+  const db = new SqliteRemoteDatabase("async", dialect, new Session({ database, dialect, schema, logger, cache }, database), schema);
+  if (cache) db.$cache = { invalidate: (params) => cache.onMutate(params) };
+  databases.set(db, database);
+  return Object.assign(db, { $client: client });
+}
+
+/**
+ * The journal is that of Drizzle's own migrators, but its rows get a key, which a `tables` channel requires.
+ * @param {object} db @param {MigrationConfig} config
+ */
+export async function migrate(db, config) {
+  const database = databases.get(db);
+  if (!database) throw new TypeError('Nothing was migrated. Pass a database that drizzle() of "ptwop/drizzle" has returned.');
+  const migrations = readMigrationFiles(config), journal = `"${(config.migrationsTable ?? "__drizzle_migrations").replaceAll('"', '""')}"`;
+  await database.transaction(async (transaction) => {
+    await transaction.run(`CREATE TABLE IF NOT EXISTS ${journal} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric)`);
+    const [[latest]] = (await transaction.run(`SELECT max(created_at) FROM ${journal}`)).rows;
+    for (const { sql: statements, hash, folderMillis } of migrations) {
+      if (latest !== null && Number(latest) >= folderMillis) continue;
+      for (const sql of statements.filter(keywordsOf)) await transaction.run(sql);
+      await transaction.run(`INSERT INTO ${journal} (id, hash, created_at) VALUES (?, ?, ?)`, [folderMillis, hash, folderMillis]);
+    }
+  }, true);
+}
