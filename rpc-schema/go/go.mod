@@ -1,0 +1,3 @@
+module ptwopdb/ptwop
+
+go 1.23

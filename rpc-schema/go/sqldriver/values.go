@@ -1,0 +1,38 @@
+package sqldriver
+
+import (
+	"database/sql/driver"
+	"strings"
+	"time"
+)
+
+// Times are stored as text in UTC, which sorts in order, and which SQLite's date functions read.
+const storedTime = "2006-01-02 15:04:05.999999999-07:00"
+
+// time.Parse also accepts a fraction after the seconds.
+var timeLayouts = []string{"2006-01-02 15:04:05Z07:00", time.DateTime, "2006-01-02 15:04Z07:00", "2006-01-02 15:04", time.DateOnly}
+
+func toArgument(value driver.Value) any {
+	switch v := value.(type) {
+	case time.Time:
+		return v.UTC().Format(storedTime)
+	case []byte:
+		if v == nil {
+			return nil
+		}
+	}
+	return value
+}
+
+// fromColumn converts text to a time if the column is declared to hold one.
+func fromColumn(value any, declaredType string) driver.Value {
+	text, isText := value.(string)
+	if isText && (declaredType == "DATE" || declaredType == "DATETIME" || declaredType == "TIMESTAMP") {
+		for _, layout := range timeLayouts {
+			if moment, err := time.Parse(layout, strings.Replace(text, "T", " ", 1)); err == nil {
+				return moment.UTC()
+			}
+		}
+	}
+	return value
+}
