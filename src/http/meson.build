@@ -4,9 +4,9 @@ openapi = custom_target('openapi.json', output: 'openapi.json', depend_files: fi
 page = files(
   'page/about.js', 'page/authors.js', 'page/cells.js', 'page/channel.js', 'page/channel_source.js',
   'page/charts.js', 'page/columns.js', 'page/conflicts.js', 'page/daemon.js', 'page/data.css', 'page/diff.js', 'page/documents.js',
-  'page/dom.js', 'page/editor.js', 'page/entries.js', 'page/export.js', 'page/filter.js', 'page/findings.js',
-  'page/form.js', 'page/format.js', 'page/grid.js', 'page/icon.svg', 'page/icons.js', 'page/index.html',
-  'page/invite.js', 'page/join.js', 'page/json.js', 'page/keys.js', 'page/locks.js', 'page/log_panel.js',
+  'page/dom.js', 'page/editor.js', 'page/entries.js', 'page/export.js', 'page/filter.js', 'page/filter_syntax.js',
+  'page/findings.js', 'page/form.js', 'page/format.js', 'page/grid.js', 'page/icon.svg', 'page/icons.js', 'page/index.html',
+  'page/invite.js', 'page/join.js', 'page/json.js', 'page/keys.js', 'page/locks.js', 'page/log_panel.js', 'page/log_series.js', 'page/log_time.js',
   'page/members.js', 'page/monitor.js', 'page/names.js', 'page/overview.js', 'page/page.css', 'page/page.js',
   'page/poll.js', 'page/problems.js', 'page/query.js', 'page/requests.js', 'page/revert.js', 'page/roles.js',
   'page/routes.js', 'page/rows.js', 'page/sidebar.js', 'page/signin.js', 'page/small_editors.js', 'page/sql.js',

@@ -34,6 +34,16 @@ class DataCase(PageCase):
                 self.page.wait("document.querySelector('.count').innerText.includes('matching')")
                 self.assertEqual("".join(row[0] for row in self.rows()), found)
 
+    def check_refusals(self, expected):
+        """`expected` maps each filter to the part that its error names, or to None for all of it."""
+        for text, part in expected.items():
+            with self.subTest(filter=text):
+                self.page.type("#search", text)
+                self.has(f"The filter is not understood at “{part or text}”")
+                self.assertEqual(self.rows(), [])
+                self.assertFalse(self.page.run("document.querySelector('.card-foot').checkVisibility()"))
+                self.assertEqual(self.page.run("document.querySelector('.toolbar > :disabled').innerText"), "Export")
+
     def headings(self):
         return self.page.run("[...document.querySelectorAll('main th')].map((one) => one.innerText)")
 
@@ -68,8 +78,7 @@ class Filters(DataCase):
                 "note = 'salt and pepper'": "b",
                 "id = b": "b",
                 f"id = {LONG}": "d",
-                "status = ' OR 1 --": "",
-                "status =": "",
+                'status = "\' OR 1 --"': "",
                 "key = b": "b",
                 "owner > m": "c",
                 "done > a": "",
@@ -77,6 +86,61 @@ class Filters(DataCase):
                 f"@n = {'9' * 20}": "d",
             }
         )
+
+    def test_and_or_and_parentheses(self):
+        self.put_documents(TICKETS | {"f": {"title": "Report (draft)", "size(kb)": 7, "state": "OR", "note": "a || b"}})
+        self.choose("doc")
+        self.check_filters(
+            {
+                "status != open && score > 50": "d",
+                "status=reopened||score>60": "ab",
+                "due > 2026-06-01 OR score > 60": "ab",
+                "score = 9 or status = open and score > 50": "ab",
+                "status = open and score > 50 or score = 9": "ab",
+                "(score = 9 or status = open) and score > 50": "a",
+                "score < 60 and((status = Open)or(done = true && 'salt'))": "bd",
+                '"pepper" or "nobody"': "bc",
+                "pepper or score > 60": "ab",
+                "status = “open” and score > 50": "a",
+                "(title = Report (draft)) or score = 9": "bf",
+                "(draft)": "f",
+                "size(kb) > 5": "f",
+                "state = OR or score = 9": "bf",
+                "note = 'a || b' or note = 'x) or (score > 1'": "f",
+                " or ".join(f"score = {n}" for n in range(100, 69, -1)): "ae",
+            }
+        )
+
+    def test_what_is_not_understood_is_refused(self):
+        self.put_documents(TICKETS)
+        self.choose("doc")
+        self.check_refusals(
+            {
+                "status != open or reopened": "open or reopened",
+                "status != open & score > 50": "open & score > 50",
+                "status != open score > 50": "open score > 50",
+                "status != open, reopened": "open, reopened",
+                "status = open and": "open and",
+                "status = open)": "open)",
+                "status = ' OR 1 --": "' OR 1 --",
+                "status is open or score > 50": "status is open",
+                "score > 1,000": "1,000",
+                "score > 50 pepper": "50 pepper",
+                "1 < score < 60": "1",
+                "lower(status) != open": "lower(status)",
+                "status =": None,
+                "score => 50": None,
+                "not status = open": None,
+                "!(status = open)": None,
+                "(status = open or score > 50": None,
+                "(status = open) (score > 50)": None,
+                "|| score > 50": None,
+                "open or reopened": None,
+            }
+        )
+        self.page.type("#search", "score > 50")
+        self.has("2 matching documents")
+        self.assertIsNone(self.page.run("document.querySelector('.toolbar > :disabled')"))
 
     def test_keys_and_counters(self):
         for key, value in (("a", 10), ("b", 9), ("c", -100)):
@@ -95,6 +159,8 @@ class Filters(DataCase):
         self.choose("sql")
         self.check_filters({'"the score" > 50': "a", "ZIP = 1234": "b", "zip = 01234": "a", "zip != 1234": "acdef", "zip = null": "c"})
         self.check_filters({"zip = 1.10": "e", "zip = n1": "", "due < '2027'": "a"})
+        self.check_filters({"(zip = 1234 or due < '2027') and name != a || 'n/a'": "bc"})
+        self.check_refusals({"zip != 1234 or 01234": "1234 or 01234"})
         self.page.type("#search", "score > 50")
         self.has("There is no column score")
 
@@ -274,6 +340,58 @@ class Refreshes(DataCase):
         self.has("nightly")
 
 
+class UnsavedEdits(DataCase):
+    def keep_editing(self):
+        self.has("Discard your changes?")
+        self.page.click("Keep editing")
+        self.page.wait("document.querySelectorAll('dialog').length === 1")
+
+    def warns_before_unloading(self):
+        return self.page.run("!dispatchEvent(new Event('beforeunload', {cancelable: true}))")
+
+    def test_every_way_out_of_an_editor_asks(self):
+        self.put_documents({"web": {"host": "old"}})
+        self.choose("doc")
+        self.page.click("web")
+        self.has("Last changed by")
+        self.assertFalse(self.warns_before_unloading())
+        self.fill("host", "new")
+        self.assertTrue(self.warns_before_unloading())
+        self.page.click("Close")
+        self.keep_editing()
+        for dialogs in (2, 1, 2, 1):
+            self.page.keys("Escape")
+            self.page.wait(f"document.querySelectorAll('dialog').length === {dialogs}")
+        self.page.run("history.back()")
+        self.keep_editing()
+        self.page.wait("location.hash === '#channel=my%20doc'")
+        self.assertEqual(self.page.run("document.querySelector('dialog textarea').value"), "new")
+        self.page.run("history.back()")
+        self.page.click("Discard")
+        self.closed()
+        self.page.wait("document.querySelector('main h1').innerText === 'Overview'")
+        self.assertFalse(self.warns_before_unloading())
+        self.assertEqual(self.daemon.call("doc.get", channel="my doc", id="web")["value"], {"host": "old"})
+
+    def test_a_changed_format_is_an_edit(self):
+        self.daemon.call("kv.put", channel="my kv", key="port", value="80")
+        self.choose("kv")
+        self.page.click("port")
+        self.page.type("dialog select", "json")
+        self.discard()
+
+    def test_a_small_form_asks_only_after_typing(self):
+        self.page.click("New channel")
+        self.page.keys("Escape")
+        self.closed()
+        self.page.click("New channel")
+        self.page.type("#name", "notes")
+        self.page.keys("Escape")
+        self.keep_editing()
+        self.confirm()
+        self.page.wait("document.querySelector('main h1').innerText === 'notes'")
+
+
 class Logs(DataCase):
     def add_readings(self, count, value):
         """Returns the time of the last one, and waits for the next second."""
@@ -307,6 +425,41 @@ class Logs(DataCase):
         self.has("of 60 matching entries")
         plotted(-8, 108, 59)
         self.keep("plot")
+
+    def test_a_field_gives_the_time_to_the_plot_and_the_range(self):
+        def reading(hour):
+            utc = datetime.datetime(2026, 3, 1, tzinfo=datetime.UTC) + datetime.timedelta(hours=hour)
+            tokyo, seconds = utc.astimezone(datetime.timezone(datetime.timedelta(hours=9))), int(utc.timestamp())
+            numbers = {"s": seconds + 0.25, "ms": seconds * 10**3, "us": seconds * 10**6, "ns": seconds * 10**9}
+            texts = {"time": f"{utc:%FT%TZ}", "offset": tokyo.isoformat(), "mqtt": f"{tokyo:%FT%T.%fZ%z}", "it's \"local": f"{tokyo:%F %T}"}
+            return {"t": hour, **numbers, **texts}
+
+        self.page.time_zone("Asia/Tokyo")
+        self.add_readings(48, reading)
+        self.add_readings(4, lambda i: {"t": 99, "time": ["now", 0, None, "2026-99-99"][i]})
+        self.choose("log")
+        self.choose_value("#plotted", "field:t")
+        self.has("Not plotted: 4 entries whose field “time” is not a time.")
+        names = sorted(set(reading(0)) - {"t"})
+        self.assertEqual(self.page.run("[...document.querySelector('#timed').options].map((one) => one.text)"), ["When written", *names])
+
+        def caption(*parts):
+            self.page.wait(
+                f"[...document.querySelectorAll('#plot figcaption span')].map((one) => one.innerText).join() === {','.join(parts)!r}"
+            )
+
+        for name in names:
+            with self.subTest(field=name):
+                self.choose_value("#timed", f"field:{name}")
+                self.choose_value("#from", "2026-03-01T12:00")
+                self.choose_value("#to", "2026-03-02T11:00")
+                self.has("24 matching entries")
+                caption("2026-03-01 12:00:00", "t, 24 values", "2026-03-02 11:00:00")
+                self.page.run("document.querySelector('#from').value = ''")
+                self.choose_value("#to", "2030-01-01T00:00")
+                caption("2026-03-01 09:00:00", "t, 48 values", "2026-03-03 08:00:00")
+        self.page.type("#search", "t >")
+        self.page.wait("!document.querySelector('#plot svg')")
 
 
 if __name__ == "__main__":

@@ -20,6 +20,8 @@ class Quick(PageCase):
         self.seats("lock", name="nightly", ttl_ms=3_600_000)
         self.execute("create table people(name)", "insert into people values ('grace')")
         self.has("Kubo is disabled")
+        self.assertNotRegex(self.page.run("document.querySelector('.plots').innerText"), "node")
+        self.has("Writes replicate in batches")
         self.assertIn("Nothing is replicated", self.page.run("document.querySelector('.verdict h2').innerText"))
 
         for kind, first_row in (
@@ -42,6 +44,8 @@ class Quick(PageCase):
         ):
             self.page.click(tab)
             self.has(text)
+            if tab != "Daemon":  # Only a Kubo is called a node.
+                self.assertNotRegex(self.page.text(), r"(?i)\bnodes?\b")
 
         self.choose("kv")
         self.page.click("greeting")

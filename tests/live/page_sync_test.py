@@ -67,7 +67,7 @@ class Sync(BrowserCase):
         self.verdict(IN_SYNC)
         with apart(self.trio.k1, self.trio.k2):
             self.one.call("kv.put", channel="notes", key="k", value=1)
-            self.verdict("1 node is only on this machine")
+            self.verdict("1 batch is only on this machine")
         self.verdict(IN_SYNC)
 
     def test_what_doctor_calls_a_problem_is_one(self):

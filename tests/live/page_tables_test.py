@@ -250,7 +250,7 @@ class Tables(PageCase):
         self.has("3 keys")
         self.page.keys("Tab", "2", "Escape")
         self.has("You have unsaved changes")
-        self.page.keys("Escape")
+        self.page.keys("Tab", "Enter")
         self.closed()
         self.assertEqual(self.page.run("document.activeElement.innerText"), "m")
 

@@ -84,7 +84,7 @@ class Page(PageCase):
         self.page.click("my kv")
         for _ in range(10):  # a browser has six connections to a place
             self.page.click("About")
-            self.has("Nodes stored")
+            self.has("Batches stored")
             self.page.click("Keys")
             self.has("No keys yet")
         self.daemon.call("kv.put", channel="my kv", key="live", value="comes by itself")

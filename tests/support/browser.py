@@ -116,6 +116,9 @@ class Browser:
     def colours(self, scheme):
         self._call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
 
+    def time_zone(self, name):
+        self._call("Emulation.setTimezoneOverride", timezoneId=name)
+
     def size(self, width, height):
         self._call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 600)
 

@@ -88,7 +88,7 @@ class BrowserCase(fixtures.FolderCase):
         """Closes an editor that has unsaved changes."""
         self.page.click("Close")
         self.has("You have unsaved changes")
-        self.page.click("Close")
+        self.page.click("Discard")
         self.closed()
 
 

@@ -1,6 +1,6 @@
 // The About tab: a channel's address, storage and replication, and leaving it.
 import {h, update} from "./dom.js";
-import {duration, number, plural, size} from "./format.js";
+import {batches, duration, number, size} from "./format.js";
 import {change, onChannel} from "./monitor.js";
 import {findingList} from "./problems.js";
 import {isDaemonAdmin} from "./roles.js";
@@ -14,7 +14,7 @@ function leave({address, name, only_here: onlyHere}) {
   formDialog(`Leave ${name}?`, [
     h("p", {}, "This deletes the channel's data on this machine. Other members keep theirs."),
     onlyHere > 0 && h("p", {class: "notice problem"},
-      `No other replica has confirmed ${plural(onlyHere, "node")}. Those writes will be lost.`),
+      `No other replica has confirmed ${batches(onlyHere)}. Those writes will be lost.`),
     field("Type the channel's name to confirm", typed),
   ], "Leave and delete", async () => {
     if (typed.value !== name) throw new Error("Nothing was deleted: the name does not match.");
@@ -24,9 +24,10 @@ function leave({address, name, only_here: onlyHere}) {
 }
 
 const details = (now) => [
-  card("Replication", null, findingList(now.findings.filter((one) => one.level !== "problem")), facts([
-    ["Nodes stored", number(now.nodes)], ["Nodes missing", number(now.missing)],
-    ["Nodes not yet replicated", number(now.only_here)],
+  card("Replication", h("span", {class: "hint"}, "Writes replicate in batches."),
+    findingList(now.findings.filter((one) => one.level !== "problem")), facts([
+    ["Batches stored", number(now.nodes)], ["Batches missing", number(now.missing)],
+    ["Batches not yet replicated", number(now.only_here)],
     ["Readable", yesNo(now.readable)], ["Writable", yesNo(now.writable)],
     ["Encrypted", now.type ? yesNo(now.epoch > 0) : undefined],
   ])),

@@ -3,6 +3,7 @@ import {call, callAll, NOT_FOUND, Refused} from "./daemon.js";
 import {CURSOR} from "./export.js";
 import {conditions, containing, queryArguments, where} from "./filter.js";
 import {isRecord, parse, same, stringify} from "./json.js";
+import {entryTime} from "./log_time.js";
 import {quoted, TIMEOUT_MS} from "./sql_source.js";
 
 /** A page loads large values only while they total less than this. The others show their size. */
@@ -32,7 +33,7 @@ function fieldAt(path, bind, otherwise = undefined) {
 }
 
 /** The SQL for the entries that `view` selects. `column` takes "value", or "field:" and a name. */
-function selected({address, has}, {filter, from, until}) {
+export function selected({address, has}, {filter, from, until, timeField}) {
   const {args, bind} = queryArguments(), key = has.ids ? "t.id" : "t.key";
   const value = has.sums ? "t.value" : comparable("json_type(t.value)", "t.value ->> '$'");
   const all = conditions(filter, bind, {
@@ -41,21 +42,22 @@ function selected({address, has}, {filter, from, until}) {
     column: (name, isExact) => fieldAt(isExact ? [name] : name.split("."), bind,
       /^(id|key)$/i.test(name) ? key : /^value$/i.test(name) && !has.documents && value),
   });
-  if (from !== undefined) all.push(`t.time_ms >= ${bind(from)}`);
-  if (until !== undefined) all.push(`t.time_ms < ${bind(until)}`);
-  return {args, bind, key, rows: `${quoted(address)} AS t ${where(all)}`,
+  const time = entryTime(timeField, bind);
+  if (from !== undefined) all.push(time.compare(">=", from));
+  if (until !== undefined) all.push(time.compare("<", until));
+  return {args, bind, key, time, rows: `${quoted(address)} AS t ${where(all)}`,
     column: (id) => (id === "value" ? value : fieldAt([id.slice("field:".length)], bind))};
 }
 
 /** `view.sort` is "key", "time" or a column of `selected`. `columns(key)` lists what to return. */
-function statement(channel, columns, view) {
+export function statement(channel, columns, view) {
   const {args, key, rows, column} = selected(channel, view), {sort, descending} = view, {sequence} = channel.has;
   const first = sort === "key" ? null : sort === "time" ? !sequence && "t.time_ms" : column(sort);
   return {args, sql: `SELECT ${columns(key)} FROM ${rows} ORDER BY ${[first, sequence ? "t.log_order" : key]
     .filter(Boolean).map((term) => `${term} ${descending ? "DESC" : "ASC"}`)}`};
 }
 
-const run = (params, signal) => call("query.run", {timeout_ms: TIMEOUT_MS, ...params}, signal);
+export const run = (params, signal) => call("query.run", {timeout_ms: TIMEOUT_MS, ...params}, signal);
 
 /** Returns the requests whose results together describe an entry. */
 function reads({address: channel, noun, has}, key) {
@@ -94,25 +96,6 @@ export async function readPage(channel, view, offset, limit, signal) {
 export async function countEntries(channel, view, signal) {
   const {args, rows} = selected(channel, view);
   return (await run({sql: `SELECT count(*) FROM ${rows}`, args}, signal)).rows[0][0];
-}
-
-/**
- * Divides the time range of a log's `view` into `buckets`. Resolves to a list of [time, minimum, mean,
- * maximum, count] for those in which the selected entries have finite numbers in the column `id`.
- */
-export async function readSeries(channel, view, id, buckets, signal) {
-  const [[first], [last]] = await Promise.all([false, true].map(async (descending) => {
-    const {sql, args} = statement(channel, () => "t.time_ms", {...view, filter: "", sort: "time", descending});
-    return (await run({sql: `${sql} LIMIT 1`, args}, signal)).rows.flat();
-  }));
-  if (first === undefined || last === undefined) return [];
-  const {args, bind, rows, column} = selected(channel, view);
-  const sql = `SELECT avg(time), min(n), avg(n), max(n), count(*)
-    FROM (SELECT t.time_ms AS time, ${column(id)} AS n FROM ${rows})
-    WHERE typeof(n) IN ('integer', 'real')
-    GROUP BY (time - ${bind(first)}) / ${bind(Math.ceil((last - first + 1) / buckets))} ORDER BY 1`;
-  const result = await run({sql, args}, signal);
-  return result.rows.map((row) => row.map(Number)).filter((row) => row.every(Number.isFinite));
 }
 
 export const readAllEntries = (channel, view, signal) => run({...CURSOR, ...statement(channel,

@@ -1,7 +1,7 @@
 // The activity plots, the plot of a log, and the bar chart of a query.
 import {plainText} from "./cells.js";
 import {h, svg} from "./dom.js";
-import {number, plural, size, when} from "./format.js";
+import {batches, number, plural, size, when} from "./format.js";
 
 const WINDOW_MS = 120_000;
 
@@ -15,7 +15,7 @@ const PLOTS = [
     lines: [(stats) => stats.bytes.received, (stats) => stats.bytes.sent]},
   {title: "Requests", format: (value) => `${count(value)}/s`,
     lines: [(stats) => stats.requests.total]},
-  {title: "Waiting for Kubo", format: (value) => plural(value, "node"), gauge: true,
+  {title: "Waiting for Kubo", format: batches, gauge: true,
     lines: [(stats) => stats.queues.outbox]},
 ];
 

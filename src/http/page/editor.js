@@ -57,25 +57,14 @@ export function history(method, params, restore) {
 
 /**
  * Opens an editor. `text` holds its input, with `state` above and `controls` below it. `side` is
- * shown beside them, after the images and links in `value`. While `isEdited()`, closing warns once.
+ * shown beside them, after the images and links in `value`. While `isEdited()`, closing asks first.
  */
 export function openEditor(title, {state, text, controls, side, value, isEdited}) {
   const found = media(value);
-  const warning = h("p", {class: "notice behind", role: "alert", hidden: true},
-    "You have unsaved changes. Close again, or press Escape, to discard them.");
-  const box = dialog(title, [h("div", {class: "editing"}, state, text, warning, controls),
+  const box = dialog(title, [h("div", {class: "editing"}, state, text, controls),
     h("div", {class: "flow side", role: "group", "aria-label": "Changes and history", tabindex: "0"},
       found.length > 0 && [h("h3", {}, "Images and links"), h("div", {class: "media"}, found)], side)],
-  "editor");
-  box.addEventListener("cancel", (event) => {
-    if (!warning.hidden || !isEdited()) return;
-    event.preventDefault();
-    warning.hidden = false;
-    warning.scrollIntoView({block: "nearest"});
-  });
-  text.addEventListener("input", () => {
-    warning.hidden = true;
-    box.querySelectorAll(".editing .wrong").forEach((one) => one.remove());
-  });
+  "editor", isEdited);
+  text.addEventListener("input", () => box.querySelectorAll(".editing .wrong").forEach((one) => one.remove()));
   return box;
 }

@@ -9,6 +9,7 @@ import {grid} from "./grid.js";
 import {isNumber} from "./json.js";
 import {editKey} from "./keys.js";
 import {logPanel} from "./log_panel.js";
+import {looksLikeTime} from "./log_time.js";
 import {status} from "./monitor.js";
 import {person, withNames} from "./names.js";
 import {mayWrite} from "./roles.js";
@@ -37,7 +38,7 @@ function valueColumns({has}, page, sort) {
   const values = page.map((entry) => entry.value).filter((value) => value !== undefined);
   const column = (title, id, read) => ({
     id, title, sort: id, number: allNumbers(values.map(read)), hasNumbers: values.map(read).some(isNumber),
-    show: (entry) => cell(read(entry.value)),
+    hasTimes: values.map(read).some(looksLikeTime), show: (entry) => cell(read(entry.value)),
   });
   const fields = (has.ids && fieldsOf(values)) || [];
   if (!fields.length) return [column("Value", "value", (value) => value)];

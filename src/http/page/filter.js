@@ -1,34 +1,15 @@
-// Turns the text of a table's filter into SQL. The text reaches the query only as arguments.
+// Turns a table's filter into SQL. The user's text reaches the query only as arguments.
+import {isQuoted, unquoted} from "./filter_syntax.js";
 import {isNumber, parse} from "./json.js";
 
-const QUOTED = String.raw`"[^"]*"|'[^']*'`;
-const CONDITION = new RegExp(String.raw`^(${QUOTED}|[^\s"'!=<>~:?]+)\s*(!=|<>|<=|>=|==|[=<>~])\s*([^\s=<>].*)$`, "su");
-/** An apostrophe within a word, as in O'Brien, starts no quotation. */
-const SEPARATOR = new RegExp(String.raw`(?<![\p{L}\p{N}])(?:${QUOTED})|(\s+and\s+)`, "giu");
 const EQUALITY = /^(==?|!=|<>)$/;
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?$/i;
-
-const isQuoted = (text) => new RegExp(`^(${QUOTED})$`).test(text);
-const unquoted = (text) => (isQuoted(text) ? text.slice(1, -1) : text);
 
 /** Returns a GLOB pattern that finds `text` in any case. LIKE would fold only ASCII letters. */
 export const containing = (text) => `*${Array.from(text, (char) => {
   const cases = new Set([char, char.toLowerCase(), char.toUpperCase()].filter((one) => [...one].length === 1));
   return cases.size > 1 || "*?[".includes(char) ? `[${[...cases].join("")}]` : char;
 }).join("")}*`;
-
-/** Splits `filter` at each "and" that is outside quotes, and before a condition or quoted text. */
-function terms(filter) {
-  const found = [];
-  let end = filter.length;
-  for (const match of [...filter.matchAll(SEPARATOR)].filter((one) => one[1]).reverse()) {
-    const term = filter.slice(match.index + match[0].length, end).trim();
-    if (!CONDITION.test(term) && !isQuoted(term)) continue;
-    found.push(term);
-    end = match.index;
-  }
-  return [...found, filter.slice(0, end).trim()];
-}
 
 /** Returns the number that is `written`, or else its text. No stored integer exceeds 64 bits. */
 function valueOf(written) {
@@ -59,16 +40,17 @@ export function queryArguments() {
 }
 
 /**
- * Returns the SQL conditions for `filter`, which must all hold. `column(name, isExact)` returns the
- * expression for a field, whose name `isExact` if it was quoted. `search(text)` returns the
- * condition that finds text in any field.
+ * Returns a list with the SQL condition for `filter`, a tree from `parseFilter`, or an empty list if
+ * there is no filter. `column(name, isExact)` returns the expression for a field, whose name `isExact`
+ * if it was quoted. `search(text)` returns the condition that finds text in any field.
  */
 export function conditions(filter, bind, {column, search}) {
-  return terms(filter).filter(Boolean).map((term) => {
-    const [, name, operator, value] = CONDITION.exec(term) ?? [];
-    return name === undefined ? search(unquoted(term))
+  const sql = ({kind, terms, text, name, operator, value}) => {
+    if (terms) return terms.map((one) => `(${sql(one)})`).join(kind === "or" ? " OR " : " AND ");
+    return name === undefined ? search(unquoted(text))
       : comparison(column(unquoted(name), isQuoted(name)), operator, value, bind);
-  });
+  };
+  return filter ? [sql(filter)] : [];
 }
 
 export const where = (all) => (all.length ? `WHERE ${all.map((one) => `(${one})`).join(" AND ")}` : "");

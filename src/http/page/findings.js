@@ -38,7 +38,8 @@ function* daemonFindings({system, health, samples, failures, checks}) {
   }
   yield* reported(health, null);
   const waiting = samples.at(-1)?.queues.waiting_nodes;
-  if (waiting) yield finding("behind", `${plural(waiting, "received node")} cannot be applied yet.`);
+  if (waiting)
+    yield finding("behind", `${plural(waiting, "received batch", "received batches")} cannot be applied yet.`);
   if (!checks) yield finding("checking");
 }
 
@@ -57,7 +58,7 @@ function* syncFindings(channel, others) {
   }
   // On a busy channel `only_here` is rarely 0, so a member's confirmation takes precedence.
   if (channel.only_here && !(channel.readable && others.some((one) => one.level)))
-    yield finding("behind", `${plural(channel.only_here, "node is", "nodes are")} only on this machine.`);
+    yield finding("behind", `${plural(channel.only_here, "batch is", "batches are")} only on this machine.`);
 }
 
 /** Returns the other members. `level` is unset for a sender, which need not store others' writes. */

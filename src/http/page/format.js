@@ -8,6 +8,8 @@ export const number = (value) => Number(value).toLocaleString("en");
 export const plural = (count, one, many = `${one}s`) =>
   `${number(count)} ${Number(count) === 1 ? one : many}`;
 
+export const batches = (count) => plural(count, "batch", "batches");
+
 export function size(bytes) {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
   const value = bytes / 1024 ** power;

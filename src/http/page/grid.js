@@ -3,13 +3,14 @@
 import {columnLayout} from "./columns.js";
 import {h, update} from "./dom.js";
 import {exportButton} from "./export.js";
+import {doubts, parseFilter} from "./filter_syntax.js";
 import {number, plural} from "./format.js";
 import {poll} from "./poll.js";
 import {empty, failure, input, table} from "./widgets.js";
 
 const PAGE_ROWS = 50, TYPING_MS = 200, REFRESH_MS = 5000;
-const FILTER_HELP = "Enter text to find, or conditions such as status = open and score > 50. "
-  + "The operators are = != < <= > >= and ~ (contains). Put text in quotes to find it as it is.";
+const FILTER_HELP = "Enter text to find, or conditions such as status = open and (score > 50 or owner ~ ada). "
+  + "The operators are = != < <= > >= and ~ (contains). Put text in quotes to use it as it is.";
 
 function heading({title, sort, number: isNumber}, view, change) {
   if (sort === undefined) return {title, number: isNumber};
@@ -20,12 +21,22 @@ function heading({title, sort, number: isNumber}, view, change) {
 }
 
 /** Identifies the rows that `view` selects. It is empty if it selects all. */
-const selection = ({filter, from, until}) =>
-  (filter || (from ?? until) !== undefined ? `${from} ${until} ${filter}` : "");
+const selection = ({filter, from, until, timeField}) =>
+  (filter || (from ?? until) !== undefined ? JSON.stringify([filter, from, until, timeField]) : "");
+
+class UnclearFilter extends Error {}
+
+/** Rejects if a part of the view's filter may be a mistake, and no row of `source` has it literally. */
+async function checkFilter(source, {filter}, signal) {
+  for (const {part, probe} of filter ? doubts(filter) : []) {
+    const {rows} = await source.page({...source.order, filter: probe}, 0, 1, signal);
+    if (!rows.length) throw new UnclearFilter(`The filter is not understood at “${part}”.`);
+  }
+}
 
 /**
  * Builds the table for `source`, and keeps it current until `signal` aborts. A view is {filter, from,
- * until, sort, descending}, and a source has:
+ * until, timeField, sort, descending}, whose `filter` is from `parseFilter` or undefined. A source has:
  *   id, name, noun  A unique ID for the table, its name, and its word for one row and for many.
  *   order           The initial {sort, descending}.
  *   page(view, offset, limit, signal)  Resolves to {columns, rows, more, notes}. A column is {id, title,
@@ -33,14 +44,14 @@ const selection = ({filter, from, until}) =>
  *   count(view, signal)                Resolves to the number of rows that the view selects.
  *   all(view, signal), shape           See `exportButton`.
  *   opener(row), open(row)             A button of class "open" for the row, and what a click does.
- *   panel(change)   Optional. Returns {element, load(view, columns, signal)} to show above the table.
+ *   panel(change)   Optional. Returns {element, load(view, columns, signal), clear()} to show above the table.
  * Returns {element, refresh}.
  */
 export function grid(source, signal, tools) {
   const body = h("div", {class: "grid"}, empty("Loading…"));
   const summary = h("p", {class: "count", role: "status"});
   const panel = source.panel?.((change) => show({...view, ...change}));
-  let view = {filter: "", ...source.order}, offsets = [0], page, next, total, typing;
+  let view = source.order, offsets = [0], page, next, total, typing;
   let loading = new AbortController();
   signal.addEventListener("abort", () => loading.abort());
 
@@ -67,13 +78,14 @@ export function grid(source, signal, tools) {
     loading = new AbortController();
     const {signal: mine} = loading, offset = offsets.at(-1);
     try {
+      await checkFilter(source, view, mine);
       const loaded = await source.page(view, offset, PAGE_ROWS, mine), {rows, more} = loaded;
       if (mine.aborted) return;
       if (!rows.length && !more && offset) return await show(view, offsets.slice(0, -1));
       [page, next] = [loaded, offset + (rows.length || PAGE_ROWS)];
       [back.disabled, forward.disabled, pager.hidden] = [!offset, !more, !offset && !more];
       draw();
-      body.ariaBusy = "false";
+      [body.ariaBusy, exporter.disabled] = ["false", false];
       if (!more) total = offset + rows.length;
       describe(rows.length);
       const counted = more ? await source.count(view, mine).catch((error) => error) : total;
@@ -83,9 +95,11 @@ export function grid(source, signal, tools) {
       await panel?.load(view, page.columns, mine);
     } catch (error) {
       if (mine.aborted) return;
-      body.ariaBusy = "false";
-      update(body, failure(error));
+      [page, body.ariaBusy, exporter.disabled, pager.hidden] = [undefined, "false", true, true];
+      update(body, failure(error), error instanceof UnclearFilter && h("p", {class: "hint"}, FILTER_HELP));
       update(summary);
+      update(hiddenColumns);
+      panel?.clear();
     }
   };
   // A refresh must not interrupt what the user asked for, which may take longer than its interval.
@@ -108,10 +122,11 @@ export function grid(source, signal, tools) {
   const back = h("button", {onclick: turn(() => offsets.slice(0, -1))}, "Previous");
   const forward = h("button", {onclick: turn(() => [...offsets, next])}, "Next");
   const pager = h("div", {class: "row", hidden: true}, back, forward);
-  const search = input({id: "search", type: "search", maxlength: "200", placeholder: "Text, or status = open",
+  const search = input({id: "search", type: "search", placeholder: "Text, or status = open",
     title: FILTER_HELP, "aria-label": `Filter ${source.noun[1]}`, oninput: () => {
       clearTimeout(typing);
-      typing = setTimeout(() => signal.aborted || show({...view, filter: search.value}), TYPING_MS);
+      typing = setTimeout(() => signal.aborted
+        || show({...view, filter: search.value.trim() ? parseFilter(search.value) : undefined}), TYPING_MS);
     }});
   const exporter = exportButton(() => ({
     name: source.name, shape: source.shape, start: (closed) => source.all(view, closed),

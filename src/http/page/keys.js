@@ -9,7 +9,7 @@ import {status} from "./monitor.js";
 import {who} from "./names.js";
 import {ask, find, once} from "./requests.js";
 import {hasAdminRole, mayWrite} from "./roles.js";
-import {asText, editableText, valueField} from "./value.js";
+import {asText, editableText, formatOf, valueField} from "./value.js";
 import {action, rowButton} from "./widgets.js";
 
 /**
@@ -133,7 +133,8 @@ export async function editKey(info, key) {
   show(first);
   const box = openEditor(key, {
     state, text: field.text, controls: [buttons, again, notice], value: first?.value,
-    isEdited: () => field.text.value !== editableText(stored?.value),
+    isEdited: () => field.text.value !== editableText(stored?.value)
+      || (!!stored && field.format.value !== formatOf(stored.value)),
     side: [mayPut && [h("h3", {}, "Changes"), difference], lost,
       family === "kv" && history("kv.history", {channel, key}, mayPut && restore)],
   });

@@ -1,7 +1,7 @@
 // The first screen: whether everything is in sync, the activity, the channels and the peers.
 import {activity} from "./charts.js";
 import {h, update} from "./dom.js";
-import {ago, number, plural, size} from "./format.js";
+import {ago, batches, number, plural, size} from "./format.js";
 import {icon} from "./icons.js";
 import {channelButtons} from "./join.js";
 import {memberBadge, renameButton} from "./members.js";
@@ -37,8 +37,8 @@ function verdict({level, channels, system}, findings) {
 function lag({missing, only_here: onlyHere, others, level}) {
   const behind = others.filter((member) => member.level === "behind").length;
   if (level === "good") return h("span", {class: "dim"}, "none");
-  return [missing > 0 && `${plural(missing, "node")} to receive`,
-    onlyHere > 0 && `${plural(onlyHere, "node")} only here`,
+  return [missing > 0 && `${batches(missing)} to receive`,
+    onlyHere > 0 && `${batches(onlyHere)} only here`,
     behind > 0 && `${plural(behind, "member")} behind`].filter(Boolean).join(", ")
     || h("span", {class: "dim"}, "–");
 }
@@ -90,6 +90,6 @@ export function overview(signal) {
   });
   return [h("div", {class: "title"}, h("h1", {}, "Overview"), h("div", {class: "row"}, channelButtons())),
     banner, plots,
-    card("Channels", h("span", {class: "hint"}, "A node is a signed batch of writes."), channels),
+    card("Channels", h("span", {class: "hint"}, "Writes replicate in batches."), channels),
     card("Peers", null, peers)];
 }

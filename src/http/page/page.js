@@ -9,15 +9,16 @@ import {route} from "./routes.js";
 import {sidebar} from "./sidebar.js";
 import {signInForm} from "./signin.js";
 import {daemonView} from "./system.js";
-import {failure} from "./widgets.js";
+import {failure, hasUnsavedEdits, mayDiscard} from "./widgets.js";
 
 const VIEWS = {overview, query: queryView, daemon: daemonView, channel: channelView};
 const RETRY_MS = 2000;
 
 const $ = (id) => document.getElementById(id);
-let session = new AbortController(), view = new AbortController(), ready = false;
+let session = new AbortController(), view = new AbortController(), ready = false, shownUrl;
 
 function show(build) {
+  shownUrl = location.href;
   const focusedTab = document.activeElement?.closest(".tabs");
   view.abort();
   view = new AbortController();
@@ -51,7 +52,10 @@ async function start(error) {
 
 on("gone", (gone) => { $("gone").hidden = !gone; });
 on("out", start);
-addEventListener("hashchange", async () => {
+addEventListener("beforeunload", (event) => { if (hasUnsavedEdits()) event.preventDefault(); });
+addEventListener("hashchange", async ({isTrusted}) => {
+  // The browser's Back has already changed the URL, so keeping the edits must restore it.
+  if (isTrusted && hasUnsavedEdits() && !await mayDiscard()) return history.pushState(null, "", shownUrl);
   if (await signInByLink()) return start();
   if (!ready) return;
   showRoute().focus({preventScroll: true});

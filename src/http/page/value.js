@@ -51,6 +51,9 @@ export function asText(value) {
   return stringify(value, "  ");
 }
 
+/** Returns the format in which the editor saves `value`, unless the user chooses another. */
+export const formatOf = (value) => (value === undefined ? "either" : isPlainText(value) ? "text" : "json");
+
 /**
  * Builds the value editor. `text` and `format` are its elements. `set` shows the stored value, or
  * starts a new one if that is undefined. `propose` shows a value as if it had been typed. `get`
@@ -63,7 +66,7 @@ export function valueField() {
   let original, shown;
   const propose = (value) => {
     shown = value;
-    format.value = value === undefined ? "either" : isPlainText(value) ? "text" : "json";
+    format.value = formatOf(value);
     text.value = editableText(value);
   };
   const set = (value) => {

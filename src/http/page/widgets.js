@@ -3,6 +3,9 @@ import {h, refocus} from "./dom.js";
 import {icon} from "./icons.js";
 
 let fields = 0;
+/** For each open dialog, a function that returns whether closing it would lose edits. */
+const editChecks = new Map();
+let question;  // The pending result of `mayDiscard`.
 
 /** A button that calls `run`. It is disabled while `run` is pending, and shows any error nearby. */
 export function action(label, run, attributes = {}) {
@@ -85,16 +88,44 @@ export function table(label, columns, rows, {stack = false} = {}) {
         h("td", {class: align(i), "data-label": stack && heads[i].title}, cell)))))));
 }
 
-/** Opens a modal dialog, which is removed when it closes. Close emits `cancel` first, as Escape does. */
-export function dialog(title, parts, kind = "") {
+export const hasUnsavedEdits = () => [...editChecks].some(([box, isEdited]) => box.open && isEdited());
+
+/** Asks whether to discard unsaved edits, and resolves to the answer. */
+export const mayDiscard = () => (question ??= new Promise((resolve) => {
+  const answer = (label, value, kind) => h("button", {class: kind, onclick: () => box.close(value)}, label);
+  const keep = answer("Keep editing", "keep", "main");
+  const box = dialog("Discard your changes?", h("div", {class: "flow"}, h("p", {}, "You have unsaved changes."),
+    h("div", {class: "row"}, keep, answer("Discard", "discard", "danger"))), "question");
+  keep.focus();
+  box.addEventListener("close", () => {
+    question = undefined;
+    resolve(box.returnValue === "discard");
+  });
+}));
+
+// A browser lets a page cancel only the first of several Escapes, so the console handles the key itself.
+addEventListener("keydown", (event) => {
+  const box = [...document.querySelectorAll("dialog[open]")].at(-1);
+  if (event.key !== "Escape" || event.isComposing || !box) return;
+  event.preventDefault();
+  if (!event.repeat) box.dispatchEvent(new Event("cancel", {cancelable: true}));
+});
+
+/** Opens a modal dialog, which is removed when it closes. While `isEdited()`, Close and Escape ask first. */
+export function dialog(title, parts, kind = "", isEdited = () => false) {
   const opener = document.activeElement;
-  const requestClose = () => box.dispatchEvent(new Event("cancel", {cancelable: true})) && box.close();
-  const box = h("dialog", {class: kind, "aria-label": title, onclose: () => {
+  const requestClose = async (event) => {
+    event.preventDefault();
+    if (!event.cancelable || !isEdited() || await mayDiscard()) box.close();
+  };
+  const box = h("dialog", {class: kind, "aria-label": title, oncancel: requestClose, onclose: () => {
+    editChecks.delete(box);
     box.remove();
     if (!document.querySelector("dialog[open]")) refocus(opener);
   }}, h("div", {class: "card-head"}, h("h2", {}, title),
     h("button", {class: "plain", onclick: requestClose}, "Close")),
   h("div", {class: "dialog-body"}, parts));
+  editChecks.set(box, isEdited);
   document.body.append(box);
   box.showModal();
   return box;
@@ -106,7 +137,10 @@ export function formDialog(title, parts, verb, run, kind = "main") {
     await run();
     box.close();
   }, {type: "submit", class: kind});
-  const box = dialog(title, h("form", {class: "flow"}, parts, h("div", {class: "row"}, submit)));
+  const form = h("form", {class: "flow"}, parts, h("div", {class: "row"}, submit));
+  // Text that only confirms a dangerous action is not worth a question.
+  const box = dialog(title, form, "", () => kind !== "danger"
+    && [...form.querySelectorAll("input")].some((one) => one.value !== one.defaultValue && one.type === "text"));
   box.querySelector("input")?.focus();
   return box;
 }
