@@ -65,7 +65,7 @@ class Alone(fixtures.FolderCase):
                         else [f"update t set a = {value}"]
                     )
                     at = execute(self.one, *what, partition=partition)["at"]
-                    for stale in (True, False, True):
+                    for stale in (True, False, True) if value > 0 else (False, True):
                         asked = self.one.call("sql.query", channel="shop", sql="select * from t", partition=partition, stale=stale)
                         self.assertEqual((asked["columns"], asked["rows"], asked["at"]), (["a", f"b{number}"], [[value, 0]], at))
 

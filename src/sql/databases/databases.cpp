@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "access/identity.h"
 #include "base/answers.h"
 #include "engine/engine.h"
 #include "sql/common/attempts.h"
@@ -84,9 +85,9 @@ std::shared_ptr<DatabaseWriter> Databases::make_writer(const engine::ChannelRef&
 
 void Databases::query(SqlTask task) {
   if (task.channel->is_derived()) return query_derived(std::move(task));
-  if (!task.stale) return query_via_engine(std::move(task));
+  if (!task.stale && !readers_.may_skip_engine(task)) return query_via_engine(std::move(task));
   dispatch_query(task, [this, task] {
-    const auto response = readers_.query_cached(task);
+    const auto response = readers_.query_without_engine(task);
     response ? task.done(*response) : query_via_engine(task);
   });
 }
@@ -95,9 +96,10 @@ void Databases::query_via_engine(SqlTask task) {
   ports_.submit([this, task = std::move(task)](engine::Engine& engine) {
     const engine::GroupRef of = group_of(task.channel, task.partition);
     if (!task.local && !engine.has_group(of)) return forwarding_.run(task);
-    const auto on_ready = [this, task](const Result<std::string>& at) {
+    const auto on_ready = [this, task,
+                           me = engine.identity().key()](const Result<std::string>& at) {
       if (!at) return task.done(at.error());
-      dispatch_query(task, [this, task, at = *at] { task.done(readers_.query(task, at)); });
+      dispatch_query(task, [this, task, me, at = *at] { task.done(readers_.query(task, at, me)); });
     };
     const uint64_t now = ports_.clock.mono_ms();
     task.stale ? engine.applied(of, on_ready)

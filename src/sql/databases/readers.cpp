@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/json_lazy.h"
+#include "engine/consensus/stored_position.h"
 #include "sql/common/callbacks.h"
 #include "sql/common/spooled_cursor.h"
 #include "sql/tables/conflicts_table.h"
@@ -14,7 +15,16 @@ namespace {
 
 /// Idle connections over all partitions; each holds up to 2 MiB.
 constexpr size_t kReadersKept = 4;
-constexpr uint64_t kWithoutEngineMs = 60'000;
+/// The engine must learn that a partition is in use, and may have its own reasons to refuse a read
+/// barrier. So queries skip it only for this long.
+constexpr uint64_t kStaleWithoutEngineMs = 60'000, kLinearizableWithoutEngineMs = 1'000;
+
+Result<std::optional<engine::StoredPosition>> position_in(const engine::StoreReader& store,
+                                                          const SqlTask& task,
+                                                          const list::PublicKey& me) {
+  return engine::stored_position(store, *task.channel,
+                                 group_of(task.channel, task.partition).partition, me);
+}
 
 /// A query that keeps its connection, and with it the snapshot, until its last row.
 class PartitionCursor final : public OpenQuery {
@@ -35,9 +45,8 @@ class PartitionCursor final : public OpenQuery {
 
 Readers::Reader Readers::take(const SqlTask& task) {
   const std::scoped_lock lock(mutex_);
-  const auto found = std::ranges::find_if(idle_, [&](const Reader& reader) {
-    return reader.channel == task.channel->number && reader.partition == task.partition;
-  });
+  const auto found =
+      std::ranges::find_if(idle_, [&](const Reader& reader) { return reader.serves(task); });
   if (found == idle_.end())
     return {.channel = task.channel->number,
             .partition = task.partition,
@@ -47,44 +56,70 @@ Readers::Reader Readers::take(const SqlTask& task) {
   return reader;
 }
 
-Result<std::string> Readers::query(const SqlTask& task, const std::string& at) {
-  PTWOP_TRY(const auto pages,
-            stored_pages(ports_.store.as_now(), task.channel->number, task.partition));
-  Reader reader = take(task);
-  reader.at = at;
-  reader.until_ms = ports_.clock.mono_ms() + kWithoutEngineMs;
-  return run_on(std::move(reader), pages, pages->head().id, task);
+void Readers::keep(Reader reader) {
+  const std::scoped_lock lock(mutex_);
+  idle_.push_front(std::move(reader));
+  if (idle_.size() > kReadersKept) idle_.pop_back();
 }
 
-Result<std::string> Readers::query(const SqlTask& task, std::shared_ptr<const tables::View> view) {
+Result<std::string> Readers::query(const SqlTask& task, const std::string& at,
+                                   const list::PublicKey& me) {
+  const auto store = ports_.store.as_now();
+  PTWOP_TRY(const auto pages, stored_pages(store, task.channel->number, task.partition));
+  const uint64_t now_ms = ports_.clock.mono_ms();
+  Reader reader = take(task);
+  reader.me = me;
+  reader.stale_until_ms = now_ms + kStaleWithoutEngineMs;
+  if (!task.stale) {
+    PTWOP_TRY(const auto position, position_in(*store, task, me));
+    reader.linearizable_until_ms =
+        position && position->is_latest ? now_ms + kLinearizableWithoutEngineMs : 0;
+  }
+  return run_on(std::move(reader), pages, pages->head().id, at, task);
+}
+
+Result<std::string> Readers::query(const SqlTask& task,
+                                   const std::shared_ptr<const tables::View>& view) {
   Reader reader = take(task);
   reader.connection->set_setup([&connection = *reader.connection](sqlite3* handle) {
     return tables::add_conflicts_table(handle, connection);
   });
-  reader.at = view->head().at;
   Bytes version;
   append_be64(version, view->head().version);
-  return run_on(std::move(reader), std::move(view), version, task);
+  return run_on(std::move(reader), view, version, view->head().at, task);
 }
 
-std::optional<Result<std::string>> Readers::query_cached(const SqlTask& task) {
+bool Readers::may_skip_engine(const SqlTask& task) {
+  const std::scoped_lock lock(mutex_);
+  return std::ranges::any_of(idle_, [&, now_ms = ports_.clock.mono_ms()](const Reader& reader) {
+    return reader.may_skip_engine(task, now_ms);
+  });
+}
+
+std::optional<Result<std::string>> Readers::query_without_engine(const SqlTask& task) {
   Reader reader = take(task);
-  if (reader.seen.empty() || ports_.clock.mono_ms() >= reader.until_ms) return std::nullopt;
-  const auto pages = stored_pages(ports_.store.as_now(), task.channel->number, task.partition);
-  if (!pages || (*pages)->head().id != reader.seen) return std::nullopt;
-  return run_on(std::move(reader), *pages, (*pages)->head().id, task);
+  if (reader.may_skip_engine(task, ports_.clock.mono_ms())) {
+    const auto store = ports_.store.as_now();
+    const auto position = position_in(*store, task, reader.me);
+    const auto pages = stored_pages(store, task.channel->number, task.partition);
+    if (pages && position && *position && (task.stale || (*position)->is_latest))
+      return run_on(std::move(reader), *pages, (*pages)->head().id, (*position)->applied.token(),
+                    task);
+  }
+  keep(std::move(reader));
+  return std::nullopt;
 }
 
 /// `last` identifies the content of `pages`.
 Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const sql::Pages> pages,
-                                    const Bytes& last, const SqlTask& task) {
+                                    const Bytes& last, const std::string& at, const SqlTask& task) {
   PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
   const json::Value& one = statements.items.front();
   sql::Bounds bounds{task.rows, kPageOfRowsBytes, task.until_ms, task.abandoned};
   std::unique_ptr<SpooledCursor> rest;
   if (task.conversation) {
     task.conversation->set_empty_result(
-        fmt::format(R"("columns":[],"rows":[],"more":true,"at":"{}")", reader.at));
+        fmt::format(R"("columns":[],"rows":[],"more":true,"at":"{}")", at));
     bounds.functions = task.conversation.get();
     // query.next cannot call the client, so the query runs to its end now.
     if (task.cursor) rest = std::make_unique<SpooledCursor>(ports_.temp_folder);
@@ -98,7 +133,7 @@ Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const sql::Pa
   PTWOP_CHECK(reader.connection->run_query(one.find("sql")->text, one.find("args"), bounds, out,
                                            task.cursor && !rest));
   out.back() = ',';
-  out += fmt::format(R"("at":"{}"}})", reader.at);
+  out += fmt::format(R"("at":"{}"}})", at);
   if (rest && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
   if (task.cursor && reader.connection->has_open_query()) {
     cursors_.add(*task.cursor, std::make_unique<PartitionCursor>(std::move(reader.connection)),
@@ -107,9 +142,7 @@ Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const sql::Pa
   }
   reader.connection->rollback();  // releases the store's snapshot
   reader.seen = last;
-  const std::scoped_lock lock(mutex_);
-  idle_.push_front(std::move(reader));
-  if (idle_.size() > kReadersKept) idle_.pop_back();
+  keep(std::move(reader));
   return out;
 }
 

@@ -1,5 +1,5 @@
 // Runs read-only queries on one local partition at a time. Connections stay open after a query, so
-// that their cached schema and pages can be reused if the partition has not changed.
+// that their parsed schema and cached pages can be reused.
 #pragma once
 #include <list>
 #include <memory>
@@ -20,28 +20,38 @@ class Readers {
  public:
   Readers(const SqlPorts& ports, Cursors& cursors) : ports_(ports), cursors_(cursors) {}
 
-  /// Runs the query on the store's current state. `at` is the position token for the response; the
-  /// store must already include that position.
-  Result<std::string> query(const SqlTask& task, const std::string& at);
-  /// Runs a `stale` query on a cached connection, without a call to the engine. Returns nullopt if
-  /// the caller must go through the engine: there is no such connection, the partition has changed,
-  /// or the engine has not been notified for a minute that the partition is in use.
-  std::optional<Result<std::string>> query_cached(const SqlTask& task);
+  /// Runs the query on the store's current state, after the engine has given the position token
+  /// `at` for it. `me` is this daemon's key.
+  Result<std::string> query(const SqlTask& task, const std::string& at, const list::PublicKey& me);
+  /// Whether query_without_engine() is likely to succeed. Does not read the store.
+  bool may_skip_engine(const SqlTask& task);
+  /// Runs a query that is `stale`, or whose Raft group has no other voter. Returns nullopt for any
+  /// other, and if the engine has not recently served a query on this partition.
+  std::optional<Result<std::string>> query_without_engine(const SqlTask& task);
   /// Runs the query on a `tables` channel.
-  Result<std::string> query(const SqlTask& task, std::shared_ptr<const tables::View> view);
+  Result<std::string> query(const SqlTask& task, const std::shared_ptr<const tables::View>& view);
 
  private:
   struct Reader {
     uint32_t channel = 0;
     std::string partition;
     std::unique_ptr<sql::Connection> connection;
-    Bytes seen;             ///< ID of the last transaction in the snapshot that it read.
-    std::string at;         ///< The engine's position token for that snapshot.
-    uint64_t until_ms = 0;  ///< `at` may be reused until this time on the monotonic clock.
+    Bytes seen;  ///< Identifies the content of the snapshot that it read.
+    list::PublicKey me;
+    /// Until when queries may skip the engine, on the monotonic clock.
+    uint64_t stale_until_ms = 0, linearizable_until_ms = 0;
+
+    bool serves(const SqlTask& task) const {
+      return channel == task.channel->number && partition == task.partition;
+    }
+    bool may_skip_engine(const SqlTask& task, uint64_t now_ms) const {
+      return serves(task) && now_ms < (task.stale ? stale_until_ms : linearizable_until_ms);
+    }
   };
   Reader take(const SqlTask& task);
+  void keep(Reader reader);
   Result<std::string> run_on(Reader reader, std::shared_ptr<const sql::Pages> pages,
-                             const Bytes& last, const SqlTask& task);
+                             const Bytes& last, const std::string& at, const SqlTask& task);
 
   const SqlPorts& ports_;
   Cursors& cursors_;

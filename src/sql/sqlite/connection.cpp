@@ -27,10 +27,6 @@ constexpr const char* kSettings =
     "PRAGMA temp_store=FILE;"  // these files have a size limit (files.h)
     "PRAGMA journal_mode=DELETE";
 
-/// Keeps a read-only connection from revalidating its cache for each transaction. The caller of
-/// begin() reports whether the pages have changed.
-constexpr const char* kKeepCache = "PRAGMA locking_mode=EXCLUSIVE";
-
 /// Incremental vacuum moves no pages by itself, but lets a client shrink the database in steps.
 constexpr const char* kNewDatabase = "PRAGMA page_size=4096; PRAGMA auto_vacuum=INCREMENTAL";
 
@@ -45,6 +41,24 @@ Result<void> check_header(const Overlay& pages) {
                 "The database is damaged: its first page is not a SQLite header with 4096-byte "
                 "pages and no WAL.");
   return {};
+}
+
+/// Returns an empty string if the header cannot be read.
+Bytes change_counter(const Overlay& pages) {
+  constexpr size_t kAt = 24, kBytes = 4;  // https://sqlite.org/fileformat.html#dbhdr
+  const auto first = pages.page(1);
+  return first ? first->substr(kAt, kBytes) : Bytes();
+}
+
+/// Returns the definitions and root pages of all objects, or nothing if they cannot be read.
+std::optional<std::string> stored_schema(sqlite3* handle) {
+  std::string all;
+  const auto add = [&all](sqlite3_stmt* row) {
+    all += text_at(row, 0) + ' ' + text_at(row, 1) + '\0';
+    return true;
+  };
+  if (!execute(handle, "SELECT rootpage, sql FROM sqlite_schema", add)) return std::nullopt;
+  return all;
 }
 
 Error has_ended() {
@@ -93,11 +107,14 @@ Result<void> Connection::open() {
   PTWOP_CHECK(add_django_functions(made));
   sqlite3_db_config(made, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
   for (const char* const settings :
-       {kSettings, writes_ ? "" : kKeepCache,
-        low_memory_ ? "PRAGMA temp_store=MEMORY; PRAGMA cache_size=-400" : "",
+       {kSettings, low_memory_ ? "PRAGMA temp_store=MEMORY; PRAGMA cache_size=-400" : "",
         writes_ && overlay_.count() == 0 ? kNewDatabase : ""})
     PTWOP_CHECK(checked(made, run_script(made, settings)));
   if (setup_) PTWOP_CHECK(setup_(made));
+  if (!writes_ && !low_memory_) {
+    change_counter_ = change_counter(overlay_);
+    opened_schema_ = stored_schema(made);
+  }
   rights_.attach(made);
   changed_.forget_tables();
   // The built-in changes() and total_changes() would reveal other clients' transactions.
@@ -126,12 +143,19 @@ void Connection::close() {
   functions_.clear();
 }
 
+/// Whether a read-only connection may stay open on the changed pages in `overlay_`. SQLite notices
+/// changes by two counters in the header, but a database that was replaced can repeat either.
+bool Connection::follows_change() {
+  if (!handle_ || !opened_schema_ || !check_header(overlay_)) return false;
+  const Bytes before = std::exchange(change_counter_, change_counter(overlay_));
+  return before != change_counter_ && stored_schema(handle_.get()) == opened_schema_;
+}
+
 Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   rollback();
-  // The schema may differ even if its version number is the same, and functions belong to the
-  // previous client.
-  if (!same || !functions_.empty()) close();
   overlay_.begin(std::move(pages));
+  // Functions belong to the previous client.
+  if (!functions_.empty() || (!same && !follows_change())) close();
   Result<void> begun = handle_ ? Result<void>() : open();
   if (begun)
     begun =

@@ -33,6 +33,7 @@ class Connection {
 
   /// Begins a transaction on `pages`, rolling back any open one. Pass `same` if `pages` equal those
   /// of the previous transaction plus its committed changes; SQLite's cache is then kept.
+  /// A read-only connection also keeps its parsed schema on other pages, if they have the same one.
   Result<void> begin(std::shared_ptr<const Pages> pages, bool same);
   /// Whether a transaction is open. An error can roll it back, which discards all its changes.
   bool in_transaction() const { return in_transaction_; }
@@ -95,6 +96,7 @@ class Connection {
  private:
   Result<void> open();
   void close();
+  bool follows_change();
   bool late() const;
   void update_bulk();
   void watched(const std::function<void()>& work);
@@ -137,6 +139,9 @@ class Connection {
   bool declared_types_ = false;  ///< Whether results include the columns' declared types.
   bool in_transaction_ = false;
   std::atomic<bool> bulk_ = false;
+  /// For follows_change().
+  Bytes change_counter_;
+  std::optional<std::string> opened_schema_;
   /// Declared after the members that SQLite's callbacks use, so it closes first.
   Handle handle_;
   Statement cached_query_;  ///< The last query's statement, reused if the same SQL comes again.

@@ -1,6 +1,9 @@
 // Replicas that decide on one order, in virtual time and by pubsub alone.
 #include <doctest/doctest.h>
 
+#include "engine/common/records.h"
+#include "engine/consensus/stored_position.h"
+#include "engine/turn/transaction.h"
 #include "replicas.h"
 #include "types/raft.h"
 
@@ -335,4 +338,39 @@ TEST_CASE("a replica stops at an unknown operation, also after a restart") {
     net[i]->turn();
     CHECK(read == Code::outdated);
   }
+}
+
+TEST_CASE("a stored state is known to be the latest only while its daemon is the only voter") {
+  Deciders net(2, 1, 5);
+  const auto position = [&](size_t i, const engine::StoreReader& store) {
+    const auto found = engine::stored_position(store, *net[i]->directory().find("c"), "",
+                                               net[i]->identity().key());
+    REQUIRE((found && *found));
+    return **found;
+  };
+  const auto is_latest = [&](size_t i) { return position(i, net[i].store()).is_latest; };
+  const Asked written = net.take(0, "a");
+  CHECK(net.outcome(written) == 1);
+  net.run_ms(2'000);
+  CHECK(position(0, net[0].store()).applied.token() == (**written)->at);
+  CHECK(is_latest(0));
+  CHECK(!is_latest(1));
+
+  net.vote(0, 1, true);
+  CHECK(!is_latest(0));
+  CHECK(!is_latest(1));
+  net.vote(0, 0, false);
+  CHECK(!is_latest(0));
+  CHECK(is_latest(1));
+
+  // As when the leader's own removal has arrived, but not yet the news of its commit.
+  MemoryStore behind;
+  behind.copy_from(net[1].store());
+  const list::At at = position(1, behind).applied;
+  engine::Transaction txn(behind);
+  txn.put(engine::Table::nodes,
+          engine::node_key(net[1]->directory().find("c")->number, at.list, at.position.number + 1),
+          "an entry");
+  REQUIRE(behind.commit(txn.take(), true).ok());
+  CHECK(!position(1, behind).is_latest);
 }

@@ -110,6 +110,36 @@ TEST_CASE("who sees other pages forgets what was there") {
   CHECK(one.run("SELECT x FROM t") == "SQLite says: no such table: t.");
 }
 
+TEST_CASE("a reader stays open through changes of rows, and notices any other change") {
+  Client first, twin, other;
+  first.change({"CREATE TABLE t(x)", "INSERT INTO t VALUES ('first')"});
+  twin.change({"CREATE TABLE t(x)", "INSERT INTO t VALUES ('twin')"});
+  other.change({"CREATE TABLE t(y, x)", "INSERT INTO t VALUES (0, 'other')"});
+  sql::Connection reader(first.clock, false);
+  int opened = 0;
+  reader.set_setup([&opened](sqlite3*) {
+    ++opened;
+    return Result<void>();
+  });
+  const auto reads = [&](const Client& from, const std::string& value) {
+    std::string out;
+    REQUIRE(reader.begin(from.now(), false).ok());
+    REQUIRE(reader.run_query("SELECT max(x) FROM t", nullptr, from.bounds, out).ok());
+    return out.find("[[\"" + value + "\"]]") != std::string::npos;
+  };
+  CHECK(reads(first, "first"));
+  first.change(
+      {"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) "
+       "INSERT INTO t SELECT i FROM n",
+       "INSERT INTO t VALUES ('grown')"});
+  CHECK(reads(first, "grown"));
+  CHECK(opened == 1);
+
+  twin.change({"INSERT INTO t VALUES ('with the same change counter')"});
+  CHECK(reads(twin, "with the same change counter"));
+  CHECK(reads(other, "other"));  // The schema's version number is the same.
+}
+
 TEST_CASE("a statement is bounded") {
   Client client;
   client.change({"CREATE TABLE t(x)"});
