@@ -8,6 +8,7 @@ import argparse
 import base64
 import contextlib
 import datetime
+import inspect
 import json
 import os
 import pathlib
@@ -52,7 +53,7 @@ import space  # noqa: E402
 import timeline  # noqa: E402
 import wide_area  # noqa: E402
 import worst_cases  # noqa: E402
-from page import ON_REQUEST, SECTIONS, Run, Table, per_s  # noqa: E402
+from page import ON_REQUEST, PUBLISHED, SECTIONS, Run, Table, per_s  # noqa: E402
 
 DRIVER = ptwop.BUILD / "tests/bench/bench_driver"
 RUNS = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/bench"
@@ -220,12 +221,10 @@ class Bench:
             ours, etcd = clusters.Ptwop(folder, stack, "raft"), clusters.Etcd(folder, stack)
             for keys, put, get, puts in order.beside_etcd(ours, etcd, self.cluster_rounds, self.scale):
                 many = f"`raft.put`, {keys:,} keys, {order.CLIENTS} clients"
-                named = keys > order.KEYS  # The chart shows the larger size.
-                self.table.compare(f"`raft.put`, {keys:,} keys, one client, p50", put["p50_us"], "etcd", us, at_most=1.2,
-                                   headline=named * "a single `raft` write; etcd")
-                self.table.compare(f"`raft.get`, {keys:,} keys, one client, p50", get["p50_us"], "etcd", us, at_most=1.2,
-                                   headline=named * "a single `raft` read; etcd")
-                self.table.compare(many, puts["per_s"], "etcd", per_s, at_least=1, headline=named * f"`raft` writes, {order.CLIENTS} clients; etcd")
+                self.table.compare(f"`raft.put`, {keys:,} keys, one client, p50", put["p50_us"], "etcd", us, at_most=1.2)
+                self.table.compare(f"`raft.get`, {keys:,} keys, one client, p50", get["p50_us"], "etcd", us, at_most=1.2)
+                self.table.compare(many, puts["per_s"], "etcd", per_s, at_least=1,
+                                   headline=(keys == order.KEYS) * f"`raft` writes on three voters, {order.CLIENTS} clients, {keys:,} keys")
                 self.table.compare(f"{many}, p99", puts["p99_us"], "etcd", us)
                 self.table.compare(f"{many}, CPU time per write", puts["cpu_us"], "etcd", us)
             worst = max(order.failover_s(ours) for _ in range(3))
@@ -258,10 +257,9 @@ class Bench:
         with contextlib.ExitStack() as stack:
             for rows, one, many in databases.beside_dqlite(ours, clusters.Dqlite(folder, stack), self.cluster_rounds, self.scale):
                 what = f"`sql.exec` of one `INSERT`, {rows:,} rows"
-                named = rows > databases.ROWS  # The chart shows the larger size.
-                self.table.compare(f"{what}, one client", one["per_s"], "dqlite", per_s, at_least=1, headline=named * "SQL inserts, one client; dqlite")
-                self.table.compare(f"{what}, {databases.CLIENTS} clients", many["per_s"], "dqlite", per_s, at_least=2,
-                                   headline=named * f"SQL inserts, {databases.CLIENTS} clients; dqlite")
+                self.table.compare(f"{what}, one client", one["per_s"], "dqlite", per_s, at_least=1,
+                                   headline=(rows == databases.ROWS) * f"SQL inserts on three voters, one client, {rows:,} rows")
+                self.table.compare(f"{what}, {databases.CLIENTS} clients", many["per_s"], "dqlite", per_s, at_least=2)
 
     # --- beside PostgreSQL --------------------------------------------------------------------------------------------
 
@@ -278,8 +276,9 @@ class Bench:
                 address = stack.enter_context(postgres.cluster(self.folder.parent))  # Only its owner may enter self.folder.
                 for what, (*ours, theirs) in postgres.measure(python, daemons, address, rows, self.rounds, self.scale).items():
                     for kind, figure in zip(postgres.KINDS, ours):
-                        self.table.compare(f"DB-API, `{kind}`, {rows:,} rows: {what}, p50", (figure, theirs), "PostgreSQL", us,
-                                           at_most=postgres.GOAL)
+                        is_headline = kind == "sql" and rows == postgres.SIZES[0]
+                        self.table.compare(f"`{kind}`, {rows:,} rows: {what}, p50", (figure, theirs), "PostgreSQL", us,
+                                           at_most=postgres.GOAL, headline=is_headline * f"SQL from Python, {rows:,} rows: {what}")
 
     # --- beside OrbitDB -----------------------------------------------------------------------------------------------
 
@@ -300,19 +299,22 @@ class Bench:
         self.table.compare("from Node: a put on A until B has read it, p50", figures, "OrbitDB", us)
 
     def beside_orbitdb(self, node, keys):
-        folder = self.fresh("orbitdb")
+        folder, is_headline = self.fresh("orbitdb"), keys == orbit.SIZES[0]
         with self.beside_own_kubo("writer") as (kubo, writer):
             writer.call("channel.create", name="bench", type="kv")
             with orbit.App(node, writer) as ours, orbit.App(node) as theirs:
                 invitation, both = theirs.call("create", folder), (ours, theirs)
-                self.table.compare(f"from Node: {keys:,} puts, one at a time", orbit.puts_per_s(both, keys), "OrbitDB", per_s)
+                self.table.compare(f"from Node: {keys:,} puts, one at a time", orbit.puts_per_s(both, keys), "OrbitDB", per_s,
+                                   headline=is_headline * f"{keys:,} `kv` puts from Node, one at a time")
                 self.table.compare(f"from Node: reads among {keys:,} keys, one at a time", orbit.reads_per_s(both, keys, self.rounds),
                                    "OrbitDB", per_s)
                 time.sleep(SETTLE_S)
                 self.show_sum(f"resident with {keys:,} keys", orbit.resident_mib(theirs), daemon=orbit.resident_mib(writer),
                               Kubo=orbit.resident_mib(kubo), Node=orbit.resident_mib(ours))
-                times = [(self.newcomer_takes(kubo, writer), self.orbitdb_sync_s(node, invitation, keys)) for _ in range(self.growth_rounds)]
-                self.table.compare(f"first sync of {keys:,} keys, written one by one", orbit.medians(times), "OrbitDB", in_s)
+                rounds = range(3 if is_headline else 1)  # OrbitDB takes minutes at the larger size.
+                times = [(self.newcomer_takes(kubo, writer), self.orbitdb_sync_s(node, invitation, keys)) for _ in rounds]
+                self.table.compare(f"first sync of {keys:,} keys, written one by one", orbit.medians(times), "OrbitDB", in_s,
+                                   headline=is_headline * f"A new replica syncs {keys:,} keys")
                 theirs.call("close")
         self.show_sum(f"on disk with {keys:,} keys", orbit.allocated_mib(folder), daemon=orbit.allocated_mib(writer.data),
                       Kubo=orbit.allocated_mib(kubo.folder))
@@ -330,24 +332,23 @@ class Bench:
     # --- beside redis -------------------------------------------------------------------------------------------------
 
     def reads(self):
+        """A round trip between two idle cores mostly measures how they wake each other, so single requests run on one core.
+        Pipelined reads on two cores depend on how well client and server overlap; the row for one core compares the work per request."""
         with self.offline("reads") as one, Redis(self.fresh("redis"), durable=False) as redis:
             load(KEYS, one, redis)
             both = {"op": "get", "keys": KEYS, "value": VALUE_BYTES, "rounds": self.rounds,
                     "ptwop": one.socket_path, "redis": redis.socket_path}
-            # A round trip between two idle cores measures how they wake each other; on one core it measures the server.
             with on_one_core(one.process.pid, redis.process.pid):
                 found = driver("loop", **both, count=20_000 // self.scale)
             for share, goal in (("p50", 1.11), ("p99", None)):
                 self.table.compare(f"`kv.get`, one at a time, client and server on one core, {share}",
-                                   medians(found, share + "_us", "ptwop", "redis"), "Redis", us, at_most=goal,
-                                   headline="a single read; Redis" if goal else "")
+                                   medians(found, share + "_us", "ptwop", "redis"), "Redis", us, at_most=goal)
             count = 200_000 // self.scale
             for cores, how in ((contextlib.nullcontext(), ""), (on_one_core(one.process.pid, redis.process.pid), ", client and server on one core")):
                 with cores:
                     ours, theirs = medians(driver("loop", **both, depth=DEPTH, count=count), "per_s", "ptwop", "redis")
                     theirs = max(theirs, redis.own_rate("get", self.rounds, count, connections=1, depth=DEPTH))
-                self.table.compare(f"`kv.get`, {DEPTH} in flight on one connection{how}", (ours, theirs), "Redis", per_s, at_least=1,
-                                   headline=f"pipelined reads{how and ', one core'}; Redis")
+                self.table.compare(f"`kv.get`, {DEPTH} in flight on one connection{how}", (ours, theirs), "Redis", per_s, at_least=1)
 
     def writes(self):
         with self.offline("writes") as one, Redis(self.fresh("redis-durable"), durable=True) as redis:
@@ -355,8 +356,7 @@ class Bench:
                            value=VALUE_BYTES, rounds=self.rounds, ptwop=one.socket_path, redis=redis.socket_path)
             ours, theirs = medians(found, "per_s", "ptwop", "redis")
             theirs = max(theirs, redis.own_rate("set", self.rounds, 20_000 // self.scale, connections=CONNECTIONS, depth=1))
-        self.table.compare(f"durable `kv.put`, {CONNECTIONS} connections", (ours, theirs), "Redis, `appendfsync always`", per_s, at_least=0.8,
-                           headline=f"durable writes, {CONNECTIONS} connections; Redis")
+        self.table.compare(f"durable `kv.put`, {CONNECTIONS} connections", (ours, theirs), "Redis, `appendfsync always`", per_s, at_least=0.8)
 
     def encryption(self):
         """What it costs that a channel is not public."""
@@ -383,6 +383,8 @@ class Bench:
                        f"{visit / 1000:.1f} KB; {update / 1000:.1f} KB", "", "", f"≤ {timeline.GOAL_BYTES // 1000} KB", visit <= timeline.GOAL_BYTES)
 
     def bulk(self):
+        """Loads a CSV file of five columns once into each type, without Kubo, and dumps it as JSON Lines. The time includes checking
+        the whole file first. `sqlite3 .import` fills a table with the same primary key, and commits once."""
         sizes = (bulk.ROWS // self.scale // 10, bulk.ROWS // self.scale)
         sources = {rows: self.fresh("rows.csv") for rows in sizes}
         for rows, source in sources.items():
@@ -404,6 +406,9 @@ class Bench:
                            f"≤ {bulk.MEMORY_GOAL}×", growth_ratio <= bulk.MEMORY_GOAL)
 
     def growth(self):
+        """Each kind of work on 200,000 entries, or 1,000 channels or partitions, and on a tenth. A cell has the time, the peak memory,
+        and the longest request of a client that meanwhile uses another channel. At the larger size, RocksDB's compaction competes
+        with the writes. src/engine/README.md, "Long work", names what is still done in one step."""
         values = [value_of(number) for number in range(growth.SIZE // self.scale)]
         for what, small, large in growth.measure_all(self.fresh, values, self.growth_rounds):
             time_ratio, memory_ratio = large.seconds / small.seconds, large.mebibytes / small.mebibytes
@@ -420,6 +425,8 @@ class Bench:
                 self.table.compare(f"{what} among {large:,}", times, f"among {small:,}", lambda seconds: f"{seconds * 1000:.2f} ms", at_most=2)
 
     def django(self):
+        """Each query runs once, in the time zone Europe/Paris. CPU time counts Python and the daemon. The date functions are built
+        into the daemon, while `sqlite3` calls Python for each row."""
         rows = django_queries.ROWS // self.scale
         with self.offline("django", kind="sql") as one:
             for what, times in django_queries.measure(one, self.fresh("django"), rows).items():
@@ -427,10 +434,11 @@ class Bench:
 
     def django_tests(self):
         modules = django_suite.FEW_MODULES if self.scale > 1 else ()
-        self.table.compare("Django's own database tests", django_suite.seconds(modules), "on `sqlite3` in memory", in_s, at_most=1.5,
-                           headline="Django's own tests; SQLite in memory")
+        self.table.compare("Django's own database tests", django_suite.seconds(modules), "on `sqlite3` in memory", in_s, at_most=1.4)
 
     def worst_cases(self):
+        """The daemon's CPU time, except in the last row. The goal for reads after deletions is half the cost of writing and deleting
+        the keys. The goal for the 300 writes is twice their cost without the other partitions."""
         for scenario in worst_cases.SCENARIOS:
             with ptwop.Daemon(self.fresh("worst")) as one:
                 for what, seconds, goal in worst_cases.measure(scenario, one):
@@ -458,6 +466,14 @@ class Bench:
             self.show_memory("the same after a restart and as many reads", one)
         with self.pair() as (_, daemons):
             self.idle(daemons)
+            mebibytes = max(one.resident_bytes() for one in daemons) / 2**20
+        self.table.add("resident when idle, with one shared channel", f"{mebibytes:.0f} MiB", "", "", "", None,
+                       headline="An idle daemon uses {} of memory, without Kubo.")
+        for program in (ptwop.PTWOPD, ptwop.PTWOPCTL):
+            name, stripped = pathlib.Path(program).name, self.fresh("stripped")
+            subprocess.run(["strip", "-o", stripped, program], check=True)
+            self.table.add(f"`{name}`, stripped, without shared libraries", f"{stripped.stat().st_size / 2**20:.1f} MiB", "", "", "", None,
+                           headline=f"`{name}` has {{}}.")
 
     def show_memory(self, what, one):
         mebibytes = one.resident_bytes() / 2**20
@@ -476,7 +492,10 @@ class Bench:
         wide_area.measure_idle(self.fresh, self.table, self.scale, say)
 
     def space(self):
-        """What is left of what was overwritten, where nobody wants to read it any more."""
+        """Writes each load once with `history_ms=0`, and waits for compaction. Tombstones are dropped unless the row says otherwise.
+        "Disk" is the data folder, and "Kubo" its repository after `ipfs repo gc`. The goal for each is three times the live data,
+        plus two lists of 16 MiB and 100 B per tombstone. "Turn" is the longest that compaction took of one turn, and "wait" the
+        longest that a request waited for the engine after the writes."""
         million = 1_000_000 // self.scale
 
         def loop(op, keys, count, rounds=1):
@@ -505,7 +524,7 @@ class Bench:
                      lambda one: space.purge_few(one, million, value_of))
 
     def compacted(self):
-        """The first sync of a compacted channel, and of as many keys without compaction."""
+        """The first sync of a compacted channel, and of as many keys without compaction: batches of 500, the median of three."""
         keys, times = 1_000_000 // self.scale, {}
         for what, write in space.CHANNELS.items():
             with self.beside_own_kubo("writer") as (source, writer):
@@ -568,8 +587,7 @@ class Bench:
                 writer.call("channel.create", name="bench", type="tables")
                 plain = self.fresh("plain.db")
                 figures = merged_rows.fill([writer], plain, rows)
-                self.table.compare(f"`tables`: {rows:,} inserts in transactions of 1,000", figures, "durable SQLite", in_s, at_most=2.5,
-                                   headline=f"{rows:,} inserts into `tables`; SQLite")
+                self.table.compare(f"`tables`: {rows:,} inserts in transactions of 1,000", figures, "durable SQLite", in_s, at_most=2.5)
                 peer.call("sql.import", channel="bench", file=str(plain))
                 for what, figures in merged_rows.reads((writer, peer), rows, self.rounds).items():
                     self.table.compare(f"`tables`: {what} among {rows:,} rows", figures, "`sql`, stale", us, at_most=1.1)
@@ -582,6 +600,7 @@ class Bench:
             self.table.add(f"`tables`: peak memory of writer and new replica, {rows:,} rows", f"{peak:.0f} MiB", "", "", "< 160 MiB", peak < 160)
 
     def own_schema(self):
+        """The table of the section `tables`, with `schema=own`. The rebuild copies it to rename a column and add a constraint."""
         for rows in (size // self.scale for size in merged_rows.SIZES):
             with ptwop.Daemon(self.fresh("own")) as own, self.offline("shared", kind="tables") as shared:
                 own.call("channel.create", name="bench", type="tables", schema="own")
@@ -614,6 +633,8 @@ class Bench:
     # --- signed records -----------------------------------------------------------------------------------------------
 
     def owned(self):
+        """Each author has ten records, signed beforehand. Signed writes are durable POSTs without a token, to a public channel
+        without Kubo. A first sync verifies every signature, on all cores; a record also has two index rows that a `kv` value lacks."""
         verifications_per_s = self.signed_writes(10_000 // self.scale)
         count = 100_000 // self.scale
         entries = signed.entries(count, value_of)
@@ -640,6 +661,8 @@ class Bench:
         return statistics.median(verifications)
 
     def crowd(self):
+        """A local program reads one key every millisecond, while 64 visitors send signed writes. For the yardstick, unrelated
+        processes use as much CPU as the daemon and the visitors did."""
         figures = crowd.measure(self.fresh("crowd"), signed.entries(20_000 // self.scale, value_of), self.rounds, CONNECTIONS)
         self.table.compare("local get while visitors saturate the gateway, p99", figures, "beside unrelated processes", us, at_most=3)
 
@@ -657,6 +680,7 @@ class Bench:
     # --- over HTTP ----------------------------------------------------------------------------------------------------
 
     def http(self):
+        """Both servers listen on Unix sockets. `GET /kv` spends half of its time in the kernel, and the rest of its profile is flat."""
         door = self.fresh("door")
         with ptwop.Daemon(self.fresh("http"), extra=["--http", f"unix:{door}"]) as one, \
                 Nginx(self.fresh("nginx"), {"kv/bench/key-00000000": value_of(0).encode()}) as nginx:
@@ -665,7 +689,7 @@ class Bench:
             common = {"keys": 1, "rounds": self.rounds, "http": door, "token": one.call("token.add", name="bench", role="read")["token"]}
             found = driver("loop", **common, nginx=nginx.socket_path, connections=CONNECTIONS, count=100_000 // self.scale)
             self.table.compare(f"`GET /kv`, {CONNECTIONS} connections", medians(found, "per_s", "http", "nginx"),
-                               "nginx, a file of the same size", per_s, at_least=1, headline=f"HTTP reads, {CONNECTIONS} connections; nginx")
+                               "nginx, a file of the same size", per_s, at_least=1)
             with on_one_core(one.process.pid):
                 found = driver("loop", **common, ptwop=one.socket_path, count=20_000 // self.scale)
             self.table.compare("`GET /kv`, one at a time, client and server on one core, p50", medians(found, "p50_us", "http", "ptwop"),
@@ -724,6 +748,7 @@ class Bench:
         self.table.add(f"idle beside Kubo, of one core, over {seconds} s", f"{percent:.2f} %", "", "", "< 0.5 %", percent < 0.5)
 
     def visible(self):
+        """A and B are daemons, each beside its own Kubo. The latency includes a sync on A, which raw pubsub lacks."""
         topic = "u" + base64.urlsafe_b64encode(b"ptwop-bench-raw").decode().rstrip("=")
         with self.pair() as (nodes, daemons):
             time.sleep(SETTLE_S)
@@ -765,6 +790,9 @@ class Bench:
         return one.call("channel.clock", channel="bench")["at"]
 
     def cold(self):
+        """A first sync is the time from `channel.join`, beside a fresh Kubo, until everything is applied. `ipfs cat` fetches a file
+        as large as the channel's export. A small sync has a fixed cost: replicas first exchange version vectors, and Kubo sends
+        another Kubo at most one request per 20 ms."""
         for entries, how, write in ((20_000, "in batches of 100", self.write_batches), (200_000, "in batches of 100", self.write_batches),
                                     (20_000, "one by one", self.write_one_by_one)):
             with contextlib.ExitStack() as stack:
@@ -802,7 +830,7 @@ class Bench:
             self.cold_s = (*getattr(self, "cold_s", ()), ours)
 
     def repair(self):
-        """Repairs a flipped bit, and then a lost database, which comes back from the local Kubo."""
+        """Repairs a flipped bit in the largest table file, and then a lost database, which comes back from the local Kubo. One round."""
         for keys in (100_000 // self.scale, 1_000_000 // self.scale):
             with self.beside_own_kubo("repair") as (source, one):
                 one.call("channel.create", name="bench", type="kv")
@@ -969,11 +997,11 @@ def main():
     parser.add_argument("--only")
     parser.add_argument("--folder")
     options = parser.parse_args()
-    sections = options.only.split(",") if options.only else SECTIONS + (ON_REQUEST if options.write else ())
+    sections = options.only.split(",") if options.only else tuple(PUBLISHED) if options.write else SECTIONS
     if unknown := set(sections) - {*SECTIONS, *ON_REQUEST}:
         parser.error(f"unknown: {', '.join(sorted(unknown))}")
     commit = options.write and git("rev-parse", "--short=8", "HEAD")
-    if options.write and git("status", "--porcelain", "--", ".", ":!*.md", ":!*.svg"):
+    if options.write and git("status", "--porcelain", "--", ".", ":!*.md"):
         parser.error("--write measures a commit, and this checkout has other changes. Commit them first.")
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -981,7 +1009,7 @@ def main():
     run = Run(RUNS / f"{commit} {machine().replace('/', '-')}.json" if options.write else None)
     for section in sections:
         if options.only or section not in run.sections:
-            say(section)
+            say(f"{section}: {inspect.getdoc(getattr(Bench, section)) or ''}".removesuffix(": "))
             with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
                 bench = Bench(folder, options.quick)
                 getattr(bench, section)()
@@ -989,10 +1017,8 @@ def main():
     print(run.table(sections))
     print(f"\n{datetime.date.today()}, {machine()}, load {load_before:.1f} before and {os.getloadavg()[0]:.1f} after.")
     if options.write:
-        if missing := [section for section in SECTIONS + ON_REQUEST if not run.sections.get(section)]:
-            return say(f"The figures are kept. The pages are written once these have been measured too: {','.join(missing)}")
-        run.write(REPO, f"The chart and all tables are from commit `{commit}`, measured on {machine()}.")
-        say("Wrote the pages and the chart.")
+        missing = run.write(REPO, f"Commit `{commit}`, {machine()}.")
+        say("Wrote the pages." + bool(missing) * f" Tables that need these sections are unchanged: {','.join(sorted(missing))}")
 
 
 if __name__ == "__main__":
