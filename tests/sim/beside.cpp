@@ -142,6 +142,13 @@ class Group {
   bool others_stand(size_t at) const {
     for (size_t i = 1; i < replicas_.size(); ++i)
       if (i != at && replicas_[i]->role() == Core::Role::candidate) return true;
+    // A candidate that has restarted still stands for those that its pre-vote has yet to reach.
+    for (const auto& [name, letters] : post_)
+      for (const Letter& letter : letters)
+        if (const Message& message = letter.message;
+            message.kind == Message::Kind::request_vote && number_of(message.to) == at &&
+            message.term > replicas_[number_of(message.from)]->persistent().term)
+          return true;
     return false;
   }
   /// By the next tick, or it may have stood before etcd's does.
