@@ -319,6 +319,14 @@ class DbApi(fixtures.FolderCase):
         self.assertRaises(dbapi.NotSupportedError, self.connect().backup, sqlite3.connect(":memory:"))
         self.assertRaises(dbapi.NotSupportedError, self.connect(partition="*", detect_types=dbapi.PARSE_DECLTYPES).execute, "select 1")
 
+    def test_a_write_can_be_explained_outside_a_transaction(self):
+        self.write("create table t(a integer primary key)")
+        self.write("insert into t values (1)")
+        db = self.connect()
+        self.assertIn("SEARCH t", db.execute("explain query plan delete from t where a = ?", (1,)).fetchone()[3])
+        self.assertTrue(db.execute("explain drop table t").fetchall())
+        self.assertEqual(db.execute("select a from t").fetchall(), [(1,)])
+
     def test_constraints_are_named(self):
         db = self.connect()
         db.execute("create table t(a primary key)")

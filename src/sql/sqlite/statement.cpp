@@ -54,6 +54,11 @@ Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool ex
   return bind_to(Value::of_text(text));
 }
 
+/// SQLite reports the EXPLAIN of a write as a write, although it runs nothing.
+bool writes_database(sqlite3_stmt* statement) {
+  return !sqlite3_stmt_readonly(statement) && !sqlite3_stmt_isexplain(statement);
+}
+
 /// Names the violated constraint, so that a client can tell a duplicate key from other errors.
 std::string_view constraint_of(int extended_code) {
   switch (extended_code) {
@@ -180,7 +185,7 @@ Result<Statement> prepare(sqlite3* connection, std::string_view sql) {
 }
 
 Result<void> check_query(sqlite3_stmt* statement) {
-  const bool is_query = sqlite3_stmt_readonly(statement) && sqlite3_column_count(statement) > 0;
+  const bool is_query = !writes_database(statement) && sqlite3_column_count(statement) > 0;
   return is_query ? Result<void>() : not_read_only();
 }
 
@@ -311,7 +316,7 @@ Error row_too_large() {
 }
 
 Result<void> append_rows(std::string& out, sqlite3_stmt* row, const Bounds& bounds, bool resume) {
-  const bool writes = !sqlite3_stmt_readonly(row);
+  const bool writes = writes_database(row);
   append_columns(out, row);
   out += R"(,"rows":[)";
   const size_t begun = out.size();
