@@ -261,12 +261,12 @@ func (m ChannelMethods) Info(ctx context.Context, params ChannelInfoParams) (Cha
 	return call[ChannelInfoResult](ctx, m.client, "channel.info", params)
 }
 
-// Invite calls channel.invite: Create an invitation ticket for a channel.
+// Invite calls channel.invite: Create an invitation to a channel.
 func (m ChannelMethods) Invite(ctx context.Context, params ChannelInviteParams) (ChannelInviteResult, error) {
 	return call[ChannelInviteResult](ctx, m.client, "channel.invite", params)
 }
 
-// Join calls channel.join: Join a channel by address, ticket or invitation.
+// Join calls channel.join: Join a channel by invitation, ticket or address.
 func (m ChannelMethods) Join(ctx context.Context, params ChannelJoinParams) (ChannelOpened, error) {
 	return call[ChannelOpened](ctx, m.client, "channel.join", params)
 }
@@ -839,7 +839,7 @@ type ChannelExportParams struct {
 	To string `json:"to"`
 	// Export only this data list.
 	List string `json:"list,omitzero"`
-	// Export only nodes after these tokens (the recipient's channel.clock).
+	// Export only batches after these tokens (the recipient's channel.clock).
 	Since any `json:"since,omitzero"`
 }
 
@@ -959,7 +959,7 @@ type ChannelSettleParams struct {
 	Channel string `json:"channel"`
 	// Id of the list, as shown by channel.info.
 	List string `json:"list"`
-	// Last node number to accept; by default, all that this replica holds.
+	// Last batch number to accept; by default, all that this replica holds.
 	Upto int64 `json:"upto,omitzero"`
 }
 
@@ -2013,7 +2013,7 @@ type TokenRemoveParams struct {
 type ChannelAdoptResult struct {
 	Outcome string `json:"outcome"`
 	Writes  int64  `json:"writes"`
-	// Nodes that this replica cannot read, or that are stamped in the future.
+	// Batches that this replica cannot read, or that are stamped in the future.
 	Skipped int64  `json:"skipped"`
 	At      string `json:"at,omitzero"`
 	// The first 1,000 writes. In a tables channel, `key` names the table and the row; an insert is one
@@ -2073,9 +2073,9 @@ type ChannelOpened struct {
 }
 
 type ChannelExportResult struct {
-	// The number of lists with nodes in the file.
+	// The number of lists with batches in the file.
 	Lists int64 `json:"lists"`
-	// The number of nodes in the file.
+	// The number of batches in the file.
 	Nodes int64 `json:"nodes"`
 	// The size of the file.
 	Bytes int64 `json:"bytes"`
@@ -2089,25 +2089,25 @@ type ChannelImportResult struct {
 	Name    string  `json:"name"`
 	Address string  `json:"address"`
 	Type    *string `json:"type"`
-	// The number of nodes in the file.
+	// The number of batches in the file.
 	Nodes int64 `json:"nodes"`
-	// Nodes that were new to this replica.
+	// Batches that were new to this replica.
 	Taken int64 `json:"taken"`
-	// Nodes that this replica already had.
+	// Batches that this replica already had.
 	Here int64 `json:"here"`
-	// Blocks that failed verification or are not nodes. system.stats counts them by kind.
+	// Blocks that failed verification or are not batches. system.stats counts them by kind.
 	Refused int64 `json:"refused"`
-	// Nodes on an invalid branch of a forked list. They become valid again once the list's writer
+	// Batches on an invalid branch of a forked list. They become valid again once the list's writer
 	// imports them, so keep the file until then.
 	CutOff int64 `json:"cut_off"`
-	// Nodes that cannot be imported yet, because their predecessors or the grant that authorizes them
-	// are missing. Import those first, then this file again.
+	// Batches that cannot be imported yet, because their predecessors or the grant that authorizes
+	// them are missing. Import those first, then this file again.
 	Waiting int64 `json:"waiting"`
 	// The number of open conflicts in a `doc` or `tables` channel, if any. Broken constraints are not
 	// counted.
 	Conflicts int64 `json:"conflicts,omitzero"`
-	// Present and true if the file does not state its length, so that nodes may be missing at its end.
-	// An older version wrote it, or it was cut right after the manifest.
+	// Present and true if the file does not state its length, so that batches may be missing at its
+	// end. An older version wrote it, or it was cut right after the manifest.
 	LengthUnknown bool `json:"length_unknown,omitzero"`
 	// Present if some were refused: how many of those do not match their hash. The others are intact,
 	// but invalid.
@@ -2118,22 +2118,22 @@ type ChannelInfoResult struct {
 	Name    string  `json:"name"`
 	Address string  `json:"address"`
 	Type    *string `json:"type"`
-	// The number of applied nodes in all lists, counted at the same moment as `missing`.
+	// The number of applied batches in all lists, counted at the same moment as `missing`.
 	Nodes int64 `json:"nodes"`
 	// True if this replica has the channel's current encryption key.
 	Readable bool `json:"readable"`
 	// True if a grant known to this replica allows it to write.
 	Writable bool `json:"writable"`
-	// The lists that have an applied node or were cut off.
+	// The lists that have an applied batch or were cut off.
 	Lists []ListInfo `json:"lists"`
 	// The peers heard from since the daemon started. In a private channel, newcomers and peers that
 	// only relay it appear under an alias.
 	Peers []Peer `json:"peers"`
 	// The generation of the channel's encryption key; 0 for a public channel.
 	Epoch int64 `json:"epoch"`
-	// The number of nodes that peers have announced and this replica does not have.
+	// The number of batches that peers have announced and this replica does not have.
 	Missing int64 `json:"missing"`
-	// Present while nodes are missing: the longest time for which one of their lists has made no
+	// Present while batches are missing: the longest time for which one of their lists has made no
 	// progress.
 	MissingForMs *int64 `json:"missing_for_ms,omitzero"`
 	// Present from `channel.join` until this replica has first caught up with its members. Until then,
@@ -2144,9 +2144,9 @@ type ChannelInfoResult struct {
 	// The number of open conflicts in a `doc` or `tables` channel, if any. Broken constraints are not
 	// counted.
 	Conflicts int64 `json:"conflicts,omitzero"`
-	// The number of data nodes that no other replica has confirmed holding since this daemon started.
-	// `channel.leave` loses them: Kubo's copies are unpinned, and cannot be found by the channel's
-	// address.
+	// The number of data batches that no other replica has confirmed holding since this daemon
+	// started. `channel.leave` loses them: Kubo's copies are unpinned, and cannot be found by the
+	// channel's address.
 	OnlyHere int64 `json:"only_here"`
 	// True if the daemon is subscribed to the channel's topic now. With more channels than ptwopd's
 	// --topics, idle channels take turns.
@@ -2191,7 +2191,7 @@ type ChannelInfoResult struct {
 	// any.
 	Older []string `json:"older,omitzero"`
 	// Present only if values have been compacted into formats that older daemons cannot read. An older
-	// daemon that joins now lacks those values until it is upgraded, and may report only that nodes
+	// daemon that joins now lacks those values until it is upgraded, and may report only that batches
 	// are `missing`. Warn the people you invite.
 	NotForOlder bool `json:"not_for_older,omitzero"`
 	// Present only if the channel's data could not be read. Describes the problem and the remedy.
@@ -2204,13 +2204,13 @@ type ListInfo struct {
 	List   string `json:"list"`
 	Writer string `json:"writer"`
 	Count  int64  `json:"count"`
-	// The last valid node, or the channel's manifest if there is none.
+	// The last valid batch, or the channel's manifest if there is none.
 	Head string `json:"head"`
 	// True for a control list, which holds grants instead of data.
 	Control bool   `json:"control,omitzero"`
 	Cut     string `json:"cut,omitzero"`
 	// The list's newest root block in this replica's Kubo. It refers to the list's packs and its most
-	// recent nodes.
+	// recent batches.
 	Root string `json:"root,omitzero"`
 }
 
@@ -2251,15 +2251,15 @@ type ChannelInfoResultSpaceStays struct {
 	// `older_member`: a member whose daemon cannot read excerpts does not have the list yet.
 	// `pending`: dead values must wait for another list, and are retried automatically. `sum_differs`:
 	// the admin's totals for a `count` list differ from this replica's. `unsigned`: a live write
-	// cannot be copied, because only a later node of its list has a valid signature. `many_keys`: a
-	// `count` list has more than 500 keys. `fork`, `revoked`: the nodes beyond a fork or beyond the
-	// end of the writer's role stay, and so do copies of such nodes.
+	// cannot be copied, because only a later batch of its list has a valid signature. `many_keys`: a
+	// `count` list has more than 500 keys. `fork`, `revoked`: the batches beyond a fork or beyond the
+	// end of the writer's role stay, and so do copies of such batches.
 	Why string `json:"why"`
 }
 
 type ChannelInfoResultCutOff struct {
 	Writer string `json:"writer"`
-	// Those that wait for `channel.adopt`. A node that this replica cannot read counts as one.
+	// Those that wait for `channel.adopt`. A batch that this replica cannot read counts as one.
 	Writes int64 `json:"writes"`
 	// Of these, the ones that replaced a value which is now erased.
 	Needed int64 `json:"needed"`
@@ -2276,7 +2276,7 @@ type ChannelInfoResultLost struct {
 }
 
 type ChannelInfoResultLate struct {
-	// The number of late nodes.
+	// The number of late batches.
 	Nodes  int64  `json:"nodes"`
 	Writer string `json:"writer"`
 	SeenMs int64  `json:"seen_ms"`
@@ -2291,7 +2291,7 @@ type ChannelInviteResult struct {
 
 type ChannelLeaveResult struct {
 	Left bool `json:"left"`
-	// The number of data nodes that no other replica had confirmed holding. They are lost.
+	// The number of data batches that no other replica had confirmed holding. They are lost.
 	OnlyHere int64 `json:"only_here"`
 	// Present if this daemon is still a voter. Says what is at risk, and what to do.
 	Warning string `json:"warning,omitzero"`
@@ -2305,7 +2305,7 @@ type ChannelSummary struct {
 	Name    string  `json:"name"`
 	Address string  `json:"address"`
 	Type    *string `json:"type"`
-	// The number of applied nodes (signed batches of operations) in all lists.
+	// The number of applied batches of writes in all lists.
 	Nodes int64 `json:"nodes"`
 	// True if this replica has the channel's current encryption key.
 	Readable bool `json:"readable"`
@@ -2421,11 +2421,11 @@ type ChannelVerifyResult struct {
 	Ok bool `json:"ok"`
 	// The number of lists on this replica.
 	Lists int64 `json:"lists"`
-	// The number of intact nodes on this replica.
+	// The number of intact batches on this replica.
 	Nodes int64 `json:"nodes"`
-	// The total size of the intact nodes.
+	// The total size of the intact batches.
 	Bytes int64 `json:"bytes"`
-	// The number of local problems found, such as ranges of damaged nodes.
+	// The number of local problems found, such as ranges of damaged batches.
 	Found    int64                        `json:"found"`
 	Kubo     ChannelVerifyResultKubo      `json:"kubo"`
 	Repaired *ChannelVerifyResultRepaired `json:"repaired"`
@@ -2453,12 +2453,12 @@ type ChannelVerifyResultKubo struct {
 	Spoiled int64 `json:"spoiled"`
 	// True if the channel's block is pinned recursively; null while Kubo is offline.
 	Pinned *bool `json:"pinned"`
-	// The number of nodes that are about to be stored in Kubo.
+	// The number of batches that are about to be stored in Kubo.
 	Waiting int64 `json:"waiting"`
 }
 
 type ChannelVerifyResultRepaired struct {
-	// The number of nodes restored locally.
+	// The number of batches restored locally.
 	Nodes int64 `json:"nodes"`
 	// The number of lists stored in Kubo again.
 	Lists int64 `json:"lists"`
@@ -2468,9 +2468,9 @@ type ChannelVerifyResultByList struct {
 	List    string `json:"list"`
 	Writer  string `json:"writer"`
 	Control bool   `json:"control"`
-	// The number of intact nodes.
+	// The number of intact batches.
 	Nodes int64 `json:"nodes"`
-	// The total size of the intact nodes.
+	// The total size of the intact batches.
 	Bytes    int64 `json:"bytes"`
 	Problems int64 `json:"problems"`
 }
@@ -2478,9 +2478,9 @@ type ChannelVerifyResultByList struct {
 type ChannelVerifyResultProblems struct {
 	Kind string  `json:"kind"`
 	List *string `json:"list"`
-	// The first affected node; 0 if the problem is not about a specific node.
+	// The first affected batch; 0 if the problem is not about a specific batch.
 	Number int64 `json:"number"`
-	// The number of affected nodes.
+	// The number of affected batches.
 	Count int64  `json:"count"`
 	Why   string `json:"why"`
 }
@@ -3349,7 +3349,7 @@ type SystemInfoResult struct {
 	// The long-running operation in progress, or null.
 	Work     *SystemInfoResultWork `json:"work"`
 	Channels int64                 `json:"channels"`
-	// The number of nodes not yet stored in Kubo.
+	// The number of batches not yet stored in Kubo.
 	Outbox int64 `json:"outbox"`
 	// Present while the clock is more than a day ahead of the last confirmed time. Nothing is erased
 	// by the new time until another member's clock or uptime confirms it (ptwopd's

@@ -1261,9 +1261,9 @@ export interface Methods<Long = bigint> {
     import(from_: string, more?: { name?: string }): Promise<ChannelImportResult>;
     /** Show a channel's details, lists and peers. */
     info(channel: string): Promise<ChannelInfoResult>;
-    /** Create an invitation ticket for a channel. */
+    /** Create an invitation to a channel. */
     invite(channel: string, role: string, more?: { ttl_ms?: number; once?: boolean }): Promise<ChannelInviteResult>;
-    /** Join a channel by address, ticket or invitation. */
+    /** Join a channel by invitation, ticket or address. */
     join(address: string, more?: { name?: string; via?: string; carry?: boolean }): Promise<ChannelOpened>;
     /** Leave a channel and remove its local data. */
     leave(channel: string, more?: { only_if_safe?: boolean; force?: boolean }): Promise<ChannelLeaveResult>;

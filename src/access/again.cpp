@@ -75,11 +75,11 @@ Result<std::vector<Repeated>> read_again(const list::Node& outer, const std::vec
         (node.excerpt > 0) != excerpts || node.list.control != outer.list.control ||
         (node.id == outer.id && !PTWOP_MUTANT(again_in_place)) ||
         (node.time >= outer.time && !PTWOP_MUTANT(again_of_later)))
-      return fail(Code::invalid_params, "this node may not be re-appended here");
+      return fail(Code::invalid_params, "this batch may not be re-appended here");
     out.push_back({std::move(node), Bytes(block)});
   }
   if (!PTWOP_MUTANT(again_unsigned) && !are_signed(out, for_each))
-    return fail(Code::invalid_params, "a re-appended node has an invalid signature");
+    return fail(Code::invalid_params, "a re-appended batch has an invalid signature");
   return out;
 }
 

@@ -190,11 +190,11 @@ Error unknown_noun(std::string_view word) {
     if (const auto noun = method.name.substr(0, method.name.find('.'));
         std::ranges::find(nouns, noun) == nouns.end())
       nouns.push_back(noun);
-  const std::string_view near = nearest(word, nouns);
-  return wrong(
-      near.empty()
-          ? fmt::format("Unknown command \"{}\". ptwopctl help lists the commands.", clean(word))
-          : fmt::format("Unknown command \"{}\". Did you mean {}?", clean(word), near));
+  std::string_view near = command_meant(word);
+  if (near.empty()) near = nearest(word, nouns);
+  return wrong(fmt::format("Unknown command \"{}\". {}", clean(word),
+                           near.empty() ? "ptwopctl help commands lists them all."
+                                        : fmt::format("Did you mean {}?", near)));
 }
 
 }  // namespace

@@ -171,6 +171,8 @@ std::vector<std::string> candidates(std::span<const std::string> all,
     for (const Flag& flag : command_flags(words.front())) out.emplace_back(flag.name);
     return out;
   }
+  if (words.size() == 2 && words.front() == "help")
+    out.assign(kHelpTopics.begin(), kHelpTopics.end());
   if (words.size() > 1 && words.front() == "help") words.erase(words.begin());
   if (words.size() == 1) {
     for (const Extra& extra : extras())

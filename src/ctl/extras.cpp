@@ -268,7 +268,7 @@ constexpr std::array kExtras = {
         "lock was lost. See manual/recipes.md."},
     Extra{
         "sql", run_sql, Operands::other, "sql CHANNEL [SQL] [--partition NAME] [--stale]",
-        "Open a SQL shell, or run a script, on a sql channel",
+        "Open a SQL shell, or run a script, on a sql or tables channel",
         "The shell is modelled on sqlite3. Lines that begin with a dot are commands: .help lists\n"
         "them, and `.import --help` explains how to load a CSV file.\n\n"
         "If SQL is given, or standard input is not a terminal, the statements run as a script:\n"
@@ -324,8 +324,8 @@ constexpr std::array kExtras = {
           "Prints a single-use link that is valid for one minute, and opens it if a desktop is\n"
           "available. The daemon's HTTP server must be enabled: ptwopd --http 127.0.0.1:8421. See\n"
           "manual/console.md."},
-    Extra{"help", run_help, Operands::other, "help [NOUN [VERB]]",
-          "Show help for all commands, a group or one command", ""},
+    Extra{"help", run_help, Operands::other, "help [TOPIC | NOUN [VERB]]",
+          "Show help on a topic, a group of commands or one command", ""},
     Extra{"completion", print_completion, Operands::other, "completion bash|zsh|fish",
           "Print a completion script for a shell",
           "bash:  source <(ptwopctl completion bash)\n"

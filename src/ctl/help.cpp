@@ -21,45 +21,9 @@ using rpc::Param;
 
 constexpr size_t kColumns = 100;
 
-constexpr std::string_view kDurationRule =
-    "A DURATION (every parameter whose name ends in _ms) is a number of milliseconds, or a whole "
-    "number with a unit: 500ms, 90s, 10m, 12h, 30d. Inside JSON it is always milliseconds.";
-
-constexpr std::array<std::string_view, 8> kArgumentRules = {
-    "name=value sets a parameter by name. Other arguments fill the remaining parameters in order. "
-    "Only the command's own parameter names are recognized, so a=b can be a key. A likely "
-    "misspelling of a parameter name is rejected.",
-    "Give the optional parameters of a write by name. A word without a name still fills the next "
-    "one, with a warning on standard error: `kv put notes title Chapter 12` sets ttl_ms=12. The "
-    "NAME "
-    "in `channel join ADDRESS NAME` and `channel import FILE NAME` causes no warning.",
-    kDurationRule,
-    "Channels, keys and ids are always strings: the key 123 is the string 123. A value is parsed "
-    "as JSON if it would print exactly as typed (42, true, {\"a\":1}), and is a string otherwise "
-    "(1.10, 007). To store the string 123, write '\"123\"' or --text 123. Malformed JSON is "
-    "rejected.",
-    "For a value or a JSON parameter, @FILE reads a file and - reads standard input, without the "
-    "final newline. The input must be UTF-8, or UTF-16 with a byte-order mark. Windows line ends "
-    "are accepted.",
-    "With --bytes the value is sent as binary data, unchanged. Read it back with --raw.",
-    "After --, every argument is literal data: flags, name=, @FILE and - are not interpreted. In "
-    "scripts, write `kv put notes key --text -- \"$text\"`.",
-    "Results are printed as a table or as fields on a terminal, and as one line of JSON in a pipe "
-    "or with --json.",
-};
-
-constexpr std::array<std::string_view, 8> kExitCodes = {
-    "0  success",
-    "1  the daemon returned an error (doctor: found a problem; batch: a request failed; --csv, "
-    "dump: "
-    "rows are missing)",
-    "2  the daemon is unreachable or did not respond in time",
-    "3  usage error: nothing was sent (load: the file was refused, and nothing was written)",
-    "4  the key, entry or document was not found",
-    "5  the current version does not match if_version: nothing was written",
-    "75  lock: another client holds the lock, so the command was not run",
-    "124  lock: the lock was lost while the command ran",
-};
+constexpr std::string_view kPages =
+#include "ctl/help.inc"
+    ;
 
 std::string_view noun_of(const Method& method) {
   return method.name.substr(0, method.name.find('.'));
@@ -78,21 +42,7 @@ std::string rows_of(const std::vector<std::pair<std::string, std::string>>& rows
   return out;
 }
 
-/// The commands that a new user needs first, with summaries short enough for one line.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 10> kFirstCommands = {{
-    {"status", "Show the state of the daemon and its channels"},
-    {"channel create NAME TYPE", "Create a channel (a replicated data set)"},
-    {"channel list", "List this daemon's channels"},
-    {"kv put CHANNEL KEY VALUE", "Write a key"},
-    {"kv get CHANNEL KEY", "Read a key"},
-    {"kv list CHANNEL", "List keys and values"},
-    {"sql CHANNEL", "Open a SQL shell on a sql channel"},
-    {"channel invite CHANNEL ROLE", "Create a ticket that lets another machine join"},
-    {"channel join TICKET NAME", "Join a channel from another machine"},
-    {"doctor", "Diagnose replication problems"},
-}};
-
-/// A section of the overview. A command is listed under the task that names it in full, or else
+/// A section of `help commands`. A command is listed under the task that names it in full, or else
 /// under the task that names its first word, or else under the last task.
 struct Task {
   std::string_view title;
@@ -137,30 +87,35 @@ std::string flags_section(std::span<const Flag> list) {
   return rows.empty() ? "" : "\nFlags:\n" + rows_of(rows);
 }
 
-std::string overview() {
-  std::string out =
-      "ptwopctl: the command-line client for PtwopDB\n\n"
-      "Usage: ptwopctl NOUN VERB [VALUE … | NAME=VALUE …] [FLAG …]\n";
-  std::vector<std::pair<std::string, std::string>> rows(kFirstCommands.begin(),
-                                                        kFirstCommands.end());
-  out += "\nGetting started:\n" + rows_of(rows);
+std::string commands_section() {
+  std::string out;
   for (const Task& task : kTasks) {
-    rows.clear();
+    std::vector<std::pair<std::string, std::string>> rows;
     for (const Extra& extra : extras())
       if (&task_of(extra.name) == &task) rows.emplace_back(extra.name, extra.summary);
     for (const Method& method : rpc::methods())
       if (&task_of(words_of(method)) == &task) rows.emplace_back(words_of(method), method.summary);
     out += fmt::format("\n{}:\n{}", task.title, rows_of(rows));
   }
-  out += flags_section(flags()) + "\nArguments:\n";
-  for (const std::string_view rule : kArgumentRules)
-    out += "  " + wrapped(rule, kColumns, 2) + '\n';
-  out += "\nExit codes:\n";
-  for (const std::string_view code : kExitCodes) out += fmt::format("  {}\n", code);
-  return out +
-         fmt::format(
-             "\nptwopctl help COMMAND shows a command's parameters, errors and examples.\n{}\n",
-             kManualLocation);
+  return out;
+}
+
+std::string page_section(std::string_view title, std::string_view page) {
+  std::string out = fmt::format("\n{}:\n", title);
+  for (const std::string_view line : help_page(page))
+    out += "  " + wrapped(line, kColumns, 2) + '\n';
+  return out;
+}
+
+/// `topic` is one of kHelpTopics.
+std::string topic_help(std::string_view topic) {
+  const bool all = topic == "all";
+  std::string out;
+  if (all || topic == "commands") out += commands_section();
+  if (all || topic == "flags") out += flags_section(flags());
+  if (all || topic == "arguments") out += page_section("Arguments", "arguments");
+  if (all || topic == "exit-codes") out += page_section("Exit codes", "exit-codes");
+  return out.substr(1);
 }
 
 std::string extra_help(const Extra& extra) {
@@ -171,8 +126,13 @@ std::string extra_help(const Extra& extra) {
 
 }  // namespace
 
-std::span<const std::string_view> argument_rules() { return kArgumentRules; }
-std::span<const std::string_view> exit_codes() { return kExitCodes; }
+std::vector<std::string_view> help_page(std::string_view name) {
+  std::string_view text = kPages.substr(kPages.find(fmt::format("\n[{}]\n", name)) + 1);
+  take_until(text, '\n');
+  std::vector<std::string_view> lines;
+  while (!text.empty() && !text.starts_with("\n[")) lines.push_back(take_until(text, '\n'));
+  return lines;
+}
 
 std::string wrapped(std::string_view text, size_t columns, size_t indent) {
   std::string out;
@@ -226,7 +186,8 @@ std::string method_help(const Method& method) {
                  : ""));
   if (!rows.empty()) out += "\nParameters:\n" + rows_of(rows);
   if (std::ranges::find(method.params, rpc::ParamType::span, argument_type) != method.params.end())
-    out += '\n' + wrapped(kDurationRule, kColumns, 0) + '\n';
+    for (const std::string_view rule : help_page("arguments"))
+      if (rule.starts_with("A DURATION")) out += '\n' + wrapped(rule, kColumns, 0) + '\n';
   const auto members = schemas.result_members(method.name);
   out += fmt::format("\nRole needed: {}\nResult: {}\n", rpc::role_name(method.role),
                      members.empty() ? "nothing" : fmt::format("{}", fmt::join(members, ", ")));
@@ -242,7 +203,9 @@ std::string method_help(const Method& method) {
 }
 
 Result<std::string> help_text(std::span<const std::string_view> words) {
-  if (words.empty()) return overview();
+  if (words.empty())
+    return fmt::format("{}\n\n{}\n", fmt::join(help_page("overview"), "\n"), kManualLocation);
+  if (std::ranges::count(kHelpTopics, words[0]) > 0) return topic_help(words[0]);
   std::vector<std::pair<std::string, std::string>> rows;
   for (const Method& method : rpc::methods())
     if (noun_of(method) == words[0]) rows.emplace_back(usage_of(method).substr(9), method.summary);

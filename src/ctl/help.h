@@ -1,8 +1,10 @@
 // Help, from the method table and the schemas.
 #pragma once
+#include <array>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "ctl/extras.h"
@@ -13,11 +15,13 @@ namespace ptwop::ctl {
 inline constexpr std::string_view kManualLocation =
     "The manual is in /usr/share/doc/ptwopdb/manual (src/manual in the source tree).";
 
-/// How arguments are read, for help and the man page.
-std::span<const std::string_view> argument_rules();
-std::span<const std::string_view> exit_codes();
+inline constexpr std::array<std::string_view, 5> kHelpTopics = {"commands", "flags", "arguments",
+                                                                "exit-codes", "all"};
 
-/// For `help`, `help kv`, `help kv put`, `help status`. Refused: words that name nothing.
+/// The lines of a page of help.txt, which must exist.
+std::vector<std::string_view> help_page(std::string_view name);
+
+/// For `help`, `help flags`, `help kv`, `help kv put`. Refuses words that name nothing.
 Result<std::string> help_text(std::span<const std::string_view> words);
 std::string method_help(const rpc::Method& method);
 /// "required", "default 100" or "optional".

@@ -1,6 +1,7 @@
 #include "ctl/man.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/settings.h"
 #include "ctl/arguments.h"
@@ -14,85 +15,9 @@ namespace {
 
 using rpc::Method;
 
-constexpr std::string_view kCtlDescription =
-    ".SH DESCRIPTION\n"
-    "PtwopDB is a replicated, end\\-to\\-end encrypted database that runs beside a Kubo (IPFS) "
-    "node.\n"
-    "\\fBptwopd\\fP(8) stores and replicates the data.\n"
-    "\\fBptwopctl\\fP sends it a request and prints the response.\n"
-    "Data goes to standard output, and messages to standard error.\n";
-
-constexpr std::string_view kCtlExamples =
-    ".SH EXAMPLES\n.nf\n"
-    "ptwopctl channel create notes kv\n"
-    "ptwopctl kv put notes greeting hello\n"
-    "ptwopctl kv put notes version \\-\\-text \\-\\- \"$version\"\n"
-    "ptwopctl kv get notes greeting \\-\\-raw\n"
-    "ptwopctl kv get notes color \\-\\-raw \\-\\-default blue\n"
-    "ptwopctl kv put notes photo \\-\\-bytes @photo.jpg\n"
-    "ptwopctl kv put notes session 'two words' ttl_ms=10m\n"
-    "ptwopctl count add visits by=5\n"
-    "ptwopctl log list journal \\-\\-all\n"
-    "printf '%s\\en' 'kv put notes a 1' 'kv put notes b 2' | ptwopctl batch\n"
-    "ptwopctl load people people.csv \\-\\-key email\n"
-    "ptwopctl dump people > people.jsonl\n"
-    "ptwopctl watch config \\-\\-state ~/.config.at \\-\\-exec 'systemctl reload web'\n"
-    "ptwopctl keep services web @web.json \\-\\-check 'curl \\-fso /dev/null "
-    "http://localhost:8080'\n"
-    "ptwopctl lock seats nightly \\-\\-hold 10m \\-\\- /usr/local/bin/nightly\n"
-    "ptwopctl sql shop 'select name from people' \\-\\-csv\n"
-    "ptwopctl query 'select key, value from notes' \\-\\-spreadsheet > notes.csv\n"
-    "ptwopctl sql shop .dump > shop.sql\n"
-    "ptwopctl call kv.put '{\"channel\":\"notes\",\"key\":\"k\",\"value\":null}'\n.fi\n";
-
-constexpr std::string_view kCtlFiles =
-    ".SH ENVIRONMENT\n.TP\n.B PTWOP_SOCKET\n"
-    "The daemon's socket, unless \\fB\\-\\-socket\\fP is given.\n"
-    ".TP\n.B PTWOP_DATA\nThe daemon's data folder; its rpc.sock is tried last.\n"
-    ".TP\n.B TMPDIR\nWhere \\fBload\\fP keeps its copy of a pipe (default /var/tmp).\n"
-    ".SH FILES\n"
-    "Without \\fB\\-\\-socket\\fP and \\fBPTWOP_SOCKET\\fP the first of these sockets that accepts "
-    "a connection is used:\n"
-    ".I $XDG_RUNTIME_DIR/ptwop/rpc.sock\n(without that variable, as under cron,\n"
-    ".I /run/user/UID/ptwop/rpc.sock\\fR),\n.I /run/ptwop/rpc.sock\\fR,\n"
-    ".I $XDG_STATE_HOME/ptwop/rpc.sock\n(by default\n"
-    ".I ~/.local/state/ptwop/rpc.sock\\fR),\n.I /var/lib/ptwop/rpc.sock\\fR.\n"
-    ".PP\n"
-    "Lines typed in the \\fBptwopctl sql\\fP shell, except those that begin with a space, are "
-    "saved in\n"
-    ".I $XDG_STATE_HOME/ptwopctl/sql_history\n(by default\n"
-    ".I ~/.local/state/ptwopctl/sql_history\\fR).\n";
-
-constexpr std::string_view kDaemon =
-    ".SH SYNOPSIS\n.B ptwopd\n"
-    "[\\fIOPTION\\fP ...]\n"
-    ".SH DESCRIPTION\n"
-    "\\fBptwopd\\fP stores channels (logs, counters, key\\-value maps, documents and SQL "
-    "databases) on this machine, replicates them through Kubo, and serves newline\\-delimited "
-    "JSON\\-RPC 2.0 on a unix socket. It runs in the foreground and logs to standard error. It "
-    "also runs without Kubo, and catches up when Kubo is available. While a quorum is unreachable, "
-    "\\fBraft\\fP and \\fBsql\\fP channels allow only stale reads.\n"
-    ".PP\n"
-    "An option that is listed with a variable can also be set in the environment and, except for "
-    "\\fB\\-\\-config\\fP, in the configuration file. Flags override the environment, which "
-    "overrides the file.\n";
-
-constexpr std::string_view kDaemonOperation =
-    ".SH KUBO\n"
-    "Replication needs Kubo's p2p streams (ipfs config \\-\\-json "
-    "Experimental.Libp2pStreamMounting true) or its pubsub (ipfs config \\-\\-json Pubsub.Enabled "
-    "true). Streams are faster. Restart Kubo after changing either setting. Do not expose Kubo's "
-    "API to the network: it gives full control of the node.\n"
-    ".SH SIGNALS\n.TP\n.B SIGTERM\\fR, \\fBSIGINT\nShut down cleanly within five seconds.\n"
-    ".TP\n.B SIGHUP\n"
-    "Reload the log level, the client rules and Kubo's secret, and update the socket's group "
-    "access to match its folder's mode. If the configuration file is invalid, nothing changes.\n"
-    ".SH EXIT STATUS\n.TP\n0\nstopped on request\n.TP\n"
-    "64\nusage error\n.TP\n73\ndata folder or socket in use\n"
-    ".TP\n78\ninvalid configuration\n.TP\n1\nany other error\n"
-    ".SH PROTOCOL\n"
-    "Parameters are passed by name or by position. Those in brackets below are optional. "
-    "rpc.discover returns the full OpenRPC document.\n";
+std::string roff_page(std::string_view name) {
+  return fmt::format("{}\n", fmt::join(help_page(name), "\n"));
+}
 
 std::string header(std::string_view name, int section, std::string_view summary) {
   return fmt::format(".TH {} {} \"\" \"PtwopDB {}\" \"PtwopDB\"\n.SH NAME\n{} \\- {}\n",
@@ -187,22 +112,22 @@ std::string ctl_page() {
   out +=
       ".SH SYNOPSIS\n.B ptwopctl\n\\fINOUN VERB\\fP [\\fIVALUE\\fP ... | "
       "\\fINAME\\fP=\\fIVALUE\\fP ...] [\\fIFLAG\\fP ...]\n";
-  out += kCtlDescription;
-  for (const std::string_view rule : argument_rules()) out += ".PP\n" + roff(rule) + '\n';
+  out += roff_page("ptwopctl.1 description");
+  for (const std::string_view rule : help_page("arguments")) out += ".PP\n" + roff(rule) + '\n';
   out += ".SH FLAGS\n" + flag_items(flags()) + ".SH COMMANDS\n" + command_items() +
          ".SH EXIT STATUS\n";
-  for (const std::string_view code : exit_codes())
+  for (const std::string_view code : help_page("exit-codes"))
     out += fmt::format(".TP\n{}\n{}\n", code.substr(0, code.find(' ')),
                        roff(code.substr(code.find("  ") + 2)));
-  out += kCtlFiles;
-  out += kCtlExamples;
+  out += roff_page("ptwopctl.1 files");
+  out += roff_page("ptwopctl.1 examples");
   return out + see_also("\\fBptwopd\\fP(8)");
 }
 
 std::string daemon_page() {
   return header("ptwopd", 8, "the PtwopDB daemon, a replicated database on IPFS") +
-         std::string(kDaemon) + setting_items() + std::string(kDaemonOperation) + ".SH METHODS\n" +
-         method_items() + error_items() + see_also("\\fBptwopctl\\fP(1)");
+         roff_page("ptwopd.8 description") + setting_items() + roff_page("ptwopd.8 operation") +
+         ".SH METHODS\n" + method_items() + error_items() + see_also("\\fBptwopctl\\fP(1)");
 }
 
 }  // namespace

@@ -1,3 +1,7 @@
+# help.cpp includes help.txt as a string literal.
+configure_file(input: 'help.txt', output: 'help.inc', capture: true,
+  command: ['sed', '-e', '1i R"help(', '-e', '$a )help"', '@INPUT@'])
+
 ctl_lib = static_library('ctl',
   'arguments.cpp', 'batch.cpp', 'batch_lines.cpp', 'checks.cpp', 'client.cpp', 'command.cpp', 'completion.cpp',
   'confirm.cpp', 'connection.cpp', 'decode.cpp', 'doctor.cpp', 'extras.cpp', 'help.cpp', 'input.cpp', 'keep.cpp',

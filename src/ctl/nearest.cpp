@@ -67,6 +67,17 @@ std::string_view nearest_verb(std::string_view word, std::span<const std::string
   return nearest(word, verbs);
 }
 
+std::string_view command_meant(std::string_view word) {
+  constexpr std::array<std::string_view, 10> kCommands = {
+      "kv put",       "kv get",         "kv del",       "channel list", "channel create",
+      "channel join", "channel invite", "system ready", "system info",  "--version"};
+  if (word == "set") word = "put";
+  if (word == "ping") word = "ready";
+  for (const std::string_view command : kCommands)
+    if (command.substr(command.find_last_of(" -") + 1) == word) return command;
+  return "";
+}
+
 bool may_mean(std::string_view word, std::string_view name) {
   if (word.size() > kLongestWord) return false;
   std::string plain = lower(std::string(word));

@@ -11,6 +11,9 @@ std::string_view nearest(std::string_view word, std::span<const std::string_view
 /// Returns the verb that `word` is a synonym of (`set` for `put`) or a misspelling of, or "".
 std::string_view nearest_verb(std::string_view word, std::span<const std::string_view> verbs);
 
+/// Returns the command for a word that is a whole command in other tools (`ping`), or "".
+std::string_view command_meant(std::string_view word);
+
 /// Whether `word` is probably meant as the parameter `name`. It may differ in case or dashes, lack
 /// the `_ms` suffix, or have one typo (two in a long name).
 bool may_mean(std::string_view word, std::string_view name);

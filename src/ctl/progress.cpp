@@ -42,9 +42,9 @@ std::string bar(uint64_t done, uint64_t all, size_t columns) {
 std::string nodes_line(const json::Value& info, size_t columns) {
   const uint64_t here = count(info, "nodes"), missing = count(info, "missing");
   const std::string name = clean(member_text(info, "name"));
-  if (missing == 0) return fmt::format("{}: {} nodes received; waiting for more", name, here);
+  if (missing == 0) return fmt::format("{}: {} batches received; waiting for more", name, here);
   const uint64_t all = here + missing;
-  return fmt::format("{}: {}, {} of {} nodes", name, bar(here, all, columns), here, all);
+  return fmt::format("{}: {}, {} of {} batches", name, bar(here, all, columns), here, all);
 }
 
 std::string work_line(const json::Value& info, size_t columns) {

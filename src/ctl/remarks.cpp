@@ -33,13 +33,15 @@ std::string about_import(const json::Value& result) {
   const int64_t damaged = member_integer(result, "damaged", refused);  // Older daemons omit it.
   if (damaged > 0)
     out = fmt::format(
-        "Damaged nodes: {}. The file is damaged. All valid nodes were imported. Export the channel "
+        "Damaged batches: {}. The file is damaged. All valid batches were imported. Export the "
+        "channel "
         "again to get the rest.",
         damaged);
   if (refused > damaged)
     out += fmt::format(
-        "{}Refused nodes: {}. Their writers have no valid role for them, as after a revocation or "
-        "key rotation. All valid nodes were imported. ptwopctl doctor lists the writes that an "
+        "{}Refused batches: {}. Their writers have no valid role for them, as after a revocation "
+        "or "
+        "key rotation. All valid batches were imported. ptwopctl doctor lists the writes that an "
         "admin "
         "can accept with ptwopctl channel adopt.",
         out.empty() ? "" : "\n", refused - damaged);
@@ -48,7 +50,7 @@ std::string about_import(const json::Value& result) {
                        out.empty() ? "" : "\n", open);
   if (const int64_t cut = member_integer(result, "cut_off"); cut > 0)
     out += fmt::format(
-        "{}Cut-off nodes: {}. They are on the losing branch of a forked list, and were not "
+        "{}Cut-off batches: {}. They are on the losing branch of a forked list, and were not "
         "imported. Keep this file: they take effect once the list's writer imports it.",
         out.empty() ? "" : "\n", cut);
   return out;

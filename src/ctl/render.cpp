@@ -1,5 +1,8 @@
 #include "ctl/render.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <array>
 #include <ctime>
@@ -45,7 +48,15 @@ std::string padded(const std::string& text, size_t columns) {
   return text + std::string(columns - std::min(columns, width(text)), ' ');
 }
 
-std::string table_of(const json::Value& list, size_t columns) {
+/// Shortens "did:key:…" to its end, and "NAME (did:key:…)" to the name.
+std::string short_writer(const std::string& cell) {
+  constexpr size_t kDidBytes = 56, kBytesShown = 8;
+  if (cell.size() == kDidBytes && cell.starts_with("did:key:"))
+    return "…" + cell.substr(kDidBytes - kBytesShown);
+  return cell.substr(0, cell.rfind(" (did:key:"));
+}
+
+std::string table_of(const json::Value& list, size_t columns, Headings dispensable) {
   std::vector<std::string> headings;
   for (const json::Value& row : list.items)
     for (const auto& [name, value] : row.members)
@@ -58,13 +69,13 @@ std::string table_of(const json::Value& list, size_t columns) {
       cells.push_back(value ? render_cell(name, *value) : "");
     }
   }
-  return render_table(headings, rows, columns);
+  return render_table(headings, rows, columns, dispensable);
 }
 
-std::string list_text(const json::Value& list, size_t columns) {
+std::string list_text(const json::Value& list, size_t columns, Headings dispensable = {}) {
   const bool objects = std::ranges::all_of(
       list.items, [](const json::Value& item) { return item.is(Kind::object); });
-  if (objects) return list.items.empty() ? "" : table_of(list, columns);
+  if (objects) return list.items.empty() ? "" : table_of(list, columns, dispensable);
   std::string out;
   for (const json::Value& item : list.items) out += render_cell("", item) + '\n';
   return out;
@@ -113,35 +124,53 @@ std::string render_cell(std::string_view name, const json::Value& value) {
 }
 
 std::string render_table(const std::vector<std::string>& headings,
-                         const std::vector<std::vector<std::string>>& rows, size_t columns) {
+                         std::vector<std::vector<std::string>> rows, size_t columns,
+                         Headings dispensable) {
+  const size_t count = headings.size();
+  const auto index = [&](std::string_view name) {
+    return static_cast<size_t>(std::ranges::find(headings, name) - headings.begin());
+  };
+  for (std::string& heading : *rows.insert(rows.begin(), headings))
+    heading = upper(heading == "nodes" ? "batches" : shown_name(heading));
   std::vector<size_t> widths;
-  for (const std::string& heading : headings) widths.push_back(width(heading));
-  for (const auto& row : rows)
-    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
-  size_t total = 0;
-  for (const size_t w : widths) total += w + kGap.size();
-  const auto value = std::ranges::find(headings, "value");
-  if (value != headings.end() && total > columns) {
-    size_t& w = widths[static_cast<size_t>(value - headings.begin())];
-    w = std::min(w, std::max(kValueColumnsMin, w - std::min(w, total - columns)));
+  const auto measure = [&] {
+    widths.assign(count, 0);
+    for (const auto& row : rows)
+      for (size_t i = 0; i < count; ++i) widths[i] = std::max(widths[i], width(row[i]));
+  };
+  const auto excess = [&] {
+    size_t total = 0;
+    for (const size_t w : widths) total += w > 0 ? w + kGap.size() : 0;
+    return total - std::min(total, columns + kGap.size());
+  };
+  measure();
+  const size_t value = index("value"), writer = index("writer");
+  if (excess() > 0 && writer < count && std::min({value, index("put"), index("patch")}) < count) {
+    for (auto& row : rows) row[writer] = short_writer(row[writer]);
+    measure();
+  }
+  std::vector<std::string_view> omitted;
+  if (value < count) {
+    for (const std::string_view name : dispensable) {
+      if (excess() == 0 || widths[value] >= excess() + columns / 2 || index(name) == count)
+        continue;
+      widths[index(name)] = 0;
+      omitted.push_back(name);
+    }
+    widths[value] -= std::min(excess(), widths[value] - std::min(widths[value], kValueColumnsMin));
   }
   std::string out;
-  const auto add = [&](const std::vector<std::string>& cells) {
+  for (const auto& row : rows) {
     std::string line;
-    for (size_t i = 0; i < cells.size(); ++i) {
-      if (i > 0) line += kGap;
-      line += padded(cut(cells[i], widths[i]), widths[i]);
-    }
+    for (size_t i = 0; i < count; ++i)
+      if (widths[i] > 0) line += padded(cut(row[i], widths[i]), widths[i] + kGap.size());
     out += line.substr(0, line.find_last_not_of(' ') + 1) + '\n';
-  };
-  std::vector<std::string> shown = headings;
-  for (std::string& heading : shown) heading = upper(shown_name(heading));
-  add(shown);
-  for (const auto& row : rows) add(row);
-  return out;
+  }
+  if (omitted.empty()) return out;
+  return out + fmt::format("Not shown: {}. --json prints everything.\n", fmt::join(omitted, ", "));
 }
 
-std::string render_human(const json::Value& result, size_t columns) {
+std::string render_human(const json::Value& result, size_t columns, std::string_view method) {
   if (const json::Value* rows = rows_of_query(result)) {
     std::vector<std::string> headings;
     for (const json::Value& name : member(result, "columns").items) headings.push_back(name.text);
@@ -156,7 +185,9 @@ std::string render_human(const json::Value& result, size_t columns) {
   }
   if (result.is(Kind::array)) return list_text(result, columns);
   if (!result.is(Kind::object)) return render_cell("", result) + '\n';
-  if (const json::Value* list = only_list(result)) return list_text(*list, columns);
+  // The daemon makes up a log entry's id. Other ids are the user's data.
+  if (const json::Value* list = only_list(result))
+    return list_text(*list, columns, {method == "log.list" ? "id" : "version", "writer"});
   std::string out, tables;
   const auto add_table = [&](const std::string& name, const json::Value& list) {
     if (name == "problems" && !list.items.empty() && list.items.front().find("advice")) {

@@ -8,14 +8,18 @@
 
 namespace ptwop::ctl {
 
-/// A table with a line of headings; cells are cleaned, columns aligned by their width on a
-/// terminal. Cells of the column "value" are cut so that a line fits `columns`, but not below 20.
+using Headings = std::initializer_list<std::string_view>;
+
+/// A table with a line of headings. If it is wider than `columns`, stored values get the room:
+/// writers are shortened, then `dispensable` columns are left out until the column "value" has half
+/// of the width. Values are cut last, but not below 20 columns.
 std::string render_table(const std::vector<std::string>& headings,
-                         const std::vector<std::vector<std::string>>& rows, size_t columns);
+                         std::vector<std::vector<std::string>> rows, size_t columns,
+                         Headings dispensable = {});
 
 /// A result for a person: its fields, lists of objects as tables. Ends with a line end unless
 /// empty.
-std::string render_human(const json::Value& result, size_t columns);
+std::string render_human(const json::Value& result, size_t columns, std::string_view method = "");
 /// One value as it stands in a table: text without quotes, times (names that end with _ms and are
 /// of the clock) as dates, yes and no; but a stored `value` as its JSON.
 std::string render_cell(std::string_view name, const json::Value& value);

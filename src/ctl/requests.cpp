@@ -1,6 +1,7 @@
 #include "ctl/requests.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <limits>
@@ -161,11 +162,13 @@ class Request {
     } else if (table) {
       json::Value shown = without_plain_ticket(result);
       NameBook(connection_).label_result(call_.method, shown);
-      out_.write(render_human(shown, out_.columns()));
+      out_.write(render_human(shown, out_.columns(), call_.method));
     } else {
       out_.line(clean_json(to_json(result)));
     }
     out_.flush();  // what is said about it stands below it
+    if (options_.raw && result.find("invitation") && ::isatty(STDERR_FILENO) == 1)
+      note("This ticket has no addresses to connect to. Omit --raw to get the whole invitation.");
     if (member_true(result, "more") && result.find("rows"))
       note(fmt::format("There are more rows: narrow the query, or set a larger limit=.{}",
                        !call_.direct ? " --csv writes all rows." : ""));

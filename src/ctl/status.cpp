@@ -180,7 +180,7 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
                        member_integer(one, "count"), clean(member_text(one, "channel")));
   out += fmt::format(
       "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies\n\n",
-      counted(member_integer(overview.info, "outbox"), "node"), missing,
+      counted(member_integer(overview.info, "outbox"), "batch"), missing,
       member_integer(member(overview.stats, "queues"), "waiting_nodes"));
   return out + channel_table(overview, now_ms, columns) + health_text(overview.health, columns);
 }

@@ -24,7 +24,7 @@ class ChannelRebuild {
   Result<std::string> run(const StoreReader& old) {
     std::string text = "repaired";
     if (repaired_.fetched_nodes > 0)
-      text += fmt::format(", with {} nodes from Kubo", repaired_.fetched_nodes);
+      text += fmt::format(", with {} batches from Kubo", repaired_.fetched_nodes);
     PTWOP_CHECK(settle());
     if (repaired_.has_old_state) PTWOP_CHECK(salvage_values(old, text));
     if (input_.attended) PTWOP_CHECK(resume_groups(text));
@@ -39,7 +39,7 @@ class ChannelRebuild {
   Recovery& recovery() const { return channel().recovery(); }
 
   Result<void> settle() {
-    const std::string step = "applying the nodes of " + repaired_.record.name;
+    const std::string step = "applying the batches of " + repaired_.record.name;
     do {
       PTWOP_CHECK(input_.progress(step, channel().view()->nodes, 0));
       PTWOP_CHECK(turn_());

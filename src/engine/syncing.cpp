@@ -58,7 +58,7 @@ class SyncCheck {
 Error not_synced(const Channel& channel) {
   const uint64_t missing = channel.talk().replicator().missing();
   const std::string why =
-      missing > 0             ? fmt::format("{} nodes are still missing", missing)
+      missing > 0             ? fmt::format("{} batches are still missing", missing)
       : !channel.membership() ? "no other replica has been reached"
       : !channel.view()->readable
           ? "no grant or key has arrived; an expired or used invitation brings none"

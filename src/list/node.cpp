@@ -114,13 +114,13 @@ Bytes encode(const Node& node) { return encode_part(node, Part::all); }
 Result<Node> decode(BytesView block) {
   auto node = decode_copy(block);
   if (node && node->excerpt)
-    return fail(Code::invalid_params, "an excerpt cannot be used as a node of a list");
+    return fail(Code::invalid_params, "an excerpt cannot be used as a batch of a list");
   return node;
 }
 
 Result<Node> decode_copy(BytesView block) {
   if (block.size() > kNodeBytesMax)
-    return fail(Code::too_large, "a node is larger than the format allows");
+    return fail(Code::too_large, "a batch is larger than the format allows");
   ipld::CborReader r(block);
   Node node;
   r.map();
@@ -158,7 +158,7 @@ Result<Node> decode_copy(BytesView block) {
   if (r.unsigned_integer() != 1) r.fail();
   r.expect_key("signature");
   node.signature = read_octets<Signature>(r);
-  PTWOP_CHECK(r.finish("node"));
+  PTWOP_CHECK(r.finish("batch"));
 
   std::set<ListId> lists;
   bool positions = !node.grant || node.grant->position.number > 0;
@@ -174,7 +174,7 @@ Result<Node> decode_copy(BytesView block) {
                      lists.size() == node.seen.size();
   // The number of pairs is checked by encoding again: what does not come out the same was not
   // canonical.
-  if (!sound || encode(node) != block) return fail(Code::invalid_params, "not a well-formed node");
+  if (!sound || encode(node) != block) return fail(Code::invalid_params, "not a well-formed batch");
   node.id = list_id(node.channel, node.list);
   node.cid = ipld::Cid::of(block);
   return node;

@@ -96,7 +96,7 @@ bool valid_key_size(std::string_view key) {
 Error corrupt_state(std::string_view type) {
   return fail(Code::corrupt,
               "The stored state of a " + std::string(type) +
-                  " channel is damaged; it can be rebuilt from the channel's nodes.");
+                  " channel is damaged; it can be rebuilt from the channel's batches.");
 }
 
 }  // namespace ptwop::types

@@ -313,7 +313,7 @@ class StrayWords(Live):
         self.assertIn(b"ttl_ms=12", run(self.daemon.socket_path, "keep", "nowhere", "web", "{}", "12").stderr)
 
     def test_help_explains_durations(self):
-        for words in (["help"], ["help", "kv", "put"], ["man", "ptwopctl"]):
+        for words in (["help", "arguments"], ["help", "kv", "put"], ["man", "ptwopctl"]):
             self.assertRegex(self.ctl(*words), rb"(?s)A DURATION .*10m")
 
 
@@ -342,11 +342,25 @@ class Outcomes(Live):
         error = run(self.daemon.socket_path, "--json", "kv", "get", "notes", "gone").stderr
         self.assertEqual(json.loads(error)["code"], 102)
 
+    def test_a_raw_invite_is_the_ticket_with_a_note_for_people(self):
+        self.ctl("channel", "create", "invited", "kv")
+        piped = run(self.daemon.socket_path, "--raw", "channel", "invite", "invited", "read")
+        self.assertRegex(piped.stdout, rb"^ptwop-ticket:\w+\n$")
+        self.assertEqual(piped.stderr, b"")
+        _, screen = on_terminal(self.daemon.socket_path, "--raw", "channel", "invite", "invited", "read")
+        self.assertRegex(screen, rb"^ptwop-ticket:\w+\nThis ticket has no addresses.*Omit --raw")
+
+    def test_status_calls_only_kubo_a_node(self):
+        self.ctl("kv", "put", "notes", "pending", "1")
+        _, screen = on_terminal(self.daemon.socket_path, "status")
+        self.assertRegex(screen, rb"(?s)\d+ batches queued for Kubo.* BATCHES ")
+        self.assertNotRegex(screen, rb"(?i)(?<!Kubo )\bnode")
+
     def test_waiting_shows_progress_on_a_terminal(self):
         self.ctl("channel", "create", "progress", "kv")
         code, out = on_terminal(self.daemon.socket_path, "channel", "wait", "progress", fixtures.NO_TOKEN, "timeout_ms=900")
         self.assertEqual(code, FAILED)
-        self.assertIn(b"progress: 2 nodes received; waiting for more", out)
+        self.assertIn(b"progress: 2 batches received; waiting for more", out)
         quiet = run(self.daemon.socket_path, "channel", "wait", "progress", fixtures.NO_TOKEN, "timeout_ms=900")
         self.assertNotIn(b"waiting for more", quiet.stdout + quiet.stderr)
 

@@ -70,7 +70,8 @@ class Names(FolderCase):
         for_scripts = json.loads(self.daemon.ctl("channel", "members", "notes").stdout)
         self.assertEqual({member["id"] for member in for_scripts["members"]}, {self.me, SOMEBODY})
         stored = self.screen("doc", "list", "notes") + self.screen("doc", "history", "notes", SOMEBODY)
-        self.assertIn(f"server ({self.me})", stored)
+        self.assertIn("  server  ", stored)  # The table is too wide for the whole identity.
+        self.assertIn(f"server ({self.me})", self.screen("doc", "get", "notes", SOMEBODY))
         self.assertNotIn("laptop", stored)
         self.assertNotEqual(self.daemon.ctl("channel", "revoke", "notes", "nobody").returncode, 0)
         self.screen("channel", "revoke", "notes", "laptop")

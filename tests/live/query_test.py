@@ -308,6 +308,45 @@ class Questions(OfflineCase):
             self.assertEqual(self.ask(f'SELECT "found" FROM quoted WHERE {where}'), [["found"]], where)
         self.assertEqual(self.ask('SELECT key FROM quoted WHERE ? = "all"', "all"), [["/a"]])
 
+    def test_comparing_a_number_with_text_has_a_warning(self):
+        self.create("doc", "prices")
+        for name, price, size in (("a", "19.90", 1), ("b", "5.00", "XL")):
+            self.daemon.call("doc.put", channel="prices", id=name, value={"price": price, "size": size})
+        for indexed in (False, True):
+            for condition, args, warns in (
+                ('"/price" > 100', [], True),
+                ('"/price" = 19.90', [], True),
+                ('p."/price" NOT BETWEEN -1 AND 9', [], True),
+                ('100 > p."/price"', [], True),
+                ('"/price" IN (5, 6)', [], True),
+                ('"/price" < ?', [100], True),
+                ('"/price" < ?', ["100"], False),
+                ('CAST("/price" AS REAL) > 100', [], False),
+                ('0 + "/price" > 100 OR 100 < "/price" * 1', [], False),
+                ('length("/price") > 1', [], False),
+                ('"/price" LIKE 19', [], False),
+                ('"/size" > 100', [], False),
+            ):
+                result = self.daemon.call("query.run", sql=f"SELECT count(*) FROM prices p WHERE {condition}", args=args)
+                expected = r'^"/price" is compared with a number.*CAST\("/price" AS REAL\)\.$' if warns else "^$"
+                self.assertRegex(result.get("warning", ""), expected, (condition, indexed))
+            partial = self.daemon.call("query.run", sql='SELECT id FROM prices WHERE "/price" > 100', limit=1)
+            self.assertEqual((partial["more"], "only text" in partial["warning"]), (True, True))
+            for path in ("/price", "/size"):
+                self.connection.call("doc.index", channel="prices", path=path)
+
+    def test_an_unknown_column_suggests_a_path(self):
+        self.create("doc", "ports")
+        self.create("kv", "pathless")
+        for sql, suggests in (
+            ("SELECT port FROM ports", True),
+            ('SELECT "/host" FROM ports p WHERE p.port = 80', True),
+            ('SELECT id FROM ports WHERE "port" = 80', True),
+            ("SELECT port FROM pathless", False),
+        ):
+            message = self.refused("invalid_params", "query.run", {"sql": sql})["message"]
+            self.assertEqual('write "/port"' in message, suggests, message)
+
     def test_doubtful_queries_run_with_a_warning(self):
         self.create("doc", "routes")
         for name, value in (("/api/a", {}), ("/api/b", {"port": 80})):

@@ -273,7 +273,7 @@ class WithKubo(voters.ThreeCase):
         kubo.process.send_signal(signal.SIGSTOP)
         self.assertIn("Kubo is unreachable", self.repair(one.start(ready=False))["error"])
         kubo.process.send_signal(signal.SIGCONT)
-        self.assertIn("nodes from Kubo", self.repair(one)["report"][0])
+        self.assertIn("batches from Kubo", self.repair(one)["report"][0])
         self.assertEqual(contents(one), KEYS)
 
     def test_a_sync_does_not_hide_the_loss_of_writes_that_no_member_had(self):
@@ -288,7 +288,7 @@ class WithKubo(voters.ThreeCase):
         self.repair(one)
         fixtures.wait_for(one, "kv", other.call("kv.put", channel="kv", key="later", value=1)["at"], peer=fixtures.identity(other))
         (problem,) = damage.health(one)["problems"]
-        self.assertIn("100 of the channel's nodes", problem["message"])
+        self.assertIn("100 of the channel's batches", problem["message"])
 
     @slow
     def test_a_damaged_voter_forms_no_quorum_with_one_that_is_behind(self):

@@ -1286,11 +1286,11 @@ class Channel:
         return cast("ChannelInfoResult", self._call("channel.info", {"channel": channel}))
 
     def invite(self, channel: str, role: str, *, ttl_ms: int | None = None, once: bool | None = None) -> ChannelInviteResult:
-        """Create an invitation ticket for a channel."""
+        """Create an invitation to a channel."""
         return cast("ChannelInviteResult", self._call("channel.invite", {"channel": channel, "role": role, "ttl_ms": ttl_ms, "once": once}))
 
     def join(self, address: str, *, name: str | None = None, via: str | None = None, carry: bool | None = None) -> ChannelOpened:
-        """Join a channel by address, ticket or invitation."""
+        """Join a channel by invitation, ticket or address."""
         return cast("ChannelOpened", self._call("channel.join", {"address": address, "name": name, "via": via, "carry": carry}))
 
     def leave(self, channel: str, *, only_if_safe: bool | None = None, force: bool | None = None) -> ChannelLeaveResult:
@@ -1824,11 +1824,11 @@ class AsyncChannel:
         return cast("ChannelInfoResult", await self._call("channel.info", {"channel": channel}))
 
     async def invite(self, channel: str, role: str, *, ttl_ms: int | None = None, once: bool | None = None) -> ChannelInviteResult:
-        """Create an invitation ticket for a channel."""
+        """Create an invitation to a channel."""
         return cast("ChannelInviteResult", await self._call("channel.invite", {"channel": channel, "role": role, "ttl_ms": ttl_ms, "once": once}))
 
     async def join(self, address: str, *, name: str | None = None, via: str | None = None, carry: bool | None = None) -> ChannelOpened:
-        """Join a channel by address, ticket or invitation."""
+        """Join a channel by invitation, ticket or address."""
         return cast("ChannelOpened", await self._call("channel.join", {"address": address, "name": name, "via": via, "carry": carry}))
 
     async def leave(self, channel: str, *, only_if_safe: bool | None = None, force: bool | None = None) -> ChannelLeaveResult:

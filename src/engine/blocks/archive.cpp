@@ -88,7 +88,7 @@ class Archive {
       return fail(
           Code::overloaded,
           "A list was compacted or cut during the export. Nothing was exported. Try again.");
-    return fail(Code::corrupt, fmt::format("Node {} of list {} is missing from the store. Nothing "
+    return fail(Code::corrupt, fmt::format("Batch {} of list {} is missing from the store. Nothing "
                                            "was exported. Run channel verify with --repair.",
                                            number, hex(id.view())));
   }

@@ -295,7 +295,7 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
   }));
   PTWOP_CHECK(added);
   if (number <= shelf.rooted.number)
-    return fail(Code::corrupt, "an expected node is missing from the store");
+    return fail(Code::corrupt, "an expected batch is missing from the store");
   const list::Root root{cids_.at(channel), list, packer.position(), packer.packed().levels,
                         packer.tail()};
   Bytes block = list::encode(root);

@@ -48,7 +48,7 @@ Result<std::vector<Bytes>> PackItems::all(const Span& span) {
     return true;
   }));
   if (span.first + out.size() != span.last + 1)
-    return fail(Code::corrupt, "an expected node is missing from the store");
+    return fail(Code::corrupt, "an expected batch is missing from the store");
   return out;
 }
 

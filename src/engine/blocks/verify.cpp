@@ -123,7 +123,7 @@ class Lookup {
 
   /// Nothing is there from `first` to where we are.
   void miss(const list::ListId& id, uint64_t first) {
-    report("missing", id, first, next_ - first + 1, "the node is not in the store");
+    report("missing", id, first, next_ - first + 1, "the batch is not in the store");
     lose_name();
     next_ = first - 1;
   }
@@ -156,7 +156,7 @@ class Lookup {
     }
     if (!block && block.error().code != Code::corrupt) return block.error();
     report(block ? "missing" : "unreadable", id, next_, 1,
-           block ? "the node is not in the store" : block.error().message);
+           block ? "the batch is not in the store" : block.error().message);
     lose_name();
     --next_;
     skipped_ = true;
@@ -172,24 +172,24 @@ class Lookup {
     };
     if (name_ && cid != name_)
       return bad("damaged",
-                 "the node's hash does not match the link in the next node or the list record");
+                 "the batch's hash does not match the link in the next batch or the list record");
     const auto node = list::decode(block);
     if (!node) return bad("damaged", node.error().message);
     if (!signed_ && !signature_ok(*node))
-      return bad("signature", "the node is not signed by the list's writer");
+      return bad("signature", "the batch is not signed by the list's writer");
     signed_ = true;
     if (node->channel != channel_.cid || node->id != id || node->number != number)
-      return bad("order", "the node belongs to another channel, list or position");
+      return bad("order", "the batch belongs to another channel, list or position");
     if (time_ > 0 && node->time >= time_)
-      return bad("order", "the node's timestamp is not earlier than the next node's");
+      return bad("order", "the batch's timestamp is not earlier than the next batch's");
     name_ = node->prev;
     time_ = node->time;
     if (number == record.held.number &&
         (record.held.tag != cid.tag() || record.time != node->time || record.head != cid))
-      report("record", id, 0, 0, "the list record does not match the list's last node");
+      report("record", id, 0, 0, "the list record does not match the list's last batch");
     if (number == record.applied.number && record.applied.tag != cid.tag())
       report("record", id, 0, 0,
-             "the applied position does not match the stored node with that number");
+             "the applied position does not match the stored batch with that number");
     ++out_.lists.back().nodes;
     out_.lists.back().bytes += block.size();
     ++out_.nodes;
@@ -209,8 +209,8 @@ class Lookup {
     PTWOP_TRY(const auto now, read_record(id));
     if (now && now->held.number < beyond)
       report("record", id, 0, 0,
-             fmt::format("the list record ends at node {}, but node {} is stored", now->held.number,
-                         beyond));
+             fmt::format("the list record ends at batch {}, but batch {} is stored",
+                         now->held.number, beyond));
     return {};
   }
 
@@ -227,11 +227,11 @@ class Lookup {
       const auto node =
           proof ? list::decode(*proof) : Result<list::Node>(channel_left(channel_.name));
       why = !proof  ? "the fork proof is missing"
-            : !node ? "the fork proof is not a valid node"
+            : !node ? "the fork proof is not a valid batch"
             : node->id != id || node->number != record->cut
                 ? "the fork proof is for another position"
             : !signature_ok(*node)                      ? "the fork proof has a bad signature"
-            : held && ipld::Cid::of(*held) == node->cid ? "the fork proof equals the stored node"
+            : held && ipld::Cid::of(*held) == node->cid ? "the fork proof equals the stored batch"
                                                         : "";
       if (why.empty()) return {};
     }
@@ -259,7 +259,7 @@ class Lookup {
       PTWOP_TRY(const auto came, read_record(*found));
       if (!came)
         report("record", *found, 0, 0,
-               "the list record is missing, but nodes of the list are stored");
+               "the list record is missing, but batches of the list are stored");
     }
     return {};
   }

@@ -77,7 +77,7 @@ bool ForkRecovery::repeat(bool control) {
     cut.seek_after_ms = 0;
   }
   if (nodes.empty() || turn_.broken) return false;
-  log::info("engine", "re-appending nodes cut off by a fork of this daemon's list",
+  log::info("engine", "re-appending batches cut off by a fork of this daemon's list",
             {{"channel", core_.view->address}, {"nodes", nodes.size()}, {"control", control}});
   writer_.write_again(nodes);
   return !turn_.broken;
@@ -138,7 +138,7 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
         Code::invalid_params,
         record.name.control
             ? "a control list cannot be settled: repeat the lost grants and revocations by hand"
-            : "this daemon's own lists need no settling: nodes cut off by a fork are re-appended "
+            : "this daemon's own lists need no settling: batches cut off by a fork are re-appended "
               "automatically");
   std::vector<access::Repeated> branch;
   // Beyond its limit, the nodes of a list may claim an admin's rights that their writer never had.
@@ -162,7 +162,7 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
     return one.node.list.writer == world_.me.key() || !signature_ok(one.node);
   });
   if (branch.empty())
-    return fail(Code::not_found, "this replica has no nodes of that branch after the fork");
+    return fail(Code::not_found, "this replica has no batches of that branch after the fork");
   const uint64_t stamp = stamps_.next_time(0);
   for (const access::Repeated& one : branch)
     if (one.node.time >= stamp)

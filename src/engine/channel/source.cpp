@@ -32,7 +32,7 @@ Result<DecryptingSource::Opened*> DecryptingSource::open(const types::OpId& id) 
   const types::OpId first{id.time, id.list, id.number, 0};
   if (const auto known = opened_.find(first); known != opened_.end()) return &known->second;
   PTWOP_TRY(auto found, load_(Place(id), epochs_));
-  if (!found) return fail(Code::corrupt, "an expected node is missing from the store");
+  if (!found) return fail(Code::corrupt, "an expected batch is missing from the store");
   // Callers read in cycles. Dropping the oldest nodes keeps the rest of a long cycle cached.
   while (bytes_ > kOpenedBytesMax) bytes_ -= opened_.extract(opened_.begin()).mapped().bytes;
   const size_t bytes = sizeof(Opened) + list::approximate_size(*found);
@@ -56,7 +56,7 @@ Result<Bytes> DecryptingSource::operation(const types::OpId& id) const {
     bytes_ += opened->bytes;
   }
   if (id.index >= opened->ops->size())
-    return fail(Code::corrupt, "a stored node has fewer operations than expected");
+    return fail(Code::corrupt, "a stored batch has fewer operations than expected");
   return (*opened->ops)[id.index];
 }
 

@@ -169,7 +169,7 @@ Result<bool> Compactor::reappend(Job& job, Liveness::Parts<T>& parts, Make make)
     PTWOP_TRY(const list::Node node, lists_.node(job.end.list, number));
     if (node.time >= time) break;  // A carrier must be later than its parts, so wait for the clock.
     const auto ops = applier_.open_ops(node);
-    if (!ops) return fail(Code::corrupt, "a node that was just scanned cannot be read");
+    if (!ops) return fail(Code::corrupt, "a batch that was just scanned cannot be read");
     PTWOP_TRY(auto all, applier_.parts_of(node, *ops));
     for (Applier::Part& part : all)
       if (const auto found = parts.find({number, part.node.cid}); found != parts.end())

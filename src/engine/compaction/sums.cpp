@@ -50,7 +50,7 @@ Result<void> add_up(const types::CrdtType& type, const list::Node& node,
                     const std::vector<Bytes>& ops, types::MemoryRows& totals) {
   for (uint32_t index = 0; index < ops.size(); ++index) {
     if (type.unknown(ops[index]) != types::CrdtType::Unknown::no)
-      return fail(Code::no_read_key, "a node has an operation that this version does not know");
+      return fail(Code::no_read_key, "a batch has an operation that this version does not know");
     const types::OpContext at = op_context(node, index);
     PTWOP_CHECK(type.apply(totals, at, ops[index]));
   }

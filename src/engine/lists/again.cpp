@@ -108,7 +108,7 @@ Result<std::vector<access::Repeated>> Again::orphans(Bytes& cursor, size_t bytes
     bytes += next->second.bytes;
     if (!out.empty() && (bytes > bytes_max || list_in(next->first) != out.front().node.id)) break;
     PTWOP_TRY(auto block, world_.turn.txn.get(Table::meta, next->first));
-    if (!block) return fail(Code::corrupt, "an expected node is missing from the store");
+    if (!block) return fail(Code::corrupt, "an expected batch is missing from the store");
     PTWOP_TRY(list::Node node, list::decode_copy(*block));
     out.push_back({std::move(node), std::move(*block)});
   }

@@ -121,7 +121,7 @@ Result<list::Node> Again::read(const Reader& reader, uint32_t channel, BytesView
   if (value.size() != kIndexBytes) return list::decode_copy(value);
   const list::At by = writer_in(key);
   PTWOP_TRY(auto carrier, reader.get(Table::nodes, node_key(channel, by.list, by.position.number)));
-  if (!carrier) return fail(Code::corrupt, "an expected node is missing from the store");
+  if (!carrier) return fail(Code::corrupt, "an expected batch is missing from the store");
   return carriers.read(std::move(*carrier), read_be32(value), epochs);
 }
 

@@ -8,7 +8,7 @@ Result<std::vector<Bytes>> open_operations(const list::Node& node, const Epochs&
   if (!node.epoch) return access::unframe_ops(node.body);
   const auto epoch = epochs.find(node.epoch);
   if (epoch == epochs.end() || epoch->second.secret.empty())
-    return fail(Code::no_read_key, "this replica lacks the key of an older node");
+    return fail(Code::no_read_key, "this replica lacks the key of an older batch");
   PTWOP_TRY(const Bytes framed, access::open_body(node, epoch->second.key, epoch->second.secret));
   return access::unframe_ops(framed);
 }
@@ -20,7 +20,7 @@ Result<list::Node> CarrierReader::read(Bytes carrier, uint32_t index, const Epoc
     carrier_ = std::move(carrier);
   }
   if (index >= ops_.size())
-    return fail(Code::corrupt, "a stored node has fewer operations than expected");
+    return fail(Code::corrupt, "a stored batch has fewer operations than expected");
   return list::decode_copy(access::block_of(ops_[index]));
 }
 

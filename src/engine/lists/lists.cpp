@@ -424,10 +424,10 @@ void Lists::fork(ListState& state, const Arrived& other) {
 Result<list::Node> Lists::node(const list::ListId& list, uint64_t number) const {
   if (const auto it = fresh_.find({list, number}); it != fresh_.end()) return it->second;
   PTWOP_TRY(const auto block, world_.turn.txn.get(Table::nodes, node_key(channel_, list, number)));
-  if (!block) return fail(Code::corrupt, "an expected node is missing from the store");
+  if (!block) return fail(Code::corrupt, "an expected batch is missing from the store");
   PTWOP_TRY(list::Node stored, list::decode(*block));
   if (stored.id != list || stored.number != number)
-    return fail(Code::corrupt, "a node is stored in the place of another");
+    return fail(Code::corrupt, "a batch is stored in the place of another");
   return stored;
 }
 

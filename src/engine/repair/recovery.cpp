@@ -201,7 +201,7 @@ std::optional<HealthProblem> Recovery::problem() const {
   HealthProblem out{.kind = HealthProblem::Kind::data_missing, .channel = record_.name};
   out.cause = missing > 0 ? fmt::format(
                                 "disk damage has destroyed writes: {} of the channel's "
-                                "nodes (batches of writes) are missing or follow a gap",
+                                "batches of writes are missing or follow a gap",
                                 missing)
                           : "disk damage may have destroyed writes that only this daemon held";
   out.advice = is_only_replica()

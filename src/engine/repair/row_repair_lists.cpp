@@ -130,7 +130,7 @@ Result<void> RowRepair::fetch_nodes(RepairedChannel& channel, const Lists& lists
                         std::min(root->position.number, exact ? list.held.number : UINT64_MAX)));
     for (auto [first, last] : gaps)
       while (last >= first) {
-        PTWOP_CHECK(input_.progress("fetching nodes from Kubo", channel.fetched_nodes, 0));
+        PTWOP_CHECK(input_.progress("fetching batches from Kubo", channel.fetched_nodes, 0));
         PTWOP_TRY(const auto nodes,
                   nodes_below(*input_.kubo, cid, first, last, kFetchBytes, false));
         for (const auto& [number, block] : nodes)
@@ -154,7 +154,7 @@ Result<ListRecord> RowRepair::keep_chain(const RepairedChannel& channel, const l
   // Checksums cover the nodes, unless the channel is suspect in spite of them.
   const bool verifies = input_.suspects.contains(channel.number);
   const auto keep = [&](BytesView key, BytesView block) -> Result<void> {
-    PTWOP_CHECK(input_.progress("checking nodes", list.held.number, old.held.number));
+    PTWOP_CHECK(input_.progress("checking batches", list.held.number, old.held.number));
     const auto node = list::decode(block);
     if (!node || key != node_key(channel.number, node->id, node->number) ||
         node->number <= old.compacted.number || (exact && node->number > old.held.number) ||

@@ -145,9 +145,10 @@ void MemberChannel::follow_events() {
       cut_off_.note_cut(id);
       applier_.forget_awaited(id, state->record);
       log::warn("engine",
-                state->record.cut ? "a list is forked: nodes after the fork are ignored until its "
-                                    "writer re-appends them"
-                                  : "ignoring writes made under a role that is no longer valid",
+                state->record.cut
+                    ? "a list is forked: batches after the fork are ignored until its "
+                      "writer re-appends them"
+                    : "ignoring writes made under a role that is no longer valid",
                 {{"channel", core_.view->address},
                  {"list", hex(id.view())},
                  {"from", state->record.countable() + 1}});

@@ -33,11 +33,11 @@ Result<CutOffItem> decode_item(BytesView bytes) {
   if (!has_claims) return item;
   const BytesView claims = in.bytes(), signer = in.bytes(list::PublicKey::kSize),
                   signature = in.bytes(list::Signature::kSize);
-  PTWOP_CHECK(in.finish("cut-off node"));
+  PTWOP_CHECK(in.finish("cut-off batch"));
   item.signer = list::PublicKey::from(signer);
   if (!access::verify(item.signer, "claims", Bytes(item.node.cid.bytes()).append(claims),
                       list::Signature::from(signature)))
-    return fail(Code::invalid_params, "the claims on a cut-off node have an invalid signature");
+    return fail(Code::invalid_params, "the claims on a cut-off batch have an invalid signature");
   PTWOP_TRY(item.claims, decode_claims(claims));
   return item;
 }

@@ -51,7 +51,7 @@ std::optional<HealthProblem> missing_key_problem(Channel& channel, uint64_t wall
       .kind = HealthProblem::Kind::sync_stuck,
       .channel = channel.view()->name,
       .cause = fmt::format("{} cannot be applied, because one of the channel's keys is missing",
-                           counted(waiting, "received node")),
+                           counted(waiting, "received batch")),
       .advice = "Reads here lack those writes. " + missing_key_advice(channel.view()->address)};
 }
 

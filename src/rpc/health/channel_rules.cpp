@@ -166,13 +166,13 @@ void check_missing(const ChannelInfo& info, const Report& report) {
   const bool is_stuck = info.missing_for_ms >= kStuckMs;
   report.problem(
       is_stuck || info.peers.empty() ? std::optional(Kind::sync_stuck) : std::nullopt,
-      fmt::format("{} not received yet{}", counted(info.missing, "node"),
+      fmt::format("{} not received yet{}", counted(info.missing, "batch"),
                   is_stuck
                       ? ", and some have been missing for " + rough_duration(info.missing_for_ms)
                       : ""),
       "A replica that has them must be online. Large values need a direct connection to it or to "
-      "a hub, with Libp2pStreamMounting enabled. Nodes written by a clock that was ahead are "
-      "applied once their timestamp is reached. Nodes beyond a revocation or identity rotation "
+      "a hub, with Libp2pStreamMounting enabled. Batches written by a clock that was ahead are "
+      "applied once their timestamp is reached. Batches beyond a revocation or identity rotation "
       "never arrive, and may be reported for five minutes.");
 }
 

@@ -31,7 +31,7 @@ void check_connection(const Facts& facts, const Report& report) {
         fmt::format("Kubo is unreachable{}: replication is paused. Local writes are kept ({} "
                     "queued) and are sent when Kubo is back",
                     facts.kubo.trouble.empty() ? "" : " (" + facts.kubo.trouble + ")",
-                    counted(facts.stats.outbox, "node")),
+                    counted(facts.stats.outbox, "batch")),
         "Start Kubo (ipfs daemon). If it is running, give ptwopd its address with --kubo or "
         "PTWOP_KUBO (see ipfs config Addresses.API). If API.Authorizations is set, pass the "
         "secret with --kubo-auth-file.");
@@ -98,7 +98,7 @@ void check_streams(const Facts& facts, const Report& report) {
 
 void check_outbox(const Facts& facts, const Report& report) {
   if (facts.stats.outbox == 0) return report.ok("no writes are queued for Kubo");
-  const std::string queued = counted(facts.stats.outbox, "node") + " queued for Kubo";
+  const std::string queued = counted(facts.stats.outbox, "batch") + " queued for Kubo";
   const uint64_t stalled_ms = facts.stats.outbox_stalled_ms;
   if (!facts.kubo.connected) return report.note(queued);
   if (stalled_ms < kOutboxStuckMs)

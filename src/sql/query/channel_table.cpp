@@ -118,13 +118,20 @@ int Cursor::column(sqlite3_context* to, int which) const {
     if (!cell) return SQLITE_ERROR;
     QueryContext& context = table().context;
     context.has_read_paths = true;
-    if (*cell != types::Cell()) context.unseen_paths.erase(table().path(which));
+    if (*cell != types::Cell()) context.note_value(table().path(which), *cell);
     sql::Value::of(*cell).set_result(to);
   }
   return SQLITE_OK;
 }
 
 }  // namespace
+
+void QueryContext::note_value(const std::string& path, const types::Cell& cell) {
+  unseen_paths.erase(path);
+  if (!std::holds_alternative<std::string>(cell)) lacking_numbers.erase(path);
+  if (const auto found = lacking_numbers.find(path); found != lacking_numbers.end())
+    found->second = true;
+}
 
 std::string columns_of(const types::Type& type, const std::vector<std::string>& indexed) {
   std::string columns = fmt::format("{} TEXT, value {}", type.place_word(),

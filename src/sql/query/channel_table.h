@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -12,6 +13,7 @@
 #include "base/clock.h"
 #include "engine/common/directory.h"
 #include "sql/query/sql_text.h"
+#include "types/doc_index.h"
 
 namespace ptwop::sqldb {
 class Databases;
@@ -39,9 +41,13 @@ struct QueryContext {
   /// The query's unindexed paths that no document has had a value at so far.
   std::set<std::string> unseen_paths;
   bool has_read_paths = false;
+  /// The paths that are compared with a number and have had none so far, and whether they had text.
+  std::map<std::string, bool> lacking_numbers;
   /// Set while an internal statement runs, which the authorizer must allow.
   bool trusted = false;
 
+  /// Records that the query has read `cell`, which is not null, at `path`.
+  void note_value(const std::string& path, const types::Cell& cell);
   /// Records `error`, and returns the result code for SQLite.
   int fail_with(const Error& error) {
     failed = error;

@@ -165,4 +165,41 @@ Result<sql::Statement> PathColumns::prepare_with(sqlite3* connection, std::strin
   return sql::prepare(connection, sql);
 }
 
+void PathColumns::watch_comparisons(sqlite3_stmt* statement) {
+  std::set<std::string> paths = context_.text.compared_with_numbers;
+  if (sqlite3_bind_parameter_count(statement) > 0) {
+    const std::unique_ptr<char, void (*)(void*)> sql(sqlite3_expanded_sql(statement), sqlite3_free);
+    if (sql) paths = scan_sql(sql.get()).compared_with_numbers;
+  }
+  for (const std::string& path : paths) context_.lacking_numbers[path] = false;
+}
+
+std::vector<std::string> PathColumns::take_text_paths(sqlite3* connection) {
+  std::vector<std::string> paths;
+  const bool had_read_paths = context_.has_read_paths;
+  for (const auto& [path, had_text] : std::map(context_.lacking_numbers)) {
+    // An index skips rows, so read its least value too. Numbers sort before text.
+    for (const auto& [name, table] : tables_)
+      if (has_column_name(table.indexed, path))
+        (void)sql::finds_row(connection,
+                             fmt::format("SELECT {0} FROM {1} WHERE {0} >= -9e999 ORDER BY 1",
+                                         sql::quote_name(path), sql::quote_name(name)));
+    const auto found = context_.lacking_numbers.find(path);
+    if (found == context_.lacking_numbers.end() || !found->second) continue;
+    paths.push_back(path);
+    context_.lacking_numbers.erase(found);
+  }
+  context_.has_read_paths = had_read_paths;
+  return paths;
+}
+
+std::string PathColumns::hint(std::string_view message) const {
+  if (tables_.empty() || !message.starts_with("no such column: ") ||
+      message.find('/') != message.npos)
+    return "";
+  const std::string name(message.substr(message.find_last_of(":.") + 1));
+  return fmt::format(" For a field of a document or log entry, write {}.",
+                     sql::quote_name('/' + name.substr(name.starts_with(' '))));
+}
+
 }  // namespace ptwop::query

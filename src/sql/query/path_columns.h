@@ -29,6 +29,12 @@ class PathColumns {
   Result<sql::Statement> prepare(sqlite3* connection, std::string_view sql);
   /// Returns, once, how prepare() read the names that could be both a log's path and a string.
   std::string take_warning() { return std::exchange(warning_, {}); }
+  /// Finds the paths that `statement`, with its arguments bound, compares with a number.
+  void watch_comparisons(sqlite3_stmt* statement);
+  /// Returns those of them at which there has only been text, each once.
+  std::vector<std::string> take_text_paths(sqlite3* connection);
+  /// Returns advice for SQLite's error `message` if it names a column that may mean a path.
+  std::string hint(std::string_view message) const;
 
  private:
   enum class Among : uint8_t { docs, logs, all };

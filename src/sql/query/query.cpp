@@ -196,10 +196,13 @@ Result<sql::Statement> Query::prepare(std::string_view sql) {
     statement = sql::Statement();
     statement = paths_.prepare(connection_.get(), sql);
   }
-  if (!statement || context_.text.strict == sql) return statement;
-  const auto strict = sql::prepare(connection_.get(), context_.text.strict);
+  if (statement && context_.text.strict == sql) return statement;
+  const auto strict =
+      statement ? sql::prepare(connection_.get(), context_.text.strict) : statement.error();
   if (strict) return statement;
   Error error = strict.error();
+  error.message += paths_.hint(sqlite3_errmsg(connection_.get()));
+  if (!statement) return error;
   if (failed_with("no such column: /")) error.message += " Only doc and log channels have paths.";
   if (failed_with("no such column: ")) error.message += " Write a string in single quotes.";
   return error;
@@ -270,6 +273,7 @@ Result<void> Query::start(std::string_view sql, const json::Value* args) {
   // argument, which this second pass reports last, stays NULL in query.run.
   if (!all_partitions_ && !reads_channels_ && !partitions_.empty())
     (void)sql::bind(statement_.get(), args, true);
+  if (paths_.needed()) paths_.watch_comparisons(statement_.get());
   return {};
 }
 
@@ -300,6 +304,11 @@ std::string Query::take_warning(bool is_complete) {
     sentences.push_back(fmt::format(
         "No document that the query read has a value at \"{}\". Write a string in single quotes.",
         fmt::join(std::exchange(context_.unseen_paths, {}), "\" or \"")));
+  for (const std::string& path : paths_.take_text_paths(connection_.get()))
+    sentences.push_back(fmt::format(
+        "{0} is compared with a number, but the query found only text there, which SQL treats as "
+        "greater than every number. Write CAST({0} AS REAL).",
+        sql::quote_name(path)));
   return fmt::format("{}", fmt::join(sentences, " "));
 }
 

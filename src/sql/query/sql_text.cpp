@@ -67,6 +67,23 @@ bool is_compared_with_constant(const TokenAt& name) {
   return constant && !at[1].is({"||", "."});
 }
 
+/// Whether the name, and not an expression with it, is compared with a numeric literal.
+bool is_compared_with_number(const TokenAt& name) {
+  const auto compares = [](const SqlToken& token) {
+    return token.is({"in"}) || (token.is_comparison() && !token.is({"like", "glob"}));
+  };
+  const auto delimits = [](const SqlToken& token) {
+    return token.type != SqlToken::Type::symbol || token.is({"", "(", ")", ",", ";"});
+  };
+  const TokenAt before = name.moved(name[-1].is({"."}) ? -3 : -1);
+  if (compares(before[0])) return before[-1].type == SqlToken::Type::number && delimits(name[1]);
+  TokenAt at = name.moved(name[1].is({"not"}) ? 2 : 1);
+  if (!delimits(before[0]) || !compares(at[0])) return false;
+  do at = at.moved(1);
+  while (at[0].is({"(", "-"}));
+  return at[0].type == SqlToken::Type::number && !at[1].is({"||"});
+}
+
 enum class NameUse : uint8_t { column, string, either };
 
 /// Decides how a name on the right of `comparison` is most likely meant.
@@ -169,6 +186,7 @@ SqlText scan_sql(std::string_view sql) {
       if (added) out.paths.push_back({text, true});
       out.paths[known->second].may_be_string &= use == NameUse::string;
       out.paths[known->second].is_column |= use == NameUse::column;
+      if (is_compared_with_number(at)) out.compared_with_numbers.insert(text);
     }
     if (use != NameUse::column || !token.source.starts_with('"')) continue;
     const auto offset = static_cast<size_t>(token.source.data() - sql.data());

@@ -241,6 +241,10 @@ TEST_CASE("a command that is not there") {
   CHECK(command_error({{"kw"}, {"put"}}).find("kv") != std::string::npos);
   CHECK(command_error({{"kv"}, {"set"}}).find("Did you mean kv put?") != std::string::npos);
   CHECK(command_error({{"log"}, {"put"}}).find("Did you mean log add?") != std::string::npos);
+  CHECK(command_error({{"set"}, {"k"}}).ends_with("Did you mean kv put?"));
+  CHECK(command_error({{"version"}}).ends_with("Did you mean --version?"));
+  CHECK(command_error({{"ping"}}).ends_with("Did you mean system ready?"));
+  CHECK(command_error({{"join"}}).ends_with("Did you mean channel join?"));
   CHECK(command_error({{"kv"}, {"rm"}}).find("Did you mean kv del?") != std::string::npos);
   CHECK(command_error({{"channel"}, {"remove"}}).find("Did you mean channel leave?") !=
         std::string::npos);

@@ -20,6 +20,7 @@ TEST_CASE("nouns, verbs and flags come from the table") {
   CHECK(after({"c"}) == Words{"call", "channel", "completion", "count"});
   CHECK(after({"rpc", ""}) == Words{"discover"});
   CHECK(after({"help", "kv", "pu"}) == Words{"put"});
+  CHECK(after({"help", "ex"}) == Words{"exit-codes"});
   CHECK(after({"call", "kv.pu"}) == Words{"kv.put"});
   CHECK(after({"completion", "b"}) == Words{"bash"});
   CHECK(after({"kv", "get", "--ra"}) == Words{"--raw"});

@@ -4,11 +4,13 @@
 
 #include <algorithm>
 
+#include "base/parsing.h"
 #include "ctl/arguments.h"
 #include "ctl/man.h"
 #include "ctl/options.h"
 #include "ctl/output.h"
 #include "ctl/schemas.h"
+#include "ctl/text.h"
 
 using namespace ptwop;
 using namespace ptwop::ctl;
@@ -19,9 +21,11 @@ bool has(std::string_view text, std::string_view part) {
   return text.find(part) != std::string_view::npos;
 }
 
-/// The lines of the overview between the heading `title` and the next empty line.
+std::string topic(std::string_view name) { return *help_text({&name, 1}); }
+
+/// The lines of `help` and `help all` between the heading `title` and the next empty line.
 std::string section(const std::string& title) {
-  const std::string all = *help_text({});
+  const std::string all = *help_text({}) + '\n' + topic("all");
   const size_t at = all.find("\n" + title + ":\n");
   REQUIRE(at != all.npos);
   const size_t begin = at + title.size() + 2;
@@ -31,12 +35,10 @@ std::string section(const std::string& title) {
 }  // namespace
 
 TEST_CASE("every method has help with its parameters, errors and an example") {
-  const std::vector<std::string_view> none;
-  const auto all = help_text(none);
-  REQUIRE(all);
+  const std::string all = topic("all");
   for (const rpc::Method& method : rpc::methods()) {
     CAPTURE(method.name);
-    CHECK(has(*all, words_of(method)));
+    CHECK(has(all, words_of(method)));
     const std::string help = method_help(method);
     CHECK(has(help, method.summary));
     for (const rpc::Param& param : method.params) {
@@ -47,11 +49,11 @@ TEST_CASE("every method has help with its parameters, errors and an example") {
     CHECK(has(help, "$ ptwopctl " + words_of(method)));
     CHECK_FALSE(has(help, "Result: \n"));
   }
-  for (const Flag& flag : flags()) CHECK(has(*all, flag.name));
+  for (const Flag& flag : flags()) CHECK(has(all, flag.name));
 }
 
 TEST_CASE("the overview starts with ten commands for a new user") {
-  const std::string all = *help_text({}), first = section("Getting started");
+  const std::string all = *help_text({}), first = section("Getting started with PtwopDB");
   CHECK(all.find(":\n") + 1 == all.find(first));
   CHECK(std::ranges::count(first, '\n') == 10);
   using Views = std::vector<std::string_view>;
@@ -67,10 +69,24 @@ TEST_CASE("the overview starts with ten commands for a new user") {
   }
 }
 
-TEST_CASE("the overview lists each command under exactly one task") {
-  const std::string all = *help_text({}), first = section("Getting started");
-  const size_t begin = all.find(first) + first.size();
-  const std::string tasks = all.substr(begin, all.find("\nFlags:") - begin);
+TEST_CASE("the overview fits one screen, and leads to every topic") {
+  const std::string overview = *help_text({});
+  CHECK(std::ranges::count(overview, '\n') <= 24);
+  for (std::string_view rest = overview; !rest.empty();) CHECK(width(take_until(rest, '\n')) <= 80);
+  for (const std::string_view name : kHelpTopics) {
+    CHECK(has(overview, "\n  help " + std::string(name) + "  "));
+    CHECK(has(topic("all"), topic(name)));
+    CHECK_FALSE(find_extra(name));
+  }
+  CHECK(has(topic("flags"), "--socket PATH"));
+  CHECK(has(topic("arguments"), "After --, every argument is literal"));
+  CHECK(topic("exit-codes").starts_with("Exit codes:\n  0  success\n"));
+  CHECK(topic("exit-codes").ends_with("  124  lock: the lock was lost while the command ran\n"));
+  CHECK(has(method_help(*rpc::find_method("kv.put")), "A DURATION"));
+}
+
+TEST_CASE("help commands lists each command under exactly one task") {
+  const std::string tasks = topic("commands");
   std::vector<std::string> commands;
   for (const Extra& extra : extras()) commands.emplace_back(extra.name);
   for (const rpc::Method& method : rpc::methods()) commands.push_back(words_of(method));

@@ -44,6 +44,31 @@ TEST_CASE("long values are cut to the width, ids never") {
   CHECK(out.find("vv…") != std::string::npos);
 }
 
+TEST_CASE("a table that is too wide gives its width to the values") {
+  const std::string did = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK";
+  const auto listing = [](const std::string& id, size_t value_bytes, const std::string& writer) {
+    return parsed(R"({"entries":[{"id":")" + id + R"(","value":")" + std::string(value_bytes, 'v') +
+                  R"(","writer":")" + writer + R"(","version":8947481409949659}]})");
+  };
+  const auto row = [](const json::Value& result, std::string_view method = "doc.list") {
+    const std::string out = render_human(result, 80, method);
+    return out.substr(out.find('\n') + 1);
+  };
+  const std::string version = "  8947481409949659\n", values(46, 'v');
+  CHECK(render_human(listing("ab", 46, did), 200).find(did) != std::string::npos);
+  CHECK(row(listing("ab", 47, did)) == "ab  " + values + "v  …EGta2doK" + version);
+  CHECK(row(listing("ab", 500, did)) == "ab  " + values + "…  …EGta2doK" + version);
+  CHECK(row(listing("ab", 46, "laptop (" + did + ")")) == "ab  " + values + "  laptop" + version);
+  const std::string id(20, 'i');
+  CHECK(row(listing(id, 46, did)) ==
+        id + "  " + values + "  …EGta2doK\nNot shown: version. --json prints everything.\n");
+  CHECK(row(listing(id, 46, did), "log.list") ==
+        values + "  …EGta2doK" + version + "Not shown: id. --json prints everything.\n");
+  // Without stored values, the writer is what the reader came for.
+  CHECK(human(R"({"lists":[{"nodes":1,"writer":")" + did + R"("}]})", 40) ==
+        "BATCHES  WRITER\n1        " + did + '\n');
+}
+
 TEST_CASE("stored data does not reach the terminal's ear") {
   const std::string out =
       human(R"({"entries":[{"key":"a\u001b]0;x\u0007","value":"\u009b31m\n"}],"next":null})");
