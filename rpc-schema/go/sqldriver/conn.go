@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
+	"time"
 
 	"ptwopdb/ptwop"
 )
@@ -62,7 +63,7 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 		return rows, 0, err
 	}
 
-	params := ptwop.SQLExecParams{Channel: c.channel, Statements: bound, Session: c.session, TimeoutMs: timeoutMax.Milliseconds()}
+	params := ptwop.SQLExecParams{Channel: c.channel, Statements: bound, Session: c.session, TimeoutMs: timeoutMs(ctx)}
 	var reply ptwop.SQLExecResult
 	if c.tx != nil {
 		reply, err = c.tx.exec(ctx, statements, params)
@@ -92,13 +93,24 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 func (c *conn) query(ctx context.Context, s ptwop.SQLExecStatements) (*rows, error) {
 	reply, err := c.client.SQL.Query(ctx, ptwop.SQLQueryParams{
 		Channel: c.channel, Partition: c.partition, SQL: s.SQL, Args: s.Args, Session: c.session, Stale: c.stale,
-		Cursor: true, Limit: pageRows, TimeoutMs: timeoutMax.Milliseconds(), BusyTimeoutMs: c.busyTimeout.Milliseconds(),
+		Cursor: true, Limit: pageRows, TimeoutMs: timeoutMs(ctx), BusyTimeoutMs: c.busyTimeout.Milliseconds(),
 	})
 	if err != nil {
 		return nil, err
 	}
 	rows := newRows(ctx, c.client, reply.Columns, reply.DeclaredTypes)
 	return rows, rows.add(ptwop.QueryNextResult{Rows: reply.Rows, More: reply.More, Cursor: reply.Cursor, Omitted: reply.Omitted})
+}
+
+// timeoutMs lets the daemon end a statement just after the deadline of ctx. The daemon finishes a
+// write even if its client has left, and other writers would wait for it.
+func timeoutMs(ctx context.Context) int64 {
+	const margin = 100 * time.Millisecond
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return timeoutMax.Milliseconds()
+	}
+	return min(max(time.Until(deadline), 0)+margin, timeoutMax).Milliseconds()
 }
 
 type result struct{ lastID, changed int64 }

@@ -53,7 +53,7 @@ func (r *rows) ColumnTypeDatabaseTypeName(i int) string { return r.types[i] }
 
 func (r *rows) Next(into []driver.Value) error {
 	for r.cursor != "" && (len(r.page) == 0 || time.Since(r.fetched) > cursorRefresh) {
-		params := ptwop.QueryNextParams{Cursor: r.cursor, Limit: pageRows, TimeoutMs: timeoutMax.Milliseconds()}
+		params := ptwop.QueryNextParams{Cursor: r.cursor, Limit: pageRows, TimeoutMs: timeoutMs(r.ctx)}
 		if len(r.page) > 0 {
 			params.Limit = 1 // Only keep the cursor open for a slow reader.
 		}

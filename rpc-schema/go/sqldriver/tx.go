@@ -56,7 +56,7 @@ func (t *tx) exec(ctx context.Context, statements []statement, params ptwop.SQLE
 	reply, err = t.conn.client.SQL.Exec(ctx, params)
 	var unknown *ptwop.OutcomeUnknownError
 	if errors.As(err, &unknown) { // The statement may have run, so the transaction must not commit.
-		t.release()
+		go t.release() // The rollback waits for the statement, and the caller must not.
 		t.failure = notCommitted(unknown.Cause)
 		return reply, t.failure
 	}

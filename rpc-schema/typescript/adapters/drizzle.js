@@ -33,6 +33,25 @@ function toDrizzle(result, method, isRaw) {
 }
 
 /**
+ * Savepoints form a stack, so the rollback of one nested transaction would undo the writes of a concurrent one.
+ * @param {SQLiteProxyTransaction<any, any>} tx
+ */
+function nestingOneAtATime(tx) {
+  const nest = tx.transaction.bind(tx);
+  let isNesting = false;
+  tx.transaction = async (work) => {
+    if (isNesting) throw new Error("This nested transaction was not begun, because another one is still open. Await that one first.");
+    isNesting = true;
+    try {
+      return await nest((inner) => work(nestingOneAtATime(inner)));
+    } finally {
+      isNesting = false;
+    }
+  };
+  return tx;
+}
+
+/**
  * Each transaction has a session of its own. In `sqlite-proxy` they share one, so the statements of concurrent requests would mix.
  * @extends {SQLiteRemoteSession<any, any>}
  */
@@ -60,7 +79,9 @@ class Session extends SQLiteRemoteSession {
   /** @template T @param {(tx: SQLiteProxyTransaction<any, any>) => Promise<T>} work @returns {Promise<T>} */
   transaction(work) {
     const { database, dialect, schema } = this.#setup;
-    return database.transaction((runner) => work(new SQLiteProxyTransaction("async", dialect, new Session(this.#setup, runner), schema)));
+    return database.transaction((runner) => {
+      return work(nestingOneAtATime(new SQLiteProxyTransaction("async", dialect, new Session(this.#setup, runner), schema)));
+    });
   }
 
   /** @param {readonly any[]} queries */

@@ -80,6 +80,18 @@ for (const [name, kind] of Object.entries(KINDS)) describe(name, () => {
     assert.deepEqual([seen, await names(db)], [[1, []], ["kept"]]);
   });
 
+  test("a nested transaction is refused while its sibling could still undo it", async () => {
+    const { db } = await shop(kind);
+    const siblings = async (tx) => (await Promise.allSettled([
+      tx.transaction(async (inner) => { await inner.insert(item).values({ name: "undone" }); inner.rollback(); }),
+      tx.transaction((inner) => inner.insert(item).values({ name: "lost" })),
+    ]))[1];
+    for (const work of [siblings, (tx) => tx.transaction(siblings)]) {
+      assert.match(String((await db.transaction(work)).reason), /another one is still open/);
+    }
+    assert.deepEqual(await names(db), []);
+  });
+
   test("concurrent requests stay out of each other's transactions", async () => {
     const { db } = await shop(kind);
     await Promise.allSettled(Array.from({ length: 12 }, (_, i) => (i % 3 ? db.transaction(async (tx) => {

@@ -220,3 +220,13 @@ func TestSQLContextEndsAQuery(t *testing.T) {
 	Is(t, db.QueryRowContext(ctx, numbers(math.MaxInt64)+"SELECT count(*) FROM n").Scan(new(int)), context.DeadlineExceeded)
 	expect(t, db, "SELECT 1", "[1]")
 }
+
+func TestSQLADeadlineEndsAWriteInTheDaemon(t *testing.T) {
+	db := withTable(t, "sql?busy_timeout=20s&socket="+Start(t, "sql").Socket)
+	ctx, cancel := context.WithTimeout(Context(t), 200*time.Millisecond)
+	defer cancel()
+	_, err := db.ExecContext(ctx, numbers(math.MaxInt64)+"INSERT INTO t(v) SELECT count(*) FROM n")
+	Is(t, err, context.DeadlineExceeded)
+	Must(db.Exec("INSERT INTO t(v) VALUES ('next')"))
+	expect(t, db, "SELECT v FROM t", "[next]")
+}
