@@ -85,7 +85,7 @@ class Machine:
                 while chunk := reader.read(4096):
                     output += chunk
             errors = process.stderr.read()
-        if re.match(r"\w+=", command):
+        if re.fullmatch(r'\w+=("[^"]*"|\S*)', command):  # and not `NAME=VALUE COMMAND`
             self.assignments.append(command)
         if "system stop" in command or ("identity import" in command and process.returncode == 0):  # the daemon responds before it exits
             self.daemon_process.wait(STOP_LIMIT_S)
