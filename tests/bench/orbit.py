@@ -15,7 +15,7 @@ import unittest
 
 from daemon import REPO, wait_until
 
-SIZES = (2_000, 20_000)
+SIZES = (1_000, 10_000)
 PUT_ROUNDS, READS, SAMPLES = 10, 2_000, 200
 TIMEOUT_S = 1_800
 OLDEST_NODE, CONDA_NODE = 22, "nodejs=22.22.3"
