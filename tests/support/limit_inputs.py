@@ -21,6 +21,7 @@ LETTERS = [chr(code) for code in range(35, 127) if chr(code) not in "\\/"]
 UNDERSTOOD = {
     "type",
     "description",
+    "title",
     "default",
     "enum",
     "pattern",
