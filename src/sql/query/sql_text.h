@@ -21,7 +21,7 @@ struct SqlText {
     /// The name appears at least once where a string makes no sense.
     bool is_column = false;
   };
-  std::vector<Path> paths;  ///< Each once, in order of appearance.
+  std::vector<Path> paths;                      ///< Each once, in order of appearance.
   std::set<std::string> compared_with_numbers;  ///< The paths in terms like `"/price" > 100`.
   /// The query with backticks around every name that makes no sense as a string, such as the left
   /// side of `"prot" = 80`. SQLite refuses this text if one of those is no column.
