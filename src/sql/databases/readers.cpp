@@ -106,7 +106,7 @@ std::optional<Result<std::string>> Readers::query_without_engine(const SqlTask& 
       return run_on(std::move(reader), *pages, (*pages)->head().id, (*position)->applied.token(),
                     task);
   }
-  keep(std::move(reader));
+  if (!reader.seen.empty()) keep(std::move(reader));  // A new one would displace a useful one.
   return std::nullopt;
 }
 
