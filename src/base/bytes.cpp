@@ -51,7 +51,6 @@ constexpr Digits kStandard = digits("+/"), kUrlSafe = digits("-_");
 // Whole pubsub messages come this way: libsodium's takes ten times as long, to keep secrets that
 // these are not.
 std::optional<Bytes> decode_base64(std::string_view text, const Digits& digits) {
-  if (text.size() % 4 == 0 && text.ends_with('=')) text.remove_suffix(text.ends_with("==") ? 2 : 1);
   Bytes out(text.size() / 4 * 3 + text.size() % 4 * 3 / 4, '\0');
   char* to = out.data();
   uint32_t window = 0;
@@ -114,6 +113,11 @@ std::string base64url(BytesView bytes) {
 }
 std::optional<Bytes> from_base64(std::string_view text) { return decode_base64(text, kStandard); }
 std::optional<Bytes> from_base64url(std::string_view text) { return decode_base64(text, kUrlSafe); }
+
+std::string_view without_padding(std::string_view text) {
+  if (text.size() % 4 == 0 && text.ends_with('=')) text.remove_suffix(text.ends_with("==") ? 2 : 1);
+  return text;
+}
 
 std::string hex(BytesView bytes) {
   std::string out(bytes.size() * 2 + 1, '\0');

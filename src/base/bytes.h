@@ -32,12 +32,14 @@ void append_varint(Bytes& out, uint64_t value);
 /// Reads one and advances `in`; nothing when cut short, too long, or not the shortest form.
 std::optional<uint64_t> read_varint(BytesView& in);
 
-/// Base64 without padding (RFC 4648 §4) and its URL form (§5). Decoding also accepts complete
-/// padding. It refuses white space, stray bits and any other character.
+/// Base64 without padding (RFC 4648 §4) and its URL form (§5). Decoding refuses padding, white
+/// space, stray bits and any other character.
 std::string base64(BytesView bytes);
 std::string base64url(BytesView bytes);
 std::optional<Bytes> from_base64(std::string_view text);
 std::optional<Bytes> from_base64url(std::string_view text);
+/// Removes complete padding from base64 that a user's program has encoded.
+std::string_view without_padding(std::string_view text);
 
 std::string hex(BytesView bytes);
 std::optional<Bytes> from_hex(std::string_view text);

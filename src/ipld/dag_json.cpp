@@ -62,7 +62,7 @@ Result<void> write_reserved(CborWriter& out, const Value& object) {
   }
   if (content.is(Kind::object) && content.members.size() == 1 &&
       content.members[0].name == "bytes" && content.members[0].value.is(Kind::string)) {
-    const auto bytes = from_base64(content.members[0].value.text);
+    const auto bytes = from_base64(without_padding(content.members[0].value.text));
     if (!bytes) return reserved_name(", and bytes must be base64");
     out.bytes(*bytes);
     return {};

@@ -16,7 +16,7 @@ std::string At::token() const {
 
 std::optional<At> At::from_token(std::string_view token) {
   const auto bytes = from_base64url(token);
-  if (!bytes || token.ends_with('=') || bytes->size() < ListId::kSize) return std::nullopt;
+  if (!bytes || bytes->size() < ListId::kSize) return std::nullopt;
   BytesView rest = *bytes;
   At at;
   at.list = ListId::from(rest.substr(0, ListId::kSize));

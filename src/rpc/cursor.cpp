@@ -20,7 +20,7 @@ std::string cursor_from(const PageOf& page, const ipld::Cid& channel, BytesView 
 }
 
 Result<Bytes> place_from(const PageOf& page, const ipld::Cid* channel, std::string_view cursor) {
-  const auto raw = cursor.ends_with('=') ? std::nullopt : from_base64url(cursor);
+  const auto raw = from_base64url(cursor);
   const bool valid = raw && raw->size() > 2 * kMarkBytes && raw->starts_with(page_mark(page)) &&
                      (!channel || raw->substr(kMarkBytes, kMarkBytes) == mark_of(*channel));
   if (!valid)

@@ -44,7 +44,7 @@ bool reads_by_path(const Method& method, const Bound& bound) {
 }  // namespace
 
 Result<std::string> key_of_record(std::string_view text) {
-  const Bytes bytes = from_base64url(text).value_or("");
+  const Bytes bytes = from_base64url(without_padding(text)).value_or("");
   ipld::CborReader in(bytes);
   in.array();
   in.text();

@@ -113,7 +113,7 @@ Visit::~Visit() {
 Result<void> Visit::check_record(std::string_view text) {
   Allowances& allowances = *opening_->allowances;
   PTWOP_CHECK(allowances.attempt(opening_->limits, visitor_->client));
-  const size_t digits = text.find_last_not_of('=') + 1;
+  const size_t digits = without_padding(text).size();
   cost_ = {.client = visitor_->client, .bytes = digits * 3 / 4, .deletes = is_deletion(text)};
   if (cost_.bytes <= opening_->limits.record_bytes) {
     PTWOP_TRY(const std::string key, key_of_record(text));

@@ -140,7 +140,7 @@ Result<void> set_blocked(Request& request, std::string_view did, bool blocked) {
 
 Result<void> owned_relay(Request& request, const OwnedRelayParams& params) {
   PTWOP_CHECK(check_channel(params.channel));
-  auto bytes = from_base64url(params.record);
+  auto bytes = from_base64url(without_padding(params.record));
   if (!bytes) return fail(Code::invalid_params, "\"record\" must be base64url.");
   if (params.seen_ms.value_or(0) < 0)
     return fail(Code::invalid_params, "\"seen_ms\" must not be negative.");

@@ -52,12 +52,13 @@ TEST_CASE("base64 has one form") {
     CHECK(from_base64(text).has_value() == (both || c == '+' || c == '/'));
     CHECK(from_base64url(text).has_value() == (both || c == '-' || c == '_'));
   }
-  CHECK(from_base64("Zg==") == "f");
-  CHECK(from_base64url("-_8=") == "\xfb\xff");
+  CHECK(from_base64(without_padding("Zg==")) == "f");
+  CHECK(from_base64url(without_padding("-_8=")) == "\xfb\xff");
   for (const std::string_view text :
        {"Zg=", "Z===", "====", "Zm9v=", "Zm9v====", "Zg==Zg==", "Zh=="})
-    CHECK_FALSE(from_base64(text));
-  for (const std::string_view text : {"Z", "Zh", "Zm9vYh", "Z g", "Zg\n", "-__-", "Zm9*", "Zm9vY"})
+    CHECK_FALSE(from_base64(without_padding(text)));
+  for (const std::string_view text :
+       {"Zg==", "Z", "Zh", "Zm9vYh", "Z g", "Zg\n", "-__-", "Zm9*", "Zm9vY"})
     CHECK_FALSE(from_base64(text));
   CHECK_FALSE(from_base64url("+//+"));
   for (const std::string_view text : {"Zm9vZm9vZm*v", "Zm9vZ", "Zm9vZ*", "Zm9vZm9*",
