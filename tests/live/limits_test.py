@@ -53,8 +53,6 @@ MAY_GO_EITHER_WAY = (
     r"^sql\.query partition of 1024 ",
     r"^sql\.migrate statements(\[0]\.args null| of 1000 )",
     r"^(sql\.query|query\.run) args",  # see limits_combined_test.py
-    # The generated statement takes no argument, and sql.migrate stores all its statements as one SQL value of 1 MiB.
-    r"^sql\.(exec|migrate) statements\[0]\.args\[0]",
     r"^query\.resume value",  # a SQL value has 1 MiB, which only a waiting statement checks: see sql_functions_test.py
 )
 
