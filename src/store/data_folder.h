@@ -15,10 +15,11 @@ namespace ptwop::store {
 
 /// What this program reads and writes below the data folder. A change of any stored structure
 /// raises it.
-inline constexpr int kFormatVersion = 5;
+inline constexpr int kFormatVersion = 6;
 /// Data of this format needs no conversion. Opening it only raises the version, because older
 /// daemons cannot read what is written from then on: compaction's copies and a `raft` state that a
-/// snapshot has replaced (format 4), and DocRow::removed_bytes (format 5).
+/// snapshot has replaced (format 4), DocRow::removed_bytes (format 5), and a device's own schema,
+/// an unfinished first sync and kept databases (format 6).
 inline constexpr int kOldestFormatVersion = 3;
 /// A folder with links to the database's files, while a backup is made.
 inline constexpr const char* kSnapshot = "snapshot";
