@@ -17,6 +17,7 @@ import { entriesOf } from "./entries.js";
 const DAY_MS = 86_400_000, OPS_PER_BATCH = 1000;
 // A mark must outlast any write that it hides: the session's lifetime, but at least MARK_MS_MIN, and the time that replication may take.
 const MARK_MS_MIN = 31 * DAY_MS, REPLICATION_MS = DAY_MS;
+const SYNC_MS = 5000, CUT_OFF_MS = 31 * DAY_MS;
 const DRIFT_MS = 1000;  // express-session recomputes `originalMaxAge` from the clock in each request.
 
 /** Converts a session to the keys that hold it. @param {Record<string, any>} session @returns {Stored} */
@@ -105,10 +106,15 @@ export class Sessions {
 
   /** Deletes what was written after a logout, and the sessions that expired so long ago that no renewal can still be on its way. */
   async prune() {
+    // A replica that reaches no other member may be cut off from the renewals, so it waits much longer.
+    const marginMs = await this.#client.channel.sync(this.#channel, { timeout_ms: SYNC_MS }).then(() => REPLICATION_MS, (error) => {
+      if (error.kind !== "not_reached") throw error;
+      return CUT_OFF_MS;
+    });
     const isDue = (/** @type {Stored} */ stored) => {
       if (stored.has("ended")) return stored.size > 1;
       // A renewal can arrive before the session itself, which another machine wrote.
-      return (stored.get("renewed") ?? 0) + this.#lifetimeOf(stored) + REPLICATION_MS < Date.now();
+      return (stored.get("renewed") ?? 0) + this.#lifetimeOf(stored) + marginMs < Date.now();
     };
     for await (const [id, stored] of this.scan()) if (isDue(stored)) await this.end(id);
   }

@@ -122,6 +122,20 @@ test("a logout may arrive before its session", async () => {
   assert.deepEqual(await keysOf(channel), ["ended"]);
 });
 
+test("a machine that is cut off does not prune a session that is in use elsewhere", async (t) => {
+  const channel = await share("kv"), here = new PtwopStore(a, channel), there = new PtwopStore(b, channel);
+  await call(here, "set", "id", { cookie: {}, user: "ada" });
+  await sync(channel);
+  skip(t, 3 * DAY_MS);
+  await call(there, "touch", "id", { cookie: {} });
+  await here.prune();
+  await sync(channel);
+  assert.equal((await call(here, "get", "id"))?.user, "ada");
+  skip(t, 33 * DAY_MS);
+  await here.prune();
+  assert.deepEqual(await keysOf(channel), ["ended"]);
+});
+
 test("the hourly prune leaves only a mark that expires", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const channel = await create("kv"), store = new PtwopStore(a, channel, { ttlMs: HOUR_MS }), { mock } = t.mock.method(store, "prune");
