@@ -21,7 +21,7 @@ import released
 from daemon import REPO
 from debian_root import output_of
 
-TIME_LIMIT_S = 1800  # it compiles the programs, and the first time it makes a root
+TIME_LIMIT_S = 3600  # It compiles the programs. The first run also makes a root, and the last release's package.
 
 TWO_KUBOS = """
 for n in 1 2; do
@@ -89,6 +89,27 @@ class Package(fixtures.FolderCase):
         self.machine.run("dpkg --purge ptwopdb && ! systemctl is-active ptwopd && ! test -e /usr/bin/ptwopd && test -e /var/lib/ptwop")
         self.machine.run("dpkg -i /ptwopdb.deb && systemctl enable --now ptwopd")
         self.assertEqual(count(), wanted)
+
+    def test_upgrade_from_the_last_release(self):
+        shutil.copy(packages.released(older.RELEASED_LAST), self.machine.file("/tmp/last.deb"))
+        self.machine.run(TWO_KUBOS)
+        self.machine.run("dpkg -i /tmp/last.deb && systemctl enable --now ptwopd && systemctl enable --now ptwopd-backup.timer")
+        self.assertEqual(self.machine.run(MAIN_JOB).stdout.strip(), "hello")
+        self.machine.run("echo '# edited' >>/etc/ptwop/ptwopd.toml && systemctl start ptwopd-backup")
+
+        def running_version():
+            return json.loads(self.machine.run("ptwopctl --wait --json system status").stdout)["version"]
+
+        before = running_version()
+        self.machine.run("dpkg -i /ptwopdb.deb")
+        self.assertNotEqual(running_version(), before)
+        self.assertIn(f"_{running_version()}-", self.packages["deb"].name)
+        self.assertEqual(self.units(), ["enabled", "disabled", "active", "inactive"])
+        self.assertEqual(self.machine.run("ptwopctl --raw kv get notes greeting").stdout.strip(), "hello")
+        # The second daemon still runs the released program.
+        self.machine.run("ptwopctl --sync kv put notes greeting upgraded")
+        self.assertEqual(self.machine.run("ptwopctl --socket /two/rpc.sock --raw kv get notes greeting").stdout.strip(), "upgraded")
+        self.machine.run("grep '# edited' /etc/ptwop/ptwopd.toml && systemctl is-active ptwopd-backup.timer && systemctl start ptwopd-backup")
 
     def units(self):
         """Whether the service and the socket are enabled, and whether they are active."""

@@ -120,6 +120,8 @@ class Released(fixtures.FolderCase):
             self.assertTrue(files)
             for file in files:
                 daemon.call("channel.import", **{"from": str(file)}, name=file.stem)
+            if folder.name.startswith("own-schema"):  # An export has no schema.
+                released.migrate(daemon, released.MIGRATIONS)
             channels = {file.stem: expected["channels"][file.stem] for file in files}
             self.shows_and_writes_on(daemon, {"identity": expected["identity"], "channels": channels})
 

@@ -1,4 +1,4 @@
-"""Three voters of the last release are upgraded one at a time, while clients write to all of them.
+"""Three voters of each of the last two releases are upgraded one at a time, while clients write to all of them.
 
 Run it when you change formats, peer messages, `engine/consensus`.
 """
@@ -24,11 +24,8 @@ WRITES = {
     "kv": lambda key: ("kv.put", {"key": key, "value": key}),
     "doc": lambda key: ("doc.put", {"id": key, "value": {"key": key}}),
 }
+WRITES["tables"] = WRITES["sql"]
 CREATE_TABLE = [{"sql": "CREATE TABLE t(key PRIMARY KEY, value)"}]
-
-
-def setUpModule():
-    older.build(older.LastDaemon.COMMIT)
 
 
 class Client:
@@ -52,7 +49,7 @@ class Client:
 
 def keys_of(daemon, channel):
     """Returns the keys that have the value that was written."""
-    if channel in ("sql", "tables"):
+    if channel in ("sql", "tables", "new"):
         return {
             key for (key,) in daemon.call("sql.query", channel=channel, sql="SELECT key FROM t WHERE value = key", limit=100_000)["rows"]
         }
@@ -60,19 +57,29 @@ def keys_of(daemon, channel):
     return {key for key, value in named if value in (key, {"key": key})}
 
 
-class RollingUpgrade(fixtures.FolderCase):
+class FromLastRelease(fixtures.FolderCase):
+    RELEASE = older.LastDaemon
+    CRDTS = ("kv", "doc", "tables")
+    NEW_SCHEMA = "own"  # The kind of `tables` channel that the release does not know.
+
+    @classmethod
+    def setUpClass(cls):
+        older.build(cls.RELEASE.COMMIT)
+
     def upgrade(self, leader_first):
         nodes = voters.start_nodes(self.stack, self.folder)
-        daemons = [self.stack.enter_context(older.LastDaemon(self.folder / f"d{number}", kubo=node)) for number, node in enumerate(nodes)]
+        daemons = [self.stack.enter_context(self.RELEASE(self.folder / f"d{number}", kubo=node)) for number, node in enumerate(nodes)]
         wait_until(lambda: all(map(fixtures.connected, daemons)))
         for kind in ("raft", "sql"):
             voters.begin(daemons, kind, kind)
-        for kind in ("kv", "doc"):
+        for kind in self.CRDTS:
             fixtures.share(kind, kind, *daemons)
-        daemons[0].call("sql.exec", channel="sql", statements=CREATE_TABLE)
+        channels = ("raft", "sql", *self.CRDTS)
+        for channel in {"sql", "tables"}.intersection(channels):
+            daemons[0].call("sql.exec", channel=channel, statements=CREATE_TABLE)
         leader = wait_until(lambda: voters.leader_of(daemons, "raft"))
         daemons.sort(key=lambda daemon: (daemon is leader) != leader_first)
-        clients = [Client(daemon, channel) for daemon in daemons for channel in WRITES]
+        clients = [Client(daemon, channel) for daemon in daemons for channel in channels]
         with self.load(clients):
             self.wait_for_writes(clients)
             for daemon in daemons:
@@ -84,10 +91,12 @@ class RollingUpgrade(fixtures.FolderCase):
                 if daemon is daemons[0]:
                     self.share_new_type(*daemons)
                 self.wait_for_writes(clients)
-        for channel in WRITES:
+        for channel in channels:
             self.check_channel(daemons, channel, [client for client in clients if client.channel == channel])
         for daemon in daemons:
-            wait_until(lambda daemon=daemon: keys_of(daemon, "tables") == {"early"})
+            if self.NEW_SCHEMA == "own" and daemon is not daemons[0]:
+                daemon.call("sql.exec", channel="new", statements=CREATE_TABLE)
+            wait_until(lambda daemon=daemon: keys_of(daemon, "new") == {"early"})
             wait_until(lambda daemon=daemon: daemon.ctl("doctor").returncode == 0)
 
     @contextlib.contextmanager
@@ -107,17 +116,17 @@ class RollingUpgrade(fixtures.FolderCase):
         wait_until(lambda: all(len(client.acknowledged) >= count + WRITES_PER_STEP for client, count in zip(clients, before)))
 
     def share_new_type(self, upgraded, *released):
-        """The released daemons store a `tables` channel, which they can show only after their upgrade."""
-        fixtures.share("tables", "tables", upgraded, *released)
+        """The released daemons store a channel of a new type, which they can show only after their upgrade."""
+        fixtures.share("new", "tables", upgraded, *released, schema=self.NEW_SCHEMA)
         insert = {"sql": "INSERT INTO t VALUES ('early', 'early')"}
-        at = upgraded.call("sql.exec", channel="tables", statements=[*CREATE_TABLE, insert])["at"]
+        at = upgraded.call("sql.exec", channel="new", statements=[*CREATE_TABLE, insert])["at"]
         for daemon in released:
-            fixtures.wait_for(upgraded, "tables", at, peer=fixtures.identity(daemon))
+            fixtures.wait_for(upgraded, "new", at, peer=fixtures.identity(daemon))
 
     def check_channel(self, daemons, channel, clients):
         acknowledged = set().union(*(client.acknowledged for client in clients))
         sent = set().union(*(client.sent for client in clients))
-        if channel in ("kv", "doc"):
+        if channel in self.CRDTS:
             for at in [daemon.call("channel.clock", channel=channel)["at"] for daemon in daemons]:
                 for daemon in daemons:
                     fixtures.wait_for(daemon, channel, at)
@@ -132,3 +141,9 @@ class RollingUpgrade(fixtures.FolderCase):
 
     def test_leader_last(self):
         self.upgrade(leader_first=False)
+
+
+class SkippingARelease(FromLastRelease):
+    RELEASE = older.OlderOwnedDaemon
+    CRDTS = ("kv", "doc")
+    NEW_SCHEMA = "shared"

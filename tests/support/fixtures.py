@@ -117,9 +117,9 @@ def wait_for(daemon, channel, at, **more):
             raise AssertionError(f"{error}\n{json.dumps(info, indent=1)}\n{daemon.call('system.stats')}") from error
 
 
-def share(name, kind, owner, *others, role="write", public=False):
+def share(name, kind, owner, *others, role="write", public=False, **options):
     """A channel of `owner` that the others joined and that they may use; its address."""
-    address = owner.call("channel.create", name=name, type=kind, public=public)["address"]
+    address = owner.call("channel.create", name=name, type=kind, public=public, **options)["address"]
     for other in others:
         other.call("channel.join", address=address, name=name)
         granted = owner.call("channel.grant", channel=name, id=identity(other), role=role)["at"]

@@ -11,10 +11,8 @@ import unittest
 
 from daemon import REPO, Daemon, Schemas
 
-RELEASED, RELEASED_WITH_SQL, RELEASED_LAST = "34ecff3", "9542e76", "77dcc7f"
-# Only the first release runs in a simulator, and is worth optimizing.
-OPTIMIZATION = {RELEASED: 1, RELEASED_WITH_SQL: 0, RELEASED_LAST: 0}
-RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_LAST)
+RELEASED, RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_LAST = "34ecff3", "9542e76", "77dcc7f", "2e5300a"
+RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_LAST)
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
 
 
@@ -40,7 +38,8 @@ def build(commit=RELEASED):
         new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
         stack.callback(shutil.rmtree, new, ignore_errors=True)
         extract(commit, new)
-        options = ["--buildtype=release", f"-Doptimization={OPTIMIZATION[commit]}", "-Dunity=on", "-Dunity_size=100"]
+        # Only the first release runs in a simulator, and is worth optimizing.
+        options = ["--buildtype=release", f"-Doptimization={int(commit == RELEASED)}", "-Dunity=on", "-Dunity_size=100"]
         subprocess.run(["meson", "setup", "build", *options], cwd=new, check=True)
         subprocess.run(["ninja", "-C", "build", "src/app/ptwopd"], cwd=new, check=True)
         new.rename(folder)
@@ -60,6 +59,10 @@ class OlderDaemon(Daemon):
 
 class OlderSqlDaemon(OlderDaemon):
     COMMIT = RELEASED_WITH_SQL
+
+
+class OlderOwnedDaemon(OlderDaemon):
+    COMMIT = RELEASED_WITH_OWNED
 
 
 class LastDaemon(OlderDaemon):

@@ -1,10 +1,13 @@
 """Runs scripts/package, and inspects the Debian packages that it makes."""
 
+import pathlib
 import re
 import shutil
 import subprocess
+import tempfile
 import unittest
 
+import older
 from daemon import REPO
 from debian_root import output_of
 
@@ -14,6 +17,18 @@ def build(*kinds):
     made = subprocess.run([REPO / "scripts/package", *kinds], capture_output=True, text=True, cwd=REPO)
     assert made.returncode == 0, made.stderr[-3000:]
     return [REPO / "build/packages" / name for name in made.stdout.split()]
+
+
+def released(commit):
+    """Returns the Debian package that a release's own script makes. It is built once, and kept in the cache."""
+    kept = older.CACHE / f"{commit}.deb"
+    if not kept.exists():
+        older.CACHE.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=older.CACHE) as name:
+            folder = older.extract(commit, pathlib.Path(name))
+            subprocess.run([folder / "scripts/package", "deb"], check=True, cwd=folder)
+            newest((folder / "build/packages").iterdir(), ".deb").rename(kept)
+    return kept
 
 
 def newest(files, suffix):

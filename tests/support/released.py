@@ -6,6 +6,7 @@ tests/released/NAME/ has `released.tar.xz` (the data folder `data`, its backup `
 `PTWOP_BUILD=build tests/support/released.py tests/released/NAME`. (The data of `format-2` says format 3.)
 A state whose NAME starts with `owned` has only `owned` channels, and in `replays.json` the records that were relayed to each.
 One whose NAME starts with `tables` has a `tables` and a `doc` channel, in which two writers have left conflicts.
+One whose NAME starts with `own-schema` has a `tables` channel with `schema=own`, which two versions of an app have written.
 """
 
 import json
@@ -44,6 +45,17 @@ VALUES = [
     {"b": {"/": {"bytes": "aGVsbG8"}}},
     "x" * 5000,
 ]
+# The versions of the app that uses `schema=own`: a seed, and then a rename, a backfill and a dropped column.
+MIGRATIONS = (
+    ("CREATE TABLE people(id INTEGER PRIMARY KEY, title TEXT UNIQUE, size)", "INSERT INTO people VALUES (1, 'seed', 4)"),
+    (
+        "ALTER TABLE people RENAME title TO name",
+        "ALTER TABLE people ADD more",
+        "UPDATE people SET more = size / 4.0",
+        "ALTER TABLE people DROP size",
+        "PRAGMA user_version = 2",
+    ),
+)
 
 
 def states():
@@ -198,20 +210,43 @@ def write_owned(daemon):
     return replays
 
 
+def carry(source, target, names):
+    for name in names:
+        file = str(source.folder / "carried.car")
+        source.call("channel.export", channel=name, to=file)
+        target.call("channel.import", name=name, **{"from": file})
+        target.call("channel.wait", channel=name, at=source.call("channel.clock", channel=name)["at"], timeout_ms=60_000)
+
+
+def execute(daemon, *statements, **options):
+    daemon.call("sql.exec", channel="stock", statements=[{"sql": sql} for sql in statements], **options)
+
+
+def migrate(daemon, versions):
+    for statements in versions:
+        execute(daemon, *statements, migration=True)
+
+
+def write_own_schema(daemon, other):
+    """`daemon` upgrades its app, while `other` goes on writing with the first version. Returns the channel's name."""
+    names = ("stock",)
+    daemon.call("channel.create", name="stock", type="tables", schema="own")
+    daemon.call("channel.grant", channel="stock", id=other.call("identity.show")["id"], role="write")
+    migrate(daemon, MIGRATIONS[:1])
+    execute(daemon, "WITH n(i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM n LIMIT 20) INSERT INTO people SELECT i, 'somebody ' || i, i FROM n")
+    carry(daemon, other, names)
+    migrate(other, MIGRATIONS[:1])
+    migrate(daemon, MIGRATIONS[1:])
+    execute(daemon, "INSERT INTO people VALUES (100, 'twice', x'00ff')", "UPDATE people SET name = 'here', more = NULL WHERE id = 2")
+    execute(other, "INSERT INTO people VALUES (101, 'twice', 0), (102, '日本語', 0)", "UPDATE people SET title = 'there ' || id WHERE id IN (2, 3)")
+    carry(other, daemon, names)
+    assert {conflict["kind"] for conflict in show(daemon, "stock")["conflicts"]} == {"unique", "value"}
+    return names
+
+
 def write_tables(daemon, other):
     """Both daemons change the same rows and documents before they exchange them. Returns the channels' names."""
     names = {"stock": "tables", "orders": "doc"}
-
-    def carry(source, target):
-        for name in names:
-            file = str(other.folder / "carried.car")
-            source.call("channel.export", channel=name, to=file)
-            target.call("channel.import", name=name, **{"from": file})
-            target.call("channel.wait", channel=name, at=source.call("channel.clock", channel=name)["at"], timeout_ms=60_000)
-
-    def execute(one, *statements):
-        one.call("sql.exec", channel="stock", statements=[{"sql": sql} for sql in statements])
-
     for name, kind in names.items():
         daemon.call("channel.create", name=name, type=kind)
         daemon.call("channel.grant", channel=name, id=other.call("identity.show")["id"], role="write")
@@ -224,7 +259,7 @@ def write_tables(daemon, other):
         "INSERT INTO people VALUES (-1, '日本語', x'00ff'), (9223372036854775807, '', NULL)",
     )
     daemon.call("doc.batch", channel="orders", ops=[{"put": {"id": key, "value": {"status": "open"}}} for key in "abcd"])
-    carry(daemon, other)
+    carry(daemon, other, names)
     execute(daemon, "UPDATE people SET name = 'here' WHERE id IN (1, 2, 3)", "DELETE FROM people WHERE id = 4")
     daemon.call("doc.batch", channel="orders", ops=[{"patch": {"id": key, "patch": {"status": "paid"}}} for key in "abc"])
     execute(
@@ -233,7 +268,7 @@ def write_tables(daemon, other):
     other.call("doc.patch", channel="orders", id="a", patch={"note": "no conflict"})
     other.call("doc.patch", channel="orders", id="b", patch={"status": "cancelled"})
     other.call("doc.del", channel="orders", id="c")
-    carry(other, daemon)
+    carry(other, daemon, names)
     assert all(show(daemon, name)["conflicts"] for name in names)
     return tuple(names)
 
@@ -247,9 +282,9 @@ def make(state):
             print("Waiting ten minutes, after which channel.info no longer counts the purged nodes", flush=True)
             time.sleep(601)
             (state / "replays.json").write_text(json.dumps(exported, indent=1) + "\n")
-        elif state.name.startswith("tables"):
+        elif state.name.startswith(("tables", "own-schema")):
             with Daemon(folder / "other") as other:
-                exported = write_tables(daemon, other)
+                exported = (write_tables if state.name.startswith("tables") else write_own_schema)(daemon, other)
         else:
             write(daemon)
             exported = ("settings", "events", "config")
