@@ -473,7 +473,7 @@ class Bench:
             name, stripped = pathlib.Path(program).name, self.fresh("stripped")
             subprocess.run(["strip", "-o", stripped, program], check=True)
             self.table.add(f"`{name}`, stripped, without shared libraries", f"{stripped.stat().st_size / 2**20:.1f} MiB", "", "", "", None,
-                           headline=f"`{name}` has {{}}.")
+                           headline=f"The `{name}` executable has {{}}.")
 
     def show_memory(self, what, one):
         mebibytes = one.resident_bytes() / 2**20
