@@ -4,9 +4,16 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
 
+#include "base/json.h"
 #include "base/limits.h"
-#include "ctl/bulk/dump_columns.h"
+#include "ctl/bulk/channel_kind.h"
+#include "ctl/bulk/row_form.h"
 #include "ctl/progress.h"
 #include "ctl/sql/shell.h"
 #include "ctl/sync.h"
@@ -15,6 +22,74 @@
 
 namespace ptwop::ctl {
 namespace {
+
+constexpr size_t kDumpFieldsMax = 1000, kDumpFieldBytesMax = 256 << 10;
+
+/// Bytes and links are objects in DAG-JSON, but have no fields.
+bool is_plain_object(const json::Value& value) {
+  return value.is(json::Kind::object) && !value.find("/");
+}
+
+/// The columns of a CSV dump. The key comes first, and for a log its time and writer. If all values
+/// are objects, each of their fields follows as a column; otherwise one column holds the value.
+/// Call `inspect` for every entry of the listing before the other methods.
+class DumpColumns {
+ public:
+  explicit DumpColumns(ChannelKind kind) : own_{key_member(kind)} {
+    if (kind == ChannelKind::log) own_.insert(own_.end(), {"time_ms", "writer"});
+  }
+
+  void inspect(const json::Value& entry) {
+    const json::Value& value = member(entry, "value");
+    all_objects_ = all_objects_ && is_plain_object(value);
+    for (const json::Member& field : value.members) {
+      if (!all_objects_ || too_wide_) return;
+      if (fields_.insert(field.name).second) field_bytes_ += field.name.size();
+      too_wide_ = fields_.size() > kDumpFieldsMax || field_bytes_ > kDumpFieldBytesMax;
+    }
+  }
+
+  /// Whether values have a single column because they have too many different fields.
+  bool too_wide() const { return too_wide_; }
+
+  json::Value headings() const {
+    json::Value out{.kind = json::Kind::array};
+    const std::set<std::string, std::less<>> value_only = {"value"};
+    const auto& fields = spreads_fields() ? fields_ : value_only;
+    for (const std::string_view name : own_) {
+      size_t underscores = 0;
+      for (const std::string& field : fields)
+        if (const auto taken = underscores_before(name, field))
+          underscores = std::max(underscores, *taken + 1);
+      out.items.push_back(text_value(std::string(underscores, '_').append(name)));
+    }
+    for (const std::string& field : fields) out.items.push_back(text_value(field));
+    return out;
+  }
+
+  /// The entry's cells, or nothing if it does not fit the columns.
+  std::optional<json::Value> cells(const json::Value& entry) const {
+    json::Value out{.kind = json::Kind::array};
+    for (const std::string_view name : own_) out.items.push_back(member(entry, name));
+    const json::Value& value = member(entry, "value");
+    if (!spreads_fields()) {
+      out.items.push_back(value);
+      return out;
+    }
+    const auto known = [this](const json::Member& field) { return fields_.contains(field.name); };
+    if (!is_plain_object(value) || !std::ranges::all_of(value.members, known)) return std::nullopt;
+    for (const std::string& field : fields_) out.items.push_back(member(value, field));
+    return out;
+  }
+
+ private:
+  bool spreads_fields() const { return all_objects_ && !too_wide_ && !fields_.empty(); }
+
+  std::vector<std::string_view> own_;  ///< The entry's members that come before the value.
+  std::set<std::string, std::less<>> fields_;
+  size_t field_bytes_ = 0;
+  bool all_objects_ = true, too_wide_ = false;
+};
 
 /// Holds one page of the channel's listing at a time.
 class ChannelDump {

@@ -1,19 +1,28 @@
 #include "ctl/bulk/follow.h"
 
 #include <fmt/format.h>
+#include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
+#include <climits>
+#include <cstdint>
 #include <cstring>
+#include <optional>
 #include <span>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/limits.h"
+#include "ctl/bulk/channel_kind.h"
 #include "ctl/bulk/json_rows.h"
-#include "ctl/bulk/line_splitter.h"
 #include "ctl/bulk/operations.h"
-#include "ctl/bulk/retrying_sender.h"
 #include "ctl/output.h"
+#include "ctl/process/child.h"
 #include "ctl/status.h"
 #include "ctl/values.h"
 
@@ -22,6 +31,120 @@ namespace {
 
 /// Linux's default limit for the capacity of a pipe, so one read empties it.
 constexpr size_t kPipeBytesMax = 1 << 20;
+constexpr uint64_t kResendDelayMs = 500;
+
+struct StreamLine {
+  uint64_t number = 1;
+  std::string text;       ///< Without its line end or a UTF-8 byte-order mark.
+  bool too_long = false;  ///< It exceeds the request size limit, and `text` is incomplete.
+
+  bool blank() const { return !too_long && text.find_first_not_of(" \t") == std::string::npos; }
+};
+
+/// Splits a stream of bytes into lines, with bounded memory. A line ends with LF, CRLF or CR.
+class LineSplitter {
+ public:
+  /// Consumes `bytes` up to the next line end, and returns that line. If there is none, keeps the
+  /// bytes as the start of a line.
+  std::optional<StreamLine> next(std::string_view& bytes) {
+    while (!bytes.empty()) {
+      const char c = bytes.front();
+      bytes.remove_prefix(1);
+      if (std::exchange(previous_, c) == '\r' && c == '\n') continue;
+      if (c == '\r' || c == '\n') return take();
+      line_.too_long = line_.text.size() == limits::kRequestBytesMax;
+      if (!line_.too_long) line_.text += c;
+    }
+    return std::nullopt;
+  }
+
+  /// Removes and returns the current line, although it has not ended.
+  StreamLine take() {
+    constexpr std::string_view kMark = "\xef\xbb\xbf";
+    if (line_.text.starts_with(kMark)) line_.text.erase(0, kMark.size());
+    return std::exchange(line_, {line_.number + 1});
+  }
+
+ private:
+  StreamLine line_;
+  char previous_ = 0;
+};
+
+/// Sends a batch until the daemon accepts it or refuses it for good. While it exists, a signal is a
+/// request to stop, and does not end the process. `channel` must outlive it.
+class RetryingSender {
+ public:
+  explicit RetryingSender(BulkChannel& channel) : channel_(channel) {}
+
+  /// Sends `ops`, a JSON array, with a new idempotency key. Retries after a lost connection or a
+  /// retryable error, and reports the outage. After a signal, gives up when --timeout has passed or
+  /// a second signal arrives, and returns the last failure.
+  Result<Answer> send(std::string_view ops) {
+    const std::string method = fmt::format("{}.batch", kind_name(channel_.kind));
+    std::string params;
+    json::Writer writer(params);
+    writer.object().key("channel").string(channel_.name).key("ops").raw(ops);
+    writer.key("request").string(random_id()).end_object();
+    const auto call = [&] {
+      return channel_.connection.client().call(method, params, channel_.deadline());
+    };
+    const auto retry = [&]() -> Result<Answer> {
+      PTWOP_CHECK(reconnect());
+      return call();
+    };
+
+    auto answer = call();
+    // A restart since the last batch has closed the connection, but is not an outage.
+    if (!answer && answer.error().code != Code::timed_out) answer = retry();
+    std::string reported;
+    for (; is_retryable(answer); answer = retry()) {
+      const std::string problem = fmt::format(
+          "{}\n{}",
+          answer ? member_text(answer->body, "message") : std::string_view(answer.error().message),
+          stopping() ? "Retrying until the timeout. A second signal discards the waiting lines."
+                     : "Reading is paused until a retry succeeds.");
+      if (std::exchange(reported, problem) != problem) warn(problem);
+      wait(-1, in_ms(kResendDelayMs));
+      if (stopping() && in_ms(0) >= *give_up_at_) return answer;
+    }
+    if (answer->ok && !reported.empty()) complain("Writing has resumed.");
+    return answer;
+  }
+
+  /// Replaces the channel's connection with a new one to the same socket.
+  /// Tries no other default socket, because another daemon would not know the idempotency key.
+  Result<void> reconnect() {
+    Client& client = channel_.connection.client();
+    std::vector<Tried> tried;
+    auto fresh = Client::connect({client.path()}, tried);
+    if (!fresh)
+      return fail(Code::starting, fmt::format("Cannot reach ptwopd at {}: {}.", client.path(),
+                                              std::strerror(tried[0].error)));
+    client = std::move(*fresh);
+    return {};
+  }
+
+  /// Waits for input on `fd` (-1: none), a signal or the deadline. Returns whether there is input.
+  bool wait(int fd, Time deadline) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - in_ms(0));
+    std::array ready = {pollfd{fd, POLLIN, 0}, pollfd{signals_.fd(), POLLIN, 0}};
+    ::poll(ready.data(), ready.size(),
+           static_cast<int>(std::clamp<int64_t>(left.count(), 0, INT_MAX)));
+    const bool repeated = stopping();
+    while (const auto signal = signals_.next())
+      if (signal->ssi_signo != SIGHUP || !QueuedSignals::ignored(SIGHUP))
+        give_up_at_ = repeated ? in_ms(0) : channel_.deadline();
+    return ready[0].revents != 0;
+  }
+
+  /// Whether `send` or `wait` has received a signal.
+  bool stopping() const { return give_up_at_.has_value(); }
+
+ private:
+  BulkChannel& channel_;
+  QueuedSignals signals_;
+  std::optional<Time> give_up_at_;
+};
 
 /// Whether the daemon refused a batch for its content, and may accept a part of it.
 bool is_bad_content(const Result<Answer>& answer) {

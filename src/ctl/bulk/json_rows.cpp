@@ -2,16 +2,90 @@
 
 #include <fmt/format.h>
 
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "base/json_lazy.h"
 #include "base/json_text.h"
 #include "base/limits.h"
-#include "ctl/bulk/text_cursor.h"
+#include "ctl/csv/file.h"
+#include "ctl/csv/source.h"
+#include "ctl/decode.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
 namespace {
+
+/// Reads a UTF-8 or UTF-16 source byte by byte as UTF-8, with bounded memory. CRLF and CR are read
+/// as LF. An error ends the text early, and `status` then returns it.
+class TextCursor {
+ public:
+  explicit TextCursor(const CsvSource& source)
+      : path_(source.path), reader_(SourceReader::open(source)) {}
+
+  /// Whether there is another byte. It must have returned true before `peek` or `take` is called.
+  bool more() { return at_ < text_.size() || refill(); }
+  char peek() const { return text_[at_] == '\r' ? '\n' : text_[at_]; }
+  char take() {
+    const char c = peek();
+    ++at_;
+    if ((c & 0xc0) != 0x80) ++indent_;
+    if (c == '\n') {
+      ++line_;
+      indent_ = 0;
+    }
+    return c;
+  }
+
+  /// Skips white space, including line ends. Returns `more()`.
+  bool skip_blanks() {
+    while (more() && (peek() == ' ' || peek() == '\t' || peek() == '\n')) take();
+    return more();
+  }
+
+  /// Skips white space, and then takes `c` if it is next.
+  bool skip(char c) {
+    if (!skip_blanks() || peek() != c) return false;
+    take();
+    return true;
+  }
+
+  Result<void> status() const {
+    if (!reader_) return reader_.error();
+    if (!decoded_ && text_.empty()) return csv_error(path_, line_, decoded_.error().message);
+    return {};
+  }
+
+  const std::string& path() const { return path_; }
+  size_t line() const { return line_; }
+  /// The number of characters that were taken from the current line.
+  size_t indent() const { return indent_; }
+
+ private:
+  bool refill() {
+    text_.clear();
+    at_ = 0;
+    while (text_.empty() && reader_ && decoded_ && !ended_) {
+      const auto chunk = reader_->next();
+      if (!chunk) {
+        reader_ = chunk.error();
+        break;
+      }
+      ended_ = chunk->empty();
+      decoded_ = ended_ ? decoder_.finish(text_) : decoder_.add(*chunk, text_);
+    }
+    return !text_.empty();
+  }
+
+  std::string path_;
+  Result<SourceReader> reader_;
+  Decoder decoder_;
+  Result<void> decoded_;  ///< An error lies at the end of `text_`.
+  std::string text_;
+  size_t at_ = 0, line_ = 1, indent_ = 0;
+  bool ended_ = false;
+};
 
 /// The text of a row, and where it begins. The text is cut off once it is too long.
 struct RowText {

@@ -10,9 +10,13 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <sstream>
+#include <string>
 #include <utility>
-
-#include "ctl/process/descendants.h"
+#include <vector>
 
 namespace ptwop::ctl {
 namespace {
@@ -33,6 +37,43 @@ void rename_supervisor() {
   const size_t size = std::strlen(program_invocation_name);  // this is argv[0]
   std::memset(program_invocation_name, 0, size);
   name.copy(program_invocation_name, size);
+}
+
+struct Descendant {
+  pid_t id = 0;
+  pid_t group = 0;
+};
+
+/// Returns all visible processes, by the id of their parent.
+std::map<pid_t, std::vector<Descendant>> processes_by_parent() {
+  std::map<pid_t, std::vector<Descendant>> children;
+  std::error_code error;
+  if (std::filesystem::read_symlink("/proc/self", error) != std::to_string(::getpid())) return {};
+  for (std::filesystem::directory_iterator entry("/proc", error), end; !error && entry != end;
+       entry.increment(error)) {
+    Descendant process;
+    if (!(std::istringstream(entry->path().filename().string()) >> process.id)) continue;
+    // The format is "ID (NAME) STATE PARENT GROUP …", where NAME may contain any character.
+    std::ifstream file(entry->path() / "stat");
+    std::string stat;
+    std::getline(file, stat, '\0');
+    std::istringstream fields(stat.substr(stat.rfind(')') + 1));
+    char state = 0;
+    pid_t parent = 0;
+    if (fields >> state >> parent >> process.group) children[parent].push_back(process);
+  }
+  return children;
+}
+
+/// Returns this process's descendants, parents before their children. Returns none if /proc is
+/// not mounted or belongs to another PID namespace.
+std::vector<Descendant> descendants() {
+  auto children = processes_by_parent();
+  std::vector<Descendant> found = std::move(children[::getpid()]);
+  for (size_t i = 0; i < found.size(); ++i)
+    if (const auto next = children.extract(found[i].id))
+      found.insert(found.end(), next.mapped().begin(), next.mapped().end());
+  return found;
 }
 
 class Supervisor {
