@@ -11,8 +11,8 @@
 
 #include "ctl/bulk/batches.h"
 #include "ctl/bulk/follow.h"
-#include "ctl/bulk/spool.h"
 #include "ctl/bulk/table_load.h"
+#include "ctl/csv/source.h"
 #include "ctl/output.h"
 #include "ctl/sql/session.h"
 #include "ctl/status.h"

@@ -6,7 +6,6 @@
 
 #include "base/json_lazy.h"
 #include "base/limits.h"
-#include "ctl/bulk/field_path.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 #include "ipld/dag_json.h"

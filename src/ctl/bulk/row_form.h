@@ -13,6 +13,12 @@ namespace ptwop::ctl {
 
 using FieldNames = std::vector<std::string_view>;
 
+/// Returns null if there is no such field. `path` is a field's name, or for a nested field, names
+/// that are joined with dots. A field whose own name is the whole path comes first.
+const json::Value* find_field(const json::Value& row, std::string_view path);
+/// Removes and returns the field. Also removes the enclosing fields that this leaves empty.
+std::optional<json::Value> take_field(json::Value& row, std::string_view path);
+
 /// It holds for all rows of a file.
 struct RowForm {
   std::optional<std::string> key;    ///< The field with the key; none for a log.
@@ -25,8 +31,7 @@ struct RowForm {
 /// `value` is like any other. Errors name the remedy.
 Result<RowForm> choose_row_form(const FieldNames& names, const LoadOptions& options,
                                 ChannelKind kind, bool may_be_dump);
-/// Chooses by the options and the first row of a JSON file. The fields may be nested
-/// (field_path.h).
+/// Chooses by the options and the first row of a JSON file. The fields may be nested.
 Result<RowForm> choose_row_form(const json::Value& row, const LoadOptions& options,
                                 ChannelKind kind);
 /// Whether the row has the fields of a dumped entry, and no others.

@@ -16,6 +16,10 @@ struct CsvSource {
   size_t row_mib = 1;  ///< The size limit of a CSV row.
 };
 
+/// Copies `source` to an encrypted temporary file, unless it is a regular file, and points it
+/// there. With `standard_input`, copies that instead.
+Result<void> spool_if_needed(CsvSource& source, bool standard_input);
+
 /// One pass over a source.
 class SourceReader {
  public:

@@ -9,10 +9,10 @@
 #include <cstring>
 
 #include "base/files.h"
-#include "ctl/bulk/spool.h"
 #include "ctl/bulk/table_load.h"
 #include "ctl/bulk/table_rows.h"
 #include "ctl/command.h"
+#include "ctl/csv/source.h"
 #include "ctl/nearest.h"
 #include "ctl/render.h"
 #include "ctl/sql/shell.h"
