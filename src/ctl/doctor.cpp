@@ -1,5 +1,5 @@
-#include "ctl/doctor.h"
-
+// `ptwopctl doctor`: checks the socket and the daemon's version (checks.h), and shows the
+// daemon's own findings. A new check usually belongs in rpc/health/.
 #include <sys/stat.h>
 #include <sys/timex.h>
 
@@ -9,6 +9,7 @@
 
 #include "ctl/checks.h"
 #include "ctl/connection.h"
+#include "ctl/entry_points.h"
 #include "ctl/name_book.h"
 #include "ctl/progress.h"
 #include "ctl/socket_path.h"

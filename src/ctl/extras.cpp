@@ -13,14 +13,10 @@
 
 #include "base/files.h"
 #include "ctl/batch.h"
-#include "ctl/bulk/dump.h"
-#include "ctl/bulk/load.h"
 #include "ctl/completion.h"
 #include "ctl/connection.h"
-#include "ctl/doctor.h"
+#include "ctl/entry_points.h"
 #include "ctl/help.h"
-#include "ctl/keep.h"
-#include "ctl/lock.h"
 #include "ctl/man.h"
 #include "ctl/name_book.h"
 #include "ctl/output.h"
@@ -31,7 +27,6 @@
 #include "ctl/status.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
-#include "ctl/watch.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -54,11 +49,6 @@ int print_man(const Options& options, Output& out) {
 
 int run_help(const Options& options, Output& out) {
   return print_help(std::span(options.words).subspan(1), out);
-}
-
-template <int (*Run)(const Options&)>
-int without_output(const Options& options, Output&) {
-  return Run(options);
 }
 
 template <int (*Use)(Connection&, const Options&, Output&)>
@@ -240,8 +230,7 @@ constexpr std::array kExtras = {
           "--state saves the position in FILE, so that a restarted watch resumes there.\n\n"
           "--exec runs CMD in a shell at least once after each group of changes, and retries it\n"
           "until it succeeds. Terminating watch also ends a running CMD. See manual/recipes.md."},
-    Extra{"keep", without_output<run_keep>, Operands::channel,
-          "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
+    Extra{"keep", run_keep, Operands::channel, "keep CHANNEL ID @FILE [--check CMD] [--every SEC]",
           "Maintain an ephemeral document, such as a service registration",
           "Runs `doc put` with held=true and keeps the connection open. The document exists while\n"
           "this command runs, also across a restart of the daemon. If it is deleted, keep says so\n"
@@ -250,8 +239,7 @@ constexpr std::array kExtras = {
           "longer than SEC, the document is deleted until CMD succeeds again. See\n"
           "manual/recipes.md."},
     Extra{
-        "lock", without_output<run_lock>, Operands::channel,
-        "lock CHANNEL NAME [--hold TIME] -- CMD [ARG …]",
+        "lock", run_lock, Operands::channel, "lock CHANNEL NAME [--hold TIME] -- CMD [ARG …]",
         "Run CMD while holding a distributed lock",
         "Acquires the lock NAME in a raft channel and renews it while CMD runs. If it cannot be\n"
         "renewed, or ptwopctl is killed, CMD and its descendants get SIGTERM, and SIGKILL up to\n"

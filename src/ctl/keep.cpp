@@ -1,5 +1,4 @@
-#include "ctl/keep.h"
-
+// `ptwopctl keep`: maintains an ephemeral document while a service is healthy.
 #include <fmt/format.h>
 #include <poll.h>
 
@@ -10,7 +9,7 @@
 
 #include "ctl/command.h"
 #include "ctl/connection.h"
-#include "ctl/output.h"
+#include "ctl/entry_points.h"
 #include "ctl/process/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -232,7 +231,7 @@ class Keep {
 
 }  // namespace
 
-int run_keep(const Options& options) {
+int run_keep(const Options& options, Output&) {
   if (options.words.size() < 4)
     return wrong_usage("Usage: ptwopctl keep CHANNEL ID @FILE [--check CMD] [--every SEC]");
   Options as_put = options;

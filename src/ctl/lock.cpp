@@ -1,5 +1,4 @@
-#include "ctl/lock.h"
-
+// `ptwopctl lock`: runs a command while holding a distributed lock.
 #include <fmt/format.h>
 #include <poll.h>
 #include <sys/wait.h>
@@ -14,7 +13,7 @@
 #include <utility>
 
 #include "ctl/connection.h"
-#include "ctl/output.h"
+#include "ctl/entry_points.h"
 #include "ctl/process/child.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -259,7 +258,7 @@ class Lock {
 
 }  // namespace
 
-int run_lock(const Options& options) {
+int run_lock(const Options& options, Output&) {
   const auto command = std::ranges::find(options.words, true, &Word::literal);
   if (command != options.words.end() && command - options.words.begin() == 3)
     return Lock(options).run({command, options.words.end()});

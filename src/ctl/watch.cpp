@@ -1,5 +1,4 @@
-#include "ctl/watch.h"
-
+// `ptwopctl watch`: prints a channel's changes, and resumes after ptwopctl or the daemon restarts.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -8,6 +7,7 @@
 
 #include "base/files.h"
 #include "ctl/connection.h"
+#include "ctl/entry_points.h"
 #include "ctl/process/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"

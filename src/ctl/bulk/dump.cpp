@@ -1,5 +1,4 @@
-#include "ctl/bulk/dump.h"
-
+// `ptwopctl dump`: prints all entries of a channel as JSON Lines or CSV.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -14,6 +13,7 @@
 #include "base/limits.h"
 #include "ctl/bulk/channel_kind.h"
 #include "ctl/bulk/row_form.h"
+#include "ctl/entry_points.h"
 #include "ctl/progress.h"
 #include "ctl/sql/shell.h"
 #include "ctl/sync.h"

@@ -1,5 +1,4 @@
-#include "ctl/bulk/load.h"
-
+// `ptwopctl load`: checks a CSV or JSON file, then writes its rows to a channel.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,7 +12,7 @@
 #include "ctl/bulk/follow.h"
 #include "ctl/bulk/table_load.h"
 #include "ctl/csv/source.h"
-#include "ctl/output.h"
+#include "ctl/entry_points.h"
 #include "ctl/sql/session.h"
 #include "ctl/status.h"
 #include "ctl/sync.h"

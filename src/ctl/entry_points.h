@@ -1,0 +1,19 @@
+// The commands of extras.cpp that have a source file of their own. Each returns the exit code.
+#pragma once
+#include "ctl/options.h"
+#include "ctl/output.h"
+
+namespace ptwop::ctl {
+
+/// Returns 0 where all is well, and 1 where something was found.
+int run_doctor(const Options& options, Output& out);
+int run_load(const Options& options, Output& out);
+int run_dump(const Options& options, Output& out);
+/// These two run until a permanent error occurs.
+int run_watch(const Options& options, Output& out);
+int run_keep(const Options& options, Output& out);
+/// Returns the command's exit code, or ptwopctl's own if the command could not be started or the
+/// lock was not acquired or was lost.
+int run_lock(const Options& options, Output& out);
+
+}  // namespace ptwop::ctl
