@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <condition_variable>
+#include <mutex>
 #include <utility>
 
 #include "base/files.h"
@@ -90,37 +92,26 @@ void StatusLine::erase() {
   if (std::exchange(visible_, false)) write_all("\r\x1b[K");
 }
 
-Progress::Progress(std::string socket, std::string method, std::string params, Line line) {
-  if (::isatty(STDERR_FILENO) != 1) return;
-  thread_ = std::thread([this, socket = std::move(socket), method = std::move(method),
-                         params = std::move(params), line] { run(socket, method, params, line); });
+bool sleep_unless_stopped(const std::stop_token& stop, std::chrono::milliseconds time) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any().wait_for(lock, stop, time, [] { return false; });
+  return !stop.stop_requested();
 }
 
-Progress::~Progress() {
-  if (!thread_.joinable()) return;
-  {
-    const std::lock_guard lock(mutex_);
-    done_ = true;
-  }
-  changed_.notify_one();
-  thread_.join();
-}
-
-void Progress::run(const std::string& socket, const std::string& method, const std::string& params,
-                   Line line) {
-  std::vector<Tried> tried;
-  auto client = Client::connect({socket}, tried);
-  bool shown = false;
-  std::unique_lock lock(mutex_);
-  while (client && !changed_.wait_for(lock, kEvery, [this] { return done_; })) {
-    lock.unlock();
-    const auto info = client->call(method, params, in_ms(kAnswerMs));
-    lock.lock();
-    if (!info || !info->ok || done_) break;
-    write_all("\r\x1b[K" + line(info->body, 80));
-    shown = true;
-  }
-  if (shown) write_all("\r\x1b[K");
+std::jthread show_progress(const std::string& socket, const std::string& method,
+                           const std::string& params, ProgressLine line) {
+  if (::isatty(STDERR_FILENO) != 1) return {};
+  return std::jthread([=](const std::stop_token& stop) {
+    std::vector<Tried> tried;
+    auto client = Client::connect({socket}, tried);
+    StatusLine status;
+    while (client && sleep_unless_stopped(stop, kEvery)) {
+      const auto info = client->call(method, params, in_ms(kAnswerMs));
+      if (!info || !info->ok || stop.stop_requested()) break;
+      status.show(line(info->body, 80));
+    }
+  });
 }
 
 }  // namespace ptwop::ctl

@@ -2,8 +2,7 @@
 // worked on.
 #pragma once
 #include <chrono>
-#include <condition_variable>
-#include <mutex>
+#include <stop_token>
 #include <string>
 #include <thread>
 
@@ -42,24 +41,13 @@ class StatusLine {
   std::chrono::steady_clock::time_point shown_ = std::chrono::steady_clock::now();
 };
 
-class Progress {
- public:
-  using Line = std::string (*)(const json::Value& info, size_t columns);
-  /// Shows `line` of what `method` answers, asked over a connection of its own to `socket`. Nothing
-  /// is shown unless stderr is a terminal.
-  Progress(std::string socket, std::string method, std::string params, Line line);
-  ~Progress();
-  Progress(const Progress&) = delete;
-  Progress& operator=(const Progress&) = delete;
+/// Returns false as soon as `stop` is requested, and otherwise true after `time`.
+bool sleep_unless_stopped(const std::stop_token& stop, std::chrono::milliseconds time);
 
- private:
-  void run(const std::string& socket, const std::string& method, const std::string& params,
-           Line line);
-
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  bool done_ = false;
-  std::thread thread_;
-};
+using ProgressLine = std::string (*)(const json::Value& info, size_t columns);
+/// Until the result is destroyed, shows `line` of what `method` answers, asked over a connection of
+/// its own to `socket`. Nothing is shown unless stderr is a terminal.
+[[nodiscard]] std::jthread show_progress(const std::string& socket, const std::string& method,
+                                         const std::string& params, ProgressLine line);
 
 }  // namespace ptwop::ctl

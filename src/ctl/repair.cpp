@@ -89,10 +89,9 @@ int follow_repair(Connection& connection, const Options& options) {
 }
 
 int run_repair(Connection& connection, const Options& options, Output& out) {
-  std::optional<Progress> progress;
-  progress.emplace(connection.client().path(), "system.info", "{}", work_line);
+  std::jthread progress = show_progress(connection.client().path(), "system.info", "{}", work_line);
   const auto answer = connection.call("system.repair", object_value(), kCheckMsMax);
-  progress.reset();
+  progress = {};
   if (!answer || !answer->ok) return report_failed_call(answer);
   if (member_true(answer->body, "rebuilding")) {
     const int code = follow_repair(connection, options);

@@ -54,25 +54,13 @@ class Request {
     if (call_.method == "channel.leave" && !call_.direct)
       consent = options_.yes ? Consent::given : ask_to_leave(connection_, call_.params);
     if (consent == Consent::declined) return kFailed;
-    std::optional<Progress> progress;
-    if (const json::Value* channel = call_.params.find("channel");
-        (call_.method == "channel.wait" || call_.method == "channel.sync" ||
-         call_.method.ends_with(".index")) &&
-        channel && channel->is(json::Kind::string)) {
-      const std::string params = json::object_text("channel", *channel);
-      if (call_.method.ends_with(".index"))
-        progress.emplace(connection_.client().path(), call_.method, params, index_line);
-      else
-        progress.emplace(connection_.client().path(), "channel.info", params, nodes_line);
-    } else if (takes_long(call_)) {
-      progress.emplace(connection_.client().path(), "system.info", "{}", work_line);
-    }
+    std::jthread progress = start_progress();
     auto outcome = may_ask && ends_membership(call_.method)
                        ? end_membership(connection_, call_.method, call_.params)
                    : may_ask && call_.method == "gateway.open"
                        ? open_channel(connection_, call_.params)
                        : connection_.call(call_.method, call_.params, answer_ms(call_));
-    progress.reset();
+    progress = {};
     if (!outcome) return kFailed;
     if (consent == Consent::given && says(*outcome, Code::would_lose_data)) {
       if (options_.yes)
@@ -110,6 +98,20 @@ class Request {
   }
 
  private:
+  std::jthread start_progress() const {
+    const std::string& socket = connection_.client().path();
+    if (const json::Value& channel = member(call_.params, "channel");
+        channel.is(json::Kind::string)) {
+      const std::string params = json::object_text("channel", channel);
+      if (call_.method.ends_with(".index"))
+        return show_progress(socket, call_.method, params, index_line);
+      if (call_.method == "channel.wait" || call_.method == "channel.sync")
+        return show_progress(socket, "channel.info", params, nodes_line);
+    }
+    return takes_long(call_) ? show_progress(socket, "system.info", "{}", work_line)
+                             : std::jthread();
+  }
+
   int verify_after_repair() {
     const int repaired = follow_repair(connection_, options_);
     if (repaired == kUnreachable) return repaired;

@@ -41,7 +41,8 @@ int wait_for_members(const Options& options, Connection& connection, std::string
     return info ? member_integer(info->body, "nodes") : 0;
   };
   const auto answer = [&] {
-    const Progress progress(connection.client().path(), "channel.info", of_channel, nodes_line);
+    const std::jthread progress =
+        show_progress(connection.client().path(), "channel.info", of_channel, nodes_line);
     for (int64_t before = nodes();;) {
       auto synced =
           connection.client().call("channel.sync", params, in_ms(patience_ms + kSyncGraceMs));

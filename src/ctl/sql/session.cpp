@@ -1,13 +1,16 @@
 #include "ctl/sql/session.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <csignal>
 #include <utility>
 
 #include "ctl/output.h"
-#include "ctl/sql/quorum_notice.h"
+#include "ctl/progress.h"
 #include "ctl/sql/transaction.h"
 #include "ctl/sync.h"
+#include "ctl/text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
@@ -16,8 +19,34 @@ namespace {
 constexpr int64_t kQueryRowsMax = 100'000;  // rpc-schema/sql.json
 constexpr uint64_t kStaleQueryTimeoutMs = 1'000, kReconnectWaitMs = 10'000, kMigrationMs = 600'000;
 constexpr int kTriesMax = 3;
+constexpr std::chrono::seconds kNoticeAfter{1};
+constexpr uint64_t kStatusAnswerMs = 5'000;
 
 volatile std::sig_atomic_t interrupted = 0;
+
+/// Explains on standard error why a request is waiting, if its database is unavailable. After a
+/// second, it polls raft.status over a connection of its own, and prints the first cause that it
+/// finds. `partition` is empty for the main database, or "*" for all.
+void explain_wait(const std::stop_token& stop, const std::string& socket,
+                  const std::string& channel, const std::string& partition) {
+  const bool all = partition == "*";
+  const std::string params = all || partition.empty()
+                                 ? json::object_text("channel", channel)
+                                 : json::object_text("channel", channel, "partition", partition);
+  while (sleep_unless_stopped(stop, kNoticeAfter)) {
+    std::vector<Tried> tried;
+    auto client = Client::connect({socket}, tried);
+    if (!client) return;
+    const auto status = client->call("raft.status", params, in_ms(kStatusAnswerMs));
+    if (!status || !status->ok || stop.stop_requested()) return;
+    const auto& problems = member(status->body, "problems").items;
+    if (problems.empty() || !member_true(problems.front(), "blocks_writes") ||
+        (member_true(status->body, "can_write") && !all))
+      continue;
+    return note(fmt::format("Still waiting (Ctrl-C cancels): {}.",
+                            clean(member_text(problems.front(), "message"))));
+  }
+}
 
 }  // namespace
 
@@ -81,9 +110,9 @@ Result<Answer> SqlSession::call(std::string_view method, const json::Value& para
     PTWOP_TRY(connection_, Connection::open(options_));
     connection_->client().stop_when(&interrupted);
   }
-  std::optional<QuorumNotice> notice;
+  std::jthread notice;
   if (params.find("timeout_ms") && !member_true(params, "stale") && method != "query.next")
-    notice.emplace(connection_->client().path(), channel_, partition_);
+    notice = std::jthread(explain_wait, connection_->client().path(), channel_, partition_);
   auto answer = connection_->call(method, params, timeout_ms_);
   if (!answer) connection_.reset();  // closing the connection cancels the request
   if (!answer && interrupted) return fail(Code::shutting_down, "Interrupted.");
