@@ -229,10 +229,10 @@ class Batch {
 
   int give_up(const Error& error) {
     print();
-    complain(
+    return complain(
         fmt::format("{} {} requests got a response. The next {} may or may not have taken effect.",
-                    error.message, first_ - 1, slots_.size() + (pending_ ? 1 : 0)));
-    return kUnreachable;
+                    error.message, first_ - 1, slots_.size() + (pending_ ? 1 : 0)),
+        kUnreachable);
   }
 
   Connection& connection_;

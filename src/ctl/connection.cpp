@@ -18,24 +18,41 @@ namespace {
 constexpr std::chrono::milliseconds kRetryEvery{50};
 constexpr uint64_t kReadyAnswerMs = 5'000;
 
-bool says_ready(const Result<Answer>& answer) {
-  return answer && answer->ok && member_true(answer->body, "ready");
+/// Several lines: the paths that were tried, why each failed, and the remedy.
+std::string cannot_connect(const std::vector<Tried>& tried) {
+  std::string out = "Cannot reach ptwopd: nothing was sent. Tried:";
+  bool refused = false;
+  for (const Tried& attempt : tried) {
+    out += fmt::format("\n  {}: {}", attempt.path, std::strerror(attempt.error));
+    refused |= attempt.error == EACCES || attempt.error == EPERM;
+  }
+  if (refused)
+    out +=
+        "\nThis user may not use that socket. For the system service: sudo adduser \"$USER\" "
+        "ptwop, then log in again.";
+  out +=
+      "\nStart it with scripts/run, systemctl start ptwopd or systemctl --user start ptwopd. If it "
+      "is still starting, use --wait. If its socket is elsewhere, use --socket PATH or "
+      "PTWOP_SOCKET.";
+  return out;
 }
 
 }  // namespace
 
 int report_open_failure(const Error& error) {
-  complain(error.message);
-  return error.code == Code::invalid_params ? kUsage : kUnreachable;
+  return complain(error.message, error.code == Code::invalid_params ? kUsage : kUnreachable);
 }
 
 int report_failed_call(const Result<Answer>& answer) {
-  complain(message_of(answer));
-  return answer ? kFailed : kUnreachable;
+  return complain(message_of(answer), answer ? kFailed : kUnreachable);
 }
 
 std::string message_of(const Result<Answer>& answer) {
   return answer ? std::string(member_text(answer->body, "message")) : answer.error().message;
+}
+
+Code code_of(const json::Value& error) {
+  return static_cast<Code>(member_integer(error, "code", static_cast<int>(Code::internal)));
 }
 
 bool says(const Result<Answer>& answer, Code code) {
@@ -57,24 +74,6 @@ std::string random_id() {
   return fmt::format("{:x}-{:x}-{:x}-{:x}", random(), random(), random(), random());
 }
 
-std::string cannot_connect(const std::vector<Tried>& tried) {
-  std::string out = "Cannot reach ptwopd: nothing was sent. Tried:";
-  bool refused = false;
-  for (const Tried& attempt : tried) {
-    out += fmt::format("\n  {}: {}", attempt.path, std::strerror(attempt.error));
-    refused |= attempt.error == EACCES || attempt.error == EPERM;
-  }
-  if (refused)
-    out +=
-        "\nThis user may not use that socket. For the system service: sudo adduser \"$USER\" "
-        "ptwop, then log in again.";
-  out +=
-      "\nStart it with scripts/run, systemctl start ptwopd or systemctl --user start ptwopd. If it "
-      "is still starting, use --wait. If its socket is elsewhere, use --socket PATH or "
-      "PTWOP_SOCKET.";
-  return out;
-}
-
 Result<Connection> Connection::open(const Options& options) {
   PTWOP_TRY(const std::vector<std::string> paths,
             socket_candidates(options.socket, system_environment));
@@ -89,7 +88,8 @@ Result<Connection> Connection::open(const Options& options) {
           "system.ready", "{}", std::min(std::max(deadline, in_ms(100)), in_ms(kReadyAnswerMs)));
       if (!answer) {
         client.reset();
-      } else if (says_ready(answer) || std::chrono::steady_clock::now() >= deadline) {
+      } else if ((answer->ok && member_true(answer->body, "ready")) ||
+                 std::chrono::steady_clock::now() >= deadline) {
         break;
       } else {
         std::this_thread::sleep_for(kRetryEvery);

@@ -40,6 +40,8 @@ int report_failed_call(const Result<Answer>& answer);
 
 /// The message of the daemon's error, or of the connection's.
 std::string message_of(const Result<Answer>& answer);
+/// The code in one of the daemon's error objects.
+Code code_of(const json::Value& error);
 /// The daemon answered with that error.
 bool says(const Result<Answer>& answer, Code code);
 /// Whether the same request may succeed later.
@@ -48,8 +50,5 @@ bool is_retryable(const Result<Answer>& answer);
 bool lacks_parameter(const Result<Answer>& answer, std::string_view method, std::string_view name);
 /// For a `request` that nobody else gives.
 std::string random_id();
-
-/// Several lines: the paths that were tried, why each failed, and the remedy.
-std::string cannot_connect(const std::vector<Tried>& tried);
 
 }  // namespace ptwop::ctl

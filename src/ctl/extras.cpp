@@ -126,8 +126,7 @@ int run_daemon(std::vector<std::string> arguments, const std::string& data, Outp
   argv.push_back(nullptr);
   out.flush();
   ::execvp(argv[0], argv.data());
-  complain(fmt::format("Cannot run {}: {}", program, std::strerror(errno)));
-  return kFailed;
+  return complain(fmt::format("Cannot run {}: {}", program, std::strerror(errno)), kFailed);
 }
 
 int run_restore(const Options& options, Output& out) {

@@ -140,7 +140,7 @@ class Keep {
     const std::string message = message_of(answer);
     if (is_retryable(answer)) return report(message);
     complain(written_ ? fmt::format("{} is no longer registered. {}", name_, message) : message);
-    exit_code_ = error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
+    exit_code_ = error_row(code_of(answer->body)).exit_code;
   }
 
   void on_written() {

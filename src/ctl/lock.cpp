@@ -129,9 +129,9 @@ class Lock {
 
   static int refused(const Result<Answer>& answer) {
     if (!answer) return report_open_failure(answer.error());
-    complain(message_of(answer));
-    const auto code = static_cast<Code>(member_integer(answer->body, "code"));
-    return code == Code::lock_held ? kLockHeld : error_row(code).exit_code;
+    const Code code = code_of(answer->body);
+    return complain(message_of(answer),
+                    code == Code::lock_held ? kLockHeld : error_row(code).exit_code);
   }
 
   void update_lease(Ms left) {

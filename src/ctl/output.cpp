@@ -49,9 +49,15 @@ size_t Output::columns() const {
 
 void complain(std::string_view message) { note("ptwopctl: " + std::string(message)); }
 
-int wrong_usage(std::string_view message) {
+int complain(std::string_view message, int exit_code) {
   complain(message);
-  return kUsage;
+  return exit_code;
+}
+
+int wrong_usage(std::string_view message) { return complain(message, kUsage); }
+
+int report_incomplete(uint64_t rows, int exit_code) {
+  return complain(fmt::format("The output is incomplete: it ends after {} rows.", rows), exit_code);
 }
 
 void warn(std::string_view message) { complain("warning: " + std::string(message)); }

@@ -80,12 +80,11 @@ int report_problems(const json::Value& health) {
 int follow_repair(Connection& connection, const Options& options) {
   note("Repairing the data folder. The daemon serves no requests meanwhile.");
   const auto health = wait_for_repair(connection, options);
-  if (!health) return complain(health.error().message), kUnreachable;
+  if (!health) return complain(health.error().message, kUnreachable);
   const json::Value& repair = member(*health, "repair");
   for (const json::Value& line : member(repair, "report").items) note(clean(line.text));
   if (!repair.find("error")) return report_problems(*health);
-  complain("The repair failed: " + clean(member_text(repair, "error")));
-  return kFailed;
+  return complain("The repair failed: " + clean(member_text(repair, "error")), kFailed);
 }
 
 int run_repair(Connection& connection, const Options& options, Output& out) {
@@ -101,7 +100,7 @@ int run_repair(Connection& connection, const Options& options, Output& out) {
   out.line("No file is damaged.");
   out.flush();
   const auto health = read_health(connection, options);
-  if (!health) return complain(health.error().message), kUnreachable;
+  if (!health) return complain(health.error().message, kUnreachable);
   return report_problems(*health);
 }
 

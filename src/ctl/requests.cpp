@@ -46,8 +46,8 @@ class Request {
     if (!options_.json) warn_about_stray_words();
     if (asks_first(options_, call_)) {
       const auto may = may_revert(connection_, call_.params, out_.columns());
-      if (!may) complain(may.error().message);
-      if (!may || !*may) return may ? kFailed : kUsage;
+      if (!may) return wrong_usage(may.error().message);
+      if (!*may) return kFailed;
     }
     const bool may_ask = !call_.direct && !options_.yes;
     Consent consent = Consent::not_asked;
@@ -124,15 +124,11 @@ class Request {
     for (const StrayWord& word : call_.stray_words) warn(stray_word_warning(word));
   }
 
-  int lost(const Error& error) {
-    complain(error.message);
-    return kUnreachable;
-  }
+  static int lost(const Error& error) { return complain(error.message, kUnreachable); }
 
   /// Says what the daemon's error means. Exit codes come from the error table.
   int refused(const json::Value& error) {
-    const auto code =
-        static_cast<Code>(member_integer(error, "code", static_cast<int>(Code::internal)));
+    const Code code = code_of(error);
     if (code == Code::not_found && options_.fallback) {
       show_fallback();
       return kDone;
@@ -207,16 +203,12 @@ class Request {
         member_integer(call_.params, "limit", std::numeric_limits<int64_t>::max());
     CsvWriter csv(out_.terminal());
     int64_t written = 0;
-    const auto incomplete = [&](int code) {
-      complain(fmt::format("The output is incomplete: it ends after {} rows.", written));
-      return code;
-    };
     auto page = first_rows(limit);
     for (bool first = true;; first = false) {
       if (!page || !page->ok) {
         const int code = page ? refused(page->body) : lost(page.error());
         // An expired cursor is `not_found`, whose exit code would mean a missing key.
-        return first ? code : incomplete(page ? kFailed : code);
+        return first ? code : report_incomplete(written, page ? kFailed : code);
       }
       out_.write(csv.format(page->body, *options_.csv, first));
       const bool writable = out_.flush();  // Output::finish reports a failure.
@@ -224,7 +216,7 @@ class Request {
       written += count;
       if (const std::string more = remark(call_, page->body, connection_); !more.empty())
         note(more);
-      if (page->body.find("omitted")) return incomplete(kFailed);
+      if (page->body.find("omitted")) return report_incomplete(written, kFailed);
       if (!member_true(page->body, "more")) return kDone;
       const json::Value* cursor = page->body.find("cursor");
       json::Value params = object_value();
@@ -239,7 +231,7 @@ class Request {
                        "in parts."
                      : "This ptwopd, or the one that holds the partition, cannot send the "
                        "remaining rows. Update it, or select the rows in parts.");
-        return incomplete(kFailed);
+        return report_incomplete(written, kFailed);
       }
       set(params, "limit", integer_value(std::min(limit - written, kCursorPageRows)));
       if (const json::Value* timeout = call_.params.find("timeout_ms"))
@@ -257,13 +249,13 @@ class Request {
       if (!answer) return lost(answer.error());
       if (!answer->ok) return refused(answer->body);
       const json::Value* entries = answer->body.find("entries");
-      if (!entries) return lost(fail(Code::internal, "The response has no entries field."));
+      if (!entries) return complain("The response has no entries field.", kUnreachable);
       for (const json::Value& entry : entries->items)
         options_.raw ? show_raw(entry) : out_.line(clean_json(to_json(entry)));
       const std::string_view next = member_text(answer->body, "next");
       if (next.empty() || !out_.flush()) return kDone;
       if (next == member_text(params, "after"))
-        return lost(fail(Code::internal, "The daemon keeps returning the same page."));
+        return complain("The daemon keeps returning the same page.", kUnreachable);
       set(params, "after", text_value(std::string(next)));
     }
   }

@@ -72,10 +72,8 @@ class Watch {
       set(params_, "wait_ms", integer_value(changed_ ? 0 : wait_ms));
       const auto answer = connection.call("channel.changes", params_, kWaitMs);
       if (is_retryable(answer)) return kUnreachable;
-      if (!answer->ok) {
-        complain(message_of(answer));
-        return error_row(static_cast<Code>(member_integer(answer->body, "code"))).exit_code;
-      }
+      if (!answer->ok)
+        return complain(message_of(answer), error_row(code_of(answer->body)).exit_code);
       outage_reported_ = false;
       if (member_true(answer->body, "behind"))
         complain(

@@ -73,8 +73,7 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
   std::optional<RowForm>& form = totals.form;
   if (table_) form = table_->form();
   std::optional<DuplicateFinder> keys;
-  if (checking && options_.replace && kind_ != ChannelKind::log && kind_ != ChannelKind::count)
-    keys.emplace();
+  if (checking && options_.replace && !adds_rows(kind_)) keys.emplace();
   RowInserter inserter(options_, columns_);
   uint64_t seen = 0, position = 0;
   // Returns "" for a row that is left out.

@@ -34,35 +34,32 @@ std::string_view key_member(ChannelKind kind) {
   return kind == ChannelKind::doc || kind == ChannelKind::log ? "id" : "key";
 }
 
-std::optional<BulkChannel> open_bulk_channel(const Options& options, std::string_view table,
-                                             int& exit_code) {
+std::string BulkChannel::batch_params(std::string_view ops, std::string_view request) const {
+  std::string params;
+  json::Writer writer(params);
+  writer.object().members("channel", name).key("ops").raw(ops);
+  if (!request.empty()) writer.members("request", request);
+  writer.end_object();
+  return params;
+}
+
+OrExit<BulkChannel> open_bulk_channel(const Options& options, std::string_view table) {
   auto connection = Connection::open(options);
-  if (!connection) {
-    exit_code = report_open_failure(connection.error());
-    return std::nullopt;
-  }
+  if (!connection) return report_open_failure(connection.error());
   const std::string &command = options.words[0].text, &name = options.words[1].text;
-  json::Value params = object_value();
-  set(params, "channel", text_value(name));
-  const auto info =
-      connection->client().call("channel.info", to_json(params), in_ms(connection->limit_ms(0)));
-  if (!info || !info->ok) {
-    exit_code = report_failure(info);
-    return std::nullopt;
-  }
+  const auto info = connection->client().call("channel.info", json::object_text("channel", name),
+                                              in_ms(connection->limit_ms(0)));
+  if (!info || !info->ok) return report_failure(info);
   const bool loading = command == "load";
   const std::string_view type = member_text(info->body, "type");
   const auto* kind = std::ranges::find(
       kKindNames, info->body.find("noun") ? member_text(info->body, "noun") : type);
   const bool has_tables = has_feature(info->body, "tables");
-  if (!type.empty() && !has_tables && !(table.empty() && options.partition.empty())) {
-    complain(
+  if (!type.empty() && !has_tables && !(table.empty() && options.partition.empty()))
+    return wrong_usage(
         fmt::format("{} has the type {}, which has no tables: nothing was written. Leave out "
                     "table= and --partition.",
                     name, type));
-    exit_code = kUsage;
-    return std::nullopt;
-  }
   if (has_tables ? !table.empty()
                  : kind != kKindNames.end() && !(loading && has_feature(info->body, "signatures")))
     return BulkChannel{
@@ -81,17 +78,12 @@ std::optional<BulkChannel> open_bulk_channel(const Options& options, std::string
     complain(fmt::format("{} has the type {}, which {} does not support: nothing was written. {}",
                          name, type, command,
                          other_command(info->body, loading, shell_quoted(name))));
-  exit_code = kFailed;
-  return std::nullopt;
+  return kFailed;
 }
 
 int report_failure(const Result<Answer>& answer) {
-  if (!answer) {
-    complain(answer.error().message);
-    return kUnreachable;
-  }
-  const auto code =
-      static_cast<Code>(member_integer(answer->body, "code", static_cast<int>(Code::internal)));
+  if (!answer) return report_failed_call(answer);
+  const Code code = code_of(answer->body);
   complain(fmt::format("{} ({} {})", member_text(answer->body, "message"), static_cast<int>(code),
                        member_text(member(answer->body, "data"), "kind")));
   if (const std::string_view next = next_step(code); !next.empty()) note(next);

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "ctl/connection.h"
+#include "ctl/output.h"
 
 namespace ptwop::ctl {
 
@@ -16,6 +17,11 @@ std::string_view kind_name(ChannelKind kind);
 /// The member that identifies an entry in the type's listings: "key" or "id".
 std::string_view key_member(ChannelKind kind);
 
+/// Whether a row adds to the channel, so that it must not be written twice.
+inline bool adds_rows(ChannelKind kind) {
+  return kind == ChannelKind::log || kind == ChannelKind::count;
+}
+
 /// A connection to the daemon, and the channel that the command works on.
 struct BulkChannel {
   Connection connection;
@@ -25,13 +31,14 @@ struct BulkChannel {
 
   /// For the response to a request that is sent now.
   Time deadline() const { return in_ms(connection.limit_ms(0)); }
+  std::string batch_method() const { return std::string(kind_name(kind)) + ".batch"; }
+  /// `ops` is a JSON array. `request` is the idempotency key, or "" for none.
+  std::string batch_params(std::string_view ops, std::string_view request) const;
 };
 
 /// Connects and finds the type of the channel that `options.words[1]` names. For `dump`, an `owned`
-/// channel counts as `kv`. A channel with tables needs `table`, and others refuse it. On failure,
-/// reports it and sets `exit_code`.
-std::optional<BulkChannel> open_bulk_channel(const Options& options, std::string_view table,
-                                             int& exit_code);
+/// channel counts as `kv`. A channel with tables needs `table`, and others refuse it.
+OrExit<BulkChannel> open_bulk_channel(const Options& options, std::string_view table);
 
 /// Reports why a request failed, and what to do about it. Returns the exit code.
 int report_failure(const Result<Answer>& answer);

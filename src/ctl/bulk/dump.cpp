@@ -150,7 +150,7 @@ class ChannelDump {
       auto page = channel_.connection.client().call(method, to_json(params), channel_.deadline());
       if (!page || !page->ok) {
         status_.erase();
-        return incomplete(report_failure(page));
+        return report_incomplete(written_, report_failure(page));
       }
       const auto entries = std::ranges::find(page->body.members, "entries", &json::Member::name);
       const std::string next(member_text(page->body, "next"));
@@ -175,12 +175,7 @@ class ChannelDump {
   int give_up(std::string_view why) {
     status_.erase();
     complain(why);
-    return incomplete(kFailed);
-  }
-
-  int incomplete(int code) const {
-    complain(fmt::format("The output is incomplete: it ends after {} rows.", written_));
-    return code;
+    return report_incomplete(written_, kFailed);
   }
 
   BulkChannel& channel_;
@@ -195,23 +190,19 @@ class ChannelDump {
 int run_dump(const Options& given, Output& out) {
   Options options = given;
   const auto table = take_named(options.words, "table");
-  if (options.words.size() != 2 || table == "") {
-    complain("Usage: ptwopctl dump CHANNEL [table=NAME] [--csv] > FILE");
-    return kUsage;
-  }
-  int code = kDone;
-  auto channel = open_bulk_channel(options, table.value_or(""), code);
-  if (!channel) return code;
-  if (channel->first_sync && !options.stale)
-    code = wait_for_members(options, channel->connection, channel->name);
-  if (code != kDone) {
+  if (options.words.size() != 2 || table == "")
+    return wrong_usage("Usage: ptwopctl dump CHANNEL [table=NAME] [--csv] > FILE");
+  PTWOP_TRY(BulkChannel channel, open_bulk_channel(options, table.value_or("")));
+  const bool waits = channel.first_sync && !options.stale;
+  if (const int code = waits ? wait_for_members(options, channel.connection, channel.name) : kDone;
+      code != kDone) {
     note("Nothing was dumped. --stale dumps what has arrived so far.");
     return code;
   }
   if (table)
-    return SqlShell(options, channel->name, options.partition, out)
+    return SqlShell(options, channel.name, options.partition, out)
         .export_table(*table, options.csv);
-  ChannelDump dump(*channel, out);
+  ChannelDump dump(channel, out);
   return options.csv ? dump.write_csv(*options.csv) : dump.write_json_lines();
 }
 

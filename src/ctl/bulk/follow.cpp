@@ -80,13 +80,10 @@ class RetryingSender {
   /// retryable error, and reports the outage. After a signal, gives up when --timeout has passed or
   /// a second signal arrives, and returns the last failure.
   Result<Answer> send(std::string_view ops) {
-    const std::string method = fmt::format("{}.batch", kind_name(channel_.kind));
-    std::string params;
-    json::Writer writer(params);
-    writer.object().key("channel").string(channel_.name).key("ops").raw(ops);
-    writer.key("request").string(random_id()).end_object();
+    const std::string params = channel_.batch_params(ops, random_id());
     const auto call = [&] {
-      return channel_.connection.client().call(method, params, channel_.deadline());
+      return channel_.connection.client().call(channel_.batch_method(), params,
+                                               channel_.deadline());
     };
     const auto retry = [&]() -> Result<Answer> {
       PTWOP_CHECK(reconnect());
@@ -99,8 +96,7 @@ class RetryingSender {
     std::string reported;
     for (; is_retryable(answer); answer = retry()) {
       const std::string problem = fmt::format(
-          "{}\n{}",
-          answer ? member_text(answer->body, "message") : std::string_view(answer.error().message),
+          "{}\n{}", message_of(answer),
           stopping() ? "Retrying until the timeout. A second signal discards the waiting lines."
                      : "Reading is paused until a retry succeeds.");
       if (std::exchange(reported, problem) != problem) warn(problem);
@@ -111,8 +107,8 @@ class RetryingSender {
     return answer;
   }
 
-  /// Replaces the channel's connection with a new one to the same socket.
-  /// Tries no other default socket, because another daemon would not know the idempotency key.
+  /// Replaces the channel's connection with a new one to the same socket. Tries no other default
+  /// socket, because another daemon would not know the idempotency key.
   Result<void> reconnect() {
     Client& client = channel_.connection.client();
     std::vector<Tried> tried;
@@ -126,10 +122,9 @@ class RetryingSender {
 
   /// Waits for input on `fd` (-1: none), a signal or the deadline. Returns whether there is input.
   bool wait(int fd, Time deadline) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - in_ms(0));
     std::array ready = {pollfd{fd, POLLIN, 0}, pollfd{signals_.fd(), POLLIN, 0}};
     ::poll(ready.data(), ready.size(),
-           static_cast<int>(std::clamp<int64_t>(left.count(), 0, INT_MAX)));
+           static_cast<int>(std::clamp<int64_t>(ms_until(deadline), 0, INT_MAX)));
     const bool repeated = stopping();
     while (const auto signal = signals_.next())
       if (signal->ssi_signo != SIGHUP || !QueuedSignals::ignored(SIGHUP))
@@ -164,10 +159,9 @@ class Follower {
     else if (!last.blank())
       reject(last.number, "it was incomplete when reading stopped.");
     flush();
-    if (!ended) {
-      complain(fmt::format("{} Rows written: {}.", ended.error().message, result_.written));
-      result_.exit_code = kFailed;
-    }
+    if (!ended)
+      result_.exit_code = complain(
+          fmt::format("{} Rows written: {}.", ended.error().message, result_.written), kFailed);
     (void)sender_.reconnect();   // For --sync, if the daemon has restarted since the last batch.
     sender_.wait(-1, in_ms(0));  // A signal that stayed queued would end the process.
     return result_;

@@ -35,7 +35,7 @@ class Loader {
     bool stopped = false;
     // With two in flight, the daemon parses one while it applies the other. But it may then write a
     // batch after refusing the one before, which only a repeat of puts makes good.
-    const size_t window = adds() ? 1 : 2;
+    const size_t window = adds_rows(channel_.kind) ? 1 : 2;
     const auto read = input_.read([&](LoadBatch batch) -> Result<void> {
       stopped = !drain_to(window - 1) || was_interrupted();
       if (stopped) return wrong("Stopped.");
@@ -66,10 +66,6 @@ class Loader {
     std::optional<Answer> answer;
   };
 
-  bool adds() const {
-    return channel_.kind == ChannelKind::log || channel_.kind == ChannelKind::count;
-  }
-
   /// Depends on all rows, so that files with a common beginning are different loads.
   std::string idempotency_key() const {
     const Bytes load = ipld::sha256(input_.totals().digest + options_.label.value_or(""));
@@ -77,15 +73,12 @@ class Loader {
   }
 
   void send(LoadBatch batch) {
-    std::string params;
-    json::Writer writer(params);
-    writer.object().key("channel").string(channel_.name).key("ops").raw('[' + batch.ops + ']');
     // A put needs no key, and must take effect again if the entry has changed since.
-    if (adds()) writer.key("request").string(idempotency_key());
-    writer.end_object();
+    const std::string params = channel_.batch_params(
+        '[' + batch.ops + ']', adds_rows(channel_.kind) ? idempotency_key() : "");
     in_flight_.push_back({std::move(batch.lines), unix_now_ms()});
-    const auto id = channel_.connection.client().send(
-        fmt::format("{}.batch", kind_name(channel_.kind)), params, channel_.deadline());
+    const auto id =
+        channel_.connection.client().send(channel_.batch_method(), params, channel_.deadline());
     if (id)
       in_flight_.back().id = *id;
     else
@@ -148,9 +141,10 @@ class Loader {
   }
 
   std::string_view how_to_continue() const {
-    return adds() ? "To continue, repeat the command within a day, with the same rows: none is "
-                    "added twice."
-                  : "To continue, repeat the command.";
+    return adds_rows(channel_.kind)
+               ? "To continue, repeat the command within a day, with the same rows: none is "
+                 "added twice."
+               : "To continue, repeat the command.";
   }
 
   BulkChannel& channel_;
@@ -173,8 +167,7 @@ Result<void> check_flags_fit(const LoadOptions& load, ChannelKind kind) {
 }
 
 int refuse_input(const Error& error) {
-  complain(error.message + " Nothing was written.");
-  return kUsage;
+  return wrong_usage(error.message + " Nothing was written.");
 }
 
 void print_load_result(const Options& options, const LoadTotals& totals, uint64_t repeated,
@@ -186,12 +179,13 @@ void print_load_result(const Options& options, const LoadTotals& totals, uint64_
         "last day. To add all rows once more, give the load a new --label.",
         repeated, totals.rows));
   const uint64_t replaced = totals.duplicates.rows;
+  const std::string of_replaced =
+      replaced == 0
+          ? ""
+          : fmt::format(": {} kept, {} replaced by later rows", written - replaced, replaced);
   if (out.terminal() && !options.json)
-    return out.line(fmt::format("Loaded {} row{} into {}{}.", written, written == 1 ? "" : "s",
-                                clean(options.words[1].text),
-                                replaced == 0 ? ""
-                                              : fmt::format(": {} kept, {} replaced by later rows",
-                                                            written - replaced, replaced)));
+    return out.line(fmt::format("Loaded {} into {}{}.", counted(written, "row"),
+                                clean(options.words[1].text), of_replaced));
   std::string result;
   json::Writer writer(result);
   writer.object().key("written").number(written).key("repeated").number(repeated);
@@ -203,14 +197,11 @@ void print_load_result(const Options& options, const LoadTotals& totals, uint64_
 
 void print_follow_result(const Options& options, const FollowResult& done, Output& out) {
   if (out.terminal() && !options.json)
-    return out.line(fmt::format("Loaded {} row{} into {}; {} rejected, {} expired.", done.written,
-                                done.written == 1 ? "" : "s", clean(options.words[1].text),
+    return out.line(fmt::format("Loaded {} into {}; {} rejected, {} expired.",
+                                counted(done.written, "row"), clean(options.words[1].text),
                                 done.rejected, done.expired));
-  std::string result;
-  json::Writer writer(result);
-  writer.object().key("written").number(done.written).key("rejected").number(done.rejected);
-  writer.key("expired").number(done.expired).key("at").string_or_null(done.position).end_object();
-  out.line(result);
+  out.line(json::object_text("written", done.written, "rejected", done.rejected, "expired",
+                             done.expired, "at", json::or_null(done.position)));
 }
 
 int finish_load(const Options& options, BulkChannel& channel, std::string_view position,
@@ -223,10 +214,7 @@ int finish_load(const Options& options, BulkChannel& channel, std::string_view p
 int run_table_load(const Options& options, const LoadOptions& load, Output& out) {
   SqlSession session(options, options.words[1].text, options.partition);
   const TableLoadResult done = load_table(session, load);
-  if (done.exit_code != kDone) {
-    complain(done.failure);
-    return done.exit_code;
-  }
+  if (done.exit_code != kDone) return complain(done.failure, done.exit_code);
   print_load_result(options, {.rows = done.written, .duplicates = {done.replaced}}, 0,
                     session.position(), out);
   out.flush();
@@ -238,35 +226,31 @@ int run_table_load(const Options& options, const LoadOptions& load, Output& out)
 int run_load(const Options& given, Output& out) {
   Options options = given;
   const auto table = options.words.size() == 4 ? take_named(options.words, "table") : std::nullopt;
-  if (options.words.size() != 3 || table == "") {
-    complain("Usage: ptwopctl load CHANNEL FILE [table=NAME]. Write - for standard input.");
-    return kUsage;
-  }
+  if (options.words.size() != 3 || table == "")
+    return wrong_usage(
+        "Usage: ptwopctl load CHANNEL FILE [table=NAME]. Write - for standard input.");
   auto load = parse_load_options(options, table.value_or(""));
   if (!load) return refuse_input(load.error());
-  int code = kDone;
-  auto channel = open_bulk_channel(options, load->file.table, code);
-  if (!channel) return code;
-  if (const auto fit = check_flags_fit(*load, channel->kind); !fit)
-    return refuse_input(fit.error());
+  PTWOP_TRY(BulkChannel channel, open_bulk_channel(options, load->file.table));
+  if (const auto fit = check_flags_fit(*load, channel.kind); !fit) return refuse_input(fit.error());
   if (load->follow) {
-    const FollowResult done = follow_input(*channel, *load);
+    const FollowResult done = follow_input(channel, *load);
     if (done.exit_code != kDone) return done.exit_code;
     print_follow_result(options, done, out);
-    return finish_load(options, *channel, done.position, out);
+    return finish_load(options, channel, done.position, out);
   }
   const Word& file = options.words[2];
   const auto copy = spool_if_needed(load->file.source, file.text == "-" && !file.literal);
   if (!copy) return refuse_input(copy.error());
   if (table) return run_table_load(options, *load, out);
-  const auto input = LoadInput::check(*load, channel->kind);
+  const auto input = LoadInput::check(*load, channel.kind);
   if (!input) return refuse_input(input.error());
   for (const std::string& warning : input->notes()) warn(warning);
 
-  Loader loader(*channel, *load, *input);
-  if (code = loader.run(); code != kDone) return code;
+  Loader loader(channel, *load, *input);
+  if (const int code = loader.run(); code != kDone) return code;
   print_load_result(options, input->totals(), loader.repeated(), loader.position(), out);
-  return finish_load(options, *channel, loader.position(), out);
+  return finish_load(options, channel, loader.position(), out);
 }
 
 }  // namespace ptwop::ctl

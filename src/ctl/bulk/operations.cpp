@@ -94,11 +94,10 @@ Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv)
 }
 
 Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind) {
-  const bool adds = kind == ChannelKind::log || kind == ChannelKind::count;
   std::string out;
   out.reserve(256);
   json::Writer writer(out);
-  writer.object().key(adds ? "add" : "put").object();
+  writer.object().key(adds_rows(kind) ? "add" : "put").object();
   if (kind != ChannelKind::log) writer.key(key_member(kind)).string(entry.key);
   if (entry.expires_ms != 0) writer.key("expires_ms").number(entry.expires_ms);
   writer.key(kind == ChannelKind::count ? "by" : "value");

@@ -99,36 +99,31 @@ int SqlShell::command(const SqlPiece& piece) {
   return kDone;
 }
 
-Result<json::Value> SqlShell::page_of(std::string_view sql, const json::Value* args, int& code,
-                                      bool whole) {
-  if (open_) {
-    code = run_pending();
-    if (code != kDone) return fail(Code::internal, "");
+OrExit<json::Value> SqlShell::page_of(std::string_view sql, const json::Value* args, bool whole) {
+  if (const int code = run_pending(); code != kDone) return code;
+  if (open_)
     open_->transaction.add({std::string(sql), args ? std::optional(*args) : std::nullopt, 0});
-  }
   const auto answer = open_ ? open_->transaction.run() : session_.query(sql, args);
   if (open_ && source_.at_prompt) open_->transaction.remove_last();
-  code = answer && answer->ok ? kDone : failed(answer, {}, "");
-  if (code != kDone) return fail(Code::internal, "");
+  if (!answer || !answer->ok) return failed(answer, {}, "");
   const json::Value& page = open_ ? member(answer->body, "results").items.back() : answer->body;
   if (!whole || !member_true(page, "more")) return page;
-  code = report_error(0, "The schema is larger than one response (4 MiB), so it cannot be listed.");
-  return fail(Code::internal, "");
+  return report_error(0, "The schema is larger than one response (4 MiB), so it cannot be listed.");
 }
 
-Result<json::Value> SqlShell::rows_of(std::string_view sql, const json::Value* args, int& code) {
-  PTWOP_TRY(const json::Value page, page_of(sql, args, code, true));
-  return member(page, "rows");
+OrExit<std::vector<json::Value>> SqlShell::rows_of(std::string_view sql, const json::Value* args) {
+  PTWOP_TRY(const json::Value page, page_of(sql, args, true));
+  return member(page, "rows").items;
 }
 
-Result<std::vector<ImportColumn>> SqlShell::describe(const std::string& table, int& code) {
+OrExit<std::vector<ImportColumn>> SqlShell::describe(const std::string& table) {
   const json::Value name = arguments(table);
-  PTWOP_TRY(const json::Value page, page_of(kTableColumnsSql, &name, code, true));
+  PTWOP_TRY(const json::Value page, page_of(kTableColumnsSql, &name, true));
   return table_columns(page);
 }
 
-Result<std::vector<std::string>> SqlShell::columns_of(const std::string& table, int& code) {
-  PTWOP_TRY(const auto columns, describe(table, code));
+OrExit<std::vector<std::string>> SqlShell::columns_of(const std::string& table) {
+  PTWOP_TRY(const auto columns, describe(table));
   std::vector<std::string> names;
   names.reserve(columns.size());
   for (const ImportColumn& column : columns) names.push_back(sql_quoted_name(column.name));
@@ -137,28 +132,26 @@ Result<std::vector<std::string>> SqlShell::columns_of(const std::string& table, 
 
 int SqlShell::show_tables(Words words) {
   const json::Value like = arguments(words.empty() ? "%" : words[0]);
-  int code = kDone;
-  const auto rows = rows_of(
-      "select name from sqlite_schema where type in ('table', 'view') and name not like "
-      "'sqlite~_%' escape '~' and name like ? order by 1",
-      &like, code);
-  if (!rows) return code;
+  PTWOP_TRY(
+      const auto rows,
+      rows_of("select name from sqlite_schema where type in ('table', 'view') and name not like "
+              "'sqlite~_%' escape '~' and name like ? order by 1",
+              &like));
   std::vector<std::string> names;
-  names.reserve(rows->items.size());
-  for (const json::Value& row : rows->items) names.push_back(clean(row.items[0].text));
+  names.reserve(rows.size());
+  for (const json::Value& row : rows) names.push_back(clean(row.items[0].text));
   out_.write(in_columns(names, out_.terminal() ? out_.columns() : 1));
   return kDone;
 }
 
 int SqlShell::show_schema(Words words) {
   const json::Value table = arguments(words.empty() ? "" : words[0]);
-  int code = kDone;
-  const auto rows = rows_of(
-      "select sql from sqlite_schema where sql is not null and name not like 'sqlite~_%' escape "
-      "'~' and (?1 = '' or lower(tbl_name) = lower(?1)) order by rowid",
-      &table, code);
-  if (!rows) return code;
-  for (const json::Value& row : rows->items) print_sql(sql_terminated(row.items[0].text));
+  PTWOP_TRY(const auto rows,
+            rows_of("select sql from sqlite_schema where sql is not null and name not like "
+                    "'sqlite~_%' escape "
+                    "'~' and (?1 = '' or lower(tbl_name) = lower(?1)) order by rowid",
+                    &table));
+  for (const json::Value& row : rows) print_sql(sql_terminated(row.items[0].text));
   return kDone;
 }
 

@@ -315,14 +315,11 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
   for (const std::string& sql : table.indexes) print_dumped(sql, kDefinitionBytes, progress);
   const std::string module = sql_module(table.sql), name = sql_quoted_name(table.name);
   if (module == "fts5vocab") return kDone;  // a view of an FTS5 table, with no rows of its own
-  int code = kDone;
   if (module == "fts5") {
-    const auto settings =
-        rows_of(fmt::format("select quote(k), quote(v) from {} where k != 'version'",
-                            sql_quoted_name(table.name + "_config")),
-                nullptr, code);
-    if (!settings) return code;
-    for (const json::Value& row : settings->items)
+    PTWOP_TRY(const auto settings,
+              rows_of(fmt::format("select quote(k), quote(v) from {} where k != 'version'",
+                                  sql_quoted_name(table.name + "_config"))));
+    for (const json::Value& row : settings)
       print_sql(fmt::format("INSERT INTO {0}({0},rank) VALUES({1},{2});", name, row.items[0].text,
                             row.items[1].text));
   }
@@ -333,7 +330,6 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
 /// inside a transaction or with an older daemon, and it expires if the output is read slowly.
 int SqlShell::each_row(const std::string& select, const std::string& rowid, DumpProgress& progress,
                        const std::function<void(const json::Value& row)>& visit) {
-  int code = kDone;
   int64_t count = 0, previous = 0;
   json::Value page = object_value();
   for (bool more = true; more;) {
@@ -342,9 +338,7 @@ int SqlShell::each_row(const std::string& select, const std::string& rowid, Dump
         : count == 0  ? fmt::format("{} order by {}", select, rowid)
                       : fmt::format("{0} where {1} > {2} order by {1}", select, rowid, previous);
     if (open_) {
-      auto rows = page_of(sql, nullptr, code);
-      if (!rows) return code;
-      page = std::move(*rows);
+      PTWOP_TRY(page, page_of(sql));
     } else {
       const bool continues = page.find("cursor") != nullptr;
       auto answer = continues ? session_.next_page(page) : session_.query(sql, nullptr, true);
@@ -372,10 +366,7 @@ int SqlShell::each_row(const std::string& select, const std::string& rowid, Dump
 }
 
 int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> style) {
-  int code = kDone;
-  const auto described = describe(table, code);
-  if (!described) return code;
-  const std::vector<ImportColumn>& columns = *described;
+  PTWOP_TRY(const auto columns, describe(table));
   if (columns.empty())
     return report_error(
         0, fmt::format("There is no table {}. To list the tables, run: ptwopctl sql {} .tables",
@@ -399,26 +390,25 @@ int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> sty
   };
   const std::string key = key_list(columns);
   DumpProgress progress;
-  code = each_row(fmt::format("select {} from {}{}{}", fmt::join(selected, ","),
-                              sql_quoted_name(table), key.empty() ? "" : " order by ", key),
-                  "", progress, print);
+  const int code =
+      each_row(fmt::format("select {} from {}{}{}", fmt::join(selected, ","),
+                           sql_quoted_name(table), key.empty() ? "" : " order by ", key),
+               "", progress, print);
   return code != kDone || progress.problem.empty() ? code : report_error(0, progress.problem);
 }
 
 int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
-  int code = kDone;
-  const auto columns = describe(table.name, code);
-  if (!columns) return code;
+  PTWOP_TRY(const auto columns, describe(table.name));
   const auto renamed = progress.renamed.find(lower(table.name));
   const std::string name =
       sql_quoted_name(renamed == progress.renamed.end() ? table.name : renamed->second);
   const std::string module = sql_module(table.sql);
-  const std::string rowid = columns->size() < kSelectedColumnsMax ? table.rowid : "";
+  const std::string rowid = columns.size() < kSelectedColumnsMax ? table.rowid : "";
   const bool hidden_rowid =
       !rowid.empty() && !table.rowid_is_column && !module.starts_with("rtree");
   std::vector<std::string> selected;
   std::string names;
-  for (const ImportColumn& column : *columns) {
+  for (const ImportColumn& column : columns) {
     selected.push_back(sql_select_for_literal(sql_quoted_name(column.name)));
     names += ',' + sql_quoted_name(column.name);
   }
@@ -432,7 +422,7 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
         hidden_rowid && (!module.empty() || previous == INT64_MAX || id != previous + 1);
     previous = id;
     std::vector<std::string> values;
-    for (size_t i = 0; i < columns->size(); ++i) values.push_back(sql_literal(row.items[i]));
+    for (size_t i = 0; i < columns.size(); ++i) values.push_back(sql_literal(row.items[i]));
     size_t bytes = 0;
     for (const json::Value& cell : row.items) bytes += progress.is_crdt ? stored_bytes(cell) : 0;
     if (bytes > kRowBytesMax + 9 * row.items.size())
@@ -441,7 +431,7 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
           "channel. Shorten the row, and dump again.",
           clean(table.name));
     const auto updates =
-        defer_values(values, row, *columns, progress.is_crdt ? bytes + names.size() : 0);
+        defer_values(values, row, columns, progress.is_crdt ? bytes + names.size() : 0);
     print_dumped(named ? fmt::format("INSERT INTO {}({}{}) VALUES({},{});", name, rowid, names, id,
                                      fmt::join(values, ","))
                        : fmt::format("INSERT INTO {} VALUES({});", name, fmt::join(values, ",")),
@@ -456,11 +446,8 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
 
 /// Dumps sqlite_sequence, so that AUTOINCREMENT does not reuse ids after a reload.
 int SqlShell::dump_sequences(std::span<const DumpedTable> tables) {
-  int code = kDone;
-  const auto rows =
-      rows_of("select name, quote(seq) from sqlite_sequence order by 1", nullptr, code);
-  if (!rows) return code;
-  for (const json::Value& row : rows->items)
+  PTWOP_TRY(const auto rows, rows_of("select name, quote(seq) from sqlite_sequence order by 1"));
+  for (const json::Value& row : rows)
     if (std::ranges::find(tables, row.items[0].text, &DumpedTable::name) != tables.end())
       print_sql(
           fmt::format("DELETE FROM sqlite_sequence WHERE name={0};\nINSERT INTO sqlite_sequence "
@@ -471,10 +458,8 @@ int SqlShell::dump_sequences(std::span<const DumpedTable> tables) {
 
 int SqlShell::dump_header_fields() {
   for (const std::string_view field : {"user_version", "application_id"}) {
-    int code = kDone;
-    const auto rows = rows_of(fmt::format("PRAGMA {}", field), nullptr, code);
-    if (!rows) return code;
-    if (const int64_t value = rows->items[0].items[0].integer; value != 0)
+    PTWOP_TRY(const auto rows, rows_of(fmt::format("PRAGMA {}", field)));
+    if (const int64_t value = rows[0].items[0].integer; value != 0)
       print_sql(fmt::format("PRAGMA {}={};", field, value));
   }
   return kDone;

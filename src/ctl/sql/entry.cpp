@@ -37,10 +37,8 @@ bool is_sql_shell(const Options& options) {
 int run_sql(const Options& given, Output& out) {
   Options options = given;
   const std::string split = take_named(options.words, "split").value_or("false");
-  if (split != "true" && split != "false") {
-    complain("split= takes true or false. Nothing was written.");
-    return kUsage;
-  }
+  if (split != "true" && split != "false")
+    return wrong_usage("split= takes true or false. Nothing was written.");
   const Word& first = options.words[1];
   const std::string channel = !first.literal && first.text.starts_with(kName)
                                   ? first.text.substr(kName.size())

@@ -125,8 +125,9 @@ int SqlSession::sync() {
   if (!options_.sync || written_.empty()) return kDone;
   auto connection = Connection::open(options_);  // the session's own may have been lost
   if (connection) return wait_for_peer(options_, *connection, text_value(channel_), written_);
-  complain("The writes are committed, but --sync could not wait: " + connection.error().message);
-  return kUnreachable;
+  return complain(
+      "The writes are committed, but --sync could not wait: " + connection.error().message,
+      kUnreachable);
 }
 
 Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, bool cursor) {

@@ -381,8 +381,7 @@ int SqlShell::report_error(size_t line, std::string_view what, int code) {
 int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> statements,
                       std::string_view outcome, std::string_view advice) {
   const json::Value& data = member(error, "data");
-  const auto code =
-      static_cast<Code>(member_integer(error, "code", static_cast<int>(Code::internal)));
+  const Code code = code_of(error);
   const auto number = static_cast<size_t>(member_integer(data, "statement", 1));
   size_t line = 0;
   if (number >= 1 && number <= statements.size())

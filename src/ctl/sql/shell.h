@@ -122,16 +122,15 @@ class SqlShell {
   int read(const std::string& path, const SqlPiece& piece);
   int import(std::span<const std::string> words, const SqlPiece& piece);
 
-  // Queries of the shell itself. They see the open transaction. An error is reported, and `code` is
-  // set to the exit code.
+  // Queries of the shell itself. They see the open transaction.
   /// Returns one result with its `rows` and `more` fields. If `whole` is set, a truncated result is
   /// an error.
-  Result<json::Value> page_of(std::string_view sql, const json::Value* args, int& code,
+  OrExit<json::Value> page_of(std::string_view sql, const json::Value* args = nullptr,
                               bool whole = false);
-  Result<json::Value> rows_of(std::string_view sql, const json::Value* args, int& code);
+  OrExit<std::vector<json::Value>> rows_of(std::string_view sql, const json::Value* args = nullptr);
   /// The columns that an INSERT fills, and their quoted names.
-  Result<std::vector<ImportColumn>> describe(const std::string& table, int& code);
-  Result<std::vector<std::string>> columns_of(const std::string& table, int& code);
+  OrExit<std::vector<ImportColumn>> describe(const std::string& table);
+  OrExit<std::vector<std::string>> columns_of(const std::string& table);
 
   void show(const json::Value& answer);
   /// Prints the rows in the `results` of sql.exec. If some were cut off, that is an error, and its

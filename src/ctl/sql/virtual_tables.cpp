@@ -119,10 +119,8 @@ int SqlShell::restore_fts5(const DumpedVirtualTable& table) {
     queue(fmt::format("INSERT INTO {0}({0}) VALUES ('rebuild')", name));
     return kDone;
   }
-  int code = kDone;
-  const auto columns = columns_of(table.name, code);
-  if (!columns) return code;
-  queue(fmt::format("INSERT INTO {}(rowid, {}) SELECT * FROM {}", name, fmt::join(*columns, ","),
+  PTWOP_TRY(const auto columns, columns_of(table.name));
+  queue(fmt::format("INSERT INTO {}(rowid, {}) SELECT * FROM {}", name, fmt::join(columns, ","),
                     kRowsCopy));
   queue(fmt::format("DROP TABLE {}", kRowsCopy));
   return kDone;
@@ -142,28 +140,25 @@ int SqlShell::restore_rtree(const DumpedVirtualTable& table) {
     queue("DROP TABLE " + shadow(suffix));
   queue(table.sql);
 
-  int code = kDone;
-  const auto columns = columns_of(table.name, code);
-  if (!columns) return code;
-  const auto stored = columns_of(table.name + "_rowid", code);  // rowid, nodeno, auxiliary columns
-  if (!stored) return code;
-  const size_t coordinates = columns->size() + 1 - stored->size();
+  PTWOP_TRY(const auto columns, columns_of(table.name));
+  // rowid, nodeno, auxiliary columns
+  PTWOP_TRY(const auto stored, columns_of(table.name + "_rowid"));
+  const size_t coordinates = columns.size() + 1 - stored.size();
   std::string values = "?1";
   for (size_t i = 0; i < coordinates; ++i) values += fmt::format(",?{}", i + 2);
-  for (size_t i = 2; i < stored->size(); ++i) values += ',' + (*stored)[i];
+  for (size_t i = 2; i < stored.size(); ++i) values += ',' + stored[i];
   const std::string insert = fmt::format("INSERT INTO {} SELECT {} FROM {} WHERE rowid = ?1",
                                          sql_quoted_name(table.name), values, kRowsCopy);
   const bool integers = sql_module(table.sql) == "rtree_i32";
   for (size_t read = 0, more = 1; more != 0;) {
-    const auto page = page_of(fmt::format("SELECT data FROM {} WHERE rowid > {}", kIndexCopy, read),
-                              nullptr, code);
-    if (!page) return code;
-    for (const json::Value& row : member(*page, "rows").items) {
+    PTWOP_TRY(const auto page,
+              page_of(fmt::format("SELECT data FROM {} WHERE rowid > {}", kIndexCopy, read)));
+    for (const json::Value& row : member(page, "rows").items) {
       for (const std::string& cell : rtree_cells(raw_text(row.items[0]), coordinates, integers))
         open_->transaction.add({insert, *json::parse(cell), table.line});
       ++read;
     }
-    more = member_true(*page, "more") ? 1 : 0;
+    more = member_true(page, "more") ? 1 : 0;
   }
   for (const std::string_view copy : {kRowsCopy, kIndexCopy})
     queue(fmt::format("DROP TABLE {}", copy));
