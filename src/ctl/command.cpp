@@ -48,8 +48,7 @@ Result<void> set_by_flag(json::Value& params, std::string_view name, json::Value
 }
 
 json::Value text_list(const std::vector<std::string>& texts) {
-  json::Value list;
-  list.kind = json::Kind::array;
+  json::Value list{.kind = json::Kind::array};
   for (const std::string& text : texts) list.items.push_back(text_value(text));
   return list;
 }

@@ -143,8 +143,7 @@ class ChannelDump {
   /// `visit` returns false if the entry does not fit the output. Returns the exit code.
   int each_entry(const std::function<bool(json::Value& entry)>& visit) {
     const std::string method = fmt::format("{}.list", kind_name(channel_.kind));
-    json::Value params = object_value();
-    set(params, "channel", text_value(channel_.name));
+    json::Value params = object_value({{"channel", text_value(channel_.name)}});
     set(params, "limit", integer_value(limits::kPageMax));
     for (uint64_t seen = 0;;) {
       auto page = channel_.connection.client().call(method, to_json(params), channel_.deadline());

@@ -19,10 +19,7 @@ namespace {
 
 /// Returns {"/": {tag: value}}, the form that DAG-JSON reserves for what JSON cannot express.
 json::Value tagged(std::string_view tag, json::Value value) {
-  json::Value inner = object_value(), outer = object_value();
-  set(inner, tag, std::move(value));
-  set(outer, "/", std::move(inner));
-  return outer;
+  return object_value({{"/", object_value({{std::string(tag), std::move(value)}})}});
 }
 
 /// Fails if the daemon cannot bind the value. It stores an array or object as JSON text.
@@ -95,9 +92,8 @@ Result<std::string> RowInserter::statement(const json::Value& row) {
     const ImportColumn* const column = match_.columns[i];
     if (!column) continue;
     const json::Value& given = row.members[i].value;
-    const json::Value *const text = member(given, "/").find("text"), *const exact =
-                                                                         member(given, "/")
-                                                                             .find("value");
+    const json::Value& tags = member(given, "/");
+    const json::Value *const text = tags.find("text"), *const exact = tags.find("value");
     const json::Value& value = text ? *text : exact ? *exact : given;
     if (const auto valid = check_argument(value); !valid)
       return wrong(fmt::format("column {}: {}", shown_cell(column->name), valid.error().message));
@@ -111,13 +107,8 @@ Result<std::string> RowInserter::statement(const json::Value& row) {
   if (options_.replace && std::ssize(key) == std::ranges::count_if(columns_, in_key))
     for (const auto& [position, part] : key) key_ += (position > 1 ? ", " : "") + part;
   std::string out;
-  json::Writer(out)
-      .object()
-      .key("sql")
-      .string(sql + after_)
-      .key("args")
-      .raw('[' + args + ']')
-      .end_object();
+  json::Writer writer(out);
+  writer.object().members("sql", sql + after_).key("args").raw('[' + args + ']').end_object();
   return within_request(std::move(out));
 }
 
@@ -128,7 +119,7 @@ json::Value dumped_value(const json::Value& selected) {
   // As JSON, a control character takes six bytes, so that a row of them would exceed a request.
   if (selected.is(json::Kind::string) && to_json(text).size() <= 3 * marked.size() + 64)
     return text;
-  json::Value bytes = tagged("bytes", text_value(base64(text.text)));
+  json::Value bytes = json::bytes_value(text.text);
   return marked.starts_with('b') ? std::move(bytes) : tagged("text", std::move(bytes));
 }
 

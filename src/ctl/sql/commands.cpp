@@ -45,10 +45,7 @@ constexpr std::array kSqlCommands = {
 constexpr int kReadDepthMax = 16;
 
 json::Value arguments(std::string text) {
-  json::Value out;
-  out.kind = json::Kind::array;
-  out.items.push_back(text_value(std::move(text)));
-  return out;
+  return {.kind = json::Kind::array, .items = {text_value(std::move(text))}};
 }
 
 }  // namespace

@@ -188,9 +188,8 @@ struct SqlShell::DumpProgress {
 
 int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   const std::string only = words.empty() ? "" : lower(words[0]);
-  json::Value channel = object_value();
-  set(channel, "channel", text_value(session_.channel()));
-  const auto info = session_.call("channel.info", channel);
+  const auto info =
+      session_.call("channel.info", object_value({{"channel", text_value(session_.channel())}}));
   if (!info || !info->ok) return failed(info, {}, "");
   DumpProgress progress{.is_crdt = member_text(info->body, "type") == "tables"};
   std::vector<json::Value> schema;

@@ -51,12 +51,8 @@ void explain_wait(const std::stop_token& stop, const std::string& socket,
 }  // namespace
 
 Answer error_answer(Code code, std::string message) {
-  Answer answer;
-  answer.ok = false;
-  answer.body = object_value();
-  set(answer.body, "code", integer_value(static_cast<int>(code)));
-  set(answer.body, "message", text_value(std::move(message)));
-  return answer;
+  return {.body = object_value({{"code", integer_value(static_cast<int>(code))},
+                                {"message", text_value(std::move(message))}})};
 }
 
 std::string without_statement_number(std::string_view message) {
@@ -84,8 +80,7 @@ SqlSession::SqlSession(const Options& options, std::string channel, std::string 
                                      : kTimeoutDefaultMs) {}
 
 json::Value SqlSession::database() const {
-  json::Value params = object_value();
-  set(params, "channel", text_value(channel_));
+  json::Value params = object_value({{"channel", text_value(channel_)}});
   if (!partition_.empty()) set(params, "partition", text_value(partition_));
   return params;
 }
@@ -154,8 +149,7 @@ Result<Answer> SqlSession::next_page(const json::Value& page) {
     close_cursor(page);
     return fail(Code::shutting_down, "Interrupted.");
   }
-  json::Value params = object_value();
-  set(params, "cursor", member(page, "cursor"));
+  json::Value params = object_value({{"cursor", member(page, "cursor")}});
   set(params, "limit", integer_value(kQueryRowsMax));
   add_timeout(params);
   return call("query.next", params);
@@ -163,9 +157,8 @@ Result<Answer> SqlSession::next_page(const json::Value& page) {
 
 void SqlSession::close_cursor(const json::Value& page) {
   if (!page.find("cursor")) return;
-  json::Value params = object_value();
-  set(params, "cursor", member(page, "cursor"));
-  (void)call("query.close", params);  // on failure, the cursor expires
+  // on failure, the cursor expires
+  (void)call("query.close", object_value({{"cursor", member(page, "cursor")}}));
 }
 
 Result<Answer> SqlSession::query_stale(std::string_view sql) {
@@ -219,8 +212,7 @@ Result<Answer> SqlSession::begin(bool immediate) {
 }
 
 Result<Answer> SqlSession::commit(const std::string& tx) {
-  json::Value params = object_value();
-  set(params, "tx", text_value(tx));
+  json::Value params = object_value({{"tx", text_value(tx)}});
   add_timeout(params);
   auto answer = call("sql.commit", params);
   const bool is_unknown =
@@ -241,8 +233,7 @@ Result<Answer> SqlSession::commit(const std::string& tx) {
 }
 
 Result<Answer> SqlSession::partitions(const std::string& after) {
-  json::Value params = object_value();
-  set(params, "channel", text_value(channel_));
+  json::Value params = object_value({{"channel", text_value(channel_)}});
   if (!after.empty()) set(params, "after", text_value(after));
   return call("sql.partitions", params);
 }

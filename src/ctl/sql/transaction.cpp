@@ -19,12 +19,6 @@ json::Value statement_value(const SqlStatement& statement) {
   return out;
 }
 
-json::Value tx_params(const std::string& tx) {
-  json::Value params = object_value();
-  set(params, "tx", text_value(tx));
-  return params;
-}
-
 Answer conflict_answer() {
   return error_answer(Code::other_version,
                       "The transaction had to run again because of another writer or a long pause, "
@@ -66,7 +60,7 @@ void SqlTransaction::release() {
 void SqlTransaction::roll_back() {
   if (tx_.empty()) return;
   // on failure, the daemon times it out
-  (void)session_.call("sql.rollback", tx_params(std::exchange(tx_, {})));
+  (void)session_.call("sql.rollback", object_value({{"tx", text_value(std::exchange(tx_, {}))}}));
 }
 
 Result<Answer> SqlTransaction::commit() {
@@ -157,9 +151,7 @@ Result<Answer> SqlTransaction::attempt(bool commit, bool is_replay) {
   for (size_t i = 0; i < results.items.size(); ++i)
     if (const json::Value* const rows = results.items[i].find("rows"))
       row_hashes_[reported_ + i] = std::hash<std::string>()(to_json(*rows));
-  Answer answer;
-  answer.ok = true;
-  answer.body = object_value();
+  Answer answer{.ok = true, .body = object_value()};
   set(answer.body, "results", std::move(results));
   return answer;
 }
