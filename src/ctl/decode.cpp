@@ -16,7 +16,7 @@ namespace {
 namespace utf = boost::locale::utf;
 using namespace std::string_view_literals;
 
-constexpr std::string_view kMark8 = "\xef\xbb\xbf", kMark16le = "\xff\xfe", kMark16be = "\xfe\xff";
+constexpr std::string_view kMark16le = "\xff\xfe", kMark16be = "\xfe\xff";
 // The number of bytes needed to distinguish UTF-8, UTF-16 and UTF-32.
 constexpr size_t kDetectBytes = 4;
 
@@ -51,7 +51,8 @@ Result<void> Decoder::finish(std::string& out) {
 Result<void> Decoder::detect(bool at_end) {
   const std::string_view text = rest_;
   const char first = text.empty() ? 'x' : text.front();
-  const bool may_be_marked = first == kMark8[0] || first == kMark16le[0] || first == kMark16be[0];
+  const bool may_be_marked =
+      first == kByteOrderMark[0] || first == kMark16le[0] || first == kMark16be[0];
   const bool may_be_wide = text.size() < 2 || first == '\0' || text[1] == '\0';
   if (!at_end && text.size() < kDetectBytes && (may_be_marked || may_be_wide)) return {};
   if (text.starts_with("\xff\xfe\0\0"sv) || text.starts_with("\0\0\xfe\xff"sv))
@@ -71,8 +72,8 @@ Result<void> Decoder::detect(bool at_end) {
                                                         : Encoding::utf8;
   if (encoding_ != Encoding::utf8)
     rest_.erase(0, kMark16le.size());
-  else if (text.starts_with(kMark8))
-    rest_.erase(0, kMark8.size());
+  else if (text.starts_with(kByteOrderMark))
+    rest_.erase(0, kByteOrderMark.size());
   return {};
 }
 

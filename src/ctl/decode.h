@@ -11,6 +11,8 @@
 
 namespace ptwop::ctl {
 
+inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";  ///< In UTF-8.
+
 /// Detects UTF-8 and UTF-16, and drops a byte-order mark. Refuses UTF-32 by name. Any other input
 /// passes unchanged, so the caller must check that the result is valid UTF-8.
 class Decoder {

@@ -34,11 +34,8 @@ std::string rows_of(const std::vector<std::pair<std::string, std::string>>& rows
   size_t first = 0;
   for (const auto& [left, right] : rows) first = std::max(first, std::min<size_t>(width(left), 50));
   std::string out;
-  for (const auto& [left, right] : rows) {
-    const size_t blanks = first - std::min(first, width(left));
-    out += fmt::format("  {}{}  {}\n", left, std::string(blanks, ' '),
-                       wrapped(right, kColumns, first + 4));
-  }
+  for (const auto& [left, right] : rows)
+    out += fmt::format("  {}  {}\n", padded(left, first), wrapped(right, kColumns, first + 4));
   return out;
 }
 
@@ -153,6 +150,13 @@ std::string wrapped(std::string_view text, size_t columns, size_t indent) {
   return out;
 }
 
+std::string about(const Method& method) {
+  std::string out = std::string(method.summary) + '.';
+  if (const std::string_view more = Schemas::get().description(method.name); !more.empty())
+    out += ' ' + std::string(more);
+  return out;
+}
+
 std::string presence(const Param& param) {
   if (param.required) return "required";
   return param.fallback.empty() ? "optional" : fmt::format("default {}", param.fallback);
@@ -171,11 +175,8 @@ std::string channel_create_line() {
 
 std::string method_help(const Method& method) {
   const Schemas& schemas = Schemas::get();
-  std::string out = fmt::format("{}\n\n{}.", usage_of(method), method.summary);
-  if (const std::string_view more = schemas.description(method.name); !more.empty())
-    out += ' ' + std::string(more);
-  out = out.substr(0, out.find("\n\n") + 2) +
-        wrapped(out.substr(out.find("\n\n") + 2), kColumns, 0) + '\n';
+  std::string out =
+      fmt::format("{}\n\n{}\n", usage_of(method), wrapped(about(method), kColumns, 0));
   std::vector<std::pair<std::string, std::string>> rows;
   for (const Param& param : method.params)
     rows.emplace_back(

@@ -24,6 +24,8 @@ std::vector<std::string_view> help_page(std::string_view name);
 /// For `help`, `help flags`, `help kv`, `help kv put`. Refuses words that name nothing.
 Result<std::string> help_text(std::span<const std::string_view> words);
 std::string method_help(const rpc::Method& method);
+/// "Set a key. Answers when it is durable here."
+std::string about(const rpc::Method& method);
 /// "required", "default 100" or "optional".
 std::string presence(const rpc::Param& param);
 /// Its type, or the words it is one of.

@@ -47,14 +47,6 @@ std::string setting_items() {
          ".TP\n\\fB\\-\\-version\\fP, \\fB\\-\\-help\\fP\nPrint the version, or help, and exit.\n";
 }
 
-/// "Set a key. Answers when it is durable here."
-std::string about(const Method& method) {
-  std::string out = std::string(method.summary) + '.';
-  if (const std::string_view more = Schemas::get().description(method.name); !more.empty())
-    out += ' ' + std::string(more);
-  return out;
-}
-
 std::string parameter_items(const Method& method) {
   std::string out;
   for (const rpc::Param& param : method.params)

@@ -44,10 +44,6 @@ std::string shown_name(std::string_view name) {
   return clean(is_time(name) ? name.substr(0, name.size() - 3) : name);
 }
 
-std::string padded(const std::string& text, size_t columns) {
-  return text + std::string(columns - std::min(columns, width(text)), ' ');
-}
-
 /// Shortens "did:key:…" to its end, and "NAME (did:key:…)" to the name.
 std::string short_writer(const std::string& cell) {
   constexpr size_t kDidBytes = 56, kBytesShown = 8;
@@ -132,22 +128,16 @@ std::string render_table(const std::vector<std::string>& headings,
   };
   for (std::string& heading : *rows.insert(rows.begin(), headings))
     heading = upper(heading == "nodes" ? "batches" : shown_name(heading));
-  std::vector<size_t> widths;
-  const auto measure = [&] {
-    widths.assign(count, 0);
-    for (const auto& row : rows)
-      for (size_t i = 0; i < count; ++i) widths[i] = std::max(widths[i], width(row[i]));
-  };
+  std::vector<size_t> widths = column_widths(rows);
   const auto excess = [&] {
     size_t total = 0;
     for (const size_t w : widths) total += w > 0 ? w + kGap.size() : 0;
     return total - std::min(total, columns + kGap.size());
   };
-  measure();
   const size_t value = index("value"), writer = index("writer");
   if (excess() > 0 && writer < count && std::min({value, index("put"), index("patch")}) < count) {
     for (auto& row : rows) row[writer] = short_writer(row[writer]);
-    measure();
+    widths = column_widths(rows);
   }
   std::vector<std::string_view> omitted;
   if (value < count) {

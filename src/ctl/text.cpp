@@ -4,8 +4,7 @@
 
 #include <algorithm>
 #include <array>
-
-#include "base/bytes.h"
+#include <boost/locale/utf.hpp>
 
 namespace ptwop::ctl {
 namespace {
@@ -38,16 +37,11 @@ struct Character {
 /// Takes the first character off `text`, which is not empty; a byte that is no UTF-8 is one on its
 /// own.
 Character take(std::string_view& text) {
-  const auto lead = static_cast<unsigned char>(text.front());
-  const size_t size = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-  Character c{text.substr(0, size), lead, size <= text.size() && valid_utf8(text.substr(0, size))};
-  if (!c.valid)
-    c.bytes = text.substr(0, 1);
-  else if (size > 1) {
-    c.code = lead & (0xff >> (size + 1));
-    for (const char byte : c.bytes.substr(1))
-      c.code = c.code << 6 | (static_cast<unsigned char>(byte) & 0x3f);
-  }
+  namespace utf = boost::locale::utf;
+  auto end = text.begin();
+  const utf::code_point code = utf::utf_traits<char>::decode(end, text.end());
+  const bool valid = utf::is_valid_codepoint(code);
+  const Character c{{text.begin(), valid ? end : text.begin() + 1}, code, valid};
   text.remove_prefix(c.bytes.size());
   return c;
 }
@@ -122,6 +116,19 @@ size_t width(std::string_view text) {
   size_t columns = 0;
   while (!text.empty()) columns += columns_of(take(text));
   return columns;
+}
+
+std::string padded(std::string_view text, size_t columns) {
+  return std::string(text).append(columns - std::min(columns, width(text)), ' ');
+}
+
+std::vector<size_t> column_widths(std::span<const std::vector<std::string>> rows) {
+  std::vector<size_t> widths;
+  for (const auto& cells : rows) {
+    widths.resize(std::max(widths.size(), cells.size()));
+    for (size_t i = 0; i < cells.size(); ++i) widths[i] = std::max(widths[i], width(cells[i]));
+  }
+  return widths;
 }
 
 std::string cut(std::string_view text, size_t columns) {

@@ -1,8 +1,10 @@
 // Text for people: nothing that was stored by somebody else may act on the terminal.
 #pragma once
 #include <cstddef>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/phrases.h"
 
@@ -23,6 +25,10 @@ std::string upper(std::string_view text);
 /// Columns on a terminal: wide characters count 2, combining ones 0. Estimated from ranges, without
 /// a locale.
 size_t width(std::string_view text);
+/// `text` with spaces after it, up to a width of `columns`.
+std::string padded(std::string_view text, size_t columns);
+/// The width of the widest cell in each column.
+std::vector<size_t> column_widths(std::span<const std::vector<std::string>> rows);
 /// At most `columns` of it; what was cut off shows as `…`.
 std::string cut(std::string_view text, size_t columns);
 

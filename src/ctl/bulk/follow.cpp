@@ -21,6 +21,7 @@
 #include "ctl/bulk/channel_kind.h"
 #include "ctl/bulk/json_rows.h"
 #include "ctl/bulk/operations.h"
+#include "ctl/decode.h"
 #include "ctl/output.h"
 #include "ctl/process/child.h"
 #include "ctl/status.h"
@@ -60,8 +61,7 @@ class LineSplitter {
 
   /// Removes and returns the current line, although it has not ended.
   StreamLine take() {
-    constexpr std::string_view kMark = "\xef\xbb\xbf";
-    if (line_.text.starts_with(kMark)) line_.text.erase(0, kMark.size());
+    if (line_.text.starts_with(kByteOrderMark)) line_.text.erase(0, kByteOrderMark.size());
     return std::exchange(line_, {line_.number + 1});
   }
 

@@ -24,8 +24,6 @@ constexpr std::array kBinaryFormats = {
                  "a SQLite database, not CSV. Load it with `ptwopctl sql import`"},
 };
 
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-
 }  // namespace
 
 Result<CsvFile> CsvFile::open(const CsvSource& source, CsvFormat format) {

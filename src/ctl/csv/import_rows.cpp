@@ -83,12 +83,11 @@ Result<void> ImportRows::check_width(const CsvRow& row) {
   const std::string expected =
       width_ != fields ? fmt::format("line {} has {}", width_line_, width_)
       : layout_.header ? fmt::format("the header on line {} has {}", layout_.header->line, fields)
-                       : fmt::format("{} has {} column{}", clean(options_.table), fields,
-                                     fields == 1 ? "" : "s");
-  return refuse(row, fmt::format("it has {} cell{}, but {}. The separator is {}: put a cell that "
-                                 "contains it in double quotes, or set another with --separator.",
-                                 cells, cells == 1 ? "" : "s", expected,
-                                 separator_name(layout_.format.separator)));
+                       : fmt::format("{} has {}", clean(options_.table), counted(fields, "column"));
+  return refuse(
+      row, fmt::format("it has {}, but {}. The separator is {}: put a cell that "
+                       "contains it in double quotes, or set another with --separator.",
+                       counted(cells, "cell"), expected, separator_name(layout_.format.separator)));
 }
 
 /// Files with tabs or pipes are often written without quoting. Two stray quotes in one column then

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "ctl/decode.h"
 #include "ctl/output.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -16,7 +17,6 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr std::string_view kCsvByteOrderMark = "\xef\xbb\xbf";
 constexpr std::string_view kDecimalDigits = "0123456789";
 constexpr size_t kSpreadsheetDigitsMax = 15;  // Excel replaces further digits with zeros.
 
@@ -117,7 +117,7 @@ std::string CsvWriter::format_row(const json::Value& row, CsvStyle style,
 std::string CsvWriter::for_output(std::string rows, CsvStyle style) {
   if (terminal_) return clean_lines(rows);
   if (!std::exchange(started_, true) && style == CsvStyle::spreadsheet)
-    rows.insert(0, kCsvByteOrderMark);
+    rows.insert(0, kByteOrderMark);
   return rows;
 }
 

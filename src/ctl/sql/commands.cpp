@@ -194,8 +194,7 @@ int SqlShell::import(Words words, const SqlPiece& piece) {
   const TableLoadResult done = load_table(session_, *options);
   if (done.exit_code != kDone) return report_error(piece.line, done.failure, done.exit_code);
   if (source_.at_prompt || ::isatty(STDERR_FILENO) == 1)
-    note(fmt::format("Imported {} row{} into {}.", done.written, done.written == 1 ? "" : "s",
-                     options->file.table));
+    note(fmt::format("Imported {} into {}.", counted(done.written, "row"), options->file.table));
   return kDone;
 }
 

@@ -1,5 +1,8 @@
 #include "ctl/sql/rows.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -39,28 +42,14 @@ std::string repeated(std::string_view what, size_t times) {
   return out;
 }
 
-std::string filled(const std::string& text, size_t columns) {
-  return text + std::string(columns - std::min(columns, width(text)), ' ');
-}
-
-std::vector<size_t> widths_of(const Lines& lines) {
-  std::vector<size_t> widths;
-  for (const auto& cells : lines) {
-    widths.resize(std::max(widths.size(), cells.size()));
-    for (size_t i = 0; i < cells.size(); ++i) widths[i] = std::max(widths[i], width(cells[i]));
-  }
-  return widths;
-}
-
 /// Formats aligned columns. `lines[0]` holds the column names.
 std::string columns_text(const Lines& lines, bool headings) {
-  const std::vector<size_t> widths =
-      widths_of(headings ? lines : Lines(lines.begin() + 1, lines.end()));
+  const std::vector<size_t> widths = column_widths(std::span(lines).subspan(headings ? 0 : 1));
   std::string out;
   const auto add = [&](const std::vector<std::string>& cells) {
     std::string line;
     for (size_t i = 0; i < cells.size(); ++i)
-      line += (i > 0 ? "  " : "") + filled(cells[i], widths[i]);
+      line += (i > 0 ? "  " : "") + padded(cells[i], widths[i]);
     out += line.substr(0, line.find_last_not_of(' ') + 1) + '\n';
   };
   std::vector<std::string> under;
@@ -72,8 +61,7 @@ std::string columns_text(const Lines& lines, bool headings) {
 }
 
 std::string grid_text(const Lines& lines, bool headings, const Border& border) {
-  const std::vector<size_t> widths =
-      widths_of(headings ? lines : Lines(lines.begin() + 1, lines.end()));
+  const std::vector<size_t> widths = column_widths(std::span(lines).subspan(headings ? 0 : 1));
   std::string out;
   const auto rule = [&](const std::array<std::string_view, 3>& ends) {
     for (size_t i = 0; i < widths.size(); ++i) {
@@ -84,7 +72,7 @@ std::string grid_text(const Lines& lines, bool headings, const Border& border) {
   };
   const auto add = [&](const std::vector<std::string>& cells) {
     for (size_t i = 0; i < cells.size(); ++i)
-      out += std::string(border.side) + ' ' + filled(cells[i], widths[i]) + ' ';
+      out += std::string(border.side) + ' ' + padded(cells[i], widths[i]) + ' ';
     out += std::string(border.side) + '\n';
   };
   rule(border.top);
@@ -96,10 +84,8 @@ std::string grid_text(const Lines& lines, bool headings, const Border& border) {
 
 std::string list_lines(const Lines& lines, bool headings) {
   std::string out;
-  for (size_t row = headings ? 0 : 1; row < lines.size(); ++row) {
-    for (size_t i = 0; i < lines[row].size(); ++i) out += (i > 0 ? "|" : "") + lines[row][i];
-    out += '\n';
-  }
+  for (size_t row = headings ? 0 : 1; row < lines.size(); ++row)
+    out += fmt::format("{}\n", fmt::join(lines[row], "|"));
   return out;
 }
 
@@ -204,7 +190,7 @@ std::string in_columns(const std::vector<std::string>& words, size_t columns) {
   std::string out;
   for (size_t row = 0; row < down; ++row)
     for (size_t i = row; i < words.size(); i += down)
-      out += i + down < words.size() ? filled(words[i], longest + 2) : words[i] + '\n';
+      out += i + down < words.size() ? padded(words[i], longest + 2) : words[i] + '\n';
   return out;
 }
 

@@ -356,8 +356,7 @@ void SqlShell::print_sql(const std::string& sql) {
 }
 
 std::string SqlShell::rows_changed(const json::Value& result) {
-  const int64_t count = member_integer(result, "changed");
-  return count == 1 ? "1 row changed." : fmt::format("{} rows changed.", count);
+  return counted(member_integer(result, "changed"), "row") + " changed.";
 }
 
 int SqlShell::report_error(size_t line, std::string_view what, int code) {

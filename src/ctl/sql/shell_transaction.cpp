@@ -126,8 +126,7 @@ int SqlShell::commit(const SqlPiece& piece) {
   const auto answer = open_->transaction.commit();
   if (!answer || !answer->ok) return transaction_failed(answer);
   open_.reset();
-  if (source_.at_prompt)
-    note(fmt::format("Committed {} statement{}.", count, count == 1 ? "" : "s"));
+  if (source_.at_prompt) note(fmt::format("Committed {}.", counted(count, "statement")));
   return show_results(answer->body, piece.line, "The transaction was committed.");
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "ctl/text.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -34,10 +35,6 @@ constexpr auto kKeywords = std::to_array<std::string_view>(
      "to",      "trigger",    "union",     "unique",        "update",       "using",
      "values",  "view",       "virtual",   "when",          "where",        "window",
      "with",    "without"});
-
-bool is_keyword(const std::string& lowered) {
-  return std::ranges::find(kKeywords, lowered) != kKeywords.end();
-}
 
 /// Returns the token at `at`. A CR also ends a `--` comment, as it ends the line in an editor.
 sql::Token script_token(std::string_view text, size_t at) {
@@ -319,7 +316,8 @@ std::string sql_quoted_name(std::string_view name) {
 std::string sql_name(std::string_view name) {
   const bool plain = !name.empty() && std::ranges::all_of(name, sql::is_word_byte) &&
                      name[0] != '$' && !(name[0] >= '0' && name[0] <= '9');
-  return plain && !is_keyword(lower(std::string(name))) ? std::string(name) : sql_quoted_name(name);
+  const bool is_keyword = std::ranges::count(kKeywords, lower(std::string(name))) > 0;
+  return plain && !is_keyword ? std::string(name) : sql_quoted_name(name);
 }
 
 size_t sql_last_word(std::string_view before) {
@@ -335,12 +333,9 @@ std::vector<std::string> sql_candidates(std::string_view before,
                                         const std::vector<std::string>& commands) {
   const std::string_view word = before.substr(sql_last_word(before));
   const std::string lowered = lower(std::string(word));
-  const auto fits = [&](std::string_view what) {
-    return lower(std::string(what.substr(0, word.size()))) == lowered;
-  };
   std::vector<std::string> out;
   const auto add = [&](std::string what) {
-    if (fits(what)) out.push_back(std::move(what));
+    if (lower(what.substr(0, word.size())) == lowered) out.push_back(std::move(what));
   };
   if (word.starts_with('.')) {
     for (const std::string& command : commands) add(command);
@@ -352,15 +347,9 @@ std::vector<std::string> sql_candidates(std::string_view before,
   }
   // Match the case of the first typed letter: SELECT or select.
   const bool capitals = !word.empty() && word[0] >= 'A' && word[0] <= 'Z';
-  const auto add_keyword = [&](std::string keyword) {
-    if (word.empty() || !fits(keyword)) return;
-    if (capitals)
-      for (char& c : keyword)
-        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    out.push_back(std::move(keyword));
-  };
-  if (!before.starts_with('.'))
-    for (const std::string_view keyword : kKeywords) add_keyword(std::string(keyword));
+  if (!word.empty() && !before.starts_with('.'))
+    for (const std::string_view keyword : kKeywords)
+      add(capitals ? upper(keyword) : std::string(keyword));
   std::ranges::sort(out);
   out.erase(std::unique(out.begin(), out.end()), out.end());
   return out;
