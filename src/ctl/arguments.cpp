@@ -151,21 +151,13 @@ bool stays_text(const std::string& text) {
   return value.is(json::Kind::string) && value.text == text && !begins_like_json(text);
 }
 
-/// The parameter that `name=value` means, or null.
-const Param* named(const Method& method, const Word& word) {
-  const size_t equals = word.text.find('=');
-  return word.literal || equals == std::string::npos
-             ? nullptr
-             : find_param(method, word.text.substr(0, equals));
-}
-
 /// `limt=5`: what is before the = where it can only be a name, and the method has none of that
 /// name.
 std::string_view unknown_name(const Method& method, const Word& word) {
   constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_-";
   const size_t equals = std::min(word.text.find_first_not_of(kLetters), word.text.size());
   const bool is_name = !word.literal && equals > 0 && word.text.substr(equals, 1) == "=";
-  return is_name && !named(method, word) ? std::string_view(word.text).substr(0, equals) : "";
+  return is_name && !named_param(method, word) ? std::string_view(word.text).substr(0, equals) : "";
 }
 
 /// The parameter that such a name is a slip of the pen for, or null.
@@ -225,7 +217,7 @@ Result<Arguments> read_arguments(const Method& method, std::span<const Word> wor
   std::vector<std::optional<json::Value>> given(method.params.size());
   std::vector<const Word*> positional;
   for (const Word& word : words) {
-    const Param* param = named(method, word);
+    const Param* param = named_param(method, word);
     if (!param) {
       if (const Param* near = nearly_named(method, word))
         return no_such_name(method, unknown_name(method, word), near);
@@ -290,6 +282,13 @@ const Param* find_param(const Method& method, std::string_view name) {
   return param == method.params.end() ? nullptr : &*param;
 }
 
+const Param* named_param(const Method& method, const Word& word) {
+  const size_t equals = word.text.find('=');
+  return word.literal || equals == std::string::npos
+             ? nullptr
+             : find_param(method, word.text.substr(0, equals));
+}
+
 const Param* param_of_type(const Method& method, ParamType type) {
   const auto param = std::ranges::find(method.params, type, &Param::type);
   return param == method.params.end() ? nullptr : &*param;
@@ -346,7 +345,7 @@ std::string command_line(const Method& method, const json::Value& params) {
                       (param.type != ParamType::value || stays_text(value->text));
     const std::string text = bare ? value->text : to_json(*value);
     const bool ambiguous =
-        named(method, {text}) || nearly_named(method, {text}) || text.starts_with('-');
+        named_param(method, {text}) || nearly_named(method, {text}) || text.starts_with('-');
     out += ' ';
     if (!param.required || ambiguous) out += std::string(param.name) + '=';
     out += shell_quoted(text);

@@ -63,5 +63,7 @@ std::string_view type_name(rpc::ParamType type);
 /// The parameter of that type, or null.
 const rpc::Param* param_of_type(const rpc::Method& method, rpc::ParamType type);
 const rpc::Param* find_param(const rpc::Method& method, std::string_view name);
+/// The parameter that `name=value` means, or null.
+const rpc::Param* named_param(const rpc::Method& method, const Word& word);
 
 }  // namespace ptwop::ctl

@@ -123,21 +123,16 @@ std::vector<std::string> arguments_of(const Method& method, std::span<const std:
                                       const ChannelNames& channels) {
   const std::string& current = words.back();
   std::vector<std::string> out;
-  const size_t equals = current.find('=');
-  if (const Param* param =
-          equals == std::string::npos ? nullptr : find_param(method, current.substr(0, equals))) {
-    for (const std::string& value :
-         values_of(method, *param, std::string_view(current).substr(equals + 1), channels))
+  if (const Param* param = named_param(method, {current})) {
+    for (const std::string& value : values_of(
+             method, *param, std::string_view(current).substr(param->name.size() + 1), channels))
       out.push_back(std::string(param->name) + '=' + value);
     return out;
   }
   std::vector<bool> set(method.params.size());
   size_t positional = 0;
   for (const std::string& word : words.first(words.size() - 1)) {
-    const Param* param = word.find('=') == std::string::npos
-                             ? nullptr
-                             : find_param(method, word.substr(0, word.find('=')));
-    if (param)
+    if (const Param* param = named_param(method, {word}))
       set[static_cast<size_t>(param - method.params.data())] = true;
     else
       ++positional;

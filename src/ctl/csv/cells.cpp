@@ -31,6 +31,16 @@ bool is_shortest_real(std::string_view text, double real) {
   return error == std::errc() && text == std::string_view(digits.data(), end);
 }
 
+bool is_lossless(const json::Value& value, const std::string& cell, NumberStyle style) {
+  if (value.is(json::Kind::null) || value.is(json::Kind::boolean))
+    return to_json(value) == lower(cell);
+  if (value.is(json::Kind::integer)) return std::to_string(value.integer) == cell;
+  if (value.is(json::Kind::real))
+    return is_shortest_real(cell, value.real) &&
+           (style.decimal ? style.decimal == '.' : !needs_decimal_mark(cell, style));
+  return value.is(json::Kind::array) || value.is(json::Kind::object);
+}
+
 }  // namespace
 
 Result<json::Value> parse_cell(const std::string& cell) {
@@ -43,28 +53,7 @@ Result<json::Value> parse_cell(const std::string& cell) {
 std::optional<json::Value> lossless_value(const std::string& cell, NumberStyle style) {
   auto value = parse_cell(cell);
   if (!value) return std::nullopt;
-  bool lossless = false;
-  switch (value->kind) {
-    case json::Kind::array:
-    case json::Kind::object:
-      lossless = true;
-      break;
-    case json::Kind::null:
-    case json::Kind::boolean:
-      lossless = to_json(*value) == lower(cell);
-      break;
-    case json::Kind::integer:
-      lossless = std::to_string(value->integer) == cell;
-      break;
-    case json::Kind::real:
-      lossless = is_shortest_real(cell, value->real) &&
-                 (style.decimal ? style.decimal == '.' : !needs_decimal_mark(cell, style));
-      break;
-    case json::Kind::string:
-    case json::Kind::out_of_range:
-      break;
-  }
-  return lossless ? std::optional(std::move(*value)) : std::nullopt;
+  return is_lossless(*value, cell, style) ? std::optional(std::move(*value)) : std::nullopt;
 }
 
 Result<json::Value> declared_number(std::string_view cell, NumberStyle style) {

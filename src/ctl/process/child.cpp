@@ -13,18 +13,15 @@ QueuedSignals::QueuedSignals() {
   sigset_t queued;
   sigemptyset(&queued);
   for (const int signal : {SIGINT, SIGQUIT, SIGTERM, SIGHUP}) sigaddset(&queued, signal);
-  fd_ = ::signalfd(-1, &queued, SFD_CLOEXEC | SFD_NONBLOCK);
-  ::sigprocmask(SIG_BLOCK, fd_ >= 0 ? &queued : nullptr, &mask_);
+  fd_ = files::Fd(::signalfd(-1, &queued, SFD_CLOEXEC | SFD_NONBLOCK));
+  ::sigprocmask(SIG_BLOCK, fd_ ? &queued : nullptr, &mask_);
 }
 
-QueuedSignals::~QueuedSignals() {
-  if (fd_ >= 0) ::close(fd_);
-  ::sigprocmask(SIG_SETMASK, &mask_, nullptr);
-}
+QueuedSignals::~QueuedSignals() { ::sigprocmask(SIG_SETMASK, &mask_, nullptr); }
 
 std::optional<signalfd_siginfo> QueuedSignals::next() const {
   signalfd_siginfo received{};
-  if (::read(fd_, &received, sizeof received) <= 0) return std::nullopt;
+  if (::read(fd(), &received, sizeof received) <= 0) return std::nullopt;
   return received;
 }
 
@@ -43,33 +40,29 @@ Child::Child(const ChildPlan& plan, const sigset_t& mask) {
     finished_ = true;
     return;
   }
-  socket_ = sockets[0];
+  socket_ = files::Fd(sockets[0]);
   sigset_t all, before;
   sigfillset(&all);
   ::sigprocmask(SIG_SETMASK, &all, &before);
   supervisor_ = ::fork();
   if (supervisor_ == 0) {
-    ::close(socket_);
+    socket_.close();
     supervise(plan, sockets[1], mask);
   }
   if (supervisor_ < 0) error_ = errno;
   ::sigprocmask(SIG_SETMASK, &before, nullptr);
   ::close(sockets[1]);
   while (!group_ && !finished_) {
-    pollfd report{socket_, POLLIN, 0};
+    pollfd report{socket_.get(), POLLIN, 0};
     ::poll(&report, 1, -1);
     update();
   }
 }
 
-Child::~Child() {
-  if (socket_ >= 0) ::close(socket_);
-}
-
 void Child::update() {
   if (finished_) return;
   bool closed = false;
-  while (const auto report = receive_message(socket_, closed)) {
+  while (const auto report = receive_message(socket_.get(), closed)) {
     if (report->kind == Kind::started) group_ = report->value;
     if (report->kind == Kind::failed) error_ = report->value;
     if (report->kind == Kind::exited) status_ = report->value;
@@ -86,19 +79,19 @@ void Child::update() {
 }
 
 void Child::set_deadlines(Ms terminate_at, Ms kill_at) const {
-  send_message(socket_, {Kind::deadlines, 0, terminate_at, kill_at});
+  send_message(socket_.get(), {Kind::deadlines, 0, terminate_at, kill_at});
 }
 
-void Child::send(int signal) const { send_message(socket_, {Kind::signal, signal}); }
+void Child::send(int signal) const { send_message(socket_.get(), {Kind::signal, signal}); }
 
-void Child::stop() const { send_message(socket_, {Kind::stop}); }
+void Child::stop() const { send_message(socket_.get(), {Kind::stop}); }
 
-void Child::detach() const { send_message(socket_, {Kind::detach}); }
+void Child::detach() const { send_message(socket_.get(), {Kind::detach}); }
 
 void Child::wait(Ms limit) {
   const Ms deadline = boot_time() + limit;
   for (Ms left = limit; !finished_ && left > Ms(0); left = deadline - boot_time()) {
-    pollfd report{socket_, POLLIN, 0};
+    pollfd report{socket_.get(), POLLIN, 0};
     ::poll(&report, 1, static_cast<int>(left.count()));
     update();
   }

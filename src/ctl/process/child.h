@@ -5,6 +5,7 @@
 
 #include <optional>
 
+#include "base/files.h"
 #include "ctl/process/supervisor.h"
 
 namespace ptwop::ctl {
@@ -21,7 +22,7 @@ class QueuedSignals {
   ~QueuedSignals();
 
   /// Readable while a signal is queued.
-  int fd() const { return fd_; }
+  int fd() const { return fd_.get(); }
   std::optional<signalfd_siginfo> next() const;
   /// The signal mask from before.
   const sigset_t& mask() const { return mask_; }
@@ -30,7 +31,7 @@ class QueuedSignals {
 
  private:
   sigset_t mask_{};
-  int fd_ = -1;
+  files::Fd fd_;
 };
 
 /// The destructor ends the command and its descendants, unless it was detached, but does not wait.
@@ -38,14 +39,11 @@ class Child {
  public:
   /// Starts the command with the signal mask `mask`. Check error() afterwards.
   Child(const ChildPlan& plan, const sigset_t& mask);
-  Child(const Child&) = delete;
-  Child& operator=(const Child&) = delete;
-  ~Child();
 
   /// The errno if the command could not be started, and otherwise 0.
   int error() const { return error_; }
   /// Readable when update() has work to do.
-  int fd() const { return finished_ ? -1 : socket_; }
+  int fd() const { return finished_ ? -1 : socket_.get(); }
   /// Refreshes the three values below, without blocking.
   void update();
   /// The status from waitpid(), once the command itself has exited.
@@ -70,7 +68,8 @@ class Child {
 
  private:
   using Kind = SupervisorMessage::Kind;
-  int socket_ = -1, error_ = 0;
+  files::Fd socket_;
+  int error_ = 0;
   pid_t supervisor_ = -1;
   std::optional<pid_t> group_;  ///< Set once started. 0: the command shares ptwopctl's group.
   std::optional<int> status_;

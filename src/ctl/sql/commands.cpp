@@ -79,12 +79,19 @@ int SqlShell::command(const SqlPiece& piece) {
     return usage();
   if (name == ".tables") return show_tables(words);
   if (name == ".schema") return show_schema(words);
-  if (name == ".mode") return set_mode(words, piece);
   if (name == ".import") return import(words, piece);
   if (name == ".dump") return dump(words, piece);
   if (name == ".read") return read(words[0], piece);
   if (name == ".partitions") return show_partitions();
   if (found->arguments == "on|off" && words[0] != "on" && words[0] != "off") return usage();
+  if (name == ".mode") {
+    const auto mode = sql_mode(words[0]);
+    if (!mode)
+      return report_error(
+          piece.line, "The modes are list, column, table, box, csv, spreadsheet, json and line.",
+          kUsage);
+    mode_ = *mode;
+  }
   if (name == ".headers") headings_ = words[0] == "on";
   if (name == ".stale") session_.set_stale(words[0] == "on");
   if (name == ".split") set_split(words[0] == "on");
@@ -163,16 +170,6 @@ int SqlShell::show_partitions() {
       out_.write(render_human(answer->body, out_.columns()));
     after = member_text(answer->body, "next");
   } while (!after.empty() && out_.flush());
-  return kDone;
-}
-
-int SqlShell::set_mode(Words words, const SqlPiece& piece) {
-  const auto mode = sql_mode(words[0]);
-  if (!mode)
-    return report_error(piece.line,
-                        "The modes are list, column, table, box, csv, spreadsheet, json and line.",
-                        kUsage);
-  mode_ = *mode;
   return kDone;
 }
 

@@ -47,7 +47,7 @@ int run_sql(const Options& given, Output& out) {
   shell.set_split(split == "true");
   if (options.migration) shell.begin_migration();
   const auto run_input = [&] {
-    if (options.words.size() > 2) return shell.run_all(options.words[2].text, "");
+    if (options.words.size() > 2) return shell.run_all(options.words[2].text);
     if (::isatty(STDIN_FILENO) == 1 && !options.migration) return shell.run_interactive();
     return shell.run_file(STDIN_FILENO, "standard input");
   };

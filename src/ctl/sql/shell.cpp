@@ -126,8 +126,7 @@ int SqlShell::run_interactive() {
   return kDone;
 }
 
-int SqlShell::run_all(std::string_view all, const std::string& source) {
-  source_.name = source;
+int SqlShell::run_all(std::string_view all) {
   SqlText text;
   text.keep_quoted_crlf();
   text.add(all);
@@ -262,16 +261,11 @@ int SqlShell::query(const SqlPiece& piece) {
       return kFailed;
     }
     answer = session_.next_page(page);
-    if (!answer || !answer->ok) return page_failed(answer, piece.line);
+    // An expired cursor is `not_found`, whose exit code would mean a missing key.
+    if (!answer || !answer->ok)
+      return report_error(piece.line, "The output is incomplete. " + message_of(answer),
+                          answer ? kFailed : kUnreachable);
   }
-}
-
-int SqlShell::page_failed(const Result<Answer>& answer, size_t line) {
-  const std::string_view why =
-      answer ? member_text(answer->body, "message") : answer.error().message;
-  // An expired cursor is `not_found`, whose exit code would mean a missing key.
-  return report_error(line, fmt::format("The output is incomplete. {}", why),
-                      answer ? kFailed : kUnreachable);
 }
 
 int SqlShell::write(const SqlPiece& piece) {
@@ -298,9 +292,8 @@ int SqlShell::write_all(std::span<const SqlStatement> statements) {
   if (answer && answer->ok)
     return show_results(answer->body, statements.back().line,
                         "The statements up to this line were committed.");
-  const auto why = static_cast<Code>(answer ? member_integer(answer->body, "code") : 0);
-  const bool statement_error =
-      why == Code::invalid_params || why == Code::too_large || why == Code::timed_out;
+  const bool statement_error = says(answer, Code::invalid_params) ||
+                               says(answer, Code::too_large) || says(answer, Code::timed_out);
   const json::Value* const number =
       statement_error ? member(answer->body, "data").find("statement") : nullptr;
   const size_t good = number ? static_cast<size_t>(number->integer) - 1 : statements.size() / 2;
@@ -335,15 +328,13 @@ int SqlShell::vacuum(const SqlPiece& piece) {
 
 // --- Output and errors ---
 
-void SqlShell::show(const json::Value& answer) {
-  out_.write(sql_rows(answer, mode_, headings_, out_.terminal(), csv_));
-  out_.flush();  // so that messages on stderr appear after the rows
-}
-
 int SqlShell::show_results(const json::Value& answer, size_t line, std::string_view outcome) {
   bool cut_off = false;
   for (const json::Value& result : member(answer, "results").items) {
-    if (result.find("columns")) show(result);
+    if (result.find("columns")) {
+      out_.write(sql_rows(result, mode_, headings_, out_.terminal(), csv_));
+      out_.flush();  // so that messages on stderr appear after the rows
+    }
     cut_off = cut_off || member_true(result, "more");
   }
   if (!cut_off) return kDone;
@@ -377,15 +368,18 @@ int SqlShell::report_error(size_t line, std::string_view what, int code) {
   return code;
 }
 
-int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> statements,
-                      std::string_view outcome, std::string_view advice) {
-  const json::Value& data = member(error, "data");
-  const Code code = code_of(error);
+int SqlShell::failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
+                     std::string_view outcome, std::string_view advice) {
+  if (!answer)
+    return report_error(statements.empty() ? 0 : statements.front().line, message_of(answer),
+                        answer.error().code == Code::invalid_params ? kUsage : kUnreachable);
+  const json::Value& data = member(answer->body, "data");
+  const Code code = code_of(answer->body);
   const auto number = static_cast<size_t>(member_integer(data, "statement", 1));
   size_t line = 0;
   if (number >= 1 && number <= statements.size())
     line = line_of(statements[number - 1], member_integer(data, "offset"));
-  std::string what = without_statement_number(member_text(error, "message"));
+  std::string what = without_statement_number(message_of(answer));
   if (code == Code::outcome_unknown)  // a rerun of the shell has a new idempotency key
     what =
         "The outcome is unknown: the transaction may still commit. Check the data before you run "
@@ -397,14 +391,6 @@ int SqlShell::refused(const json::Value& error, std::span<const SqlStatement> st
   if (const std::string_view next = next_step(code); !next.empty())
     what += '\n' + std::string(next);
   return report_error(line, what, error_row(code).exit_code);
-}
-
-int SqlShell::failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
-                     std::string_view outcome, std::string_view advice) {
-  if (answer) return refused(answer->body, statements, outcome, advice);
-  const Error& error = answer.error();
-  return report_error(statements.empty() ? 0 : statements.front().line, error.message,
-                      error.code == Code::invalid_params ? kUsage : kUnreachable);
 }
 
 std::vector<std::string> SqlShell::complete(std::string_view before, size_t& begin) {

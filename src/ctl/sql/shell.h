@@ -37,9 +37,9 @@ class SqlShell {
   void begin_migration();
   /// See SqlSession::sync.
   int sync() { return session_.sync(); }
-  /// Runs `text` as a script, and stops at the first error. `source` names the script in messages;
-  /// it is "" for a command-line argument.
-  int run_all(std::string_view text, const std::string& source);
+  /// Runs a command-line argument as a script, and stops at the first error.
+  int run_all(std::string_view text);
+  /// The same for a file, which `source` names in messages.
   int run_file(int fd, const std::string& source);
   /// Implements `ptwopctl dump`: prints the rows of `table` as JSON Lines, or as CSV.
   int export_table(const std::string& table, std::optional<CsvStyle> style);
@@ -74,8 +74,6 @@ class SqlShell {
   int unreadable(size_t line, const std::string& why);
   int finish(SqlText& text);
   int query(const SqlPiece& piece);
-  /// Reports that a page after the first could not be read.
-  int page_failed(const Result<Answer>& answer, size_t line);
   int write(const SqlPiece& piece);
   int flush_batch();
   int write_all(std::span<const SqlStatement> statements);
@@ -118,7 +116,6 @@ class SqlShell {
   int show_tables(std::span<const std::string> words);
   int show_schema(std::span<const std::string> words);
   int show_partitions();
-  int set_mode(std::span<const std::string> words, const SqlPiece& piece);
   int read(const std::string& path, const SqlPiece& piece);
   int import(std::span<const std::string> words, const SqlPiece& piece);
 
@@ -132,7 +129,6 @@ class SqlShell {
   OrExit<std::vector<ImportColumn>> describe(const std::string& table);
   OrExit<std::vector<std::string>> columns_of(const std::string& table);
 
-  void show(const json::Value& answer);
   /// Prints the rows in the `results` of sql.exec. If some were cut off, that is an error, and its
   /// message ends with `outcome`.
   int show_results(const json::Value& answer, size_t line, std::string_view outcome);
@@ -140,8 +136,6 @@ class SqlShell {
   static std::string rows_changed(const json::Value& result);
   /// Prints the error `what`, with the script's name and `line` if there is one. Returns `code`.
   int report_error(size_t line, std::string_view what, int code = kFailed);
-  int refused(const json::Value& error, std::span<const SqlStatement> statements,
-              std::string_view outcome, std::string_view advice);
   int failed(const Result<Answer>& answer, std::span<const SqlStatement> statements,
              std::string_view outcome, std::string_view advice = "");
   std::vector<std::string> complete(std::string_view before, size_t& begin);

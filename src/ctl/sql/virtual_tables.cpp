@@ -22,14 +22,8 @@ namespace {
 /// names.
 constexpr std::string_view kRowsCopy = R"("ptwopctl rows")", kIndexCopy = R"("ptwopctl index")";
 
-uint64_t read_big_endian(std::string_view bytes) {
-  uint64_t out = 0;
-  for (const char byte : bytes) out = out << 8 | static_cast<unsigned char>(byte);
-  return out;
-}
-
 std::string rtree_coordinate(std::string_view bytes, bool integer) {
-  const auto bits = static_cast<uint32_t>(read_big_endian(bytes));
+  const uint32_t bits = read_be32(bytes);
   if (integer) return std::to_string(std::bit_cast<int32_t>(bits));
   const auto real = std::bit_cast<float>(bits);
   if (!std::isfinite(real)) return real < 0 ? "-9e999" : "9e999";
@@ -43,10 +37,9 @@ std::string rtree_coordinate(std::string_view bytes, bool integer) {
 std::vector<std::string> rtree_cells(std::string_view node, size_t coordinates, bool integers) {
   std::vector<std::string> cells;
   const size_t size = 8 + 4 * coordinates;
-  const uint64_t count = node.size() < 4 ? 0 : read_big_endian(node.substr(2, 2));
+  const uint64_t count = node.size() < 4 ? 0 : read_be32(node) & 0xffff;
   for (size_t at = 4; cells.size() < count && at + size <= node.size(); at += size) {
-    std::string cell =
-        '[' + std::to_string(static_cast<int64_t>(read_big_endian(node.substr(at, 8))));
+    std::string cell = '[' + std::to_string(static_cast<int64_t>(read_be64(node.substr(at))));
     for (size_t i = 0; i < coordinates; ++i)
       cell += ',' + rtree_coordinate(node.substr(at + 8 + 4 * i, 4), integers);
     cells.push_back(cell + ']');
