@@ -1,4 +1,5 @@
-// The commands of extras.cpp that have a source file of their own. Each returns the exit code.
+// The commands of extras.cpp that have a source file of their own. Each `run_` function returns the
+// exit code.
 #pragma once
 #include "ctl/options.h"
 #include "ctl/output.h"
@@ -15,5 +16,12 @@ int run_keep(const Options& options, Output& out);
 /// Returns the command's exit code, or ptwopctl's own if the command could not be started or the
 /// lock was not acquired or was lost.
 int run_lock(const Options& options, Output& out);
+
+/// Whether the command line starts the shell rather than a method such as `sql exec`. The methods
+/// of 0.2.0 take precedence, so a channel named exec is written `sql channel=exec`. A newer method
+/// needs two arguments, or `channel=NAME` as its only one.
+bool is_sql_shell(const Options& options);
+/// Runs the SQL argument, a script on standard input or an interactive session.
+int run_sql(const Options& options, Output& out);
 
 }  // namespace ptwop::ctl

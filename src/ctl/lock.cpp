@@ -15,7 +15,6 @@
 #include "ctl/connection.h"
 #include "ctl/entry_points.h"
 #include "ctl/process/child.h"
-#include "ctl/text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {

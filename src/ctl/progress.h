@@ -2,6 +2,8 @@
 // worked on.
 #pragma once
 #include <chrono>
+#include <condition_variable>
+#include <mutex>
 #include <stop_token>
 #include <string>
 #include <thread>

@@ -7,9 +7,9 @@
 
 #include "ctl/completion.h"
 #include "ctl/connection.h"
+#include "ctl/entry_points.h"
 #include "ctl/extras.h"
 #include "ctl/requests.h"
-#include "ctl/sql/entry.h"
 #include "ctl/values.h"
 #include "rpc/method.h"
 

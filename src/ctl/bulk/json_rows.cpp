@@ -2,14 +2,12 @@
 
 #include <fmt/format.h>
 
-#include <optional>
 #include <string>
 #include <utility>
 
 #include "base/json_lazy.h"
 #include "base/json_text.h"
 #include "base/limits.h"
-#include "ctl/csv/file.h"
 #include "ctl/csv/source.h"
 #include "ctl/decode.h"
 #include "ctl/values.h"

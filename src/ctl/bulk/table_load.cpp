@@ -38,7 +38,7 @@ class TableLoader {
 
   bool stop(const Result<Answer>& answer, std::string_view outcome = " Nothing was written.") {
     if (!answer) return stop(message_of(answer), kUnreachable, outcome);
-    const auto why = code_of(answer->body);
+    const Code why = code_of(answer->body);
     const std::string_view next = next_step(why);
     return stop(without_statement_number(message_of(answer)), error_row(why).exit_code,
                 fmt::format("{}{}{}", outcome, next.empty() ? "" : "\n", next));

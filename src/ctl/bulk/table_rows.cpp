@@ -5,7 +5,6 @@
 
 #include <map>
 
-#include "base/bytes.h"
 #include "ctl/bulk/operations.h"
 #include "ctl/csv/cells.h"
 #include "ctl/render.h"

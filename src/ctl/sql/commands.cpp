@@ -1,6 +1,5 @@
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -152,8 +151,8 @@ int SqlShell::show_schema(Words words) {
   const json::Value table = arguments(words.empty() ? "" : words[0]);
   PTWOP_TRY(const auto rows,
             rows_of("select sql from sqlite_schema where sql is not null and name not like "
-                    "'sqlite~_%' escape "
-                    "'~' and (?1 = '' or lower(tbl_name) = lower(?1)) order by rowid",
+                    "'sqlite~_%' escape '~' and (?1 = '' or lower(tbl_name) = lower(?1)) "
+                    "order by rowid",
                     &table));
   for (const json::Value& row : rows) print_sql(sql_terminated(row.items[0].text));
   return kDone;

@@ -1,14 +1,11 @@
-#include "ctl/sql/entry.h"
-
-#include <fmt/format.h>
+// The entry point of the SQL shell, `ptwopctl sql CHANNEL`.
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 
+#include "ctl/entry_points.h"
 #include "ctl/sql/shell.h"
-#include "ctl/text.h"
-#include "ctl/values.h"
 #include "rpc/method.h"
 
 namespace ptwop::ctl {

@@ -1,6 +1,5 @@
 #include "ctl/sql/shell.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>
@@ -11,7 +10,6 @@
 #include <cstring>
 #include <utility>
 
-#include "base/bytes.h"
 #include "base/limits.h"
 #include "ctl/completion.h"
 #include "ctl/decode.h"
