@@ -1,6 +1,6 @@
 #include "engine/common/derived.h"
 
-#include "engine/common/state_keys.h"
+#include "engine/common/records.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
@@ -28,9 +28,7 @@ Bytes derived_note_key(uint32_t channel, BytesView key) {
 }
 
 Bytes journal_key(uint32_t channel, uint64_t number) {
-  Bytes key = state_key(channel, "Dj");
-  append_be64(key, number);
-  return key;
+  return state_key(channel, "Dj") + be64(number);
 }
 
 Bytes encode(const DerivedHead& head) {

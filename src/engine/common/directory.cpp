@@ -2,8 +2,6 @@
 
 #include "engine/common/records.h"
 
-#include "engine/common/state_keys.h"
-
 namespace ptwop::engine {
 
 ChannelRef Directory::find(std::string_view name_or_address) const {
@@ -30,14 +28,7 @@ void Directory::remove(const ChannelRef& channel) {
   by_name_.erase(channel->name);
 }
 
-Result<bool> has_channels(const StateStore& store) {
-  bool found = false;
-  PTWOP_CHECK(scan_meta(store, Meta::channel, [&](BytesView, BytesView) {
-    found = true;
-    return false;
-  }));
-  return found;
-}
+Result<bool> has_channels(const StateStore& store) { return has_meta(store, Meta::channel); }
 
 Bytes first_shown(const ChannelView& channel, uint64_t wall_ms) {
   return first_shown(channel.keep_ms, wall_ms);
@@ -45,9 +36,7 @@ Bytes first_shown(const ChannelView& channel, uint64_t wall_ms) {
 
 // The rows of a `log` begin with the time at which they were written.
 Bytes first_shown(uint64_t keep_ms, uint64_t wall_ms) {
-  Bytes row;
-  if (keep_ms && keep_ms < wall_ms) append_be64(row, (wall_ms - keep_ms) << 16);
-  return row;
+  return keep_ms && keep_ms < wall_ms ? be64((wall_ms - keep_ms) << 16) : Bytes();
 }
 
 Result<std::optional<Bytes>> StateView::get(types::Space space, BytesView key) const {

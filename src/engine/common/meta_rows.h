@@ -102,5 +102,6 @@ inline bool is_meta(BytesView key, Meta kind) { return key.starts_with(static_ca
 
 /// Visits all rows of a kind, until `visit` returns false.
 Result<void> scan_meta(const StoreReader& store, Meta kind, const StoreReader::Visit& visit);
+Result<bool> has_meta(const StoreReader& store, Meta kind);
 
 }  // namespace ptwop::engine

@@ -110,19 +110,16 @@ Result<ListRecord> decode_list(BytesView bytes) {
 Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel) {
   std::map<list::ListId, ListRecord> lists;
   const Bytes prefix = meta_key(Meta::list, channel);
-  Result<void> decoded;
-  PTWOP_CHECK(scan_prefix(store, Table::meta, prefix, [&](BytesView key, BytesView value) {
-    auto record = decode_list(value);
-    if (!record || key.size() != prefix.size() + list::ListId::kSize) {
-      decoded = fail(Code::corrupt,
-                     "a list record is damaged: nothing was changed; restore the data folder "
-                     "from a backup");
-      return false;
-    }
+  const auto add = [&](BytesView key, BytesView value) -> Result<void> {
+    const auto record = decode_list(value);
+    if (!record || key.size() != prefix.size() + list::ListId::kSize)
+      return fail(Code::corrupt,
+                  "a list record is damaged: nothing was changed; restore the data folder "
+                  "from a backup");
     lists.emplace(list::ListId::from(key.substr(prefix.size())), *record);
-    return true;
-  }));
-  if (!decoded) return decoded.error();
+    return {};
+  };
+  PTWOP_CHECK(try_scan(store, Table::meta, prefix, add));
   return lists;
 }
 
@@ -201,11 +198,7 @@ Result<LossRecord> decode_loss(BytesView bytes) {
   return record;
 }
 
-Result<bool> has_loss_records(const StoreReader& store) {
-  bool none = true;
-  PTWOP_CHECK(scan_meta(store, Meta::loss, [&](BytesView, BytesView) { return none = false; }));
-  return !none;
-}
+Result<bool> has_loss_records(const StoreReader& store) { return has_meta(store, Meta::loss); }
 
 Result<uint64_t> last_accepted_loss_ms(const StoreReader& store) {
   uint64_t last_ms = 0;
@@ -260,19 +253,38 @@ Bytes channel_prefix(uint32_t channel) {
 }
 
 Bytes list_prefix(uint32_t channel, const list::ListId& list) {
-  Bytes key = channel_prefix(channel);
-  key.append(list.view());
-  return key;
+  return state_key(channel, list.view());
 }
 
 Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number) {
-  Bytes key = list_prefix(channel, list);
-  append_be64(key, number);
-  return key;
+  return list_prefix(channel, list) + be64(number);
 }
 
+Table table_of(types::Space space) {
+  return space == types::Space::state ? Table::state : Table::index;
+}
+
+Bytes state_key(uint32_t channel, BytesView key) {
+  Bytes out;
+  out.reserve(sizeof channel + key.size());
+  append_be32(out, channel);
+  out += key;
+  return out;
+}
+
+StateBounds::StateBounds(uint32_t channel, BytesView from_key, BytesView until_key)
+    : from(state_key(channel, from_key)),
+      until(until_key.empty() ? after_prefix(channel_prefix(channel))
+                              : state_key(channel, until_key)) {}
+
 Result<void> scan_meta(const StoreReader& store, Meta kind, const StoreReader::Visit& visit) {
-  return store.scan(Table::meta, meta_key(kind), after_prefix(meta_key(kind)), false, visit);
+  return scan_prefix(store, Table::meta, meta_key(kind), visit);
+}
+
+Result<bool> has_meta(const StoreReader& store, Meta kind) {
+  bool none = true;
+  PTWOP_CHECK(scan_meta(store, kind, [&](BytesView, BytesView) { return none = false; }));
+  return !none;
 }
 
 Bytes meta_key(Meta kind, uint32_t channel, BytesView rest) {
@@ -289,8 +301,18 @@ Bytes after_prefix(BytesView prefix) {
   return key;
 }
 
+Result<void> try_scan(const StoreReader& store, Table table, BytesView prefix,
+                      const TryVisit& visit) {
+  Result<void> visited;
+  PTWOP_CHECK(scan_prefix(store, table, prefix, [&](BytesView key, BytesView value) {
+    visited = visit(key, value);
+    return visited.ok();
+  }));
+  return visited;
+}
+
 Result<void> each_row(const StoreReader& store, Table table, BytesView prefix,
-                      const std::function<Result<void>(BytesView key, BytesView value)>& visit) {
+                      const TryVisit& visit) {
   for (Bytes from(prefix);;) {
     std::vector<std::pair<Bytes, Bytes>> piece;
     size_t bytes = 0;

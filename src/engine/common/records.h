@@ -20,6 +20,7 @@
 #include "engine/common/ports.h"
 #include "list/node.h"
 #include "types/operation.h"
+#include "types/type.h"
 
 namespace ptwop::engine {
 
@@ -149,6 +150,13 @@ Result<RequestRecord> decode_request(BytesView bytes);
 Bytes channel_prefix(uint32_t channel);
 Bytes list_prefix(uint32_t channel, const list::ListId& list);
 Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number);
+Table table_of(types::Space space);
+Bytes state_key(uint32_t channel, BytesView key);
+/// The bounds of a scan within one channel's state.
+struct StateBounds {
+  Bytes from, until;
+  StateBounds(uint32_t channel, BytesView from_key, BytesView until_key);
+};
 /// The key of the RequestRecord for an idempotency key.
 Bytes request_key(uint32_t channel, std::string_view request);
 inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
@@ -172,8 +180,12 @@ Result<void> scan_prefix(const Reader& reader, Table table, BytesView prefix,
   return reader.scan(table, prefix, after_prefix(prefix), false, visit);
 }
 
-/// Visits the rows whose keys start with `prefix`, until `visit` fails. It may write to the store.
+using TryVisit = std::function<Result<void>(BytesView key, BytesView value)>;
+/// Visits the rows whose keys start with `prefix` in one scan, until `visit` fails.
+Result<void> try_scan(const StoreReader& store, Table table, BytesView prefix,
+                      const TryVisit& visit);
+/// The same in several scans, so that `visit` may write to the store.
 Result<void> each_row(const StoreReader& store, Table table, BytesView prefix,
-                      const std::function<Result<void>(BytesView key, BytesView value)>& visit);
+                      const TryVisit& visit);
 
 }  // namespace ptwop::engine

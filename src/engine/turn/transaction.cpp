@@ -3,14 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/common/records.h"
-
 namespace ptwop::engine {
-namespace {
-
-constexpr size_t kChannelBytes = 4;
-
-}  // namespace
 
 Result<std::optional<Bytes>> Transaction::get(Table table, BytesView key) const {
   const Pending& pending = pending_[index(table)];
@@ -115,7 +108,7 @@ Result<void> ChannelState::scan(types::Space space, BytesView from, BytesView un
   const StateBounds bounds(channel_, from, until);
   return txn_.scan(
       table_of(space), bounds.from, bounds.until, reverse,
-      [&](BytesView key, BytesView value) { return visit(key.substr(kChannelBytes), value); });
+      [&](BytesView key, BytesView value) { return visit(key.substr(kNumberBytes), value); });
 }
 
 Result<void> ChannelState::put(types::Space space, BytesView key, Bytes value) {

@@ -4,7 +4,7 @@
 #include <array>
 #include <map>
 
-#include "engine/common/state_keys.h"
+#include "engine/common/records.h"
 #include "engine/turn/journal.h"
 #include "engine/turn/key_filter.h"
 #include "types/type.h"
@@ -68,5 +68,4 @@ class ChannelState : public types::State {
   Journal* journal_;
 };
 
-/// A type's space as a table, its keys with the channel's number in front.
 }  // namespace ptwop::engine

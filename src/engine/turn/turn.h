@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <functional>
 #include <optional>
+#include <type_traits>
 #include <vector>
 
 #include "engine/common/done.h"
@@ -43,7 +44,7 @@ struct Turn {
   }
 
   template <class T>
-  void reply(Done<T> done, Result<T> result) {
+  void reply(Done<T> done, std::type_identity_t<Result<T>> result) {
     replies.push_back(
         [done = std::move(done), result = std::move(result)](const Error* failed) mutable {
           if (failed && result.ok())

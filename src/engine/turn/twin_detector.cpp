@@ -42,9 +42,7 @@ bool TwinDetector::on_note(BytesView note, const ipld::Cid& channel) {
 }
 
 Bytes TwinDetector::note() const {
-  Bytes body = instance();
-  append_be64(body, world_.now_ms());
-  body += echo_;
+  const Bytes body = instance() + be64(world_.now_ms()) + echo_;
   return body + mac(body);
 }
 
@@ -57,12 +55,7 @@ void TwinDetector::on_sent() {
 
 /// Copies of one data folder get the same boot number if their clocks are behind, so the random
 /// `stamp_tail` is included.
-Bytes TwinDetector::instance() const {
-  Bytes out;
-  append_be64(out, world_.boot);
-  append_be64(out, world_.stamp_tail);
-  return out;
-}
+Bytes TwinDetector::instance() const { return be64(world_.boot) + be64(world_.stamp_tail); }
 
 Bytes TwinDetector::mac(BytesView body) const {
   const access::Secret secret = world_.me.derive("twin", body);

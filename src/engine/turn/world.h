@@ -58,6 +58,7 @@ struct World {
     return next_number++;
   }
 
+  uint64_t random() const { return read_be64(ports.entropy.bytes(8)); }
   uint64_t now_ms() const { return ports.clock.mono_ms(); }
   uint64_t wall_ms() const { return ports.clock.wall_ms(); }
   /// Use this instead of `wall_ms` to decide that something is old enough to be erased. It stands
