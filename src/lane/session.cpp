@@ -172,11 +172,11 @@ Result<void> SecureSession::check_proof(BytesView plain, char role, const Public
 Result<void> SecureSession::on_call(BytesView message) {
   const BytesView before = message.substr(0, kCallBytes - kKnockBytes);
   const BytesView given = message.substr(kCallBytes - kKnockBytes);
-  const Knock* knock = message.starts_with(kMagic) ? answers_([&](const Knock& ours) {
+  if (!message.starts_with(kMagic)) return bad("stranger");
+  const Knock* knock = answers_([&](const Knock& ours) {
     const Bytes right = hashed(before, kKnockBytes, view(ours));
     return sodium_memcmp(right.data(), given.data(), kKnockBytes) == 0;
-  })
-                                                   : nullptr;
+  });
   if (!knock) return bad("stranger");
   answers_ = nullptr;
   transcript_ = Bytes(message);
@@ -222,27 +222,22 @@ Result<void> SecureSession::feed(BytesView bytes, uint64_t now_ms) {
   heard_ms_ = now_ms;
   pinged_ms_ = unanswered_ms_ = 0;
   // Before the proof no more is kept than the next step needs; afterwards a frame at most.
-  while (!bytes.empty() || state_ == State::open) {
-    if (state_ != State::open) {
-      const size_t wanted = expected_bytes() - in_.size();
-      in_ += bytes.substr(0, wanted);
-      bytes.remove_prefix(std::min(wanted, bytes.size()));
-      if (in_.size() < expected_bytes()) return {};
-      const Bytes step = std::exchange(in_, {});
-      PTWOP_CHECK(state_ == State::knocked  ? on_call(step)
-                  : state_ == State::called ? on_answer(step)
-                                            : on_proof(step));
-      continue;
+  const auto fill = [&](size_t size) {
+    if (in_.size() < size) {
+      const size_t take = std::min(size - in_.size(), bytes.size());
+      in_ += bytes.substr(0, take);
+      bytes.remove_prefix(take);
     }
-    // Frames are taken from where they lie when they are there as a whole.
-    const auto fill = [&](size_t size) {
-      if (in_.size() < size) {
-        const size_t take = std::min(size - in_.size(), bytes.size());
-        in_ += bytes.substr(0, take);
-        bytes.remove_prefix(take);
-      }
-      return in_.size() >= size;
-    };
+    return in_.size() >= size;
+  };
+  while (state_ != State::open) {
+    if (!fill(expected_bytes())) return {};
+    const Bytes step = std::exchange(in_, {});
+    PTWOP_CHECK(state_ == State::knocked  ? on_call(step)
+                : state_ == State::called ? on_answer(step)
+                                          : on_proof(step));
+  }
+  for (;;) {
     if (in_.empty()) frame_ms_ = now_ms;
     if (!fill(kLengthBytes)) return {};
     const size_t length = read_be32(in_);
@@ -256,7 +251,6 @@ Result<void> SecureSession::feed(BytesView bytes, uint64_t now_ms) {
     if (!plain) return bad("damaged");
     PTWOP_CHECK(on_frame(*plain));
   }
-  return {};
 }
 
 Result<void> SecureSession::on_frame(BytesView plain) {

@@ -107,6 +107,7 @@ class Core {
   void restore(const Point& at, uint64_t time_ms, Members members);
 
   Role role() const { return role_; }
+  bool is_leader() const { return role_ == Role::leader; }
   const std::optional<Id>& leader() const { return leader_; }
   const PersistentState& persistent() const { return persistent_; }
   const Members& members() const { return members_; }

@@ -1,12 +1,15 @@
 #include "raft/message.h"
 
+#include <array>
+
 #include "base/limits.h"
 
 namespace ptwop::raft {
 namespace {
 
-constexpr uint64_t kRefused = 1, kPreVote = 2, kForced = 4, kCommitOnly = 8, kQuiesce = 16,
-                   kLostLog = 32;
+/// The flags of a message on the wire, from the lowest bit up.
+constexpr std::array kFlags{&Message::refused,     &Message::pre_vote, &Message::forced,
+                            &Message::commit_only, &Message::quiesce,  &Message::lost_log};
 
 Bytes keys(const std::vector<Id>& ids) {
   Bytes out;
@@ -25,21 +28,6 @@ std::vector<Id> read_keys(ipld::CborReader& in) {
   }
   return out;
 }
-
-}  // namespace
-
-void write_members(ipld::CborWriter& out, const Members& members) {
-  out.bytes(keys(members.voters)).bytes(keys(members.learners));
-}
-
-Members read_members(ipld::CborReader& in) {
-  Members out;
-  out.voters = read_keys(in);
-  out.learners = read_keys(in);
-  return out;
-}
-
-namespace {
 
 void write_entry(ipld::CborWriter& out, const Entry& entry) {
   const bool data = entry.kind == Entry::Kind::data;
@@ -68,6 +56,12 @@ Entry read_entry(ipld::CborReader& in, uint64_t index) {
 
 }  // namespace
 
+void write_members(ipld::CborWriter& out, const Members& members) {
+  out.bytes(keys(members.voters)).bytes(keys(members.learners));
+}
+
+Members read_members(ipld::CborReader& in) { return {read_keys(in), read_keys(in)}; }
+
 Bytes encode(const Entry& entry) {
   ipld::CborWriter out;
   write_entry(out, entry);
@@ -85,10 +79,9 @@ Bytes encode(const Message& m) {
   ipld::CborWriter out;
   out.array(8).unsigned_integer(static_cast<uint64_t>(m.kind)).unsigned_integer(m.term);
   out.array(2).unsigned_integer(m.at.term).unsigned_integer(m.at.index);
-  out.unsigned_integer(m.committed);
-  out.unsigned_integer((m.refused ? kRefused : 0) | (m.pre_vote ? kPreVote : 0) |
-                       (m.forced ? kForced : 0) | (m.commit_only ? kCommitOnly : 0) |
-                       (m.quiesce ? kQuiesce : 0) | (m.lost_log ? kLostLog : 0));
+  uint64_t flags = 0;
+  for (size_t bit = 0; bit < kFlags.size(); ++bit) flags |= uint64_t{m.*kFlags[bit]} << bit;
+  out.unsigned_integer(m.committed).unsigned_integer(flags);
   out.unsigned_integer(m.number).bytes(m.leader ? m.leader->view() : "");
   out.array(m.entries.size());
   for (const Entry& entry : m.entries) write_entry(out, entry);
@@ -104,17 +97,11 @@ Result<Message> decode(BytesView bytes) {
   m.kind = static_cast<Message::Kind>(kind);
   m.term = in.unsigned_integer();
   in.array(2);
-  m.at.term = in.unsigned_integer();
-  m.at.index = in.unsigned_integer();
+  m.at = {in.unsigned_integer(), in.unsigned_integer()};
   m.committed = in.unsigned_integer();
   const uint64_t flags = in.unsigned_integer();
-  if (flags > (kRefused | kPreVote | kForced | kCommitOnly | kQuiesce | kLostLog)) in.fail();
-  m.refused = flags & kRefused;
-  m.pre_vote = flags & kPreVote;
-  m.forced = flags & kForced;
-  m.commit_only = flags & kCommitOnly;
-  m.quiesce = flags & kQuiesce;
-  m.lost_log = flags & kLostLog;
+  if (flags >> kFlags.size() != 0) in.fail();
+  for (size_t bit = 0; bit < kFlags.size(); ++bit) m.*kFlags[bit] = (flags >> bit & 1) != 0;
   m.number = in.unsigned_integer();
   const BytesView leader = in.bytes();
   if (leader.size() == Id::kSize)
