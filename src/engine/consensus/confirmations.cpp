@@ -57,8 +57,7 @@ void Confirmations::ask(std::string_view peer, const list::At& at) {
 void Confirmations::send(Notice::Kind kind, const list::PublicKey& to, const list::At& at) {
   ipld::CborWriter out;
   out.array(2).unsigned_integer(at.position.number).unsigned_integer(at.position.tag);
-  const Bytes payload = out.take();
-  Notice{kind, at.list, payload}.send(core_, to);
+  Notice{kind, at.list, out.take()}.send(core_, to);
 }
 
 void Confirmations::on_notice(const list::PublicKey& from, const Notice& notice) {

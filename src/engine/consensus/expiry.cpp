@@ -36,9 +36,7 @@ void Expiry::propose(const raft::Core& raft, Proposals& proposals,
                      const std::function<void()>& send) {
   if (!membership_->readable() || state_machine_.number() < raft.committed()) return;
   if (state_machine_.next_expiry_ms() == 0) state_machine_.find_next_expiry();
-  if (raft.role() != raft::Core::Role::leader || backlog_at_ ||
-      clock_.now_ms() < state_machine_.next_expiry_ms())
-    return;
+  if (!raft.is_leader() || backlog_at_ || clock_.now_ms() < state_machine_.next_expiry_ms()) return;
   auto batch = types::expiry_batch(state_now(), clock_.now_ms());
   if (!batch) return core_.break_turn(batch.error());
   if (batch->ops.empty()) return state_machine_.find_next_expiry();

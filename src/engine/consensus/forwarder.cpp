@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "ipld/dag_cbor.h"
-#include "types/sql.h"
 
 namespace ptwop::engine {
 namespace {
@@ -34,8 +33,7 @@ Forwarder::~Forwarder() {
 
 void Forwarder::ask(ForwardRequest question, const std::vector<list::PublicKey>& voters,
                     Done<Response> done) {
-  if (question.bytes.size() > kRequestBytesMax)
-    return turn_.reply<Response>(std::move(done), Response());
+  if (question.bytes.size() > kRequestBytesMax) return turn_.reply(std::move(done), Response());
   const uint64_t now = world_.now_ms();
   Pending pending;
   pending.number = ++last_number_;
@@ -72,12 +70,11 @@ bool Forwarder::try_next(Pending& pending) {
     pending.check_at_ms = now + kConnectPollMs;
     if (now < pending.connect_until_ms && pending.tried.size() < pending.candidates.size())
       return true;
-    turn_.reply<Response>(std::move(pending.done),
-                          pending.busy
-                              ? Result<Response>(fail(Code::overloaded,
-                                                      "The daemons that hold this partition "
-                                                      "are overloaded. Retry later."))
-                              : Response());
+    turn_.reply(std::move(pending.done),
+                pending.busy ? Result<Response>(fail(Code::overloaded,
+                                                     "The daemons that hold this partition "
+                                                     "are overloaded. Retry later."))
+                             : Response());
     return false;
   }
   pending.tried.insert(*pending.to);
@@ -92,7 +89,7 @@ bool Forwarder::try_next(Pending& pending) {
 }
 
 void Forwarder::give_up(Pending& pending) {
-  turn_.reply<Response>(
+  turn_.reply(
       std::move(pending.done),
       pending.question.writes && pending.to
           ? fail(Code::outcome_unknown,
@@ -140,7 +137,7 @@ void Forwarder::on_response(const list::PublicKey& from, BytesView message) {
     world_.refuse("oversized");
     give_up(pending);
   } else if (kind == static_cast<uint64_t>(Kind::last)) {
-    turn_.reply<Response>(std::move(pending.done), Response({from, std::move(pending.answer)}));
+    turn_.reply(std::move(pending.done), Response({from, std::move(pending.answer)}));
   } else {
     return;
   }

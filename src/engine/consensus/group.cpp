@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "access/body.h"
 #include "base/limits.h"
-#include "base/log.h"
 #include "engine/channel/source.h"
 
 namespace ptwop::engine {
@@ -30,17 +28,16 @@ bool is_raft_status(BytesView bytes) {
 
 }  // namespace
 
-list::ListId Group::order_of(const ipld::Cid& channel) { return raft_log_id(channel); }
-
 // --- persistence ---------------------------------------------------------------------------------
 
+raft::Config Group::new_config() const {
+  return {.me = world_.me.key(), .log = raft::Log(), .seed = world_.random()};
+}
+
 void Group::begin() {
-  raft_.emplace(raft::Config{.me = world_.me.key(),
-                             .persistent = {},
-                             .members = {{world_.me.key()}, {}},
-                             .applied = 0,
-                             .log = raft::Log(),
-                             .seed = read_be64(world_.ports.entropy.bytes(8))});
+  raft::Config start = new_config();
+  start.members.voters = {start.me};
+  raft_.emplace(std::move(start));
   raft_->campaign();
   (void)raft_->change(raft_->members(), 0);  // log the voters for future followers
   save();
@@ -49,10 +46,9 @@ void Group::begin() {
 void Group::begin_with(const std::vector<list::PublicKey>& voters, bool lost_log, bool creator) {
   const list::PublicKey& me = world_.me.key();
   const bool votes = std::ranges::find(voters, me) != voters.end();
-  raft::Config start{
-      .me = me, .persistent = {}, .members = {voters, {}}, .applied = 0, .log = raft::Log()};
+  raft::Config start = new_config();
+  start.members.voters = voters;
   std::ranges::sort(start.members.voters);
-  start.seed = read_be64(world_.ports.entropy.bytes(8));
   if (votes) start.persistent = {1, voters.front()};
   start.lost_log = lost_log || !votes;  // `voters` may be outdated
   start.elected = creator && !start.lost_log && voters.front() == me;
@@ -79,15 +75,8 @@ void Group::hand_over(const list::PublicKey& next) {
   if (raft_) save();
 }
 
-Result<list::Position> Group::applied_in(const StoreReader& store, uint32_t number) {
-  PTWOP_TRY(const GroupRecord record, read_group(store, number));
-  return record.applied;
-}
-
 Result<void> Group::load() {
-  raft::Config start{
-      .me = world_.me.key(), .persistent = {}, .members = {}, .applied = 0, .log = raft::Log()};
-  start.seed = read_be64(world_.ports.entropy.bytes(8));
+  raft::Config start = new_config();
   PTWOP_TRY(const auto stored,
             world_.ports.store.get(Table::meta, meta_key(Meta::group, home_.number)));
   start.lost_log = true;  // without stored state: this identity may have been a voter before
@@ -218,13 +207,6 @@ uint64_t Group::only_here() const {
   return raft_->log().last_index() - there;
 }
 
-bool Group::has_streams() const {
-  const auto reached = [this](const raft::Id& id) {
-    return core_.reach.lane.reaches(id, record_.cid);
-  };
-  return std::ranges::any_of(raft_->members().voters, reached);
-}
-
 /// Returns the tick interval, based on round-trip times to the voters. A leader uses the shortest,
 /// so that its heartbeats are frequent enough; a follower uses the longest, so that it does not
 /// time out early. Ticks are slower if the path to the leader or to a quorum is the topic.
@@ -336,7 +318,7 @@ void Group::replicate_roles(const list::At& at, Done<std::string> done) {
   if (!node) return core_.break_turn(node.error());
   Bytes block = list::encode(*node);
   if (block.size() > limits::kInlineNodeBytesMax || !membership_->readable())
-    return turn_.reply<std::string>(std::move(done), at.token());  // left to CRDT replication
+    return turn_.reply(std::move(done), at.token());  // left to CRDT replication
   proposals().submit(
       types::roles_op(block), kRolesMs,
       [at = at.token(), done = std::move(done)](const Result<ProposalResult>& result) {
@@ -346,8 +328,6 @@ void Group::replicate_roles(const list::At& at, Done<std::string> done) {
                   "confirmed it yet; it will replicate when one is reachable"));
       });
 }
-
-void Group::maintain_voters() { voters_.maintain(*raft_, group_ms()); }
 
 bool Group::asleep() const {
   return quiesced_ && idle() && due_ms() == UINT64_MAX && world_.now_ms() > active_ms_ + kAsleepMs;

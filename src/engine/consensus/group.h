@@ -31,12 +31,7 @@ namespace ptwop::engine {
 
 class Group : GroupPart {
  public:
-  Group(ChannelCore& core, GroupLocation& home)
-      : GroupPart(core, home),
-        state_machine_(core, home),
-        proposals_(core, home),
-        transfer_(core, home),
-        voters_(core, home) {}
+  Group(ChannelCore& core, GroupLocation& home) : GroupPart(core, home) {}
 
   /// Creates the group of a new channel, with this daemon as the only voter.
   void begin();
@@ -97,11 +92,11 @@ class Group : GroupPart {
   void replicate_roles(const list::At& at, Done<std::string> done);
   StateMachine& state_machine() { return state_machine_; }
   /// Leader only. See Voters::maintain.
-  void maintain_voters();
+  void maintain_voters() { voters_.maintain(*raft_, group_ms()); }
   void replace_lost(const std::function<std::vector<list::PublicKey>()>& by) {
     voters_.replace_lost(*raft_, group_ms(), by);
   }
-  bool is_leader() const { return raft_->role() == raft::Core::Role::leader; }
+  bool is_leader() const { return raft_->is_leader(); }
   std::optional<list::PublicKey> leader() const { return raft_->leader(); }
   /// Returns the status from what is known now. See also HealthCheck, which asks the voters.
   GroupStatus status() const;
@@ -116,8 +111,6 @@ class Group : GroupPart {
   bool is_member(const list::PublicKey& id) const { return raft_->is_member(id); }
   /// True if the group is quiesced and has been idle for a minute, so it can be unloaded.
   bool asleep() const;
-  /// Reads the applied position of the group stored under `number`, without loading the group.
-  static Result<list::Position> applied_in(const StoreReader& store, uint32_t number);
   /// If this replica leads, transfers leadership to the most up-to-date responsive voter.
   void resign();
   /// Returns the number of log entries that no follower has acknowledged; 0 unless this replica
@@ -159,14 +152,13 @@ class Group : GroupPart {
   std::vector<list::PublicKey> others_with(uint64_t index) const;
   /// Handles another voter's reading of the group time. See GroupClock::on_shared.
   void on_time(const list::PublicKey& from, BytesView payload);
-  /// Returns the id by which position tokens refer to the channel's main Raft log.
-  static list::ListId order_of(const ipld::Cid& channel);
 
  private:
   uint64_t group_ms() const { return clock_.now_ms(); }
   bool idle() const;
   bool can_store() const;
-  bool has_streams() const;
+  /// Returns a configuration with no stored state, and a new seed.
+  raft::Config new_config() const;
   uint64_t tick_ms() const;
   void send_to_leader();
   void on_proposal(const list::PublicKey& from, BytesView block);
@@ -196,10 +188,10 @@ class Group : GroupPart {
   bool leader_by_topic_ = false;  ///< The last append came without a stream.
   bool quiesced_ = false;         ///< Ticking is suspended (raft::Core::quiesce).
   uint64_t active_ms_ = 0;        ///< Monotonic time of the last activity.
-  StateMachine state_machine_;
-  Proposals proposals_;
-  SnapshotTransfer transfer_;
-  Voters voters_;
+  StateMachine state_machine_{core_, home_};
+  Proposals proposals_{core_, home_};
+  SnapshotTransfer transfer_{core_, home_};
+  Voters voters_{core_, home_};
   LogStore log_store_{core_, home_, transfer_};
   Leases leases_{core_, home_};
   Copies copies_{core_, home_};

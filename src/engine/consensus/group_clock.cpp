@@ -49,11 +49,10 @@ void GroupClock::follow(const raft::Core& core) {
   if (log.last() == last_) return;
   // A data entry from another leader may start a TTL at its timestamp, so the clock must go back to
   // it. Other entries start none, and a leader's own entries carry this clock's time.
-  const bool leads = core.role() == raft::Core::Role::leader;
   bool valid = log.has(last_);
   for (uint64_t index = last_.index + 1; valid && index <= log.last_index(); ++index) {
     const raft::Entry& entry = log.at(index);
-    valid = entry.data.empty() || (leads && entry.at.term == core.persistent().term);
+    valid = entry.data.empty() || (core.is_leader() && entry.at.term == core.persistent().term);
   }
   if (!valid || now_ms() < log.last_time_ms()) set(log.last_time_ms());
   last_ = log.last();

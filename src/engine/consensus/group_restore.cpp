@@ -36,7 +36,7 @@ void Group::begin_anew(bool is_complete) {
                              .members = core.members(),
                              .applied = core.committed(),
                              .log = core.log(),
-                             .seed = read_be64(world_.ports.entropy.bytes(8)),
+                             .seed = world_.random(),
                              .lost_log = true});
   save();
 }
@@ -108,7 +108,7 @@ Result<void> Group::force_new_group(bool is_complete) {
   PTWOP_CHECK(apply_whole_log());
   PTWOP_TRY(const uint64_t first,
             types::plan_version_jump(state, state_machine_.number(), world_.wall_ms()));
-  const uint64_t term = raft_->next_era(read_be64(world_.ports.entropy.bytes(8)));
+  const uint64_t term = raft_->next_era(world_.random());
   PTWOP_CHECK(types::record_forced_restart(state, {version, last, first, term}));
   start_era({term, first});
   return {};
@@ -134,8 +134,7 @@ void Group::start_era(const raft::Point& at) {
   restore({.at = at,
            .tag = state_machine_.position().tag,
            .time_ms = group_ms(),
-           .members = {{world_.me.key()}, {}},
-           .chunks = {}});
+           .members = {{world_.me.key()}, {}}});
   raft_->clear_lost_log();
   raft_->campaign();
   (void)raft_->change(raft_->members(), group_ms());  // log the voters for future followers
@@ -160,8 +159,7 @@ bool Group::handle_earlier_restore(const raft::Message& message) {
            message.kind == raft::Message::Kind::snapshot;
   if (message.at.term >= raft_->next_era(0) && theirs <= (*restart)->term + kOvertakeTermsMax &&
       apply_whole_log())
-    start_era({raft::Core::era_after(theirs, read_be64(world_.ports.entropy.bytes(8))),
-               state_machine_.number() + 1});
+    start_era({raft::Core::era_after(theirs, world_.random()), state_machine_.number() + 1});
   return true;
 }
 

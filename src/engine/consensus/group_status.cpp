@@ -2,16 +2,6 @@
 #include "engine/consensus/partitions.h"
 
 namespace ptwop::engine {
-namespace {
-
-/// Reads a group's progress from the record that Group::save wrote.
-Result<ReplicaProgress> stored_progress(const StoreReader& store, uint32_t number, bool readable) {
-  PTWOP_TRY(const GroupRecord group, read_group(store, number));
-  return ReplicaProgress{group.committed, readable ? group.applied.number : group.committed,
-                         group.lost_log};
-}
-
-}  // namespace
 
 GroupFacts Group::facts() const {
   const raft::Core& core = *raft_;
@@ -32,7 +22,10 @@ GroupStatus Group::status() const {
   known.needs_leader = true;
   GroupStatus out = assess(core_, known, storage_problem(world_));
   out.group_ms = group_ms();
-  out.by_topic = out.voters.size() > 1 && !has_streams();
+  const auto has_stream = [this](const raft::Id& id) {
+    return core_.reach.lane.reaches(id, record_.cid);
+  };
+  out.by_topic = out.voters.size() > 1 && std::ranges::none_of(voters(), has_stream);
   const auto discarded = transfer_.discarded_writes("", 1);
   out.discarded_writes = discarded && !discarded->entries.empty();
   return out;
@@ -77,7 +70,7 @@ Result<std::vector<GroupFacts>> Partitions::facts() const {
   PTWOP_CHECK(types::each_placement(
       main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
         out.push_back({.partition = std::string(name),
-                       .log = home_of(std::string(name), placement.made, 0).order,
+                       .log = raft_log_id(record_.cid, name, placement.made),
                        .members = {placement.voters, {}}});
         return true;
       }));
@@ -93,8 +86,9 @@ Result<std::vector<GroupFacts>> Partitions::facts() const {
       loaded.partition = std::move(one.partition);
       one = std::move(loaded);
     } else if (std::ranges::count(one.members.voters, world_.me.key()) > 0) {
-      PTWOP_TRY(one.own, stored_progress(world_.ports.store, held->second.home.number,
-                                         membership_->readable()));
+      PTWOP_TRY(const GroupRecord stored, read_group(world_.ports.store, held->second.home.number));
+      const uint64_t applied = membership_->readable() ? stored.applied.number : stored.committed;
+      one.own = {stored.committed, applied, stored.lost_log};
     }
   }
   return out;

@@ -17,14 +17,13 @@ constexpr uint64_t kNoQueueMs = 4'000;
 
 Leases::~Leases() {
   if (own_)
-    turn_.reply<LeaseStatus>(own_->request.on_change,
-                             fail(Code::starting, "the Raft group was unloaded"));
+    turn_.reply(own_->request.on_change, fail(Code::starting, "the Raft group was unloaded"));
 }
 
 void Leases::request(LeaseRequest wanted) {
   if (*wanted.released) return;
   if (own_) send_request(own_->ticket, false);
-  own_ = Own{std::move(wanted), read_be64(world_.ports.entropy.bytes(8)) / 2};
+  own_ = Own{std::move(wanted), world_.random() / 2};
 }
 
 void Leases::advance(const raft::Core& core, uint64_t applied) {
@@ -43,7 +42,7 @@ void Leases::advance(const raft::Core& core, uint64_t applied) {
   if (!own_) return;
   if (const LeaseStatus current = status(applied); current != own_->reported) {
     own_->reported = current;
-    turn_.reply<LeaseStatus>(own_->request.on_change, current);
+    turn_.reply(own_->request.on_change, current);
   }
 }
 
@@ -107,8 +106,7 @@ void Leases::send_reply(const WriteQueue::Reply& reply) {
   out.array(6).unsigned_integer(reply.to.number);
   out.bytes(reply.holder.daemon.view()).unsigned_integer(reply.holder.number);
   out.unsigned_integer(reply.index).unsigned_integer(reply.generation).boolean(reply.others_wait);
-  const Bytes payload = out.take();
-  Notice{Notice::Kind::lease_reply, home_.order, payload}.send(core_, reply.to.daemon);
+  Notice{Notice::Kind::lease_reply, home_.order, out.take()}.send(core_, reply.to.daemon);
 }
 
 void Leases::on_reply(const WriteQueue::Reply& reply) {
@@ -131,14 +129,11 @@ void Leases::on_notice(const list::PublicKey& from, const Notice& notice) {
   }
   in.array(6);
   WriteQueue::Reply reply{.to = {world_.me.key(), in.unsigned_integer()}};
-  const BytesView holder = in.bytes();
-  reply.holder.number = in.unsigned_integer();
+  reply.holder = {list::read_octets<list::PublicKey>(in), in.unsigned_integer()};
   reply.index = in.unsigned_integer();
   reply.generation = static_cast<uint8_t>(in.unsigned_integer());
   reply.others_wait = in.boolean();
-  if (!in.finish("lease reply") || holder.size() != list::PublicKey::kSize)
-    return world_.refuse("malformed_message");
-  reply.holder.daemon = list::PublicKey::from(holder);
+  if (!in.finish("lease reply")) return world_.refuse("malformed_message");
   if (leader_ == from) on_reply(reply);
 }
 

@@ -96,12 +96,10 @@ void LogStore::renew_kept_snapshot(const raft::Core& raft, Outgoing& outgoing) {
   for (const auto& [id, peer] : raft.peers())
     if (peer.silent_ticks < raft::Core::kElectionTicks && peer.match >= log.base().index)
       consider(id);
-  if (readers.empty() && raft.role() != raft::Core::Role::leader)
-    std::ranges::for_each(raft.members().voters, consider);
+  if (readers.empty() && !raft.is_leader()) std::ranges::for_each(raft.members().voters, consider);
   if (readers.empty()) return;
   ask_for_snapshot_at_ms_ = world_.now_ms() + kAskForSnapshotMs;
-  outgoing.emplace_back(readers[read_be64(world_.ports.entropy.bytes(8)) % readers.size()], 'w',
-                        "");
+  outgoing.emplace_back(readers[world_.random() % readers.size()], 'w', "");
 }
 
 }  // namespace ptwop::engine

@@ -6,6 +6,7 @@
 
 #include "access/identity.h"
 #include "engine/common/databases.h"
+#include "engine/consensus/group_record.h"
 #include "types/sql.h"
 
 namespace ptwop::engine {
@@ -23,9 +24,14 @@ constexpr uint64_t kSizeReportBytes = 1 << 20;
 
 // --- local replicas ------------------------------------------------------------------------------
 
-GroupLocation Partitions::home_of(const std::string& name, uint64_t made, uint32_t number) const {
+Partitions::Held& Partitions::add_held(const std::string& name, uint64_t made, uint32_t number) {
   const auto order = raft_log_id(record_.cid, name, made);
-  return {number, number, order, 'P' + Bytes(order.view()), name};
+  names_[order] = name;
+  Held& held = held_[name];
+  held.home = {number, number, order, 'P' + Bytes(order.view()), name};
+  held.made = made;
+  held.used_ms = world_.now_ms();
+  return held;
 }
 
 bool Partitions::lists_me(const types::Placement& placement) const {
@@ -34,26 +40,17 @@ bool Partitions::lists_me(const types::Placement& placement) const {
 
 Result<void> Partitions::load() {
   const Bytes prefix = meta_key(Meta::partition, core_.number);
-  Result<void> damage;
-  PTWOP_CHECK(
-      scan_prefix(world_.ports.store, Table::meta, prefix, [&](BytesView key, BytesView value) {
-        const std::string name(key.substr(prefix.size()));
-        if (name.empty()) return true;
-        const auto row = decode_partition(value);
-        const auto applied = row ? Group::applied_in(world_.ports.store, row->number)
-                                 : Result<list::Position>(row.error());
-        if (!applied) damage = applied.error();
-        if (!damage) return false;
-        Held& held = held_[name];
-        held.home = home_of(name, row->made, row->number);
-        held.home.state = held.stored = row->state;
-        held.made = row->made;
-        held.applied = *applied;
-        held.used_ms = world_.now_ms();
-        names_[held.home.order] = name;
-        return true;
-      }));
-  if (!damage) return damage;
+  const auto add = [&](BytesView key, BytesView value) -> Result<void> {
+    const std::string name(key.substr(prefix.size()));
+    if (name.empty()) return {};
+    PTWOP_TRY(const PartitionRecord row, decode_partition(value));
+    PTWOP_TRY(const GroupRecord group, read_group(world_.ports.store, row.number));
+    Held& held = add_held(name, row.made, row.number);
+    held.home.state = held.stored = row.state;
+    held.applied = group.applied;
+    return {};
+  };
+  PTWOP_CHECK(try_scan(world_.ports.store, Table::meta, prefix, add));
   for (auto& [name, held] : held_) {  // See Group::begin_anew.
     PTWOP_TRY(const auto resumes,
               world_.ports.store.get(Table::meta, meta_key(Meta::resumes, held.home.number)));
@@ -63,14 +60,10 @@ Result<void> Partitions::load() {
 }
 
 Partitions::Held& Partitions::hold(const std::string& name, const types::Placement& placement) {
-  Held& held = held_[name];
-  held.home = home_of(name, placement.made, world_.take_number());
-  held.made = placement.made;
-  held.used_ms = world_.now_ms();
+  Held& held = add_held(name, placement.made, world_.take_number());
   held.group = std::make_unique<Group>(core_, held.home);
   held.group->begin_with(placement.voters, main_.may_have_forgotten(placement.made),
                          creating_.erase(name) > 0 && placement.version == placement.made);
-  names_[held.home.order] = name;
   awake_.insert(name);
   schedule_.activate(name);
   save(name, held);
@@ -138,7 +131,7 @@ Group& Partitions::activate(const std::string& name) {
 }
 
 Result<Group*> Partitions::wake(Held& held) {
-  const std::string& name = names_.at(held.home.order);
+  const std::string& name = held.home.partition;
   if (!held.group) {
     auto group = std::make_unique<Group>(core_, held.home);
     PTWOP_CHECK(group->load());
@@ -157,15 +150,12 @@ void Partitions::each(const std::function<void(Group&)>& use) {
 }
 
 Result<Group*> Partitions::find(const std::string& name) {
-  auto held = held_.find(name);
-  if (held == held_.end()) {
-    PTWOP_TRY(const auto placement, types::placement(main_.state_now(), name));
-    if (!placement) return nullptr;
-    hold(name, *placement);
-    held = held_.find(name);
+  if (const auto held = held_.find(name); held != held_.end()) {
+    held->second.used_ms = world_.now_ms();
+    return wake(held->second);
   }
-  held->second.used_ms = world_.now_ms();
-  return wake(held->second);
+  PTWOP_TRY(const auto placement, types::placement(main_.state_now(), name));
+  return placement ? wake(hold(name, *placement)) : nullptr;
 }
 
 std::vector<list::PublicKey> Partitions::nearest() const {
@@ -202,26 +192,25 @@ Result<Bytes> Partitions::keep_op(const std::string& name, bool kept) const {
 
 /// Partition leader only. Reports the partition's voters and size to the main group, and carries
 /// out a move that the rebalancer requested (rebalancer.h).
-void Partitions::maintain(const std::string& name, Held& held, bool again) {
+Result<void> Partitions::maintain(const std::string& name, Held& held, bool again) {
   Group& group = *held.group;
-  if (!group.is_leader() || (held.reported_voters == group.voters() && !again)) return;
+  if (!group.is_leader() || (held.reported_voters == group.voters() && !again)) return {};
   held.reported_voters = group.voters();
-  const auto placement = types::placement(main_.state_now(), name);
-  if (!placement) return core_.break_turn(placement.error());
-  const auto head = types::sql_head(group.state_now(), name);  // no other type has partitions
-  if (!head) return core_.break_turn(head.error());
-  if (!*placement) return;
-  types::Placement next = **placement;
+  PTWOP_TRY(const auto placement, types::placement(main_.state_now(), name));
+  // Only `sql` channels have partitions.
+  PTWOP_TRY(const auto head, types::sql_head(group.state_now(), name));
+  if (!placement) return {};
+  types::Placement next = *placement;
   next.voters = held.reported_voters;
   if (next.move && !continue_move(group, *next.move)) next.move.reset();
-  const uint64_t bytes = uint64_t{head->count} * types::kSqlPageBytes;
+  const uint64_t bytes = uint64_t{head.count} * types::kSqlPageBytes;
   const auto [less, more] = std::minmax(bytes, next.bytes);
   if (more - less > std::max(kSizeReportBytes, more / 8)) next.bytes = bytes;
-  if (next.bytes == (*placement)->bytes && next.move == (*placement)->move &&
-      std::ranges::is_permutation((*placement)->voters, next.voters))
-    return;
-  main_.proposals().submit(types::placement_op(name, next), kMaintenanceMs,
-                           [](const Result<ProposalResult>&) {});
+  if (next.bytes != placement->bytes || next.move != placement->move ||
+      !std::ranges::is_permutation(placement->voters, next.voters))
+    main_.proposals().submit(types::placement_op(name, next), kMaintenanceMs,
+                             [](const Result<ProposalResult>&) {});
+  return {};
 }
 
 /// Takes the next step of a move: adds the new voter, then removes the old one. Returns false if
@@ -263,62 +252,58 @@ bool Partitions::was_discarded(const Held& held) const {
   return restart && *restart && held.made > (*restart)->version && held.made < (*restart)->first;
 }
 
-void Partitions::follow(const StateMachine::PlacementChanges& placed) {
+Result<void> Partitions::follow(const StateMachine::PlacementChanges& placed) {
   if (placed.any || !placed.names.empty()) unknown_.clear();
   std::set<std::string> names = placed.names;
   if (placed.any) {  // after a snapshot, any placement may have changed
     placed_names_.reset();
     for (const auto& [name, held] : held_) names.insert(name);
-    const auto read = types::each_placement(
+    PTWOP_CHECK(types::each_placement(
         main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
           if (lists_me(placement)) names.emplace(name);
           return true;
-        });
-    if (!read) return core_.break_turn(read.error());
+        }));
   }
   for (const std::string& name : names) {
-    const auto placement = types::placement(main_.state_now(), name);
-    if (!placement) return core_.break_turn(placement.error());
-    if (*placement && placed_names_)
-      placed_names_->emplace(home_of(name, (*placement)->made, 0).order, name);
+    PTWOP_TRY(const auto placement, types::placement(main_.state_now(), name));
+    if (placement && placed_names_)
+      placed_names_->emplace(raft_log_id(record_.cid, name, placement->made), name);
     const auto held = held_.find(name);
-    if (held != held_.end() && (!*placement || (*placement)->made != held->second.made))
+    if (held != held_.end() && (!placement || placement->made != held->second.made))
       drop(name, placed.any && was_discarded(held->second));
-    if (*placement && !held_.contains(name) && lists_me(**placement)) hold(name, **placement);
-    const auto now_held = held_.find(name);
-    if (now_held == held_.end()) continue;
-    now_held->second.reported_voters.clear();  // makes maintain() run again
+    if (!placement || (!holds(name) && !lists_me(*placement))) continue;
+    Held& current = holds(name) ? held_.at(name) : hold(name, *placement);
+    current.reported_voters.clear();  // makes maintain() run again
     placement_changed_.insert(name);
-    if (!(*placement)->move) continue;
-    const auto group = wake(now_held->second);
-    if (!group) return core_.break_turn(group.error());
-    (*group)->wake();
+    if (!placement->move) continue;
+    PTWOP_TRY(Group* const group, wake(current));
+    group->wake();
   }
+  return {};
 }
 
 void Partitions::unload(Held& held) {
   held.applied = held.group->applied().position;
-  const std::string& name = names_.at(held.home.order);
+  const std::string& name = held.home.partition;
   awake_.erase(name);
   schedule_.remove(name);
   held.group.reset();
   held.reported_voters.clear();  // the last report may have been lost
 }
 
-void Partitions::drop_unused() {
+Result<void> Partitions::drop_unused() {
   const uint64_t now = world_.now_ms();
   std::vector<std::string> unused;
   for (auto& [name, held] : held_) {
     if (now < held.used_ms + kUnusedMs) continue;
     held.used_ms = now;
-    const auto placement = types::placement(main_.state_now(), name);
-    if (!placement) return core_.break_turn(placement.error());
-    const auto group = wake(held);
-    if (!group) return core_.break_turn(group.error());
-    if (*placement && !lists_me(**placement) && !(*group)->votes(world_.me.key()))
+    PTWOP_TRY(const auto placement, types::placement(main_.state_now(), name));
+    PTWOP_TRY(const Group* group, wake(held));
+    if (placement && !lists_me(*placement) && !group->votes(world_.me.key()))
       unused.push_back(name);
   }
   for (const std::string& name : unused) drop(name);
+  return {};
 }
 
 /// Handles an append for a partition that is not stored here, by creating a local replica. Does
@@ -336,7 +321,7 @@ Result<std::optional<std::pair<std::string, types::Placement>>> Partitions::find
     std::map<list::ListId, std::string> all;
     PTWOP_CHECK(types::each_placement(
         main_.state_now(), "", [&](std::string_view name, const types::Placement& placement) {
-          all.emplace(home_of(std::string(name), placement.made, 0).order, name);
+          all.emplace(raft_log_id(record_.cid, name, placement.made), name);
           return true;
         }));
     placed_names_ = std::move(all);
@@ -345,7 +330,7 @@ Result<std::optional<std::pair<std::string, types::Placement>>> Partitions::find
   const auto name = placed_names_->find(order);
   if (name == placed_names_->end()) return found;
   PTWOP_TRY(auto placement, types::placement(main_.state_now(), name->second));
-  if (placement && home_of(name->second, placement->made, 0).order == order)
+  if (placement && raft_log_id(record_.cid, name->second, placement->made) == order)
     found.emplace(name->second, std::move(*placement));
   return found;
 }
@@ -400,12 +385,12 @@ void Partitions::tick() {
     Held& held = held_.at(name);
     activate(name).tick();
     held.group->replace_lost([this] { return nearest(); });
-    maintain(name, held, maintenance);
+    core_.break_if_failed(maintain(name, held, maintenance));
     if (held.group->asleep()) unload(held);
   }
   if (!maintenance) return;
   maintain_at_ms_ = now + kMaintenanceMs;
-  drop_unused();
+  core_.break_if_failed(drop_unused());
 }
 
 uint64_t Partitions::due_ms() const {

@@ -77,7 +77,7 @@ class Partitions : ChannelPart {
   Result<Bytes> keep_op(const std::string& name, bool kept) const;
   /// Creates, drops or wakes local replicas to match the placements that the main group just
   /// applied.
-  void follow(const StateMachine::PlacementChanges& placed);
+  Result<void> follow(const StateMachine::PlacementChanges& placed);
 
   void on_message(const list::PublicKey& from, BytesView message);
   bool on_block(const ipld::Cid& cid, const Result<Bytes>& block);
@@ -112,9 +112,9 @@ class Partitions : ChannelPart {
     list::Position applied;
     std::unique_ptr<Group> group;  ///< Null while the partition is unloaded.
   };
-  using Item = std::map<std::string, Held>::value_type;
 
-  GroupLocation home_of(const std::string& name, uint64_t made, uint32_t number) const;
+  /// Registers a local replica whose rows are stored under `number`, without loading it.
+  Held& add_held(const std::string& name, uint64_t made, uint32_t number);
   bool lists_me(const types::Placement& placement) const;
   Held& hold(const std::string& name, const types::Placement& placement);
   static std::set<uint32_t> numbers_of(const Held& held);
@@ -125,12 +125,12 @@ class Partitions : ChannelPart {
   void unload(Held& held);
   void drop(const std::string& name, bool keeps_database = false);
   bool was_discarded(const Held& held) const;
-  void drop_unused();
+  Result<void> drop_unused();
   void on_unknown_group(const list::ListId& order);
   /// Returns the name and placement of the partition with this log id, or nullopt if there is none.
   Result<std::optional<std::pair<std::string, types::Placement>>> find_by_log_id(
       const list::ListId& order) const;
-  void maintain(const std::string& name, Held& held, bool again);
+  Result<void> maintain(const std::string& name, Held& held, bool again);
   bool continue_move(Group& group, const types::Placement::Move& move);
 
   Group& main_;

@@ -7,7 +7,6 @@
 #include "access/identity.h"
 #include "base/limits.h"
 #include "base/mutant.h"
-#include "engine/channel/source.h"
 #include "engine/consensus/assessment.h"
 
 namespace ptwop::engine {
@@ -46,7 +45,7 @@ bool cannot_commit(const ChannelCore& channel, const list::ListId& log, const ra
   const GroupStatus status = assess(
       channel, {.log = log, .members = core.members(), .core = &core, .needs_leader = true}, {});
   // A leader that responds may reach voters that this daemon does not.
-  return status.blocker() && (core.role() == raft::Core::Role::leader || status.leader.empty() ||
+  return status.blocker() && (core.is_leader() || status.leader.empty() ||
                               status.blocker()->kind == HealthProblem::Kind::disk_full);
 }
 
@@ -70,8 +69,7 @@ Proposals::~Proposals() {
   for (auto* requests : {&unbatched_, &lock_waiters_})
     std::ranges::move(*requests, std::back_inserter(rest.requests));
   drop(rest, why);
-  for (Barrier& barrier : barriers_)
-    turn_.reply<std::string>(std::move(barrier.done), read_failed(why));
+  for (Barrier& barrier : barriers_) turn_.reply(std::move(barrier.done), read_failed(why));
 }
 
 Result<void> Proposals::load() {
@@ -80,13 +78,13 @@ Result<void> Proposals::load() {
 }
 
 void Proposals::submit(Bytes op, uint64_t timeout_ms, Done<ProposalResult> done) {
-  if (refusal_) return turn_.reply<ProposalResult>(std::move(done), *refusal_);
+  if (refusal_) return turn_.reply(std::move(done), *refusal_);
   const uint64_t now = world_.now_ms();
   unbatched_.push_back({std::move(op), now, now + timeout_ms, std::move(done)});
 }
 
 void Proposals::lock(LockRequest wanted, uint64_t timeout_ms, Done<ProposalResult> done) {
-  if (refusal_) return turn_.reply<ProposalResult>(std::move(done), *refusal_);
+  if (refusal_) return turn_.reply(std::move(done), *refusal_);
   const uint64_t wait_until = world_.now_ms() + wanted.wait_ms;
   submit_lock({.until_ms = wait_until + timeout_ms,
                .done = std::move(done),
@@ -108,9 +106,8 @@ void Proposals::retry_locks() {
   std::set<std::string> free;  // retry only one local waiter per free lock
   for (Request& pending : lock_waiters_) {
     if (pending.lock->left && pending.lock->left()) {
-      turn_.reply<ProposalResult>(
-          std::exchange(pending.done, nullptr),
-          fail(Code::lock_held, "the client disconnected while waiting for the lock"));
+      turn_.reply(std::exchange(pending.done, nullptr),
+                  fail(Code::lock_held, "the client disconnected while waiting for the lock"));
       continue;
     }
     const auto held = types::find_lock(state, pending.lock->name);
@@ -123,7 +120,7 @@ void Proposals::retry_locks() {
 }
 
 void Proposals::read(uint64_t timeout_ms, Done<std::string> done) {
-  if (refusal_) return turn_.reply<std::string>(std::move(done), *refusal_);
+  if (refusal_) return turn_.reply(std::move(done), *refusal_);
   new_barrier_ = true;
   const uint64_t now = world_.now_ms();
   barriers_.push_back({.since_ms = now, .until_ms = now + timeout_ms, .done = std::move(done)});
@@ -144,8 +141,7 @@ void Proposals::batch() {
     unbatched_.erase(unbatched_.begin(), end);
     node.time = last_time_ = std::max(last_time_ + 1, world_.wall_ms() << 16);
     if (const auto sealed = seal(node); !sealed) {
-      for (Request& pending : node.requests)
-        turn_.reply<ProposalResult>(std::move(pending.done), sealed.error());
+      for (Request& pending : node.requests) turn_.reply(std::move(pending.done), sealed.error());
       continue;
     }
     nodes_.push_back(std::move(node));
@@ -183,13 +179,12 @@ Result<void> Proposals::seal(Node& made) {
 void Proposals::send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out) {
   const uint64_t now = world_.now_ms(), term = core.persistent().term;
   if (!core.leader()) return;
-  const bool leads = core.role() == raft::Core::Role::leader;
   const bool holds_back =
       !nodes_.empty() && nodes_.back().sent_term == 0 && cannot_commit(core_, home_.order, core);
   for (Node& node : nodes_) {
     if (holds_back && node.sent_term == 0) break;
-    if (node.sent_term == term && (leads || now < node.sent_ms + kResendMs)) continue;
-    if (leads) {
+    if (node.sent_term == term && (core.is_leader() || now < node.sent_ms + kResendMs)) continue;
+    if (core.is_leader()) {
       if (!core.propose(node.block, group_ms)) break;
     } else {
       out.emplace_back(*core.leader(), 'p', node.block);
@@ -235,7 +230,7 @@ void Proposals::complete(const raft::Entry& entry, const list::Node& node, const
     // An upper bound on the current group time, since the entry was stamped after submission.
     const uint64_t group_now = entry.time_ms + (now - pending.since_ms);
     if (!outcomes[i]) {
-      turn_.reply<ProposalResult>(std::move(pending.done), outcomes[i].error());
+      turn_.reply(std::move(pending.done), outcomes[i].error());
       continue;
     }
     ProposalResult ordered{at, std::move(*outcomes[i]), group_now};
@@ -254,8 +249,8 @@ void Proposals::complete(const raft::Entry& entry, const list::Node& node, const
 void Proposals::drop(Node& node, const std::optional<HealthProblem>& why) {
   for (Request& pending : node.requests)
     if (pending.done)
-      turn_.reply<ProposalResult>(std::exchange(pending.done, nullptr),
-                                  node.sent_term ? unknown(why) : not_written(why));
+      turn_.reply(std::exchange(pending.done, nullptr),
+                  node.sent_term ? unknown(why) : not_written(why));
 }
 
 void Proposals::refuse_all(const Error& error) {
@@ -266,9 +261,8 @@ void Proposals::refuse_all(const Error& error) {
   }
   for (auto* requests : {&unbatched_, &lock_waiters_})
     for (Request& pending : std::exchange(*requests, {}))
-      if (pending.done) turn_.reply<ProposalResult>(std::move(pending.done), error);
-  for (Barrier& barrier : std::exchange(barriers_, {}))
-    turn_.reply<std::string>(std::move(barrier.done), error);
+      if (pending.done) turn_.reply(std::move(pending.done), error);
+  for (Barrier& barrier : std::exchange(barriers_, {})) turn_.reply(std::move(barrier.done), error);
 }
 
 void Proposals::fail_as_unknown(uint64_t time) {
@@ -290,7 +284,7 @@ void Proposals::on_read_index(const raft::ReadIndex& read) {
 void Proposals::complete_reads(const list::At& applied) {
   for (Barrier& barrier : barriers_)
     if (PTWOP_MUTANT(read_at_once) || (barrier.index && *barrier.index <= applied.position.number))
-      turn_.reply<std::string>(std::exchange(barrier.done, nullptr), applied.token());
+      turn_.reply(std::exchange(barrier.done, nullptr), applied.token());
   std::erase_if(barriers_, [](const Barrier& barrier) { return !barrier.done; });
 }
 
@@ -317,7 +311,7 @@ void Proposals::fail_timed_out(const std::function<std::optional<HealthProblem>(
     world_.slow_channels.insert(core_.number);
   for (Barrier& barrier : barriers_)
     if (now >= barrier.until_ms)
-      turn_.reply<std::string>(std::exchange(barrier.done, nullptr), read_failed(cause()));
+      turn_.reply(std::exchange(barrier.done, nullptr), read_failed(cause()));
   std::erase_if(barriers_, [](const Barrier& barrier) { return !barrier.done; });
   const auto late = [now](const Request& pending) {
     return pending.done && now >= pending.until_ms;
@@ -327,13 +321,12 @@ void Proposals::fail_timed_out(const std::function<std::optional<HealthProblem>(
     // Timed-out requests stay in the node, because outcomes are matched to requests by position.
     for (Request& pending : node.requests)
       if (late(pending))
-        turn_.reply<ProposalResult>(
+        turn_.reply(
             std::exchange(pending.done, nullptr),
             node.sent_term || may_still_commit(pending) ? unknown(cause()) : not_written(cause()));
     if (node.sent_term == 0) {  // never sent: discard it and requeue the live requests
-      for (Request& pending : node.requests)
+      for (Request& pending : std::exchange(node.requests, {}))
         if (pending.done) unbatched_.push_back(std::move(pending));
-      node.requests.clear();
     }
   }
   std::erase_if(nodes_, [](const Node& node) { return node.requests.empty(); });

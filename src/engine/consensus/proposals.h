@@ -122,7 +122,7 @@ class Proposals : GroupPart {
 
   uint64_t last_time_ = 0;  ///< Timestamp of the latest local node.
   /// Starts at random, so that a late response to an earlier process does not match a new read.
-  uint64_t last_read_id_ = read_be64(world_.ports.entropy.bytes(8)) / 2;
+  uint64_t last_read_id_ = world_.random() / 2;
   std::vector<Request> unbatched_;     ///< Not batched yet.
   std::vector<Request> lock_waiters_;  ///< Lock requests waiting for a held lock.
   std::deque<Node> nodes_;

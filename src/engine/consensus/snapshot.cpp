@@ -85,7 +85,7 @@ Result<std::vector<Block>> SnapshotMaker::encode_rows() {
     bool full = false;
     PTWOP_CHECK(store_->scan(
         table_of(space), bounds.from, bounds.until, false, [&](BytesView key, BytesView value) {
-          const BytesView its_key = key.substr(state_key(number_, {}).size());
+          const BytesView its_key = key.substr(kNumberBytes);
           if (full || (bytes > 0 && bytes + its_key.size() + value.size() > most)) {
             next_ = Bytes(its_key);
             return false;
@@ -139,8 +139,7 @@ Result<Snapshot> snapshot_from(const ChannelCore& core, const list::PublicKey& m
   Snapshot out;
   out.maker = maker;
   in.array(7);
-  out.at.term = in.unsigned_integer();
-  out.at.index = in.unsigned_integer();
+  out.at = {in.unsigned_integer(), in.unsigned_integer()};
   out.tag = in.unsigned_integer();
   out.time_ms = in.unsigned_integer();
   out.members = raft::read_members(in);

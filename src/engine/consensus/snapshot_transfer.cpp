@@ -34,8 +34,7 @@ void SnapshotTransfer::begin(const raft::Core& core, const list::At& applied) {
                  Snapshot{.at = {core.log().term(index).value_or(0), index},
                           .tag = applied.position.tag,
                           .time_ms = core.log().last_time_ms(),
-                          .members = core.members(),
-                          .chunks = {}});
+                          .members = core.members()});
 }
 
 void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Outgoing& out) {
@@ -69,9 +68,7 @@ void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Out
 // --- receiving -----------------------------------------------------------------------------------
 
 Bytes SnapshotTransfer::marker_key(uint32_t number) const {
-  Bytes rest;
-  append_be32(rest, number);
-  return meta_key(Meta::spare_state, home_.number, rest);
+  return meta_key(Meta::spare_state, home_.number, channel_prefix(number));
 }
 
 Result<void> SnapshotTransfer::load() {

@@ -14,6 +14,18 @@ namespace {
 /// Reclaiming space rewrites all rows of the group. So it waits until kReclaimBytesMin, and one
 /// kReclaimShare-th of their size, have been deleted.
 constexpr uint64_t kReclaimBytesMin = 1 << 20, kReclaimShare = 16;
+constexpr const char* kOutdated =
+    "this version of ptwopd is outdated: the Raft log holds an operation that it does not know, "
+    "so this replica has stopped applying writes; upgrade ptwopd on this machine";
+
+/// Returns nothing for an invalid entry. Every replica checks it, without relying on the leader.
+std::optional<list::Node> valid_proposal(const ipld::Cid& channel, BytesView block) {
+  auto node = list::decode(block);
+  if (!node || node->channel != channel ||
+      !access::verify(node->list.writer, "order", list::encode_unsigned(*node), node->signature))
+    return std::nullopt;
+  return std::move(*node);
+}
 
 }  // namespace
 
@@ -38,52 +50,47 @@ void StateMachine::reclaim_space() {
   store.reclaim(Table::nodes, channel_prefix(home_.number));  // log entries that held the pages
 }
 
-void StateMachine::stop_as_outdated(const raft::Entry& entry, Proposals& proposals) {
-  outdated_ = core_.outdated = true;
-  proposals.refuse_all(fail(Code::outdated, kOutdated));
-  log::error("engine", kOutdated, {{"channel", core_.view->address}, {"index", entry.at.index}});
-}
-
 bool StateMachine::apply(const raft::Entry& entry, Proposals& proposals, bool alone) {
   if (outdated_) return false;
   uint64_t tag = 0;
+  Result<bool> applied = true;
   if (entry.kind == raft::Entry::Kind::data && !entry.data.empty()) {
     if (const auto own = proposals.own(entry.data)) {
-      if (!apply_node(entry, own->node, own->ops, proposals, alone)) return false;
-      at_ = {entry.at.index, own->node.cid.tag()};
-      return true;
-    }
-    const auto node = list::decode(entry.data);
-    // Do not rely on the leader's checks. Every replica validates the entry and skips it if
-    // invalid.
-    if (node && node->channel == record_.cid &&
-        access::verify(node->list.writer, "order", list::encode_unsigned(*node), node->signature)) {
+      tag = own->node.cid.tag();
+      applied = apply_node(entry, own->node, own->ops, proposals, alone);
+    } else if (const auto node = valid_proposal(record_.cid, entry.data)) {
       const auto ops = open_operations(*node, membership_->epochs());
       if (!ops && ops.error().code == Code::no_read_key) return false;
       tag = node->cid.tag();
-      if (ops && !apply_node(entry, *node, *ops, proposals, alone)) return false;
+      if (ops) applied = apply_node(entry, *node, *ops, proposals, alone);
     } else {
       world_.refuse("void");
     }
   }
+  if (!applied) core_.break_turn(applied.error());
+  if (!applied || !*applied) return false;
   at_ = {entry.at.index, tag};
   return true;
 }
 
-bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
-                              const std::vector<Bytes>& ops, Proposals& proposals, bool alone) {
+Result<bool> StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
+                                      const std::vector<Bytes>& ops, Proposals& proposals,
+                                      bool alone) {
   ChannelState state = state_now();
-  const auto last = types::last_applied_time(state, node.list.writer);
-  if (!last) return core_.break_turn(last.error()), false;
-  if (node.time <= *last) {  // a duplicate, or overtaken by a later proposal
-    if (node.list.writer == world_.me.key()) proposals.repropose(*last);
+  PTWOP_TRY(const uint64_t last, types::last_applied_time(state, node.list.writer));
+  if (node.time <= last) {  // a duplicate, or overtaken by a later proposal
+    if (node.list.writer == world_.me.key()) proposals.repropose(last);
     return true;
   }
   // Checked first, so that the upgraded daemon applies the whole entry.
   const auto unknown = [this](const Bytes& op) { return types::is_unknown_operation(type(), op); };
-  if (std::ranges::any_of(ops, unknown)) return stop_as_outdated(entry, proposals), false;
-  if (const auto set = types::set_last_applied_time(state, node.list.writer, node.time); !set)
-    return core_.break_turn(set.error()), false;
+  if (std::ranges::any_of(ops, unknown)) {
+    outdated_ = core_.outdated = true;
+    proposals.refuse_all(fail(Code::outdated, kOutdated));
+    log::error("engine", kOutdated, {{"channel", core_.view->address}, {"index", entry.at.index}});
+    return false;
+  }
+  PTWOP_CHECK(types::set_last_applied_time(state, node.list.writer, node.time));
   std::vector<Result<types::CommandResult>> outcomes;
   for (const Bytes& op : ops) {
     outcomes.push_back(types::apply_command(
@@ -91,7 +98,7 @@ bool StateMachine::apply_node(const raft::Entry& entry, const list::Node& node,
     const auto& outcome = outcomes.back();
     constexpr std::array kRefusals = {Code::invalid_params, Code::too_large, Code::not_holder};
     if (!outcome && std::ranges::find(kRefusals, outcome.error().code) == kRefusals.end())
-      return core_.break_turn(outcome.error()), false;
+      return outcome.error();
     if (const BytesView roles = types::roles_node_in(op);
         !roles.empty() && node.list.writer != world_.me.key())
       roles_.emplace_back(roles);

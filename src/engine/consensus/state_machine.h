@@ -27,10 +27,6 @@ class StateMachine : GroupPart {
   /// True if the next entry holds an operation that this version does not know. Nothing more is
   /// applied, and requests fail with `outdated`, until the daemon is upgraded.
   bool outdated() const { return outdated_; }
-  /// The reason for outdated(), as "cause; advice".
-  static constexpr const char* kOutdated =
-      "this version of ptwopd is outdated: the Raft log holds an operation that it does not know, "
-      "so this replica has stopped applying writes; upgrade ptwopd on this machine";
   /// Call after a commit. Has the store compact the group's rows once enough pages were deleted.
   void reclaim_space();
 
@@ -56,9 +52,9 @@ class StateMachine : GroupPart {
   std::vector<Bytes> take_roles() { return std::exchange(roles_, {}); }
 
  private:
-  bool apply_node(const raft::Entry& entry, const list::Node& node, const std::vector<Bytes>& ops,
-                  Proposals& proposals, bool alone);
-  void stop_as_outdated(const raft::Entry& entry, Proposals& proposals);
+  /// Returns false if the node makes this replica outdated.
+  Result<bool> apply_node(const raft::Entry& entry, const list::Node& node,
+                          const std::vector<Bytes>& ops, Proposals& proposals, bool alone);
   void note_expiry(uint64_t at_ms) { next_expiry_ms_ = std::min(next_expiry_ms_, at_ms); }
 
   list::Position at_;

@@ -19,8 +19,6 @@ constexpr uint64_t kPollMs = 3'000;
 constexpr uint64_t kLostMs = 86'400'000;
 constexpr unsigned kSilentTicks = 50;
 
-bool is_leader(const raft::Core& core) { return core.role() == raft::Core::Role::leader; }
-
 bool is_last_voter(const raft::Core& core, const raft::Id& id) {
   return core.members().voters == std::vector{id};
 }
@@ -43,9 +41,8 @@ Error change_unknown() {
 
 Voters::~Voters() {
   for (Change& change : changes_)
-    turn_.reply<std::string>(std::move(change.done), change.sent
-                                                         ? change_unknown()
-                                                         : no_majority("nothing was changed", ""));
+    turn_.reply(std::move(change.done),
+                change.sent ? change_unknown() : no_majority("nothing was changed", ""));
 }
 
 void Voters::change(raft::Core& core, const list::PublicKey& id, VoterChange how,
@@ -53,7 +50,7 @@ void Voters::change(raft::Core& core, const list::PublicKey& id, VoterChange how
   const bool add = how == VoterChange::add;
   const bool awaits_successor = std::ranges::count(changes_, VoterChange::add, &Change::how) > 0;
   if (!add && is_last_voter(core, id) && !awaits_successor)
-    return turn_.reply<std::string>(std::move(done), last_voter());
+    return turn_.reply(std::move(done), last_voter());
   Change& change = changes_.emplace_back(Change{
       .id = id, .how = how, .until_ms = world_.now_ms() + timeout_ms, .done = std::move(done)});
   if (!core.lost_log()) change.running.insert(world_.me.key());
@@ -105,7 +102,7 @@ void Voters::send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out) 
     }
     change.sent = true;
     const bool add = change.how == VoterChange::add;
-    if (is_leader(core)) {
+    if (core.is_leader()) {
       propose_change(core, group_ms, world_.me.key(), change.id, add);
     } else {
       ipld::CborWriter message;
@@ -122,7 +119,7 @@ void Voters::on_message(raft::Core& core, uint64_t group_ms, const list::PublicK
   const bool add = in.boolean();
   const BytesView id = in.bytes(raft::Id::kSize);
   if (!in.finish("change")) return world_.refuse("malformed_message");
-  if (is_leader(core)) propose_change(core, group_ms, from, raft::Id::from(id), add);
+  if (core.is_leader()) propose_change(core, group_ms, from, raft::Id::from(id), add);
 }
 
 void Voters::propose_change(raft::Core& core, uint64_t group_ms, const list::PublicKey& from,
@@ -147,7 +144,7 @@ void Voters::remove_member(raft::Core& core, uint64_t group_ms, const list::Publ
 }
 
 void Voters::maintain(raft::Core& core, uint64_t group_ms) {
-  if (!is_leader(core) || !membership_) return;
+  if (!core.is_leader() || !membership_) return;
   for (const raft::Id& id : core.members().voters) {
     const access::Role role = membership_->role(id);
     if (role == access::Role::none || role == access::Role::read) remove_member(core, group_ms, id);
@@ -160,7 +157,7 @@ void Voters::maintain(raft::Core& core, uint64_t group_ms) {
 
 void Voters::replace_lost(raft::Core& core, uint64_t group_ms,
                           const std::function<std::vector<list::PublicKey>()>& by) {
-  if (!is_leader(core)) return;
+  if (!core.is_leader()) return;
   const auto lost = [&](const list::PublicKey& id) {
     if (!talk_.raft_heard_ms(id)) talk_.note_raft_heard(id);
     const uint64_t heard = talk_.raft_heard_ms(id).value_or(0);
@@ -187,7 +184,7 @@ bool Voters::took_effect(const raft::Core& core, const Change& change) const {
   if (core.members().voters.empty()) return false;  // this replica knows nothing yet
   if (core.is_member(change.id)) return change.how == VoterChange::add;
   if (change.how == VoterChange::add) return false;
-  return change.id != world_.me.key() || !change.sent || (core.leader() && !is_leader(core));
+  return change.id != world_.me.key() || !change.sent || (core.leader() && !core.is_leader());
 }
 
 void Voters::complete(const raft::Core& core, const list::At& applied,
@@ -195,7 +192,7 @@ void Voters::complete(const raft::Core& core, const list::At& applied,
   const uint64_t now = world_.now_ms();
   for (Change& change : changes_) {
     const auto reply = [&](Result<std::string> result) {
-      turn_.reply<std::string>(std::exchange(change.done, nullptr), std::move(result));
+      turn_.reply(std::exchange(change.done, nullptr), std::move(result));
     };
     if (took_effect(core, change))
       reply(applied.token());

@@ -56,7 +56,7 @@ bool DerivedStore::write_ops(RowCommit& commit, Done<std::string> done) {
   if (const auto admitted =
           commit.admit ? commit.admit(applier_.state(), commit.ops) : Result<void>();
       !admitted) {
-    turn_.reply<std::string>(std::move(done), admitted.error());
+    turn_.reply(std::move(done), admitted.error());
     return false;
   }
   const auto pending = std::make_shared<Done<std::string>>(std::move(done));
@@ -80,7 +80,7 @@ bool DerivedStore::write_ops(RowCommit& commit, Done<std::string> done) {
 
 void DerivedStore::write_own_schema(DerivedHead head, Bytes schema) {
   turn_.txn.put(Table::meta, meta_key(Meta::own_schema, core_.number), std::move(schema));
-  PageUpdate outdated{.version = read_be64(world_.ports.entropy.bytes(8)), .status = head.status};
+  PageUpdate outdated{.version = world_.random(), .status = head.status};
   outdated.status.stage = std::min(head.status.stage, DerivedStatus::Stage::partial);
   write(std::move(head), std::move(outdated));
   turn_.sync_with_commit();
@@ -93,7 +93,7 @@ void DerivedStore::commit(RowCommit commit, Done<std::string> done) {
       commit.update && (commit.update->base == head.version || PTWOP_MUTANT(any_page_base));
   std::string at = newest_token();
   if (commit.ops.empty()) {
-    turn_.reply<std::string>(std::move(done), at);
+    turn_.reply(std::move(done), at);
   } else {
     journal_.is_paused = has_pages;
     const bool is_written = write_ops(commit, std::move(done));
@@ -119,9 +119,8 @@ void DerivedStore::purge(uint64_t purged_ms) {
   if (std::exchange(purged_ms_, purged_ms) == purged_ms) return;
   DerivedHead head = read_head();
   if (std::exchange(head.purged_ms, purged_ms) >= purged_ms) return;
-  PageUpdate nothing{.version = read_be64(world_.ports.entropy.bytes(8)),
-                     .status = {.position = head.status.position},
-                     .replaces = true};
+  PageUpdate nothing{
+      .version = world_.random(), .status = {.position = head.status.position}, .replaces = true};
   write(std::move(head), std::move(nothing));
   const auto drop_rows = [this](BytesView key, BytesView row) -> Result<void> {
     PTWOP_TRY(RequestRecord record, decode_request(row));

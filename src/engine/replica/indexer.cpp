@@ -43,8 +43,8 @@ void Indexer::advance() {
     const auto complete = types::build_path_index(state, spend);
     if (!complete) core_.break_turn(complete.error());
     has_path_index_ = complete && *complete;
-  } else if (const auto advanced = builder_.advance(*core_.type(), state, spend); !advanced) {
-    core_.break_turn(advanced.error());
+  } else {
+    core_.break_if_failed(builder_.advance(*core_.type(), state, spend));
   }
   // Otherwise another client's write would have to sync all earlier steps.
   turn_.sync_with_commit();

@@ -5,6 +5,7 @@
 
 #include "engine/common/databases.h"
 #include "engine/common/records.h"
+#include "engine/consensus/group_record.h"
 #include "types/version_jump.h"
 
 namespace ptwop::engine {
@@ -109,8 +110,8 @@ class RaftHistory final : public History {
                              }));
     if (first) return *first - 1;
     // The log is empty after a snapshot or a restore, and then covers nothing that was applied.
-    PTWOP_TRY(const list::Position applied, Group::applied_in(*store_, its->second));
-    return applied.number;
+    PTWOP_TRY(const GroupRecord group, read_group(*store_, its->second));
+    return group.applied.number;
   }
 
  private:
@@ -206,7 +207,7 @@ void RaftChannel::apply() {
     MemberChannel::apply();
     group_.maintain_voters();
   }
-  partitions_.follow(group_.state_machine().take_placement_changes());
+  core_.break_if_failed(partitions_.follow(group_.state_machine().take_placement_changes()));
   partitions_.advance();
   // Every acknowledged write is on a quorum, so another leader has it.
   if (recovery().has_loss() && !group_.is_salvaged() && !group_.is_sole_voter() && group_.leader())

@@ -72,7 +72,7 @@ class RaftChannel final : public MemberChannel {
   void on_notice(const list::PublicKey& from, const Notice& notice);
   void on_group_notice(const list::PublicKey& from, const Notice& notice);
 
-  GroupLocation home_{core_.number, core_.number, Group::order_of(core_.record.cid), {}};
+  GroupLocation home_{core_.number, core_.number, raft_log_id(core_.record.cid), {}};
   Group group_{core_, home_};
   Partitions partitions_{core_, group_};
   Forwarder forwarder_{core_, partitions_};
