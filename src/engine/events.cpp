@@ -74,7 +74,8 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message) {
 }
 
 void Engine::on_sent(const list::PublicKey& peer, uint64_t ticket, bool) {
-  for (const ipld::Cid& cid : impl_->talks.lane().on_sent(peer, ticket)) impl_->talks.wake(cid);
+  for (const ipld::Cid& cid : impl_->talks.lane().on_sent(peer, ticket))
+    if (const Channel* channel = impl_->channels.find(cid)) impl_->talks.wake(*channel);
 }
 
 void Engine::on_published(const ipld::Cid& cid, bool ok) {

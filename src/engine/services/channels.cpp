@@ -65,10 +65,7 @@ void Channels::schedule(const Channel& channel) {
 }
 
 void Channels::unschedule(uint32_t number) {
-  const auto it = due_of_.find(number);
-  if (it == due_of_.end()) return;
-  due_.erase({it->second, number});
-  due_of_.erase(it);
+  if (const auto due = due_of_.extract(number)) due_.erase({due.mapped(), number});
 }
 
 std::vector<Channel*> Channels::take_due() {

@@ -61,10 +61,6 @@ std::optional<Silence> Messaging::ask_if_silent(Channel& channel) {
   return Silence{now - seen_ms, now - asked_ms};
 }
 
-void Messaging::wake(const ipld::Cid& cid) {
-  if (const Channel* channel = channels_.find(cid)) wake(*channel);
-}
-
 void Messaging::on_kubo(const KuboState& last) {
   const KuboState& now = world_.kubo;
   if (!now.connected || now.pubsub == (last.connected && last.pubsub)) return;

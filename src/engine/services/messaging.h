@@ -31,7 +31,6 @@ class Messaging {
   std::optional<Silence> ask_if_silent(Channel& channel);
 
   /// Marks a channel as possibly having messages for the next `publish`.
-  void wake(const ipld::Cid& channel);
   void wake(const Channel& channel) { awake_.insert(channel.view()->number); }
   void on_kubo(const KuboState& last);
 

@@ -29,7 +29,6 @@ class Watchers {
   /// callbacks.
   std::vector<Done<WatchView>> take_lost();
   uint64_t due_ms() const { return watchers_.empty() ? UINT64_MAX : due_ms_; }
-  size_t count() const { return watchers_.size(); }
 
  private:
   struct Watcher {

@@ -33,9 +33,8 @@ std::vector<const access::Epoch*> Aliases::newest() const {
   for (const auto& [cid, epoch] : membership_->epochs())
     if (!epoch.secret.empty()) out.push_back(&epoch);
   const access::Epoch* current = membership_->current_epoch();
-  std::sort(out.begin(), out.end(), [current](const access::Epoch* a, const access::Epoch* b) {
-    return std::tuple(b == current, b->place.time, b->cid) <
-           std::tuple(a == current, a->place.time, a->cid);
+  std::ranges::sort(out, std::greater(), [current](const access::Epoch* one) {
+    return std::tuple(one == current, one->place.time, one->cid);
   });
   out.resize(std::min(out.size(), kEpochsMax));
   return out;

@@ -33,7 +33,7 @@ void BlockExchange::get(const ipld::Cid& channel, const ipld::Cid& cid,
     return world_.ports.blocks.get(cid);
   Job job{channel, holder};
   if (!is_direct) {
-    job.source = sources[read_be64(world_.ports.entropy.bytes(8)) % sources.size()];
+    job.source = sources[world_.random() % sources.size()];
     job.holder = holder;
   }
   start(cid, std::move(job)).is_wanted_here = true;

@@ -31,10 +31,15 @@ Bytes twin_message(char kind, BytesView note) {
 
 Bytes serves_blocks_message() { return kChannel + Bytes(kTagBytes, '\0') + 'b'; }
 
-/// `tags`: as many as they are, one after the other.
-template <class Use>
-void each_tag(BytesView tags, Use use) {
-  for (size_t i = 0; i < tags.size(); i += kTagBytes) use(tags.substr(i, kTagBytes));
+/// Reads the map member `key`, whose value is a sequence of tags.
+std::vector<BytesView> read_tags(CborReader& r, std::string_view key) {
+  r.expect_key(key);
+  BytesView rest = r.bytes();
+  if (rest.size() % kTagBytes != 0) r.fail();
+  std::vector<BytesView> tags;
+  for (; r.ok() && !rest.empty(); rest.remove_prefix(kTagBytes))
+    tags.push_back(rest.substr(0, kTagBytes));
+  return tags;
 }
 
 }  // namespace
@@ -77,11 +82,9 @@ void Lane::learn(const list::PublicKey& peer, const ipld::Cid& channel, const st
     return;
   }
   if (it == known_.end() && known_.size() >= kKnownMax) {
-    const auto oldest =
-        std::min_element(known_.begin(), known_.end(), [](const auto& a, const auto& b) {
-          return std::pair(a.second.member, a.second.seen_ms) <
-                 std::pair(b.second.member, b.second.seen_ms);
-        });
+    const auto oldest = std::ranges::min_element(known_, {}, [](const auto& item) {
+      return std::pair(item.second.member, item.second.seen_ms);
+    });
     if (oldest->second.member && !member) return;
     world_.turn.txn.erase(Table::meta, key_of(oldest->first));
     known_.erase(oldest);
@@ -138,7 +141,11 @@ void Lane::want() {
   world_.ports.streams->want(std::move(wanted));
 }
 
-bool Lane::world_has_streams() const { return world_.ports.streams != nullptr; }
+uint64_t Lane::due_ms() const {
+  if (!world_.ports.streams) return UINT64_MAX;
+  return std::min({stale_ || unwanted_ ? updated_ms_ + kUpdateMs : UINT64_MAX,
+                   opened_.empty() ? UINT64_MAX : heard_ms_ + kUpdateMs, plan_.due_ms()});
+}
 
 // --- streams -------------------------------------------------------------------------------------
 
@@ -243,15 +250,12 @@ void Lane::match_topics(Peer& peer) {
 bool Lane::hear_topics(Peer& peer, BytesView message) {
   CborReader r(message);
   r.map(2);
-  r.expect_key("open");
-  const BytesView open = r.bytes();
-  r.expect_key("closed");
-  const BytesView closed = r.bytes();
-  if (!r.finish("topics") || (open.size() | closed.size()) % kTagBytes != 0) return false;
-  each_tag(open, [&](BytesView tag) { peer.closed.erase(Bytes(tag)); });
-  each_tag(closed, [&](BytesView tag) {
+  const auto open = read_tags(r, "open");
+  const auto closed = read_tags(r, "closed");
+  if (!r.finish("topics")) return false;
+  for (const BytesView tag : open) peer.closed.erase(Bytes(tag));
+  for (const BytesView tag : closed)
     if (peer.told.contains(Bytes(tag))) peer.closed.emplace(tag);
-  });
   match_topics(peer);
   return true;
 }
@@ -302,20 +306,13 @@ Lane::Heard Lane::receive(const list::PublicKey& from, BytesView message) {
   if (message[0] != kHello) return refuse();
   CborReader r(rest);
   r.map(3);
-  r.expect_key("open");
-  const BytesView open = r.bytes();
-  r.expect_key("closed");
-  const BytesView closed = r.bytes();
+  const auto open = read_tags(r, "open");
+  const auto closed = read_tags(r, "closed");
   r.expect_key("pubsub");
   const bool pubsub = r.boolean();
-  if (!r.finish("hello") || (open.size() | closed.size()) % kTagBytes != 0 ||
-      open.size() + closed.size() > kTagsMax * kTagBytes)
-    return refuse();
-  peer.told.clear();
-  peer.closed.clear();
-  each_tag(closed, [&](BytesView tag) { peer.closed.emplace(tag); });
-  peer.told = peer.closed;
-  each_tag(open, [&](BytesView tag) { peer.told.emplace(tag); });
+  if (!r.finish("hello") || open.size() + closed.size() > kTagsMax) return refuse();
+  peer.told = peer.closed = std::set<Tag>(closed.begin(), closed.end());
+  peer.told.insert(open.begin(), open.end());
   const bool deaf = peer.pubsub && !pubsub;
   unwanted_ |= std::exchange(peer.pubsub, pubsub) != pubsub;
   peer.greeted = true;

@@ -90,15 +90,9 @@ class Lane {
   /// Channels came or went; Kubo's pubsub did.
   void refresh() { stale_ = true; }
   /// When `update` is wanted (mono): soon after something changed, never while nothing does.
-  uint64_t due_ms() const {
-    if (!world_has_streams()) return UINT64_MAX;
-    return std::min({stale_ || unwanted_ ? updated_ms_ + kUpdateMs : UINT64_MAX,
-                     opened_.empty() ? UINT64_MAX : heard_ms_ + kUpdateMs, plan_.due_ms()});
-  }
+  uint64_t due_ms() const;
   /// Before the commit: tells peers and port what has changed. `channels`: all of ours.
   void update(const std::vector<ipld::Cid>& channels);
-
-  size_t open_streams() const { return peers_.size(); }
 
  private:
   static constexpr uint64_t kUpdateMs = 500;
@@ -143,7 +137,6 @@ class Lane {
   void save(const list::PublicKey& peer, const Known& known);
   void want();
   void drop_strangers();
-  bool world_has_streams() const;
 
   World& world_;
   const Topics& topics_;

@@ -43,12 +43,9 @@ bool Talk::within_budget(std::string_view from, size_t bytes, double share) {
   const uint64_t now = world_.now_ms();
   auto it = budgets_.find(from);
   if (it == budgets_.end()) {
-    if (budgets_.size() >= kBudgetsMax) {
-      const auto oldest = std::min_element(
-          budgets_.begin(), budgets_.end(),
-          [](const auto& a, const auto& b) { return a.second.at_ms < b.second.at_ms; });
-      budgets_.erase(oldest);
-    }
+    const auto used_ms = [](const auto& item) { return item.second.at_ms; };
+    if (budgets_.size() >= kBudgetsMax)
+      budgets_.erase(std::ranges::min_element(budgets_, {}, used_ms));
     it = budgets_.emplace(from, Budget{share * kBudgetBytesMax, now}).first;
   }
   Budget& budget = it->second;
@@ -298,42 +295,33 @@ bool Talk::may_say() const { return !topic() || in_flight_ < kInFlightMax; }
 
 // To the one replica that is asked, by its stream where there is one.
 void Talk::flush_wants() {
-  for (auto it = wants_.begin(); it != wants_.end();) {
-    const bool by_stream = reach_.lane.reaches(it->to, channel_);
-    if (!by_stream && topic()) {
-      if (in_flight_ >= kInFlightMax) {
-        ++it;
-        continue;
-      }
+  std::erase_if(wants_, [this](sync::Want& want) {
+    const list::PublicKey to = want.to;
+    if (reach_.lane.reaches(to, channel_)) {
+      tell(to, std::move(want), true);
+    } else if (!may_say()) {
+      return false;
+    } else if (const auto name = topic() ? aliases_.name(to) : std::nullopt) {
       // Nobody else can be asked, so what is not to be named there will be wanted again.
-      if (const auto name = aliases_.name(it->to)) {
-        it->to = *name;
-        say(sealed(std::move(*it), aliases_.own()));
-      }
-    } else if (by_stream) {
-      const list::PublicKey to = it->to;
-      tell(to, std::move(*it), true);
+      want.to = *name;
+      say(sealed(std::move(want), aliases_.own()));
     }
-    it = wants_.erase(it);
-  }
+    return true;
+  });
 }
 
 void Talk::flush_answers() {
-  for (auto it = answers_.begin(); it != answers_.end();) {
-    const list::PublicKey to = it->to;
-    const bool by_stream = reach_.lane.reaches(to, channel_);
-    const bool now = by_stream ? reach_.lane.room(to, channel_) : may_say();
-    if (!now) {
-      ++it;
-      continue;
-    }
-    for (const Bytes& node : it->nodes.nodes) answer_bytes_ -= node.size();
+  std::erase_if(answers_, [this](Answer& answer) {
+    const bool by_stream = reach_.lane.reaches(answer.to, channel_);
+    const bool has_room = by_stream ? reach_.lane.room(answer.to, channel_) : may_say();
+    if (!has_room) return false;
+    for (const Bytes& node : answer.nodes.nodes) answer_bytes_ -= node.size();
     if (by_stream)
-      tell(to, std::move(it->nodes), false);
+      tell(answer.to, std::move(answer.nodes), false);
     else if (topic())
-      say(sealed(std::move(it->nodes), aliases_.own()));
-    it = answers_.erase(it);
-  }
+      say(sealed(std::move(answer.nodes), aliases_.own()));
+    return true;
+  });
 }
 
 void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {

@@ -33,12 +33,9 @@ void Topics::add(const ipld::Cid& channel, bool fresh, uint64_t now_ms) {
 }
 
 bool Topics::remove(const ipld::Cid& channel) {
-  const auto it = topics_.find(channel);
-  if (it == topics_.end()) return false;
-  const bool open = it->second.open;
-  topics_.erase(it);
-  stale_ = true;
-  return open;
+  const auto removed = topics_.extract(channel);
+  stale_ |= !removed.empty();
+  return removed && removed.mapped().open;
 }
 
 void Topics::use(const ipld::Cid& channel, uint64_t now_ms) {
