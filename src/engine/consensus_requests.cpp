@@ -40,10 +40,7 @@ Error too_many_voters() {
 }  // namespace
 
 Result<RaftChannel*> Engine::Impl::raft_channel(const std::string& name, const types::Type* type) {
-  Channel* channel = channels.find(name);
-  if (!channel) return no_channel(name);
-  if (channel->quarantine()) return *channel->quarantine();
-  if (!channel->membership()) return no_manifest();
+  PTWOP_TRY(Channel* const channel, with_manifest(channels.find(name), name));
   const std::string& its = channel->membership()->manifest().type;
   if (RaftChannel* raft = as_raft(channel); raft && (!type || type->name() == its)) {
     touch(*raft);
@@ -55,6 +52,12 @@ Result<RaftChannel*> Engine::Impl::raft_channel(const std::string& name, const t
     return no_manifest();
   return fail(Code::wrong_type, fmt::format("the channel is of type {}, not {}", its,
                                             type ? type->name() : "raft or sql"));
+}
+
+Result<RaftChannel*> Engine::Impl::writable_raft(const std::string& name, const types::Type* type) {
+  PTWOP_TRY(RaftChannel* const channel, raft_channel(name, type));
+  PTWOP_CHECK(writable(name, *channel->view()->type.load()));
+  return channel;
 }
 
 void Engine::Impl::with_group(const GroupRef& of, bool begin, uint64_t timeout_ms,
@@ -89,10 +92,7 @@ void Engine::Impl::with_group(const GroupRef& of, bool begin, uint64_t timeout_m
 void Engine::propose(const GroupRef& of, const types::Type* type, Result<Bytes> op,
                      uint64_t timeout_ms, Done<ProposalResult> done) {
   Impl& e = *impl_;
-  const auto channel = e.raft_channel(of.channel, type);
-  if (!channel) return e.refuse(done, channel.error());
-  if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
-    return e.refuse(done, may.error());
+  if (const auto may = e.writable_raft(of.channel, type); !may) return e.refuse(done, may.error());
   if (!op) return e.refuse(done, op.error());
   // Other voters could commit the write, but this daemon could not apply or confirm it.
   if (const auto room = e.world.ports.store.check_writable(); !room)
@@ -109,10 +109,8 @@ void Engine::lock(const std::string& name, std::string lock, std::string request
                   uint64_t wait_ms, uint64_t timeout_ms, Done<ProposalResult> done,
                   std::function<bool()> left) {
   Impl& e = *impl_;
-  const auto channel = e.raft_channel(name);
+  const auto channel = e.writable_raft(name);
   if (!channel) return e.refuse(done, channel.error());
-  if (const auto may = e.writable(name, *(*channel)->view()->type.load()); !may)
-    return e.refuse(done, may.error());
   if (lock.size() > limits::kKeyBytesMax)
     return e.refuse(done, fail(Code::too_large, "a lock name must not exceed 1 KiB"));
   if (const auto room = e.world.ports.store.check_writable(); !room)
@@ -124,9 +122,7 @@ void Engine::lock(const std::string& name, std::string lock, std::string request
 
 void Engine::request_lease(const GroupRef& of, LeaseRequest wanted) {
   Impl& e = *impl_;
-  const auto channel = e.raft_channel(of.channel);
-  if (!channel) return e.refuse(wanted.on_change, channel.error());
-  if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
+  if (const auto may = e.writable_raft(of.channel); !may)
     return e.refuse(wanted.on_change, may.error());
   if (const auto room = e.world.ports.store.check_writable(); !room)
     return e.refuse(wanted.on_change, room.error());
@@ -176,18 +172,15 @@ bool Engine::has_group(const GroupRef& of) {
 void Engine::forward(const std::string& name, ForwardRequest question,
                      Done<std::optional<ForwardResponse>> done) {
   Impl& e = *impl_;
-  const auto channel = e.raft_channel(name);
+  const auto channel = question.writes ? e.writable_raft(name) : e.raft_channel(name);
   if (!channel) return e.refuse(done, channel.error());
-  if (question.writes)
-    if (const auto may = e.writable(name, *(*channel)->view()->type.load()); !may)
-      return e.refuse(done, may.error());
   if (question.to_leader) {
     const auto group = (*channel)->partitions().find(question.partition);
     if (!group) return e.refuse(done, group.error());
     question.only = (*group ? **group : (*channel)->group()).leader();  // "main" has no placement
     if (!question.only || !e.talks.lane().reaches(*question.only, (*channel)->cid()) ||
         !access::reads((*channel)->membership()->role(*question.only)))
-      return e.world.turn.reply<std::optional<ForwardResponse>>(std::move(done), {std::nullopt});
+      return e.world.turn.reply(std::move(done), Forwarder::Response());
     return (*channel)->forwarder().ask(std::move(question), {}, done);
   }
   const auto voters = (*channel)->partitions().voters_of(question.partition);
@@ -246,7 +239,7 @@ void Engine::group_status(const GroupRef& of, Done<GroupStatus> done) {
   impl_->with_group(of, false, kPartitionWaitMs, [=, this](const Result<Group*>& group) mutable {
     if (!group || !*group) return impl_->refuse(done, group ? no_partition(of) : group.error());
     (*group)->wake();  // a quiesced group does not know which voters are reachable
-    impl_->world.turn.reply<GroupStatus>(done, (*group)->status());
+    impl_->world.turn.reply(done, (*group)->status());
   });
 }
 
@@ -254,17 +247,14 @@ void Engine::partitions(const std::string& name, const std::string& after, size_
                         Done<std::vector<PartitionStatus>> done) {
   const auto channel = impl_->raft_channel(name);
   if (!channel) return impl_->refuse(done, channel.error());
-  impl_->world.turn.reply<std::vector<PartitionStatus>>(
-      std::move(done), (*channel)->partitions().status(after, limit));
+  impl_->world.turn.reply(std::move(done), (*channel)->partitions().status(after, limit));
 }
 
 void Engine::begin_partition(const GroupRef& of, const std::vector<std::string>& voters,
                              uint64_t timeout_ms, Done<std::vector<std::string>> done) {
   Impl& e = *impl_;
-  const auto channel = e.raft_channel(of.channel);
+  const auto channel = e.writable_raft(of.channel);
   if (!channel) return e.refuse(done, channel.error());
-  if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
-    return e.refuse(done, may.error());
   if (voters.size() > limits::kVotersMax) return e.refuse(done, too_many_voters());
   for (const std::string& voter : voters) {
     const auto key = access::key_from_did(voter);
@@ -294,10 +284,8 @@ void Engine::begin_partition(const GroupRef& of, const std::vector<std::string>&
 
 void Engine::end_partition(const GroupRef& of, uint64_t timeout_ms, Done<std::string> done) {
   Impl& e = *impl_;
-  const auto channel = e.raft_channel(of.channel);
+  const auto channel = e.writable_raft(of.channel);
   if (!channel) return e.refuse(done, channel.error());
-  if (const auto may = e.writable(of.channel, *(*channel)->view()->type.load()); !may)
-    return e.refuse(done, may.error());
   const auto op = (*channel)->partitions().end_op(of.partition);
   if (!op) return e.refuse(done, op.error());
   if (op->empty()) return e.refuse(done, no_partition(of));
@@ -330,9 +318,8 @@ void Engine::force_new_group(const GroupRef& of, Done<std::string> done) {
       return e.refuse(done,
                       fail(Code::not_found,
                            "this daemon has no copy of the partition; run this on one that has"));
-    const auto gone = (*group)->force_new_group();
-    if (!gone) return e.refuse(done, gone.error());
-    e.world.turn.reply<std::string>(done, (*group)->applied().token());
+    if (const auto gone = (*group)->force_new_group(); !gone) return e.refuse(done, gone.error());
+    e.world.turn.reply(done, (*group)->applied().token());
   });
 }
 
@@ -340,7 +327,7 @@ void Engine::dismiss_discarded(const std::string& name, Done<bool> done) {
   const auto channel = impl_->raft_channel(name);
   const auto dismissed = channel ? (*channel)->dismiss_discarded() : channel.error();
   if (!dismissed) return impl_->refuse(done, dismissed.error());
-  impl_->world.turn.reply<bool>(std::move(done), true);
+  impl_->world.turn.reply(std::move(done), true);
 }
 
 void Engine::note_integrity(const ChannelRef& channel, const Integrity& checked, Done<bool> done) {
@@ -350,15 +337,15 @@ void Engine::note_integrity(const ChannelRef& channel, const Integrity& checked,
   row.kind == Change::Kind::put ? turn.txn.put(row.table, row.key, std::move(row.value))
                                 : turn.txn.erase(row.table, row.key);
   turn.sync_with_commit();
-  turn.reply<bool>(std::move(done), true);
+  turn.reply(std::move(done), true);
 }
 
 void Engine::discarded_writes(const std::string& name, const std::string& after, size_t limit,
                               Done<DiscardedWrites> done) {
   const auto channel = impl_->raft_channel(name);
   if (!channel) return impl_->refuse(done, channel.error());
-  impl_->world.turn.reply<DiscardedWrites>(
-      std::move(done), (*channel)->group().transfer().discarded_writes(after, limit));
+  impl_->world.turn.reply(std::move(done),
+                          (*channel)->group().transfer().discarded_writes(after, limit));
 }
 
 void Engine::resign() {

@@ -2,16 +2,6 @@
 #include "engine/impl.h"
 
 namespace ptwop::engine {
-namespace {
-
-Result<Channel*> derived_channel(Channels& channels, const ChannelRef& ref) {
-  Channel* channel = channels.at(ref->number);
-  if (!channel) return no_channel(ref->name);
-  if (channel->quarantine()) return *channel->quarantine();
-  return channel;
-}
-
-}  // namespace
 
 void Engine::watch_journals(std::function<void(const ChannelRef&)> on_news) {
   impl_->world.on_journal_news = std::move(on_news);
@@ -20,14 +10,14 @@ void Engine::watch_journals(std::function<void(const ChannelRef&)> on_news) {
 }
 
 void Engine::update_derived(const ChannelRef& ref, PageUpdate update, Done<bool> done) {
-  const auto channel = derived_channel(impl_->channels, ref);
+  const auto channel = usable(impl_->channels.at(ref->number), ref->name);
   if (!channel) return impl_->refuse(done, channel.error());
-  impl_->world.turn.reply<bool>(
-      std::move(done), as_crdt(&impl_->touch(**channel))->derived().update(std::move(update)));
+  impl_->world.turn.reply(std::move(done),
+                          as_crdt(&impl_->touch(**channel))->derived().update(std::move(update)));
 }
 
 void Engine::commit_rows(const ChannelRef& ref, RowCommit commit, Done<std::string> done) {
-  auto channel = derived_channel(impl_->channels, ref);
+  auto channel = usable(impl_->channels.at(ref->number), ref->name);
   if (channel && !commit.ops.empty()) channel = impl_->writable(ref->address, *ref->type);
   if (!channel) return impl_->refuse(done, channel.error());
   as_crdt(&impl_->touch(**channel))->derived().commit(std::move(commit), std::move(done));

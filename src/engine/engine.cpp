@@ -59,6 +59,17 @@ Error no_manifest() {
       "the channel's manifest has not arrived yet from another replica or from Kubo: try again");
 }
 
+Result<Channel*> usable(Channel* found, std::string_view name) {
+  if (!found) return no_channel(name);
+  if (found->quarantine()) return *found->quarantine();
+  return found;
+}
+
+Result<Channel*> with_manifest(Channel* found, std::string_view name) {
+  if (found && !found->quarantine() && !found->membership()) return no_manifest();
+  return usable(found, name);
+}
+
 Engine::Engine(Ports ports, access::Identity identity, size_t topics_max)
     : impl_(std::make_unique<Impl>(std::move(ports), std::move(identity), topics_max)) {}
 Engine::~Engine() = default;
@@ -107,7 +118,7 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   if (const access::KeepOp op{kept.history_ms, kept.keep_ms.value_or(0)}; op.forgets())
     channel.govern({access::encode(op)});
   if (kept.tombstone_ms) channel.govern({access::encode(access::TombstonesOp{*kept.tombstone_ms})});
-  world.turn.reply<ChannelRef>(std::move(done), channel.view());
+  world.turn.reply(std::move(done), channel.view());
 }
 
 void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
@@ -132,14 +143,15 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
                                  "carry=false needs a ticket for the role send, because a member "
                                  "that reads holds all data; the channel was not joined"));
   }
-  if (const Channel* here = e.channels.find(address); here && here->carries() && !options.carry)
+  Channel* const here = e.channels.find(address);
+  if (here && here->carries() && !options.carry)
     return e.refuse(done, fail(Code::exists,
                                "this replica already carries the channel, and nothing was changed; "
                                "leave it first to join with carry=false"));
-  if (Channel* here = e.channels.find(address); here && (ticket || !via.empty())) {
+  if (here && (ticket || !via.empty())) {
     e.touch(*here).contacts().add(invited, via);
     if (ticket) here->set_ticket(std::move(ticket));
-    return e.world.turn.reply<ChannelRef>(std::move(done), here->view());
+    return e.world.turn.reply(std::move(done), here->view());
   }
   if (!valid_name(name)) return e.refuse(done, bad_name());
   const auto cid =
@@ -150,7 +162,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
     return e.refuse(done, fail(Code::invalid_params,
                                "invalid address: an address looks like /ptwop/bafyrei…; run "
                                "channel.info on a daemon that has the channel"));
-  if (const Channel* here = e.channels.find(address))
+  if (here)
     return e.refuse(
         done, fail(Code::exists, fmt::format("this daemon has already joined that channel, as '{}'",
                                              here->view()->name)));
@@ -165,7 +177,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
   }
   channel.contacts().add(invited, via);
   e.fetch_manifest(channel);
-  e.world.turn.reply<ChannelRef>(std::move(done), channel.view());
+  e.world.turn.reply(std::move(done), channel.view());
 }
 
 void Engine::import_channel(Bytes manifest, std::string name, Done<ChannelRef> done) {
@@ -184,17 +196,14 @@ void Engine::import_channel(Bytes manifest, std::string name, Done<ChannelRef> d
   }
   e.touch(*channel).take_manifest(manifest);
   e.end_first_sync(*channel->view());
-  e.world.turn.reply<ChannelRef>(std::move(done), channel->view());
+  e.world.turn.reply(std::move(done), channel->view());
 }
 
 void Engine::import_blocks(const ipld::Cid& cid, std::vector<Bytes> blocks, Done<Imported> done) {
   Impl& e = *impl_;
-  Channel* channel = e.channels.find(cid);
-  if (!channel) return e.refuse(done, no_channel(cid.text()));
-  if (channel->quarantine()) return e.refuse(done, *channel->quarantine());
-  if (!channel->membership()) return e.refuse(done, no_manifest());
-  const Imported imported = e.touch(*channel).import_blocks(std::move(blocks));
-  e.world.turn.reply<Imported>(std::move(done), imported);
+  const auto channel = with_manifest(e.channels.find(cid), cid.text());
+  if (!channel) return e.refuse(done, channel.error());
+  e.world.turn.reply(std::move(done), e.touch(**channel).import_blocks(std::move(blocks)));
 }
 
 void Engine::mend(const ipld::Cid& cid, std::vector<Bytes> blocks, Done<uint64_t> done) {
@@ -206,7 +215,7 @@ void Engine::mend(const ipld::Cid& cid, std::vector<Bytes> blocks, Done<uint64_t
     if (const auto node = list::decode(block)) mended += channel->lists().mend(*node, block);
   if (mended > 0) e.world.turn.sync_with_commit();
   if (mended > 0) e.channels.try_soon(*channel);  // it may have been set aside for just these
-  e.world.turn.reply<uint64_t>(std::move(done), mended);
+  e.world.turn.reply(std::move(done), mended);
 }
 
 void Engine::known_roots(const ipld::Cid& cid, const list::ListId& list,
@@ -223,7 +232,7 @@ void Engine::known_roots(const ipld::Cid& cid, const list::ListId& list,
   for (const auto& [key, peer] : channel->talk().replicator().peers())
     if (const auto entry = peer.clock.find(list); entry != peer.clock.end() && peer.member)
       add(entry->second.root);
-  e.world.turn.reply<std::vector<ipld::Cid>>(std::move(done), std::move(roots));
+  e.world.turn.reply(std::move(done), std::move(roots));
 }
 
 void Engine::put_again(const ipld::Cid& cid, std::set<list::ListId> lists, Done<bool> done) {
@@ -232,9 +241,8 @@ void Engine::put_again(const ipld::Cid& cid, std::set<list::ListId> lists, Done<
   if (!channel) return e.refuse(done, no_channel(cid.text()));
   if (!e.world.kubo.connected)
     return e.refuse(done, fail(Code::kubo_offline, "Kubo is not reachable"));
-  const uint32_t number = channel->view()->number;
-  e.in_kubo.put_again(number, lists);
-  e.world.turn.reply<bool>(std::move(done), true);
+  e.in_kubo.put_again(channel->view()->number, lists);
+  e.world.turn.reply(std::move(done), true);
 }
 
 void Engine::leave(const std::string& name, Done<uint64_t> done) {
@@ -262,22 +270,19 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
   for (auto& lost : e.waiters.take_lost()) e.refuse(lost, no_channel(name));
   for (auto& lost : e.followers.take_lost()) e.refuse(lost, no_channel(name));
   e.channels_changed = true;
-  world.turn.reply<uint64_t>(std::move(done), only_here);
+  world.turn.reply(std::move(done), only_here);
 }
 
 void Engine::info(const std::string& name, Done<ChannelInfo> done) {
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
-  e.world.turn.reply<ChannelInfo>(std::move(done), channel->info());
+  e.world.turn.reply(std::move(done), channel->info());
 }
 
 Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Type& type) {
-  Channel* channel = channels.find(name);
-  if (!channel) return no_channel(name);
-  if (channel->quarantine()) return *channel->quarantine();
+  PTWOP_TRY(Channel* const channel, with_manifest(channels.find(name), name));
   const access::Membership* membership = channel->membership();
-  if (!membership) return no_manifest();
   if (membership->manifest().type != type.manifest_name())
     return fail(Code::wrong_type, fmt::format("the channel is of type {}, not {}",
                                               membership->manifest().type, type.name()));
@@ -337,15 +342,14 @@ void Engine::clock(const std::string& name, Done<std::vector<std::string>> done)
   if (!channel) return e.refuse(done, no_channel(name));
   std::vector<std::string> tokens;
   for (const list::At& at : channel->clock()) tokens.push_back(at.token());
-  e.world.turn.reply<std::vector<std::string>>(std::move(done), std::move(tokens));
+  e.world.turn.reply(std::move(done), std::move(tokens));
 }
 
 void Engine::follow(const std::string& name, list::ClockMap since, std::string prefix,
                     uint64_t until_ms, Done<WatchView> done, std::function<bool()> left) {
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
-  if (!channel) return e.refuse(done, no_channel(name));
-  if (channel->quarantine()) return e.refuse(done, *channel->quarantine());
+  if (const auto ok = usable(channel, name); !ok) return e.refuse(done, ok.error());
   if (until_ms > e.world.now_ms() && e.followers.full())
     return e.refuse(
         done, fail(Code::overloaded, "too many clients are waiting for changes: try again later"));

@@ -11,16 +11,16 @@ Error no_role() {
   return fail(Code::invalid_params, "the role must be one of read, write, send, admin");
 }
 
+Error no_key_yet() {
+  return fail(Code::no_read_key, "the channel's key has not arrived yet: try again");
+}
+
 }  // namespace
 
 // A channel whose members may be changed here, now.
 Result<Channel*> Engine::Impl::governed(const std::string& name) {
-  Channel* channel = channels.find(name);
-  if (!channel) return no_channel(name);
-  if (channel->quarantine()) return *channel->quarantine();
-  const access::Membership* membership = channel->membership();
-  if (!membership) return no_manifest();
-  if (!membership->is_admin(world.me.key()))
+  PTWOP_TRY(Channel* const channel, with_manifest(channels.find(name), name));
+  if (!channel->membership()->is_admin(world.me.key()))
     return fail(Code::not_admin,
                 "only an admin of the channel may change its members, keys or retention");
   return channel;
@@ -33,7 +33,7 @@ void Engine::Impl::govern(Channel& channel, const Result<std::vector<Bytes>>& op
   const list::At at = touch(channel).govern(*ops);
   if (RaftChannel* raft = as_raft(&channel))
     return raft->group().replicate_roles(at, std::move(done));
-  world.turn.reply<std::string>(std::move(done), at.token());
+  world.turn.reply(std::move(done), at.token());
 }
 
 void Engine::grant(const std::string& name, const std::string& id, const std::string& role_text,
@@ -50,7 +50,7 @@ void Engine::grant(const std::string& name, const std::string& id, const std::st
   if (adopt && *role != access::Role::read)
     adopted = (*channel)->limited_of(*key, *role == access::Role::admin);
   if (const access::Grant* same = membership.find_grant(*key, *role); same && adopted.empty())
-    return e.world.turn.reply<std::string>(std::move(done), same->place.at.token());
+    return e.world.turn.reply(std::move(done), same->place.at.token());
   if (const auto room = membership.room_for(*key, *role); !room)
     return e.refuse(done, room.error());
   if (access::reads(*role) && !membership.readable())
@@ -116,12 +116,8 @@ void Engine::settle(const std::string& name, const std::string& list, uint64_t u
     return e.refuse(done, fail(Code::invalid_params, "a list id must be 32 hexadecimal digits"));
   const auto channel = e.governed(name);
   if (!channel) return e.refuse(done, channel.error());
-  if (!(*channel)->membership()->readable())
-    return e.refuse(done,
-                    fail(Code::no_read_key, "the channel's key has not arrived yet: try again"));
-  const auto settled = e.touch(**channel).settle(list::ListId::from(*id), upto);
-  if (!settled) return e.refuse(done, settled.error());
-  e.world.turn.reply<Settled>(std::move(done), *settled);
+  if (!(*channel)->membership()->readable()) return e.refuse(done, no_key_yet());
+  e.world.turn.reply(std::move(done), e.touch(**channel).settle(list::ListId::from(*id), upto));
 }
 
 void Engine::adopt(const std::string& name, const AdoptRequest& request, Adopted state,
@@ -133,12 +129,10 @@ void Engine::adopt(const std::string& name, const AdoptRequest& request, Adopted
       request.action != AdoptRequest::Action::adopt)
     channel = e.channels.find(name);
   if (!channel) return e.refuse(done, channel.error());
-  if (!(*channel)->membership()->readable())
-    return e.refuse(done,
-                    fail(Code::no_read_key, "the channel's key has not arrived yet: try again"));
+  if (!(*channel)->membership()->readable()) return e.refuse(done, no_key_yet());
   if (const auto ok = e.touch(**channel).adopt_writes(request, state); !ok)
     return e.refuse(done, ok.error());
-  e.world.turn.reply<Adopted>(std::move(done), std::move(state));
+  e.world.turn.reply(std::move(done), std::move(state));
 }
 
 void Engine::keep(const std::string& name, const Retention& kept, Done<RetentionResult> done) {
@@ -222,7 +216,7 @@ void Engine::hand_over(const access::PublicKey& next, Done<bool> done) {
       e.world.turn.broken = handed.error();
       break;
     }
-  e.world.turn.reply<bool>(std::move(done), true);
+  e.world.turn.reply(std::move(done), true);
 }
 
 void Engine::members(const std::string& name, Done<Members> done) {
@@ -241,7 +235,7 @@ void Engine::members(const std::string& name, Done<Members> done) {
     out.history.push_back(
         {m.time_ms, access::did_from(m.by), access::did_from(m.id),
          m.role == access::Role::none ? "" : std::string(access::role_name(m.role))});
-  e.world.turn.reply<Members>(std::move(done), std::move(out));
+  e.world.turn.reply(std::move(done), std::move(out));
 }
 
 }  // namespace ptwop::engine

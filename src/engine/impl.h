@@ -25,6 +25,10 @@ class RaftChannel;
 
 Error no_channel(std::string_view name);
 Error no_manifest();
+/// Returns `found`, unless it is null or quarantined. `name` is what the client asked for.
+Result<Channel*> usable(Channel* found, std::string_view name);
+/// The same for a channel that must have its manifest.
+Result<Channel*> with_manifest(Channel* found, std::string_view name);
 
 struct Engine::Impl {
   Impl(Ports ports, access::Identity identity, size_t topics_max)
@@ -65,8 +69,8 @@ struct Engine::Impl {
     return channel;
   }
   template <class T>
-  void refuse(Done<T>& done, Error error) {
-    world.turn.reply<T>(std::move(done), Result<T>(std::move(error)));
+  void refuse(Done<T>& done, const Error& error) {
+    world.turn.reply(std::move(done), error);
   }
 
   Result<void> load();
@@ -83,6 +87,8 @@ struct Engine::Impl {
   Result<Channel*> governed(const std::string& name);
   /// One that has one order, here, now; of this type, unless it is null.
   Result<RaftChannel*> raft_channel(const std::string& name, const types::Type* type = nullptr);
+  /// The same for one that this daemon may write to.
+  Result<RaftChannel*> writable_raft(const std::string& name, const types::Type* type = nullptr);
   /// `use` is called once the order is here. Null: there is no such partition; `begin`: then there
   /// is to be.
   using UseGroup = std::function<void(Result<Group*>)>;

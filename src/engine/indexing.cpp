@@ -18,8 +18,7 @@ void Engine::index(const std::string& name, const IndexRequest& request, Done<In
                    std::function<bool()> left) {
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
-  if (!channel) return e.refuse(done, no_channel(name));
-  if (channel->quarantine()) return e.refuse(done, *channel->quarantine());
+  if (const auto ok = usable(channel, name); !ok) return e.refuse(done, ok.error());
   if (!channel->membership() || !as_crdt(channel))
     return e.refuse(done, fail(Code::wrong_type, "the channel has no documents to index"));
   if (!request.path.empty())
@@ -32,9 +31,7 @@ void Engine::index(const std::string& name, const IndexRequest& request, Done<In
     return world.failed_commit && world.failed_commit_ms > began_ms;
   };
   const auto outcome = [=, &e]() -> Result<IndexStatus> {
-    const Channel* now = e.channels.at(number);
-    if (!now) return no_channel(name);
-    if (now->quarantine()) return *now->quarantine();
+    PTWOP_TRY(const Channel* now, usable(e.channels.at(number), name));
     if (!commit_failed() || !is_building(*now, request.path)) return as_crdt(now)->index_status();
     const Error& error = *e.world.failed_commit;
     return fail(error.code, fmt::format("the index is not complete, and its build resumes once "

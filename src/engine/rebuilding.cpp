@@ -150,7 +150,7 @@ void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
     impl_->touch(*channel).recovery().accept_loss();
     names.push_back(channel->view()->name);
   }
-  impl_->world.turn.reply<std::vector<std::string>>(std::move(done), std::move(names));
+  impl_->world.turn.reply(std::move(done), std::move(names));
 }
 
 }  // namespace ptwop::engine

@@ -1,5 +1,4 @@
 // Engine startup. All state is loaded from the local store.
-#include "base/log.h"
 #include "base/mutant.h"
 #include "engine/common/records.h"
 #include "engine/impl.h"
@@ -8,10 +7,8 @@
 namespace ptwop::engine {
 
 Changes boot_records(World& world) {
-  Bytes boot;
-  append_be64(boot, world.boot);
   return {
-      {Change::Kind::put, Table::meta, meta_key(Meta::boot), boot},
+      {Change::Kind::put, Table::meta, meta_key(Meta::boot), be64(world.boot)},
       {Change::Kind::put, Table::meta, meta_key(Meta::trusted_clock), world.trusted_clock.save()}};
 }
 
@@ -19,7 +16,7 @@ Result<bool> Engine::open(bool restored) {
   World& world = impl_->world;
   PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, meta_key(Meta::boot)));
   // At least 2, so that a purge finds a free stamp below each deletion.
-  world.stamp_tail = std::max<uint64_t>(2, 1 + (read_be64(world.ports.entropy.bytes(8)) & 0x3fff));
+  world.stamp_tail = std::max<uint64_t>(2, 1 + (world.random() & 0x3fff));
   // Using the wall clock keeps the boot number increasing even if the data folder is an older copy.
   // If the clock is behind, the step is random: peers would take a repeated number for a replay.
   const uint64_t last_boot = boot && boot->size() == 8 ? read_be64(*boot) : 0;
@@ -58,19 +55,16 @@ Result<void> Engine::Impl::load() {
   world.restored_ms = restored && restored->size() == 8 ? read_be64(*restored) : 0;
   PTWOP_CHECK(in_kubo.open());
   std::map<uint32_t, ChannelRecord> records;
-  Result<void> result;
-  PTWOP_CHECK(scan_meta(world.ports.store, Meta::channel, [&](BytesView key, BytesView value) {
+  const auto add = [&](BytesView key, BytesView value) -> Result<void> {
     auto record = decode_channel(value);
-    if (key.size() != 5 || !record) {
-      result = fail(Code::corrupt,
-                    "a channel record is damaged: nothing was changed; restore the data folder "
-                    "from a backup");
-      return false;
-    }
+    if (key.size() != 5 || !record)
+      return fail(Code::corrupt,
+                  "a channel record is damaged: nothing was changed; restore the data folder "
+                  "from a backup");
     records[read_be32(key.substr(1))] = std::move(*record);
-    return true;
-  }));
-  if (!result) return result;
+    return {};
+  };
+  PTWOP_CHECK(try_scan(world.ports.store, Table::meta, meta_key(Meta::channel), add));
   for (auto& [number, record] : records) {
     auto made = make_channel(number, std::move(record));
     if (const auto known = shown.find(made->cid());

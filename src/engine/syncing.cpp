@@ -104,7 +104,7 @@ void Engine::Impl::finish_sync(const ChannelRef& view, uint64_t timeout_ms,
   const auto finish = [this, view, done](const Result<std::string>& at) {
     if (!at) return done(at.error());
     end_first_sync(*view);
-    world.turn.reply<bool>(done, true);
+    world.turn.reply(done, true);
   };
   world.turn.replies.emplace_back([=, this](const Error*) {
     RaftChannel* raft = view->readable ? as_raft(channels.at(view->number)) : nullptr;
@@ -118,8 +118,7 @@ void Engine::sync(const std::string& name, uint64_t timeout_ms, Done<bool> done,
                   std::function<bool()> left, std::optional<list::PublicKey> inviter) {
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
-  if (!channel) return e.refuse(done, no_channel(name));
-  if (channel->quarantine()) return e.refuse(done, *channel->quarantine());
+  if (const auto ok = usable(channel, name); !ok) return e.refuse(done, ok.error());
   e.talks.ask(*channel);
   const uint64_t until_ms = e.world.now_ms() + timeout_ms;
   e.waiters.add(
@@ -141,10 +140,9 @@ std::optional<list::PublicKey> Engine::inviter_to_await(const std::string& name,
                               channel->membership()->role(identity().key()) != access::Role::none;
   if (!expects_access) return std::nullopt;
   for (const list::At& at : tokens)
-    if (const auto list = channel->lists().all().find(at.list);
-        list != channel->lists().all().end())
-      if (const auto& its = list->second.record.name; its.control && its.writer != identity().key())
-        return its.writer;
+    if (const ListRecord* list = channel->lists().record(at.list);
+        list && list->name.control && list->name.writer != identity().key())
+      return list->name.writer;
   return std::nullopt;
 }
 
