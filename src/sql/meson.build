@@ -4,9 +4,9 @@ sql_text_dep = declare_dependency(link_with: static_library('sql_text', 'sqlite/
 
 sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 'sqlite/client_functions.cpp',
   'sqlite/connection.cpp', 'sqlite/django_functions.cpp', 'sqlite/django_values.cpp', 'sqlite/files.cpp', 'sqlite/free_pages.cpp',
-  'sqlite/functions.cpp', 'sqlite/json_patch.cpp', 'sqlite/dangling_rows.cpp', 'sqlite/overlay.cpp', 'sqlite/plain.cpp',
+  'sqlite/functions.cpp', 'sqlite/dangling_rows.cpp', 'sqlite/overlay.cpp', 'sqlite/plain.cpp',
   'sqlite/regexp.cpp', 'sqlite/rights.cpp', 'sqlite/schema_calls.cpp', 'sqlite/spool.cpp', 'sqlite/statement.cpp',
-  'sqlite/time_zones.cpp', 'sqlite/value.cpp', 'sqlite/watchdog.cpp',
+  'sqlite/value.cpp', 'sqlite/watchdog.cpp',
   dependencies: [cctz_dep, ipld_dep, re2_dep, sodium_dep, sqlite_dep, sql_text_dep])
 sql_dep = declare_dependency(link_with: sql_lib, dependencies: [ipld_dep, sql_text_dep])
 
@@ -35,6 +35,6 @@ sqldb_dep = declare_dependency(link_with: sqldb_lib, dependencies: [tables_dep])
 query_lib = static_library('query',
   'query/channel_table.cpp', 'query/condition.cpp', 'query/key_ranges.cpp', 'query/partition_table.cpp',
   'query/partitions.cpp', 'query/path_columns.cpp', 'query/query.cpp', 'query/rows.cpp', 'query/sql_text.cpp',
-  'query/view_columns.cpp', 'query/channel_scan.cpp', 'query/lookup.cpp',
+  'query/channel_scan.cpp', 'query/lookup.cpp',
   dependencies: [sqldb_dep, sqlite_dep])
 query_dep = declare_dependency(link_with: query_lib, dependencies: [sqldb_dep])

@@ -5,6 +5,7 @@
 
 #include "sql/common/suspended_queries.h"
 #include "sql/sqlite/bounds.h"
+#include "sql/sqlite/spool.h"
 
 namespace ptwop::sqldb {
 
@@ -20,6 +21,22 @@ class OpenQuery {
   virtual Result<bool> append_page(const sql::Bounds& bounds, std::string& out) = 0;
   /// Called when the client closes the cursor before its last row. Does not block.
   virtual void close() {}
+};
+
+/// The remaining rows of a statement that has run to its end: one in an interactive transaction, or
+/// a query that calls functions in its client.
+struct SpooledCursor final : OpenQuery {
+  /// `callback`, if set, is called before each page.
+  explicit SpooledCursor(std::string folder, std::function<void()> callback = {})
+      : spool(std::move(folder)), on_page(std::move(callback)) {}
+
+  Result<bool> append_page(const sql::Bounds& bounds, std::string& out) override {
+    if (on_page) on_page();
+    return spool.append_page(bounds, out);
+  }
+
+  sql::Spool spool;
+  const std::function<void()> on_page;
 };
 
 /// Thread-safe. An open query may hold a snapshot of the store, SQLite's memory and temporary

@@ -2,8 +2,6 @@
 
 #include <cassert>
 
-#include "sql/common/spooled_cursor.h"
-
 namespace ptwop::sqldb {
 
 Error no_tx() {

@@ -7,7 +7,6 @@
 #include "base/json_lazy.h"
 #include "engine/consensus/stored_position.h"
 #include "sql/common/callbacks.h"
-#include "sql/common/spooled_cursor.h"
 #include "sql/tables/conflicts_table.h"
 
 namespace ptwop::sqldb {

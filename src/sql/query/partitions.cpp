@@ -1,11 +1,14 @@
 #include "sql/query/partitions.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <span>
 
 #include "base/json.h"
+#include "ipld/cid.h"
 #include "sql/databases/databases.h"
 #include "sql/query/partition_table.h"
-#include "sql/query/view_columns.h"
 #include "sql/sqlite/statement.h"
 
 namespace ptwop::query {
@@ -15,6 +18,80 @@ namespace {
 constexpr size_t kPartitionsNamed = 10, kKindsNamed = 20;
 /// Table descriptions are requested for this many partitions at a time.
 constexpr size_t kRequestsInFlight = 16;
+/// Each comparison opens a temporary table, which takes memory until the statement ends.
+constexpr size_t kColumnsProbedAtOnce = 8;
+
+/// `{0}` selects the column and no row. IN compares with the affinity of a compound's last SELECT,
+/// and UNION removes duplicates with the collation of its first.
+constexpr std::string_view kColumnProbe =
+    "CASE WHEN '1.0' IN (SELECT 1 UNION ALL {0}) THEN "
+    "iif(9007199254740992.0 IN (SELECT 9007199254740993 UNION ALL {0}), 'REAL', 'NUM') "
+    "WHEN '1' IN (SELECT 1 UNION ALL {0}) THEN 'TEXT' "
+    "WHEN CAST(1 AS TEXT) IN (SELECT 1 UNION ALL {0}) THEN '' ELSE 'BLOB' END, "
+    "CASE (SELECT count(*) FROM ({0} UNION VALUES ('a'), ('A'), ('a '), ('a  '))) "
+    "WHEN 2 THEN 'rtrim' WHEN 3 THEN 'nocase' ELSE 'binary' END";
+
+/// Returns a hash of the partition's table and view definitions, or nothing if `name` is not a
+/// view.
+Result<Bytes> schema_if_view(Partitions& all, const std::string& partition,
+                             const std::string& name) {
+  std::string query = fmt::format(
+      "SELECT sql FROM sqlite_schema WHERE type IN ('table', 'view') AND "
+      "EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'view' AND hex(lower(name)) = upper('{}'))",
+      hex(lower(name)));
+  PTWOP_TRY(const auto rows, all.rows(partition, std::move(query), 1));
+  PTWOP_CHECK(rows->begin({}));
+  for (Bytes schema;;) {
+    PTWOP_TRY(const bool more, rows->next());
+    if (!more) return schema;
+    schema = Bytes(ipld::sha256(schema.append(rows->value(0).bytes)));
+  }
+}
+
+/// Sets the affinity and collation of a view's columns. SQLite has no interface that reports them,
+/// so they are found by comparisons that read no row of the view. These are plain queries, which
+/// any daemon that serves the partition can run.
+Result<void> probe_view(Partitions& all, const std::string& partition, const std::string& view,
+                        std::span<sqldb::TableKind::Column> columns) {
+  std::string query;
+  for (const sqldb::TableKind::Column& column : columns) {
+    query += query.empty() ? "SELECT " : ", ";
+    query +=
+        fmt::format(kColumnProbe, fmt::format("SELECT t.{} FROM {} AS t WHERE 0",
+                                              sql::quote_name(column.name), sql::quote_name(view)));
+  }
+  PTWOP_TRY(const auto rows, all.rows(partition, std::move(query), 2 * columns.size()));
+  PTWOP_CHECK(rows->begin({}));
+  PTWOP_TRY(const bool found, rows->next());
+  if (!found) return sqldb::malformed_response();
+  for (int next = 0; sqldb::TableKind::Column & column : columns) {
+    const std::string_view affinity = rows->value(next++).bytes;
+    if (affinity != "NUM" || column.affinity != "INT")
+      column.affinity = affinity;  // INT and NUM compare alike
+    column.collation = rows->value(next++).bytes;
+    if (!column.is_valid()) return sqldb::malformed_response();
+  }
+  return {};
+}
+
+/// Completes `kind` if `name` is a view in the partition. `by_schema` holds earlier results, so
+/// that partitions with the same schema are probed once.
+Result<void> complete_view(Partitions& all, const std::string& partition, const std::string& name,
+                           sqldb::TableKind& kind, std::map<Bytes, sqldb::TableKind>& by_schema) {
+  PTWOP_TRY(const Bytes schema, schema_if_view(all, partition, name));
+  if (schema.empty()) return {};
+  if (!by_schema.contains(schema)) {
+    kind.row.clear();  // some builds of SQLite accept a view's rowid, and return NULL
+    for (std::span rest(kind.columns); !rest.empty();) {
+      const size_t count = std::min(kColumnsProbedAtOnce, rest.size());
+      PTWOP_CHECK(probe_view(all, partition, name, rest.first(count)));
+      rest = rest.subspan(count);
+    }
+    by_schema[schema] = kind;
+  }
+  kind = by_schema[schema];
+  return {};
+}
 
 /// Appends one entry of `differs`. `kind` is null for partitions that lack the table.
 void append_difference(std::string& out, const std::string& table, const sqldb::TableKind* kind,
@@ -90,19 +167,16 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
   const Bytes request =
       ipld::CborWriter().array(3).text("table").text(table).boolean(context_.stale).take();
   std::map<std::string, sqldb::Forwarding::PendingResponse> pending;
-  ViewColumns view(table);
+  std::map<Bytes, sqldb::TableKind> views;
   for (size_t i = 0, next = 0; i < names_.size(); ++i) {
     if (context_.late()) return sql::sqlite_error(nullptr, SQLITE_INTERRUPT);
     for (; next < std::min(names_.size(), i + kRequestsInFlight); ++next)
       if (!is_local(names_[next])) pending[names_[next]] = remote_.send(names_[next], request);
     const std::string& name = names_[i];
-    const auto prepare = [&](std::string sql, size_t columns) {
-      return rows(name, std::move(sql), columns);
-    };
     if (is_local(name)) {
       PTWOP_TRY(const auto its, open(name));
       PTWOP_TRY(auto kind, sqldb::kind_of(*its, bounds_, table));
-      if (kind) PTWOP_CHECK(view.complete(*kind, prepare));
+      if (kind) PTWOP_CHECK(complete_view(*this, name, table, *kind, views));
       use(name, kind, {});
       continue;
     }
@@ -116,7 +190,8 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
     ipld::CborReader in(response->bytes);
     auto kind = sqldb::read_kind(in, indexed);
     if (!in.ok() || !in.at_end()) return sqldb::malformed_response();
-    if (kind && indexed.empty()) PTWOP_CHECK(view.complete(*kind, prepare));  // views have no index
+    if (kind && indexed.empty())  // views have no index
+      PTWOP_CHECK(complete_view(*this, name, table, *kind, views));
     use(name, kind, indexed);
   }
   return {};

@@ -38,7 +38,7 @@ struct TableKind {
 };
 
 /// Describes `table`; returns nullopt if the partition has no such table. For a view,
-/// query::ViewColumns completes the result. `bounds` must outlive the transaction.
+/// query::Partitions completes the result. `bounds` must outlive the transaction.
 Result<std::optional<TableKind>> kind_of(sql::Connection& connection, const sql::Bounds& bounds,
                                          const std::string& table);
 /// Returns the lower-case names of the columns that come first in the primary key or an index.

@@ -1,11 +1,13 @@
 #include "sql/sqlite/django_values.h"
 
+#include <cctz/time_zone.h>
 #include <fmt/format.h>
+#include <re2/re2.h>
 
-#include <algorithm>
-#include <charconv>
+#include <filesystem>
+#include <map>
 
-#include "sql/sqlite/time_zones.h"
+#include "base/parsing.h"
 
 namespace ptwop::sql::django {
 namespace {
@@ -13,13 +15,6 @@ namespace {
 constexpr int64_t kSecondMicros = 1'000'000, kDaySeconds = 86'400;
 constexpr int64_t kDayMicros = kDaySeconds * kSecondMicros;
 constexpr int kYearMax = 9999;
-
-/// Removes the text up to the first `separator`, or all of it, from `rest` and returns it.
-std::string_view take_until(std::string_view& rest, char separator) {
-  const std::string_view taken = rest.substr(0, rest.find(separator));
-  rest.remove_prefix(std::min(rest.size(), taken.size() + 1));
-  return taken;
-}
 
 std::string_view trimmed(std::string_view text) {
   const auto is_blank = [](char c) { return c == ' ' || (c >= '\t' && c <= '\r'); };
@@ -29,13 +24,8 @@ std::string_view trimmed(std::string_view text) {
 }
 
 std::optional<int> parse_number(std::string_view text, int min, int max) {
-  text = trimmed(text);
-  int number = 0;
-  const char* const end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, number);
-  if (parsed.ec != std::errc() || parsed.ptr != end || number < min || number > max)
-    return std::nullopt;
-  return number;
+  const auto number = parse_integer<int>(trimmed(text));
+  return number && *number >= min && *number <= max ? number : std::nullopt;
 }
 
 /// Removes "±HH" or "±H:M" from the end of `zone`, and returns it in seconds.
@@ -50,6 +40,32 @@ int take_offset(std::string_view& zone) {
   const int seconds = (*hours * 60 + *minutes) * (zone[sign] == '+' ? 60 : -60);
   zone = zone.substr(0, sign);
   return seconds;
+}
+
+/// Returns the zone with an untrusted IANA name such as "Europe/Paris", or fails with
+/// invalid_params. No name leads to a file outside the system's time zone database. A zone is read
+/// once per process. Thread-safe.
+Result<cctz::time_zone> find_time_zone(std::string_view name) {
+  if (name == "UTC") return cctz::utc_time_zone();
+  thread_local std::map<std::string, cctz::time_zone, std::less<>> loaded;
+  if (const auto found = loaded.find(name); found != loaded.end()) return found->second;
+
+  // The capital letter excludes "localtime", a link that would reveal this machine's zone.
+  static const RE2 kZoneName(R"([A-Z][\w+-]{0,31}(/[\w+-]{1,32}){0,2})");
+  // The Python client recognizes the start of these messages.
+  if (!RE2::FullMatch({name.data(), name.size()}, kZoneName))
+    return fail(Code::invalid_params, "no such time zone: use a name such as Europe/Paris");
+  const std::string path = fmt::format("/usr/share/zoneinfo/{}", name);
+  cctz::time_zone zone;
+  std::error_code ignored;
+  // cctz never frees a name that it was given, even if there is no such file.
+  if (!std::filesystem::is_regular_file(path, ignored) || !cctz::load_time_zone(path, &zone))
+    return fail(Code::invalid_params,
+                fmt::format("no such time zone: {}. Check the name, or update tzdata on the "
+                            "daemon's machine",
+                            name));
+  loaded.emplace(name, zone);
+  return zone;
 }
 
 std::string fraction_text(int64_t microsecond) {

@@ -11,7 +11,6 @@
 #include <span>
 #include <vector>
 
-#include "sql/sqlite/json_patch.h"
 #include "sql/sqlite/statement.h"
 #include "sql/sqlite/watchdog.h"
 
@@ -214,6 +213,73 @@ void printf_function(sqlite3_context* to, Arguments args) {
   BuiltinCall("printf", args, true).pass_to(to);
 }
 
+/// Returns the offset of the `:`, `,` or `}` that follows the key or value at `at`.
+size_t end_of_json(std::string_view text, size_t at) {
+  for (int depth = 0;; ++at) {
+    const char c = text[at];
+    if (depth == 0 && (c == ':' || c == ',' || c == '}')) return at;
+    if (c == '{' || c == '[') ++depth;
+    if (c == '}' || c == ']') --depth;
+    if (c != '"') continue;
+    for (++at; text[at] != '"'; ++at)
+      if (text[at] == '\\') ++at;
+  }
+}
+
+struct JsonMembers {
+  std::vector<std::string_view> keys;  ///< In their order, with quotes.
+  std::map<std::string_view, std::string_view> values;
+};
+
+/// A value that is not an object has no members. Returns nullopt if keys may be equal.
+std::optional<JsonMembers> members_of(std::string_view json) {
+  // SQLite 3.40 compares keys as they are written. Later versions may resolve escapes first.
+  const bool resolves_escapes = sqlite3_libversion_number() >= 3'041'000;
+  JsonMembers out;
+  for (size_t at = 1; json.starts_with('{') && at + 1 < json.size();) {
+    const size_t colon = end_of_json(json, at), end = end_of_json(json, colon + 1);
+    const std::string_view key = out.keys.emplace_back(json.substr(at, colon - at));
+    if (!out.values.emplace(key, json.substr(colon + 1, end - colon - 1)).second ||
+        (resolves_escapes && key.find('\\') != key.npos))
+      return std::nullopt;
+    at = end + 1;
+  }
+  return out;
+}
+
+/// Applies a JSON merge patch (RFC 7396), with the same output as SQLite's json_patch(). SQLite
+/// compares every key of the patch with every key of the target; this looks keys up.
+///
+/// Both arguments must be results of SQLite's json(): valid, and without white space. Returns false
+/// if the calling thread's Watch is interrupted, or if an object to be merged repeats a key, for
+/// which versions of SQLite give different results.
+bool append_patched(std::string& out, std::string_view target, std::string_view patch) {
+  if (!patch.starts_with('{')) {
+    out += patch;
+    return true;
+  }
+  if (Watch::interrupted()) return false;
+  auto members = members_of(target);
+  const auto changes = members_of(patch);
+  if (!members || !changes) return false;
+  for (const std::string_view key : changes->keys)
+    if (members->values.emplace(key, "").second) members->keys.push_back(key);
+  out += '{';
+  const size_t first = out.size();
+  for (const std::string_view key : members->keys) {
+    const auto change = changes->values.find(key);
+    const bool changed = change != changes->values.end();
+    if (changed && change->second == "null") continue;
+    out.append(out.size() > first ? "," : "").append(key).append(":");
+    if (!changed)
+      out += members->values[key];
+    else if (!append_patched(out, members->values[key], change->second))
+      return false;
+  }
+  out += '}';
+  return true;
+}
+
 /// Returns nullopt where the built-in function is fast enough, or must decide the result.
 std::optional<std::string> patch_large_json(Arguments args) {
   int64_t product = 1;
@@ -226,7 +292,9 @@ std::optional<std::string> patch_large_json(Arguments args) {
     if (!json.value()) return std::nullopt;
     minified[i] = text_in(json.value());
   }
-  return patch_json(minified[0], minified[1]);
+  std::string out;
+  if (!append_patched(out, minified[0], minified[1])) return std::nullopt;
+  return out;
 }
 
 void json_patch_function(sqlite3_context* to, Arguments args) {
