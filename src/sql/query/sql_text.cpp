@@ -25,9 +25,8 @@ struct SqlToken : sql::Token {
 std::vector<SqlToken> tokens_of(std::string_view rest) {
   std::vector<SqlToken> tokens;
   uint32_t group = 0;
-  while (tokens.size() <= kSqlTokensMax) {
-    const sql::Token token = sql::take_token(rest);
-    if (token.source.empty()) break;
+  while (const sql::Token token = sql::take_token(rest)) {
+    if (tokens.size() > kSqlTokensMax) break;
     if (token.source == ")" && group > 0) group = tokens[group - 1].group;
     tokens.push_back({token, group});
     if (token.source == "(") group = static_cast<uint32_t>(tokens.size());

@@ -212,12 +212,10 @@ bool is_function(const RoutineName& used) {
 std::string without_defaults(std::string_view sql) {
   std::string out;
   int depth = 0;
-  Token before;
-  for (Token token = take_token(sql); !token.source.empty(); token = take_token(sql)) {
+  for (Token before; const Token token = take_token(sql); before = token) {
     if (token.is({"("}) && (depth > 0 || before.is({"default"}))) ++depth;
     if (depth == 0) out.append(token.source) += ' ';
     if (token.is({")"}) && depth > 0) --depth;
-    before = token;
   }
   return out;
 }

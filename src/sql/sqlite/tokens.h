@@ -17,6 +17,8 @@ struct Token {
   Type type = Type::symbol;
   std::string_view source;
 
+  /// False for the token that take_token() returns at the end.
+  explicit operator bool() const { return !source.empty(); }
   /// Whether it is one of these lower-case keywords or operators.
   bool is(std::initializer_list<std::string_view> words) const {
     return std::ranges::any_of(words, [this](std::string_view word) {

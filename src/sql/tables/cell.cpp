@@ -41,17 +41,16 @@ Cells cells_of(sqlite3_stmt* row) {
   return cells;
 }
 
-Result<void> bind_cells(sqlite3_stmt* to, const Cells& cells) {
+Result<void> run_with(sqlite3_stmt* to, const Cells& cells, const sql::VisitRow& visit) {
   for (int index = 0; const Bytes& cell : cells)
     PTWOP_CHECK(sql::checked(sqlite3_db_handle(to), value_of(cell).bind(to, ++index, false)));
-  return {};
+  return sql::run_statement(to, visit);
 }
 
 Result<void> run_with(sqlite3* connection, std::string_view sql, const Cells& cells,
                       const sql::VisitRow& visit) {
   PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, sql));
-  PTWOP_CHECK(bind_cells(statement.get(), cells));
-  return sql::run_statement(statement.get(), visit);
+  return run_with(statement.get(), cells, visit);
 }
 
 void append_key_json(std::string& out, const Cells& key) {

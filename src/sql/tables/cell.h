@@ -23,9 +23,10 @@ inline Value value_of(BytesView cell) { return decode_cell(cell).value_or(Value(
 
 /// Returns the cells of the statement's current row.
 Cells cells_of(sqlite3_stmt* row);
-/// Binds the parameters in order. `cells` must be valid, and outlive the statement's run.
-Result<void> bind_cells(sqlite3_stmt* statement, const Cells& cells);
-/// Prepares and runs one statement with these parameters.
+/// Like sql::run_statement(), with `cells` as the parameters. They must be valid.
+Result<void> run_with(sqlite3_stmt* statement, const Cells& cells,
+                      const sql::VisitRow& visit = nullptr);
+/// The same, but prepares the statement.
 Result<void> run_with(sqlite3* connection, std::string_view sql, const Cells& cells,
                       const sql::VisitRow& visit = nullptr);
 /// Appends one cell, or an array of several, as in the keys of the change feed.

@@ -2,7 +2,6 @@
 #include "sql/tables/conflicts.h"
 
 #include <fmt/format.h>
-#include <sqlite3.h>
 
 #include "sql/tables/derivation.h"
 #include "sql/tables/own_schema.h"
@@ -37,22 +36,17 @@ Result<void> ConflictSearch::add_rows(const Definition& table, std::string_view 
                                       Conflict conflict) {
   if (!wants(conflict.kind) || is_full()) return {};
   conflict.table = table.name();
-  const auto search = [&]() -> Result<void> {
-    const auto key = key_in(table);
-    PTWOP_TRY(const sql::Statement select,
-              sql::prepare(connection_, fmt::format("SELECT {} FROM {} WHERE {} AND {}",
-                                                    table.key_list(), sql::quote_name(table.name()),
-                                                    key ? table.key_condition() : "1", condition)));
-    if (key) PTWOP_CHECK(bind_cells(select.get(), *key));
-    return run_statement(select.get(), [&](sqlite3_stmt* row) {
-      conflict.key = cells_of(row);
-      bytes_ += sizeof conflict + conflict.detail.size();
-      for (const Bytes& cell : conflict.key) bytes_ += sizeof(Bytes) + cell.size();
-      found_.push_back(conflict);
-      return !is_full();
-    });
-  };
-  auto found = search();
+  const auto key = key_in(table);
+  const std::string select =
+      fmt::format("SELECT {} FROM {} WHERE {} AND {}", table.key_list(),
+                  sql::quote_name(table.name()), key ? table.key_condition() : "1", condition);
+  auto found = run_with(connection_, select, key.value_or(Cells()), [&](sqlite3_stmt* row) {
+    conflict.key = cells_of(row);
+    bytes_ += sizeof conflict + conflict.detail.size();
+    for (const Bytes& cell : conflict.key) bytes_ += sizeof(Bytes) + cell.size();
+    found_.push_back(conflict);
+    return !is_full();
+  });
   if (found || found.error().code != Code::invalid_params) return found;
   conflict.key.clear();
   conflict.detail += " cannot be evaluated. " + found.error().message;
@@ -84,26 +78,23 @@ Result<void> ConflictSearch::find_dangling_rows(const Definition& table) {
     std::string parent, columns, has_values, matches;
     bool has_parent = true;
   };
-  std::map<int, ForeignKey> keys;
-  PTWOP_CHECK(execute(
-      connection_,
+  constexpr const char* kKeyColumns =
       "SELECT f.id, f.\"table\", f.\"from\", p.name FROM pragma_foreign_key_list(?) f"
       " LEFT JOIN sqlite_schema t ON t.type = 'table' AND t.name = f.\"table\" COLLATE NOCASE"
       " LEFT JOIN pragma_table_info(t.name) p"
-      " ON iif(f.\"to\" IS NULL, p.pk = f.seq + 1, p.name = f.\"to\" COLLATE NOCASE)",
-      [&](sqlite3_stmt* row) {
-        ForeignKey& key = keys[sqlite3_column_int(row, 0)];
-        const std::string child =
-            sql::quote_name(table.name()) + '.' + sql::quote_name(text_at(row, 2));
-        key.parent = text_at(row, 1);
-        key.columns += (key.columns.empty() ? "" : ", ") + text_at(row, 2);
-        key.has_values += fmt::format(" AND {} IS NOT NULL", child);
-        key.matches +=
-            fmt::format(" AND ptwop_parent.{} = +{}", sql::quote_name(text_at(row, 3)), child);
-        key.has_parent &= !text_at(row, 3).empty();
-        return true;
-      },
-      table.name()));
+      " ON iif(f.\"to\" IS NULL, p.pk = f.seq + 1, p.name = f.\"to\" COLLATE NOCASE)";
+  PTWOP_TRY(const auto rows, read_rows(connection_, kKeyColumns, table.name()));
+  std::map<int, ForeignKey> keys;
+  for (const TextRow& row : rows) {
+    const std::string &from = row[2], &to = row[3];
+    ForeignKey& key = keys[std::stoi(row[0])];
+    const std::string child = sql::quote_name(table.name()) + '.' + sql::quote_name(from);
+    key.parent = row[1];
+    key.columns += (key.columns.empty() ? "" : ", ") + from;
+    key.has_values += fmt::format(" AND {} IS NOT NULL", child);
+    key.matches += fmt::format(" AND ptwop_parent.{} = +{}", sql::quote_name(to), child);
+    key.has_parent &= !to.empty();
+  }
   for (const auto& [id, key] : keys) {
     const std::string lacks_parent =
         fmt::format("NOT EXISTS (SELECT 1 FROM {} ptwop_parent WHERE 1{})",

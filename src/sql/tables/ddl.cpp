@@ -9,9 +9,7 @@ namespace ptwop::tables {
 
 std::vector<sql::Token> terms_of(std::string_view text) {
   std::vector<sql::Token> terms;
-  for (size_t depth = 0;;) {
-    const sql::Token token = sql::take_token(text);
-    if (token.source.empty()) return terms;
+  for (size_t depth = 0; const sql::Token token = sql::take_token(text);) {
     if (depth == 0)
       terms.push_back(token);
     else
@@ -19,6 +17,7 @@ std::vector<sql::Token> terms_of(std::string_view text) {
     if (token.source == "(") ++depth;
     if (token.source == ")" && depth > 0) --depth;
   }
+  return terms;
 }
 
 std::string_view text_of(Terms terms) {
@@ -44,14 +43,14 @@ bool has_term(std::string_view text, std::initializer_list<std::string_view> wor
 
 std::string normalized(std::string_view text) {
   std::string out;
-  for (sql::Token token; !(token = sql::take_token(text)).source.empty(); out += ' ')
+  for (; const sql::Token token = sql::take_token(text); out += ' ')
     out += token.type == sql::Token::Type::string ? token.source : lower(name_of(token));
   return out;
 }
 
 size_t count_tokens(std::string_view text) {
   size_t count = 0;
-  while (!sql::take_token(text).source.empty()) ++count;
+  while (sql::take_token(text)) ++count;
   return count;
 }
 
@@ -62,7 +61,7 @@ std::set<std::string> incremented_columns(std::string_view sql) {
     std::set<std::string> read;
     bool adds = false;
     std::string_view rest = text_of(assignment.subspan(2));
-    for (sql::Token token; !(token = sql::take_token(rest)).source.empty();) {
+    while (const sql::Token token = sql::take_token(rest)) {
       adds |= token.is({"+", "-", "||"});
       if (lower(name_of(token)) == "excluded" && rest.starts_with('.'))  // The row to insert.
         for (int i = 0; i < 2; ++i) sql::take_token(rest);
@@ -70,8 +69,8 @@ std::set<std::string> incremented_columns(std::string_view sql) {
         read.insert(lower(name_of(token)));
     }
     rest = assignment.front().source;
-    for (sql::Token token; adds && !(token = sql::take_token(rest)).source.empty();)
-      if (read.contains(lower(name_of(token)))) out.insert(lower(name_of(token)));
+    while (const sql::Token token = sql::take_token(rest))
+      if (adds && read.contains(lower(name_of(token)))) out.insert(lower(name_of(token)));
   };
   const auto terms = terms_of(sql);
   for (auto at = terms.begin(); at != terms.end(); ++at)

@@ -21,12 +21,6 @@ Error refusal(std::string_view what, std::string_view why) {
               fmt::format("A tables channel cannot have {}, because {}.", what, why));
 }
 
-Error no_unique() {
-  return refusal("UNIQUE beyond the primary key",
-                 "two devices can write the same value offline. Make the value the primary key, "
-                 "use a plain index, or use a channel with schema=own");
-}
-
 Error not_a_definition() {
   return refusal("triggers or virtual tables",
                  "replicas merge rows and do not repeat statements. Make the changes in your "
@@ -44,8 +38,7 @@ Result<void> check_length(std::string_view sql) {
 /// That is NULL if SQLite refuses the default as not constant.
 Result<Bytes> constant_of(const std::string& expression, Affinity affinity) {
   constexpr std::array kTypes = {"BLOB", "TEXT", "NUMERIC", "INTEGER", "REAL"};
-  PTWOP_TRY(const sql::Handle scratch, open_scratch());
-  PTWOP_CHECK(execute(scratch.get(), "CREATE TABLE t AS SELECT 1 AS old"));
+  PTWOP_TRY(const sql::Handle scratch, open_scratch({"CREATE TABLE t AS SELECT 1 AS old"}));
   Bytes cell(kNullCell);
   // A bare name must not be in parentheses, and most other expressions must.
   for (const std::string& text : {expression, "(" + expression + "\n)"}) {
@@ -131,19 +124,15 @@ std::string hash_of_key(std::string_view shape) {
 
 Result<void> read_key(sqlite3* scratch, Definition& table) {
   const bool has_rowid = !has_term(table.text.options, {"without"});
-  std::vector<std::string> indexes;
   table.is_keyed_by_rowid = has_rowid;
-  PTWOP_CHECK(execute(
-      scratch, "SELECT name, origin FROM pragma_index_list(?)",
-      [&](sqlite3_stmt* row) {
-        const bool is_key = text_at(row, 1) == "pk";
-        table.is_keyed_by_rowid &= !is_key;
-        table.has_unique |= table.is_own && !is_key;
-        if (is_key || !table.is_own) indexes.push_back(text_at(row, 0));
-        return true;
-      },
-      table.name()));
-  for (const std::string& index : indexes) PTWOP_CHECK(check_index(scratch, index));
+  PTWOP_TRY(const auto indexes,
+            read_rows(scratch, "SELECT name, origin FROM pragma_index_list(?)", table.name()));
+  for (const TextRow& index : indexes) {
+    const bool is_key = index[1] == "pk";
+    table.is_keyed_by_rowid &= !is_key;
+    table.has_unique |= table.is_own && !is_key;
+    if (is_key || !table.is_own) PTWOP_CHECK(check_index(scratch, index[0]));
+  }
   std::string shape = fmt::format("{:d}{:d}", has_rowid, table.is_keyed_by_rowid);
   for (size_t i = 0; i < table.key.size(); ++i) {
     const Column& column = table.columns[table.key[i]];
@@ -167,8 +156,7 @@ Result<void> read_key(sqlite3* scratch, Definition& table) {
 
 /// Whether evaluating `condition` can fail or take long. Comparisons and arithmetic cannot.
 bool has_calls(std::string_view condition) {
-  for (sql::Token before, token; !(token = sql::take_token(condition)).source.empty();
-       before = token) {
+  for (sql::Token before; const sql::Token token = sql::take_token(condition); before = token) {
     const bool is_call = token.is({"("}) && before.type != sql::Token::Type::symbol &&
                          !before.is({"where", "and", "or", "not", "in", "is", "between"});
     if (is_call || token.is({"||", "->", "->>", "like", "glob", "match", "regexp"})) return true;
@@ -239,8 +227,7 @@ Result<Definition> describe_table(std::string_view sql, SchemaKind kind) {
   if (!table.is_own && has_term(table.text.options, {"strict"}))
     return refusal("STRICT tables",
                    "a merge must accept every value. Use CHECK (typeof(column) = …) instead");
-  PTWOP_TRY(const sql::Handle scratch, open_scratch());
-  PTWOP_CHECK(execute(scratch.get(), table.sql));
+  PTWOP_TRY(const sql::Handle scratch, open_scratch({table.sql}));
   PTWOP_TRY(const auto objects, read_objects(scratch.get()));
   if (objects != std::vector<SchemaObject>{{"table", table.name(), table.sql}})
     return not_a_definition();
@@ -279,11 +266,10 @@ void add_index(Definition& table, const std::string& sql) {
 
 // SQLite also renames the table where its own constraints name it.
 Result<Definition> displace(const Definition& table) {
-  PTWOP_TRY(const sql::Handle scratch, open_scratch());
-  PTWOP_CHECK(execute(scratch.get(), table.sql));
-  PTWOP_CHECK(execute(scratch.get(),
-                      fmt::format("ALTER TABLE {} RENAME TO {}", sql::quote_name(table.name()),
-                                  sql::quote_name(table.displaced_name()))));
+  const std::string rename =
+      fmt::format("ALTER TABLE {} RENAME TO {}", sql::quote_name(table.name()),
+                  sql::quote_name(table.displaced_name()));
+  PTWOP_TRY(const sql::Handle scratch, open_scratch({table.sql, rename}));
   PTWOP_TRY(const auto objects, read_objects(scratch.get()));
   return describe_table(objects.front().sql);
 }
@@ -314,21 +300,18 @@ Result<void> check_index(sqlite3* connection, const std::string& name) {
       " SELECT (SELECT min(cid) < 0 OR count(DISTINCT cid) < count(*) FROM part), origin = 'pk',"
       "   \"unique\" AND EXISTS (SELECT 1 FROM pragma_table_xinfo(owner) WHERE pk AND cid NOT IN"
       "     (SELECT cid FROM part WHERE upper(coll) = 'BINARY')) FROM its";
-  bool has_expression = false, is_key = false, is_stricter_than_key = false;
-  PTWOP_CHECK(execute(
-      connection, kFacts,
-      [&](sqlite3_stmt* row) {
-        has_expression = sqlite3_column_int(row, 0) != 0;
-        is_key = sqlite3_column_int(row, 1) != 0;
-        is_stricter_than_key = sqlite3_column_int(row, 2) != 0;
-        return false;
-      },
-      name));
+  PTWOP_TRY(const auto facts, read_rows(connection, kFacts, name));
+  if (facts.empty()) return {};
+  const bool has_expression = facts[0][0] == "1", is_key = facts[0][1] == "1";
+  const bool is_stricter_than_key = facts[0][2] == "1";
   if (has_expression)
     return refusal("an index with an expression or a repeated column",
                    "it can fail on a merged row. Store the value in a column, and index that");
   if (!is_stricter_than_key) return {};
-  if (!is_key) return no_unique();
+  if (!is_key)
+    return refusal("UNIQUE beyond the primary key",
+                   "two devices can write the same value offline. Make the value the primary key, "
+                   "use a plain index, or use a channel with schema=own");
   return refusal("a primary key with a collation",
                  "replicas compare keys byte by byte. Store the key in one form, such as lower "
                  "case");

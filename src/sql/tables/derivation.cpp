@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include <fmt/ranges.h>
 #include <set>
 
 #include "base/mutant.h"
@@ -287,7 +286,7 @@ class Derivation {
       for (types::DocConflict& lost : conflicts.lost)
         if (is_moot(table, object, lost)) step_.moot_conflicts.emplace_back(id, std::move(lost));
     }
-    if (!object) return delete_row(*key);
+    if (!object) return run_with(delete_.get(), *key);
     bytes_ += object->size();
     std::string_view unknown;
     const auto cells = stored_cells(table, *object, table.is_own ? &unknown : nullptr);
@@ -299,16 +298,10 @@ class Derivation {
           progress_.relaxed.emplace(table.prefix, table.columns[i].member).second)
         outdated_.insert(&table);
     if (outdated_.contains(&table)) return {};
-    PTWOP_CHECK(bind_cells(upsert_.get(), row));
-    Result<void> written = run_statement(upsert_.get());
+    Result<void> written = run_with(upsert_.get(), row);
     if (written || !hidden_ || !is_refusal(connection_, written.error())) return written;
-    PTWOP_CHECK(delete_row(*key));
+    PTWOP_CHECK(run_with(delete_.get(), *key));
     return hidden_->place(connection_, table, id, row);
-  }
-
-  Result<void> delete_row(const Cells& key) {
-    PTWOP_CHECK(bind_cells(delete_.get(), key));
-    return run_statement(delete_.get());
   }
 
   /// Restores NOT NULL where no row violates it any more, so that the schema follows from the

@@ -1,7 +1,6 @@
 #include "sql/tables/own_schema.h"
 
 #include <fmt/format.h>
-#include <sqlite3.h>
 
 #include "ipld/dag_cbor.h"
 #include "sql/sqlite/journals.h"
@@ -40,28 +39,23 @@ bool is_journal(const std::string& name) {
 Result<std::vector<std::string>> read_local_state(sqlite3* connection,
                                                   const std::vector<SchemaObject>& objects) {
   std::vector<std::string> out;
-  for (const char* const pragma : {"PRAGMA user_version", "PRAGMA application_id"})
-    PTWOP_CHECK(execute(connection, pragma, [&](sqlite3_stmt* row) {
-      out.push_back(fmt::format("{} = {}", pragma, text_at(row, 0)));
-      return false;
-    }));
+  for (const char* const pragma : {"PRAGMA user_version", "PRAGMA application_id"}) {
+    PTWOP_TRY(const auto value, read_rows(connection, pragma));
+    for (const TextRow& row : value) out.push_back(fmt::format("{} = {}", pragma, row[0]));
+  }
   for (const SchemaObject& object : objects) {
     if (object.type != "table" || !is_journal(object.name)) continue;
     const std::string name = sql::quote_name(object.name);
+    PTWOP_TRY(const auto columns, read_rows(connection, kColumnNames, object.name));
     std::string values;
-    const auto add_column = [&](sqlite3_stmt* row) {
+    for (const TextRow& column : columns)
       values += fmt::format("{}quote({})", values.empty() ? "" : " || ',' || ",
-                            sql::quote_name(text_at(row, 0)));
-      return true;
-    };
-    PTWOP_CHECK(
-        execute(connection, "SELECT name FROM pragma_table_info(?)", add_column, object.name));
+                            sql::quote_name(column[0]));
+    PTWOP_TRY(const auto rows,
+              read_rows(connection, fmt::format("SELECT {} FROM {}", values, name)));
     out.push_back("DELETE FROM " + name);
-    PTWOP_CHECK(
-        execute(connection, fmt::format("SELECT {} FROM {}", values, name), [&](sqlite3_stmt* row) {
-          out.push_back(fmt::format("INSERT INTO {} VALUES ({})", name, text_at(row, 0)));
-          return true;
-        }));
+    for (const TextRow& row : rows)
+      out.push_back(fmt::format("INSERT INTO {} VALUES ({})", name, row[0]));
   }
   return out;
 }

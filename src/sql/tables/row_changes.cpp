@@ -4,7 +4,6 @@
 #include <sqlite3.h>
 
 #include "base/mutant.h"
-#include "ipld/dag_cbor.h"
 #include "sql/tables/weak_values.h"
 #include "types/doc.h"
 
@@ -265,8 +264,7 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
     }
     Row row{from->id, table, {from, until}, std::move(*key)};
     if (table) {
-      PTWOP_CHECK(bind_cells(select.get(), row.key));
-      PTWOP_CHECK(run_statement(select.get(), [&](sqlite3_stmt* found) {
+      PTWOP_CHECK(run_with(select.get(), row.key, [&](sqlite3_stmt* found) {
         row.now = cells_of(found);
         return false;
       }));

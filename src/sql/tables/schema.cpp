@@ -54,8 +54,7 @@ Result<std::vector<SchemaEntry>> read_entries(const types::StateReader& state) {
 
 /// Creates an index or a view in an empty database, after the statements in `tables`.
 Result<SchemaObject> try_object(const SchemaObject& object, const std::set<std::string>& tables) {
-  PTWOP_TRY(const sql::Handle scratch, open_scratch());
-  for (const std::string& table : tables) PTWOP_CHECK(execute(scratch.get(), table));
+  PTWOP_TRY(const sql::Handle scratch, open_scratch({tables.begin(), tables.end()}));
   PTWOP_CHECK(execute(scratch.get(), object.sql));
   PTWOP_TRY(const auto objects, read_objects(scratch.get()));
   if (std::ranges::find(objects, object) == objects.end()) return malformed_definition();

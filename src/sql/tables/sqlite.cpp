@@ -6,6 +6,18 @@
 
 namespace ptwop::tables {
 
+Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql,
+                                       std::string_view argument) {
+  std::vector<TextRow> rows;
+  const auto add = [&rows](sqlite3_stmt* row) {
+    TextRow& texts = rows.emplace_back(static_cast<size_t>(sqlite3_column_count(row)));
+    for (int column = 0; std::string & text : texts) text = text_at(row, column++);
+    return true;
+  };
+  PTWOP_CHECK(execute(connection, sql, add, argument));
+  return rows;
+}
+
 Result<std::vector<SchemaObject>> read_objects(sqlite3* connection) {
   std::vector<SchemaObject> objects;
   PTWOP_CHECK(execute(
@@ -26,7 +38,7 @@ Result<std::vector<SchemaObject>> read_objects(sqlite3* connection) {
   return objects;
 }
 
-Result<sql::Handle> open_scratch() {
+Result<sql::Handle> open_scratch(const std::vector<std::string>& statements) {
   sql::Handle handle;
   const int code = sql::open_database(handle, ":memory:", SQLITE_OPEN_READWRITE);
   sqlite3* const made = handle.get();
@@ -43,6 +55,7 @@ Result<sql::Handle> open_scratch() {
                : SQLITE_DENY;
   };
   sqlite3_set_authorizer(made, authorize, nullptr);
+  for (const std::string& statement : statements) PTWOP_CHECK(execute(made, statement));
   return handle;
 }
 

@@ -11,6 +11,13 @@ using sql::execute;
 using sql::run_statement;
 using sql::text_at;
 
+/// Runs a query with a small result, as execute() does, and returns each value as text_at() does.
+using TextRow = std::vector<std::string>;
+Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql,
+                                       std::string_view argument = {});
+/// Selects the columns of the table that its argument names.
+inline constexpr std::string_view kColumnNames = "SELECT name FROM pragma_table_info(?)";
+
 /// A row of sqlite_schema.
 struct SchemaObject {
   std::string type, name, sql;
@@ -20,7 +27,7 @@ struct SchemaObject {
 /// Omits the objects that SQLite creates for itself, also for FTS5.
 Result<std::vector<SchemaObject>> read_objects(sqlite3* connection);
 
-/// Opens an empty database in memory, in which untrusted definitions can be tried.
-Result<sql::Handle> open_scratch();
+/// Opens a database in memory, in which untrusted definitions can be tried, and runs `statements`.
+Result<sql::Handle> open_scratch(const std::vector<std::string>& statements = {});
 
 }  // namespace ptwop::tables

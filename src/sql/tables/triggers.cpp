@@ -50,11 +50,9 @@ std::vector<std::string> copy_triggers(const std::vector<SchemaObject>& objects,
 
 Result<void> use_triggers(sqlite3* connection, const std::vector<std::string>& copies) {
   sqlite3_db_config(connection, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
+  PTWOP_TRY(const auto present, read_rows(connection, "SELECT name FROM sqlite_temp_schema"));
   std::set<std::string> stale;
-  PTWOP_CHECK(execute(connection, "SELECT name FROM sqlite_temp_schema", [&](sqlite3_stmt* row) {
-    stale.insert(text_at(row, 0));
-    return true;
-  }));
+  for (const TextRow& row : present) stale.insert(row[0]);
   for (size_t i = 0; i < copies.size(); ++i) {
     const std::string name = fmt::format("ptwop_{}_{}", i, hex(ipld::sha256(copies[i])));
     if (stale.erase(name) == 0)
@@ -95,15 +93,13 @@ Result<void> maintain_full_text(sqlite3* connection, const SchemaObject& object)
   const std::string rowid = option_of(object, "content_rowid"), name = sql::quote_name(object.name);
   const std::string id = sql::quote_name(rowid.empty() ? "rowid" : rowid);
   std::string columns = "rowid", before = "old." + id, after = "new." + id;
-  const auto add_column = [&](sqlite3_stmt* row) {
-    const std::string column = sql::quote_name(text_at(row, 0));
+  PTWOP_TRY(const auto names, read_rows(connection, kColumnNames, object.name));
+  for (const TextRow& row : names) {
+    const std::string column = sql::quote_name(row[0]);
     columns += ", " + column;
     before += ", old." + column;
     after += ", new." + column;
-    return true;
-  };
-  PTWOP_CHECK(
-      execute(connection, "SELECT name FROM pragma_table_info(?)", add_column, object.name));
+  }
   const std::string add = fmt::format("INSERT INTO {} ({}) VALUES ({});", name, columns, after);
   const std::string remove =
       fmt::format("INSERT INTO {0} ({0}, {1}) VALUES ('delete', {2});", name, columns, before);
