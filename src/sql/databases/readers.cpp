@@ -81,7 +81,8 @@ Result<std::string> Readers::query(const SqlTask& task,
                                    const std::shared_ptr<const tables::View>& view) {
   Reader reader = take(task);
   reader.connection->set_setup([&connection = *reader.connection](sqlite3* handle) {
-    return tables::add_conflicts_table(handle, connection);
+    tables::add_conflicts_table(handle, connection);
+    return Result<void>();
   });
   Bytes version;
   append_be64(version, view->head().version);

@@ -15,15 +15,9 @@
 namespace ptwop::query {
 namespace {
 
-struct ChannelSource {
-  engine::ChannelRef channel;
-  QueryContext& context;
-  std::vector<UnindexedPath> paths;
-};
-
 struct Table : sqlite3_vtab, ChannelColumns {
-  explicit Table(const ChannelSource& its)
-      : sqlite3_vtab{}, channel(its.channel), context(its.context), unindexed(its.paths) {}
+  Table(engine::ChannelRef its, QueryContext& query, std::vector<UnindexedPath> more)
+      : sqlite3_vtab{}, channel(std::move(its)), context(query), unindexed(std::move(more)) {}
 
   const engine::ChannelRef channel;
   QueryContext& context;
@@ -142,9 +136,7 @@ std::string columns_of(const types::Type& type, const std::vector<std::string>& 
 
 void add_table(sqlite3* connection, const std::string& name, const engine::ChannelRef& channel,
                QueryContext& context, std::vector<UnindexedPath> paths) {
-  sql::add_virtual_table<Table, Cursor>(
-      connection, name,
-      std::make_unique<ChannelSource>(ChannelSource{channel, context, std::move(paths)}));
+  sql::add_virtual_table<Cursor>(connection, name, Table(channel, context, std::move(paths)));
 }
 
 }  // namespace ptwop::query

@@ -91,9 +91,7 @@ std::string declared_name(const sqldb::TableKind::Column& column) {
 }
 
 struct PartitionTable : sqlite3_vtab {
-  explicit PartitionTable(const PartitionedTable& all) : sqlite3_vtab{}, its(all) {}
-
-  const PartitionedTable& its;
+  PartitionedTable its;
   std::deque<Plan> plans;
 
   const sqldb::TableKind::Column& column(int number) const {
@@ -358,16 +356,15 @@ bool add_view(sqlite3* connection, const std::string& name, const std::string& s
 
 }  // namespace
 
-void add_table(sqlite3* connection, const std::string& name,
-               std::unique_ptr<PartitionedTable> table) {
+void add_table(sqlite3* connection, const std::string& name, PartitionedTable table) {
   // The authorizer reports a column named ROWID like the rowid.
   const bool has_rowid =
-      (table->sources.size() == 1 && table->kinds[0].has_rowid()) ||
-      std::ranges::any_of(table->columns, [](const auto& one) { return one.name == "ROWID"; });
-  if (!has_rowid) table->partitions->context().without_rowid.insert(name);
+      (table.sources.size() == 1 && table.kinds[0].has_rowid()) ||
+      std::ranges::any_of(table.columns, [](const auto& one) { return one.name == "ROWID"; });
+  if (!has_rowid) table.partitions->context().without_rowid.insert(name);
   const std::string source = "sqlite_rows of " + name;  // no channel or table has such a name
-  const std::string& module = add_view(connection, name, source, *table) ? source : name;
-  sql::add_virtual_table<PartitionTable, PartitionCursor>(connection, module, std::move(table));
+  const std::string& module = add_view(connection, name, source, table) ? source : name;
+  sql::add_virtual_table<PartitionCursor>(connection, module, PartitionTable{{}, std::move(table)});
 }
 
 }  // namespace ptwop::query

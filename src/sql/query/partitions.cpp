@@ -106,10 +106,8 @@ void append_difference(std::string& out, const std::string& table, const sqldb::
   } else {
     w.null();
   }
-  w.key("partitions").array();
-  for (size_t i = 0; i < std::min(partitions.size(), kPartitionsNamed); ++i)
-    w.string(partitions[i]);
-  w.end_array().key("count").number(uint64_t{partitions.size()}).end_object();
+  const auto named = std::span(partitions).first(std::min(partitions.size(), kPartitionsNamed));
+  w.members("partitions", named, "count", partitions.size()).end_object();
 }
 
 }  // namespace
@@ -131,12 +129,10 @@ Result<std::shared_ptr<sql::Connection>> Partitions::open(const std::string& par
 Result<std::unique_ptr<Rows>> Partitions::rows(const std::string& partition, std::string sql,
                                                size_t columns) {
   if (!is_local(partition))
-    return std::unique_ptr<Rows>(
-        std::make_unique<RemoteRows>(remote_, partition, std::move(sql), columns));
+    return {std::make_unique<RemoteRows>(remote_, partition, std::move(sql), columns)};
   PTWOP_TRY(auto connection, open(partition));
   PTWOP_TRY(auto statement, connection->prepare_query(sql, bounds_));
-  return std::unique_ptr<Rows>(
-      std::make_unique<LocalRows>(std::move(connection), std::move(statement)));
+  return {std::make_unique<LocalRows>(std::move(connection), std::move(statement))};
 }
 
 Result<void> Partitions::find_all() {
@@ -199,49 +195,47 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
 
 Result<bool> Partitions::add_table(sqlite3* connection, const std::string& name,
                                    const std::string& table) {
-  auto aux = std::make_unique<PartitionedTable>();
-  aux->partitions = this;
-  aux->table = table;
+  PartitionedTable all{this, table};
   std::vector<std::vector<std::string>> of_kind;
   std::vector<std::set<std::string>> indexed;
   std::vector<std::string> without;
-  PTWOP_CHECK(each_kind(
-      table, [&](const std::string& partition, const std::optional<sqldb::TableKind>& kind,
-                 const std::set<std::string>& columns) {
-        if (!kind) return without.push_back(partition);
-        const auto known = std::ranges::find(aux->kinds, *kind);
-        const size_t number = static_cast<size_t>(known - aux->kinds.begin());
-        if (known == aux->kinds.end()) {
-          aux->kinds.push_back(*kind);
-          of_kind.emplace_back();
-          indexed.emplace_back();
-        }
-        of_kind[number].push_back(partition);
-        indexed[number].insert(columns.begin(), columns.end());
-        aux->sources.emplace_back(partition, number);
-      }));
-  if (aux->kinds.empty()) return false;
+  const auto note = [&](const std::string& partition, const std::optional<sqldb::TableKind>& kind,
+                        const std::set<std::string>& columns) {
+    if (!kind) return without.push_back(partition);
+    const auto known = std::ranges::find(all.kinds, *kind);
+    const size_t number = static_cast<size_t>(known - all.kinds.begin());
+    if (known == all.kinds.end()) {
+      all.kinds.push_back(*kind);
+      of_kind.emplace_back();
+      indexed.emplace_back();
+    }
+    of_kind[number].push_back(partition);
+    indexed[number].insert(columns.begin(), columns.end());
+    all.sources.emplace_back(partition, number);
+  };
+  PTWOP_CHECK(each_kind(table, note));
+  if (all.kinds.empty()) return false;
 
   const auto most = std::ranges::max_element(of_kind, {}, &std::vector<std::string>::size);
   const size_t usual = static_cast<size_t>(most - of_kind.begin());
-  sqldb::TableKind whole = aux->kinds[usual];
-  for (size_t i = 0; i < aux->kinds.size(); ++i) {
+  sqldb::TableKind whole = all.kinds[usual];
+  for (size_t i = 0; i < all.kinds.size(); ++i) {
     if (i == usual) continue;
-    for (const sqldb::TableKind::Column& column : aux->kinds[i].columns)
+    for (const sqldb::TableKind::Column& column : all.kinds[i].columns)
       if (!whole.has(column.name)) whole.columns.push_back(column);
-    if (i < kKindsNamed) append_difference(differences_, table, &aux->kinds[i], of_kind[i]);
+    if (i < kKindsNamed) append_difference(differences_, table, &all.kinds[i], of_kind[i]);
   }
   if (!without.empty()) append_difference(differences_, table, nullptr, without);
-  aux->columns = std::move(whole.columns);
+  all.columns = std::move(whole.columns);
   const auto first =
       std::ranges::find_if(*most, [this](const std::string& its) { return is_local(its); });
   if (first == most->end()) {
-    aux->indexed_columns = std::move(indexed[usual]);
+    all.indexed_columns = std::move(indexed[usual]);
   } else {
     PTWOP_TRY(const auto its, open(*first));
-    PTWOP_TRY(aux->indexed_columns, sqldb::indexed_columns(*its, bounds_, table));
+    PTWOP_TRY(all.indexed_columns, sqldb::indexed_columns(*its, bounds_, table));
   }
-  query::add_table(connection, name, std::move(aux));
+  query::add_table(connection, name, std::move(all));
   return true;
 }
 

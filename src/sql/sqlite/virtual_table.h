@@ -8,13 +8,12 @@
 
 namespace ptwop::sql {
 
-/// Registers the virtual table `name`, replacing any earlier one. The connection owns `source`.
-/// `Table` derives from sqlite3_vtab, and is constructed from `source`. `Cursor` derives from
+/// Registers the virtual table `name`, replacing any earlier one. Each time that SQLite connects to
+/// it, it gets a copy of `prototype`. `Table` derives from sqlite3_vtab, and `Cursor` from
 /// sqlite3_vtab_cursor. Their methods follow SQLite's, and return its result codes. A table
 /// without `update` is read-only.
-template <class Table, class Cursor, class Source>
-void add_virtual_table(sqlite3* connection, const std::string& name,
-                       std::unique_ptr<Source> source) {
+template <class Cursor, class Table>
+void add_virtual_table(sqlite3* connection, const std::string& name, Table prototype) {
   using Base = sqlite3_vtab_cursor*;
   // There is no xCreate, so the table exists under the module's name, and CREATE VIRTUAL TABLE
   // cannot use the module.
@@ -22,7 +21,7 @@ void add_virtual_table(sqlite3* connection, const std::string& name,
     sqlite3_module module{};
     module.xConnect = [](sqlite3* to, void* from, int, const char* const*, sqlite3_vtab** out,
                          char**) {
-      auto table = std::make_unique<Table>(*static_cast<const Source*>(from));
+      auto table = std::make_unique<Table>(*static_cast<const Table*>(from));
       const int code = table->declare(to);
       if (code == SQLITE_OK) *out = table.release();
       return code;
@@ -60,8 +59,8 @@ void add_virtual_table(sqlite3* connection, const std::string& name,
       };
     return module;
   }();
-  sqlite3_create_module_v2(connection, name.c_str(), &kModule, source.release(),
-                           [](void* its) { delete static_cast<Source*>(its); });
+  sqlite3_create_module_v2(connection, name.c_str(), &kModule, new Table(std::move(prototype)),
+                           [](void* its) { delete static_cast<Table*>(its); });
 }
 
 }  // namespace ptwop::sql

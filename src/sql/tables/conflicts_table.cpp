@@ -15,14 +15,10 @@ constexpr int kFilteredColumns = 3, kDetailColumn = 5, kRestoreColumn = 8;
 /// A join reads the table many times, so a cursor keeps up to this many rows.
 constexpr size_t kCachedConflictsMax = 10'000;
 
-struct ConflictSource {
+struct ConflictsTable : sqlite3_vtab {
   sqlite3* handle;
   const sql::Connection* connection;
   ConflictChoices* choices;
-};
-
-struct ConflictsTable : sqlite3_vtab {
-  explicit ConflictsTable(const ConflictSource& its) : sqlite3_vtab{}, source(its) {}
 
   static int declare(sqlite3* to) {
     const int code = sqlite3_declare_vtab(to, kConflictColumns);
@@ -48,21 +44,20 @@ struct ConflictsTable : sqlite3_vtab {
 
   int update(std::span<sqlite3_value*> values) {
     const auto refuse = [this](const char* why) {
-      if (source.choices) source.choices->refusal = why;
+      if (choices) choices->refusal = why;
       return report(fail(Code::invalid_params, why));
     };
     const bool restores = values.size() > 1;
-    if (!source.choices || Value::of(values[0]).is_null() ||
+    if (!choices || Value::of(values[0]).is_null() ||
         (restores && Value::of(values[2 + kRestoreColumn]) != Value::of_integer(1)))
       return refuse(
           "To keep the winners, DELETE from ptwop_conflicts. To restore the lost values, UPDATE it "
           "with SET restore = 1.");
-    const Conflict& conflict = source.choices->by_rowid.at(sqlite3_value_int64(values[0]));
+    const Conflict& conflict = choices->by_rowid.at(sqlite3_value_int64(values[0]));
     if (conflict.id.empty() && conflict.kind == "schema")
       return refuse(
           "A conflict of this device's schema ends only when you migrate it. Select other "
-          "conflicts "
-          "with WHERE kind <> 'schema'.");
+          "conflicts with WHERE kind <> 'schema'.");
     if (conflict.id.empty())
       return refuse(
           "A broken constraint ends only when you correct or delete its row. Select other "
@@ -70,9 +65,8 @@ struct ConflictsTable : sqlite3_vtab {
     if (restores && conflict.kind != "value" && conflict.kind != "unique")
       return refuse(
           "A definition or a rejected row cannot be restored: write it again. Select the lost "
-          "values with WHERE kind = "
-          "'value'.");
-    (restores ? source.choices->restored : source.choices->kept).push_back(conflict);
+          "values with WHERE kind = 'value'.");
+    (restores ? choices->restored : choices->kept).push_back(conflict);
     return SQLITE_OK;
   }
 
@@ -83,8 +77,6 @@ struct ConflictsTable : sqlite3_vtab {
            : error.code == Code::corrupt ? SQLITE_CORRUPT
                                          : SQLITE_ERROR;
   }
-
-  const ConflictSource source;
 };
 
 class ConflictsCursor : public sqlite3_vtab_cursor {
@@ -98,10 +90,10 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
     }
     at_ = 0;
     if (search_ && search_->filter() == wanted && has_first_) return SQLITE_OK;
-    const View& view = static_cast<const View&>(*table().source.connection->pages());
+    const View& view = static_cast<const View&>(*table().connection->pages());
     const auto schema = schema_ ? Result<std::shared_ptr<const Schema>>(schema_) : view.schema();
     if (!schema) return table().report(schema.error());
-    search_.emplace(view, schema_ = *schema, table().source.handle, std::move(wanted));
+    search_.emplace(view, schema_ = *schema, table().handle, std::move(wanted));
     rows_.clear();
     has_first_ = true;
     return read();
@@ -137,7 +129,7 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
                                   row.writer ? row.writer->view() : "");
     for (const Bytes& cell : row.key) all += cell;
     const auto hash = static_cast<int64_t>(read_be64(ipld::sha256(all + row.value)) >> 11);
-    if (ConflictChoices* choices = table().source.choices) choices->by_rowid.try_emplace(hash, row);
+    if (ConflictChoices* choices = table().choices) choices->by_rowid.try_emplace(hash, row);
     return hash;
   }
 
@@ -165,12 +157,10 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
 
 }  // namespace
 
-Result<void> add_conflicts_table(sqlite3* handle, const sql::Connection& connection,
-                                 ConflictChoices* choices) {
-  sql::add_virtual_table<ConflictsTable, ConflictsCursor>(
-      handle, "ptwop_conflicts",
-      std::make_unique<ConflictSource>(ConflictSource{handle, &connection, choices}));
-  return {};
+void add_conflicts_table(sqlite3* handle, const sql::Connection& connection,
+                         ConflictChoices* choices) {
+  sql::add_virtual_table<ConflictsCursor>(handle, "ptwop_conflicts",
+                                          ConflictsTable{{}, handle, &connection, choices});
 }
 
 }  // namespace ptwop::tables

@@ -15,7 +15,7 @@ struct ConflictChoices {
 
 /// `handle` is the SQLite connection of `connection`, whose pages must always be a View. `choices`
 /// may be null if it is read-only.
-Result<void> add_conflicts_table(sqlite3* handle, const sql::Connection& connection,
-                                 ConflictChoices* choices = nullptr);
+void add_conflicts_table(sqlite3* handle, const sql::Connection& connection,
+                         ConflictChoices* choices = nullptr);
 
 }  // namespace ptwop::tables

@@ -85,8 +85,8 @@ Result<void> Transaction::set_up(sqlite3* handle) {
       },
       this);
   PTWOP_CHECK(execute(handle, "PRAGMA secure_delete=ON"));
-  PTWOP_CHECK(add_key_functions(handle, keys_));
-  return add_conflicts_table(handle, connection_, &choices_);
+  add_conflicts_table(handle, connection_, &choices_);
+  return add_key_functions(handle, keys_);
 }
 
 Result<void> Transaction::begin(std::shared_ptr<const View> view, Options options,
