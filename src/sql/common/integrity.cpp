@@ -1,7 +1,5 @@
 #include "sql/common/integrity.h"
 
-#include <algorithm>
-
 #include "base/json_value.h"
 #include "sql/common/pages.h"
 #include "sql/sqlite/connection.h"

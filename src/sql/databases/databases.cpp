@@ -1,6 +1,7 @@
 #include "sql/databases/databases.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "access/identity.h"
 #include "base/answers.h"
@@ -111,46 +112,40 @@ void Databases::run(SqlTask task) {
   if (task.kind == SqlTask::Kind::query) return query(std::move(task));
   if (task.client_left && task.tx.empty() && !task.request.empty())
     return run_attempts(ports_, std::move(task), [this](SqlTask one) { run(std::move(one)); });
-  std::shared_ptr<DatabaseWriter> writer;
-  {
-    std::unique_lock lock(mutex_);
-    // Not not_found, after which the clients would run the transaction again.
-    if (ended_.contains(task.tx) &&
-        (task.kind == SqlTask::Kind::exec || task.kind == SqlTask::Kind::commit)) {
-      lock.unlock();
-      return task.done(
-          fail(Code::not_permitted,
-               "An admin has ended this transaction with sql.unlock. Nothing was written."));
-    }
-    const auto begun = task.tx.empty() ? begun_.end() : begun_.find(task.tx);
-    if (begun != begun_.end()) {
-      if (names_other_database(task, *begun->second.first, begun->second.second)) {
-        lock.unlock();
-        return task.done(fail(Code::invalid_params,
-                              "\"tx\" was begun on another channel or partition. The statements "
-                              "were not run."));
-      }
-      task.channel = begun->second.first;
-      task.partition = begun->second.second;
-    }
-    if (task.tx.empty() || begun != begun_.end() || task.kind == SqlTask::Kind::recall) {
-      // A writer with work in progress has other references.
-      if (writers_.size() >= kWritersKept)
-        std::erase_if(writers_, [](const auto& item) {
-          return item.second.use_count() == 1 && item.second->idle();
-        });
-      auto& its = writers_[{task.channel->number, task.partition}];
-      if (!its) its = make_writer(task.channel);
-      writer = its;
-    }
-    if (task.kind == SqlTask::Kind::begin) {
-      task.tx = hex(ports_.entropy.bytes(kTxBytes));
-      begun_[task.tx] = {task.channel, task.partition};
-      last_begun_.push_back(task.tx);
-      if (last_begun_.size() > kBegunKept) forget_oldest_tx();
-    }
+  const auto writer = writer_for(task);
+  writer ? (*writer)->add(std::move(task)) : task.done(writer.error());
+}
+
+/// Also completes `task`: a `begin` gets its `tx`, and a task of a transaction its database.
+Result<std::shared_ptr<DatabaseWriter>> Databases::writer_for(SqlTask& task) {
+  const std::scoped_lock lock(mutex_);
+  // Not not_found, after which the clients would run the transaction again.
+  if (ended_.contains(task.tx) &&
+      (task.kind == SqlTask::Kind::exec || task.kind == SqlTask::Kind::commit))
+    return fail(Code::not_permitted,
+                "An admin has ended this transaction with sql.unlock. Nothing was written.");
+  if (const auto begun = begun_.find(task.tx); begun != begun_.end()) {
+    if (names_other_database(task, *begun->second.first, begun->second.second))
+      return fail(Code::invalid_params,
+                  "\"tx\" was begun on another channel or partition. The statements were not run.");
+    std::tie(task.channel, task.partition) = begun->second;
+  } else if (!task.tx.empty() && task.kind != SqlTask::Kind::recall) {
+    return no_tx();
   }
-  writer ? writer->add(std::move(task)) : task.done(no_tx());
+  // A writer with work in progress has other references.
+  if (writers_.size() >= kWritersKept)
+    std::erase_if(writers_, [](const auto& item) {
+      return item.second.use_count() == 1 && item.second->idle();
+    });
+  auto& writer = writers_[{task.channel->number, task.partition}];
+  if (!writer) writer = make_writer(task.channel);
+  if (task.kind == SqlTask::Kind::begin) {
+    task.tx = hex(ports_.entropy.bytes(kTxBytes));
+    begun_[task.tx] = {task.channel, task.partition};
+    last_begun_.push_back(task.tx);
+    if (last_begun_.size() > kBegunKept) forget_oldest_tx();
+  }
+  return writer;
 }
 
 /// Skips the transactions that are still open or waiting. The caller must hold `mutex_`.

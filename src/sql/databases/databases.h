@@ -57,6 +57,7 @@ class Databases {
   void query(SqlTask task);
   void query_via_engine(SqlTask task);
   void query_derived(SqlTask task);
+  Result<std::shared_ptr<DatabaseWriter>> writer_for(SqlTask& task);
   std::shared_ptr<DatabaseWriter> make_writer(const engine::ChannelRef& channel);
   void forget_oldest_tx();
 

@@ -84,9 +84,7 @@ Result<std::string> Readers::query(const SqlTask& task,
     tables::add_conflicts_table(handle, connection);
     return Result<void>();
   });
-  Bytes version;
-  append_be64(version, view->head().version);
-  return run_on(std::move(reader), view, version, view->head().at, task);
+  return run_on(std::move(reader), view, be64(view->head().version), view->head().at, task);
 }
 
 bool Readers::may_skip_engine(const SqlTask& task) {

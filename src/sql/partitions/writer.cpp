@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <ranges>
 
-#include "base/limits.h"
 #include "engine/engine.h"
 
 namespace ptwop::sqldb {

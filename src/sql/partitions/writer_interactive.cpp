@@ -1,8 +1,6 @@
 // The part of Writer that runs a transaction of several requests, from sql.begin to its end.
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "sql/partitions/writer.h"
 
 namespace ptwop::sqldb {

@@ -53,15 +53,6 @@ sql::Bounds ServedRows::bounds_of(const engine::IncomingRequest& call) const {
           .ending = [left = call.left] { return left->load(); }};
 }
 
-Result<std::unique_ptr<ServedRows::Open>> ServedRows::open(
-    const engine::IncomingRequest& call) const {
-  PTWOP_TRY(auto pages, stored_pages(ports_.store.as_now(), call.channel->number, call.partition));
-  auto its = std::make_unique<Open>(ports_.clock);
-  its->bounds = bounds_of(call);
-  PTWOP_CHECK(its->connection.begin(std::move(pages), false));
-  return its;
-}
-
 Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
   CborReader in(call.question);
   const size_t items = in.array();
@@ -79,7 +70,10 @@ Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
   if ((what != kTable || items != 3) && (what != kRows || items != 4)) in.fail();
   const std::string text(in.text());
   if (!in.ok()) return in.finish("question").error();
-  PTWOP_TRY(auto its, open(call));
+  PTWOP_TRY(auto pages, stored_pages(ports_.store.as_now(), call.channel->number, call.partition));
+  auto its = std::make_unique<Open>(ports_.clock);
+  its->bounds = bounds_of(call);
+  PTWOP_CHECK(its->connection.begin(std::move(pages), false));
   if (what == kTable) {
     PTWOP_TRY(const auto kind, kind_of(its->connection, its->bounds, text));
     std::set<std::string> names;

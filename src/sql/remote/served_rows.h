@@ -31,7 +31,6 @@ class ServedRows {
   struct Open;
 
   sql::Bounds bounds_of(const engine::IncomingRequest& call) const;
-  Result<std::unique_ptr<Open>> open(const engine::IncomingRequest& call) const;
   Result<Bytes> page(const engine::IncomingRequest& call, std::unique_ptr<Open> its);
 
   const SqlPorts& ports_;

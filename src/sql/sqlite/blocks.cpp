@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <cstdlib>
+#include <ranges>
 
 namespace ptwop::sql {
 namespace {
@@ -19,16 +20,13 @@ off_t offset_of_slot(uint32_t slot) { return static_cast<off_t>(uint64_t{slot} *
 }  // namespace
 
 void Blocks::crypt(Bytes& data, uint64_t nonce) const {
-  Bytes its_nonce;
-  append_be64(its_nonce, nonce);
+  const Bytes its_nonce = be64(nonce);
   crypto_stream_chacha20_xor(u8(data), u8(data), data.size(), u8(its_nonce), u8(key_));
 }
 
 std::vector<uint32_t> Blocks::numbers() const {
-  std::vector<uint32_t> out;
-  out.reserve(blocks_.size());
-  for (const auto& [number, block] : blocks_) out.push_back(number);
-  return out;
+  const auto all = std::views::keys(blocks_);
+  return {all.begin(), all.end()};
 }
 
 Result<Bytes> Blocks::read(uint32_t number) const {

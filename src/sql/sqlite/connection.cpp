@@ -157,9 +157,8 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   // Functions belong to the previous client.
   if (!functions_.empty() || (!same && !follows_change())) close();
   Result<void> begun = handle_ ? Result<void>() : open();
-  if (begun)
-    begun =
-        checked(handle_.get(), run_script(handle_.get(), writes_ ? "BEGIN IMMEDIATE" : "BEGIN"));
+  const char* const sql = writes_ ? "BEGIN IMMEDIATE" : "BEGIN";
+  if (begun) begun = checked(handle_.get(), run_script(handle_.get(), sql));
   if (!begun) {
     const Error error = overlay_.failed ? *overlay_.failed : begun.error();
     close();
@@ -331,7 +330,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
     sqlite3* const made = handle_.get();
     PTWOP_TRY(Statement statement, prepare_to_run(sql, bounds));
-    const bool changes = prepared_.changes_rows(), inserts = prepared_.inserts_rows();
+    const bool changes = prepared_.writes_data && !prepared_.defines;
     const std::optional<std::string>& dropped = prepared_.dropped;
     const auto& flag = prepared_.flag;
     const bool writes = !sqlite3_stmt_readonly(statement.get());
@@ -351,7 +350,8 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     const int64_t changed =
         changes && sqlite3_total_changes64(made) != before ? sqlite3_changes64(made) : 0;
     its = R"({"changed":)" + std::to_string(changed) + R"(,"last_id":)" +
-          (inserts && changed > 0 ? std::to_string(sqlite3_last_insert_rowid(made)) : "null");
+          (prepared_.inserts && changed > 0 ? std::to_string(sqlite3_last_insert_rowid(made))
+                                            : "null");
     if (has_rows) its += ',' + rows;
     if (has_rows && declared_types_) append_declared_types(its, statement.get());
     its += '}';
@@ -441,10 +441,7 @@ Error Connection::step_error(int code) const {
 
 Result<Changes> Connection::take_changes() {
   PTWOP_TRY(const bool schema_changed, overlay_.schema_changed());
-  uint32_t free_pages = 0;
-  if (schema_changed) {
-    PTWOP_TRY(free_pages, free_page_count(overlay_));
-  }
+  PTWOP_TRY(const uint32_t free_pages, schema_changed ? free_page_count(overlay_) : 0);
   PTWOP_TRY(Changes changes, overlay_.take_changes());
   changes.schema_changed = schema_changed;
   changes.free_pages = free_pages;

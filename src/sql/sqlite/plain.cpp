@@ -65,15 +65,11 @@ Result<PlainHeader> read_plain_header(const std::string& path) {
   if (size < header.size() || !header.starts_with("SQLite format 3\0"sv))
     return fail(Code::corrupt,
                 fmt::format("{} is not a SQLite database. Nothing was changed.", path));
-  const auto field = [&](size_t at, size_t bytes) {
-    uint64_t value = 0;
-    for (const char c : header.substr(at, bytes)) value = value << 8 | static_cast<uint8_t>(c);
-    return value;
-  };
-  const uint64_t page_bytes = field(16, 2) <= 1 ? 65536 : field(16, 2);
+  const auto field = [&](size_t at) -> uint64_t { return read_be32(header.substr(at, 4)); };
+  const uint64_t page_size = field(16) >> 16, page_bytes = page_size <= 1 ? 65536 : page_size;
   // The page count is valid only if it was written together with the change counter.
-  const bool counted = field(28, 4) > 0 && field(24, 4) == field(92, 4);
-  const uint64_t pages = counted ? field(28, 4) : (file.size() + page_bytes - 1) / page_bytes;
+  const bool counted = field(28) > 0 && field(24) == field(92);
+  const uint64_t pages = counted ? field(28) : (file.size() + page_bytes - 1) / page_bytes;
   return PlainHeader{header[18] == 2 || header[19] == 2, file.size(), pages * page_bytes};
 }
 
@@ -101,9 +97,8 @@ class FileCopier {
       return import_error(code);
     sqlite3* const made = handle_.get();
     PTWOP_CHECK(apply_limits(made));
-    for (const auto& [setting, on] :
-         {std::pair{SQLITE_DBCONFIG_DEFENSIVE, 1}, {SQLITE_DBCONFIG_ENABLE_TRIGGER, 0}})
-      sqlite3_db_config(made, setting, on, nullptr);
+    sqlite3_db_config(made, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
+    sqlite3_db_config(made, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
     sqlite3_progress_handler(
         made, kProgressInterval,
         [](void* self) {
@@ -301,8 +296,7 @@ Result<std::shared_ptr<const Pages>> plain_pages(const std::string& path) {
   if (!file) return files::system_error("read", path);
   const uint64_t count = size_of(path) / kPageBytes;
   if (count > UINT32_MAX) return fail(Code::too_large, path + " has too many pages.");
-  return std::shared_ptr<const Pages>(
-      std::make_shared<PlainPages>(std::move(file), path, static_cast<uint32_t>(count)));
+  return {std::make_shared<PlainPages>(std::move(file), path, static_cast<uint32_t>(count))};
 }
 
 }  // namespace ptwop::sql

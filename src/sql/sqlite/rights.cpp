@@ -11,12 +11,10 @@
 namespace ptwop::sql {
 namespace {
 
-/// Pragmas that are allowed without an argument. SQLite's own virtual tables use some of them.
+/// Pragmas that are allowed only without an argument. SQLite's own virtual tables use some of them.
 constexpr std::string_view kReadPragmas[] = {
-    "auto_vacuum",       "collation_list",   "compile_options", "data_version",  "encoding",
-    "foreign_key_check", "foreign_key_list", "freelist_count",  "function_list", "index_info",
-    "index_list",        "index_xinfo",      "integrity_check", "page_count",    "page_size",
-    "quick_check",       "schema_version",   "table_info",      "table_list",    "table_xinfo"};
+    "auto_vacuum",    "collation_list", "compile_options", "data_version", "encoding",
+    "freelist_count", "function_list",  "page_count",      "page_size",    "schema_version"};
 /// Read-only pragmas that are also allowed with an argument.
 constexpr std::string_view kReadPragmasWithArgument[] = {
     "foreign_key_check", "foreign_key_list", "index_info", "index_list", "index_xinfo",
@@ -87,9 +85,10 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
         return effects_.flag->second || among(kOff, named(second)) ||
                refuse(fmt::format("PRAGMA {} takes ON or OFF.", name));
       }
-      if (second ? among(kReadPragmasWithArgument, name) : among(kReadPragmas, name)) return true;
+      if (among(kReadPragmasWithArgument, name) || (!second && among(kReadPragmas, name)))
+        return true;
       return refuse(fmt::format("PRAGMA {} is not available{}.", name.substr(0, 64),
-                                second && among(kReadPragmas, name) ? " with a value" : ""));
+                                among(kReadPragmas, name) ? " with a value" : ""));
     }
     case SQLITE_INSERT:
       effects_.inserts |= !inner;

@@ -24,9 +24,6 @@ struct Effects {
   /// does not execute such a PRAGMA; the caller must apply it.
   std::optional<std::pair<std::string, bool>> flag;
   bool writes_data = false, defines = false, inserts = false;
-
-  bool changes_rows() const { return writes_data && !defines; }
-  bool inserts_rows() const { return changes_rows() && inserts; }
 };
 
 /// A SQLite authorizer. It also records the effects of the statement being prepared.

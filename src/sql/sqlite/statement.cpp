@@ -277,26 +277,20 @@ void append_object(std::string& out, sqlite3_stmt* row) {
 }
 
 void append_columns(std::string& out, sqlite3_stmt* statement) {
-  out += R"("columns":[)";
-  for (int i = 0; i < sqlite3_column_count(statement); ++i) {
-    if (i > 0) out += ',';
-    json::append_string(out, sqlite3_column_name(statement, i));
-  }
-  out += ']';
+  json::Writer names(out += R"("columns":[)");
+  for (int i = 0; i < sqlite3_column_count(statement); ++i)
+    names.string(sqlite3_column_name(statement, i));
+  names.end_array();
 }
 
 void append_declared_types(std::string& out, sqlite3_stmt* statement) {
-  out += R"(,"declared_types":[)";
+  json::Writer types(out += R"(,"declared_types":[)");
   for (int i = 0; i < sqlite3_column_count(statement); ++i) {
-    if (i > 0) out += ',';
     const char* const declared = sqlite3_column_decltype(statement, i);
     const std::string_view type = declared ? declared : "";
-    if (!type.empty() && type.size() <= kDeclaredTypeBytesMax && valid_utf8(type))
-      json::append_string(out, type);
-    else
-      out += "null";
+    types.string_or_null(type.size() <= kDeclaredTypeBytesMax && valid_utf8(type) ? type : "");
   }
-  out += ']';
+  types.end_array();
 }
 
 bool append_row(std::string& out, sqlite3_stmt* row, size_t size_max) {

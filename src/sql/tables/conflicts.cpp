@@ -185,16 +185,13 @@ Result<void> ConflictSearch::find_in_schema() {
     after = page.back().first;
     for (const auto& [id, conflicts] : page)
       for (const types::DocConflict& lost : conflicts.lost)
-        found_.push_back({"schema",
-                          "",
-                          {},
-                          "",
-                          lost.value,
-                          "It was replaced or dropped at the same time.",
-                          lost.writer,
-                          lost.time_ms(),
-                          id,
-                          lost.marker()});
+        found_.push_back({.kind = "schema",
+                          .value = lost.value,
+                          .detail = "It was replaced or dropped at the same time.",
+                          .writer = lost.writer,
+                          .time_ms = lost.time_ms(),
+                          .id = id,
+                          .marker = lost.marker()});
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "base/parsing.h"
 #include "sql/tables/derivation.h"
 #include "sql/tables/own_schema.h"
 
@@ -87,7 +88,7 @@ Result<void> ConflictSearch::find_dangling_rows(const Definition& table) {
   std::map<int, ForeignKey> keys;
   for (const TextRow& row : rows) {
     const std::string &from = row[2], &to = row[3];
-    ForeignKey& key = keys[std::stoi(row[0])];
+    ForeignKey& key = keys[parse_integer<int>(row[0]).value_or(0)];
     const std::string child = sql::quote_name(table.name()) + '.' + sql::quote_name(from);
     key.parent = row[1];
     key.columns += (key.columns.empty() ? "" : ", ") + from;

@@ -13,9 +13,13 @@ namespace ptwop::tables {
 namespace {
 
 Result<int64_t> count_rows(sqlite3* connection, const Definition& table) {
-  PTWOP_TRY(const auto count,
-            read_rows(connection, "SELECT count(*) FROM " + sql::quote_name(table.name())));
-  return std::stoll(count[0][0]);
+  int64_t count = 0;
+  PTWOP_CHECK(execute(connection, "SELECT count(*) FROM " + sql::quote_name(table.name()),
+                      [&](sqlite3_stmt* row) {
+                        count = sqlite3_column_int64(row, 0);
+                        return false;
+                      }));
+  return count;
 }
 
 /// Whether a plain copy of rows from `old` has the values that `now` derives from their documents.

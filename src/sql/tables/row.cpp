@@ -7,6 +7,7 @@
 #include <cmath>
 
 #include "base/limits.h"
+#include "base/parsing.h"
 #include "ipld/dag_cbor.h"
 #include "types/document.h"
 #include "types/tables.h"
@@ -119,11 +120,8 @@ std::optional<Cells> key_of(const Definition& table, std::string_view id) {
 
 Cells key_in_id(std::string_view id) {
   Cells key;
-  for (id.remove_prefix(prefix_of(id).size()); !id.empty();) {
-    const std::string_view part = id.substr(0, id.find(kSeparator));
-    key.push_back(cell_from(part));
-    id.remove_prefix(std::min(id.size(), part.size() + 1));
-  }
+  for (id.remove_prefix(prefix_of(id).size()); !id.empty();)
+    key.push_back(cell_from(take_until(id, kSeparator)));
   return key;
 }
 

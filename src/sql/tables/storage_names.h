@@ -18,13 +18,11 @@ struct StoredColumn {
   /// The cell that a migration gave to all rows, or empty. It stands in for NULL under NOT NULL,
   /// because some tools keep defaults out of the schema.
   Bytes constant = {};
-  bool operator==(const StoredColumn&) const = default;
 };
 
 struct StoredTable {
   std::string name;
   std::map<std::string, StoredColumn> columns;  ///< By their name in SQL.
-  bool operator==(const StoredTable&) const = default;
 };
 using StorageNames = std::map<std::string, StoredTable>;  ///< By the table's name in SQL.
 
