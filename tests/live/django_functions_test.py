@@ -1,7 +1,7 @@
 """The built-in date and random functions match Django's on random input (`PTWOP_SEED`) and at every zone's clock changes. Schemas
 cannot use them. Needs PyPI.
 
-Run it when you change `sql/sqlite/django_functions`, `sql/sqlite/django_values`, `sql/sqlite/time_zones`.
+Run it when you change `sql/sqlite/django_functions`, `sql/sqlite/django_values`.
 """
 
 import contextlib

@@ -1,7 +1,7 @@
 """A site under gunicorn on three voters loses no update. Through a leader's kill and a rolling restart, only requests in flight
 fail. It prints its rates (`PTWOP_REQUESTS`). Needs PyPI.
 
-Run it when you change `sql/sqlite/django_functions`, `sql/sqlite/django_values`, `sql/sqlite/time_zones`, `sql/partitions/write_arbiter`.
+Run it when you change `sql/sqlite/django_functions`, `sql/sqlite/django_values`, `sql/partitions/write_arbiter`.
 """
 
 import concurrent.futures
