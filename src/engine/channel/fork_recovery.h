@@ -12,10 +12,9 @@
 
 namespace ptwop::engine {
 
-class ForkRecovery : ChannelPart {
+class ForkRecovery : WritingPart {
  public:
-  ForkRecovery(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
-      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer) {}
+  using WritingPart::WritingPart;
 
   /// Call when a list's valid range has shrunk. Starts recovery if it is a fork in an own list.
   void note_cut(const list::ListId& id, const ListState& state);
@@ -57,9 +56,6 @@ class ForkRecovery : ChannelPart {
   Result<uint64_t> lacking(const list::ListId& list, const ListRecord& record,
                            list::Position end) const;
 
-  Stamps& stamps_;
-  Applier& applier_;
-  Writer& writer_;
   std::map<list::ListId, OwnCut> own_cuts_;  ///< This daemon's forked lists.
   /// Queued nodes from other branches: [0] data, [1] control.
   std::array<std::deque<list::Node>, 2> strays_;

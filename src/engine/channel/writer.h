@@ -140,6 +140,18 @@ class Writer : ChannelPart {
   std::vector<Bytes> fresh_;
 };
 
+/// The base of the components that read stored nodes and append new ones.
+class WritingPart : protected ChannelPart {
+ public:
+  WritingPart(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
+      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer) {}
+
+ protected:
+  Stamps& stamps_;
+  Applier& applier_;
+  Writer& writer_;
+};
+
 /// Target size of a node's operations. It keeps the block small enough to be sent inline in a
 /// message, without a detour through Kubo.
 inline constexpr size_t kOpsBytesTarget = limits::kInlineNodeBytesMax - (8 << 10);

@@ -10,11 +10,11 @@
 
 namespace ptwop::engine {
 
-class Compactor : ChannelPart {
+class Compactor : WritingPart {
  public:
   Compactor(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer,
             const Eraser& eraser)
-      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer), eraser_(eraser) {}
+      : WritingPart(core, stamps, applier, writer), eraser_(eraser) {}
 
   void advance();
   /// Call once the channel is loaded.
@@ -94,9 +94,6 @@ class Compactor : ChannelPart {
   /// Makes the lists in which dead values stayed due again.
   Result<void> retry_lingering();
 
-  Stamps& stamps_;
-  Applier& applier_;
-  Writer& writer_;
   const Eraser& eraser_;
   Throttle throttle_{world_, applier_};
   std::optional<Job> job_;

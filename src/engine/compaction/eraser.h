@@ -13,14 +13,10 @@
 
 namespace ptwop::engine {
 
-class Eraser : ChannelPart {
+class Eraser : WritingPart {
  public:
   Eraser(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer, SetAside set_aside)
-      : ChannelPart(core),
-        stamps_(stamps),
-        applier_(applier),
-        set_aside_(std::move(set_aside)),
-        invalid_(core, applier, writer, sums_, set_aside_) {}
+      : WritingPart(core, stamps, applier, writer), set_aside_(std::move(set_aside)) {}
 
   /// Call when the control lists have changed.
   void look();
@@ -90,12 +86,10 @@ class Eraser : ChannelPart {
   /// Updates FeedState::dropped.
   void update_dropped();
 
-  Stamps& stamps_;
-  Applier& applier_;
   const SetAside set_aside_;
   PendingCompactions pending_{core_};
   Sums sums_{core_, applier_, set_aside_};
-  InvalidCompactions invalid_;
+  InvalidCompactions invalid_{core_, applier_, writer_, sums_, set_aside_};
   DiskSpace disk_space_{core_};
   Throttle throttle_{world_, applier_};
   std::optional<Job> job_;

@@ -6,10 +6,9 @@
 
 namespace ptwop::engine {
 
-class Recovery : ChannelPart {
+class Recovery : WritingPart {
  public:
-  Recovery(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer)
-      : ChannelPart(core), stamps_(stamps), applier_(applier), writer_(writer) {}
+  using WritingPart::WritingPart;
 
   Result<void> load();
   /// Does a bounded part of the work.
@@ -47,9 +46,6 @@ class Recovery : ChannelPart {
   Result<void> step();
   void save();
 
-  Stamps& stamps_;
-  Applier& applier_;
-  Writer& writer_;
   std::optional<LossRecord> loss_;
   bool has_detached_ = false, busy_ = false;
   uint64_t accepted_ms_ = 0;

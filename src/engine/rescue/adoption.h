@@ -8,16 +8,11 @@
 
 namespace ptwop::engine {
 
-class Adoption : ChannelPart {
+class Adoption : WritingPart {
  public:
   Adoption(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer,
            const Eraser& eraser, CutOffNodes& nodes)
-      : ChannelPart(core),
-        stamps_(stamps),
-        applier_(applier),
-        writer_(writer),
-        eraser_(eraser),
-        nodes_(nodes) {}
+      : WritingPart(core, stamps, applier, writer), eraser_(eraser), nodes_(nodes) {}
 
   /// Call when the members have changed, or copies have arrived.
   void look_again();
@@ -51,9 +46,6 @@ class Adoption : ChannelPart {
   void note_kept(const Applier::Part& part, uint32_t index);
   Result<void> end_pass();
 
-  Stamps& stamps_;
-  Applier& applier_;
-  Writer& writer_;
   const Eraser& eraser_;
   CutOffNodes& nodes_;
   Claims claims_{core_, applier_};

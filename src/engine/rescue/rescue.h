@@ -16,16 +16,11 @@
 
 namespace ptwop::engine {
 
-class Rescue : ChannelPart {
+class Rescue : WritingPart {
  public:
   Rescue(ChannelCore& core, Stamps& stamps, Applier& applier, Writer& writer, Eraser& eraser,
          CutOffNodes& cut_off)
-      : ChannelPart(core),
-        stamps_(stamps),
-        applier_(applier),
-        writer_(writer),
-        eraser_(eraser),
-        cut_off_(cut_off) {}
+      : WritingPart(core, stamps, applier, writer), eraser_(eraser), cut_off_(cut_off) {}
 
   void on_message(const list::PublicKey& from, BytesView bytes);
   /// Treats an orphan or a cut-off node from a file like an offer. Returns false if it is invalid.
@@ -82,9 +77,6 @@ class Rescue : ChannelPart {
   /// True if `node` is in a compacted list of an `owned` channel that an admin opened.
   bool has_admin_rights(const list::Node& node) const;
 
-  Stamps& stamps_;
-  Applier& applier_;
-  Writer& writer_;
   Eraser& eraser_;
   CutOffNodes& cut_off_;
   Delivery delivery_{core_, cut_off_};
