@@ -60,10 +60,7 @@ bool Applier::apply_next(const list::ListId& id, ListState& state) {
   // Wait until compaction has applied the sums that replace these nodes.
   if (state.record.applied.number < state.record.compacted.number) return false;
   const auto node = lists_.node(id, state.record.applied.number + 1);
-  if (!node) {
-    core_.break_turn(node.error());
-    return false;
-  }
+  if (!core_.ok_or_break(node)) return false;
   const size_t ops_before = added_.ops;
   if (!node->list.control && !dependencies_met(*node)) return false;
   if (!node->list.control && core_.is_signed())
@@ -117,7 +114,7 @@ bool Applier::apply_node(const list::Node& node, ListState& state) {
     lists_.set_applied(state, node.id, node.position());
   };
   if (is_side_list(node.list, node.time)) {
-    if (const auto ok = apply_observed(node, *ops, apply); !ok) core_.break_turn(ok.error());
+    core_.break_if_failed(apply_observed(node, *ops, apply));
   } else {
     if (!node.list.control) note_arrival(node);
     if (!node.list.control && node.time < core_.marks.dropped_stamp) note_late(node);
@@ -191,8 +188,7 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
       if (type.unknown(ops[index]) != types::CrdtType::Unknown::no) continue;
       const types::OpContext at{op_id(node, index), node.list.writer,
                                 quiet_ ? nullptr : &causality};
-      if (const auto ok = type.apply(state, at, ops[index]); !ok)
-        return core_.break_turn(ok.error());
+      if (!core_.ok_or_break(type.apply(state, at, ops[index]))) return;
       if (!quiet_) note_change(type, at.id, ops[index]);
     }
 }

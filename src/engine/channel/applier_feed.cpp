@@ -48,10 +48,9 @@ Result<void> Applier::apply_observed(const list::Node& node, const std::vector<B
 }
 
 void Applier::note_other_branch(const list::Node& node) {
-  const auto scanned = again_.each(node.id, node.number, [&](const list::Node& copy) {
+  core_.break_if_failed(again_.each(node.id, node.number, [&](const list::Node& copy) {
     if (!is_copy_of(copy, node)) reset_followers();
-  });
-  if (!scanned) core_.break_turn(scanned.error());
+  }));
 }
 
 void Applier::note_change(const types::CrdtType& type, const types::OpId& id, BytesView op) const {

@@ -39,8 +39,7 @@ bool is_compacted_here(ChannelCore& core, const list::Node& node) {
         carrier, [&](const list::PublicKey& admin) { return admin == core.world.me.key(); });
   };
   const auto carriers = core.again.writers(node);
-  if (!carriers) core.break_turn(carriers.error());
-  return carriers && std::ranges::any_of(*carriers, is_ours);
+  return core.ok_or_break(carriers) && std::ranges::any_of(*carriers, is_ours);
 }
 
 }  // namespace
@@ -54,10 +53,7 @@ bool Applier::recount(const list::Node& node, const std::function<void()>& chang
   const auto before = core_.counted(Place(node), &node);
   change();
   const auto after = core_.counted(Place(node), &node);
-  if (!before || !after) {
-    core_.break_turn(before ? after.error() : before.error());
-    return false;
-  }
+  if (!core_.ok_or_break(before) || !core_.ok_or_break(after)) return false;
   if (*before && *after && (*before)->cid == (*after)->cid && !PTWOP_MUTANT(again_counts_twice))
     return false;
   // The change feed skips copies of erased nodes, but this one changes the state.

@@ -66,6 +66,12 @@ struct ChannelCore {
   void break_if_failed(const Result<void>& result) const {
     if (!result) break_turn(result.error());
   }
+  /// The same, and returns true if `result` is no error.
+  template <class T>
+  bool ok_or_break(const Result<T>& result) const {
+    if (!result) break_turn(result.error());
+    return result.ok();
+  }
   /// The CRDT rules for the channel's data (types::crdt_of). Null if the manifest has not arrived
   /// or names a type that this version does not know.
   const types::CrdtType* type() const;

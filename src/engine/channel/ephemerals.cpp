@@ -113,10 +113,7 @@ std::optional<std::vector<std::string>> Ephemerals::free(uint64_t now) {
     if (over) bytes += freed.emplace_back(rules_->free_op(place, holder)).size();
     return bytes < kFreedBytesMax;
   };
-  if (const auto read = rules_->each(applier_.state(), visit); !read) {
-    core_.break_turn(read.error());
-    return std::nullopt;
-  }
+  if (!core_.ok_or_break(rules_->each(applier_.state(), visit))) return std::nullopt;
   if (!freed.empty()) write(std::move(freed));
   if (bytes >= kFreedBytesMax) {
     check_at_ms_ = now + 1;

@@ -57,8 +57,7 @@ bool ForkRecovery::repeat(bool control) {
     if (record.name.control != control || !may_write(control)) continue;
     for (; cut.next <= record.held.number && bytes < kRepeatBytesMax; ++cut.next) {
       const auto node = lists_.node(id, cut.next);
-      if (!node) core_.break_turn(node.error());
-      if (!node) return false;
+      if (!core_.ok_or_break(node)) return false;
       bytes += node->body.size();
       if (!repeat(*node, nodes)) break;
     }
@@ -118,8 +117,7 @@ bool ForkRecovery::repeat(const list::Node& node, std::vector<access::Repeated>&
   for (const access::Repeated& one : inner) {
     if (!core_.may_reappend(one.node)) continue;
     const auto known = repeated_by_us(one.node.at());
-    if (!known) core_.break_turn(known.error());
-    if (!known || (*known && !PTWOP_MUTANT(again_and_again))) continue;
+    if (!core_.ok_or_break(known) || (*known && !PTWOP_MUTANT(again_and_again))) continue;
     if (one.node.time >= stamp && !PTWOP_MUTANT(again_too_early)) return false;
     out.push_back(one);
   }

@@ -191,15 +191,13 @@ bool Roles::knows_controls() {
   const auto is_known = [this](const list::At& at) {
     if (!lists_.is_reached(at)) return lists_.met(at);
     const auto stored = lists_.is_stored(at);
-    if (!stored) core_.break_turn(stored.error());
-    return stored && *stored;
+    return core_.ok_or_break(stored) && *stored;
   };
   return std::ranges::all_of(lists_.all(), [&](const auto& item) {
     const ListRecord& record = item.second.record;
     if (!record.name.control || record.applied.number == 0) return true;
     const auto last = lists_.node(item.first, record.applied.number);
-    if (!last) core_.break_turn(last.error());
-    return last && std::ranges::all_of(last->seen, is_known);
+    return core_.ok_or_break(last) && std::ranges::all_of(last->seen, is_known);
   });
 }
 

@@ -58,18 +58,14 @@ bool Writer::write(Write&& write) {
     const types::OpContext at{next_id(), world_.me.key(), &causality};
     if (open_->stamped) {
       const auto stamp = type.stamp(state, at.id, op, stamps_.unseen());
-      if (!stamp) core_.break_turn(stamp.error());
-      if (stamp && *stamp) op = types::with_stamp(op, *stamp);
+      if (core_.ok_or_break(stamp) && *stamp) op = types::with_stamp(op, *stamp);
       stamps_.note({&op, 1});
     }
     if (reads) core_.break_if_failed(type.apply(state, at, op));
     applier_.note_change(type, at.id, op);
     if (&op == &ops.front()) {
       auto result = type.result(state, at, op);
-      if (result)
-        pending.result = std::move(*result);
-      else
-        core_.break_turn(result.error());
+      if (core_.ok_or_break(result)) pending.result = std::move(*result);
       if (!reads) pending.result.value.reset();
     }
     open_->ops.push_back(std::move(op));
@@ -105,13 +101,11 @@ bool Writer::replay(const std::string& key, Done<Written>& done) {
         return true;
       }
   const auto stored = turn_.txn.get(Table::meta, key);
-  if (!stored) core_.break_turn(stored.error());
-  if (!stored || !*stored) return false;
+  if (!core_.ok_or_break(stored) || !*stored) return false;
   const auto record = decode_request(**stored);
-  if (!record)
-    core_.break_turn(
-        record.error());  // whether it was carried out is not known: it must not be done again
-  if (!record || record->wall_ms + limits::kRequestKeptMs < world_.trusted_ms()) return false;
+  // Without its record, the request may have been carried out, so it must not be done again.
+  if (!core_.ok_or_break(record)) return false;
+  if (record->wall_ms + limits::kRequestKeptMs < world_.trusted_ms()) return false;
   turn_.reply<Written>(std::move(done), record->written);
   return true;
 }

@@ -64,13 +64,9 @@ void Eraser::advance() {
   has_news_ = true;
   const bool takes_back = world_.now_ms() >= invalid_.due_ms();
   if (turn_.broken || (!takes_back && pending_.all().empty()) || !throttle_.begin()) return;
-  if (!takes_back) {
-    if (const auto ok = erase_ready(); !ok) core_.break_turn(ok.error());
-  } else if (const auto done = invalid_.take_back(pending_.horizon_ms(), throttle_); !done) {
-    core_.break_turn(done.error());
-  } else if (*done) {
-    look();
-  }
+  if (!takes_back) return core_.break_if_failed(erase_ready());
+  const auto done = invalid_.take_back(pending_.horizon_ms(), throttle_);
+  if (core_.ok_or_break(done) && *done) look();
 }
 
 // If this replica's clock is behind the admin's, less has expired here.

@@ -51,9 +51,7 @@ uint64_t Rescue::due_ms() const {
 
 // It waits for the eraser, because the order of erasure can make a node look needed for a moment.
 void Rescue::advance() {
-  if (!imported_.empty())
-    if (const auto ok = keep_needed(std::exchange(imported_, {})); !ok)
-      core_.break_turn(ok.error());
+  if (!imported_.empty()) core_.ok_or_break(keep_needed(std::exchange(imported_, {})));
   core_.break_if_failed(take_receipt());
   if (eraser_.is_busy() || turn_.broken) return;
   std::erase_if(received_, [this](const auto& offer) {
@@ -366,8 +364,7 @@ Result<Rescue::Nodes> Rescue::keep_needed(const Nodes& parts) {
 bool Rescue::on_imported(BytesView block) {
   if (!membership_->readable() || !core_.type()) return true;
   const auto taken = take_node(block, nullptr, imported_);
-  if (!taken) core_.break_turn(taken.error());
-  return taken && *taken != Taken::refused;
+  return core_.ok_or_break(taken) && *taken != Taken::refused;
 }
 
 Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer) {
