@@ -230,8 +230,7 @@ void Applier::replace(const list::Node& node, std::vector<Bytes> ops,
 }
 
 Result<void> Applier::load() {
-  PTWOP_TRY(const auto until,
-            world_.ports.store.get(Table::meta, meta_key(Meta::traceless, core_.number)));
+  PTWOP_TRY(const auto until, core_.load_row(Meta::traceless));
   if (until && until->size() >= 8) traceless_ms_ = read_be64(*until);
   if (until && until->size() == 16) reset_ms_ = read_be64(until->substr(8));
   return {};

@@ -19,10 +19,8 @@ void Applier::note_traceless(uint64_t until_ms) {
 }
 
 void Applier::save_traceless() {
-  Bytes row;
-  append_be64(row, traceless_ms_);
-  append_be64(row, reset_ms_);
-  turn_.txn.put(Table::meta, meta_key(Meta::traceless, core_.number), row);
+  turn_.txn.put(Table::meta, meta_key(Meta::traceless, core_.number),
+                be64(traceless_ms_) + be64(reset_ms_));
 }
 
 // After the clock was set back, cursors carry a later time than the present.

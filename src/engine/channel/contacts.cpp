@@ -88,8 +88,7 @@ std::vector<Contacts::Entry> Contacts::read(ipld::CborReader& in) const {
 }
 
 Result<void> Contacts::load() {
-  PTWOP_TRY(const auto stored,
-            world_.ports.store.get(Table::meta, meta_key(Meta::contacts, core_.number)));
+  PTWOP_TRY(const auto stored, core_.load_row(Meta::contacts));
   if (stored) {
     ipld::CborReader in(*stored);
     entries_ = read(in);

@@ -59,6 +59,10 @@ struct ChannelCore {
 
   /// False if it stores no data of others (own_lists_only.h).
   bool carries() const { return talk.replicator().carries(); }
+  /// Reads the channel's one row of this kind, as committed.
+  Result<std::optional<Bytes>> load_row(Meta kind) const {
+    return world.ports.store.get(Table::meta, meta_key(kind, number));
+  }
   void save_record() const;
   void save_marks() const;
   /// Records a store failure, which discards the current turn.

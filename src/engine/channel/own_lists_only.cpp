@@ -10,8 +10,7 @@ constexpr uint64_t kConfirmPauseMsMin = 10'000, kConfirmPauseMsMax = 3'600'000;
 }  // namespace
 
 Result<void> OwnListsOnly::load() {
-  PTWOP_TRY(const auto marked,
-            world_.ports.store.get(Table::meta, meta_key(Meta::own_lists_only, core_.number)));
+  PTWOP_TRY(const auto marked, core_.load_row(Meta::own_lists_only));
   talk_.replicator().set_carries(!marked);
   return {};
 }

@@ -96,10 +96,7 @@ void Redating::begin_correction() {
   const uint64_t shift_ms = keep_ms && error_ms > keep_ms / 2 ? error_ms : 0;
   correction_ = {std::exchange(newest_, std::nullopt)->time_ms + 1, shift_ms};
   due_ms_ = 0;
-  Bytes row;
-  append_be64(row, correction_->until_ms);
-  append_be64(row, shift_ms);
-  turn_.txn.put(Table::meta, key(), std::move(row));
+  turn_.txn.put(Table::meta, key(), be64(correction_->until_ms) + be64(shift_ms));
   if (shift_ms)
     log::warn("engine", "appending entries again that were written before the clock was set",
               {{"channel", core_.view->address}, {"early_by_ms", shift_ms}});

@@ -38,15 +38,12 @@ void Stamps::note(std::span<const Bytes> ops) {
 }
 
 void Stamps::save() {
-  Bytes row;
-  append_be64(row, stamp_max_);
-  row += static_cast<char>(types::StateVersion::current);
+  const Bytes row = be64(stamp_max_) + static_cast<char>(types::StateVersion::current);
   turn_.txn.put(Table::meta, meta_key(Meta::stamps, core_.number), row);
 }
 
 Result<bool> Stamps::load() {
-  PTWOP_TRY(const auto row,
-            world_.ports.store.get(Table::meta, meta_key(Meta::stamps, core_.number)));
+  PTWOP_TRY(const auto row, core_.load_row(Meta::stamps));
   const bool known = row && row->size() >= 8;
   version_ = static_cast<types::StateVersion>(row && row->size() == 9 ? row->back() : 0);
   if (known)

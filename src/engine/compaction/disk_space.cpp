@@ -37,7 +37,7 @@ void DiskSpace::reclaim(bool erasing) {
   store.reclaim(Table::outbox, channel_prefix(core_.number));  // Roots hold their last nodes.
   for (const list::ListId& id : lists_.present())
     if (lists_.find(id)->record.compacted.number)  // It has a tail.
-      store.reclaim(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
+      store.reclaim(Table::nodes, list_prefix(core_.number, id));
 }
 
 }  // namespace ptwop::engine

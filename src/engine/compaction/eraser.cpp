@@ -203,7 +203,7 @@ Result<bool> Eraser::erase_list(const Job& job) {
   note_skipped(job);
   // The store soon frees the space of a range that is erased as a whole.
   if (had_nodes && list->record.held.number <= op.number)
-    turn_.txn.erase_prefix(Table::nodes, channel_prefix(core_.number) + Bytes(id.view()));
+    turn_.txn.erase_prefix(Table::nodes, list_prefix(core_.number, id));
   if (had_nodes && membership_->purges().contains(op.since_ms)) core_.marks.reclaimed_ms = 0;
   if (had_nodes) core_.save_marks();
   if (job.resets_followers) applier_.reset_followers();

@@ -40,9 +40,7 @@ bool SummedNodes::is_last_to_ask(const list::ListId& id) const {
 }
 
 Bytes SummedNodes::key(const list::ListId& id, const access::CompactOp& op) const {
-  Bytes out = meta_key(Meta::summed_tags, core_.number);
-  append_be64(out, ~op.time);
-  return out.append(id.view());
+  return meta_key(Meta::summed_tags, core_.number, be64(~op.time).append(id.view()));
 }
 
 Result<void> SummedNodes::record(const list::ListId& id, const access::CompactOp& op,

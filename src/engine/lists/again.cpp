@@ -34,9 +34,6 @@ Bytes Again::place_key(uint32_t channel, const Place& place) {
 }
 
 Result<void> Again::load() {
-  lists_.clear();
-  carried_.clear();
-  orphans_.clear();
   const Bytes prefix = meta_key(Meta::copy, channel_);
   return scan_prefix(world_.ports.store, Table::meta, prefix, [&](BytesView key, BytesView block) {
     if (key.size() < prefix.size() + list::ListId::kSize + kNobody.size()) return true;
@@ -56,8 +53,6 @@ std::vector<list::ListId> Again::carried_by(const list::ListId& list) const {
     out.push_back(it->second);
   return out;
 }
-
-Bytes Again::prefix() const { return meta_key(Meta::copy, channel_); }
 
 Result<void> Again::refresh(const list::ListId& list) {
   if (!any(list)) return {};
@@ -116,14 +111,6 @@ Result<std::vector<access::Repeated>> Again::orphans(Bytes& cursor, size_t bytes
   return out;
 }
 
-Result<std::vector<access::Repeated>> Again::orphans(const list::ListId& list) const {
-  Bytes cursor = meta_key(Meta::copy, channel_, list.view());
-  const auto first = orphans_.lower_bound(cursor);
-  if (first == orphans_.end() || list_in(first->first) != list)
-    return std::vector<access::Repeated>();
-  return orphans(cursor, SIZE_MAX);
-}
-
 std::map<list::ListId, Again::OrphanSize> Again::orphan_sizes() const {
   std::map<list::ListId, OrphanSize> out;
   for (const auto& [key, size] : orphans_) {
@@ -167,8 +154,7 @@ Result<std::optional<list::At>> Again::writer(const Place& place) const {
 Result<std::vector<list::At>> Again::writers(const list::At& at) const {
   std::vector<list::At> found;
   if (!any(at.list)) return found;
-  Bytes prefix = meta_key(Meta::copy, channel_, at.list.view());
-  append_be64(prefix, at.position.number);
+  const Bytes prefix = meta_key(Meta::copy, channel_, at.list.view()) + be64(at.position.number);
   PTWOP_CHECK(scan_prefix(world_.turn.txn, Table::meta, prefix, [&](BytesView key, BytesView) {
     const size_t end = kDigestBytes + kNobody.size();
     if (key.size() >= prefix.size() + 8 + end &&
@@ -198,16 +184,12 @@ Result<std::optional<list::Node>> Again::node(const list::At& at) const {
   return found;
 }
 
-Result<void> Again::each(const list::ListId& list,
-                         const std::function<void(list::Node)>& use) const {
+Result<void> Again::each(const list::ListId& list, const Use& use) const {
   return each_under(meta_key(Meta::copy, channel_, list.view()), list, use);
 }
 
-Result<void> Again::each(const list::ListId& list, uint64_t number,
-                         const std::function<void(list::Node)>& use) const {
-  Bytes prefix = meta_key(Meta::copy, channel_, list.view());
-  append_be64(prefix, number);
-  return each_under(prefix, list, use);
+Result<void> Again::each(const list::ListId& list, uint64_t number, const Use& use) const {
+  return each_under(meta_key(Meta::copy, channel_, list.view()) + be64(number), list, use);
 }
 
 Result<bool> Again::is_control(const list::ListId& list) const {
@@ -222,7 +204,7 @@ Result<bool> Again::is_control(const list::ListId& list) const {
 }
 
 Result<void> Again::each_under(const Bytes& prefix, const list::ListId& list,
-                               const std::function<void(list::Node)>& use) const {
+                               const Use& use) const {
   if (!any(list)) return {};
   std::vector<std::pair<Bytes, Bytes>> rows;
   PTWOP_CHECK(

@@ -42,7 +42,7 @@ class Again {
   /// The lists of which that one writes nodes again, or did since the start.
   std::vector<list::ListId> carried_by(const list::ListId& list) const;
   /// Of their rows in Table::meta.
-  Bytes prefix() const;
+  Bytes prefix() const { return meta_key(Meta::copy, channel_); }
   /// Makes `any` false where all that was written again of this list has gone since.
   Result<void> refresh(const list::ListId& list);
   /// `by`: the node that writes it again. If the node's `index` in `by` is given, only that is
@@ -56,7 +56,6 @@ class Again {
   /// Returns about `bytes_max` of the orphans of one list, from `cursor` on, and advances it. The
   /// cursor is empty at the start and after the last orphan.
   Result<std::vector<access::Repeated>> orphans(Bytes& cursor, size_t bytes_max) const;
-  Result<std::vector<access::Repeated>> orphans(const list::ListId& list) const;
   struct OrphanSize {
     list::PublicKey writer;
     size_t bytes = 0;
@@ -85,16 +84,15 @@ class Again {
   Result<std::vector<list::At>> writers(const list::At& at) const;
   /// The same by all of its CID: a hostile writer can make two nodes of one tag.
   Result<std::vector<list::At>> writers(const list::Node& node) const;
+  using Use = std::function<void(list::Node)>;
   /// All nodes of a list that were written again; one that several wrote again more than once.
-  Result<void> each(const list::ListId& list, const std::function<void(list::Node)>& use) const;
+  Result<void> each(const list::ListId& list, const Use& use) const;
+  Result<void> each(const list::ListId& list, uint64_t number, const Use& use) const;
   /// True if the list is a control list. Reads no node, so it needs no key.
   Result<bool> is_control(const list::ListId& list) const;
-  Result<void> each(const list::ListId& list, uint64_t number,
-                    const std::function<void(list::Node)>& use) const;
 
  private:
-  Result<void> each_under(const Bytes& prefix, const list::ListId& list,
-                          const std::function<void(list::Node)>& use) const;
+  Result<void> each_under(const Bytes& prefix, const list::ListId& list, const Use& use) const;
   /// Returns the node of a row.
   template <class Reader>
   static Result<list::Node> read(const Reader& reader, uint32_t channel, BytesView key,

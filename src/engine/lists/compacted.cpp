@@ -83,8 +83,7 @@ void Lists::forget(const list::ListId& id, bool copied) {
     world_.turn.txn.put(Table::meta, meta_key(Meta::restarted_list, channel_, id.view()),
                         be64(number));
   }
-  const Bytes nodes = channel_prefix(channel_) + Bytes(id.view());
-  world_.turn.txn.erase_prefix(Table::nodes, nodes);
+  world_.turn.txn.erase_prefix(Table::nodes, list_prefix(channel_, id));
   for (const Meta kind : {Meta::list, Meta::fork, Meta::scan})
     world_.turn.txn.erase(Table::meta, meta_key(kind, channel_, id.view()));
   lists_.erase(id);
@@ -120,7 +119,7 @@ uint64_t Lists::count(bool readable) const {
 }
 
 size_t Lists::stored_bytes(const list::ListId& id) const {
-  const Bytes nodes = channel_prefix(channel_) + Bytes(id.view());
+  const Bytes nodes = list_prefix(channel_, id);
   return world_.ports.store.bytes_in(Table::nodes, nodes, after_prefix(nodes));
 }
 

@@ -5,7 +5,6 @@
 
 #include "base/limits.h"
 #include "base/mutant.h"
-#include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
 namespace {

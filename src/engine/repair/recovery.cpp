@@ -17,11 +17,9 @@ constexpr size_t kRowHashBytes = 32;
 }  // namespace
 
 Result<void> Recovery::load() {
-  PTWOP_TRY(const auto accepted,
-            world_.ports.store.get(Table::meta, meta_key(Meta::loss_accepted, core_.number)));
+  PTWOP_TRY(const auto accepted, core_.load_row(Meta::loss_accepted));
   if (accepted && accepted->size() == sizeof accepted_ms_) accepted_ms_ = read_be64(*accepted);
-  PTWOP_TRY(const auto row,
-            world_.ports.store.get(Table::meta, meta_key(Meta::loss, core_.number)));
+  PTWOP_TRY(const auto row, core_.load_row(Meta::loss));
   if (!row) return {};
   PTWOP_TRY(loss_, decode_loss(*row));
   has_detached_ = busy_ = true;

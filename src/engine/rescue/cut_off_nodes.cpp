@@ -4,7 +4,6 @@
 
 #include "access/admin_list.h"
 #include "access/quotes.h"
-#include "base/limits.h"
 #include "engine/compaction/summed_nodes.h"
 
 namespace ptwop::engine {
@@ -16,9 +15,7 @@ constexpr uint64_t kStoredBytesMax = 256 << 20;
 }  // namespace
 
 Bytes CutOffNodes::key(Meta kind, const list::Node& node) const {
-  Bytes out = meta_key(kind, node_key(core_.number, node.id, node.number));
-  append_be64(out, node.cid.tag());
-  return out;
+  return meta_key(kind, node_key(core_.number, node.id, node.number)) + be64(node.cid.tag());
 }
 
 bool CutOffNodes::has_role() const {
