@@ -12,10 +12,7 @@ using list::read_cid;
 using list::read_octets;
 
 // In the order of Message's variant.
-std::string_view kind_of(const Message& m) {
-  constexpr std::string_view kKinds[] = {"nodes", "clock", "want", "redeem", "direct"};
-  return kKinds[m.body.index()];
-}
+constexpr std::string_view kKinds[] = {"nodes", "clock", "want", "redeem", "direct"};
 
 void write_body(CborWriter& w, const Nodes& n) {
   w.map(4).key("last").boolean(n.last).key("large").array(n.large.size());
@@ -60,44 +57,41 @@ void write_body(CborWriter& w, const Direct& direct) {
   w.map(2).key("to").bytes(direct.to.view()).key("bytes").bytes(direct.bytes);
 }
 
+/// Reads the next key of a map, which must be `key`. Returns `r`, for reading the value.
+CborReader& field(CborReader& r, std::string_view key) {
+  r.expect_key(key);
+  return r;
+}
+
 Nodes read_nodes(CborReader& r) {
   Nodes n;
   r.map(4);
-  r.expect_key("last");
-  n.last = r.boolean();
-  r.expect_key("large");
-  const size_t large = r.array();
+  n.last = field(r, "last").boolean();
+  const size_t large = field(r, "large").array();
   for (size_t i = 0; i < large && r.ok(); ++i) {
-    LargeNode l;
+    LargeNode& l = n.large.emplace_back();
     r.array(3);
     l.list = read_octets<list::ListId>(r);
     l.number = r.unsigned_integer();
     l.cid = read_cid(r);
-    n.large.push_back(l);
   }
-  r.expect_key("nodes");
-  const size_t nodes = r.array();
+  const size_t nodes = field(r, "nodes").array();
   for (size_t i = 0; i < nodes && r.ok(); ++i) n.nodes.emplace_back(r.bytes());
-  r.expect_key("manifest");
-  n.manifest = Bytes(r.bytes());
+  n.manifest = field(r, "manifest").bytes();
   return n;
 }
 
 ClockMessage read_clock(CborReader& r) {
   ClockMessage c;
   r.map(7);
-  r.expect_key("ask");
-  c.ask = r.boolean();
-  r.expect_key("peer");
-  c.peer = std::string(r.text());
+  c.ask = field(r, "ask").boolean();
+  c.peer = field(r, "peer").text();
   if (c.peer.size() > kPeerBytesMax) r.fail();
-  r.expect_key("wall");
-  c.wall_ms = r.unsigned_integer();
-  r.expect_key("clock");
-  const size_t entries = r.array();
+  c.wall_ms = field(r, "wall").unsigned_integer();
+  const size_t entries = field(r, "clock").array();
   if (entries > kClockEntriesMax) r.fail();
   for (size_t i = 0; i < entries && r.ok(); ++i) {
-    ClockEntry e;
+    ClockEntry& e = c.entries.emplace_back();
     const size_t members = r.array();
     e.at = list::read_at(r);
     e.cut = r.unsigned_integer();
@@ -108,57 +102,46 @@ ClockMessage read_clock(CborReader& r) {
       r.fail();
     }
     if (e.at.position.number == 0 || e.root_number > e.at.position.number) r.fail();
-    c.entries.push_back(e);
   }
-  r.expect_key("roots");
-  const size_t roots = r.array();
+  const size_t roots = field(r, "roots").array();
   if (roots > kRootsMax) r.fail();
   for (size_t i = 0; i < roots && r.ok(); ++i) c.roots.emplace_back(r.bytes());
   c.is_partial = !c.roots.empty() && c.roots.back().empty();
   if (c.is_partial) c.roots.pop_back();
-  r.expect_key("digest");
-  if (const BytesView digest = r.bytes(); digest.size() == kDigestParts * 8) {
+  if (const BytesView digest = field(r, "digest").bytes(); digest.size() == kDigestParts * 8) {
     c.digest.emplace();
     for (size_t i = 0; i < kDigestParts; ++i) (*c.digest)[i] = read_be64(digest.substr(8 * i));
   } else if (!digest.empty()) {
     r.fail();
   }
-  r.expect_key("manifest");
-  c.has_manifest = r.boolean();
+  c.has_manifest = field(r, "manifest").boolean();
   return c;
 }
 
 Want read_want(CborReader& r) {
   Want want;
   r.map(4);
-  r.expect_key("to");
-  want.to = read_octets<list::PublicKey>(r);
-  r.expect_key("boot");
-  want.to_boot = r.unsigned_integer();
-  r.expect_key("ranges");
-  const size_t ranges = r.array();
+  want.to = read_octets<list::PublicKey>(field(r, "to"));
+  want.to_boot = field(r, "boot").unsigned_integer();
+  const size_t ranges = field(r, "ranges").array();
   if (ranges > kRangesMax) r.fail();
   for (size_t i = 0; i < ranges && r.ok(); ++i) {
-    Range range;
+    Range& range = want.ranges.emplace_back();
     r.array(3);
     range.list = read_octets<list::ListId>(r);
     range.from = r.unsigned_integer();
     range.to = r.unsigned_integer();
     if (range.from < 1 || range.to < range.from) r.fail();
-    want.ranges.push_back(range);
   }
-  r.expect_key("manifest");
-  want.manifest = r.boolean();
+  want.manifest = field(r, "manifest").boolean();
   return want;
 }
 
 Redeem read_redeem(CborReader& r) {
   Redeem redeem;
   r.map(2);
-  r.expect_key("key");
-  redeem.key = Bytes(r.bytes());
-  r.expect_key("body");
-  redeem.body = Bytes(r.bytes());
+  redeem.key = field(r, "key").bytes();
+  redeem.body = field(r, "body").bytes();
   if (redeem.key.size() > 32 || redeem.body.size() > kClaimBytesMax) r.fail();
   return redeem;
 }
@@ -166,10 +149,8 @@ Redeem read_redeem(CborReader& r) {
 Direct read_direct(CborReader& r) {
   Direct direct;
   r.map(2);
-  r.expect_key("to");
-  direct.to = read_octets<list::PublicKey>(r);
-  r.expect_key("bytes");
-  direct.bytes = Bytes(r.bytes());
+  direct.to = read_octets<list::PublicKey>(field(r, "to"));
+  direct.bytes = field(r, "bytes").bytes();
   return direct;
 }
 
@@ -178,7 +159,7 @@ Bytes encode(const Message& m, bool with_signature) {
   w.map(with_signature ? 8 : 7).key("body");
   std::visit([&](const auto& body) { write_body(w, body); }, m.body);
   w.key("boot").unsigned_integer(m.boot);
-  w.key("kind").text(kind_of(m));
+  w.key("kind").text(kKinds[m.body.index()]);
   w.key("count").unsigned_integer(m.count);
   w.key("sender").bytes(m.sender.view());
   w.key("channel").bytes(m.channel.bytes());
@@ -198,22 +179,14 @@ Result<Message> decode(BytesView bytes, Bytes& unsigned_part) {
   CborReader r(bytes);
   Message m;
   r.map(8);
-  r.expect_key("body");
-  CborReader body(r.item());
-  r.expect_key("boot");
-  m.boot = r.unsigned_integer();
-  r.expect_key("kind");
-  const std::string_view kind = r.text();
-  r.expect_key("count");
-  m.count = r.unsigned_integer();
-  r.expect_key("sender");
-  m.sender = read_octets<list::PublicKey>(r);
-  r.expect_key("channel");
-  m.channel = read_cid(r);
-  r.expect_key("version");
-  if (r.unsigned_integer() != 1) r.fail();
-  r.expect_key("signature");
-  m.signature = read_octets<list::Signature>(r);
+  CborReader body(field(r, "body").item());
+  m.boot = field(r, "boot").unsigned_integer();
+  const std::string_view kind = field(r, "kind").text();
+  m.count = field(r, "count").unsigned_integer();
+  m.sender = read_octets<list::PublicKey>(field(r, "sender"));
+  m.channel = read_cid(field(r, "channel"));
+  if (field(r, "version").unsigned_integer() != 1) r.fail();
+  m.signature = read_octets<list::Signature>(field(r, "signature"));
   PTWOP_CHECK(r.finish("message"));
   if (kind == "nodes")
     m.body = read_nodes(body);

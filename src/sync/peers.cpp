@@ -1,4 +1,6 @@
 // The part of Replicator that tracks peers: it admits their messages, and knows what they hold.
+#include <algorithm>
+
 #include "base/mutant.h"
 #include "sync/replicator.h"
 
@@ -59,15 +61,10 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
 // Strangers may not push members out.
 bool Replicator::room_for_peer(bool member) {
   if (peers_.size() < (member ? kPeersMax : kPeersMax / 2)) return true;
-  auto oldest = peers_.end();
-  for (auto it = peers_.begin(); it != peers_.end(); ++it) {
-    if (it->second.member && !member) continue;
-    const bool better =
-        oldest == peers_.end() || std::pair(it->second.member, it->second.last_seen_ms) <
-                                      std::pair(oldest->second.member, oldest->second.last_seen_ms);
-    if (better) oldest = it;
-  }
-  if (oldest == peers_.end()) return false;
+  const auto oldest = std::ranges::min_element(peers_, {}, [](const auto& item) {
+    return std::pair(item.second.member, item.second.last_seen_ms);
+  });
+  if (oldest->second.member && !member) return false;
   peers_.erase(oldest);
   return true;
 }

@@ -38,14 +38,12 @@ constexpr uint64_t kBranchSpan = 63;  // a fork lies at or below the place where
 
 }  // namespace
 
-uint64_t Jitter::next() {
+uint64_t Jitter::between(uint64_t low, uint64_t high) {
   uint64_t z = (state_ += 0x9e3779b97f4a7c15u);
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
   z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-  return z ^ (z >> 31);
+  return low + (z ^ (z >> 31)) % (high - low + 1);
 }
-
-uint64_t Jitter::between(uint64_t low, uint64_t high) { return low + next() % (high - low + 1); }
 
 void Replicator::on_nodes(const list::PublicKey& sender,
                           const std::map<list::ListId, list::At>& held_there, bool last,
@@ -286,13 +284,13 @@ void Replicator::want(const list::ListId& list, uint64_t to, uint64_t cut, bool 
   }
 }
 
-void Replicator::forget(std::map<list::ListId, Wanted>::iterator& it) {
+void Replicator::forget(std::map<list::ListId, Wanted>::iterator it) {
   wanted_by_strangers_ -= !it->second.by_member;
-  it = wanted_.erase(it);
+  wanted_.erase(it);
 }
 
 // Nobody could give it. It is asked for again when it is named again, but not at once.
-void Replicator::give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t now_ms) {
+void Replicator::give_up(std::map<list::ListId, Wanted>::iterator it, uint64_t now_ms) {
   if (given_up_.size() >= kWantedMax) given_up_.clear();
   given_up_[it->first] = {now_ms + (it->second.by_member ? kGivenUpMs : kGivenUpStrangerMs),
                           it->second.since_ms, it->second.by_member};
@@ -377,9 +375,8 @@ const list::PublicKey* Replicator::choose(const list::ListId& list, const Wanted
   // The preferred peers may have erased the list, which their clocks do not show.
   if (wanted.tries > kTriesMax / 2 && wanted.tries % 2 == 1 && !able.empty())
     return able[jitter_.between(0, able.size() - 1)];
-  if (!proving.empty()) return proving[jitter_.between(0, proving.size() - 1)];
-  if (!near.empty()) return near[jitter_.between(0, near.size() - 1)];
-  if (!able.empty()) return able[jitter_.between(0, able.size() - 1)];
+  for (const auto* best : {&proving, &near, &able})
+    if (!best->empty()) return (*best)[jitter_.between(0, best->size() - 1)];
   if (!others.empty()) return others[wanted.tries % others.size()];
   return nullptr;
 }
@@ -407,13 +404,11 @@ bool Replicator::fetch_by_root(const list::ListId& list, Wanted& wanted, uint64_
     if (now_ms - peer.last_seen_ms > kPeerFreshMs) continue;
     if (names_root(peer, list, least)) named.emplace_back(&peer.clock.at(list), &key);
   }
-  const bool near = std::any_of(named.begin(), named.end(),
-                                [&](const auto& item) { return reaches(list, *item.second); });
-  if (near && wanted.tries < kStreamTries) return false;
+  const auto is_near = [&](const auto& item) { return reaches(list, *item.second); };
+  if (std::ranges::any_of(named, is_near) && wanted.tries < kStreamTries) return false;
   // The one that goes furthest first; who names what comes to nothing keeps no other from serving.
-  std::stable_sort(named.begin(), named.end(), [](const auto& a, const auto& b) {
-    return a.first->root_number > b.first->root_number;
-  });
+  std::ranges::stable_sort(named, std::greater(),
+                           [](const auto& item) { return item.first->root_number; });
   const auto fetched = std::ranges::find_if(named, [&](const auto& item) {
     return fetch(list, *item.second, item.first->root, item.first->root_number);
   });
@@ -448,20 +443,17 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     if (PTWOP_MUTANT(silent_when_quiet)) clock_at_ms_ = UINT64_MAX;
   }
   std::map<list::PublicKey, Want> by_peer;
-  for (auto it = wanted_.begin(); it != wanted_.end();) {
+  for (auto next = wanted_.begin(); next != wanted_.end();) {
+    const auto it = next++;
     const auto& list = it->first;
     Wanted& wanted = it->second;
     if (satisfied(list, wanted)) {
       forget(it);
       continue;
     }
-    if (now_ms < wanted.ask_at_ms) {
-      ++it;
-      continue;
-    }
+    if (now_ms < wanted.ask_at_ms) continue;
     if (is_arriving(list, wanted, now_ms) || fetch_by_root(list, wanted, now_ms, fetch, reaches)) {
       wanted.ask_at_ms = now_ms + kAnswerMs;
-      ++it;
       continue;
     }
     const list::PublicKey* peer = choose(list, wanted, now_ms, reaches);
@@ -469,7 +461,6 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
       give_up(it, now_ms);
       continue;
     }
-    ++it;
     wanted.ask_at_ms = now_ms + backoff(wanted);
     if (!peer) continue;
     // Only a member's root is fetched, and a newcomer learns who is one from the control lists. So

@@ -58,7 +58,6 @@ struct Peer {
 class Jitter {
  public:
   explicit Jitter(uint64_t seed) : state_(seed) {}
-  uint64_t next();
   uint64_t between(uint64_t low, uint64_t high);  ///< inclusive
 
  private:
@@ -202,7 +201,7 @@ class Replicator {
   };
   void want(const list::ListId& list, uint64_t to, uint64_t cut, bool by_member, uint64_t now_ms,
             uint64_t delay_ms);
-  void forget(std::map<list::ListId, Wanted>::iterator& it);  ///< Moves on to the next.
+  void forget(std::map<list::ListId, Wanted>::iterator it);
   /// Returns the list's entry if its last request asked `peer` for this node, and otherwise null.
   Wanted* find_request(const list::PublicKey& peer, const list::ListId& list, uint64_t number);
   void note_left_out(Wanted& wanted, uint64_t now_ms);
@@ -243,7 +242,7 @@ class Replicator {
   void clock_in_window(uint64_t now_ms, uint64_t delay_ms);
   bool is_last_write_confirmed() const;
   uint64_t quiet_ms(uint64_t now_ms);
-  void give_up(std::map<list::ListId, Wanted>::iterator& it, uint64_t now_ms);
+  void give_up(std::map<list::ListId, Wanted>::iterator it, uint64_t now_ms);
 
   const Holdings& holdings_;
   Jitter jitter_;
