@@ -49,23 +49,20 @@ class Archive {
     uint64_t next =
         1 + std::max(list.compacted.number, since == of_.since.end() ? 0 : since->second.number);
     const uint64_t first = next;
-    std::vector<Bytes> piece;
     while (next <= list.held.number) {
+      std::vector<Bytes> piece;
       size_t bytes = 0;
+      const auto collect = [&](BytesView key, BytesView block) {
+        if (key != node_key(channel_.number, id, next + piece.size())) return false;
+        bytes += piece.emplace_back(block).size();
+        return bytes < kPieceBytes;
+      };
       PTWOP_CHECK(store_.scan(Table::nodes, node_key(channel_.number, id, next),
-                              node_key(channel_.number, id, list.held.number + 1), false,
-                              [&](BytesView key, BytesView block) {
-                                if (key != node_key(channel_.number, id, next + piece.size()))
-                                  return false;
-                                piece.emplace_back(block);
-                                bytes += block.size();
-                                return bytes < kPieceBytes;
-                              }));
+                              node_key(channel_.number, id, list.held.number + 1), false, collect));
       if (piece.empty()) return fail_for_missing(id, next);
       for (const Bytes& block : piece) PTWOP_CHECK(take_(block));
       next += piece.size();
       done_.nodes += piece.size();
-      piece.clear();
     }
     if (next > first) ++done_.lists;
     if (!list.cut) return {};

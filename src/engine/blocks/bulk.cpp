@@ -50,16 +50,11 @@ bool Bulk::fetch(const list::ListId& list, const list::PublicKey& peer, const ip
   // Never more than what is left for others: many channels do not wait for a few.
   const size_t left = kAllJobsMax - std::min(kAllJobsMax, totals_.jobs);
   if (jobs_.size() >= std::min(kJobsMax, left) || is_penalised(list, peer)) return false;
-  const auto same = std::count_if(jobs_.begin(), jobs_.end(),
-                                  [&](const auto& job) { return job.second.peer == peer; });
-  if (static_cast<size_t>(same) >= kPeerJobsMax) return false;
-  Job& job = jobs_[list];
+  const auto is_peers = [&](const auto& job) { return job.second.peer == peer; };
+  if (static_cast<size_t>(std::ranges::count_if(jobs_, is_peers)) >= kPeerJobsMax) return false;
+  Job& job = jobs_[list] = {.peer = peer, .number = number, .moved_ms = world_.now_ms()};
   ++totals_.jobs;
-  job.peer = peer;
-  job.number = number;
-  job.moved_ms = world_.now_ms();
-  Slot& slot = job.slots.emplace_back(Slot{Kind::root, 1, number});
-  slot.cid = root;
+  Slot& slot = job.slots.emplace_back(Slot{Kind::root, 1, number, root});
   if (auto here = offered_.extract(root)) {
     slot.here = true;
     slot.block = std::move(here.mapped());
@@ -93,9 +88,8 @@ void Bulk::end(Jobs::iterator job, bool failed) {
     failed_.erase(key);
   } else {
     if (failed_.size() >= kFailedMax && !failed_.contains(key))
-      failed_.erase(std::min_element(
-          failed_.begin(), failed_.end(),
-          [](const auto& a, const auto& b) { return a.second.until_ms < b.second.until_ms; }));
+      failed_.erase(std::ranges::min_element(failed_, {},
+                                             [](const auto& one) { return one.second.until_ms; }));
     Failed& f = failed_[key];
     f.until_ms = world_.now_ms() + (kAgainMs << std::min(f.times++, kAgainMax));
   }
@@ -112,7 +106,6 @@ void Bulk::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
   std::set<list::ListId> lists;
   for (auto it = from; it != to; ++it) lists.insert(it->second);
   asked_.erase(from, to);
-  const bool good = block.ok();
   for (const list::ListId& list : lists) {
     const auto job = jobs_.find(list);
     if (job == jobs_.end()) continue;
@@ -120,7 +113,7 @@ void Bulk::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
     for (Slot& slot : job->second.slots) {
       if (slot.cid != cid || !slot.asked) continue;
       slot.asked = false;
-      if (good) {
+      if (block) {
         slot.here = true;
         slot.block = *block;
         job->second.moved_ms = world_.now_ms();
@@ -131,7 +124,7 @@ void Bulk::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
     }
     if (failed)
       end(job, true);
-    else if (!good)
+    else if (!block)
       ask(list, job->second);
   }
 }
@@ -185,9 +178,7 @@ bool Bulk::open_front(const list::ListId& list, Job& job) {
   const uint64_t here = held(list);
   std::vector<Slot> inner;
   const auto add = [&](Kind kind, uint64_t first, uint64_t last, const ipld::Cid& cid) {
-    inner.push_back(Slot{kind, first, last});
-    inner.back().cid = cid;
-    inner.back().depth = front.depth + 1;
+    inner.push_back(Slot{kind, first, last, cid, front.depth + 1});
     inner.back().here = kind == Kind::items;
   };
   const auto add_runs = [&](const std::vector<list::Run>& runs) {

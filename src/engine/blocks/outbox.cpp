@@ -85,12 +85,9 @@ Result<void> Outbox::open() {
     in_flight_ -= batches_.erase(ticket) > 0;
   for (auto& [ticket, batch] : batches_) batch.steps.clear();
   PTWOP_TRY(const auto stored, stored_roots(world_.ports.store));
-  for (const Rooted& r : stored) {
-    Shelf& shelf = shelves_[{r.channel, r.list}];
-    shelf.rooted = r.position;
-    shelf.root = r.root;
-    shelf.held = r.position.number;
-  }
+  for (const Rooted& r : stored)
+    shelves_[{r.channel, r.list}] = {
+        .held = r.position.number, .rooted = r.position, .root = r.root};
   return {};
 }
 
@@ -194,8 +191,6 @@ void Outbox::start_over(uint32_t channel, const std::set<list::ListId>* lists) {
   }
 }
 
-void Outbox::on_online() { failures_ = 0; }
-
 void Outbox::on_fetched(const ipld::Cid& cid) {
   if (fetched_.size() >= kFetchedMax) fetched_.clear();
   fetched_.insert(cid);
@@ -250,7 +245,12 @@ void Outbox::prepare() {
 
 void Outbox::send() {
   if (std::exchange(world_.mended, false)) items_.clear();
-  send_large();
+  for (Large& large : std::exchange(large_, {})) {
+    const uint64_t ticket = ++world_.tickets;
+    batches_[ticket].large[large.channel] = std::move(large.names);
+    world_.stats.blocks_put += large.blocks.size();
+    world_.ports.blocks.put(ticket, std::move(large.blocks));
+  }
   for (auto& [ticket, blocks] : std::exchange(prepared_, {})) {
     world_.stats.blocks_put += blocks.size();
     world_.ports.blocks.put(ticket, std::move(blocks));
@@ -262,11 +262,11 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
                                      size_t& bytes) {
   const auto& [channel, list] = key;
   Record last;
-  std::vector<ipld::Cid> outdone;
+  Step step{key};
   if (shelf.rooted.number > 0) {
     PTWOP_TRY(const Bytes record, record_of(key));
     PTWOP_TRY(last, decode(record));
-    outdone.push_back(last.root);
+    step.outdone.push_back(last.root);
     if (PTWOP_MUTANT(packs_by_step)) last.packed.levels = {{{1, shelf.rooted, shelf.root}}};
   }
   std::map<ipld::Cid, Bytes> made;
@@ -277,7 +277,7 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
       },
       [&](const ipld::Cid& cid, Bytes block, const std::vector<list::Run>& inner) {
         for (const list::Run& run : inner)
-          if (!made.erase(run.cid)) outdone.push_back(run.cid);
+          if (!made.erase(run.cid)) step.outdone.push_back(run.cid);
         bytes += block.size();
         made[cid] = std::move(block);
       });
@@ -301,23 +301,22 @@ Result<Outbox::Step> Outbox::advance(const Key& key, const Shelf& shelf, std::ve
   Bytes block = list::encode(root);
   const ipld::Cid cid = ipld::Cid::of(block);
   if (PTWOP_MUTANT(root_without_packs)) made.clear();
-  std::vector<ipld::Cid> linked{cid};
-  for (const auto& [name, content] : made) linked.push_back(name);
-  if (std::ranges::any_of(linked, [&](const auto& name) { return replaced_.leaving(name); }))
+  step.linked = {cid};
+  for (const auto& [name, content] : made) step.linked.push_back(name);
+  if (std::ranges::any_of(step.linked, [&](const auto& name) { return replaced_.leaving(name); }))
     return fail(Code::overloaded, "Kubo is removing a block that is needed again");
-  std::erase_if(outdone, [&](const auto& name) { return std::ranges::count(linked, name) > 0; });
+  std::erase_if(step.outdone,
+                [&](const auto& name) { return std::ranges::count(step.linked, name) > 0; });
   // What Kubo fetched for us it has. Each is left out once: if it is gone by now, the pin says so,
   // and then all of them are put.
   for (auto& [name, content] : made)
     if (!fetched_.erase(name)) out.push_back({name, std::move(content)});
   out.push_back({cid, std::move(block)});
-  return Step{key,
-              root.position,
-              cid,
-              encode(root.position, cid, root.levels),
-              number < shelf.held,
-              std::move(linked),
-              std::move(outdone)};
+  step.position = root.position;
+  step.root = cid;
+  step.record = encode(root.position, cid, root.levels);
+  step.more = number < shelf.held;
+  return step;
 }
 
 uint64_t Outbox::due_ms() const {
@@ -335,15 +334,6 @@ void Outbox::put_large(uint32_t channel, std::vector<Block> blocks,
 void Outbox::put_passing(uint32_t channel, std::vector<Block> blocks, const sync::LargeNode& name) {
   for (const Block& block : blocks) replaced_.add(block.cid);
   put_large(channel, std::move(blocks), {name});
-}
-
-void Outbox::send_large() {
-  for (Large& large : std::exchange(large_, {})) {
-    const uint64_t ticket = ++world_.tickets;
-    batches_[ticket].large[large.channel] = std::move(large.names);
-    world_.stats.blocks_put += large.blocks.size();
-    world_.ports.blocks.put(ticket, std::move(large.blocks));
-  }
 }
 
 Outbox::Stored Outbox::on_stored(uint64_t ticket, bool ok) {

@@ -54,7 +54,7 @@ class Outbox {
     return waiting_since_ms_ ? world_.now_ms() - *waiting_since_ms_ : 0;
   }
 
-  void on_online();
+  void on_online() { failures_ = 0; }
   void on_offline();
   /// Kubo fetched this block, so it has it.
   void on_fetched(const ipld::Cid& cid);
@@ -119,7 +119,6 @@ class Outbox {
     std::vector<Block> blocks;
     std::vector<sync::LargeNode> names;
   };
-  void send_large();
   void set_due(const Key& key, Shelf& shelf, uint64_t at_ms);
   void plan_root(const Key& key, Shelf& shelf);
   Result<Bytes> record_of(const Key& key) const;

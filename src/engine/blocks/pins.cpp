@@ -105,19 +105,17 @@ Result<void> Pins::open() {
   });
 }
 
-void Pins::wish_at(uint32_t channel, Pin& pin, uint64_t at_ms) {
-  if (!wished_.insert(channel).second) return;
-  pin.due_ms = at_ms;
-  by_due_.emplace(at_ms, channel);
+void Pins::wish_at(uint32_t channel, uint64_t at_ms) {
+  if (wished_.try_emplace(channel, at_ms).second) by_due_.emplace(at_ms, channel);
 }
 
 void Pins::drop_wish(uint32_t channel) {
-  if (wished_.erase(channel) > 0) by_due_.erase({pins_.at(channel).due_ms, channel});
+  if (const auto wished = wished_.extract(channel)) by_due_.erase({wished.mapped(), channel});
 }
 
 void Pins::wish(uint32_t channel) {
-  Pin& pin = pins_[channel];
-  wish_at(channel, pin, std::max(world_.now_ms(), pin.changed_ms ? pin.changed_ms + kChangeMs : 0));
+  const Pin& pin = pins_[channel];
+  wish_at(channel, std::max(world_.now_ms(), pin.changed_ms ? pin.changed_ms + kChangeMs : 0));
 }
 
 void Pins::again(uint32_t channel, bool at_once) {
@@ -169,7 +167,7 @@ void Pins::prepare(uint32_t channel, const ipld::Cid& manifest, BytesView manife
   drop_wish(channel);
   Block block = pin_block(world_.me, manifest, roots);
   if (block.cid == pin.next && pin.done) return;
-  if (replaced_.leaving(block.cid)) return wish_at(channel, pin, world_.now_ms() + kPinAgainMs);
+  if (replaced_.leaving(block.cid)) return wish_at(channel, world_.now_ms() + kPinAgainMs);
   replaced_.keep(block.cid);
   replaced_.keep(manifest);
   if (block.cid != pin.next) {
@@ -206,10 +204,9 @@ void Pins::cancel() {
 }
 
 void Pins::on_stored(uint64_t ticket, bool ok) {
-  const auto it = puts_.find(ticket);
-  if (it == puts_.end()) return;
-  const auto found = pins_.find(it->second);
-  puts_.erase(it);
+  const auto put = puts_.extract(ticket);
+  if (!put) return;
+  const auto found = pins_.find(put.mapped());
   if (found == pins_.end() || !found->second.under_way) return;
   Pin& pin = found->second;
   if (ok)  // from the one that is surely pinned: Kubo looks only at what differs
@@ -220,8 +217,7 @@ void Pins::on_stored(uint64_t ticket, bool ok) {
 
 void Pins::fail(uint32_t channel, Pin& pin) {
   pin.under_way = false;
-  wish_at(channel, pin,
-          world_.now_ms() + (kPinAgainMs << std::min(pin.failures++, kPinBackoffMax)));
+  wish_at(channel, world_.now_ms() + (kPinAgainMs << std::min(pin.failures++, kPinBackoffMax)));
 }
 
 std::optional<uint32_t> Pins::on_pinned(const ipld::Cid& cid, bool ok) {
@@ -275,7 +271,7 @@ void Pins::on_online() {
     pin.done = pin.under_way = false;
     if (left_.contains(channel)) continue;
     drop_wish(channel);
-    wish_at(channel, pin, world_.now_ms());
+    wish_at(channel, world_.now_ms());
   }
 }
 

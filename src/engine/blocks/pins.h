@@ -74,20 +74,19 @@ class Pins {
     std::vector<ipld::Cid> old;  ///< May be pinned; released when `next` is.
     bool done = false;
     bool under_way = false;
-    uint64_t due_ms = 0;  ///< mono
     uint64_t changed_ms = 0;
     unsigned failures = 0;
   };
   void fail(uint32_t channel, Pin& pin);
-  void wish_at(uint32_t channel, Pin& pin, uint64_t at_ms);
+  void wish_at(uint32_t channel, uint64_t at_ms);
   void record(uint32_t channel, const Pin& pin);
   void drop(const ipld::Cid& cid);
 
   World& world_;
   GarbageCollector& replaced_;
   std::map<uint32_t, Pin> pins_;
-  std::set<uint32_t> wished_;                        ///< Channels with something to be done.
-  std::set<std::pair<uint64_t, uint32_t>> by_due_;   ///< The same, with their Pin::due_ms.
+  std::map<uint32_t, uint64_t> wished_;  ///< Channels with something to be done, and when (mono).
+  std::set<std::pair<uint64_t, uint32_t>> by_due_;   ///< The same, by time.
   std::set<uint32_t> left_;                          ///< Channels that are here no more.
   std::map<uint32_t, std::vector<Block>> prepared_;  ///< To be sent after the commit.
   std::map<uint64_t, uint32_t> puts_;                ///< Channels, by ticket.

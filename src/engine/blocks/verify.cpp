@@ -3,9 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <deque>
 
-#include "access/manifest.h"
 #include "engine/blocks/pins.h"
 #include "engine/common/records.h"
 #include "engine/lists/lists.h"
@@ -96,9 +94,8 @@ class Lookup {
     if (list::list_id(channel_.cid, record.name) != id || record.held.number == 0 ||
         record.applied.number > record.held.number || record.cut > record.held.number)
       report("record", id, 0, 0, "the list record is inconsistent");
+    lose_name();
     name_ = record.head;
-    signed_ = false;
-    time_ = 0;
     uint64_t first = record.compacted.number + 1;
     for (next_ = record.held.number; next_ >= first;) {
       PTWOP_CHECK(read_piece(id, first));
@@ -393,29 +390,22 @@ Result<std::map<uint64_t, Bytes>> nodes_below(BlockView& kubo, const ipld::Cid& 
   std::map<uint64_t, Bytes> out;
   size_t bytes = 0;
   std::vector<Part> open{{Kind::root, root, 0, 0}};  // what has the last nodes last
-  const auto add = [&](std::vector<Part> parts) {
-    open.insert(open.end(), parts.begin(), parts.end());
-  };
-  const auto runs = [&](const std::vector<list::Run>& from, unsigned depth) {
-    std::vector<Part> parts;
-    for (const list::Run& run : from)
+  const auto add_runs = [&](const std::vector<list::Run>& runs, unsigned depth) {
+    for (const list::Run& run : runs)
       if (run.first <= last && run.last.number >= first && depth < kDepthMax)
-        parts.push_back({Kind::runs, run.cid, run.first, depth + 1});
-    return parts;
+        open.push_back({Kind::runs, run.cid, run.first, depth + 1});
   };
-  const auto items = [&](const std::vector<Bytes>& from, uint64_t number) {
-    std::vector<Part> parts;
-    for (const Bytes& item : from) {
-      if (const uint64_t n = number++; n < first || n > last) continue;
-      const ipld::Cid cid = list::linked(item);
-      if (cid) {
-        parts.push_back({Kind::leaf, cid, number - 1, 0});
+  const auto add_items = [&](const std::vector<Bytes>& items, uint64_t next) {
+    for (const Bytes& item : items) {
+      const uint64_t number = next++;
+      if (number < first || number > last) continue;
+      if (const ipld::Cid cid = list::linked(item)) {
+        open.push_back({Kind::leaf, cid, number, 0});
       } else {
-        out[number - 1] = item;
+        out[number] = item;
         bytes += item.size();
       }
     }
-    return parts;
   };
   while (!open.empty() && bytes < bytes_max) {
     const Part part = open.back();
@@ -429,15 +419,12 @@ Result<std::map<uint64_t, Bytes>> nodes_below(BlockView& kubo, const ipld::Cid& 
     } else if (part.kind == Kind::root) {
       const auto read = list::decode_root(block);
       if (!read) return out;
-      std::vector<Part> parts;
-      for (size_t level = read->levels.size(); level-- > 0;)
-        for (Part& run : runs(read->levels[level], 0)) parts.push_back(run);
-      add(std::move(parts));
-      add(items(read->tail, read->position.number - read->tail.size() + 1));
+      for (size_t level = read->levels.size(); level-- > 0;) add_runs(read->levels[level], 0);
+      add_items(read->tail, read->position.number - read->tail.size() + 1);
     } else if (ipld::CborReader(block).peek() == ipld::CborKind::map) {
-      if (const auto index = list::decode_index(block)) add(runs(*index, part.depth));
+      if (const auto index = list::decode_index(block)) add_runs(*index, part.depth);
     } else if (const auto pack = list::decode_pack(block)) {
-      add(items(*pack, part.first));
+      add_items(*pack, part.first);
     }
   }
   return out;
