@@ -151,15 +151,9 @@ std::optional<std::vector<Bytes>> Applier::decrypt(const list::Node& node) const
   if (!node.list.control && !type) return std::nullopt;
   if (!node.list.control && static_cast<bool>(node.epoch) == membership_->manifest().is_public)
     return void_node();
-  Result<Bytes> framed = node.body;
-  if (node.epoch) {
-    const access::Epoch* epoch = membership_->epoch(node.epoch);
-    if (!epoch || epoch->secret.empty()) return std::nullopt;
-    framed = access::open_body(node, epoch->key, epoch->secret);
-  }
-  if (!framed) return void_node();
-  auto ops = access::unframe_ops(*framed);
-  if (!ops) return void_node();
+  auto ops = open_operations(node, membership_->epochs());
+  if (!ops)
+    return ops.error().code == Code::no_read_key ? std::nullopt : std::optional(void_node());
   const bool again = access::is_again(*ops);
   if (const auto copies = again ? repeated(node, *ops) : std::vector<access::Repeated>(); !copies)
     return copies.error().code == Code::no_manifest ? std::nullopt : std::optional(void_node());
@@ -236,6 +230,12 @@ Result<void> Applier::load() {
   return {};
 }
 
+Result<void> Applier::finish_migration() {
+  finish();
+  if (turn_.broken) return *std::exchange(turn_.broken, {});
+  return {};
+}
+
 // The row names the first operation that was not undone. A bitmap of those that stayed follows.
 Result<void> Applier::restore_partly_undone() {
   const Bytes key = meta_key(Meta::partly_erased, core_.number);
@@ -251,24 +251,19 @@ Result<void> Applier::restore_partly_undone() {
   for (size_t index = 0; index < std::min(ops->size(), 8 * stayed.size()); ++index)
     if (static_cast<uint8_t>(stayed[index / 8]) >> index % 8 & 1) (*ops)[index] = access::kLeftOut;
   apply_ops(*node, *ops);
-  finish();
-  if (turn_.broken) return *std::exchange(turn_.broken, {});
-  return {};
+  return finish_migration();
 }
 
 // Every overwritten, deleted or expiring value has an index row.
 bool Applier::may_have_dead_data() const {
-  bool any = membership_->kept().keep_ms > 0;
   // A log's path indexes precede those rows.
   const types::CrdtType* type = core_.type();
   const BytesView from =
       type && type->has(types::Feature::sequence) ? type->past_prefix().value_or("") : "";
-  const auto scanned =
-      state().scan(types::Space::index, from, {}, false, [&](BytesView, BytesView) {
-        any = true;
-        return false;
-      });
-  return any || !scanned;
+  bool empty = true;
+  const auto scanned = state().scan(types::Space::index, from, {}, false,
+                                    [&](BytesView, BytesView) { return empty = false; });
+  return membership_->kept().keep_ms > 0 || !empty || !scanned;
 }
 
 void Applier::finish() {
@@ -325,20 +320,18 @@ Result<void> Applier::upgrade() {
   if (type) PTWOP_CHECK(type->upgrade(state, stamps_.version()));
   stamps_.save();
   if (stamps_.version() > types::StateVersion::first) return {};
-  return PTWOP_MUTANT(void_excerpts_stay) ? Result<void>() : apply_unread_excerpts();
+  if (PTWOP_MUTANT(void_excerpts_stay)) return {};
+  for (const auto& [id, list] : lists_.all())
+    if (access::may_carry_excerpts(list.record.name))
+      PTWOP_CHECK(apply_carriers_of(id, list.record));
+  return finish_migration();
 }
 
-Result<void> Applier::apply_unread_excerpts() {
-  for (const auto& [id, state] : lists_.all()) {
-    const ListRecord& list = state.record;
-    if (!access::may_carry_excerpts(list.name)) continue;
-    for (uint64_t number = list.compacted.number + 1; number <= list.applied.number; ++number) {
-      PTWOP_TRY(const list::Node node, lists_.node(id, number));
-      if (const auto ops = open_ops(node); ops && access::is_again(*ops)) apply_again(node, *ops);
-    }
+Result<void> Applier::apply_carriers_of(const list::ListId& id, const ListRecord& list) {
+  for (uint64_t number = list.compacted.number + 1; number <= list.applied.number; ++number) {
+    PTWOP_TRY(const list::Node node, lists_.node(id, number));
+    if (const auto ops = open_ops(node); ops && access::is_again(*ops)) apply_again(node, *ops);
   }
-  finish();
-  if (turn_.broken) return *std::exchange(turn_.broken, {});
   return {};
 }
 
@@ -371,8 +364,7 @@ Result<void> Applier::apply_unread() {
         look(std::move(node));
     }));
   for (const list::Node& node : unread) apply_ops(node, *open_ops(node));
-  finish();
-  if (turn_.broken) return *std::exchange(turn_.broken, {});
+  PTWOP_CHECK(finish_migration());
   if (!unread.empty())
     log::info("engine", "applied writes that an older version had skipped",
               {{"channel", core_.view->address}, {"nodes", unread.size()}});

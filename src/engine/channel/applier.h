@@ -92,6 +92,8 @@ class Applier : ChannelPart {
   /// Returns the copies that were not applied because totals may include them.
   std::vector<list::Node> take_summed_copies() { return std::exchange(summed_copies_, {}); }
   bool apply_again(const list::Node& node, const std::vector<Bytes>& ops);
+  /// Applies the list's applied carriers once more, for the copies that were left out.
+  Result<void> apply_carriers_of(const list::ListId& id, const ListRecord& list);
   /// A plain node, or one node in a carrier.
   using Part = OpenedNode;
   /// Returns the parts of a node whose operations are `ops`. Fails with `no_read_key` if one of
@@ -151,7 +153,8 @@ class Applier : ChannelPart {
   /// left untouched.
   void replace(const list::Node& node, std::vector<Bytes> ops,
                const std::optional<list::Node>& other);
-  Result<void> apply_unread_excerpts();
+  /// Like `finish`, but returns the error that would discard the turn.
+  Result<void> finish_migration();
   /// Runs `change`, which may alter which node applies at the position of `node`, and updates the
   /// state to match. Returns true if a different data node applies afterwards.
   bool recount(const list::Node& node, const std::function<void()>& change);

@@ -16,6 +16,11 @@ constexpr uint64_t kClockSkewMs = 1'000;  ///< Tolerated clock skew between two 
 /// A client is reset if it awaits more positions than this, or awaits one for longer.
 constexpr uint64_t kAwaitedPositionsMax = 64, kAwaitedPositionMs = 300'000;
 
+uint64_t number_in(const list::ClockMap& clock, const list::ListId& id) {
+  const auto found = clock.find(id);
+  return found == clock.end() ? 0 : found->second.number;
+}
+
 /// An order-independent digest of the dropped lists, without side lists and those in `except`.
 uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except = {}) {
   uint64_t digest = 0;
@@ -57,8 +62,7 @@ Result<Lineage> lineage_of(const FeedCursor& at, const WatchView& now, const typ
   uint64_t sum = 0;
   bool has_all_tags = at.tag_sum != 0;  // Of the positions that are not lacking.
   for (const auto& [id, seen] : at.ahead.empty() ? at.clock : at.ahead) {
-    const auto found = now.clock.find(id);
-    const uint64_t here = found == now.clock.end() ? 0 : found->second.number;
+    const uint64_t here = number_in(now.clock, id);
     PTWOP_TRY(const auto tag, tag_at(now, id, seen.number));
     // The feed leaves out the partitions that are stored elsewhere.
     if (here < seen.number && !now.dropped->contains(id) &&
@@ -154,13 +158,6 @@ bool FeedCursor::is_ahead_of(const WatchView& now, const ChannelView& channel) c
 
 bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
                       uint64_t wall_now_ms) const {
-  const auto number_in = [](const list::ClockMap& in, const list::ListId& id) {
-    const auto found = in.find(id);
-    return found == in.end() ? 0 : found->second.number;
-  };
-  const auto less = [&](const auto& item) {
-    return number_in(now.clock, item.first) < item.second.number;
-  };
   const auto again = [&](const auto& item) {
     const uint64_t goal = number_in(ahead, item.first);
     return goal < item.second.number && number_in(now.clock, item.first) > goal;
@@ -181,7 +178,8 @@ bool FeedCursor::lost(const WatchView& now, const ChannelView& channel,
   // A position that is missing here usually comes from a replica that is ahead, and will arrive. If
   // it was reported before this daemon was restored from a backup, it may be gone for good.
   const auto missing = [&](const auto& item) {
-    return less(item) && !now.dropped->contains(item.first);
+    return number_in(now.clock, item.first) < item.second.number &&
+           !now.dropped->contains(item.first);
   };
   if (std::ranges::any_of(clock, missing))
     if (const auto restored_ms = now.history->restored_ms();
@@ -294,10 +292,7 @@ Result<bool> ChangeFeed::list_all(FeedCursor& at) {
                              return true;
                            }));
   for (const auto& [row, stored] : rows) {
-    if (full()) {  // A document can be larger than its row, so the page may fill early.
-      more = true;
-      break;
-    }
+    if (full()) return false;  // A document can be larger than its row, so the page may fill early.
     PTWOP_CHECK(emit_row(row, stored, nullptr));
     at.listed = row;
   }
@@ -325,9 +320,7 @@ Result<bool> ChangeFeed::emit_writes(FeedCursor& at) {
   for (const auto& [id, position] : now_.clock) lists.push_back(id);
   for (const auto& [id, position] : at.clock) lists.push_back(id);
   for (const list::ListId& id : lists) {
-    const auto there = now_.clock.find(id);
-    const uint64_t target = there == now_.clock.end() ? 0 : there->second.number;
-    PTWOP_TRY(const bool all, emit_list(at, id, target));
+    PTWOP_TRY(const bool all, emit_list(at, id, number_in(now_.clock, id)));
     if (!all) return false;
   }
   return true;

@@ -12,9 +12,9 @@
 namespace ptwop::engine {
 
 Result<bool> Channel::reached(const list::At& at) const {
-  const auto it = core_.lists.all().find(at.list);
-  if (it == core_.lists.all().end()) return false;
-  const ListRecord& record = it->second.record;
+  const ListState* list = core_.lists.find(at.list);
+  if (!list) return false;
+  const ListRecord& record = list->record;
   const auto never =
       fail(Code::unreachable,
            "the position will never be reached: it is on a discarded branch of a forked list");
@@ -23,7 +23,7 @@ Result<bool> Channel::reached(const list::At& at) const {
     if (counts || PTWOP_MUTANT(cut_is_reached)) return true;
     return never;
   }
-  if (it->second.revoked && at.position.number > record.limit)
+  if (list->revoked && at.position.number > record.limit)
     return fail(Code::unreachable,
                 "the position will never be reached: the writer's role was revoked before it");
   const bool readable = core_.membership && core_.membership->readable();

@@ -46,11 +46,6 @@ Contact Contacts::Entry::merged() const {
   return {contact.peer, joined_addresses(confirmed, contact.addresses, kPeerAddressesMax)};
 }
 
-void Contacts::write(ipld::CborWriter& out, const Contact& contact, uint64_t seen_ms) {
-  out.array(3).text(contact.peer).unsigned_integer(seen_ms).array(contact.addresses.size());
-  for (const std::string& address : contact.addresses) out.text(address);
-}
-
 // Older daemons accept 17 records, so a message repeats only the hubs that invitations name.
 void Contacts::write_entries(ipld::CborWriter& out, bool with_own) const {
   std::vector<std::pair<Contact, uint64_t>> all;
@@ -62,7 +57,10 @@ void Contacts::write_entries(ipld::CborWriter& out, bool with_own) const {
   }
   if (with_own) all.resize(std::min(all.size(), kContactsPerChannelMax + 1));
   out.array(all.size());
-  for (const auto& [contact, seen_ms] : all) write(out, contact, seen_ms);
+  for (const auto& [contact, seen_ms] : all) {
+    out.array(3).text(contact.peer).unsigned_integer(seen_ms).array(contact.addresses.size());
+    for (const std::string& address : contact.addresses) out.text(address);
+  }
 }
 
 std::vector<Contacts::Entry> Contacts::read(ipld::CborReader& in) const {

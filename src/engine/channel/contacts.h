@@ -49,7 +49,6 @@ class Contacts : ChannelPart {
     /// Returns the contact, with the confirmed addresses first.
     Contact merged() const;
   };
-  static void write(ipld::CborWriter& out, const Contact& contact, uint64_t seen_ms);
   void write_entries(ipld::CborWriter& out, bool with_own) const;
   std::vector<Entry> read(ipld::CborReader& in) const;
   Entry* find(std::string_view peer);

@@ -1,7 +1,6 @@
 #include "engine/channel/ephemerals.h"
 
 #include <algorithm>
-#include <set>
 
 #include "base/mutant.h"
 
@@ -178,12 +177,8 @@ bool Ephemerals::is_gone(const list::PublicKey& holder, uint64_t now) {
 
 void Ephemerals::write(std::vector<Bytes> ops) {
   // Errors are ignored: the next check retries a rejected write.
-  writer_.write({types::crdt_of(*core_.view->type),
-                 std::move(ops),
-                 {},
-                 [](const Result<Written>&) {},
-                 {},
-                 {}});
+  const auto ignore = [](const Result<Written>&) {};
+  writer_.write({types::crdt_of(*core_.view->type), std::move(ops), {}, ignore});
 }
 
 }  // namespace ptwop::engine

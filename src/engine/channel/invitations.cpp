@@ -83,17 +83,14 @@ Result<void> Invitations::hand_over(const list::PublicKey& next) {
   return {};
 }
 
-bool Invitations::has_role(const access::Identity& identity) const {
-  return membership_->role(identity.key()) != access::Role::none;
-}
-
 /// We want to be let in: by a ticket, or by the key we had before, where that has a role. In a
 /// private channel that is for who reads alone to know, so their key has to be known.
 bool Invitations::asks() const {
   if (!membership_ || !(membership_->manifest().is_public || membership_->current_epoch()))
     return false;
-  return ticket_ || std::ranges::any_of(roles_.previous_keys(),
-                                        [&](const auto& old) { return has_role(old); });
+  return ticket_ || std::ranges::any_of(roles_.previous_keys(), [&](const auto& old) {
+           return core_.is_member(old.key());
+         });
 }
 
 // An old key is kept after its role has moved. It gets that role back if the move is cut off.
@@ -102,7 +99,7 @@ std::optional<access::Ticket> Invitations::own_ticket() {
   // The old key and the ticket take turns, because admins may ignore either.
   shows_old_key_ = !ticket_ || !shows_old_key_;
   for (const access::Identity& old : roles_.previous_keys())
-    if (shows_old_key_ && has_role(old))
+    if (shows_old_key_ && core_.is_member(old.key()))
       return access::Ticket{.channel = record_.cid, .seed = old.seed()};
   const bool expired = world_.trusted_ms() > ticket_->expires_ms + limits::kFutureMs;
   if (expired)
@@ -226,18 +223,15 @@ void Invitations::give(const list::PublicKey& newcomer, const list::PublicKey& t
 
 void Invitations::grant() {
   const uint64_t now = world_.now_ms();
-  for (auto it = redeemers_.begin(); it != redeemers_.end();) {
-    const auto& [newcomer, redeemer] = *it;
-    if (now < redeemer.at_ms) {
-      ++it;
-      continue;
-    }
+  std::erase_if(redeemers_, [&](const auto& item) {
+    const auto& [newcomer, redeemer] = item;
+    if (now < redeemer.at_ms) return false;
     const auto offer = offered(newcomer, redeemer.ticket);
     if (offer && membership_->is_admin(world_.me.key()) &&
         (membership_->readable() || !access::reads(offer->role)))
       give(newcomer, redeemer.ticket, *offer);
-    it = redeemers_.erase(it);
-  }
+    return true;
+  });
 }
 
 uint64_t Invitations::due_ms() const {

@@ -49,7 +49,6 @@ class Invitations : ChannelPart {
     bool moved = false;  ///< The role moves from the requester's old key, which is revoked.
   };
   void save_kept(const list::PublicKey* next = nullptr);
-  bool has_role(const access::Identity& identity) const;
   bool asks() const;
   std::optional<access::Ticket> own_ticket();
   std::optional<Offer> offered(const list::PublicKey& newcomer, const list::PublicKey& by) const;

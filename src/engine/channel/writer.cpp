@@ -2,14 +2,56 @@
 
 #include <algorithm>
 #include <cassert>
+#include <unordered_set>
 
 #include "base/mutant.h"
-#include "engine/channel/batch_state.h"
 #include "engine/lists/periods.h"
-#include "ipld/dag_cbor.h"
 #include "types/lww.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// A channel's state as one local write sees it. A batch is checked before it is applied, and both
+/// steps read each key. This remembers the keys that were absent, so that the store is searched for
+/// them once. While it is in use, the state must change only through it.
+class BatchState final : public types::State {
+ public:
+  /// Without `remember`, all calls only pass through.
+  BatchState(ChannelState state, bool remember) : state_(std::move(state)), remember_(remember) {}
+  /// Keys that are first read from now on are not remembered.
+  void end_checks() { remember_ = false; }
+
+  Result<std::optional<Bytes>> get(types::Space space, BytesView key) const override {
+    if (space != types::Space::state || (!remember_ && absent_.empty()))
+      return state_.get(space, key);
+    Bytes owned(key);
+    if (absent_.contains(owned)) return std::optional<Bytes>();
+    auto found = state_.get(space, key);
+    if (remember_ && found && !*found) absent_.insert(std::move(owned));
+    return found;
+  }
+  Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
+                    const types::Visit& visit) const override {
+    return state_.scan(space, from, until, reverse, visit);
+  }
+  Result<void> put(types::Space space, BytesView key, Bytes value) override {
+    if (!absent_.empty() && space == types::Space::state) absent_.erase(Bytes(key));
+    return state_.put(space, key, std::move(value));
+  }
+  Result<void> erase(types::Space space, BytesView key) override {
+    return state_.erase(space, key);
+  }
+  Result<void> erase_prefix(types::Space space, BytesView prefix) override {
+    return state_.erase_prefix(space, prefix);
+  }
+
+ private:
+  ChannelState state_;
+  bool remember_;
+  mutable std::unordered_set<Bytes> absent_;
+};
+
+}  // namespace
 
 Writer::Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier,
                EphemeralOwners& owners)
@@ -172,8 +214,7 @@ std::vector<list::At> Writer::seen_by(const list::ListId& own, bool control) con
         (state->record.name.control || !control))
       all.push_back({state->record.time, {id, state->record.applied}});
   const size_t count = std::min(all.size(), limits::kSeenMax);
-  std::partial_sort(all.begin(), all.begin() + static_cast<ptrdiff_t>(count), all.end(),
-                    [](const auto& a, const auto& b) { return a > b; });
+  std::ranges::partial_sort(all, all.begin() + static_cast<ptrdiff_t>(count), std::greater());
   std::vector<list::At> seen;
   for (size_t i = 0; i < count; ++i) seen.push_back(all[i].second);
   return seen;

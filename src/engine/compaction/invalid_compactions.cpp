@@ -12,20 +12,6 @@ namespace {
 /// A `compact` that only a fork has cut off is re-appended within this time.
 constexpr uint64_t kTakeBackMs = 30'000;
 
-/// Applies the copies that were left out because some totals covered them.
-Result<void> apply_carriers_again(const Lists& lists, Applier& applier) {
-  for (const list::ListId& id : lists.present()) {
-    const ListRecord& list = lists.all().at(id).record;
-    for (uint64_t n = list.compacted.number + 1; !list.name.control && n <= list.applied.number;
-         ++n) {
-      PTWOP_TRY(const list::Node node, lists.node(id, n));
-      if (const auto ops = applier.open_ops(node); ops && access::is_again(*ops))
-        applier.apply_again(node, *ops);
-    }
-  }
-  return {};
-}
-
 }  // namespace
 
 void InvalidCompactions::look() {
@@ -75,7 +61,10 @@ Result<bool> InvalidCompactions::take_back(uint64_t horizon_ms, Throttle& thrott
     assert(state.record.is_gone());
   }
   lists_.forget(id, what != TakeBack::totals);
-  if (what == TakeBack::totals) PTWOP_CHECK(apply_carriers_again(lists_, applier_));
+  if (what == TakeBack::totals)  // Copies were left out because the totals covered them.
+    for (const list::ListId& other : lists_.present())
+      if (const ListRecord& list = *lists_.record(other); !list.name.control)
+        PTWOP_CHECK(applier_.apply_carriers_of(other, list));
   talk_.replicator().on_held(id, false, world_.now_ms());
   talk_.replicator().ask(world_.now_ms());
   applier_.reset_followers();

@@ -249,21 +249,15 @@ bool Lists::open_list(const list::ListId& id, const access::Membership& membersh
     return false;
   }
   const auto admitted = admits(node, membership);
-  if (!admitted && admitted.error().code == Code::no_manifest) {
-    if (!verify(*first)) {
-      world_.refuse("forged");
-      waiting_.drop_all(id);
-    } else {
-      events_.claims.push_back(*node.grant);
-    }
-    return false;
-  }
-  if (!admitted) {
-    world_.refuse("stranger");
+  if (admitted) return true;
+  const bool lacks_grant = admitted.error().code == Code::no_manifest;
+  if (lacks_grant && verify(*first)) {
+    events_.claims.push_back(*node.grant);
+  } else {
+    world_.refuse(lacks_grant ? "forged" : "stranger");
     waiting_.drop_all(id);
-    return false;
   }
-  return true;
+  return false;
 }
 
 /// A list that was not known here.
