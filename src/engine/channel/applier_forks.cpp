@@ -18,11 +18,6 @@ bool lacks_grant(const access::Membership& membership, const ListRecord& list) {
   return list.grant && !membership.admits(first, {});
 }
 
-bool is_grant_cut_off(const Lists& lists, const list::At& grant) {
-  const ListRecord* list = lists.record(grant.list);
-  return list && list->ends_before(grant.position.number);
-}
-
 /// True if a `compact` relies on the list, or if its writer has been an admin under another grant.
 bool is_vouched_for(const access::Membership& membership, const ListRecord& list) {
   const auto made_admin = [&](const access::MemberEvent& event) {
@@ -127,7 +122,9 @@ Result<std::vector<access::Repeated>> Applier::repeated(const list::Node& node,
   // The replica then trusts the admin that has named the list.
   if (!all && grant && lacks_grant(*membership_, *list)) {
     all = read_carrier(node, ops, true);
-    if (all && !(is_grant_cut_off(lists_, *grant) && is_vouched_for(*membership_, *list)))
+    const bool grant_is_cut_off =
+        lists_.record_or_empty(grant->list).ends_before(grant->position.number);
+    if (all && !(grant_is_cut_off && is_vouched_for(*membership_, *list)))
       return fail(Code::no_manifest, "the grant has not arrived yet");
   }
   if (!all) return all;

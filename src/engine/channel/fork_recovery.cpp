@@ -85,8 +85,8 @@ bool ForkRecovery::repeat(bool control) {
 // The eraser has checked the nodes that it erased, and compaction ends a fork within its range.
 void ForkRecovery::skip_erased() {
   std::erase_if(own_cuts_, [this](const auto& item) {
-    const ListState* list = lists_.find(item.first);
-    return !list || list->record.cut <= list->record.compacted.number;
+    const ListRecord& list = lists_.record_or_empty(item.first);
+    return list.cut <= list.compacted.number;
   });
   for (std::deque<list::Node>& strays : strays_)
     std::erase_if(strays, [this](const list::Node& node) { return !own_cuts_.contains(node.id); });
@@ -97,8 +97,7 @@ void ForkRecovery::skip_erased() {
 Result<bool> ForkRecovery::repeated_by_us(const list::At& at) const {
   PTWOP_TRY(const auto writers, again_.writers(at));
   return std::ranges::any_of(writers, [&](const list::At& by) {
-    const ListRecord* list = lists_.record(by.list);
-    return list && list->name.writer == world_.me.key();
+    return lists_.record_or_empty(by.list).name.writer == world_.me.key();
   });
 }
 

@@ -90,10 +90,7 @@ Result<uint64_t> History::reset_ms() const {
 // it or is reset. Applier resets all clients where a copy differs from what they have read.
 Result<bool> History::is_redundant(const list::Node& copy,
                                    const std::optional<list::Node>& held) const {
-  PTWOP_TRY(const auto bytes,
-            store_->get(Table::meta, meta_key(Meta::list, channel_, copy.id.view())));
-  if (!bytes) return false;
-  PTWOP_TRY(const ListRecord list, decode_list(*bytes));
+  PTWOP_TRY(const ListRecord list, stored_list(*store_, channel_, copy.id));
   if (copy.number <= list.compacted.number)
     return types::crdt_of(type_).compaction_rules().keeps_copies;
   return held && copy.number <= list.applied.number && is_copy_of(copy, *held);

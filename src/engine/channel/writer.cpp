@@ -186,8 +186,7 @@ list::Node Writer::next_node(const list::ListName& name, const list::ListId& id)
   node.channel = record_.cid;
   node.list = name;
   node.id = id;
-  const ListState* state = lists_.find(id);
-  const ListRecord last = state ? state->record : ListRecord{};
+  const ListRecord& last = lists_.record_or_empty(id);
   node.number = last.held.number + 1;
   node.prev = last.head;
   node.time = stamps_.next_time(last.time);

@@ -90,8 +90,7 @@ bool Compactor::is_over(const list::ListId& id, const ListRecord& list, uint64_t
 bool Compactor::has_own_nodes(const list::ListId& id, const ListRecord& list) const {
   return list.name.writer == world_.me.key() ||
          std::ranges::any_of(again_.carried_by(id), [this](const list::ListId& carried) {
-           const ListState* state = lists_.find(carried);
-           return state && state->record.name.writer == world_.me.key();
+           return lists_.record_or_empty(carried).name.writer == world_.me.key();
          });
 }
 

@@ -20,8 +20,7 @@ void PendingCompactions::refresh() {
   for (const Entry& entry : std::exchange(all_, {})) since_ms[entry.list] = entry.pending_since_ms;
   latest_ms_ = 0;
   for (const auto& [id, compacted] : membership_->compactions()) {
-    const ListState* state = lists_.find(id);
-    const ListRecord list = state ? state->record : ListRecord{};
+    const ListRecord& list = lists_.record_or_empty(id);
     const list::Position end = compacted.op.last();
     if (list.compacted < end || (list.compacted == end && list.applied.number < end.number))
       all_.push_back({compacted, id, since_ms.try_emplace(id, world_.now_ms()).first->second});
@@ -38,9 +37,8 @@ bool PendingCompactions::is_applied(const list::At& at) const {
 }
 
 bool PendingCompactions::is_lost(const list::At& at) const {
-  const ListState* list = lists_.find(at.list);
-  return list && at.position.number > list->record.compacted.number &&
-         list->record.ends_before(at.position.number);
+  const ListRecord& list = lists_.record_or_empty(at.list);
+  return at.position.number > list.compacted.number && list.ends_before(at.position.number);
 }
 
 // Its list may have been revoked as a whole, so that nobody sends it, or lost with a disk.

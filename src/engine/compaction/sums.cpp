@@ -77,8 +77,7 @@ std::optional<SummedList> read_summed_list(const ChannelCore& core, const list::
 // A replica without a key erases the nodes if none of them is applied, or if they were applied
 // exactly up to a known sum. It applies the rest when it gets the key.
 bool Sums::is_ready(const access::CompactOp& op, const list::ListId& id) const {
-  const ListState* state = lists_.find(id);
-  const ListRecord list = state ? state->record : ListRecord{};
+  const ListRecord& list = lists_.record_or_empty(id);
   if (!membership_->readable() || PTWOP_MUTANT(sum_never_added)) {
     const bool at_a_sum = membership_->any_compaction(
         id, [&](const auto& other) { return other.op.last() == list.applied; });
@@ -131,8 +130,7 @@ Result<void> Sums::set_copies_aside(const access::CompactOp& op, const list::Lis
 
 Result<Sums::Progress> Sums::replace(const access::CompactOp& op, const list::ListId& id,
                                      uint64_t proven, Throttle& throttle) {
-  const ListState* state = lists_.find(id);
-  const ListRecord list = state ? state->record : ListRecord{};
+  const ListRecord& list = lists_.record_or_empty(id);
   set_aside_to_ = std::max({set_aside_to_, proven, list.compacted.number});
   PTWOP_TRY(const bool checked, set_unproven_aside(op, id, list, throttle));
   if (!checked) return Progress::unfinished;

@@ -133,12 +133,10 @@ std::optional<access::CompactOp> Lists::compact_in(const list::ListId& id, uint6
 }
 
 bool Lists::went(const list::ListId& id, uint64_t number) const {
-  const auto list = lists_.find(id);
-  const bool known = list != lists_.end();
-  if (known && number <= list->second.record.compacted.number) return true;
+  const ListRecord& list = record_or_empty(id);
+  if (number <= list.compacted.number) return true;
   const auto before = begun_anew_.find(id);
-  return before != begun_anew_.end() && number <= before->second &&
-         !(known && number <= list->second.record.held.number);
+  return before != begun_anew_.end() && number <= before->second && number > list.held.number;
 }
 
 }  // namespace ptwop::engine

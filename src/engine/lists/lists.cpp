@@ -229,9 +229,8 @@ void Lists::retry(const access::Membership& membership) {
 }
 
 Result<void> Lists::admits(const list::Node& first, const access::Membership& membership) const {
-  const auto granting = first.grant ? lists_.find(first.grant->list) : lists_.end();
   return membership.admits(
-      first, granting == lists_.end() ? list::Position{} : granting->second.record.applied);
+      first, first.grant ? record_or_empty(first.grant->list).applied : list::Position{});
 }
 
 // A list is remembered only after its first node was checked against a grant.

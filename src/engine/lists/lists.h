@@ -58,6 +58,12 @@ class Lists {
     const ListState* state = find(list);
     return state ? &state->record : nullptr;
   }
+  /// The same, but an unknown list has the record of a list without nodes.
+  const ListRecord& record_or_empty(const list::ListId& list) const {
+    static const ListRecord kEmpty;
+    const ListState* state = find(list);
+    return state ? state->record : kEmpty;
+  }
   /// True if exactly this node is stored. `met` also accepts a node of another branch.
   Result<bool> is_stored(const list::At& at) const;
   /// True if the node with this number is or was applied, on whichever branch.

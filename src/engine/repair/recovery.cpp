@@ -160,11 +160,9 @@ Result<bool> Recovery::write_saved_values() {
 
 uint64_t Recovery::missing_nodes() const {
   uint64_t sum = 0;
-  for (const list::At& at : loss_->missing) {
-    const ListState* list = lists_.find(at.list);
-    if (!lists_.met(at))
-      sum += at.position.number - std::min(at.position.number, list ? list->record.held.number : 0);
-  }
+  for (const list::At& at : loss_->missing)
+    if (const uint64_t held = lists_.record_or_empty(at.list).held.number; !lists_.met(at))
+      sum += at.position.number - std::min(at.position.number, held);
   return sum;
 }
 

@@ -12,11 +12,6 @@ namespace {
 
 constexpr size_t kFetchBytes = 8 << 20;
 
-ListRecord record_in(const std::map<list::ListId, ListRecord>& lists, const list::ListId& id) {
-  const auto found = lists.find(id);
-  return found == lists.end() ? ListRecord{} : found->second;
-}
-
 /// Returns the runs of numbers from `first` to `last` under which the list has no node.
 Result<std::vector<std::pair<uint64_t, uint64_t>>> find_gaps(const StoreReader& store,
                                                              const Bytes& list, uint64_t first,
@@ -124,7 +119,7 @@ Result<void> RowRepair::fetch_nodes(RepairedChannel& channel, const Lists& lists
     PTWOP_TRY(const auto blocks, input_.kubo->blocks({cid}, false));
     const auto root = list::decode_root(blocks[0] ? *blocks[0] : Bytes());
     if (!root) continue;
-    const ListRecord list = record_in(lists, root->list);
+    const ListRecord list = lists.contains(root->list) ? lists.at(root->list) : ListRecord{};
     PTWOP_TRY(const auto gaps,
               find_gaps(store_, list_prefix(channel.number, root->list), list.compacted.number + 1,
                         std::min(root->position.number, exact ? list.held.number : UINT64_MAX)));

@@ -180,12 +180,11 @@ bool CutOffNodes::is_void(const list::ListId& id) const {
 
 bool CutOffNodes::is_beyond_doubt(const list::Node& node, uint64_t horizon_ms) const {
   const list::PublicKey& writer = node.list.writer;
-  const ListState* list = lists_.find(node.id);
   return core_.rules().keeps_copies && node.time_ms() >= horizon_ms &&
          !membership_->was_revoked(writer) &&
          (access::is_admin_list(node.list) ? membership_->is_admin(writer)
                                            : membership_->may_write(writer)) &&
-         !(list && list->record.ends_before(node.number));
+         !lists_.record_or_empty(node.id).ends_before(node.number);
 }
 
 }  // namespace ptwop::engine

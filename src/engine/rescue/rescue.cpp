@@ -117,9 +117,8 @@ Result<void> Rescue::run_round() {
 }
 
 Result<bool> Rescue::waits_in_list(const list::Node& orphan) const {
-  const ListState* state = lists_.find(orphan.id);
-  if (!state || membership_->is_compacted(orphan.at())) return false;
-  const ListRecord& list = state->record;
+  if (membership_->is_compacted(orphan.at())) return false;
+  const ListRecord& list = lists_.record_or_empty(orphan.id);
   const uint64_t next = std::max(list.applied.number, list.compacted.number) + 1;
   if (orphan.number <= next || orphan.number > list.countable()) return false;
   PTWOP_TRY(const list::Node held, lists_.node(orphan.id, orphan.number));
