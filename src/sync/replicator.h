@@ -58,6 +58,7 @@ struct Peer {
 class Jitter {
  public:
   explicit Jitter(uint64_t seed) : state_(seed) {}
+  uint64_t next();
   uint64_t between(uint64_t low, uint64_t high);  ///< inclusive
 
  private:

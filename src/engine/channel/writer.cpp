@@ -145,7 +145,7 @@ bool Writer::replay(const std::string& key, Done<Written>& done) {
   const auto stored = turn_.txn.get(Table::meta, key);
   if (!core_.ok_or_break(stored) || !*stored) return false;
   const auto record = decode_request(**stored);
-  // Without its record, the request may have been carried out, so it must not be done again.
+  // If the record is unreadable, the request may have been carried out, and must not be repeated.
   if (!core_.ok_or_break(record)) return false;
   if (record->wall_ms + limits::kRequestKeptMs < world_.trusted_ms()) return false;
   turn_.reply<Written>(std::move(done), record->written);

@@ -60,7 +60,7 @@ class Lists {
   }
   /// The same, but an unknown list has the record of a list without nodes.
   const ListRecord& record_or_empty(const list::ListId& list) const {
-    static const ListRecord kEmpty;
+    static const ListRecord kEmpty{};
     const ListState* state = find(list);
     return state ? state->record : kEmpty;
   }
