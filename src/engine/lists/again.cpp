@@ -34,6 +34,9 @@ Bytes Again::place_key(uint32_t channel, const Place& place) {
 }
 
 Result<void> Again::load() {
+  lists_.clear();
+  carried_.clear();
+  orphans_.clear();
   const Bytes prefix = meta_key(Meta::copy, channel_);
   return scan_prefix(world_.ports.store, Table::meta, prefix, [&](BytesView key, BytesView block) {
     if (key.size() < prefix.size() + list::ListId::kSize + kNobody.size()) return true;
