@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
-#include <vector>
 
 #include "base/bytes.h"
 #include "base/files.h"
@@ -28,22 +28,10 @@ bool valid_port(std::string_view text) { return parse_integer<uint16_t>(text).va
 // of a URL.
 bool valid_host(std::string_view host, bool ip6) {
   if (host.empty() || host.size() > 253) return false;
-  for (const char c : host) {
-    const bool word =
-        (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '.';
-    if (!word && !(ip6 ? c == ':' : c == '-' || c == '_')) return false;
-  }
-  return true;
-}
-
-std::vector<std::string_view> split(std::string_view text) {
-  std::vector<std::string_view> words;
-  while (true) {
-    const size_t slash = text.find('/');
-    words.push_back(text.substr(0, slash));
-    if (slash == std::string_view::npos) return words;
-    text.remove_prefix(slash + 1);
-  }
+  return std::ranges::all_of(host, [ip6](char c) {
+    const bool word = (c >= '0' && c <= '9') || (lower(c) >= 'a' && lower(c) <= 'z') || c == '.';
+    return word || (ip6 ? c == ':' : c == '-' || c == '_');
+  });
 }
 
 Result<ApiAddress> parse_url(std::string_view text) {
@@ -73,19 +61,19 @@ Result<ApiAddress> parse_multiaddr(std::string_view text) {
     if (path.size() < 2 || path.size() > 107) return unreadable_address(text);
     return ApiAddress{"http://localhost", std::move(path), std::string(text)};
   }
-  const auto words = split(rest);
-  if (words.size() != 5 || words[3] != "tcp" || !valid_port(words[4]))
+  take_until(rest, '/');
+  const std::string_view kind = take_until(rest, '/');
+  std::string host(take_until(rest, '/'));
+  const std::string_view transport = take_until(rest, '/'), port = rest;
+  const bool ip6 = kind == "ip6";
+  const bool known = ip6 || kind == "ip4" || kind == "dns" || kind == "dns4" || kind == "dns6";
+  if (!known || !valid_host(host, ip6) || transport != "tcp" || !valid_port(port))
     return unreadable_address(text);
-  const bool ip6 = words[1] == "ip6";
-  const bool known =
-      ip6 || words[1] == "ip4" || words[1] == "dns" || words[1] == "dns4" || words[1] == "dns6";
-  if (!known || !valid_host(words[2], ip6)) return unreadable_address(text);
-  std::string host(words[2]);
   // What a Kubo that listens everywhere writes down; one connects to the machine itself.
   if (ip6 && host == "::") host = "::1";
-  if (words[1] == "ip4" && host == "0.0.0.0") host = "127.0.0.1";
+  if (kind == "ip4" && host == "0.0.0.0") host = "127.0.0.1";
   if (ip6) host = "[" + host + "]";
-  return ApiAddress{"http://" + host + ":" + std::string(words[4]), "", std::string(text)};
+  return ApiAddress{"http://" + host + ":" + std::string(port), "", std::string(text)};
 }
 
 struct File {
@@ -95,22 +83,16 @@ struct File {
 };
 
 Result<File> read_small_file(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0) return fail(Code::not_found, "cannot read " + path);
-  File file;
-  file.text.resize(kFileBytesMax);
-  const bool regular = ::fstat(fd, &file.info) == 0 && S_ISREG(file.info.st_mode);
-  file.is_private = files::is_private(fd);
-  const ssize_t size = regular ? ::read(fd, file.text.data(), file.text.size()) : -1;
-  ::close(fd);
+  const files::Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!fd) return fail(Code::not_found, "cannot read " + path);
+  File file{.text = std::string(kFileBytesMax, '\0'), .is_private = files::is_private(fd.get())};
+  const bool regular = ::fstat(fd.get(), &file.info) == 0 && S_ISREG(file.info.st_mode);
+  const ssize_t size = regular ? ::read(fd.get(), file.text.data(), file.text.size()) : -1;
   if (size < 0) return fail(Code::not_found, "cannot read " + path);
   if (size == static_cast<ssize_t>(kFileBytesMax))
     return fail(Code::invalid_params, path + " is too large");
   file.text.resize(static_cast<size_t>(size));
-  while (!file.text.empty() &&
-         std::string_view(" \t\r\n").find(file.text.back()) != std::string_view::npos) {
-    file.text.pop_back();
-  }
+  file.text.erase(file.text.find_last_not_of(" \t\r\n") + 1);
   return file;
 }
 
@@ -140,10 +122,8 @@ std::optional<std::string> authorization_of(std::string_view secret) {
 }  // namespace
 
 Result<ApiAddress> parse_api_address(std::string_view text) {
-  for (const char c : text) {
-    if (c <= ' ' || c == 0x7f)
-      return unreadable_address("(it contains whitespace or control characters)");
-  }
+  if (std::ranges::any_of(text, [](char c) { return c <= ' ' || c == 0x7f; }))
+    return unreadable_address("(it contains whitespace or control characters)");
   if (text.starts_with("http://")) return parse_url(text);
   if (text.starts_with('/')) return parse_multiaddr(text);
   return unreadable_address(text);
@@ -178,10 +158,8 @@ Result<std::string> read_authorization(const std::string& path) {
   std::string_view text = file.text;
   if (constexpr std::string_view kMark = "\xef\xbb\xbf"; text.starts_with(kMark))
     text.remove_prefix(kMark.size());
-  for (const char c : text) {
-    if ((c >= 0 && c < ' ') || c == 0x7f)
-      return fail(Code::invalid_params, path + " must hold one line of plain characters");
-  }
+  if (std::ranges::any_of(text, [](unsigned char c) { return c < ' ' || c == 0x7f; }))
+    return fail(Code::invalid_params, path + " must hold one line of plain characters");
   if (auto header = authorization_of(text)) return std::move(*header);
   return fail(Code::invalid_params,
               path +

@@ -1,5 +1,6 @@
 #include "kubo/wire.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "base/json.h"
@@ -17,17 +18,40 @@ Error odd(std::string_view what) {
   return fail(Code::kubo_refused, "Kubo's response to " + std::string(what) + " is malformed");
 }
 
+std::string text_of(const json::Value& value, std::string_view name) {
+  return std::string(json::member_text(value, name));
+}
+
+std::vector<std::string> texts_of(const json::Value& value, std::string_view name) {
+  std::vector<std::string> out;
+  for (const json::Value& item : json::member(value, name).items)
+    if (item.is(json::Kind::string)) out.push_back(item.text);
+  return out;
+}
+
 // A short word of printable ASCII, so that it may be logged and shown as it is.
 Result<std::string> word_of(std::string_view body, std::string_view name, std::string_view what) {
-  auto parsed = json::parse(body, kDepthMax);
-  const json::Value* word = parsed ? parsed->find(name) : nullptr;
-  if (!word || !word->is(json::Kind::string) || word->text.empty() ||
-      word->text.size() > kWordBytesMax)
+  const auto parsed = json::parse(body, kDepthMax);
+  std::string word = parsed ? text_of(*parsed, name) : "";
+  if (word.empty() || word.size() > kWordBytesMax ||
+      std::ranges::any_of(word, [](char c) { return c <= ' ' || c > '~'; }))
     return odd(what);
-  for (const char c : word->text) {
-    if (c <= ' ' || c > '~') return odd(what);
-  }
-  return word->text;
+  return word;
+}
+
+// Of go-libp2p's core/routing/query.go.
+enum class QueryEvent : int64_t { error = 3, provider = 4 };
+
+void each_event(std::string_view body, QueryEvent wanted,
+                const std::function<void(const json::Value& event)>& use) {
+  LineSplitter lines(kLineBytesMax);
+  const auto take = [&](std::string_view line) {
+    const auto event = json::parse(line, kDepthMax);
+    if (event && json::member_integer(*event, "Type") == static_cast<int64_t>(wanted)) use(*event);
+    return true;
+  };
+  (void)lines.feed(body, take);
+  (void)lines.feed("\n", take);
 }
 
 }  // namespace
@@ -35,8 +59,7 @@ Result<std::string> word_of(std::string_view body, std::string_view name, std::s
 std::string multibase(BytesView bytes) { return "u" + base64url(bytes); }
 
 Result<Bytes> from_multibase(std::string_view text) {
-  if (!text.starts_with('u')) return odd("pubsub/sub");
-  auto bytes = from_base64url(text.substr(1));
+  auto bytes = text.starts_with('u') ? from_base64url(text.substr(1)) : std::nullopt;
   if (!bytes) return odd("pubsub/sub");
   return std::move(*bytes);
 }
@@ -91,30 +114,13 @@ Result<void> check_stored(std::string_view body, const std::vector<engine::Block
 Result<PubsubMessage> parse_message(std::string_view line) {
   auto parsed = json::parse(line, kDepthMax);
   if (!parsed) return odd("pubsub/sub");
-  const json::Value* from = parsed->find("from");
-  const json::Value* data = parsed->find("data");
-  const bool typed = from && from->is(json::Kind::string) && data && data->is(json::Kind::string);
-  if (!typed || from->text.empty() || from->text.size() > kWordBytesMax) return odd("pubsub/sub");
-  PTWOP_TRY(Bytes bytes, from_multibase(data->text));
+  std::string from = text_of(*parsed, "from");
+  if (from.empty() || from.size() > kWordBytesMax) return odd("pubsub/sub");
+  PTWOP_TRY(Bytes bytes, from_multibase(json::member_text(*parsed, "data")));
   if (bytes.size() > limits::kMessageBytesMax)
     return fail(Code::too_large, "a pubsub message is too large");
-  return PubsubMessage{from->text, std::move(bytes)};
+  return PubsubMessage{std::move(from), std::move(bytes)};
 }
-
-namespace {
-
-std::string text_of(const json::Value& value, std::string_view name) {
-  return std::string(json::member_text(value, name));
-}
-
-std::vector<std::string> texts_of(const json::Value& value, std::string_view name) {
-  std::vector<std::string> out;
-  for (const json::Value& item : json::member(value, name).items)
-    if (item.is(json::Kind::string)) out.push_back(item.text);
-  return out;
-}
-
-}  // namespace
 
 std::vector<std::string> parse_own_addresses(std::string_view body, std::string_view peer_id) {
   const auto parsed = json::parse(body, kDepthMax);
@@ -126,9 +132,8 @@ std::vector<std::string> parse_own_addresses(std::string_view body, std::string_
 
 std::optional<uint64_t> parse_received_bytes(std::string_view body) {
   const auto parsed = json::parse(body, kDepthMax);
-  const json::Value* total = parsed ? parsed->find("TotalIn") : nullptr;
-  if (!total || !total->is(json::Kind::integer) || total->integer < 0) return std::nullopt;
-  return static_cast<uint64_t>(total->integer);
+  const int64_t total = parsed ? json::member_integer(*parsed, "TotalIn", -1) : -1;
+  return total < 0 ? std::nullopt : std::optional<uint64_t>(total);
 }
 
 Result<std::vector<Peering>> parse_peerings(std::string_view body) {
@@ -172,8 +177,7 @@ Result<std::vector<SwarmPeer>> parse_swarm_peers(std::string_view body) {
   if (!all || !(all->is(json::Kind::array) || all->is(json::Kind::null))) return odd("swarm/peers");
   std::vector<SwarmPeer> out;
   for (const json::Value& one : all->items) {
-    SwarmPeer peer;
-    peer.peer = text_of(one, "Peer");
+    SwarmPeer peer{.peer = text_of(one, "Peer")};
     peer.address = text_of(one, "Addr") + "/p2p/" + peer.peer;
     if (!is_peer_id(peer.peer)) continue;
     peer.is_relayed = scope_of(peer.address) == AddressScope::relayed;
@@ -194,25 +198,6 @@ RoutingCalls routing_calls(std::string_view version) {
   return {version_at_least(version, 0, 42) ? "provide/once" : family + "provide",
           family + "findprovs"};
 }
-
-namespace {
-
-// Of go-libp2p's core/routing/query.go.
-enum class QueryEvent : int64_t { error = 3, provider = 4 };
-
-void each_event(std::string_view body, QueryEvent wanted,
-                const std::function<void(const json::Value& event)>& use) {
-  LineSplitter lines(kLineBytesMax);
-  const auto take = [&](std::string_view line) {
-    const auto event = json::parse(line, kDepthMax);
-    if (event && json::member_integer(*event, "Type") == static_cast<int64_t>(wanted)) use(*event);
-    return true;
-  };
-  (void)lines.feed(body, take);
-  (void)lines.feed("\n", take);
-}
-
-}  // namespace
 
 std::vector<std::string> parse_providers(std::string_view body) {
   std::vector<std::string> out;
