@@ -46,41 +46,6 @@ void Adapter::enqueue(Call call, bool soon) {
   });
 }
 
-void Adapter::subscribe(const ipld::Cid& channel) { forward(&Client::subscribe, channel); }
-void Adapter::unsubscribe(const ipld::Cid& channel) { forward(&Client::unsubscribe, channel); }
-void Adapter::get(const ipld::Cid& cid) { forward(&Client::get, cid); }
-void Adapter::read(const ipld::Cid& cid) { forward(&Client::read, cid); }
-void Adapter::unpin(const ipld::Cid& cid) { forward(&Client::unpin, cid); }
-void Adapter::remove(std::vector<ipld::Cid> cids) { forward(&Client::remove, std::move(cids)); }
-void Adapter::drop(const list::PublicKey& peer) { forward(&Client::drop, peer); }
-
-void Adapter::publish(const ipld::Cid& channel, Bytes message) {
-  forward(&Client::publish, channel, std::move(message));
-}
-
-void Adapter::put(uint64_t ticket, std::vector<engine::Block> blocks) {
-  forward(&Client::put, ticket, std::move(blocks));
-}
-
-void Adapter::keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search) {
-  forward(&Client::keep, channel, std::move(contacts), search);
-}
-
-void Adapter::pin(const ipld::Cid& last, const ipld::Cid& next) {
-  forward(&Client::pin, last, next);
-}
-
-void Adapter::want(std::vector<engine::PeerAddress> peers) {
-  forward(&Client::want, std::move(peers));
-}
-
-void Adapter::meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sought) {
-  forward(&Client::meet, std::move(channels), std::move(sought));
-}
-
-void Adapter::send(const list::PublicKey& to, uint64_t ticket, Bytes message, bool urgent) {
-  forward(&Client::send, to, ticket, std::move(message), urgent);
-}
 void Adapter::consumed(uint64_t link, size_t message_bytes) {
   enqueue([link, message_bytes](Client& client) { client.consumed(link, message_bytes); },
           message_bytes > kSmallBytes);

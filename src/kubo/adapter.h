@@ -21,20 +21,34 @@ class Adapter final : public engine::Gossip,
   Adapter(boost::asio::io_context& loop, Client& client);
   ~Adapter() override;
 
-  void subscribe(const ipld::Cid& channel) override;
-  void unsubscribe(const ipld::Cid& channel) override;
-  void publish(const ipld::Cid& channel, Bytes message) override;
-  void put(uint64_t ticket, std::vector<engine::Block> blocks) override;
-  void get(const ipld::Cid& cid) override;
-  void read(const ipld::Cid& cid) override;
-  void keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search) override;
-  void pin(const ipld::Cid& last, const ipld::Cid& next) override;
-  void unpin(const ipld::Cid& cid) override;
-  void remove(std::vector<ipld::Cid> cids) override;
-  void want(std::vector<engine::PeerAddress> peers) override;
-  void meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sought) override;
-  void send(const list::PublicKey& to, uint64_t ticket, Bytes message, bool urgent) override;
-  void drop(const list::PublicKey& peer) override;
+  void subscribe(const ipld::Cid& channel) override { forward(&Client::subscribe, channel); }
+  void unsubscribe(const ipld::Cid& channel) override { forward(&Client::unsubscribe, channel); }
+  void publish(const ipld::Cid& channel, Bytes message) override {
+    forward(&Client::publish, channel, std::move(message));
+  }
+  void put(uint64_t ticket, std::vector<engine::Block> blocks) override {
+    forward(&Client::put, ticket, std::move(blocks));
+  }
+  void get(const ipld::Cid& cid) override { forward(&Client::get, cid); }
+  void read(const ipld::Cid& cid) override { forward(&Client::read, cid); }
+  void keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts, bool search) override {
+    forward(&Client::keep, channel, std::move(contacts), search);
+  }
+  void pin(const ipld::Cid& last, const ipld::Cid& next) override {
+    forward(&Client::pin, last, next);
+  }
+  void unpin(const ipld::Cid& cid) override { forward(&Client::unpin, cid); }
+  void remove(std::vector<ipld::Cid> cids) override { forward(&Client::remove, std::move(cids)); }
+  void want(std::vector<engine::PeerAddress> peers) override {
+    forward(&Client::want, std::move(peers));
+  }
+  void meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sought) override {
+    forward(&Client::meet, std::move(channels), std::move(sought));
+  }
+  void send(const list::PublicKey& to, uint64_t ticket, Bytes message, bool urgent) override {
+    forward(&Client::send, to, ticket, std::move(message), urgent);
+  }
+  void drop(const list::PublicKey& peer) override { forward(&Client::drop, peer); }
   /// See Client::consumed. It need not be said at once: waking the loop costs more.
   void consumed(uint64_t link, size_t message_bytes);
 
