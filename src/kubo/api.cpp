@@ -6,6 +6,9 @@
 namespace ptwop::kubo {
 namespace {
 
+/// The time that Kubo gets to report its own timeout.
+constexpr uint64_t kAnswerMarginMs = 5'000;
+
 bool is_refusal(int status) { return status == 401 || status == 403; }
 
 Result<Bytes> meaning_of(Result<net::HttpResponse> response, size_t error_bytes_max) {
@@ -37,18 +40,21 @@ void Api::tell_refusal(std::string_view call, const Error& why) {
               {{"call", std::string(call)}, {"why", why.message}, {"times", *times}});
 }
 
-net::HttpClient::Id Api::start(Call call) {
-  net::HttpRequest request;
-  request.url = address_.url + "/api/v0/" + call.path;
-  request.unix_path = address_.unix_path;
+net::HttpClient::Id Api::start(Call call, Done done) {
+  if (call.tells_timeout) {
+    call.path += "&timeout=" + std::to_string(call.timeout_ms) + "ms";
+    call.timeout_ms += kAnswerMarginMs;
+  }
+  net::HttpRequest request{.url = address_.url + "/api/v0/" + call.path,
+                           .unix_path = address_.unix_path,
+                           .parts = std::move(call.parts),
+                           .total_timeout_ms = call.timeout_ms,
+                           .body_bytes_max = call.body_bytes_max,
+                           .on_data = std::move(call.on_data)};
   if (!authorization_.empty()) request.headers.push_back("Authorization: " + authorization_);
-  request.parts = std::move(call.parts);
-  request.total_timeout_ms = call.timeout_ms;
-  request.body_bytes_max = call.body_bytes_max;
-  request.on_data = std::move(call.on_data);
   request.on_done = [this, optional = call.optional, error_bytes_max = call.error_bytes_max,
                      name = call.path.substr(0, call.path.find('?')),
-                     done = std::move(call.done)](Result<net::HttpResponse> response) {
+                     done = std::move(done)](Result<net::HttpResponse> response) {
     const bool gone = !response && response.error().code != Code::too_large;
     const bool refused = response && is_refusal(response->status) && !optional;
     if ((gone || refused) && on_trouble_) on_trouble_();
@@ -58,7 +64,7 @@ net::HttpClient::Id Api::start(Call call) {
     else if (!gone)
       forbidden_.erase(name);
     if (!meaning && !optional) tell_refusal(name, meaning.error());
-    done(std::move(meaning));
+    if (done) done(std::move(meaning));
   };
   return http_.start(std::move(request));
 }

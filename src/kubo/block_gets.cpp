@@ -10,8 +10,6 @@ namespace ptwop::kubo {
 namespace {
 
 constexpr size_t kGetsInFlightMax = 32, kGetsWaitingMax = 100'000;
-/// The time that Kubo gets to report its own timeout.
-constexpr uint64_t kAnswerMarginMs = 5'000;
 constexpr uint64_t kGetMsMax = 3'600'000, kMeasurementsPerTimeout = 5;
 /// Traffic counts as progress from 100 kbit/s, for as long as the largest block takes at that rate.
 /// Without these bounds, other users of a busy Kubo could keep a hopeless request alive.
@@ -20,12 +18,10 @@ constexpr uint64_t kProgressBytesPerMs = 12, kOneBlockMs = 90'000;
 }  // namespace
 
 Call block_get(const ipld::Cid& cid, uint64_t timeout_ms, bool offline) {
-  Call call;
-  call.path = "block/get?arg=" + cid.text() + (offline ? "&offline=true" : "") +
-              "&timeout=" + std::to_string(timeout_ms) + "ms";
-  call.timeout_ms = timeout_ms + kAnswerMarginMs;
-  call.body_bytes_max = kBlockBytesMax;
-  return call;
+  return {.path = "block/get?arg=" + cid.text() + (offline ? "&offline=true" : ""),
+          .timeout_ms = timeout_ms,
+          .tells_timeout = true,
+          .body_bytes_max = kBlockBytesMax};
 }
 
 bool is_other(const ipld::Cid& cid, const Result<Bytes>& body) {
@@ -48,9 +44,9 @@ void BlockGets::send_next() {
     const ipld::Cid cid = waiting_.front();
     waiting_.pop_front();
     auto id = std::make_shared<net::HttpClient::Id>(0);
-    Call call = block_get(cid, kGetMsMax, false);
-    call.done = [this, id, cid](Result<Bytes> body) { on_response(*id, cid, std::move(body)); };
-    *id = api_.start(std::move(call));
+    *id = api_.start(block_get(cid, kGetMsMax, false), [this, id, cid](Result<Bytes> body) {
+      on_response(*id, cid, std::move(body));
+    });
     in_flight_.emplace(*id, Get{cid, steady_ms()});
   }
 }
@@ -73,12 +69,11 @@ void BlockGets::watch() {
 void BlockGets::measure() {
   watching_ = !in_flight_.empty();
   if (!watching_) return;
-  Call call{.path = "stats/bw?proto=/ipfs/bitswap/1.2.0", .timeout_ms = timeout_ms_};
-  call.optional = true;
-  call.done = [this](const Result<Bytes>& body) {
-    on_measured(body ? parse_received_bytes(*body) : std::nullopt);
-  };
-  api_.start(std::move(call));
+  api_.start(
+      {.path = "stats/bw?proto=/ipfs/bitswap/1.2.0", .timeout_ms = timeout_ms_, .optional = true},
+      [this](const Result<Bytes>& body) {
+        on_measured(body ? parse_received_bytes(*body) : std::nullopt);
+      });
 }
 
 void BlockGets::on_measured(std::optional<uint64_t> bytes) {

@@ -41,8 +41,7 @@ void BlockPuts::send_next() {
   }
   if (sent_.empty()) return;
   call.body_bytes_max = sent_.size() * 256;
-  call.done = [this](const Result<Bytes>& body) { on_answer(body); };
-  in_flight_ = api_.start(std::move(call));
+  in_flight_ = api_.start(std::move(call), std::bind_front(&BlockPuts::on_answer, this));
 }
 
 void BlockPuts::on_answer(const Result<Bytes>& body) {

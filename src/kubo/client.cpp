@@ -3,9 +3,10 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <mutex>
+#include <tuple>
 #include <utility>
 
-#include "base/json.h"
+#include "base/json_value.h"
 #include "base/log.h"
 #include "kubo/address.h"
 #include "kubo/api.h"
@@ -43,13 +44,15 @@ std::string refusal_remedy(const std::string& peer_id) {
          "streams if those are enabled (Experimental.Libp2pStreamMounting)";
 }
 
+Error kubo_unreachable() { return fail(Code::kubo_offline, "Kubo is unreachable"); }
+
 bool is_gone(const Result<Bytes>& body) {
   return !body && (body.error().code == Code::kubo_offline || body.error().code == Code::timed_out);
 }
 
-std::string pubsub_remedy(const Error& error) {
-  if (error.message.find("not enabled") != std::string::npos) return kPubsubRemedy;
-  return "Kubo's pubsub does not work (" + error.message + "); blocks are still shared";
+std::string pubsub_remedy(const Result<Bytes>& body) {
+  if (error_says(body, "not enabled")) return kPubsubRemedy;
+  return "Kubo's pubsub does not work (" + body.error().message + "); blocks are still shared";
 }
 
 }  // namespace
@@ -88,7 +91,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
         return went_down(fail(Code::kubo_refused,
                               "Kubo " + *version + " is too old: update it to 0.13 or newer"));
       }
-      found.version = *version;
+      kubo_version = *version;
       probe_identity();
     });
   }
@@ -97,8 +100,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
     ask("id", [this](const Result<Bytes>& body) {
       auto peer_id = body ? parse_peer_id(*body) : body.error();
       if (!peer_id) return went_down(peer_id.error());
-      found.peer_id = *peer_id;
-      found.addresses = parse_own_addresses(*body, *peer_id);
+      own = {*peer_id, parse_own_addresses(*body, *peer_id)};
       probe_pubsub();
     });
   }
@@ -108,7 +110,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       if (is_gone(body)) return went_down(body.error());
       // A long list of topics is not ours to bound: that it answers is enough.
       const bool ok = body || body.error().code == Code::too_large;
-      probe_streams(ok, ok ? "" : pubsub_remedy(body.error()));
+      probe_streams(ok, ok ? "" : pubsub_remedy(body));
     });
   }
 
@@ -116,17 +118,15 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
   void probe_streams(bool pubsub_ok, const std::string& trouble) {
     Call call{.path = "p2p/ls", .timeout_ms = options.probe_timeout_ms, .body_bytes_max = 1 << 20};
     call.optional = true;
-    call.done = [this, pubsub_ok, trouble](const Result<Bytes>& body) {
+    api.start(std::move(call), [this, pubsub_ok, trouble](const Result<Bytes>& body) {
       if (is_gone(body)) return went_down(body.error());
       streams_on = body && parse_listeners(*body);
       came_up(pubsub_ok, trouble);
-    };
-    api.start(std::move(call));
+    });
   }
 
-  void ask(std::string path, std::function<void(const Result<Bytes>&)> done) {
-    api.start(
-        {.path = std::move(path), .timeout_ms = options.probe_timeout_ms, .done = std::move(done)});
+  void ask(std::string path, Api::Done done) {
+    api.start({.path = std::move(path), .timeout_ms = options.probe_timeout_ms}, std::move(done));
   }
 
   // Address and secret, looked up anew: Kubo may be started later, or move.
@@ -154,35 +154,35 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
     connected = true;
     pubsub_on = pubsub_ok;
     probe_trouble = std::move(trouble);
-    routing.set_kubo(found.peer_id, found.version);
-    const engine::Contact own{found.peer_id, found.addresses};
+    routing.set_kubo(own.peer, kubo_version);
     swarm.set_kubo(own);
     if (std::exchange(told_contact, own) != own) events.on_contact(own);
-    const auto streams = peers.set_ready(streams_on, found.peer_id);
+    const auto streams = peers.set_ready(streams_on, own.peer);
     if (!streams) {
       streams_on = false;
       if (probe_trouble.empty()) probe_trouble = streams.error().message;
     }
-    if (news) log::info("kubo", "connected", {{"peer", found.peer_id}, {"version", found.version}});
+    if (news) log::info("kubo", "connected", {{"peer", own.peer}, {"version", kubo_version}});
     show_pubsub();
     pins.set_ready(true);
     subscriptions.set_ready(pubsub_on);
-    presence.set_ready(true, found.peer_id);
+    presence.set_ready(true, own.peer);
     clock.after(options.check_ms, [this] { probe(); });
     tell_state();
     if (pubsub_on && (news || refusing)) publisher.try_it();
   }
 
+  /// True if pubsub is on and takes our messages.
+  bool can_publish() const { return pubsub_on && !refusing; }
+
   void show_pubsub() {
-    pubsub = pubsub_on && !refusing;
-    const std::string trouble =
-        pubsub_on && refusing ? refusal_remedy(found.peer_id) : probe_trouble;
+    const std::string trouble = pubsub_on && refusing ? refusal_remedy(own.peer) : probe_trouble;
     status->change([&](Snapshot& shown) {
       shown.connected = true;
-      shown.pubsub = pubsub ? Pubsub::ok : pubsub_on ? Pubsub::refusing : Pubsub::off;
+      shown.pubsub = can_publish() ? Pubsub::ok : pubsub_on ? Pubsub::refusing : Pubsub::off;
       shown.streams = streams_on ? Pubsub::ok : Pubsub::off;
-      shown.version = found.version;
-      shown.peer_id = found.peer_id;
+      shown.version = kubo_version;
+      shown.peer_id = own.peer;
       shown.last_error = trouble;
       shown.connectivity.forbidden_calls = api.forbidden();
       shown.connectivity.other_loopback = peers.has_other_loopback();
@@ -199,7 +199,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
 
   void went_down(const Error& error) {
     probing = false;
-    connected = pubsub = pubsub_on = refusing = streams_on = alone = false;
+    connected = pubsub_on = refusing = streams_on = alone = false;
     status->change([&](Snapshot& shown) {
       shown.connected = false;
       shown.pubsub = shown.streams = Pubsub::unknown;
@@ -229,17 +229,10 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
   }
 
   void tell_state() {
-    const std::string& id = connected ? found.peer_id : kNobody;
-    if (told_streams != streams_on || told_id != id) {
-      told_streams = streams_on;
-      told_id = id;
-      events.on_streams(streams_on, id);
-    }
-    if (told_connected == connected && told_pubsub == pubsub && told_alone == alone) return;
-    told_connected = connected;
-    told_pubsub = pubsub;
-    told_alone = alone;
-    events.on_state(connected, pubsub, alone);
+    const std::pair streams(streams_on, connected ? own.peer : "");
+    if (std::exchange(told_streams, streams) != streams) std::apply(events.on_streams, streams);
+    const std::tuple state(connected, can_publish(), alone);
+    if (std::exchange(told_state, state) != state) std::apply(events.on_state, state);
   }
 
   // Each trouble is told when it begins, not at every attempt.
@@ -274,21 +267,16 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
   Options options;
   Events events;
   std::shared_ptr<Status> status;
-  bool probing = false, connected = false, pubsub = false;
-  bool pubsub_on = false, refusing = false;  ///< `pubsub`: it is on and takes what we say.
+  bool probing = false, connected = false, alone = false;
+  bool pubsub_on = false, refusing = false, streams_on = false;
   std::string probe_trouble;  ///< What the last probe found amiss though Kubo is there.
-  bool alone = false;
-  bool told_connected = false, told_pubsub = false, told_alone = false;
-  bool streams_on = false, told_streams = false;
-  std::string told_id;
+  std::tuple<bool, bool, bool> told_state;    ///< The last arguments of `on_state`.
+  std::pair<bool, std::string> told_streams;  ///< Those of `on_streams`.
   engine::Contact told_contact;
-  inline static const std::string kNobody;
   bool has_secret = false;
   std::string told_trouble;
-  struct {
-    std::string version, peer_id;
-    std::vector<std::string> addresses;
-  } found;  ///< By the probe under way.
+  std::string kubo_version;  ///< These two: as found by the probe under way.
+  engine::Contact own;
 
   Api api{loop};
   Retry retry{loop, options.retry_ms_min, options.retry_ms_max};
@@ -388,8 +376,7 @@ void Client::unsubscribe(const ipld::Cid& channel) {
 
 void Client::publish(const ipld::Cid& channel, Bytes message) {
   if (!impl_) return;
-  if (impl_->connected && impl_->pubsub && impl_->publisher.add(channel, std::move(message)))
-    return;
+  if (impl_->can_publish() && impl_->publisher.add(channel, std::move(message))) return;
   impl_->later([channel](Impl& impl) { impl.events.on_published(channel, false); });
 }
 
@@ -407,7 +394,7 @@ void Client::get(const ipld::Cid& cid) {
   impl_->later([cid, connected](Impl& impl) {
     impl.events.on_block(
         cid, connected ? fail(Code::overloaded, "too many blocks are being fetched; retry later")
-                       : fail(Code::kubo_offline, "Kubo is unreachable"));
+                       : kubo_unreachable());
   });
 }
 
@@ -437,10 +424,9 @@ void Client::remove(std::vector<ipld::Cid> cids) {
 }
 
 void Client::look(const ipld::Cid& cid, bool fetch, std::function<void(Result<Bytes>)> done) {
-  const Error offline = fail(Code::kubo_offline, "Kubo is unreachable");
-  if (!impl_ || !impl_->connected) return done(offline);
+  if (!impl_ || !impl_->connected) return done(kubo_unreachable());
   Call call = block_get(cid, fetch ? impl_->options.block_timeout_ms : kLookMs, !fetch);
-  call.done = [cid, fetch, done = std::move(done)](Result<Bytes> body) {
+  impl_->api.start(std::move(call), [cid, fetch, done = std::move(done)](Result<Bytes> body) {
     if (is_other(cid, body))
       return done(
           fail(Code::corrupt, "Kubo returned data that does not match block " + cid.text()));
@@ -448,42 +434,37 @@ void Client::look(const ipld::Cid& cid, bool fetch, std::function<void(Result<By
     if (code == Code::kubo_refused || (fetch && code == Code::timed_out))
       return done(fail(Code::not_found, body.error().message));
     done(std::move(body));
-  };
-  impl_->api.start(std::move(call));
+  });
 }
 
 void Client::look_at_pin(const ipld::Cid& cid, std::function<void(Result<bool>)> done) {
-  if (!impl_ || !impl_->connected) return done(fail(Code::kubo_offline, "Kubo is unreachable"));
+  if (!impl_ || !impl_->connected) return done(kubo_unreachable());
   Call call{.path = "pin/ls?type=recursive&arg=" + cid.text(), .timeout_ms = kLookMs};
-  call.done = [done = std::move(done)](const Result<Bytes>& body) {
+  impl_->api.start(std::move(call), [done = std::move(done)](const Result<Bytes>& body) {
     if (body) return done(true);
-    if (body.error().message.find("is not pinned") != std::string::npos) return done(false);
+    if (error_says(body, "is not pinned")) return done(false);
     done(body.error());
-  };
-  impl_->api.start(std::move(call));
+  });
 }
 
 void Client::list_pins(std::function<void(Result<std::vector<ipld::Cid>>)> done) {
-  if (!impl_ || !impl_->connected) return done(fail(Code::kubo_offline, "Kubo is unreachable"));
+  if (!impl_ || !impl_->connected) return done(kubo_unreachable());
   Call call{.path = "pin/ls?type=recursive", .timeout_ms = 120'000};
   call.body_bytes_max = 128 << 20;  // More than a million pins.
-  call.done = [done = std::move(done)](const Result<Bytes>& body) {
+  impl_->api.start(std::move(call), [done = std::move(done)](const Result<Bytes>& body) {
     const auto listed = body ? json::parse(*body) : body.error();
     if (!listed) return done(listed.error());
     std::vector<ipld::Cid> pins;
-    if (const json::Value* keys = listed->find("Keys"))
-      for (const auto& pin : keys->members)
-        if (const auto cid = ipld::Cid::from_text(pin.name)) pins.push_back(*cid);
+    for (const auto& pin : json::member(*listed, "Keys").members)
+      if (const auto cid = ipld::Cid::from_text(pin.name)) pins.push_back(*cid);
     done(std::move(pins));
-  };
-  impl_->api.start(std::move(call));
+  });
 }
 
 void Client::open_streams(access::Identity me, Entropy& entropy) {
   if (!impl_) return;
   impl_->swarm.open(me.key());  // With --no-connect, it only removes our earlier peerings.
-  impl_->peers.set_connects(impl_->options.connects);
-  impl_->peers.open(std::move(me), entropy);
+  impl_->peers.open(std::move(me), entropy, impl_->options.connects);
 }
 void Client::want(std::vector<engine::PeerAddress> peers) {
   if (impl_) impl_->peers.want(std::move(peers));

@@ -61,11 +61,8 @@ void Peers::check_name(const std::vector<Listener>& there, std::vector<std::stri
       return take_name(protocol, entry->target, next);
     if (!name->second.identity) name->second.claimed = false;
     return reach(port, [this, protocol, stale = entry->target, next](Result<int> fd) {
-      if (fd) {
-        net::close_fd(*fd);
-        return next();
-      }
-      if (fd.error().code == Code::kubo_offline) return take_name(protocol, stale, next);
+      if (!fd && fd.error().code == Code::kubo_offline) return take_name(protocol, stale, next);
+      if (fd) net::close_fd(*fd);
       next();
     });
   }
@@ -101,8 +98,7 @@ void Peers::meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sought)
     const auto known = names_.find(protocol);
     names[protocol] = known == names_.end() ? Name{knock, false, false} : known->second;
   }
-  const bool more = std::any_of(names.begin(), names.end(),
-                                [](const auto& item) { return !item.second.claimed; });
+  const bool more = std::ranges::any_of(names, [](const auto& one) { return !one.second.claimed; });
   for (const auto& [protocol, name] : names_)
     if (!names.contains(protocol) && name.claimed && ready_)
       ask("p2p/close?protocol=" + protocol +
@@ -119,11 +115,10 @@ void Peers::meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sought)
 void Peers::seek(uint64_t now) {
   seek_at_ms_ = now + jitter(seek_ms_);
   // By turns, when there are many.
-  std::vector<ipld::Cid> turn(
-      sought_.begin(),
-      sought_.begin() + static_cast<ptrdiff_t>(std::min(sought_.size(), kSeekChannels)));
-  std::rotate(sought_.begin(), sought_.begin() + static_cast<ptrdiff_t>(turn.size()),
-              sought_.end());
+  const auto end =
+      sought_.begin() + static_cast<ptrdiff_t>(std::min(sought_.size(), kSeekChannels));
+  const std::vector<ipld::Cid> turn(sought_.begin(), end);
+  std::rotate(sought_.begin(), end, sought_.end());
   ask_swarm([this, turn](const std::vector<SwarmPeer>& swarm) {
     std::vector<std::string> ids = {own_id_};
     for (const SwarmPeer& peer : swarm)
@@ -144,7 +139,7 @@ void Peers::found(const ipld::Cid& channel, const std::string& id) {
 }
 
 void Peers::seek_channel(const ipld::Cid& channel, const std::vector<std::string>& ids) {
-  const uint64_t now = now_ms();
+  const uint64_t now = steady_ms();
   if (seek_paces_.size() > kSeekPacesMax)
     std::erase_if(seek_paces_, [](const auto& item) { return !item.second.busy; });
   for (const std::string& id : ids) {
@@ -153,9 +148,7 @@ void Peers::seek_channel(const ipld::Cid& channel, const std::vector<std::string
     Pace& pace = seek_paces_[key];
     if (pace.busy || now < pace.next_ms) continue;
     pace.busy = true;
-    auto attempt = std::make_shared<Attempt>();
-    attempt->knock = lane::knock_of(channel);
-    attempt->id = id;
+    auto attempt = std::make_shared<Attempt>(Attempt{.knock = lane::knock_of(channel), .id = id});
     attempt->done = [this, key](bool ok) {
       rest(seek_paces_[key], ok, kSeekPaceMsMin, kSeekPaceMsMax);
     };

@@ -40,7 +40,7 @@ class Peers::Link final : public net::UnixStream {
   void on_input() override {
     if (!peers) return;
     const bool before = session.established();
-    const auto fed = session.feed(input(), peers->now_ms());
+    const auto fed = session.feed(input(), steady_ms());
     consume(input().size());
     if (!fed) return end(fed.error().message);
     if (!before && session.established()) peers->on_established(*this);
@@ -85,7 +85,8 @@ Peers::~Peers() {
   }
 }
 
-void Peers::open(access::Identity me, Entropy& entropy) {
+void Peers::open(access::Identity me, Entropy& entropy, bool connects) {
+  connects_ = connects;
   me_ = std::move(me);
   entropy_ = &entropy;
   const lane::Knock knock = lane::knock_of(me_->key());
@@ -99,11 +100,12 @@ Result<void> Peers::set_ready(bool ready, const std::string& own_id) {
   own_id_ = own_id;
   const bool news = ready != std::exchange(ready_, ready);
   if (!ready) {
-    if (news) close_all();
+    if (news)
+      for (const auto& [id, link] : std::unordered_map(links_)) link->close();
     return {};
   }
   if (!listener_) {
-    listener_ = std::make_unique<net::TcpListener>(loop_, [this](int fd) { accept(fd); });
+    listener_.emplace(loop_, [this](int fd) { accept(fd); });
     if (const auto listening = listener_->listen(); !listening) {
       listener_.reset();
       ready_ = false;
@@ -123,12 +125,9 @@ Result<void> Peers::set_ready(bool ready, const std::string& own_id) {
   return {};
 }
 
-void Peers::ask(std::string path, std::function<void(const Result<Bytes>&)> done,
-                uint64_t timeout_ms, size_t bytes_max) {
-  Call call{.path = std::move(path), .timeout_ms = timeout_ms, .body_bytes_max = bytes_max};
-  call.optional = true;
-  call.done = guarded(std::move(done));
-  api_.start(std::move(call));
+void Peers::ask(std::string path, Api::Done done, size_t bytes_max) {
+  api_.start({.path = std::move(path), .body_bytes_max = bytes_max, .optional = true},
+             guarded(std::move(done)));
 }
 
 void Peers::ask_listeners(std::function<void(const Result<std::vector<Listener>>&)> done) {
@@ -138,18 +137,16 @@ void Peers::ask_listeners(std::function<void(const Result<std::vector<Listener>>
 }
 
 void Peers::ask_swarm(std::function<void(const std::vector<SwarmPeer>&)> done) {
-  ask(
-      "swarm/peers?identify=true",
-      [done = std::move(done)](const Result<Bytes>& body) {
-        const auto swarm = body ? parse_swarm_peers(*body) : body.error();
-        done(swarm ? *swarm : std::vector<SwarmPeer>{});
-      },
-      10'000, 4 << 20);
+  auto on_body = [done = std::move(done)](const Result<Bytes>& body) {
+    const auto swarm = body ? parse_swarm_peers(*body) : body.error();
+    done(swarm ? *swarm : std::vector<SwarmPeer>{});
+  };
+  ask("swarm/peers?identify=true", std::move(on_body), 4 << 20);
 }
 
 // While there is nothing to do, no timer runs.
 void Peers::tick() {
-  const uint64_t now = now_ms();
+  const uint64_t now = steady_ms();
   std::vector<std::shared_ptr<Link>> all;
   for (const auto& [id, link] : links_) all.push_back(link);
   for (const auto& link : all) {
@@ -190,7 +187,7 @@ void Peers::accept(int fd) {
       if (fits(name.knock)) return &name.knock;
     return static_cast<const lane::Knock*>(nullptr);
   };
-  add_link(fd, lane::SecureSession::accept(*me_, answers, *entropy_, now_ms()), nullptr);
+  add_link(fd, lane::SecureSession::accept(*me_, answers, *entropy_, steady_ms()), nullptr);
 }
 
 void Peers::want(std::vector<engine::PeerAddress> peers) {
@@ -199,10 +196,8 @@ void Peers::want(std::vector<engine::PeerAddress> peers) {
   std::map<PublicKey, Pace> kept;
   for (const engine::PeerAddress& peer : wanted_) {
     const auto known = paces_.find(peer.identity);
-    Pace pace = known == paces_.end() ? Pace{} : known->second;
-    if (known == paces_.end() && me_->key() > peer.identity)
-      pace.next_ms = now_ms() + kLetThemMs + jitter(kLetThemMs);
-    kept[peer.identity] = pace;
+    kept[peer.identity] =
+        known == paces_.end() ? Pace{.next_ms = earliest_call_ms(peer.identity)} : known->second;
   }
   paces_ = std::move(kept);
   addresses_ = {};
@@ -214,7 +209,7 @@ void Peers::call_soon(const std::string& id) {
     if (peer.peer != id) continue;
     Pace& pace = paces_[peer.identity];
     pace.pause_ms = 0;
-    pace.next_ms = me_->key() > peer.identity ? now_ms() + kLetThemMs + jitter(kLetThemMs) : 0;
+    pace.next_ms = earliest_call_ms(peer.identity);
   }
 }
 
@@ -225,11 +220,8 @@ void Peers::call_wanted(uint64_t now) {
     if (pace.busy || now < pace.next_ms || open_.contains(peer.identity) || !is_peer_id(peer.peer))
       continue;
     pace.busy = true;
-    auto attempt = std::make_shared<Attempt>();
-    attempt->knock = lane::knock_of(peer.identity);
-    attempt->expected = peer.identity;
-    attempt->id = peer.peer;
-    attempt->address = peer.address;
+    auto attempt = std::make_shared<Attempt>(
+        Attempt{lane::knock_of(peer.identity), peer.identity, peer.peer, peer.address});
     attempt->done = [this, key = peer.identity](bool ok) {
       const auto tried = paces_.find(key);
       const size_t absent = wanted_.size() - std::min(wanted_.size(), open_.size());
@@ -255,11 +247,15 @@ bool Peers::may_call() const {
 void Peers::rest(Pace& pace, bool ok, uint64_t ms_min, uint64_t ms_max) {
   pace.busy = false;
   pace.pause_ms = ok ? 0 : std::clamp(2 * pace.pause_ms, ms_min, ms_max);
-  pace.next_ms = now_ms() + jitter(std::max(pace.pause_ms, ms_min));
+  pace.next_ms = steady_ms() + jitter(std::max(pace.pause_ms, ms_min));
 }
 
 uint64_t Peers::jitter(uint64_t ms) {
   return ms / 2 + read_be64(entropy_->bytes(8)) % (ms / 2 + 1);
+}
+
+uint64_t Peers::earliest_call_ms(const PublicKey& peer) {
+  return me_->key() > peer ? steady_ms() + kLetThemMs + jitter(kLetThemMs) : 0;
 }
 
 void Peers::call(std::shared_ptr<Attempt> attempt) {
@@ -305,7 +301,7 @@ void Peers::connect(std::shared_ptr<Attempt> attempt, uint16_t port) {
     if (!fd) return finish(*attempt, false);
     add_link(
         *fd,
-        lane::SecureSession::dial(*me_, attempt->knock, attempt->expected, *entropy_, now_ms()),
+        lane::SecureSession::dial(*me_, attempt->knock, attempt->expected, *entropy_, steady_ms()),
         attempt);
   });
 }
@@ -364,9 +360,8 @@ void Peers::on_gone(Link& link) {
   const PublicKey peer = link.session.peer();
   for (const uint64_t ticket : link.session.take_unsent()) tell_sent(peer, ticket, false);
   open_.erase(peer);
-  if (const auto pace = paces_.find(peer); pace != paces_.end() && me_->key() > peer)
-    pace->second.next_ms =
-        std::max(pace->second.next_ms, now_ms() + kLetThemMs + jitter(kLetThemMs));
+  if (const auto pace = paces_.find(peer); pace != paces_.end())
+    pace->second.next_ms = std::max(pace->second.next_ms, earliest_call_ms(peer));
   hooks_.on_count(open_.size());
   hooks_.on_peer(peer, false, {}, 0);
   for (const engine::PeerAddress& known : wanted_)
@@ -386,8 +381,7 @@ void Peers::tell_sent(const PublicKey& peer, uint64_t ticket, bool sent) {
 }
 
 void Peers::send(const PublicKey& to, uint64_t ticket, Bytes message, bool urgent) {
-  const auto found = open_.find(to);
-  if (found != open_.end()) {
+  if (const auto found = open_.find(to); found != open_.end()) {
     const auto link = links_.at(found->second);
     if (link->session.send(ticket, std::move(message), urgent)) return pump(*link);
   }
@@ -425,10 +419,6 @@ void Peers::tell_addresses(std::map<std::string, PublicKey> peers) {
       if (const auto peer = peers.find(one.peer); peer != peers.end() && !one.address.empty())
         hooks_.on_address(peer->second, one.peer, one.address);
   });
-}
-
-void Peers::close_all() {
-  for (const auto& [id, link] : std::unordered_map(links_)) link->close();
 }
 
 }  // namespace ptwop::kubo

@@ -53,8 +53,9 @@ class Peers {
   Peers(const Peers&) = delete;
   Peers& operator=(const Peers&) = delete;
 
-  /// Who we are; without it nothing is listened to or called.
-  void open(access::Identity me, Entropy& entropy);
+  /// Who we are; without it nothing is listened to or called. Unless it `connects`, no stored
+  /// address is dialled and the DHT is not used.
+  void open(access::Identity me, Entropy& entropy, bool connects);
   /// Kubo is there and takes streams (again), under this id, or no more. Called at every probe:
   /// names that are lost are set again. Fails where we cannot be called.
   Result<void> set_ready(bool ready, const std::string& own_id);
@@ -65,8 +66,6 @@ class Peers {
   void meet(std::vector<ipld::Cid> channels, std::vector<ipld::Cid> sought);
   /// The Kubo `id` probably has this channel. Calls it if the channel's members are sought.
   void found(const ipld::Cid& channel, const std::string& id);
-  /// With false, no stored address is dialled and the DHT is not used.
-  void set_connects(bool connects) { connects_ = connects; }
   /// True if the ports that Kubo opens for us keep refusing connections.
   bool has_other_loopback() const { return unreachable_ports_ >= 2 && open_.empty(); }
   void send(const PublicKey& to, uint64_t ticket, Bytes message, bool urgent);
@@ -97,8 +96,7 @@ class Peers {
 
   void tick();
   void accept(int fd);
-  void ask(std::string path, std::function<void(const Result<Bytes>&)> done,
-           uint64_t timeout_ms = 10'000, size_t bytes_max = 1 << 20);
+  void ask(std::string path, Api::Done done, size_t bytes_max = 1 << 20);
   void ask_listeners(std::function<void(const Result<std::vector<Listener>>&)> done);
   void ask_swarm(
       std::function<void(const std::vector<SwarmPeer>&)> done);  ///< Empty: none, or an error.
@@ -117,6 +115,7 @@ class Peers {
   /// After an attempt: until when not to try it again.
   void rest(Pace& pace, bool ok, uint64_t ms_min, uint64_t ms_max);
   uint64_t jitter(uint64_t ms);
+  uint64_t earliest_call_ms(const PublicKey& peer);
   void call(std::shared_ptr<Attempt> attempt);
   void forward(std::shared_ptr<Attempt> attempt);
   void connect(std::shared_ptr<Attempt> attempt, uint16_t port);
@@ -130,8 +129,6 @@ class Peers {
   void tell_sent(const PublicKey& peer, uint64_t ticket, bool sent);
   void find_addresses(uint64_t now_ms);
   void tell_addresses(std::map<std::string, PublicKey> peers);  ///< By Kubo's peer id.
-  void close_all();
-  static uint64_t now_ms() { return steady_ms(); }
   /// Runs only while this object lives.
   template <class F>
   auto guarded(F f) {
@@ -147,7 +144,7 @@ class Peers {
   Hooks hooks_;
   std::optional<access::Identity> me_;
   Entropy* entropy_ = nullptr;
-  std::unique_ptr<net::TcpListener> listener_;
+  std::optional<net::TcpListener> listener_;
   Retry clock_;
   bool ready_ = false, ticking_ = false, checking_ = false, check_again_ = false;
   size_t unreachable_ports_ = 0;  ///< In a row.

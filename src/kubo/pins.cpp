@@ -13,7 +13,6 @@ constexpr uint64_t kAddMs = 60'000;
 /// …but only what is new where one takes another's place: what is missing there, a garbage
 /// collection took, and whoever wished for the pin puts it again. A slow disk is given more time.
 constexpr uint64_t kUpdateMsMax = 640'000, kUpdateLessMs = 1'000;
-constexpr uint64_t kAnswerMs = 5'000;
 }  // namespace
 
 void Pins::add(const ipld::Cid& last, const ipld::Cid& next) {
@@ -53,12 +52,11 @@ void Pins::send(Step step) {
   const Wish& wish = waiting_.front();
   // Each new root would be announced to the network, and the daemon says itself where it is.
   static const std::string kQuietly = "&fast-provide-root=false&fast-provide-dag=false";
-  Call call;
-  uint64_t time = std::max(update_ms_, kAddMs);
+  Call call{.timeout_ms = std::max(update_ms_, kAddMs), .tells_timeout = true};
   switch (step) {
     case Step::ask:
       call.path = "pin/ls?type=recursive&arg=" + wish.next.text();
-      time = kAddMs;
+      call.timeout_ms = kAddMs;
       break;
     case Step::look:
       call.path = "dag/stat?progress=false&offline=true&arg=" + wish.next.text();
@@ -67,7 +65,7 @@ void Pins::send(Step step) {
     case Step::update:
       call.path = "pin/update?arg=" + wish.last.text() + "&arg=" + wish.next.text() +
                   "&unpin=true" + kQuietly;
-      time = update_ms_;
+      call.timeout_ms = update_ms_;
       break;
     case Step::add:
       call.path = "pin/add?recursive=true&arg=" + wish.next.text() + kQuietly;
@@ -76,22 +74,16 @@ void Pins::send(Step step) {
       call.path = "pin/rm?recursive=true&arg=" + wish.last.text();
       break;
   }
-  call.path += "&timeout=" + std::to_string(time) + "ms";
-  call.timeout_ms = time + kAnswerMs;
-  call.done = [this, step](const Result<Bytes>& body) { on_answer(body, step); };
-  in_flight_ = api_.start(std::move(call));
+  in_flight_ = api_.start(std::move(call), std::bind_front(&Pins::on_answer, this, step));
 }
 
-void Pins::on_answer(const Result<Bytes>& body, Step step) {
+void Pins::on_answer(Step step, const Result<Bytes>& body) {
   in_flight_ = 0;
   // The wish stays the first; set_ready follows when Kubo is there again, or the next wish repeats
   // it.
   if (!body && body.error().code == Code::kubo_offline) return;
   const Wish& wish = waiting_.front();
   const bool late = !body && body.error().code == Code::timed_out;
-  const auto says = [&](std::string_view what) {
-    return !body && body.error().message.find(what) != std::string::npos;
-  };
   if (step != Step::ask && step != Step::remove)
     update_ms_ =
         std::clamp(late ? update_ms_ * 2 : update_ms_ - kUpdateLessMs, kUpdateMs, kUpdateMsMax);
@@ -100,10 +92,10 @@ void Pins::on_answer(const Result<Bytes>& body, Step step) {
       pinned_ = body.ok();
       if (pinned_) return send(Step::look);
       if (late) return put_off();
-      if (!says("is not pinned")) return finish(step, false);
+      if (!error_says(body, "is not pinned")) return finish(step, false);
       return send(wish.last && wish.last != wish.next ? Step::update : Step::add);
     case Step::look:
-      if (says("not find") || says("not found")) return finish(step, false);
+      if (error_says(body, "not find") || error_says(body, "not found")) return finish(step, false);
       // Where Kubo cannot look through all of it in time, or at all, that it is pinned has to do.
       return pinned_ ? finish(step, true) : put_off();
     case Step::update:

@@ -31,7 +31,7 @@ class Pins {
   enum class Step : uint8_t { ask, look, update, add, remove };
   void send_next();
   void send(Step step);
-  void on_answer(const Result<Bytes>& body, Step step);
+  void on_answer(Step step, const Result<Bytes>& body);
   void finish(Step step, bool ok);
   void put_off();
 

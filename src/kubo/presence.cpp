@@ -69,7 +69,7 @@ void Presence::poll() {
   polling_ = true;
   Call call{.path = "swarm/peers", .timeout_ms = kSwarmMs, .body_bytes_max = 4 << 20};
   call.optional = true;
-  call.done = [this](const Result<Bytes>& body) {
+  api_.start(std::move(call), [this](const Result<Bytes>& body) {
     polling_ = false;
     last_poll_ms_ = steady_ms();
     const auto swarm = body ? parse_swarm_peers(*body) : body.error();
@@ -78,8 +78,7 @@ void Presence::poll() {
     for (const SwarmPeer& peer : *swarm) there.insert(peer.peer);
     on_poll_(there.empty());
     compare(there);
-  };
-  api_.start(std::move(call));
+  });
 }
 
 void Presence::compare(const std::set<std::string>& there) {

@@ -16,9 +16,7 @@ constexpr const char* kNobodysTopic = "ptwop/1/try";
 
 // Its number is not above all that were seen: another daemon beside this Kubo spoke at the same
 // time, or Kubo's numbers are behind.
-bool refused(const Result<Bytes>& body) {
-  return !body && body.error().message.find("validation ignored") != std::string::npos;
-}
+bool refused(const Result<Bytes>& body) { return error_says(body, "validation ignored"); }
 
 }  // namespace
 
@@ -59,13 +57,10 @@ void Publisher::send_next() {
 }
 
 void Publisher::send() {
-  Call call;
-  call.path = "pubsub/pub?arg=" +
-              multibase(in_flight_.channel ? topic_of(in_flight_.channel) : kNobodysTopic);
-  call.timeout_ms = kPublishMs;
+  const std::string topic = in_flight_.channel ? topic_of(in_flight_.channel) : kNobodysTopic;
+  Call call{.path = "pubsub/pub?arg=" + multibase(topic), .timeout_ms = kPublishMs};
   call.parts.push_back({"data", in_flight_.message});
-  call.done = [this](const Result<Bytes>& body) { on_sent(body); };
-  in_flight_.id = api_.start(std::move(call));
+  in_flight_.id = api_.start(std::move(call), std::bind_front(&Publisher::on_sent, this));
 }
 
 void Publisher::on_sent(const Result<Bytes>& body) {

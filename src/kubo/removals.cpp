@@ -11,7 +11,7 @@ namespace ptwop::kubo {
 namespace {
 
 /// The timeout is long because Kubo searches all pins to decide whether a block is pinned.
-constexpr uint64_t kCallMs = 60'000, kRemovalMarginMs = 5'000;
+constexpr uint64_t kCallMs = 60'000;
 constexpr uint64_t kFilesMs = 10'000;
 constexpr size_t kRefBytesMax = 1 << 10;
 constexpr size_t kJsonDepthMax = 4;
@@ -30,6 +30,8 @@ std::string as_file(const ipld::Cid& cid) {
   const auto text = ipld::cid_text_from_bytes(raw);
   return text ? *text : "";
 }
+
+BytesView digest_of(BytesView cid) { return cid.substr(cid.size() - kDigestBytes); }
 
 std::string text_in(std::string_view body, std::string_view name) {
   const auto parsed = json::parse(body, kJsonDepthMax);
@@ -57,60 +59,51 @@ void Removals::stop() {
 }
 
 void Removals::call(std::string path, std::function<void(const Result<Bytes>& body)> then) {
-  Call call;
-  call.path = std::move(path) + "&timeout=" + std::to_string(kCallMs) + "ms";
-  call.timeout_ms = kCallMs + kRemovalMarginMs;
-  call.optional = true;
-  call.done = [this, then = std::move(then)](const Result<Bytes>& body) {
-    in_flight_ = 0;
-    if (!body && body.error().code == Code::kubo_offline) return finish();
-    then(body);
-  };
-  in_flight_ = api_.start(std::move(call));
+  Call call{
+      .path = std::move(path), .timeout_ms = kCallMs, .tells_timeout = true, .optional = true};
+  in_flight_ =
+      api_.start(std::move(call), [this, then = std::move(then)](const Result<Bytes>& body) {
+        in_flight_ = 0;
+        if (!body && body.error().code == Code::kubo_offline) return finish();
+        then(body);
+      });
 }
 
 // Excludes blocks that MFS references. If listing MFS times out, this run removes nothing.
 void Removals::exclude_mfs_blocks(const std::string& root) {
   struct Seen {
     LineSplitter lines{kRefBytesMax};
-    std::set<Bytes> digests;
+    std::set<Bytes> unreferenced;  ///< Digests.
     bool whole = true;
   };
   const auto seen = std::make_shared<Seen>();
-  for (const ipld::Cid& cid : left_)
-    seen->digests.emplace(cid.bytes().substr(ipld::Cid::kSize - kDigestBytes));
-  const auto held = std::make_shared<std::set<Bytes>>();
-  Call call;
-  call.path = "refs?recursive=true&unique=true&offline=true&arg=" + root +
-              "&timeout=" + std::to_string(kFilesMs) + "ms";
-  call.timeout_ms = kFilesMs + kRemovalMarginMs;
-  call.optional = true;
-  call.on_data = [seen, held](BytesView data) {
+  for (const ipld::Cid& cid : left_) seen->unreferenced.emplace(digest_of(cid.bytes()));
+  Call call{.path = "refs?recursive=true&unique=true&offline=true&arg=" + root,
+            .timeout_ms = kFilesMs,
+            .tells_timeout = true,
+            .optional = true};
+  call.on_data = [seen](BytesView data) {
     seen->whole &= seen->lines.feed(data, [&](std::string_view line) {
       const auto cid = ipld::cid_bytes_from_text(text_in(line, "Ref"));
       if (!cid) return seen->whole = false;
-      if (cid->size() >= kDigestBytes)
-        if (const Bytes digest = cid->substr(cid->size() - kDigestBytes);
-            seen->digests.contains(digest))
-          held->insert(digest);
+      if (cid->size() >= kDigestBytes) seen->unreferenced.erase(Bytes(digest_of(*cid)));
       return true;
     });
   };
-  call.done = [this, seen, held](const Result<Bytes>& body) {
+  in_flight_ = api_.start(std::move(call), [this, seen](const Result<Bytes>& body) {
     in_flight_ = 0;
     if (!body || !seen->whole) return finish();
     std::erase_if(left_, [&](const ipld::Cid& cid) {
-      return held->contains(Bytes(cid.bytes().substr(ipld::Cid::kSize - kDigestBytes)));
+      return !seen->unreferenced.contains(Bytes(digest_of(cid.bytes())));
     });
     next();
-  };
-  in_flight_ = api_.start(std::move(call));
+  });
 }
 
 void Removals::next() {
   if (left_.empty()) return finish();
   call("pin/ls?arg=" + as_file(left_.back()), [this](const Result<Bytes>& body) {
-    if (!body && body.error().message.find("is not pinned") != std::string::npos) return remove();
+    if (error_says(body, "is not pinned")) return remove();
     left_.pop_back();
     next();
   });

@@ -21,18 +21,14 @@ inline uint64_t steady_ms() {
 class Retry {
  public:
   Retry(boost::asio::io_context& loop, uint64_t ms_min, uint64_t ms_max)
-      : timer_(loop),
-        ms_min_(ms_min),
-        ms_max_(ms_max),
-        next_ms_(ms_min),
-        turn_(std::make_shared<uint64_t>(0)) {}
+      : timer_(loop), ms_min_(ms_min), ms_max_(ms_max), next_ms_(ms_min) {}
 
   /// Runs `what` after the next pause, each twice as long as the one before, less up to half of it
   /// by chance, so that many who lost Kubo at once do not come back at once. Replaces what was to
   /// run.
   void again(std::function<void()> what) {
-    const uint64_t pause_ms =
-        std::uniform_int_distribution<uint64_t>(next_ms_ / 2, next_ms_)(chance());
+    static thread_local std::minstd_rand chance{std::random_device{}()};
+    const uint64_t pause_ms = std::uniform_int_distribution(next_ms_ / 2, next_ms_)(chance);
     next_ms_ = std::min(next_ms_ * 2, ms_max_);
     after(pause_ms, std::move(what));
   }
@@ -52,14 +48,10 @@ class Retry {
   void reset() { next_ms_ = ms_min_; }
 
  private:
-  static std::minstd_rand& chance() {
-    static thread_local std::minstd_rand source{std::random_device{}()};
-    return source;
-  }
   boost::asio::steady_timer timer_;
   uint64_t ms_min_, ms_max_, next_ms_;
-  std::shared_ptr<uint64_t>
-      turn_;  ///< Tells a handler that was already queued when it was replaced.
+  /// Tells a handler that was already queued when it was replaced.
+  std::shared_ptr<uint64_t> turn_ = std::make_shared<uint64_t>(0);
 };
 
 }  // namespace ptwop::kubo

@@ -27,12 +27,11 @@ void Routing::provide(const ipld::Cid& channel, bool is_needed) {
   if (in_flight_ >= kProvidesInFlightMax || steady_ms() < announcement.next_ms) return;
   announcement.next_ms = UINT64_MAX;
   ++in_flight_;
-  Call call;
-  call.path = calls_.provide + "?arg=" + channel.text();
-  call.timeout_ms = kProvideLimitMs;
-  call.body_bytes_max = 1 << 20;
-  call.optional = true;
-  call.done = [this, channel, is_needed](const Result<Bytes>& body) {
+  Call call{.path = calls_.provide + "?arg=" + channel.text(),
+            .timeout_ms = kProvideLimitMs,
+            .body_bytes_max = 1 << 20,
+            .optional = true};
+  api_.start(std::move(call), [this, channel, is_needed](const Result<Bytes>& body) {
     --in_flight_;
     const Result<void> done = body ? check_provided(*body) : Result<void>(body.error());
     Announcement& tried = announcements_[channel];
@@ -42,25 +41,22 @@ void Routing::provide(const ipld::Cid& channel, bool is_needed) {
     if (const auto times = failures_.due())
       log::info("kubo", "cannot announce a channel yet; retrying",
                 {{"channel", channel.text()}, {"why", done.error().message}, {"times", *times}});
-  };
-  api_.start(std::move(call));
+  });
 }
 
 // A search can run long after it has found everything, so a timeout keeps the results so far.
 void Routing::find(const ipld::Cid& channel,
                    std::function<void(const std::vector<std::string>&)> done) {
   auto found = std::make_shared<Bytes>();
-  Call call;
-  call.path = calls_.find + "?num-providers=16&arg=" + channel.text();
-  call.timeout_ms = kFindMs;
-  call.optional = true;
+  Call call{.path = calls_.find + "?num-providers=16&arg=" + channel.text(),
+            .timeout_ms = kFindMs,
+            .optional = true};
   call.on_data = [found](BytesView data) {
     if (found->size() + data.size() <= kLineBytesMax) *found += data;
   };
-  call.done = [found, done = std::move(done)](const Result<Bytes>&) {
+  api_.start(std::move(call), [found, done = std::move(done)](const Result<Bytes>&) {
     done(parse_providers(*found));
-  };
-  api_.start(std::move(call));
+  });
 }
 
 }  // namespace ptwop::kubo

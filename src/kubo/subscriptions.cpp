@@ -7,37 +7,33 @@
 namespace ptwop::kubo {
 
 void Subscriptions::want(const ipld::Cid& channel) {
-  auto& stream = streams_[channel];
-  if (stream) return;
-  stream = std::make_unique<Stream>(loop_, retry_ms_max_);
-  if (ready_) open(channel, *stream);
+  const auto [found, is_new] = streams_.try_emplace(channel, loop_, retry_ms_max_);
+  if (is_new && ready_) open(channel, found->second);
 }
 
 void Subscriptions::unwant(const ipld::Cid& channel) {
   auto found = streams_.find(channel);
   if (found == streams_.end()) return;
-  close(*found->second);
+  close(found->second);
   streams_.erase(found);
 }
 
 void Subscriptions::set_ready(bool ready) {
   if (ready == std::exchange(ready_, ready)) return;
   for (auto& [channel, stream] : streams_) {
-    close(*stream);
-    stream->retry.reset();
-    if (ready) open(channel, *stream);
+    close(stream);
+    stream.retry.reset();
+    if (ready) open(channel, stream);
   }
 }
 
 void Subscriptions::open(const ipld::Cid& channel, Stream& stream) {
   stream.lines = LineSplitter(kLineBytesMax);
-  Call call;
-  call.path = "pubsub/sub?arg=" + multibase(topic_of(channel));
-  call.timeout_ms =
-      0;  // Silence is not a fault; the client's light check notices a Kubo that hangs.
+  // Silence is not a fault; the client's light check notices a Kubo that hangs.
+  Call call{.path = "pubsub/sub?arg=" + multibase(topic_of(channel)), .timeout_ms = 0};
   call.on_data = [this, channel](BytesView data) { on_data(channel, data); };
-  call.done = [this, channel](const Result<Bytes>&) { on_end(channel); };
-  stream.in_flight = api_.start(std::move(call));
+  stream.in_flight =
+      api_.start(std::move(call), [this, channel](const Result<Bytes>&) { on_end(channel); });
 }
 
 void Subscriptions::close(Stream& stream) {
@@ -49,8 +45,8 @@ void Subscriptions::on_data(const ipld::Cid& channel, BytesView data) {
   auto found = streams_.find(channel);
   if (found == streams_.end()) return;
   // Kept by its number: a message's receiver may end this very subscription.
-  const auto id = found->second->in_flight;
-  LineSplitter lines = std::move(found->second->lines);
+  const auto id = found->second.in_flight;
+  LineSplitter lines = std::move(found->second.lines);
   const bool bounded = lines.feed(data, [&](std::string_view line) {
     auto message = parse_message(line);
     if (!message) {
@@ -59,27 +55,27 @@ void Subscriptions::on_data(const ipld::Cid& channel, BytesView data) {
     }
     hooks_.on_message(channel, message->from, std::move(message->data));
     found = streams_.find(channel);
-    return found != streams_.end() && found->second->in_flight == id;
+    return found != streams_.end() && found->second.in_flight == id;
   });
   found = streams_.find(channel);
-  if (found == streams_.end() || found->second->in_flight != id) return;
-  found->second->retry.reset();
-  found->second->lines = std::move(lines);
+  if (found == streams_.end() || found->second.in_flight != id) return;
+  found->second.retry.reset();
+  found->second.lines = std::move(lines);
   if (bounded) return;
   hooks_.on_refused();
-  close(*found->second);
+  close(found->second);
   on_end(channel);
 }
 
 void Subscriptions::on_end(const ipld::Cid& channel) {
   auto found = streams_.find(channel);
   if (found == streams_.end()) return;
-  Stream& stream = *found->second;
+  Stream& stream = found->second;
   stream.in_flight = 0;
   if (ready_) {
     stream.retry.again([this, channel] {
       if (auto wanted = streams_.find(channel); ready_ && wanted != streams_.end())
-        open(channel, *wanted->second);
+        open(channel, wanted->second);
     });
   }
   hooks_.on_broken();

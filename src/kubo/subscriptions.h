@@ -2,7 +2,6 @@
 // breaks.
 #pragma once
 #include <functional>
-#include <memory>
 #include <unordered_map>
 
 #include "ipld/cid.h"
@@ -44,7 +43,7 @@ class Subscriptions {
   uint64_t retry_ms_max_;
   Hooks hooks_;
   bool ready_ = false;
-  std::unordered_map<ipld::Cid, std::unique_ptr<Stream>> streams_;
+  std::unordered_map<ipld::Cid, Stream> streams_;
 };
 
 }  // namespace ptwop::kubo

@@ -69,15 +69,13 @@ void Swarm::keep(const ipld::Cid& channel, std::vector<engine::Contact> contacts
   look_soon();
 }
 
-void Swarm::ask(std::string path, std::function<void(const Result<Bytes>&)> done,
-                uint64_t timeout_ms) {
-  Call call{.path = std::move(path), .timeout_ms = timeout_ms, .body_bytes_max = 4 << 20};
-  call.error_bytes_max = 8 << 10;
-  call.optional = true;
-  call.done = [done = std::move(done)](const Result<Bytes>& body) {
-    if (done) done(body);
-  };
-  api_.start(std::move(call));
+void Swarm::ask(std::string path, uint64_t timeout_ms, Api::Done done) {
+  api_.start({.path = std::move(path),
+              .timeout_ms = timeout_ms,
+              .body_bytes_max = 4 << 20,
+              .error_bytes_max = 8 << 10,
+              .optional = true},
+             std::move(done));
 }
 
 void Swarm::look_soon() { look_within(kLookSoonMs); }
@@ -94,7 +92,7 @@ void Swarm::look() {
   if (own_.peer.empty()) return;
   if (std::exchange(looking_, true)) return look_soon();
   if (!groups_.empty()) look_within(kLookAgainMs);
-  const auto on_peers = [this](const Result<Bytes>& body) {
+  ask("swarm/peers?direction=true", kSwarmCallMs, [this](const Result<Bytes>& body) {
     const auto peers = body ? parse_swarm_peers(*body) : body.error();
     looking_ = peers && !own_.peer.empty();
     if (!looking_) return;
@@ -109,9 +107,8 @@ void Swarm::look() {
       const auto peerings = list ? parse_peerings(*list) : list.error();
       if (peerings) set_peerings(chosen, *peerings);
     };
-    ask("swarm/peering/ls", on_peerings, kSwarmCallMs);
-  };
-  ask("swarm/peers?direction=true", on_peers, kSwarmCallMs);
+    ask("swarm/peering/ls", kSwarmCallMs, on_peerings);
+  });
 }
 
 /// Dials and searches where that is due. Returns the contacts to peer with.
@@ -223,7 +220,7 @@ void Swarm::dial(const engine::Contact& contact, bool is_urgent) {
     tried.last_ms = steady_ms();
     look_soon();
   };
-  ask("swarm/connect?timeout=" + std::to_string(kDialMs) + "ms" + addresses, done, 2 * kDialMs);
+  ask("swarm/connect?timeout=" + std::to_string(kDialMs) + "ms" + addresses, 2 * kDialMs, done);
 }
 
 void Swarm::search(const ipld::Cid& channel, Group& group) {
@@ -249,10 +246,10 @@ void Swarm::search(const ipld::Cid& channel, Group& group) {
 void Swarm::set_peerings(const Chosen& chosen, const std::vector<Peering>& peerings) {
   for (const Peering& peering : peerings)
     if (std::ranges::count(peering.addresses, marker_) && !chosen.contains(peering.peer))
-      ask("swarm/peering/rm?arg=" + peering.peer, nullptr, kSwarmCallMs);
+      ask("swarm/peering/rm?arg=" + peering.peer, kSwarmCallMs);
   for (const auto& [peer, contact] : chosen)
     if (!std::ranges::count(peerings, peer, &Peering::peer))
-      ask("swarm/peering/add?arg=" + marker_ + "/p2p/" + peer + address_arguments(contact), nullptr,
+      ask("swarm/peering/add?arg=" + marker_ + "/p2p/" + peer + address_arguments(contact),
           kSwarmCallMs);
 }
 

@@ -63,7 +63,7 @@ class Swarm {
   };
   using Chosen = std::map<std::string, engine::Contact>;
 
-  void ask(std::string path, std::function<void(const Result<Bytes>&)> done, uint64_t timeout_ms);
+  void ask(std::string path, uint64_t timeout_ms, Api::Done done = nullptr);
   void look_within(uint64_t ms);
   void look();
   Chosen maintain(const Connected& connected);
