@@ -20,21 +20,14 @@ namespace asio = boost::asio;
 namespace {
 
 constexpr size_t kHeaderBytesMax = 64 << 10;
-constexpr long kIdleConnectionsMax = 64;
-
-struct FreeEasy {
-  void operator()(CURL* easy) const { curl_easy_cleanup(easy); }
-};
-struct FreeList {
-  void operator()(curl_slist* list) const { curl_slist_free_all(list); }
-};
+constexpr long kIdleConnectionsMax = 64, kConnectTimeoutMs = 3'000;
 
 struct Transfer {
   HttpClient::Id id = 0;
   HttpRequest request;
   Bytes sent_body;
-  std::unique_ptr<curl_slist, FreeList> headers;
-  std::unique_ptr<CURL, FreeEasy> easy;
+  std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers{nullptr, curl_slist_free_all};
+  std::unique_ptr<CURL, void (*)(CURL*)> easy{curl_easy_init(), curl_easy_cleanup};
   Bytes received;
   std::string stream_error;
   size_t header_bytes = 0;
@@ -84,16 +77,11 @@ long status_of(CURL* easy) {
   return status;
 }
 
-void init_curl() {
-  static const CURLcode once = curl_global_init(CURL_GLOBAL_DEFAULT);
-  (void)once;
-}
-
 }  // namespace
 
 struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
   explicit Impl(asio::io_context& io) : loop(io), timer(io), boundary(random_boundary()) {
-    init_curl();
+    [[maybe_unused]] static const CURLcode once = curl_global_init(CURL_GLOBAL_DEFAULT);
     multi = curl_multi_init();
     curl_multi_setopt(multi, CURLMOPT_SOCKETFUNCTION, &Impl::on_socket);
     curl_multi_setopt(multi, CURLMOPT_SOCKETDATA, this);
@@ -137,20 +125,18 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
 
   static int on_timer(CURLM*, long timeout_ms, void* self) {
     auto& impl = *static_cast<Impl*>(self);
-    ++impl.timer_turn;
+    const auto expire = [weak = impl.weak_from_this(),
+                         turn = ++impl.timer_turn](boost::system::error_code error = {}) {
+      const auto alive = weak.lock();
+      if (!error && alive && alive->timer_turn == turn) alive->act(CURL_SOCKET_TIMEOUT, 0);
+    };
     if (timeout_ms < 0) {
       impl.timer.cancel();
     } else if (timeout_ms == 0) {
-      asio::post(impl.loop, [weak = impl.weak_from_this(), turn = impl.timer_turn] {
-        if (auto alive = weak.lock(); alive && alive->timer_turn == turn)
-          alive->act(CURL_SOCKET_TIMEOUT, 0);
-      });
+      asio::post(impl.loop, expire);
     } else {
       impl.timer.expires_after(std::chrono::milliseconds(timeout_ms));
-      impl.timer.async_wait([weak = impl.weak_from_this(), turn = impl.timer_turn](auto error) {
-        auto alive = weak.lock();
-        if (!error && alive && alive->timer_turn == turn) alive->act(CURL_SOCKET_TIMEOUT, 0);
-      });
+      impl.timer.async_wait(expire);
     }
     return 0;
   }
@@ -203,14 +189,10 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
   }
 
   void arm(curl_socket_t fd, const std::shared_ptr<Watch>& watch) {
-    if ((watch->wanted & CURL_POLL_IN) && !watch->reading) {
-      watch->reading = true;
+    if ((watch->wanted & CURL_POLL_IN) && !std::exchange(watch->reading, true))
       wait(fd, watch, asio::posix::stream_descriptor::wait_read, CURL_CSELECT_IN);
-    }
-    if ((watch->wanted & CURL_POLL_OUT) && !watch->writing) {
-      watch->writing = true;
+    if ((watch->wanted & CURL_POLL_OUT) && !std::exchange(watch->writing, true))
       wait(fd, watch, asio::posix::stream_descriptor::wait_write, CURL_CSELECT_OUT);
-    }
   }
 
   void wait(curl_socket_t fd, const std::shared_ptr<Watch>& watch,
@@ -230,8 +212,7 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
   void act(curl_socket_t fd, int event) {
     int running = 0;
     curl_multi_socket_action(multi, fd, event, &running);
-    deliver_news();
-    deliver_done();
+    deliver();
   }
 
   // A new request leaves at once where its connection is open, not in the loop's next turn. What
@@ -240,17 +221,8 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
     int running = 0;
     curl_multi_socket_action(multi, CURL_SOCKET_TIMEOUT, 0, &running);
     asio::post(loop, [weak = weak_from_this()] {
-      if (auto alive = weak.lock()) {
-        alive->deliver_news();
-        alive->deliver_done();
-      }
+      if (auto alive = weak.lock()) alive->deliver();
     });
-  }
-
-  void deliver_news() {
-    for (const Id id : std::exchange(news, {})) {
-      if (auto found = transfers.find(id); found != transfers.end()) tell_news(found->second);
-    }
   }
 
   // By value: a callback may cancel the transfer that it came from.
@@ -266,7 +238,10 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
   }
 
   // The end of a transfer is told after all that came before it.
-  void deliver_done() {
+  void deliver() {
+    for (const Id id : std::exchange(news, {})) {
+      if (auto found = transfers.find(id); found != transfers.end()) tell_news(found->second);
+    }
     int left = 0;
     while (CURLMsg* message = curl_multi_info_read(multi, &left)) {
       if (message->msg != CURLMSG_DONE) continue;
@@ -345,7 +320,7 @@ void set_options(Transfer& transfer) {
   curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE,
                    static_cast<curl_off_t>(transfer.sent_body.size()));
   curl_easy_setopt(easy, CURLOPT_POSTFIELDS, transfer.sent_body.data());
-  curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(request.connect_timeout_ms));
+  curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
   curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, static_cast<long>(request.total_timeout_ms));
   curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, transfer.error_text);
   curl_easy_setopt(easy, CURLOPT_PRIVATE, &transfer);
@@ -369,7 +344,6 @@ HttpClient::Id HttpClient::start(HttpRequest request) {
   auto transfer = std::make_shared<Transfer>();
   transfer->id = ++impl_->last_id;
   transfer->request = std::move(request);
-  transfer->easy.reset(curl_easy_init());
   if (!transfer->request.parts.empty())
     transfer->sent_body = multipart(transfer->request.parts, impl_->boundary);
   transfer->request.parts.clear();

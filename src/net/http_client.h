@@ -39,7 +39,6 @@ struct HttpRequest {
   std::vector<std::string> headers;  ///< "Name: value"
   std::vector<HttpPart>
       parts;  ///< POSTed as multipart/form-data; with none the POST has an empty body.
-  uint64_t connect_timeout_ms = 3000;
   uint64_t total_timeout_ms = 30'000;  ///< 0: none, for streams.
   size_t body_bytes_max = 64 << 10;    ///< A longer answer ends the request with too_large.
 

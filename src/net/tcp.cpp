@@ -23,15 +23,14 @@ tcp::endpoint at(uint16_t port) { return {asio::ip::address_v4::loopback(), port
 int released(tcp::socket& socket) {
   error_code ignored;
   socket.set_option(tcp::no_delay(true), ignored);
-  const int fd = socket.release(ignored);
-  return fd;
+  return socket.release(ignored);
 }
 
 }  // namespace
 
 struct TcpListener::Impl : std::enable_shared_from_this<Impl> {
   Impl(asio::io_context& io, OnAccept accepted)
-      : loop(io), acceptor(io), pause(io), on_accept(std::move(accepted)) {}
+      : acceptor(io), pause(io), on_accept(std::move(accepted)) {}
 
   void accept() {
     acceptor.async_accept([weak = weak_from_this()](error_code error, tcp::socket socket) {
@@ -50,7 +49,6 @@ struct TcpListener::Impl : std::enable_shared_from_this<Impl> {
     });
   }
 
-  asio::io_context& loop;
   tcp::acceptor acceptor;
   asio::steady_timer pause;
   OnAccept on_accept;
@@ -73,8 +71,7 @@ Result<void> TcpListener::listen(const std::string& address, uint16_t port) {
     const Code code = error == asio::error::address_in_use                  ? Code::exists
                       : error == boost::system::errc::address_not_available ? Code::invalid_params
                                                                             : Code::internal;
-    error_code ignored;
-    impl_->acceptor.close(ignored);
+    close();
     return fail(code,
                 fmt::format("cannot listen on {} port {}: {}", address, port, error.message()));
   }

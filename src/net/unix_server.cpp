@@ -100,7 +100,7 @@ Result<void> clear_stale(const std::string& path) {
   return {};
 }
 
-Result<int> bind_at(const std::string& path) {
+Result<files::Fd> bind_at(const std::string& path) {
   files::Fd made(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (!made)
     return fail(Code::internal, fmt::format("Cannot create a socket: {}.", strerror(errno)));
@@ -115,7 +115,7 @@ Result<int> bind_at(const std::string& path) {
     return configuration(fmt::format("Cannot create the socket {}: {}.", path, strerror(why)));
   if (::listen(made.get(), SOMAXCONN) != 0)
     return fail(Code::internal, fmt::format("Cannot listen on {}: {}.", path, strerror(errno)));
-  return made.release();
+  return made;
 }
 
 /// Gives the socket to the folder's group. It mostly is that one's already, and a service may be
@@ -149,10 +149,7 @@ Peer peer_of(int fd, std::optional<gid_t> group) {
   socklen_t size = sizeof credentials;
   if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &credentials, &size) != 0)
     return {UINT32_MAX, {}, false, false};
-  Peer peer;
-  peer.uid = credentials.uid;
-  peer.pid = credentials.pid;
-  peer.gids = groups_of(fd, credentials.gid);
+  Peer peer{.uid = credentials.uid, .gids = groups_of(fd, credentials.gid), .pid = credentials.pid};
   peer.own = credentials.uid == geteuid() || credentials.uid == 0;
   peer.of_group = group && std::ranges::find(peer.gids, *group) != peer.gids.end();
   return peer;
@@ -164,13 +161,12 @@ struct UnixServer::Impl : std::enable_shared_from_this<Impl> {
   Impl(asio::io_context& loop, OnAccept handler)
       : acceptor(loop), pause(loop), on_accept(std::move(handler)) {}
 
-  Result<void> start(int fd) {
+  Result<void> start(files::Fd socket) {
     error_code error;
-    acceptor.assign(Protocol(), fd, error);
-    if (error) {
-      ::close(fd);
+    acceptor.assign(Protocol(), socket.get(), error);
+    if (error)
       return fail(Code::internal, fmt::format("The socket cannot be used: {}.", error.message()));
-    }
+    socket.release();
     accept();
     return {};
   }
@@ -231,12 +227,11 @@ Result<void> UnixServer::listen(const std::string& path) {
   PTWOP_CHECK(make_folders(folder_of(path)));
   PTWOP_CHECK(checked_folder(folder_of(path)));
   PTWOP_CHECK(clear_stale(path));
-  PTWOP_TRY(const int fd, bind_at(path));
-  files::Fd socket(fd);
+  PTWOP_TRY(files::Fd socket, bind_at(path));
   impl_->made_path = path;
   lstat(path.c_str(), &impl_->made);
   PTWOP_CHECK(follow_folder());
-  return impl_->start(socket.release());
+  return impl_->start(std::move(socket));
 }
 
 Result<void> UnixServer::follow_folder() {
@@ -272,7 +267,7 @@ Result<void> UnixServer::adopt(int fd) {
   if (!path.empty() && stat(folder_of(path).c_str(), &folder) == 0 &&
       stat(path.c_str(), &file) == 0 && (folder.st_mode & 0077) == 0050 && (file.st_mode & 0020))
     impl_->group = file.st_gid;
-  return impl_->start(socket.release());
+  return impl_->start(std::move(socket));
 }
 
 }  // namespace ptwop::net
