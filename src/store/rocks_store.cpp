@@ -10,7 +10,6 @@
 #include "store/database_files.h"
 #include "store/encryption.h"
 #include "store/memory_reads.h"
-#include "store/open_on.h"
 #include "store/rocks_store_impl.h"
 #include "store/store_key.h"
 
@@ -31,8 +30,7 @@ std::string_view when_again(Code code) {
 
 }  // namespace
 
-RocksStoreImpl::RocksStoreImpl(const std::shared_ptr<rocksdb::FileSystem>& disk,
-                               const DataFolder& folder, const StoreOptions& options)
+RocksStoreImpl::RocksStoreImpl(const DataFolder& folder, const StoreOptions& options)
     : folder_(folder.path()),
       path_(folder.in("rocksdb")),
       free_bytes_min_(options.free_bytes_min),
@@ -40,7 +38,8 @@ RocksStoreImpl::RocksStoreImpl(const std::shared_ptr<rocksdb::FileSystem>& disk,
       spares_(folder, options.key),
       ends_(folder),
       alarm_(std::make_shared<DamageAlarm>(options.on_damage)),
-      ledger_(std::make_shared<SyncLedger>(disk, path_)),
+      ledger_(std::make_shared<SyncLedger>(
+          options.disk ? options.disk : rocksdb::FileSystem::Default(), path_)),
       files_(std::make_shared<FileSystem>(with_memory_reads(ledger_), options.key)),
       env_(rocksdb::NewCompositeEnv(files_)),
       // Two shards, so that each has room for a block with the largest value.
@@ -55,15 +54,9 @@ RocksStoreImpl::~RocksStoreImpl() {
 
 Result<void> RocksStoreImpl::open() {
   PTWOP_CHECK(check_logs());
-  auto opened = open_database(false);
-  if (opened) {
-    database_ = std::move(*opened);
-  } else {
-    if (opened.error().code != Code::disk_full) return opened.error();
+  if (const auto opened = open_database(false); !opened) {
     // What is there can be read without a byte of room; the first commit that finds some reopens.
-    auto reading = open_database(true);
-    if (!reading) return opened.error();
-    database_ = std::move(*reading);
+    if (opened.error().code != Code::disk_full || !open_database(true)) return opened.error();
     failed_ = no_space();
     writable_ = false;
     log::warn("store", "the disk is full: running read-only", {{"cause", opened.error().message}});
@@ -74,12 +67,13 @@ Result<void> RocksStoreImpl::open() {
   return {};
 }
 
-Result<std::unique_ptr<Database>> RocksStoreImpl::open_database(bool read_only) {
+Result<void> RocksStoreImpl::open_database(bool read_only) {
   auto options = database_options(env_.get(), cache_);
   options.max_open_files = static_cast<int>(open_files_max_);
   options.listeners.push_back(alarm_);
   PTWOP_CHECK(set_torn_aside(path_, folder_ + "/aside"));
-  return Database::open(options, column_families(cache_), path_, read_only);
+  PTWOP_TRY(database_, Database::open(options, column_families(cache_), path_, read_only));
+  return {};
 }
 
 /// Finds the damage that RocksDB would accept when it opens. It would then delete the evidence.
@@ -147,19 +141,13 @@ Result<void> RocksStoreImpl::heal() {
   cancel_reclaim_ = true;
   const auto lock = without_readers();
   cancel_reclaim_ = false;
-  if (!lock.owns_lock() || !cut_log()) return *failed_;
-  if (!close()) return *failed_;
-  auto opened = open_database(false);
-  if (!opened) {
+  if (!lock.owns_lock() || !cut_log() || !close()) return *failed_;
+  if (const auto opened = open_database(false); !opened) {
     failed_ = opened.error();
-    auto reading = open_database(true);
-    if (reading)
-      database_ = std::move(*reading);
-    else
+    if (const auto reading = open_database(true); !reading)
       log::error("store", "reading stopped", {{"cause", reading.error().message}});
     return *failed_;
   }
-  database_ = std::move(*opened);
   values_.clear();
   failed_.reset();
   writable_ = true;
@@ -168,9 +156,8 @@ Result<void> RocksStoreImpl::heal() {
   return {};
 }
 
-Result<std::unique_ptr<RocksStore>> open_store_on(const std::shared_ptr<rocksdb::FileSystem>& disk,
-                                                  const DataFolder& folder,
-                                                  const StoreOptions& options) {
+Result<std::unique_ptr<RocksStore>> open_store(const DataFolder& folder,
+                                               const StoreOptions& options) {
   if (options.key.size() != kStoreKeyBytes)
     return fail(Code::internal, "the store's key is 32 bytes");
   for (const char* name : {"rocksdb", "aside"}) {
@@ -183,14 +170,9 @@ Result<std::unique_ptr<RocksStore>> open_store_on(const std::shared_ptr<rocksdb:
     PTWOP_CHECK(files::check_permitted(*denied));
   std::error_code ignored;
   fs::remove_all(folder.in(kSnapshot), ignored);  // it would keep files that are needed no more
-  auto impl = std::make_unique<RocksStoreImpl>(disk, folder, options);
+  auto impl = std::make_unique<RocksStoreImpl>(folder, options);
   PTWOP_CHECK(impl->open());
   return std::unique_ptr<RocksStore>(std::move(impl));
-}
-
-Result<std::unique_ptr<RocksStore>> open_store(const DataFolder& folder,
-                                               const StoreOptions& options) {
-  return open_store_on(rocksdb::FileSystem::Default(), folder, options);
 }
 
 }  // namespace ptwop::store

@@ -6,6 +6,10 @@
 #include "engine/common/ports.h"
 #include "store/data_folder.h"
 
+namespace rocksdb {
+class FileSystem;
+}
+
 namespace ptwop::store {
 
 struct StoreOptions {
@@ -15,6 +19,7 @@ struct StoreOptions {
   size_t open_files_max = 256;  ///< Of sorted files; 20 at least.
   /// Called from any thread with the cause whenever a read or a compaction meets damage.
   std::function<void(const std::string&)> on_damage = nullptr;
+  std::shared_ptr<rocksdb::FileSystem> disk = nullptr;  ///< Null: the real one. Tests let it fail.
 };
 
 /// A file of a snapshot.

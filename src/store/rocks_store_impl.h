@@ -28,8 +28,7 @@ class RocksStoreImpl final : public RocksStore {
  public:
   using Table = engine::Table;
 
-  RocksStoreImpl(const std::shared_ptr<rocksdb::FileSystem>& disk, const DataFolder& folder,
-                 const StoreOptions& options);
+  RocksStoreImpl(const DataFolder& folder, const StoreOptions& options);
   ~RocksStoreImpl() override;
   Result<void> open();
 
@@ -67,7 +66,7 @@ class RocksStoreImpl final : public RocksStore {
   class Now;
 
   // rocks_store.cpp
-  Result<std::unique_ptr<Database>> open_database(bool read_only);
+  Result<void> open_database(bool read_only);
   Result<void> check_logs() const;
   bool close();
   bool cut_log();

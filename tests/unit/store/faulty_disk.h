@@ -14,7 +14,7 @@
 #include <string>
 #include <thread>
 
-#include "store/open_on.h"
+#include "store/rocks_store.h"
 #include "support/temp_folder.h"
 
 namespace ptwop::store {
@@ -160,7 +160,7 @@ struct Rig {
     auto opened = DataFolder::open(temp.data());
     REQUIRE(opened.ok());
     folder.emplace(std::move(*opened));
-    auto made = open_store_on(disk, *folder, {test_key()});
+    auto made = open_store(*folder, {.key = test_key(), .disk = disk});
     REQUIRE_MESSAGE(made.ok(), (made.ok() ? "" : made.error().message));
     store = std::move(*made);
   }
