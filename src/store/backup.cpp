@@ -341,36 +341,21 @@ class Backup {
   uint64_t finished_bytes_ = 0;
 };
 
-/// A folder that is gone afterwards.
-struct Snapshot {
-  explicit Snapshot(std::string in) : path(std::move(in)) {
-    std::error_code ignored;
-    fs::remove_all(path, ignored);  // left by a crash
-  }
-  ~Snapshot() {
-    std::error_code ignored;
-    fs::remove_all(path, ignored);
-  }
-  Snapshot(const Snapshot&) = delete;
-  Snapshot& operator=(const Snapshot&) = delete;
-  const std::string path;
-};
-
 Result<std::vector<Source>> sources_of(const DataFolder& folder, RocksStore& store,
-                                       const Snapshot& snapshot) {
+                                       const std::string& snapshot) {
   std::vector<Source> sources;
   for (const char* name : kSmallFiles) {
     struct stat info {};
     if (::stat(folder.in(name).c_str(), &info) == 0)
       sources.push_back({name, folder.in(name), static_cast<uint64_t>(info.st_size)});
   }
-  if (::mkdir(snapshot.path.c_str(), 0700) != 0) return files::system_error("make", snapshot.path);
-  PTWOP_TRY(const auto files, store.snapshot(snapshot.path));
+  if (::mkdir(snapshot.c_str(), 0700) != 0) return files::system_error("make", snapshot);
+  PTWOP_TRY(const auto files, store.snapshot(snapshot));
   for (const SnapshotFile& file : files)
-    sources.push_back({"rocksdb/" + file.name, snapshot.path + '/' + file.name, file.size});
+    sources.push_back({"rocksdb/" + file.name, snapshot + '/' + file.name, file.size});
   for (const char* name : kExtraFiles) {
     // A link keeps one version of the file.
-    const std::string link = snapshot.path + '/' + name;
+    const std::string link = snapshot + '/' + name;
     struct stat info {};
     if (::link(folder.in(name).c_str(), link.c_str()) == 0 && ::stat(link.c_str(), &info) == 0)
       sources.push_back({name, link, static_cast<uint64_t>(info.st_size)});
@@ -390,8 +375,8 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
                                                   "the data folder, preferably on another disk",
                                                   to));
   Backup backup(folder, store, to, progress);
+  const std::string snapshot = folder.in(kSnapshot);
   const auto write = [&]() -> Result<void> {
-    const Snapshot snapshot(folder.in(kSnapshot));
     PTWOP_TRY(const auto sources, sources_of(folder, store, snapshot));
     PTWOP_CHECK(backup.copy_all(sources));
     if (options.check_source) PTWOP_CHECK(options.check_source());
@@ -400,7 +385,10 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
   };
   const auto run = [&]() -> Result<BackupDone> {
     PTWOP_CHECK(backup.open(identity, options));
+    std::error_code ignored;
+    fs::remove_all(snapshot, ignored);  // left by a crash
     const auto written = write();
+    fs::remove_all(snapshot, ignored);
     if (written) return backup.finish();
     backup.abandon();
     Error error = written.error();

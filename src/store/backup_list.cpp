@@ -40,14 +40,12 @@ bool is_did(std::string_view text) {
 
 /// True if a backup may contain a file with this name, and so a restore may write it.
 bool is_name(std::string_view name) {
-  if (std::find(kSmallFiles.begin(), kSmallFiles.end(), name) != kSmallFiles.end()) return true;
-  if (std::find(kExtraFiles.begin(), kExtraFiles.end(), name) != kExtraFiles.end()) return true;
+  if (std::ranges::count(kSmallFiles, name) || std::ranges::count(kExtraFiles, name)) return true;
   if (!name.starts_with("rocksdb/")) return false;
   name.remove_prefix(8);
   return !name.empty() && name.size() <= 64 && name[0] != '.' &&
-         std::all_of(name.begin(), name.end(), [](unsigned char c) {
-           return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-                  c == '.' || c == '-' || c == '_';
+         std::ranges::all_of(name, [](unsigned char c) {
+           return std::isalnum(c) || c == '.' || c == '-' || c == '_';
          });
 }
 

@@ -44,11 +44,8 @@ class FileSystem::OnceFile : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
     if (failed_) return IOStatus::IOError("an earlier write to this file failed");
     IOStatus status = target()->Append(data, options, debug);
-    if (status.ok())
-      appended(data.size());
-    else
-      failed_ = true;
-    return status;
+    if (status.ok()) appended(data.size());
+    return noted(std::move(status));
   }
   IOStatus Append(const Slice& data, const IOOptions& options, const rocksdb::DataVerificationInfo&,
                   IODebugContext* debug) override {
@@ -132,23 +129,6 @@ IOStatus FileSystem::NewWritableFile(const std::string& name, const rocksdb::Fil
   else
     *result = std::make_unique<OnceFile>(std::move(file));
   return status;
-}
-
-IOStatus FileSystem::ReopenWritableFile(const std::string&, const rocksdb::FileOptions&,
-                                        std::unique_ptr<rocksdb::FSWritableFile>*,
-                                        IODebugContext*) {
-  return IOStatus::NotSupported("no file is written twice");
-}
-
-IOStatus FileSystem::ReuseWritableFile(const std::string&, const std::string&,
-                                       const rocksdb::FileOptions&,
-                                       std::unique_ptr<rocksdb::FSWritableFile>*, IODebugContext*) {
-  return IOStatus::NotSupported("no file is written twice");
-}
-
-IOStatus FileSystem::NewRandomRWFile(const std::string&, const rocksdb::FileOptions&,
-                                     std::unique_ptr<rocksdb::FSRandomRWFile>*, IODebugContext*) {
-  return IOStatus::NotSupported("no file is written twice");
 }
 
 // RocksDB's own two subtract the nonce unchecked, and abort on a file that was torn inside it

@@ -35,14 +35,20 @@ class FileSystem final : public rocksdb::FileSystemWrapper {
   // none.
   rocksdb::IOStatus ReopenWritableFile(const std::string&, const rocksdb::FileOptions&,
                                        std::unique_ptr<rocksdb::FSWritableFile>*,
-                                       rocksdb::IODebugContext*) override;
+                                       rocksdb::IODebugContext*) override {
+    return rocksdb::IOStatus::NotSupported("no file is written twice");
+  }
   rocksdb::IOStatus ReuseWritableFile(const std::string&, const std::string&,
                                       const rocksdb::FileOptions&,
                                       std::unique_ptr<rocksdb::FSWritableFile>*,
-                                      rocksdb::IODebugContext*) override;
+                                      rocksdb::IODebugContext*) override {
+    return rocksdb::IOStatus::NotSupported("no file is written twice");
+  }
   rocksdb::IOStatus NewRandomRWFile(const std::string&, const rocksdb::FileOptions&,
                                     std::unique_ptr<rocksdb::FSRandomRWFile>*,
-                                    rocksdb::IODebugContext*) override;
+                                    rocksdb::IODebugContext*) override {
+    return rocksdb::IOStatus::NotSupported("no file is written twice");
+  }
   rocksdb::IOStatus GetFileSize(const std::string& name, const rocksdb::IOOptions& options,
                                 uint64_t* size, rocksdb::IODebugContext* debug) override;
   rocksdb::IOStatus GetChildrenFileAttributes(const std::string& folder,

@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "base/files.h"
+
 namespace ptwop::store {
 
 /// Zeros ahead of the data of one log that is being written. They go when it is closed.
@@ -13,15 +15,13 @@ class LogSpace {
   /// `size`: of what is in the file already.
   LogSpace(const std::string& path, uint64_t size);
   ~LogSpace() { close(); }
-  LogSpace(const LogSpace&) = delete;
-  LogSpace& operator=(const LogSpace&) = delete;
 
   void appended(uint64_t bytes);
   /// After the file itself.
   void close();
 
  private:
-  int fd_;  ///< Its own: RocksDB does not show its one.
+  files::Fd fd_;  ///< Its own: RocksDB does not show its one.
   uint64_t size_ = 0, until_ = 0;
 };
 

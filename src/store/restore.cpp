@@ -81,14 +81,6 @@ Result<bool> make_empty(const DataFolder& folder, const IsUnused& is_unused) {
   return true;
 }
 
-/// Returns the folder to its state before a failed restore.
-void put_back(const DataFolder& folder, bool replaced) {
-  take_back(folder);
-  if (!replaced) return;
-  std::error_code ignored;
-  if (move_all(folder, true)) fs::remove(folder.in(kReplaced), ignored);
-}
-
 /// Copies one file and verifies its size and hash. Returns the defect, or "" if it is intact.
 Result<std::string> restore_file(const std::string& from, const BackupFile& file,
                                  const std::string& to) {
@@ -122,14 +114,13 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
   if (::mkdir(folder.in("rocksdb").c_str(), 0700) != 0)
     return files::system_error("make", folder.in("rocksdb"));
   std::vector<std::string> wrong;
-  RestoreDone done;
+  RestoreDone done{.files = list.files.size(), .made_ms = list.made_ms, .identity = list.identity};
   for (const BackupFile& file : list.files) {
     // `FORMAT` marks a valid data folder, so it gets its name last.
     const std::string to = folder.in(file.name == "FORMAT" ? "FORMAT.new" : file.name);
     PTWOP_TRY(const std::string why, restore_file(from, file, to));
     if (!why.empty())
       wrong.push_back(fmt::format("{} ({}/files/{}): {}", file.name, from, file.hash, why));
-    ++done.files;
     done.bytes += file.size;
     done.has_key |= file.name == "identity";
     done.has_tokens |= file.name == kHttpTokens;
@@ -150,8 +141,6 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
   if (::rename(folder.in("FORMAT.new").c_str(), folder.in("FORMAT").c_str()) != 0)
     return files::system_error("rename", folder.in("FORMAT.new"));
   PTWOP_CHECK(folder.remove(kRestoring));
-  done.made_ms = list.made_ms;
-  done.identity = list.identity;
   return done;
 }
 
@@ -177,7 +166,8 @@ Result<RestoreDone> restore(const std::string& from, const std::string& data,
   PTWOP_TRY(const bool replaced, make_empty(folder, is_unused));
   auto done = restore_into(folder, backup, *list);
   if (!done) {
-    put_back(folder, replaced);
+    take_back(folder);
+    if (replaced && move_all(folder, true)) fs::remove(folder.in(kReplaced), ignored);
     return done;
   }
   done->replaced = replaced;

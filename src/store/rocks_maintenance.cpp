@@ -87,13 +87,12 @@ Result<std::vector<SnapshotFile>> RocksStoreImpl::link_files(const std::string& 
   const auto status = database_->db().GetLiveFiles(names, &manifest_bytes, false);
   if (!status.ok()) return error_from(status, "list the database's files");
   std::vector<SnapshotFile> files;
+  const auto is_manifest = [](const std::string& name) { return name.starts_with("/MANIFEST-"); };
   for (std::string& name : names) {  // each starts with a slash
     const std::string path = to + name;
     std::error_code error;
     if (name == "/CURRENT") {
-      const auto manifest = std::find_if(names.begin(), names.end(), [](const std::string& n) {
-        return n.starts_with("/MANIFEST-");
-      });
+      const auto manifest = std::ranges::find_if(names, is_manifest);
       if (manifest == names.end()) return fail(Code::internal, "the database has no manifest");
       const auto written =
           rocksdb::WriteStringToFile(files_.get(), manifest->substr(1) + '\n', path, true);
@@ -104,7 +103,7 @@ Result<std::vector<SnapshotFile>> RocksStoreImpl::link_files(const std::string& 
     uint64_t size = error ? 0 : fs::file_size(path, error);
     if (error)
       return fail(Code::internal, fmt::format("cannot make {}: {}", path, error.message()));
-    if (name.starts_with("/MANIFEST-")) size = std::min(size, manifest_bytes + kNonceBytes);
+    if (is_manifest(name)) size = std::min(size, manifest_bytes + kNonceBytes);
     files.push_back({name.substr(1), size});
   }
   return files;

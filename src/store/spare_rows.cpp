@@ -4,10 +4,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <filesystem>
 
 #include "base/log.h"
+#include "base/parsing.h"
 #include "base/spare_file.h"
 #include "engine/repair/essential_rows.h"
 #include "ipld/dag_cbor.h"
@@ -30,8 +30,7 @@ std::set<uint32_t> SpareRows::channels() const {
   std::error_code missing;
   for (const auto& entry : std::filesystem::directory_iterator(folder_, missing)) {
     const std::string name = entry.path().filename();
-    uint32_t number = 0;
-    std::from_chars(name.data(), name.data() + name.size(), number);
+    const uint32_t number = parse_integer<uint32_t>(name).value_or(0);
     if (name == std::to_string(number)) out.insert(number);
   }
   return out;
