@@ -24,9 +24,9 @@ namespace ptwop::app {
 namespace {
 
 /// Says how it ended, for the terminal.
-int told(const Result<void>& outcome, std::string_view done) {
+int told(const Result<std::string>& outcome) {
   if (outcome) {
-    fmt::print("{}\n", done);
+    fmt::print("{}\n", *outcome);
     return kExitStopped;
   }
   fmt::print(stderr, "ptwopd: {}\n", outcome.error().message);
@@ -62,14 +62,11 @@ void give_to_owner(const std::string& folder) {
                  entry.path().string(), folder, std::strerror(errno));
 }
 
-}  // namespace
-
 int restore(const Config& config) {
-  ::umask(0077);
-  if (sodium_init() < 0) return told(fail(Code::internal, "libsodium cannot start"), "");
+  if (sodium_init() < 0) return told(fail(Code::internal, "libsodium cannot start"));
   const auto done = store::restore(config.restore, config.data, is_unused);
   give_to_owner(config.data);
-  if (!done) return told(done.error(), "");
+  if (!done) return told(done.error());
   fmt::print(
       "Restored {} into {}: {} files, {} bytes, all checksums verified. With this folder, ptwopd "
       "runs as\n{} and starts a new list (write log) in every channel.\n{}{}{}{}",
@@ -97,69 +94,69 @@ int restore(const Config& config) {
   return kExitStopped;
 }
 
-int repair(const Config& config) {
-  ::umask(0077);
-  const auto run = [&config]() -> Result<std::string> {
-    if (sodium_init() < 0) return fail(Code::internal, "libsodium cannot start");
-    PTWOP_CHECK(files::check_permitted(config.data));
-    if (!std::filesystem::exists(config.data + "/store.key") &&
-        !std::filesystem::exists(config.data + "/rocksdb"))
-      return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));
-    PTWOP_TRY(const auto folder, store::DataFolder::lock(config.data));
-    PTWOP_TRY(const bool restored, restore_format(folder));
-    PTWOP_CHECK(folder.check_format());
-    SystemEntropy entropy;
-    PTWOP_TRY(const auto identity,
-              load_identity(folder, entropy, ask_passphrase(config.passphrase_fd)));
-    PTWOP_CHECK(store::restore_store_key(folder, identity));
-    DiskMonitor monitor(folder);
-    PTWOP_CHECK(request_repair(folder, true, {}));
-    const rpc::RepairStatus status =
-        run_repair(config, folder, identity, monitor, [] { return false; });
-    for (const std::string& line : status.report) fmt::print("{}\n", line);
-    if (!status.error.empty()) return fail(Code::internal, "the repair failed: " + status.error);
-    return restored || !status.report.empty()
-               ? fmt::format(
-                     "{} is repaired. Start ptwopd, so that it catches up with the other members, "
-                     "and run ptwopctl doctor.",
-                     config.data)
-               : fmt::format("No file in {} is damaged.", config.data);
-  };
-  const auto done = run();
-  give_to_owner(config.data);
-  return done ? told({}, *done) : told(done.error(), "");
+Result<std::string> repair(const Config& config) {
+  if (sodium_init() < 0) return fail(Code::internal, "libsodium cannot start");
+  PTWOP_CHECK(files::check_permitted(config.data));
+  if (!std::filesystem::exists(config.data + "/store.key") &&
+      !std::filesystem::exists(config.data + "/rocksdb"))
+    return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));
+  PTWOP_TRY(const auto folder, store::DataFolder::lock(config.data));
+  PTWOP_TRY(const bool restored, restore_format(folder));
+  PTWOP_CHECK(folder.check_format());
+  SystemEntropy entropy;
+  PTWOP_TRY(const auto identity,
+            load_identity(folder, entropy, ask_passphrase(config.passphrase_fd)));
+  PTWOP_CHECK(store::restore_store_key(folder, identity));
+  DiskMonitor monitor(folder);
+  PTWOP_CHECK(request_repair(folder, true, {}));
+  const rpc::RepairStatus status =
+      run_repair(config, folder, identity, monitor, [] { return false; });
+  for (const std::string& line : status.report) fmt::print("{}\n", line);
+  if (!status.error.empty()) return fail(Code::internal, "the repair failed: " + status.error);
+  return restored || !status.report.empty()
+             ? fmt::format(
+                   "{} is repaired. Start ptwopd, so that it catches up with the other members, "
+                   "and run ptwopctl doctor.",
+                   config.data)
+             : fmt::format("No file in {} is damaged.", config.data);
 }
 
-int change_passphrase(const Config& config) {
-  ::umask(0077);
-  const auto change = [&config]() -> Result<void> {
-    PTWOP_CHECK(files::check_permitted(config.data));
-    // Not made here where there is none.
-    if (!std::filesystem::exists(config.data))
-      return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));
-    PTWOP_TRY(const auto folder, store::DataFolder::lock(config.data));
-    SystemEntropy entropy;
-    return change_passphrase(
-        folder, entropy, ask_passphrase(config.passphrase_fd),
-        config.set_passphrase ? ask_new_passphrase(config.new_passphrase_fd) : AskNewPassphrase());
-  };
-  const auto changed = change();
-  give_to_owner(config.data);
-  return told(
-      changed,
+Result<std::string> set_or_remove_passphrase(const Config& config) {
+  PTWOP_CHECK(files::check_permitted(config.data));
+  // Not made here where there is none.
+  if (!std::filesystem::exists(config.data))
+    return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));
+  PTWOP_TRY(const auto folder, store::DataFolder::lock(config.data));
+  SystemEntropy entropy;
+  PTWOP_CHECK(change_passphrase(
+      folder, entropy, ask_passphrase(config.passphrase_fd),
+      config.set_passphrase ? ask_new_passphrase(config.new_passphrase_fd) : AskNewPassphrase()));
+  return std::string(
       config.set_passphrase
           ? "The private key is encrypted with the new passphrase. ptwopd asks for it at startup."
           : "The private key is now unencrypted. ptwopd starts without a passphrase.");
 }
 
-int export_identity(const Config& config) {
-  ::umask(0077);
+Result<std::string> export_key(const Config& config) {
   SystemEntropy entropy;
-  return told(export_identity_under(config.data, config.export_identity, entropy,
+  PTWOP_CHECK(export_identity_under(config.data, config.export_identity, entropy,
                                     ask_passphrase(config.passphrase_fd),
-                                    ask_new_passphrase(config.new_passphrase_fd)),
-              "The private key was exported to " + config.export_identity +
-                  ", encrypted with its own passphrase.");
+                                    ask_new_passphrase(config.new_passphrase_fd)));
+  return "The private key was exported to " + config.export_identity +
+         ", encrypted with its own passphrase.";
+}
+
+}  // namespace
+
+std::optional<int> run_command(const Config& config) {
+  if (!config.restore.empty()) return restore(config);
+  if (config.repair || config.set_passphrase || config.remove_passphrase) {
+    const auto outcome = config.repair ? repair(config) : set_or_remove_passphrase(config);
+    give_to_owner(config.data);
+    return told(outcome);
+  }
+  if (!config.export_identity.empty()) return told(export_key(config));
+  return std::nullopt;
 }
 
 }  // namespace ptwop::app

@@ -240,6 +240,13 @@ Config parse(const std::vector<std::string>& arguments) {
                                  : wrong_line(config.file, line->second, wrong->why).message};
 }
 
+/// Nothing for none.
+std::string list_line(std::string_view name, const std::vector<std::string>& values) {
+  std::string all;
+  for (const std::string& value : values) all += (all.empty() ? "" : ", ") + toml_string(value);
+  return all.empty() ? "" : fmt::format("{} = [{}]\n", name, all);
+}
+
 }  // namespace
 
 int exit_code_of(const Error& error) {
@@ -265,17 +272,6 @@ std::optional<Config> reread_config(const Config& running, std::string& why) {
     return std::nullopt;
   }
 }
-
-namespace {
-
-/// Nothing for none.
-std::string list_line(std::string_view name, const std::vector<std::string>& values) {
-  std::string all;
-  for (const std::string& value : values) all += (all.empty() ? "" : ", ") + toml_string(value);
-  return all.empty() ? "" : fmt::format("{} = [{}]\n", name, all);
-}
-
-}  // namespace
 
 std::string describe(const Config& config) {
   constexpr std::string_view kLevels[] = {"debug", "info", "warn", "error"};

@@ -11,8 +11,8 @@
 #include <chrono>
 #include <csignal>
 #include <filesystem>
+#include <thread>
 
-#include "app/backup.h"
 #include "app/fair_worker.h"
 #include "app/identity_file.h"
 #include "app/kubo_events.h"
@@ -22,10 +22,10 @@
 #include "app/repair.h"
 #include "app/scrubber.h"
 #include "app/sql_threads.h"
-#include "app/succession.h"
 #include "app/system.h"
 #include "app/worker.h"
-#include "app/worker_pool.h"
+#include "engine/common/records.h"
+#include "engine/consensus/verify_groups.h"
 #include "engine/engine.h"
 #include "kubo/adapter.h"
 #include "kubo/client.h"
@@ -89,6 +89,7 @@ class Daemon {
   void to_engine(EngineJob job);
   void hand_over();
   void run_on_engine(std::vector<EngineJob> all);
+  Result<rpc::BackupDone> back_up(const rpc::BackupRequest& wanted);
   using ImportDone = std::function<void(Result<rpc::Imported>)>;
   void import_identity(const std::string& from, ImportDone done);
   Result<std::string> rotate_identity();
@@ -115,7 +116,7 @@ class Daemon {
   kubo::Adapter adapter_{loop_, kubo_};
   std::optional<access::Identity> identity_;  ///< Until the engine takes it.
   std::unique_ptr<store::RocksStore> store_;
-  std::optional<Scrubber> scrubber_;
+  std::jthread scrubber_;
   std::unique_ptr<engine::Engine> engine_;  ///< Used by the engine's thread only.
   uint64_t tick_at_ms_ = 0;
   std::optional<uint64_t> turn_began_ms_;
@@ -168,12 +169,7 @@ Daemon::Daemon(Config& config, const store::DataFolder& folder, DiskMonitor& dis
   backend_.ask = std::bind_front(&SqlThreads::ask, &sql_);
   backend_.kubo_blocks = &look_;
   backend_.ending = [this] { return ending_.load(); };
-  backend_.files.backup = [this](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
-    PTWOP_CHECK(disk_.check_accessible());
-    PTWOP_TRY(auto done, back_up(folder_, *store_, backend_, wanted));
-    note_key_saved();
-    return done;
-  };
+  backend_.files.backup = std::bind_front(&Daemon::back_up, this);
   backend_.files.last_backup_ms = [this](const std::string& to) {
     return store::last_backup_ms(to, backend_.identity).value_or(0);
   };
@@ -233,6 +229,36 @@ void Daemon::follow_kubo() {
   if (backend_.phase == rpc::Phase::ready)
     notify_status(now.connected ? "serving, connected to Kubo " + now.version
                                 : "serving offline: Kubo is unreachable");
+}
+
+// On the files' thread.
+Result<rpc::BackupDone> Daemon::back_up(const rpc::BackupRequest& wanted) {
+  PTWOP_CHECK(disk_.check_accessible());
+  store::BackupOptions options{
+      .keep = wanted.keep, .check_source = backend_.disk.check, .force = wanted.force};
+  PTWOP_TRY(options.awaits_lost_writes, engine::has_loss_records(*store_));
+  PTWOP_TRY(options.accepted_loss_ms, engine::last_accepted_loss_ms(*store_));
+  const auto channels = backend_.directory->all();
+  for (const auto& [name, channel] : channels) {
+    store::BackupChannel& its = options.channels[store::backup_channel_id(channel->address)];
+    its.nodes = channel->nodes;
+    if (!channel->has(types::Feature::consensus)) continue;
+    PTWOP_TRY(its.sound, engine::are_groups_sound(*store_, *channel));
+  }
+  const auto progress = [&](uint64_t done, uint64_t all) {
+    backend_.progress->tell(done, all);
+    return !backend_.ending();
+  };
+  PTWOP_TRY(const auto done, store::back_up(folder_, *store_, backend_.identity, wanted.to,
+                                            backend_.clock->wall_ms(), progress, options));
+  for (const auto& [name, channel] : channels)
+    channel->saved_nodes = options.channels.at(store::backup_channel_id(channel->address)).nodes;
+  log::info("app", "backed up",
+            {{"to", wanted.to}, {"bytes", done.bytes}, {"copied_bytes", done.copied_bytes}});
+  note_key_saved();
+  return rpc::BackupDone{done.files,    done.bytes,       done.copied_files, done.copied_bytes,
+                         done.identity, done.keep,        done.older,        done.damaged,
+                         done.aside,    done.previous_ms, done.warning};
 }
 
 // On the files' thread. While the engine looks whether there are channels nobody may make one, and
@@ -491,7 +517,8 @@ void Daemon::on_ready(const Result<void>& opened, bool damaged) {
   backend_.reason.clear();
   if (!announce("serving")) return stop();
   if (config_.scrub_every_ms > 0)
-    scrubber_.emplace(disk_, *store_, config_.scrub_every_ms, [this] { on_damage(); });
+    scrubber_ = std::jthread(scrub, std::ref(disk_), std::ref(*store_), config_.scrub_every_ms,
+                             [this] { on_damage(); });
   if (config_.kubo == "none")
     log::info("app", "serving offline: Kubo is disabled (--kubo none)");
   else
@@ -566,7 +593,7 @@ void Daemon::stop() {
   watchdog_.cancel();
   permission_poll_.cancel();
   auto_repair_.reset();
-  scrubber_.reset();
+  scrubber_ = {};  // Stops and joins it.
   signals_.cancel();
   // What was taken is finished and answered; what comes from now on is refused.
   engine_jobs_.emplace_back([](engine::Engine& engine) { engine.resign(); });

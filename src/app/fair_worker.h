@@ -1,6 +1,7 @@
 // A thread that runs the jobs of several clients in turns, so that no client waits for the whole
 // backlog of another. Each client's jobs run in order.
 #pragma once
+#include <algorithm>
 #include <deque>
 #include <mutex>
 #include <string>
@@ -27,6 +28,30 @@ class FairWorker {
   std::deque<std::string> turns_;  ///< The keys of `jobs_`, the next client first.
   bool stopping_ = false;
   Worker worker_;  ///< Last, so that its thread ends before the other members are destroyed.
+};
+
+/// Threads for pure computation, such as verifying signatures. Jobs with the same key run in order,
+/// and keys take turns. Callers must bound the number of their waiting jobs.
+class WorkerPool {
+ public:
+  /// Leaves half of the cores to the event loop, the engine and other programs.
+  explicit WorkerPool(const char* name) {
+    const unsigned threads = std::clamp(std::thread::hardware_concurrency() / 2, 1U, kThreadsMax);
+    while (workers_.size() < threads) workers_.emplace_back(name);
+  }
+
+  /// From any thread. After stop() the job is destroyed without being run.
+  void run(const std::string& key, Worker::Job job) {
+    workers_[std::hash<std::string>()(key) % workers_.size()].run(key, std::move(job));
+  }
+  /// Runs the waiting jobs, then ends the threads.
+  void stop() {
+    for (FairWorker& worker : workers_) worker.stop();
+  }
+
+ private:
+  static constexpr unsigned kThreadsMax = 4;
+  std::deque<FairWorker> workers_;
 };
 
 }  // namespace ptwop::app

@@ -1,7 +1,7 @@
 // Where the private key rests: `identity` in the data folder (0600; access/key_file.h), or a
 // systemd credential of the name `ptwop-identity`, so that the folder alone opens nothing. An
 // imported one waits in `identity.next` for the next start; one that is to take over the roles of
-// the present one (succession.h) in `identity.successor`, sealed to that.
+// the present one (serve.cpp) in `identity.successor`, sealed to that.
 #pragma once
 #include "access/identity.h"
 #include "access/key_file.h"

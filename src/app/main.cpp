@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 #include <cstdio>
 
@@ -39,10 +40,7 @@ int main(int argc, char** argv) {
     std::fputs(ptwop::app::describe(*config).c_str(), stdout);
     return ptwop::app::kExitStopped;
   }
-  if (!config->restore.empty()) return ptwop::app::restore(*config);
-  if (config->repair) return ptwop::app::repair(*config);
-  if (config->set_passphrase || config->remove_passphrase)
-    return ptwop::app::change_passphrase(*config);
-  if (!config->export_identity.empty()) return ptwop::app::export_identity(*config);
+  ::umask(0077);
+  if (const auto ended = ptwop::app::run_command(*config)) return *ended;
   return ptwop::app::serve(*config);
 }

@@ -4,31 +4,15 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 #include <systemd/sd-daemon.h>
-#include <time.h>
 #endif
 
-#include <fmt/format.h>
+#include <chrono>
 
 namespace ptwop::app {
 
 #ifdef PTWOP_SYSTEMD
 
-void notify_ready(const std::string& status) {
-  sd_notify(0, fmt::format("READY=1\nSTATUS={}", status).c_str());
-}
-void notify_status(const std::string& status) {
-  sd_notify(0, fmt::format("STATUS={}", status).c_str());
-}
-void notify_stopping() { sd_notify(0, "STOPPING=1\nSTATUS=stopping"); }
-void notify_watchdog() { sd_notify(0, "WATCHDOG=1"); }
-
-void notify_reloading() {
-  timespec now{};
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  const auto usec =
-      static_cast<uint64_t>(now.tv_sec) * 1'000'000 + static_cast<uint64_t>(now.tv_nsec) / 1'000;
-  sd_notify(0, fmt::format("RELOADING=1\nMONOTONIC_USEC={}", usec).c_str());
-}
+static void notify(const std::string& state) { sd_notify(0, state.c_str()); }
 
 uint64_t watchdog_interval_ms() {
   uint64_t usec = 0;
@@ -44,14 +28,20 @@ std::optional<int> passed_socket() {
 
 #else
 
-void notify_ready(const std::string&) {}
-void notify_status(const std::string&) {}
-void notify_stopping() {}
-void notify_reloading() {}
-void notify_watchdog() {}
+static void notify(const std::string&) {}
 uint64_t watchdog_interval_ms() { return 0; }
 std::optional<int> passed_socket() { return std::nullopt; }
 
 #endif
+
+void notify_ready(const std::string& status) { notify("READY=1\nSTATUS=" + status); }
+void notify_status(const std::string& status) { notify("STATUS=" + status); }
+void notify_stopping() { notify("STOPPING=1\nSTATUS=stopping"); }
+void notify_watchdog() { notify("WATCHDOG=1"); }
+
+void notify_reloading() {
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();  // CLOCK_MONOTONIC
+  notify("RELOADING=1\nMONOTONIC_USEC=" + std::to_string(now / std::chrono::microseconds(1)));
+}
 
 }  // namespace ptwop::app
