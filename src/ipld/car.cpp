@@ -87,13 +87,10 @@ Result<std::vector<Bytes>> CarReader::roots() {
   PTWOP_TRY(const auto header, section(kCarHeaderBytesMax));
   if (!header) return damaged("missing header");
   CborReader r(*header);
-  std::vector<Bytes> roots;
   r.map(2);
-  r.expect_key("roots");
-  const size_t count = r.array();
-  for (size_t i = 0; i < count && r.ok(); ++i) roots.emplace_back(r.link());
-  r.expect_key("version");
-  if (r.unsigned_integer() != 1) r.fail();
+  std::vector<Bytes> roots =
+      r.expect_key("roots").array_of(SIZE_MAX, [](CborReader& in) { return Bytes(in.link()); });
+  if (r.expect_key("version").unsigned_integer() != 1) r.fail();
   if (!r.finish("CAR header").ok()) return damaged("no valid version 1 header");
   return roots;
 }

@@ -111,8 +111,7 @@ uint64_t Cid::tag() const { return read_be64(bytes().substr(kOwnPrefix.size()));
 
 bool valid_cid_bytes(BytesView bytes) {
   if (is_v0(bytes)) return true;
-  const auto version = read_varint(bytes);
-  if (!version || *version != 1) return false;
+  if (read_varint(bytes) != 1U) return false;                    // version
   if (!read_varint(bytes) || !read_varint(bytes)) return false;  // codec, hash
   const auto digest_bytes = read_varint(bytes);
   return digest_bytes && *digest_bytes == bytes.size();

@@ -42,15 +42,19 @@ void CborWriter::item() {
   --open_.back().left;
 }
 
-CborWriter& CborWriter::map(size_t pairs) {
+CborWriter& CborWriter::item(uint8_t major, uint64_t value) {
   item();
-  head(kMap, pairs);
+  head(major, value);
+  return *this;
+}
+
+CborWriter& CborWriter::map(size_t pairs) {
+  item(kMap, pairs);
   open_.push_back({2 * pairs, true});
   return *this;
 }
 CborWriter& CborWriter::array(size_t items) {
-  item();
-  head(kArray, items);
+  item(kArray, items);
   open_.push_back({items, false});
   return *this;
 }
@@ -68,29 +72,19 @@ CborWriter& CborWriter::key(std::string_view name) {
   return *this;
 }
 CborWriter& CborWriter::text(std::string_view utf8) {
-  item();
-  head(kText, utf8.size());
+  item(kText, utf8.size());
   out_ += utf8;
   return *this;
 }
 CborWriter& CborWriter::bytes(BytesView octets) {
-  item();
-  head(kBytes, octets.size());
+  item(kBytes, octets.size());
   out_ += octets;
   return *this;
 }
-CborWriter& CborWriter::unsigned_integer(uint64_t value) {
-  item();
-  head(kUint, value);
-  return *this;
-}
+CborWriter& CborWriter::unsigned_integer(uint64_t value) { return item(kUint, value); }
 CborWriter& CborWriter::integer(int64_t value) {
-  item();
-  if (value >= 0)
-    head(kUint, static_cast<uint64_t>(value));
-  else
-    head(kNint, ~static_cast<uint64_t>(value));  // −1 − value, in two's complement
-  return *this;
+  if (value >= 0) return item(kUint, static_cast<uint64_t>(value));
+  return item(kNint, ~static_cast<uint64_t>(value));  // −1 − value, in two's complement
 }
 CborWriter& CborWriter::boolean(bool value) {
   item();
@@ -148,24 +142,9 @@ CborKind CborReader::peek() const {
   if (!ok_) return CborKind::bad;
   if (in_.empty()) return CborKind::end;
   const uint8_t first = u8(in_)[0];
-  switch (first >> 5) {
-    case kUint:
-      return CborKind::uint;
-    case kNint:
-      return CborKind::nint;
-    case kBytes:
-      return CborKind::bytes;
-    case kText:
-      return CborKind::text;
-    case kArray:
-      return CborKind::array;
-    case kMap:
-      return CborKind::map;
-    case kTag:
-      return in_.starts_with(kLinkTag) ? CborKind::link : CborKind::bad;
-    default:
-      break;
-  }
+  static_assert(static_cast<uint8_t>(CborKind::map) == kMap);
+  if (const int major = first >> 5; major <= kMap) return static_cast<CborKind>(major);
+  if (in_.starts_with(kLinkTag)) return CborKind::link;
   if (first == kFalse || first == kTrue) return CborKind::boolean;
   if (first == kNull) return CborKind::null;
   return first == kFloat64 ? CborKind::real : CborKind::bad;
@@ -200,6 +179,11 @@ size_t CborReader::array(size_t exactly) {
   if (array() != exactly) fail();
   return ok_ ? exactly : 0;
 }
+size_t CborReader::array_up_to(size_t most) {
+  const size_t items = array();
+  if (items > most) fail();
+  return ok_ ? items : 0;
+}
 size_t CborReader::map() {
   const uint64_t pairs = take_head(kMap);
   if (pairs > in_.size() / 2) fail();
@@ -210,8 +194,9 @@ void CborReader::map(size_t exactly) {
 }
 
 std::string_view CborReader::key() { return text(); }
-void CborReader::expect_key(std::string_view name) {
+CborReader& CborReader::expect_key(std::string_view name) {
   if (key() != name) fail();
+  return *this;
 }
 bool CborReader::try_key(std::string_view name) {
   CborReader ahead = *this;
@@ -250,8 +235,12 @@ bool CborReader::boolean() {
   return ok_ && u8(taken)[0] == kTrue;
 }
 void CborReader::null() {
-  if (peek() != CborKind::null) fail();
-  take(1);
+  if (!try_null()) fail();
+}
+bool CborReader::try_null() {
+  const bool is_null = peek() == CborKind::null;
+  if (is_null) take(1);
+  return is_null;
 }
 double CborReader::real() {
   if (peek() != CborKind::real) fail();

@@ -44,11 +44,13 @@ class CborWriter {
     size_t key_at = 0, key_size = kNone;  ///< The last key, in `out_`.
   };
   void item();  ///< Counts one item of the innermost open map or array.
+  CborWriter& item(uint8_t major, uint64_t value);  ///< Also writes the item's head.
   void head(uint8_t major, uint64_t value);
   Bytes out_;
   std::vector<Open> open_;
 };
 
+/// The first six have the numbers of their major types.
 enum class CborKind : uint8_t {
   uint,
   nint,
@@ -75,12 +77,21 @@ class CborReader {
 
   size_t array();                ///< The number of items. Never more than the bytes left.
   size_t array(size_t exactly);  ///< Fails unless that many.
+  size_t array_up_to(size_t most);  ///< Fails if there are more.
+  /// Reads an array of at most `most` items, each with `read_one(*this)`.
+  template <class ReadOne>
+  auto array_of(size_t most, ReadOne read_one) {
+    std::vector<decltype(read_one(*this))> items;
+    for (size_t left = array_up_to(most); left > 0 && ok_; --left) items.push_back(read_one(*this));
+    return items;
+  }
   size_t map();                  ///< The number of pairs.
   void map(size_t exactly);
   /// The next map key. Order within a map is the caller's to check (`key_in_order`), or fixed by
   /// `expect_key`.
   std::string_view key();
-  void expect_key(std::string_view name);  ///< Fails unless the next item is this text string.
+  /// Fails unless the next item is this text string. Returns the reader, to read the key's value.
+  CborReader& expect_key(std::string_view name);
   bool try_key(std::string_view name);  ///< Consumes it only if it is this one (optional members).
   std::string_view text();              ///< Valid UTF-8.
   BytesView bytes();
@@ -90,6 +101,7 @@ class CborReader {
   uint64_t magnitude();  ///< Of any integer n: n itself, or −1 − n where `peek` says nint.
   bool boolean();
   void null();
+  bool try_null();  ///< Consumes the next item only if it is null.
   double real();
   BytesView link();  ///< The CID's bytes, well formed.
   Cid cid();         ///< A link to one of our own blocks.

@@ -1,7 +1,6 @@
 #include "ipld/json_pointer.h"
 
-#include <charconv>
-
+#include "base/parsing.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::ipld {
@@ -16,11 +15,8 @@ std::string unescaped(std::string_view name) {
 
 /// Parses an array index (digits without a leading zero). Returns SIZE_MAX if it is invalid.
 size_t index_from(std::string_view name) {
-  size_t index = SIZE_MAX;
-  const char* end = name.data() + name.size();
-  if (name.empty() || (name[0] == '0' && name.size() > 1)) return SIZE_MAX;
-  const auto [stop, error] = std::from_chars(name.data(), end, index);
-  return error == std::errc() && stop == end ? index : SIZE_MAX;
+  if (name.starts_with('0') && name.size() > 1) return SIZE_MAX;
+  return parse_integer<size_t>(name).value_or(SIZE_MAX);
 }
 
 }  // namespace

@@ -67,11 +67,7 @@ ipld::Cid read_cid(ipld::CborReader& in) {
   return cid ? *cid : ipld::Cid{};
 }
 
-Bytes tag_bytes(uint64_t tag) {
-  Bytes out;
-  append_be64(out, tag);
-  return out;
-}
+Bytes tag_bytes(uint64_t tag) { return be64(tag); }
 
 uint64_t read_tag(ipld::CborReader& in) {
   const BytesView tag = in.bytes(8);
@@ -125,39 +121,25 @@ Result<Node> decode_copy(BytesView block) {
   Node node;
   r.map();
   if (r.try_key("key")) node.key = Bytes(r.bytes(kKeyBytes));
-  r.expect_key("body");
-  node.body = Bytes(r.bytes());
-  r.expect_key("kind");
-  if (r.text() != "node") r.fail();
-  r.expect_key("list");
-  r.map(3);
-  r.expect_key("kind");
-  const std::string_view kind = r.text();
+  node.body = Bytes(r.expect_key("body").bytes());
+  if (r.expect_key("kind").text() != "node") r.fail();
+  r.expect_key("list").map(3);
+  const std::string_view kind = r.expect_key("kind").text();
   if (kind != "data" && kind != "control") r.fail();
   node.list.control = kind == "control";
-  r.expect_key("writer");
-  node.list.writer = read_octets<PublicKey>(r);
-  r.expect_key("incarnation");
-  node.list.incarnation = read_octets<Incarnation>(r);
+  node.list.writer = read_octets<PublicKey>(r.expect_key("writer"));
+  node.list.incarnation = read_octets<Incarnation>(r.expect_key("incarnation"));
   if (r.try_key("prev")) node.prev = read_cid(r);
-  r.expect_key("seen");
-  const size_t seen = r.array();
-  if (seen > limits::kSeenMax) r.fail();
-  for (size_t i = 0; i < seen && r.ok(); ++i) node.seen.push_back(read_at(r));
-  r.expect_key("time");
-  node.time = r.unsigned_integer();
+  node.seen = r.expect_key("seen").array_of(limits::kSeenMax, read_at);
+  node.time = r.expect_key("time").unsigned_integer();
   if (r.try_key("epoch")) node.epoch = read_cid(r);
   if (r.try_key("grant")) node.grant = read_at(r);
   if (r.try_key("nonce")) node.nonce = Bytes(r.bytes(kNonceBytes));
-  r.expect_key("number");
-  node.number = r.unsigned_integer();
-  r.expect_key("channel");
-  node.channel = read_cid(r);
+  node.number = r.expect_key("number").unsigned_integer();
+  node.channel = read_cid(r.expect_key("channel"));
   if (r.try_key("excerpt")) node.excerpt = r.unsigned_integer();
-  r.expect_key("version");
-  if (r.unsigned_integer() != 1) r.fail();
-  r.expect_key("signature");
-  node.signature = read_octets<Signature>(r);
+  if (r.expect_key("version").unsigned_integer() != 1) r.fail();
+  node.signature = read_octets<Signature>(r.expect_key("signature"));
   PTWOP_CHECK(r.finish("batch"));
 
   std::set<ListId> lists;

@@ -31,8 +31,7 @@ Run read_run(CborReader& r) {
 }
 
 std::vector<Run> read_runs(CborReader& r, size_t max) {
-  const size_t count = r.array();
-  if (count > max) r.fail();
+  const size_t count = r.array_up_to(max);
   std::vector<Run> runs;
   for (size_t i = 0; i < count && r.ok(); ++i) {
     runs.push_back(read_run(r));
@@ -51,22 +50,10 @@ void write_items(CborWriter& w, const std::vector<Bytes>& items) {
   for (const Bytes& item : items) w.raw(item);
 }
 
-std::vector<Bytes> read_items(CborReader& r) {
-  const size_t count = r.array();
-  if (count > kPackItemsMax) r.fail();
-  std::vector<Bytes> items;
-  for (size_t i = 0; i < count && r.ok(); ++i) {
-    if (r.peek() == CborKind::link) {
-      CborWriter link;
-      link.link(r.cid());
-      items.push_back(link.take());
-    } else if (r.peek() == CborKind::map) {
-      items.emplace_back(r.item());
-    } else {
-      r.fail();
-    }
-  }
-  return items;
+Bytes read_item(CborReader& r) {
+  if (r.peek() == CborKind::link) return link_to(r.cid());
+  if (r.peek() != CborKind::map) r.fail();
+  return Bytes(r.item());
 }
 
 size_t level_max(size_t level) { return level == 0 ? kSmallMax : kIndexMax; }
@@ -83,11 +70,7 @@ Bytes item_of(BytesView node) {
   return node.size() <= limits::kInlineNodeBytesMax ? Bytes(node) : link_to(ipld::Cid::of(node));
 }
 
-Bytes link_to(const ipld::Cid& node) {
-  CborWriter w;
-  w.link(node);
-  return w.take();
-}
+Bytes link_to(const ipld::Cid& node) { return CborWriter().link(node).take(); }
 
 ipld::Cid linked(BytesView item) {
   CborReader r(item);
@@ -101,8 +84,7 @@ void write_levels(CborWriter& w, const Levels& levels) {
 
 Levels read_levels(CborReader& r) {
   Levels levels;
-  const size_t count = r.array();
-  if (count > kLevelsMax) r.fail();
+  const size_t count = r.array_up_to(kLevelsMax);
   for (size_t level = 0; level < count && r.ok(); ++level)
     levels.push_back(read_runs(r, level_max(level) - 1));
   return levels;
@@ -117,15 +99,15 @@ Bytes encode_pack(const std::vector<Bytes>& items) {
 Result<std::vector<Bytes>> decode_pack(BytesView block) {
   if (block.size() > kPackBytesMax) return fail(Code::too_large, "a pack exceeds the size limit");
   CborReader r(block);
-  auto items = read_items(r);
+  auto items = r.array_of(kPackItemsMax, read_item);
   PTWOP_CHECK(r.finish("pack"));
   return items;
 }
 
 Bytes encode_index(const std::vector<Run>& runs) {
   CborWriter w;
-  w.map(3).key("kind").text("index").key("runs");
-  write_runs(w, runs);
+  w.map(3).key("kind").text("index");
+  write_runs(w.key("runs"), runs);
   w.key("version").unsigned_integer(1);
   return w.take();
 }
@@ -133,23 +115,19 @@ Bytes encode_index(const std::vector<Run>& runs) {
 Result<std::vector<Run>> decode_index(BytesView block) {
   CborReader r(block);
   r.map(3);
-  r.expect_key("kind");
-  if (r.text() != "index") r.fail();
-  r.expect_key("runs");
-  auto runs = read_runs(r, kIndexMax);
+  if (r.expect_key("kind").text() != "index") r.fail();
+  auto runs = read_runs(r.expect_key("runs"), kIndexMax);
   if (runs.empty()) r.fail();
-  r.expect_key("version");
-  if (r.unsigned_integer() != 1) r.fail();
+  if (r.expect_key("version").unsigned_integer() != 1) r.fail();
   PTWOP_CHECK(r.finish("index"));
   return runs;
 }
 
 Bytes encode(const Root& root) {
   CborWriter w;
-  w.map(7).key("kind").text("root").key("list").bytes(root.list.view()).key("tail");
-  write_items(w, root.tail);
-  w.key("index");
-  write_levels(w, root.levels);
+  w.map(7).key("kind").text("root").key("list").bytes(root.list.view());
+  write_items(w.key("tail"), root.tail);
+  write_levels(w.key("index"), root.levels);
   w.key("channel").bytes(root.channel.bytes()).key("version").unsigned_integer(1);
   write_position(w.key("position"), root.position);
   return w.take();
@@ -160,20 +138,13 @@ Result<Root> decode_root(BytesView block) {
   CborReader r(block);
   Root root;
   r.map(7);
-  r.expect_key("kind");
-  if (r.text() != "root") r.fail();
-  r.expect_key("list");
-  root.list = read_octets<ListId>(r);
-  r.expect_key("tail");
-  root.tail = read_items(r);
-  r.expect_key("index");
-  root.levels = read_levels(r);
-  r.expect_key("channel");
-  root.channel = read_cid(r);
-  r.expect_key("version");
-  if (r.unsigned_integer() != 1) r.fail();
-  r.expect_key("position");
-  root.position = read_position(r);
+  if (r.expect_key("kind").text() != "root") r.fail();
+  root.list = read_octets<ListId>(r.expect_key("list"));
+  root.tail = r.expect_key("tail").array_of(kPackItemsMax, read_item);
+  root.levels = read_levels(r.expect_key("index"));
+  root.channel = read_cid(r.expect_key("channel"));
+  if (r.expect_key("version").unsigned_integer() != 1) r.fail();
+  root.position = read_position(r.expect_key("position"));
   PTWOP_CHECK(r.finish("root"));
   uint64_t number = 0;
   for (size_t level = root.levels.size(); level-- > 0;)
