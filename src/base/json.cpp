@@ -415,24 +415,16 @@ void append(std::string& out, const Value& value) {
       break;
     case Kind::array:
       if (!value.text.empty()) return append_compact(out, value.text);  // folded: json_lazy.h
-      out += '[';
-      for (size_t i = 0; i < value.items.size(); ++i) {
-        if (i > 0) out += ',';
-        append(out, value.items[i]);
-      }
-      out += ']';
+      Writer(out).value(value.items);
       break;
-    case Kind::object:
+    case Kind::object: {
       if (!value.text.empty()) return append_compact(out, value.text);
-      out += '{';
-      for (size_t i = 0; i < value.members.size(); ++i) {
-        if (i > 0) out += ',';
-        append_string(out, value.members[i].name);
-        out += ':';
-        append(out, value.members[i].value);
-      }
-      out += '}';
+      Writer writer(out);
+      writer.object();
+      for (const Member& member : value.members) writer.members(member.name, member.value);
+      writer.end_object();
       break;
+    }
   }
 }
 

@@ -1,10 +1,10 @@
 #include "base/log.h"
 
+#include <fmt/chrono.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <chrono>
-#include <ctime>
 #include <iterator>
 
 #include "base/bytes.h"
@@ -20,13 +20,9 @@ std::atomic<Level> threshold{Level::info};
 void append_time(std::string& line) {
   using namespace std::chrono;
   const auto now = system_clock::now();
-  const std::time_t seconds = system_clock::to_time_t(now);
   const auto ms = duration_cast<milliseconds>(now.time_since_epoch()).count() % 1000;
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  fmt::format_to(std::back_inserter(line), "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z",
-                 utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min,
-                 utc.tm_sec, ms);
+  fmt::format_to(std::back_inserter(line), "{:%FT%T}.{:03}Z",
+                 fmt::gmtime(system_clock::to_time_t(now)), ms);
 }
 
 bool plain(std::string_view text) {
