@@ -13,9 +13,7 @@ namespace {
 constexpr std::string_view kAgain = "again", kSettle = "settle", kExcerpt = "!excerpt";
 
 Bytes op_of(std::string_view word, BytesView block) {
-  ipld::CborWriter w;
-  w.array(2).text(word).bytes(block);
-  return w.take();
+  return ipld::CborWriter().array(2).text(word).bytes(block).take();
 }
 
 bool starts_with(const std::vector<Bytes>& ops, std::string_view word) {

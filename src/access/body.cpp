@@ -34,30 +34,19 @@ Result<Bytes> unframe(BytesView framed) {
   return plain;
 }
 
-}  // namespace
-
-Secret body_key(BytesView epoch_secret) {
-  constexpr std::string_view kContext = "ptwop/body-key/1";
-  Secret key(kKeyBytes);
-  crypto_generichash(key.data(), key.size(), u8(kContext), kContext.size(), u8(epoch_secret),
-                     epoch_secret.size());
-  return key;
-}
-
-namespace {
-
 Secret send_key(const list::Node& node, BytesView epoch_key, const Secret& shared) {
   Bytes text("ptwop/send/1\0", 13);
   text += node.channel.bytes();
   text += epoch_key;
   text += node.key;
-  Secret key(kKeyBytes);
-  crypto_generichash(key.data(), key.size(), u8(BytesView(text)), text.size(), shared.data(),
-                     shared.size());
-  return key;
+  return Secret::derived(kKeyBytes, text, shared);
 }
 
 }  // namespace
+
+Secret body_key(BytesView epoch_secret) {
+  return Secret::derived(kKeyBytes, "ptwop/body-key/1", epoch_secret);
+}
 
 std::optional<Secret> body_key(const list::Node& node, BytesView epoch_key,
                                BytesView epoch_secret) {

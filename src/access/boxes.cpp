@@ -19,10 +19,7 @@ Secret derive(const BoxName& name, BytesView ephemeral, const PublicKey& reader,
   text += name.epoch;
   text += ephemeral;
   text += reader.view();
-  Secret out(64);
-  crypto_generichash(out.data(), out.size(), u8(BytesView(text)), text.size(), u8(shared),
-                     shared.size());
-  return out;
+  return Secret::derived(64, text, shared);
 }
 
 BytesView tag(const Secret& key) { return BytesView(key).substr(32, kTagBytes); }

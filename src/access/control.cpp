@@ -13,17 +13,11 @@ namespace {
 
 constexpr size_t kMacBytes = crypto_aead_xchacha20poly1305_ietf_ABYTES;
 
-constexpr std::array<std::pair<Role, std::string_view>, 5> kRoles = {{{Role::none, "none"},
-                                                                      {Role::read, "read"},
-                                                                      {Role::send, "send"},
-                                                                      {Role::write, "write"},
-                                                                      {Role::admin, "admin"}}};
+/// Indexed by Role.
+constexpr std::array<std::string_view, 5> kRoles = {"none", "read", "send", "write", "admin"};
 
 Secret derived_key(std::string_view context, BytesView secret) {
-  Secret key(crypto_aead_xchacha20poly1305_ietf_KEYBYTES);
-  crypto_generichash(key.data(), key.size(), u8(context), context.size(), u8(secret),
-                     secret.size());
-  return key;
+  return Secret::derived(crypto_aead_xchacha20poly1305_ietf_KEYBYTES, context, secret);
 }
 
 constexpr std::string_view kPrevContext = "ptwop/prev/1", kSealedContext = "ptwop/control-key/1";
@@ -52,16 +46,21 @@ void write_pairs(ipld::CborWriter& w, const Pairs& pairs) {
   for (const auto& [name, bytes] : pairs) w.array(2).bytes(name).bytes(bytes);
 }
 
-Pairs read_pairs(ipld::CborReader& r, size_t size) {
-  Pairs out;
-  const size_t count = r.array();
-  if (count > kNamesMax) r.fail();
-  for (size_t i = 0; i < count && r.ok(); ++i) {
-    r.array(2);
-    const BytesView name = r.bytes(32);
-    out.emplace_back(name, r.bytes(size));
-  }
-  return out;
+void write_lists(ipld::CborWriter& w, const std::vector<list::At>& lists) {
+  w.array(lists.size());
+  for (const list::At& at : lists) list::write_at(w, at);
+}
+
+std::pair<Bytes, Bytes> read_prev(ipld::CborReader& r) {
+  r.array(2);
+  const BytesView key = r.bytes(32);
+  return {Bytes(key), Bytes(r.bytes(kSecretBytes + kMacBytes))};
+}
+
+std::pair<Bytes, Bytes> read_sum(ipld::CborReader& r) {
+  r.array(2);
+  const BytesView key = r.bytes();
+  return {Bytes(key), Bytes(r.bytes())};
 }
 
 Bytes read_boxes(ipld::CborReader& r) {
@@ -113,13 +112,12 @@ struct Encoder {
       w.null();
   }
   void operator()(const CompactOp& op) {
-    w.map(9 + !op.after.empty()).key("op").text("compact").key("copy").array(op.copy.size());
-    for (const list::At& at : op.copy) list::write_at(w, at);
+    w.map(9 + !op.after.empty()).key("op").text("compact");
+    write_lists(w.key("copy"), op.copy);
     w.key("head").bytes(op.head.bytes());
     w.key("list").array(2).bytes(op.list.writer.view()).bytes(op.list.incarnation.view());
     w.key("time").unsigned_integer(op.time);
-    if (!op.after.empty()) w.key("after").array(op.after.size());
-    for (const list::At& at : op.after) list::write_at(w, at);
+    if (!op.after.empty()) write_lists(w.key("after"), op.after);
     w.key("grant");
     if (op.grant)
       list::write_at(w, *op.grant);
@@ -132,8 +130,7 @@ struct Encoder {
   }
   void operator()(const SumsOp& op) {
     w.map(4).key("op").text("sums").key("list").bytes(op.list.view());
-    w.key("rows").array(op.rows.size());
-    for (const auto& [key, sum] : op.rows) w.array(2).bytes(key).bytes(sum);
+    write_pairs(w.key("rows"), op.rows);
     w.key("number").unsigned_integer(op.number);
   }
   void operator()(const PurgeOp& op) {
@@ -155,101 +152,54 @@ Role read_role(ipld::CborReader& r) {
 
 ControlOp read_about(ipld::CborReader& r) {
   const auto id = list::read_octets<PublicKey>(r);
-  r.expect_key("op");
-  if (const std::string_view kind = r.text(); kind != "grant") {
+  if (const std::string_view kind = r.expect_key("op").text(); kind != "grant") {
     list::ClockMap last;
-    r.expect_key("last");
-    const size_t count = r.array();
-    if (count > kNamesMax) r.fail();
-    for (size_t i = 0; i < count && r.ok(); ++i) {
-      const list::At at = list::read_at(r);
+    for (const list::At& at : r.expect_key("last").array_of(kNamesMax, list::read_at))
       last[at.list] = at.position;
-    }
     if (kind == "succeed") return SucceedOp{id, std::move(last)};
     return RevokeOp{id, std::move(last)};
   }
   GrantOp op;
   op.id = id;
-  r.expect_key("role");
-  op.role = read_role(r);
-  if (r.try_key("adopt")) {
-    const size_t count = r.array();
-    if (count > kNamesMax) r.fail();
-    for (size_t i = 0; i < count && r.ok(); ++i)
-      op.adopt.push_back(list::read_octets<list::ListId>(r));
-  }
+  op.role = read_role(r.expect_key("role"));
+  if (r.try_key("adopt")) op.adopt = r.array_of(kNamesMax, list::read_octets<list::ListId>);
   if (r.try_key("ticket")) op.ticket = list::read_octets<PublicKey>(r);
   return op;
 }
 
 KeepOp read_keep(ipld::CborReader& r) {
   KeepOp op;
-  r.expect_key("keep");
-  op.keep_ms = r.unsigned_integer();
-  r.expect_key("history");
-  if (r.peek() == ipld::CborKind::null)
-    r.null();
-  else
-    op.history_ms = r.unsigned_integer();
+  op.keep_ms = r.expect_key("keep").unsigned_integer();
+  if (!r.expect_key("history").try_null()) op.history_ms = r.unsigned_integer();
   return op;
-}
-
-std::vector<list::At> read_lists(ipld::CborReader& r) {
-  std::vector<list::At> out;
-  const size_t count = r.array();
-  if (count > kNamesMax) r.fail();
-  for (size_t i = 0; i < count && r.ok(); ++i) out.push_back(list::read_at(r));
-  return out;
 }
 
 CompactOp read_compact(ipld::CborReader& r) {
   CompactOp op;
-  r.expect_key("copy");
-  op.copy = read_lists(r);
-  r.expect_key("head");
-  op.head = list::read_cid(r);
-  r.expect_key("list");
-  r.array(2);
+  op.copy = r.expect_key("copy").array_of(kNamesMax, list::read_at);
+  op.head = list::read_cid(r.expect_key("head"));
+  r.expect_key("list").array(2);
   op.list.writer = list::read_octets<PublicKey>(r);
   op.list.incarnation = list::read_octets<list::Incarnation>(r);
-  r.expect_key("time");
-  op.time = r.unsigned_integer();
-  if (r.try_key("after")) op.after = read_lists(r);
-  r.expect_key("grant");
-  if (r.peek() == ipld::CborKind::null)
-    r.null();
-  else
-    op.grant = list::read_at(r);
-  r.expect_key("known");
-  const size_t known = r.array();
-  if (known > kNamesMax) r.fail();
-  for (size_t i = 0; i < known && r.ok(); ++i) op.known.push_back(list::read_position(r));
+  op.time = r.expect_key("time").unsigned_integer();
+  if (r.try_key("after")) op.after = r.array_of(kNamesMax, list::read_at);
+  if (!r.expect_key("grant").try_null()) op.grant = list::read_at(r);
+  op.known = r.expect_key("known").array_of(kNamesMax, list::read_position);
   if (!op.known.empty() && op.known.front().number == 0) {
     op.horizon_ms = op.known.front().tag;
     op.known.erase(op.known.begin());
   }
-  r.expect_key("since");
-  op.since_ms = r.unsigned_integer();
-  r.expect_key("number");
-  op.number = r.unsigned_integer();
+  op.since_ms = r.expect_key("since").unsigned_integer();
+  op.number = r.expect_key("number").unsigned_integer();
   if (op.number == 0 || op.number > limits::kNumberMax || !op.head) r.fail();
   return op;
 }
 
 SumsOp read_sums(ipld::CborReader& r) {
   SumsOp op;
-  r.expect_key("list");
-  op.list = list::read_octets<list::ListId>(r);
-  r.expect_key("rows");
-  const size_t count = r.array();
-  if (count > kSumsMax) r.fail();
-  for (size_t i = 0; i < count && r.ok(); ++i) {
-    r.array(2);
-    const BytesView key = r.bytes();
-    op.rows.emplace_back(key, r.bytes());
-  }
-  r.expect_key("number");
-  op.number = r.unsigned_integer();
+  op.list = list::read_octets<list::ListId>(r.expect_key("list"));
+  op.rows = r.expect_key("rows").array_of(kSumsMax, read_sum);
+  op.number = r.expect_key("number").unsigned_integer();
   return op;
 }
 
@@ -258,69 +208,45 @@ ControlOp read_rest(ipld::CborReader& r) {
   if (kind == "keep") return read_keep(r);
   if (kind == "compact") return read_compact(r);
   if (kind == "sums") return read_sums(r);
-  if (kind == "purge") {
-    r.expect_key("before");
-    return PurgeOp{r.unsigned_integer()};
-  }
-  if (kind == "quote") {
-    r.expect_key("node");
-    return QuoteOp{Bytes(r.bytes())};
-  }
-  if (kind == "tombstones") {
-    r.expect_key("keep");
-    return TombstonesOp{r.unsigned_integer()};
-  }
+  if (kind == "purge") return PurgeOp{r.expect_key("before").unsigned_integer()};
+  if (kind == "quote") return QuoteOp{Bytes(r.expect_key("node").bytes())};
+  if (kind == "tombstones") return TombstonesOp{r.expect_key("keep").unsigned_integer()};
   if (kind == "sealed") {
     SealedOp op;
-    r.expect_key("key");
-    op.key = Bytes(r.bytes(32));
-    r.expect_key("body");
-    op.body = Bytes(r.bytes());
-    r.expect_key("nonce");
-    op.nonce = Bytes(r.bytes(kNonceBytes));
+    op.key = Bytes(r.expect_key("key").bytes(32));
+    op.body = Bytes(r.expect_key("body").bytes());
+    op.nonce = Bytes(r.expect_key("nonce").bytes(kNonceBytes));
     return op;
   }
   if (kind == "invite") {
     InviteOp op;
-    r.expect_key("key");
-    op.key = list::read_octets<PublicKey>(r);
-    r.expect_key("once");
-    op.once = r.boolean();
-    r.expect_key("role");
-    op.role = read_role(r);
-    r.expect_key("expires");
-    op.expires_ms = r.unsigned_integer();
+    op.key = list::read_octets<PublicKey>(r.expect_key("key"));
+    op.once = r.expect_key("once").boolean();
+    op.role = read_role(r.expect_key("role"));
+    op.expires_ms = r.expect_key("expires").unsigned_integer();
     return op;
   }
-  r.expect_key("eph");
-  const BytesView ephemeral = r.bytes(32);
-  r.expect_key("key");
-  const BytesView key = r.bytes(32);
-  if (kind == "share") {
-    r.expect_key("boxes");
-    return ShareOp{Bytes(ephemeral), Bytes(key), read_boxes(r)};
-  }
+  const BytesView ephemeral = r.expect_key("eph").bytes(32);
+  const BytesView key = r.expect_key("key").bytes(32);
+  if (kind == "share")
+    return ShareOp{Bytes(ephemeral), Bytes(key), read_boxes(r.expect_key("boxes"))};
   EpochOp op{Bytes(ephemeral), Bytes(key), {}, {}, {}};
-  r.expect_key("prev");
-  op.prev = read_pairs(r, kSecretBytes + kMacBytes);
-  r.expect_key("boxes");
-  op.boxes = read_boxes(r);
-  r.expect_key("commit");
-  op.commitment = Bytes(r.bytes(32));
+  op.prev = r.expect_key("prev").array_of(kNamesMax, read_prev);
+  op.boxes = read_boxes(r.expect_key("boxes"));
+  op.commitment = Bytes(r.expect_key("commit").bytes(32));
   return op;
 }
 
 }  // namespace
 
 std::string_view role_name(Role role) {
-  for (const auto& [r, name] : kRoles)
-    if (r == role) return name;
-  return "none";
+  const auto index = static_cast<size_t>(role);
+  return index < kRoles.size() ? kRoles[index] : "none";
 }
 
 std::optional<Role> role_from(std::string_view name) {
-  for (const auto& [r, n] : kRoles)
-    if (n == name && r != Role::none) return r;
+  for (size_t index = 1; index < kRoles.size(); ++index)  // "none" cannot be granted
+    if (kRoles[index] == name) return static_cast<Role>(index);
   return std::nullopt;
 }
 
@@ -334,12 +260,20 @@ Result<ControlOp> read_control(BytesView bytes) {
   ipld::CborReader r(bytes);
   r.map();
   const bool about = r.try_key("id");
-  if (!about) r.expect_key("op");
-  ControlOp op = about ? read_about(r) : read_rest(r);
+  ControlOp op = about ? read_about(r) : read_rest(r.expect_key("op"));
   PTWOP_CHECK(r.finish("control operation"));
   // Counts of pairs, kinds and order: what does not come out the same was none of ours.
   if (encode(op) != bytes) return fail(Code::invalid_params, "not a control operation");
   return op;
+}
+
+Result<std::vector<ControlOp>> read_controls(const std::vector<Bytes>& ops) {
+  std::vector<ControlOp> out;
+  for (const Bytes& bytes : ops) {
+    PTWOP_TRY(ControlOp op, read_control(bytes));
+    out.push_back(std::move(op));
+  }
+  return out;
 }
 
 Bytes seal_control(const ControlOp& op, BytesView epoch_key, BytesView secret, Entropy& entropy) {

@@ -137,6 +137,8 @@ using ControlOp = std::variant<GrantOp, RevokeOp, SucceedOp, EpochOp, ShareOp, S
 
 Bytes encode(const ControlOp& op);
 Result<ControlOp> read_control(BytesView op);
+/// Reads the operations of a node. An error means that the whole node is void.
+Result<std::vector<ControlOp>> read_controls(const std::vector<Bytes>& ops);
 
 /// An operation that only readers of the epoch see.
 Bytes seal_control(const ControlOp& op, BytesView epoch_key, BytesView secret, Entropy& entropy);

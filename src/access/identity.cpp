@@ -85,11 +85,8 @@ Signature Identity::sign(std::string_view kind, BytesView bytes) const {
 }
 
 Secret Identity::derive(std::string_view kind, BytesView bytes) const {
-  const Bytes text = signed_text(kind, bytes);
-  Secret out(32);
-  crypto_generichash(out.data(), out.size(), u8(BytesView(text)), text.size(), secret_.data(),
-                     crypto_sign_SEEDBYTES);
-  return out;
+  return Secret::derived(32, signed_text(kind, bytes),
+                         BytesView(secret_).substr(0, crypto_sign_SEEDBYTES));
 }
 
 std::optional<Secret> Identity::open(BytesView sealed) const {

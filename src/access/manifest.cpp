@@ -35,27 +35,18 @@ Result<Manifest> read_manifest(BytesView block) {
   ipld::CborReader r(block);
   Manifest m;
   r.map(8);
-  r.expect_key("kind");
-  if (r.text() != "manifest") r.fail();
-  r.expect_key("salt");
-  m.salt = Bytes(r.bytes(kSaltBytes));
-  r.expect_key("type");
-  m.type = std::string(r.text());
-  r.expect_key("public");
-  m.is_public = r.boolean();
-  r.expect_key("created");
-  m.created_ms = r.unsigned_integer();
-  r.expect_key("creator");
-  const BytesView creator = r.bytes(PublicKey::kSize);
-  if (r.ok()) m.creator = PublicKey::from(creator);
-  r.expect_key("version");
-  if (r.unsigned_integer() != 1) r.fail();
-  r.expect_key("signature");
-  const BytesView signature = r.bytes(Signature::kSize);
+  if (r.expect_key("kind").text() != "manifest") r.fail();
+  m.salt = Bytes(r.expect_key("salt").bytes(kSaltBytes));
+  m.type = std::string(r.expect_key("type").text());
+  m.is_public = r.expect_key("public").boolean();
+  m.created_ms = r.expect_key("created").unsigned_integer();
+  m.creator = list::read_octets<PublicKey>(r.expect_key("creator"));
+  if (r.expect_key("version").unsigned_integer() != 1) r.fail();
+  const auto signature = list::read_octets<Signature>(r.expect_key("signature"));
   PTWOP_CHECK(r.finish("manifest"));
   if (m.type.empty() || m.type.size() > kTypeBytesMax)
     return fail(Code::invalid_params, "a manifest's type is out of bounds");
-  if (!verify(m.creator, "manifest", encode(m, nullptr), Signature::from(signature)))
+  if (!verify(m.creator, "manifest", encode(m, nullptr), signature))
     return fail(Code::invalid_params, "a manifest's signature does not verify");
   m.cid = ipld::Cid::of(block);
   return m;

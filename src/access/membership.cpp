@@ -39,41 +39,25 @@ Membership Membership::anew() const {
 
 Result<void> Membership::apply(const list::Node& node, const std::vector<Bytes>& ops,
                                const std::optional<list::At>& grant, const Identity& me) {
-  return add(node, ops, node.at(), grant, me);
+  return apply_again(node, ops, node.at(), grant, me);
 }
 
 Result<void> Membership::apply_again(const list::Node& node, const std::vector<Bytes>& ops,
                                      const list::At& outer, const std::optional<list::At>& grant,
                                      const Identity& me) {
-  return add(node, ops, outer, grant, me);
-}
-
-Result<void> Membership::add(const list::Node& node, const std::vector<Bytes>& ops,
-                             const list::At& counts_at, const std::optional<list::At>& grant,
-                             const Identity& me) {
-  Control control{node.cid,
-                  node.prev ? node.prev.tag() : 0,
-                  node.at(),
-                  counts_at,
-                  node.list.writer,
-                  grant,
-                  node.time,
-                  node.seen,
-                  {},
-                  {}};
+  const uint64_t prev_tag = node.prev ? node.prev.tag() : 0;
+  Control control{node.cid,         prev_tag, node.at(), outer,
+                  node.list.writer, grant,    node.time, node.seen};
   Result<void> good;
-  for (const Bytes& op : ops) {
-    auto read = read_control(op);
-    if (!read) {
-      good = read.error();
-      control.ops.clear();  // one that is none makes the whole node void; it was seen all the same
-      break;
-    }
-    const auto* sealed = std::get_if<SealedOp>(&*read);
+  if (auto read = read_controls(ops))
+    control.ops = std::move(*read);
+  else
+    good = read.error();  // a void node was seen all the same
+  for (const ControlOp& op : control.ops) {
+    const auto* sealed = std::get_if<SealedOp>(&op);
     control.sealed.push_back(sealed ? sealed->key : Bytes());
-    control.ops.push_back(std::move(*read));
   }
-  const auto [it, fresh] = controls_.emplace(std::pair(counts_at, node.cid), std::move(control));
+  const auto [it, fresh] = controls_.emplace(std::pair(outer, node.cid), std::move(control));
   if (!fresh) return good;
   for (size_t i = 0; i < it->second.ops.size(); ++i) {
     if (const auto* offer = std::get_if<GrantOp>(&it->second.ops[i]))
@@ -87,16 +71,12 @@ Result<void> Membership::add(const list::Node& node, const std::vector<Bytes>& o
 
 void Membership::remember(const list::Node& node, const std::vector<Bytes>& ops,
                           const Identity& me) {
-  std::vector<ControlOp> read;
-  for (const Bytes& op : ops) {
-    auto one = read_control(op);
-    if (!one) return;
-    read.push_back(std::move(*one));
-  }
-  for (size_t i = 0; i < read.size(); ++i) {
-    learn(node, i, read[i], me);
-    if (std::holds_alternative<SumsOp>(read[i]) || std::holds_alternative<SealedOp>(read[i]))
-      sums_once_.try_emplace({summed_tag(read, i), node.cid, i}, read[i]);
+  const auto read = read_controls(ops);
+  for (size_t i = 0; read && i < read->size(); ++i) {
+    const ControlOp& op = (*read)[i];
+    learn(node, i, op, me);
+    if (std::holds_alternative<SumsOp>(op) || std::holds_alternative<SealedOp>(op))
+      sums_once_.try_emplace({summed_tag(*read, i), node.cid, i}, op);
   }
 }
 
@@ -379,13 +359,10 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
       const size_t index = grants_.size();
       std::optional<ControlPlace> undone_by;
       if (grant->ticket) {
-        const Grant* first = nullptr;
-        if (const auto [it, fresh] =
-                used_.try_emplace({*grant->ticket, !control.sealed[i].empty()}, index);
-            !fresh)
-          first = &grants_[it->second];
-        if (first && first->id != grant->id && !PTWOP_MUTANT(ticket_for_all))
-          undone_by = first->place;
+        const auto [first, fresh] =
+            used_.try_emplace({*grant->ticket, !control.sealed[i].empty()}, index);
+        if (!fresh && grants_[first->second].id != grant->id && !PTWOP_MUTANT(ticket_for_all))
+          undone_by = grants_[first->second].place;
       }
       if (grant->role == Role::admin && !undone_by) seats.push_back(index);
       grants_at_.emplace(place.at, index);
@@ -551,11 +528,7 @@ Result<void> Membership::admits(const list::Node& first, list::Position held) co
   if (!first.grant)
     return fail(Code::invalid_params,
                 "a list has no grant, and its writer is not the channel's creator");
-  if (first.list.control) {
-    const auto offered = seats_offered_.find(*first.grant);
-    if (offered != seats_offered_.end() && std::ranges::count(offered->second, writer) > 0)
-      return {};
-  }
+  if (first.list.control && settles(writer, first.grant)) return {};
   for (auto [it, end] = offers_.equal_range(*first.grant); it != end; ++it) {
     const auto& [id, role] = it->second;
     if ((id == writer || PTWOP_MUTANT(anybodys_grant)) && !first.list.control && role >= Role::send)

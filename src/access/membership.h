@@ -279,8 +279,6 @@ class Membership {
     Bytes sealed;
   };
 
-  Result<void> add(const list::Node& node, const std::vector<Bytes>& ops, const list::At& counts_at,
-                   const std::optional<list::At>& grant, const Identity& me);
   void learn(const list::Node& node, size_t index, const ControlOp& op, const Identity& me);
   void unlock();
   void take_seats();

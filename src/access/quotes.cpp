@@ -11,13 +11,8 @@ namespace {
 std::vector<ControlOp> ops_of(const list::Node& control) {
   const auto encoded = unframe_ops(control.body);
   if (!encoded) return {};
-  std::vector<ControlOp> ops;
-  for (const Bytes& bytes : *encoded) {
-    auto op = read_control(bytes);
-    if (!op) return {};
-    ops.push_back(std::move(*op));
-  }
-  return ops;
+  auto ops = read_controls(*encoded);
+  return ops ? std::move(*ops) : std::vector<ControlOp>();
 }
 
 bool is_quotable(const ControlOp& op) {

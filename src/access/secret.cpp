@@ -55,6 +55,12 @@ Secret Secret::drawn(size_t size, Entropy& entropy) {
   return out;
 }
 
+Secret Secret::derived(size_t size, BytesView text, BytesView key) {
+  Secret out(size);
+  crypto_generichash(out.data(), size, u8(text), text.size(), u8(key), key.size());
+  return out;
+}
+
 void Secret::shrink(size_t size) {
   assert(size <= this->size());
   sodium_memzero(data() + size, this->size() - size);

@@ -28,6 +28,8 @@ class Secret {
   explicit Secret(size_t size) : bytes_(size) {}  ///< Zeros.
   static Secret copy_of(BytesView bytes);
   static Secret drawn(size_t size, Entropy& entropy);
+  /// BLAKE2b of `text`, keyed with `key`.
+  static Secret derived(size_t size, BytesView text, BytesView key);
 
   unsigned char* data() { return bytes_.data(); }
   const unsigned char* data() const { return bytes_.data(); }
