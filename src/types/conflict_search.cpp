@@ -20,7 +20,7 @@ class Fields {
   /// memory counts as a single field.
   explicit Fields(Bytes object) : object_(std::move(object)) {
     if (object_.empty()) return;
-    if (!has_short_paths(object_) || patch_key_bytes({}, object_) > kPatchKeyBytesMax)
+    if (!is_storable_patch({}, object_))
       all_.emplace(Path(), object_);
     else
       each_patched_path(object_, [&](const Path& path, BytesView its) { all_.emplace(path, its); });
@@ -52,12 +52,7 @@ struct Edit {
         fields(Bytes(op.value)) {}
 
   Bytes applied_to(BytesView document) const {
-    if (word != DocWord::patch) return fields.object();
-    std::vector<PatchedPlace> places;
-    each_patched_path(fields.object(), [&](const Path& path, BytesView value) {
-      places.push_back({path, Bytes(value)});
-    });
-    return apply_paths(document, places);
+    return word == DocWord::patch ? apply_merge_patch(document, fields.object()) : fields.object();
   }
 
   const Rank rank;

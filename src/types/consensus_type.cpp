@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "base/mutant.h"
+#include "list/node.h"
 #include "types/keys.h"
 #include "types/placement.h"
 
@@ -36,20 +37,18 @@ constexpr size_t kFingerprintBytes = 8;  ///< Size of the hash that fingerprints
 //   'o' → ForcedRestart
 //   'j' → see version_jump.cpp
 Bytes timed(char kind, uint64_t time_ms, BytesView rest) {
-  Bytes out(1, kind);
-  append_be64(out, time_ms);
-  return out += rest;
+  return (kind + be64(time_ms)).append(rest);
 }
 enum ExpiryKind : char { kKeyExpiry = 0, kLockExpiry = 1 };
 
-std::optional<LockState> lock_from(BytesView stored) {
+Result<LockState> lock_from(BytesView stored) {
   CborReader in(stored);
   in.array(3);
   LockState lock;
   lock.token = in.unsigned_integer();
   lock.expires_ms = in.unsigned_integer();
   lock.ttl_ms = in.unsigned_integer();
-  if (!in.ok() || !in.at_end()) return std::nullopt;
+  if (!in.ok() || !in.at_end()) return corrupt_state("order");
   return lock;
 }
 
@@ -58,28 +57,16 @@ Result<uint64_t> number_at(const StateReader& state, BytesView row) {
   if (!stored) return 0;
   return stored->size() == 8 ? Result<uint64_t>(read_be64(*stored)) : corrupt_state("order");
 }
-Bytes number_bytes(uint64_t number) {
-  Bytes out;
-  append_be64(out, number);
-  return out;
-}
 
 VersionedValue read_entry(CborReader& in) {
   VersionedValue entry;
   in.array(5);
   entry.version = in.unsigned_integer();
   entry.time_ms = in.unsigned_integer();
-  if (const BytesView writer = in.bytes(list::PublicKey::kSize); in.ok())
-    entry.writer = list::PublicKey::from(writer);
+  entry.writer = list::read_octets<list::PublicKey>(in);
   entry.expires_ms = in.unsigned_integer();
   entry.value = Bytes(in.item());
   return entry;
-}
-
-std::string_view read_name(CborReader& in) {
-  const std::string_view name = in.text();
-  if (!valid_key_size(name)) in.fail();
-  return name;
 }
 
 Result<void> move(State& state, ExpiryKind what, BytesView name, uint64_t from_ms, uint64_t to_ms,
@@ -89,14 +76,14 @@ Result<void> move(State& state, ExpiryKind what, BytesView name, uint64_t from_m
   };
   if (from_ms) PTWOP_CHECK(state.erase(Space::index, row(from_ms)));
   if (!to_ms) return {};
-  return state.put(Space::index, row(to_ms), number_bytes(version));
+  return state.put(Space::index, row(to_ms), be64(version));
 }
 
 /// Applies a single operation to the state.
 class Machine {
  public:
   Machine(const ConsensusType& type, State& state, const CommandContext& at)
-      : type_(type), state_(state), at_(at) {}
+      : type_(type), state_(state), step_{state, at} {}
 
   Result<CommandResult> apply(BytesView op) {
     CborReader in(op);
@@ -114,19 +101,15 @@ class Machine {
         if (before && !PTWOP_MUTANT(requests_twice)) return repeat(*before, what, lock_name);
       }
       bool keep = true;
-      CommandStep step{state_, at_};
       PTWOP_TRY(CommandResult outcome,
-                word == kLock ? lock(in, keep) : type_.decide(step, in, keep));
+                word == kLock ? lock(in, keep) : type_.decide(step_, in, keep));
       if (!request.empty() && keep) PTWOP_CHECK(remember(request, what, outcome));
       return outcome;
     }
     if (word == kRenew || word == kUnlock) return renew_or_unlock(in, word == kRenew);
     if (word == kExpire) return expire(in);
-    if (word == kPlace && type_.has_partitions()) {
-      CommandStep step{state_, at_};
-      return place(step, in);
-    }
-    if (word == kRoles) return CommandResult{.held = true, .results = {}, .lock = {}};
+    if (word == kPlace && type_.has_partitions()) return place(step_, in);
+    if (word == kRoles) return CommandResult{.held = true};
     return fail(Code::invalid_params, "this version does not support the operation");
   }
 
@@ -158,28 +141,23 @@ class Machine {
 
   /// Sets `keep` if the result is final: the lock was acquired, or this was the last attempt.
   Result<CommandResult> lock(CborReader& in, bool& keep) {
-    const std::string_view name = read_name(in);
+    const std::string_view name = read_key_text(in);
     const uint64_t ttl_ms = in.unsigned_integer();
     keep = in.boolean();
     PTWOP_CHECK(in.finish("lock"));
-    CommandResult outcome;
     PTWOP_TRY(const auto now, find_lock(state_, name));
-    outcome.held = !now;
-    keep |= outcome.held;
-    if (now) {
-      outcome.lock = *now;
-      return outcome;
-    }
-    CommandStep step{state_, at_};
-    PTWOP_TRY(outcome.lock.token, step.next_version());
-    outcome.lock.expires_ms = step.ends_after(ttl_ms);
+    if (now) return CommandResult{.held = false, .lock = *now};
+    keep = true;
+    CommandResult outcome{.held = true};
+    PTWOP_TRY(outcome.lock.token, step_.next_version());
+    outcome.lock.expires_ms = step_.ends_after(ttl_ms);
     outcome.lock.ttl_ms = ttl_ms;
     PTWOP_CHECK(put_lock(name, outcome.lock));
     return outcome;
   }
 
   Result<CommandResult> renew_or_unlock(CborReader& in, bool keep) {
-    const std::string_view name = read_name(in);
+    const std::string_view name = read_key_text(in);
     const uint64_t token = in.unsigned_integer();
     uint64_t ttl_ms = keep ? in.unsigned_integer() : 0;
     PTWOP_CHECK(in.finish("lock"));
@@ -189,7 +167,7 @@ class Machine {
     if (!outcome.held) return outcome;
     PTWOP_CHECK(move(state_, kLockExpiry, name, now->expires_ms, 0, 0));
     if (ttl_ms == 0) ttl_ms = now->ttl_ms;
-    outcome.lock = {token, keep ? CommandStep{state_, at_}.ends_after(ttl_ms) : 0, ttl_ms};
+    outcome.lock = {token, keep ? step_.ends_after(ttl_ms) : 0, ttl_ms};
     PTWOP_CHECK(keep ? put_lock(name, outcome.lock)
                      : state_.erase(Space::index, 'l' + Bytes(name)));
     return outcome;
@@ -198,28 +176,27 @@ class Machine {
   /// Deletes expired keys and locks. Skips those that were renewed or replaced in the meantime.
   Result<CommandResult> expire(CborReader& in) {
     std::vector<std::tuple<uint64_t, std::string, uint64_t>> ended;
-    const size_t count = in.array();
-    if (count > kExpireMax) in.fail();
+    const size_t count = in.array_up_to(kExpireMax);
     for (size_t i = 0; in.ok() && i < count; ++i) {
       in.array(3);
       const uint64_t kind = in.unsigned_integer();
-      const std::string_view name = read_name(in);
+      const std::string_view name = read_key_text(in);
       ended.emplace_back(kind, name, in.unsigned_integer());
     }
     PTWOP_CHECK(in.finish("expire"));
-    CommandStep step{state_, at_};
     for (const auto& [kind, name, version] : ended) {
       if (kind == kKeyExpiry) {
-        PTWOP_CHECK(type_.end(step, name, version));
+        PTWOP_CHECK(type_.end(step_, name, version));
         continue;
       }
       PTWOP_TRY(const auto lock, find_lock(state_, name));
-      if (!lock || lock->token != version || !lock->expires_ms || lock->expires_ms > at_.group_ms)
+      if (!lock || lock->token != version || !lock->expires_ms ||
+          lock->expires_ms > step_.at.group_ms)
         continue;
       PTWOP_CHECK(move(state_, kLockExpiry, name, lock->expires_ms, 0, 0));
       PTWOP_CHECK(state_.erase(Space::index, 'l' + Bytes(name)));
     }
-    return CommandResult{.held = true, .results = {}, .lock = {}};
+    return CommandResult{.held = true};
   }
 
   Result<void> remember(BytesView request, BytesView what, CommandResult outcome) {
@@ -229,14 +206,10 @@ class Machine {
       stored = Bytes(what) + types::encode(outcome);
     }
     PTWOP_CHECK(state_.put(Space::index, 'r' + Bytes(request), std::move(stored)));
-    PTWOP_CHECK(
-        state_.put(Space::index, timed('q', at_.group_ms + limits::kRequestKeptMs, request), {}));
-    std::vector<Bytes> old;
-    PTWOP_CHECK(state_.scan(Space::index, "q", timed('q', at_.group_ms, ""), false,
-                            [&](BytesView key, BytesView) {
-                              old.emplace_back(key);
-                              return old.size() < kForgetMax;
-                            }));
+    PTWOP_CHECK(state_.put(Space::index,
+                           timed('q', step_.at.group_ms + limits::kRequestKeptMs, request), {}));
+    const KeyRange expired{"q", timed('q', step_.at.group_ms, "")};
+    PTWOP_TRY(const auto old, scan_keys(state_, Space::index, expired, kForgetMax));
     for (const Bytes& key : old) {
       PTWOP_CHECK(state_.erase(Space::index, 'r' + key.substr(9)));
       PTWOP_CHECK(state_.erase(Space::index, key));
@@ -246,7 +219,7 @@ class Machine {
 
   const ConsensusType& type_;
   State& state_;
-  const CommandContext& at_;
+  CommandStep step_;
 };
 
 }  // namespace
@@ -262,15 +235,9 @@ Bytes renew_op(std::string_view name, uint64_t token, uint64_t ttl_ms) {
   return out.take();
 }
 Bytes unlock_op(std::string_view name, uint64_t token) {
-  CborWriter out;
-  out.array(3).text(kUnlock).text(name).unsigned_integer(token);
-  return out.take();
+  return CborWriter().array(3).text(kUnlock).text(name).unsigned_integer(token).take();
 }
-Bytes roles_op(BytesView node) {
-  CborWriter out;
-  out.array(2).text(kRoles).bytes(node);
-  return out.take();
-}
+Bytes roles_op(BytesView node) { return CborWriter().array(2).text(kRoles).bytes(node).take(); }
 BytesView request_id_in(BytesView op) {
   CborReader in(op);
   in.array();
@@ -285,10 +252,7 @@ Result<std::optional<CommandResult>> recorded_result(const StateReader& state, B
 }
 BytesView roles_node_in(BytesView op) {
   CborReader in(op);
-  const bool two = in.array() == 2;
-  if (!two || in.text() != kRoles) return {};
-  const BytesView node = in.bytes();
-  return in.ok() ? node : BytesView();
+  return in.array() == 2 && in.text() == kRoles ? in.bytes() : BytesView();
 }
 
 Bytes encode(const VersionedValue& entry) {
@@ -301,6 +265,26 @@ Result<VersionedValue> versioned_value_from(BytesView stored) {
   CborReader in(stored);
   VersionedValue entry = read_entry(in);
   return in.ok() && in.at_end() ? Result<VersionedValue>(std::move(entry)) : corrupt_state("order");
+}
+
+Result<std::optional<VersionedValue>> find_versioned(const StateReader& state,
+                                                     std::string_view key) {
+  PTWOP_TRY(const auto stored, state.get(Space::state, key));
+  if (!stored) return std::optional<VersionedValue>();
+  PTWOP_TRY(auto entry, versioned_value_from(*stored));
+  return std::optional(std::move(entry));
+}
+
+Result<std::optional<VisibleValue>> ConsensusType::show(const StateReader&, BytesView,
+                                                        BytesView stored, uint64_t) const {
+  PTWOP_TRY(auto entry, versioned_value_from(stored));
+  return std::optional(VisibleValue{std::move(entry.value), entry.writer, entry.time_ms});
+}
+
+std::string_view read_key_text(CborReader& in) {
+  const std::string_view key = in.text();
+  if (!valid_key_size(key)) in.fail();
+  return key;
 }
 
 Bytes encode(const CommandResult& outcome) {
@@ -336,32 +320,27 @@ Result<CommandResult> command_result_from(BytesView bytes) {
 Result<std::optional<LockState>> find_lock(const StateReader& state, std::string_view name) {
   PTWOP_TRY(const auto stored, state.get(Space::index, 'l' + Bytes(name)));
   if (!stored) return std::optional<LockState>();
-  const auto lock = lock_from(*stored);
-  if (!lock) return corrupt_state("order");
-  return lock;
+  PTWOP_TRY(const LockState lock, lock_from(*stored));
+  return std::optional(lock);
 }
 
 Result<LockPage> list_locks(const StateReader& state, const std::optional<std::string>& after,
                             size_t limit) {
   LockPage page;
-  bool damaged = false;
+  const auto add = [&](BytesView row, BytesView stored) -> Result<bool> {
+    PTWOP_TRY(const LockState lock, lock_from(stored));
+    page.more = page.locks.size() == limit;
+    if (!page.more) page.locks.emplace_back(row.substr(1), lock);
+    return !page.more;
+  };
   const KeyRange range = page_range("l", after ? std::optional('l' + *after) : std::nullopt, false);
-  PTWOP_CHECK(state.scan(Space::index, range.from, range.until, false,
-                         [&](BytesView row, BytesView stored) {
-                           const auto lock = lock_from(stored);
-                           damaged = !lock;
-                           page.more = page.locks.size() == limit;
-                           if (damaged || page.more) return false;
-                           page.locks.emplace_back(row.substr(1), *lock);
-                           return true;
-                         }));
-  if (damaged) return corrupt_state("order");
+  PTWOP_CHECK(try_scan(state, Space::index, range, false, add));
   return page;
 }
 
 Result<uint64_t> CommandStep::next_version() {
   PTWOP_TRY(const uint64_t last, last_write_version(state));
-  PTWOP_CHECK(state.put(Space::index, "n", number_bytes(last + 1)));
+  PTWOP_CHECK(state.put(Space::index, "n", be64(last + 1)));
   return last + 1;
 }
 
@@ -391,7 +370,7 @@ Result<uint64_t> last_applied_time(const StateReader& state, const list::PublicK
   return number_at(state, 'w' + Bytes(writer.view()));
 }
 Result<void> set_last_applied_time(State& state, const list::PublicKey& writer, uint64_t time) {
-  return state.put(Space::index, 'w' + Bytes(writer.view()), number_bytes(time));
+  return state.put(Space::index, 'w' + Bytes(writer.view()), be64(time));
 }
 
 Result<uint64_t> last_write_version(const StateReader& state) { return number_at(state, "n"); }
@@ -438,10 +417,9 @@ Result<uint64_t> next_expiry_time(const StateReader& state) {
 }
 
 Result<void> record_forced_restart(State& state, const ForcedRestart& anew) {
-  PTWOP_CHECK(state.put(Space::index, "n", number_bytes(anew.first)));
+  PTWOP_CHECK(state.put(Space::index, "n", be64(anew.first)));
   return state.put(Space::index, "o",
-                   number_bytes(anew.version) + number_bytes(anew.last) + number_bytes(anew.first) +
-                       number_bytes(anew.term));
+                   be64(anew.version) + be64(anew.last) + be64(anew.first) + be64(anew.term));
 }
 
 Result<std::optional<ForcedRestart>> last_forced_restart(const StateReader& state) {
@@ -461,29 +439,23 @@ Result<std::vector<std::pair<Bytes, Bytes>>> DiscardedWriteScan::next(const Stat
   PTWOP_TRY(const uint64_t last, last_write_version(old));
   if (!anew || before == anew || last <= anew->version) phase_ = Phase::done;
   size_t rows = 0, bytes = 0;
-  Result<void> damage;
-  const auto compare = [&](BytesView key, BytesView row) -> Result<void> {
-    const bool deleted = phase_ == Phase::deleted;
-    PTWOP_TRY(const VersionedValue entry, versioned_value_from(row));
-    if (deleted == (entry.version > anew->version)) return {};
-    PTWOP_TRY(const auto there, (deleted ? old : now).get(Space::state, key));
-    if (there) bytes += there->size();
-    if (deleted ? !there : there != row) out.emplace_back(key, deleted ? BytesView() : row);
-    return {};
-  };
-  const auto visit = [&](BytesView key, BytesView row) {
+  const auto compare = [&](BytesView key, BytesView row) -> Result<bool> {
     if (++rows > kCompareRowsMax || bytes > kCompareBytesMax) {
       from_ = key;
       return false;
     }
     bytes += key.size() + row.size();
-    damage = compare(key, row);
-    return damage.ok();
+    const bool deleted = phase_ == Phase::deleted;
+    PTWOP_TRY(const VersionedValue entry, versioned_value_from(row));
+    if (deleted == (entry.version > anew->version)) return true;
+    PTWOP_TRY(const auto there, (deleted ? old : now).get(Space::state, key));
+    if (there) bytes += there->size();
+    if (deleted ? !there : there != row) out.emplace_back(key, deleted ? BytesView() : row);
+    return true;
   };
   while (!done()) {
     const StateReader& scanned = phase_ == Phase::written ? old : now;
-    PTWOP_CHECK(scanned.scan(Space::state, std::exchange(from_, {}), {}, false, visit));
-    if (!damage) return damage.error();
+    PTWOP_CHECK(try_scan(scanned, Space::state, {std::exchange(from_, {}), {}}, false, compare));
     if (!from_.empty()) break;
     phase_ = phase_ == Phase::written ? Phase::deleted : Phase::done;
   }

@@ -32,6 +32,12 @@ struct VersionedValue {
 };
 Bytes encode(const VersionedValue& entry);
 Result<VersionedValue> versioned_value_from(BytesView stored);
+/// Returns the row `key` of Space::state, or nullopt if there is none.
+Result<std::optional<VersionedValue>> find_versioned(const StateReader& state,
+                                                     std::string_view key);
+
+/// Reads a key or a name. `in` fails unless it has a valid size.
+std::string_view read_key_text(ipld::CborReader& in);
 
 struct LockState {
   uint64_t token = 0;  ///< Fencing token; increases with each new holder.
@@ -98,6 +104,9 @@ class ConsensusType : public Type {
   virtual Bytes about(ipld::CborReader in) const = 0;
   /// Deletes the key `place` if it has expired and still has this version.
   virtual Result<void> end(CommandStep& step, std::string_view place, uint64_t version) const = 0;
+
+  Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView row,
+                                           BytesView stored, uint64_t now_ms) const override;
 };
 
 /// True if `op` is an array whose first item names an operation that this version does not know for

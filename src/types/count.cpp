@@ -115,9 +115,7 @@ class Count final : public CrdtType {
                           BytesView bytes) const override {
     PTWOP_TRY(const Operation op, read(bytes));
     PTWOP_TRY(const Sum sum, read_sum(state, op.key));
-    OpResult result;
-    result.value = shown(sum.value).value;
-    return result;
+    return OpResult{.value = shown(sum.value).value};
   }
 };
 
@@ -129,9 +127,7 @@ const CrdtType& count_type() {
 }
 
 Bytes count_add_op(std::string_view key, int64_t by) {
-  ipld::CborWriter out;
-  out.array(3).text("inc").text(key).integer(by);
-  return out.take();
+  return ipld::CborWriter().array(3).text("inc").text(key).integer(by).take();
 }
 
 Result<void> count_check_overflow(const StateReader& state, const std::vector<Bytes>& ops) {
@@ -158,19 +154,14 @@ Result<CountValue> count_get(const StateReader& state, std::string_view key) {
 Result<CountPage> count_list(const StateReader& state, std::string_view prefix,
                              const std::optional<std::string>& after, size_t limit) {
   CountPage page;
-  bool damaged = false;
-  const KeyRange range = page_range(prefix, after, false);
-  PTWOP_CHECK(
-      state.scan(Space::state, range.from, range.until, false, [&](BytesView key, BytesView value) {
-        page.more = page.entries.size() == limit;
-        if (page.more) return false;
-        const auto sum = sum_from(value);
-        damaged = !sum.ok();
-        if (damaged) return false;
-        page.entries.emplace_back(key, shown(sum->value));
-        return true;
-      }));
-  if (damaged) return corrupt_state("count");
+  const auto add = [&](BytesView key, BytesView stored) -> Result<bool> {
+    page.more = page.entries.size() == limit;
+    if (page.more) return false;
+    PTWOP_TRY(const Sum sum, sum_from(stored));
+    page.entries.emplace_back(key, shown(sum.value));
+    return true;
+  };
+  PTWOP_CHECK(try_scan(state, Space::state, page_range(prefix, after, false), false, add));
   return page;
 }
 

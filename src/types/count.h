@@ -19,10 +19,7 @@ struct CountValue {
 Result<CountValue> count_get(const StateReader& state,
                              std::string_view key);  ///< 0 for a key never added to.
 
-struct CountPage {
-  std::vector<std::pair<std::string, CountValue>> entries;
-  bool more = false;
-};
+using CountPage = Listing<std::pair<std::string, CountValue>>;
 /// Every key ever added to that starts with `prefix`, strictly after `after`, in byte order.
 Result<CountPage> count_list(const StateReader& state, std::string_view prefix,
                              const std::optional<std::string>& after, size_t limit);

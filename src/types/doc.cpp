@@ -8,19 +8,18 @@
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
 #include "types/doc_ephemeral.h"
-#include "types/doc_judge.h"
+#include "types/doc_index.h"
 #include "types/keys.h"
 
 namespace ptwop::types {
 namespace {
 
-class Doc final : public CrdtType {
+class Doc final : public DocumentType {
  public:
   std::string_view name() const override { return "doc"; }
   Features features() const override {
     return {Feature::keys, Feature::ids, Feature::documents, Feature::revert};
   }
-  bool is_lww() const override { return true; }
   std::span<const Form> forms() const override {
     static constexpr Form kForms[] = {{"put", {Item::key, Item::object}},
                                       // With expiry.
@@ -34,113 +33,8 @@ class Doc final : public CrdtType {
                                       {"!free", {Item::key, Item::holder}}};
     return kForms;
   }
-
-  Result<void> apply(State& state, const OpContext& at, BytesView bytes) const override {
-    PTWOP_TRY(const Operation op, read(bytes));
-    PTWOP_TRY(Document document, Document::open(state, op.key));
-    return document.apply(at, op);
-  }
-
-  Result<void> undo(State& state, const OpContext& at, BytesView bytes,
-                    const NodeSource& source) const override {
-    PTWOP_TRY(const Operation op, read(bytes));
-    PTWOP_TRY(Document document, Document::open(state, op.key));
-    return document.undo(at, op, source);
-  }
-
-  Result<bool> unfinished(const StateReader& state) const override {
-    return Document::any_marked(state);
-  }
-
-  Result<void> finish(State& state, const NodeSource& source) const override {
-    return Document::rebuild(state, source, [this](BytesView op) { return read(op); });
-  }
-
-  Result<void> finish_row(State& state, const NodeSource& source, BytesView id) const override {
-    return Document::rebuild(state, id, source, [this](BytesView op) { return read(op); });
-  }
-
   const EphemeralRules* ephemeral_rules() const override { return &doc_ephemeral_rules(); }
-  Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView id, BytesView stored,
-                                           uint64_t now_ms) const override {
-    PTWOP_TRY(const auto row, doc_row_from(stored));
-    if (!row.live(now_ms)) return std::optional<VisibleValue>();
-    PTWOP_TRY(Bytes value, Document::value(state, id, row));
-    return std::optional(VisibleValue{std::move(value), row.shown_writer, row.shown.id.time >> 16,
-                                      row.expires_ms, row.holds && !row.holds->holders.empty()});
-  }
-  uint64_t gone_ms(BytesView stored) const override { return doc_row_gone_ms(stored); }
-
-  // A stamp is never earlier than its operation's time. So if the last operation's stamp is not
-  // after `time_ms`, the document has not changed since then.
-  Result<bool> row_as_of(const StateReader& now, const NodeSource& source, std::string_view id,
-                         uint64_t time_ms, State& then) const override {
-    PTWOP_TRY(const auto row, Document::row(now, id));
-    if (!row || row->last.stamp >> 16 <= time_ms) return false;
-    std::vector<std::pair<Rank, DocWord>> all;  // newest first, back to the last `over`
-    PTWOP_CHECK(Document::operations(now, id, *row, {}, [&](const Rank& rank, DocWord word) {
-      if (written_ms(rank) > time_ms) return true;
-      all.push_back({rank, word});
-      return word != DocWord::over;
-    }));
-    const bool held = std::ranges::any_of(
-        all, [](const auto& one) { return one.second >= DocWord::hold; });  // if so, replay all
-    const auto put = std::ranges::find(all, DocWord::put, &std::pair<Rank, DocWord>::second);
-    if (!held && put != all.end())
-      all.erase(put + 1, all.end() - (all.back().second == DocWord::over));
-    for (const auto& [rank, word] : all | std::views::reverse) {
-      PTWOP_TRY(const SourceNode node, source.node(rank.id));
-      PTWOP_TRY(const Bytes op, source.operation(rank.id));
-      PTWOP_CHECK(apply(then, {rank.id, node.writer}, op));
-    }
-    return true;
-  }
-
-  std::unique_ptr<Judge> make_judge(const StateReader& state, const NodeSource& source,
-                                    const RetentionWindow& window, const list::At&) const override {
-    return make_doc_judge(state, source, window);
-  }
-
-  Result<Cover> cover(const StateReader& state, const OpId&, const Operation& op, uint64_t floor,
-                      BytesView rest) const override {
-    return Document::cover(state, op, floor, rest);
-  }
-
-  Result<Fingerprint> fingerprint(const StateReader& state, BytesView id,
-                                  uint64_t now_ms) const override {
-    PTWOP_TRY(const auto row, Document::row(state, id));
-    if (!row) return Fingerprint{};
-    Fingerprint out;
-    if (!row->live(now_ms)) {
-      out.expired_ms = row->expiry_ms();
-      out.hidden_stamp =
-          std::max({row->del.stamp, row->over.stamp, out.expired_ms ? row->root.stamp : 0});
-      return out;
-    }
-    append_be64(out.visible, row->version());
-    append_be64(out.visible, row->expires_ms);
-    if (row->holds)
-      for (const list::PublicKey& holder : row->holds->holders) out.visible += holder.view();
-    return out;
-  }
-
-  std::optional<BytesView> past_prefix() const override { return "o"; }
-
-  Result<uint64_t> stamp(const StateReader& state, const OpId& id, BytesView bytes,
-                         uint64_t unseen) const override {
-    PTWOP_TRY(const Operation op, read(bytes));
-    PTWOP_TRY(const auto row, Document::row(state, op.key));
-    const Rank least{unseen, {.time = UINT64_MAX}};
-    PTWOP_TRY(const uint64_t stamp, stamp_above(row ? std::max(row->last, least) : least, id));
-    // A purge needs a free stamp below a `del` (doc_judge.cpp).
-    return stamp && stamp < UINT64_MAX && doc_word(op) == DocWord::del ? stamp + 1 : stamp;
-  }
 };
-
-const Doc& doc() {
-  static const Doc type;
-  return type;
-}
 
 DocEntry entry_of(std::string_view id, const Document::Row& row, Bytes value) {
   return {std::string(id),         std::move(value), row.shown_writer,
@@ -188,7 +82,86 @@ Result<void> check_size(const StateReader& state, std::string_view id, const Pen
 
 }  // namespace
 
-const CrdtType& doc_type() { return doc(); }
+Result<void> DocumentType::apply(State& state, const OpContext& at, BytesView bytes) const {
+  PTWOP_TRY(const Operation op, read(bytes));
+  PTWOP_TRY(Document document, Document::open(state, op.key));
+  if (!has_paths(*this)) document.skip_indexes();
+  return document.apply(at, op);
+}
+
+Result<void> DocumentType::undo(State& state, const OpContext& at, BytesView bytes,
+                                const NodeSource& source) const {
+  PTWOP_TRY(const Operation op, read(bytes));
+  PTWOP_TRY(Document document, Document::open(state, op.key));
+  return document.undo(at, op, source);
+}
+
+Result<std::optional<VisibleValue>> DocumentType::show(const StateReader& state, BytesView id,
+                                                       BytesView stored, uint64_t now_ms) const {
+  PTWOP_TRY(const auto row, doc_row_from(stored));
+  if (!row.live(now_ms)) return std::optional<VisibleValue>();
+  PTWOP_TRY(Bytes value, Document::value(state, id, row));
+  return std::optional(VisibleValue{std::move(value), row.shown_writer, row.shown.id.time >> 16,
+                                    row.expires_ms, row.holds && !row.holds->holders.empty()});
+}
+
+// A stamp is never earlier than its operation's time. So if the last operation's stamp is not
+// after `time_ms`, the document has not changed since then.
+Result<bool> DocumentType::row_as_of(const StateReader& now, const NodeSource& source,
+                                     std::string_view id, uint64_t time_ms, State& then) const {
+  PTWOP_TRY(const auto row, Document::row(now, id));
+  if (!row || row->last.stamp >> 16 <= time_ms) return false;
+  std::vector<std::pair<Rank, DocWord>> all;  // newest first, back to the last `over`
+  PTWOP_CHECK(Document::operations(now, id, *row, {}, [&](const Rank& rank, DocWord word) {
+    if (written_ms(rank) > time_ms) return true;
+    all.push_back({rank, word});
+    return word != DocWord::over;
+  }));
+  const bool held = std::ranges::any_of(
+      all, [](const auto& one) { return one.second >= DocWord::hold; });  // if so, replay all
+  const auto put = std::ranges::find(all, DocWord::put, &std::pair<Rank, DocWord>::second);
+  if (!held && put != all.end())
+    all.erase(put + 1, all.end() - (all.back().second == DocWord::over));
+  for (const auto& [rank, word] : all | std::views::reverse) {
+    PTWOP_TRY(const SourceNode node, source.node(rank.id));
+    PTWOP_TRY(const Bytes op, source.operation(rank.id));
+    PTWOP_CHECK(apply(then, {rank.id, node.writer}, op));
+  }
+  return true;
+}
+
+Result<Fingerprint> DocumentType::fingerprint(const StateReader& state, BytesView id,
+                                              uint64_t now_ms) const {
+  PTWOP_TRY(const auto row, Document::row(state, id));
+  if (!row) return Fingerprint{};
+  Fingerprint out;
+  if (!row->live(now_ms)) {
+    out.expired_ms = row->expiry_ms();
+    out.hidden_stamp =
+        std::max({row->del.stamp, row->over.stamp, out.expired_ms ? row->root.stamp : 0});
+    return out;
+  }
+  append_be64(out.visible, row->version());
+  append_be64(out.visible, row->expires_ms);
+  if (row->holds)
+    for (const list::PublicKey& holder : row->holds->holders) out.visible += holder.view();
+  return out;
+}
+
+Result<uint64_t> DocumentType::stamp(const StateReader& state, const OpId& id, BytesView bytes,
+                                     uint64_t unseen) const {
+  PTWOP_TRY(const Operation op, read(bytes));
+  PTWOP_TRY(const auto row, Document::row(state, op.key));
+  const Rank least{unseen, {.time = UINT64_MAX}};
+  PTWOP_TRY(const uint64_t stamp, stamp_above(row ? std::max(row->last, least) : least, id));
+  // A purge needs a free stamp below a `del` (doc_judge.cpp).
+  return stamp && stamp < UINT64_MAX && doc_word(op) == DocWord::del ? stamp + 1 : stamp;
+}
+
+const CrdtType& doc_type() {
+  static const Doc type;
+  return type;
+}
 
 Bytes doc_put_op(std::string_view id, BytesView object, std::optional<uint64_t> expires_ms,
                  bool held) {
@@ -203,13 +176,8 @@ Bytes doc_patch_op(std::string_view id, BytesView patch) {
 }
 
 Bytes doc_patch_op(std::string_view id, BytesView patch, uint64_t upon) {
-  return ipld::CborWriter()
-      .array(4)
-      .text("patch")
-      .text(id)
-      .raw(patch)
-      .unsigned_integer(upon)
-      .take();
+  ipld::CborWriter out;
+  return out.array(4).text("patch").text(id).raw(patch).unsigned_integer(upon).take();
 }
 
 Bytes doc_del_op(std::string_view id) {
@@ -226,7 +194,7 @@ Result<std::vector<Bytes>> doc_ops_upon(const StateReader& state, const std::vec
   std::map<std::string_view, PendingDoc> changed;  // effect of the operations so far
   std::vector<Bytes> out;
   for (const Bytes& bytes : ops) {
-    PTWOP_TRY(const Operation op, doc().read(bytes));
+    PTWOP_TRY(const Operation op, doc_type().read(bytes));
     PendingDoc& its = changed[op.key];
     if (op.word == "del") {
       its = {.now = Now::deleted};
@@ -280,20 +248,16 @@ Result<DocPage> doc_list(const StateReader& state, std::string_view prefix,
   DocPage page;
   size_t bytes = 0;
   std::vector<size_t> large;
-  Result<void> read;
-  const KeyRange range = page_range(prefix, after, reverse);
-  PTWOP_CHECK(state.scan(Space::state, range.from, range.until, reverse,
-                         [&](BytesView id, BytesView stored) {
-                           const auto row = doc_row_from(stored);
-                           if (!row) read = row.error();
-                           if (!row || !row->live(now_ms)) return read.ok();
-                           page.more = page_full(page.entries.size(), limit, bytes += row->bytes());
-                           if (page.more) return false;
-                           if (!row->has_value()) large.push_back(page.entries.size());
-                           page.entries.push_back(entry_of(id, *row, row->value));
-                           return true;
-                         }));
-  if (!read) return read.error();
+  const auto add = [&](BytesView id, BytesView stored) -> Result<bool> {
+    PTWOP_TRY(const DocRow row, doc_row_from(stored));
+    if (!row.live(now_ms)) return true;
+    page.more = page_full(page.entries.size(), limit, bytes += row.bytes());
+    if (page.more) return false;
+    if (!row.has_value()) large.push_back(page.entries.size());
+    page.entries.push_back(entry_of(id, row, row.value));
+    return true;
+  };
+  PTWOP_CHECK(try_scan(state, Space::state, page_range(prefix, after, reverse), reverse, add));
   for (size_t i = large.size(); i-- > 0;) {
     PTWOP_TRY(auto entry, doc_get(state, page.entries[large[i]].id, now_ms));
     if (entry)
@@ -327,7 +291,7 @@ Result<std::optional<DocChanges>> doc_history(const StateReader& state, const No
     if (word == DocWord::free) word = DocWord::del;
     PTWOP_TRY(const SourceNode node, source.node(rank.id));
     PTWOP_TRY(const Bytes stored, source.operation(rank.id));
-    PTWOP_TRY(const Operation op, doc().read(stored));
+    PTWOP_TRY(const Operation op, doc_type().read(stored));
     changes.more = page_full(changes.entries.size(), limit, bytes += op.value.size());
     if (changes.more) break;
     changes.entries.push_back(

@@ -10,6 +10,35 @@
 
 namespace ptwop::types {
 
+/// Base class of the types whose rows are documents: `doc` and `tables`. A subclass declares which
+/// of the operations above it has.
+class DocumentType : public CrdtType {
+ public:
+  bool is_lww() const final { return true; }
+  Result<void> apply(State& state, const OpContext& at, BytesView op) const final;
+  Result<void> undo(State& state, const OpContext& at, BytesView op,
+                    const NodeSource& source) const final;
+  Result<uint64_t> stamp(const StateReader& state, const OpId& id, BytesView op,
+                         uint64_t unseen) const final;
+  Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView id, BytesView stored,
+                                           uint64_t now_ms) const override;
+  uint64_t gone_ms(BytesView stored) const final { return doc_row_gone_ms(stored); }
+  Result<bool> row_as_of(const StateReader& now, const NodeSource& source, std::string_view id,
+                         uint64_t time_ms, State& then) const final;
+  Result<Fingerprint> fingerprint(const StateReader& state, BytesView id,
+                                  uint64_t now_ms) const final;
+  std::optional<BytesView> past_prefix() const final { return "o"; }
+
+  // Defined in document.cpp and doc_judge.cpp.
+  Result<bool> unfinished(const StateReader& state) const final;
+  Result<void> finish(State& state, const NodeSource& source) const final;
+  Result<void> finish_row(State& state, const NodeSource& source, BytesView id) const final;
+  Result<Cover> cover(const StateReader& state, const OpId&, const Operation& op, uint64_t floor,
+                      BytesView rest) const final;
+  std::unique_ptr<Judge> make_judge(const StateReader& state, const NodeSource& source,
+                                    const RetentionWindow& window, const list::At&) const final;
+};
+
 const CrdtType& doc_type();
 
 /// Encodes a put. With `held`, the document is ephemeral: it exists only while it has a holder.
@@ -40,10 +69,7 @@ struct DocEntry {
 Result<std::optional<DocEntry>> doc_get(const StateReader& state, std::string_view id,
                                         uint64_t now_ms);
 
-struct DocPage {
-  std::vector<DocEntry> entries;
-  bool more = false;
-};
+using DocPage = Listing<DocEntry>;
 /// Returns one page of documents in byte order of their ids. Paging works as in kv_list().
 Result<DocPage> doc_list(const StateReader& state, std::string_view prefix,
                          const std::optional<std::string>& after, size_t limit, bool reverse,
@@ -57,10 +83,7 @@ struct DocChange {
   uint64_t time_ms = 0;
   Bytes place;  ///< Cursor: pass as `after` to continue after this entry.
 };
-struct DocChanges {
-  std::vector<DocChange> entries;
-  bool more = false;
-};
+using DocChanges = Listing<DocChange>;
 /// Returns one page of the document's history, newest first, continuing from the cursor `after`.
 /// Returns nullopt if the document never existed, or only tombstones (lww.h) are left of it.
 Result<std::optional<DocChanges>> doc_history(const StateReader& state, const NodeSource& source,

@@ -79,15 +79,12 @@ Result<ConflictPage> conflicted_docs(const StateReader& state, std::string_view 
       page_range(conflicts_key(prefix), conflicts_key(after.value_or("")), false);
   ConflictPage page;
   size_t bytes = 0;
-  Result<DocConflicts> read = DocConflicts{};
-  PTWOP_CHECK(
-      state.scan(Space::index, range.from, range.until, false, [&](BytesView key, BytesView row) {
-        read = decode_conflicts(row);
-        if (!read) return false;
-        page.emplace_back(key.substr(kConflictPrefix.size()), std::move(*read));
-        return page.size() < limit && (bytes += row.size()) < limits::kPageBytesMax;
-      }));
-  if (!read) return read.error();
+  const auto add = [&](BytesView key, BytesView row) -> Result<bool> {
+    PTWOP_TRY(DocConflicts conflicts, decode_conflicts(row));
+    page.emplace_back(key.substr(kConflictPrefix.size()), std::move(conflicts));
+    return page.size() < limit && (bytes += row.size()) < limits::kPageBytesMax;
+  };
+  PTWOP_CHECK(try_scan(state, Space::index, range, false, add));
   return page;
 }
 

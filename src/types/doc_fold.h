@@ -1,5 +1,5 @@
 // A document's state at the start of the retention window, without its values. The judge
-// (doc_judge.h) derives its verdicts from this.
+// (doc_judge.cpp) derives its verdicts from this.
 #pragma once
 #include <map>
 #include <set>

@@ -36,9 +36,7 @@ Bytes value_key(const Cell& value) {
     return '\x02' + text->substr(0, kTextBytes);
   const auto bits = std::bit_cast<uint64_t>(rounded(value) + 0.0);  // + 0.0 turns −0 into 0
   constexpr uint64_t kSign = uint64_t{1} << 63;
-  Bytes out(1, '\x01');
-  append_be64(out, bits & kSign ? ~bits : bits | kSign);
-  return out;
+  return '\x01' + be64(bits & kSign ? ~bits : bits | kSign);
 }
 
 /// Returns the offset of the encoded value in an index key.

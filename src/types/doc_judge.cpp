@@ -1,5 +1,4 @@
-#include "types/doc_judge.h"
-
+// Decides which operations on documents compaction may drop or reduce. README.md states the rules.
 #include <algorithm>
 
 #include "base/mutant.h"
@@ -270,8 +269,9 @@ class DocJudge final : public Judge {
 
 }  // namespace
 
-std::unique_ptr<Judge> make_doc_judge(const StateReader& state, const NodeSource& source,
-                                      const RetentionWindow& window) {
+std::unique_ptr<Judge> DocumentType::make_judge(const StateReader& state, const NodeSource& source,
+                                                const RetentionWindow& window,
+                                                const list::At&) const {
   return std::make_unique<DocJudge>(state, source, window);
 }
 

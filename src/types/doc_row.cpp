@@ -1,6 +1,7 @@
 #include "types/doc_row.h"
 
 #include "ipld/dag_cbor.h"
+#include "list/node.h"
 #include "types/keys.h"
 
 namespace ptwop::types {
@@ -21,16 +22,11 @@ void write_rank(ipld::CborWriter& out, const Rank& rank, const Rank& last) {
 }
 
 Rank read_rank(ipld::CborReader& in, const Rank& last) {
-  if (in.peek() == ipld::CborKind::null) return in.null(), Rank{};
+  if (in.try_null()) return {};
   if (in.peek() == ipld::CborKind::boolean) return in.boolean() ? last : Rank{};
   const auto rank = rank_from(in.bytes(kRankBytes));
   if (!rank) in.fail();
   return rank.value_or(Rank{});
-}
-
-list::PublicKey read_writer(ipld::CborReader& in) {
-  const BytesView bytes = in.bytes(list::PublicKey::kSize);
-  return in.ok() ? list::PublicKey::from(bytes) : list::PublicKey{};
 }
 
 }  // namespace
@@ -73,12 +69,9 @@ Result<DocRow> doc_row_from(BytesView stored) {
   if (!last || word > static_cast<uint8_t>(DocWord::free)) return corrupt_state("doc");
   row.last = *last;
   row.last_word = static_cast<DocWord>(word);
-  row.last_writer = read_writer(in);
+  row.last_writer = list::read_octets<list::PublicKey>(in);
   for (Rank* rank : {&row.over, &row.root, &row.del, &row.shown}) *rank = read_rank(in, row.last);
-  if (in.peek() == ipld::CborKind::null)
-    in.null(), row.shown_writer = row.last_writer;
-  else
-    row.shown_writer = read_writer(in);
+  row.shown_writer = in.try_null() ? row.last_writer : list::read_octets<list::PublicKey>(in);
   row.expires_ms = in.unsigned_integer();
   row.places = in.unsigned_integer();
   row.base_bytes = in.unsigned_integer();
@@ -88,7 +81,8 @@ Result<DocRow> doc_row_from(BytesView stored) {
   if (parts > 14 && in.peek() == ipld::CborKind::array) {
     size_t left = in.array();
     row.holds = DocRow::Holds{read_rank(in, row.last), {}};
-    while (in.ok() && --left > 0) row.holds->holders.push_back(read_writer(in));
+    while (in.ok() && --left > 0)
+      row.holds->holders.push_back(list::read_octets<list::PublicKey>(in));
   }
   if (parts > 14U + row.holds.has_value())
     row.removed_bytes = in.unsigned_integer();

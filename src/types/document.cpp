@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
 #include "types/conflict_tracker.h"
+#include "types/doc.h"
 #include "types/doc_ephemeral.h"
 #include "types/doc_index.h"
 #include "types/keys.h"
@@ -17,6 +18,7 @@ constexpr Rank kNone;
 constexpr size_t kFewPlaces = 16;        ///< Larger patches may preload all patched paths.
 constexpr size_t kMergeBytes = 1 << 20;  ///< Patched paths are merged in portions of this size.
 constexpr size_t kOperationScanMax = 64;
+constexpr size_t kIndexHeadBytes = 3;  ///< The letter and the length before the id in an index key.
 
 Bytes index_key(char kind, std::string_view id, BytesView rest = {}) {
   Bytes out(1, kind);
@@ -36,17 +38,27 @@ uint64_t removed_bytes_of(BytesView path, BytesView value) {
 using VisitPlace = std::function<void(BytesView path, const Rank& rank, BytesView value)>;
 Result<void> each_patched(const StateReader& state, std::string_view id, BytesView path,
                           const VisitPlace& visit) {
-  bool damaged = false;
-  const Bytes from = index_key('p', id, path);
-  const size_t head = from.size() - path.size();
-  PTWOP_CHECK(state.scan(Space::index, from, after_prefix(from), false,
-                         [&](BytesView key, BytesView stored) {
-                           const auto rank = rank_from(stored.substr(0, kRankBytes));
-                           damaged = !rank;
-                           if (rank) visit(key.substr(head), *rank, stored.substr(kRankBytes));
-                           return !damaged;
-                         }));
-  return damaged ? Result<void>(corrupt_state("doc")) : Result<void>();
+  const KeyRange range = keys_with(index_key('p', id, path));
+  const size_t head = range.from.size() - path.size();
+  const auto visit_row = [&](BytesView key, BytesView stored) -> Result<bool> {
+    const auto rank = rank_from(stored.substr(0, kRankBytes));
+    if (!rank) return corrupt_state("doc");
+    visit(key.substr(head), *rank, stored.substr(kRankBytes));
+    return true;
+  };
+  return try_scan(state, Space::index, range, false, visit_row);
+}
+
+/// Visits the index rows `o` of document `id` that lie in `range`.
+Result<void> each_operation(const StateReader& state, std::string_view id, const KeyRange& range,
+                            bool reverse, const Document::Visit& visit) {
+  const size_t head = kIndexHeadBytes + id.size();
+  const auto visit_row = [&](BytesView key, BytesView word) -> Result<bool> {
+    const auto rank = rank_from(key.substr(head));
+    if (!rank || word.size() != 1) return corrupt_state("doc");
+    return visit(*rank, static_cast<DocWord>(word[0]));
+  };
+  return try_scan(state, Space::index, range, reverse, visit_row);
 }
 
 /// Returns the rank of the winning patch at exactly `path`, or kNone if there is none.
@@ -73,7 +85,7 @@ Result<Bytes> patched(const StateReader& state, std::string_view id, Bytes base)
 
 /// Returns the paths that `object` sets and its reduced form `rest` does not.
 std::set<Path> paths_beyond(BytesView id, BytesView object, BytesView rest) {
-  if (!has_short_paths(object) || patch_key_bytes(id, object) > kPatchKeyBytesMax) return {Path()};
+  if (!is_storable_patch(id, object)) return {Path()};
   std::set<Path> paths;
   each_patched_path(object, [&](const Path& path, BytesView) { paths.insert(path); });
   if (!rest.empty() && has_short_paths(rest))
@@ -106,47 +118,38 @@ Result<Bytes> Document::value(const StateReader& state, std::string_view id, con
 Result<void> Document::operations(const StateReader& state, std::string_view id, const Row& row,
                                   const std::optional<Rank>& before, const Visit& visit) {
   if ((!before || row.last < *before) && !visit(row.last, row.last_word)) return {};
-  bool damaged = false;
-  const Bytes prefix = index_key('o', id);
-  const Bytes until = before ? prefix + rank_bytes(*before) : after_prefix(prefix);
-  PTWOP_CHECK(state.scan(Space::index, prefix, until, true, [&](BytesView key, BytesView word) {
-    const auto rank = rank_from(key.substr(prefix.size()));
-    damaged = !rank || word.size() != 1;
-    return !damaged && visit(*rank, static_cast<DocWord>(word[0]));
-  }));
-  return damaged ? Result<void>(corrupt_state("doc")) : Result<void>();
+  KeyRange range = keys_with(index_key('o', id));
+  if (before) range.until = range.from + rank_bytes(*before);
+  return each_operation(state, id, range, true, visit);
 }
 
 Result<void> Document::operations_after(const StateReader& state, std::string_view id,
                                         const Row& row, const Rank& after, const Visit& visit) {
   if (row.last <= after) return {};
-  bool damaged = false, more = true;
-  const Bytes prefix = index_key('o', id);
-  PTWOP_CHECK(state.scan(Space::index, prefix + rank_bytes(after) + '\0', after_prefix(prefix),
-                         false, [&](BytesView key, BytesView word) {
-                           const auto rank = rank_from(key.substr(prefix.size()));
-                           damaged = !rank || word.size() != 1;
-                           more = !damaged && visit(*rank, static_cast<DocWord>(word[0]));
-                           return more;
-                         }));
-  if (damaged) return corrupt_state("doc");
+  KeyRange range = keys_with(index_key('o', id));
+  range.from += rank_bytes(after) + '\0';
+  bool more = true;
+  PTWOP_CHECK(each_operation(state, id, range, false, [&](const Rank& rank, DocWord word) {
+    return more = visit(rank, word);
+  }));
   if (more) visit(row.last, row.last_word);
   return {};
 }
 
-Result<Cover> Document::cover(const StateReader& state, const Operation& op, uint64_t floor,
-                              BytesView rest) {
-  PTWOP_TRY(const auto stored, row(state, op.key));
+Result<Cover> DocumentType::cover(const StateReader& state, const OpId&, const Operation& op,
+                                  uint64_t floor, BytesView rest) const {
+  PTWOP_TRY(const auto stored, Document::row(state, op.key));
   if (!stored) return Cover{};
   const Rank base = std::max({stored->root, stored->over, stored->del});
   if (base.stamp > floor) {
     // A `free` has no effect after a `put` or another writer's `hold`, so it replaces neither.
     bool replaces = !stored->holds || op.value.empty() || doc_word(op) == DocWord::patch;
     if (!replaces)
-      PTWOP_CHECK(operations(state, op.key, *stored, {}, [&](const Rank& rank, DocWord word) {
-        replaces = rank.stamp >= floor && word != DocWord::free && word != DocWord::patch;
-        return !replaces && rank.stamp >= floor;
-      }));
+      PTWOP_CHECK(
+          Document::operations(state, op.key, *stored, {}, [&](const Rank& rank, DocWord word) {
+            replaces = rank.stamp >= floor && word != DocWord::free && word != DocWord::patch;
+            return !replaces && rank.stamp >= floor;
+          }));
     return Cover{{base.id}, replaces};
   }
   std::set<OpId> writes;
@@ -424,8 +427,7 @@ Result<Document::Places> Document::places_in(BytesView path) const {
 
 Result<void> Document::read_places() {
   if (places_) return {};
-  if (row_.places == 0) return void(places_.emplace()), Result<void>();
-  PTWOP_TRY(places_, places_in({}));
+  PTWOP_TRY(places_, row_.places == 0 ? Places() : places_in({}));
   return {};
 }
 
@@ -568,34 +570,26 @@ Result<void> Document::forget() {
   return reindex();
 }
 
-Result<bool> Document::any_marked(const StateReader& state) {
-  bool any = false;
-  PTWOP_CHECK(state.scan(Space::index, "m", "n", false, [&](BytesView, BytesView) {
-    any = true;
-    return false;
-  }));
-  return any;
+Result<bool> DocumentType::unfinished(const StateReader& state) const {
+  PTWOP_TRY(const auto marks, scan_keys(state, Space::index, keys_with("m"), 1));
+  return !marks.empty();
 }
 
-Result<void> Document::rebuild(State& state, const NodeSource& source, const Read& read) {
-  std::vector<std::string> marked;
-  PTWOP_CHECK(state.scan(Space::index, "m", "n", false, [&](BytesView key, BytesView) {
-    marked.emplace_back(key.substr(index_key('m', {}).size()));
-    return true;
-  }));
-  for (const std::string& id : marked) PTWOP_CHECK(rebuild(state, id, source, read));
+Result<void> DocumentType::finish(State& state, const NodeSource& source) const {
+  PTWOP_TRY(const auto marks, scan_keys(state, Space::index, keys_with("m")));
+  for (const Bytes& mark : marks)
+    PTWOP_CHECK(finish_row(state, source, mark.substr(kIndexHeadBytes)));
   return {};
 }
 
-Result<void> Document::rebuild(State& state, std::string_view id, const NodeSource& source,
-                               const Read& read) {
+Result<void> DocumentType::finish_row(State& state, const NodeSource& source, BytesView id) const {
   PTWOP_TRY(const auto marked, state.get(Space::index, index_key('m', id)));
   if (!marked) return {};
-  PTWOP_TRY(Document document, open(state, id));
-  return document.replay(source, read);
+  PTWOP_TRY(Document document, Document::open(state, id));
+  return document.rebuild(source);
 }
 
-Result<void> Document::replay(const NodeSource& source, const Read& read) {
+Result<void> Document::rebuild(const NodeSource& source) {
   PTWOP_CHECK(state_.erase(Space::index, key('m')));
   std::vector<std::pair<Rank, DocWord>> all;
   // Scanning forward is faster.
@@ -620,7 +614,7 @@ Result<void> Document::replay(const NodeSource& source, const Read& read) {
     if (rank < from || word == DocWord::over) continue;
     PTWOP_TRY(const SourceNode node, source.node(rank.id));
     PTWOP_TRY(const Bytes bytes, source.operation(rank.id));
-    PTWOP_TRY(const Operation op, read(bytes));
+    PTWOP_TRY(const Operation op, doc_type().read(bytes));
     PTWOP_CHECK(apply_effect({rank.id, node.writer}, op));
   }
   return save();

@@ -45,23 +45,16 @@ class Document {
   /// Like operations(), but lists those that rank above `after`, oldest first.
   static Result<void> operations_after(const StateReader& state, std::string_view id,
                                        const Row& row, const Rank& after, const Visit& visit);
-  /// Implements CrdtType::cover.
-  static Result<Cover> cover(const StateReader& state, const Operation& op, uint64_t floor,
-                             BytesView rest);
 
   static Result<Document> open(State& state, std::string_view id);
   /// Saves a lookup for each operation, in a channel that cannot have secondary indexes.
   void skip_indexes() { has_indexes_ = false; }
   Result<void> apply(const OpContext& at, const Operation& op);
   /// Undoes an applied operation, and may mark the document for a rebuild. After a series of calls,
-  /// the caller must call rebuild() if any_marked() is true.
+  /// the caller must call DocumentType::finish(), which rebuilds the marked documents.
   Result<void> undo(const OpContext& at, const Operation& op, const NodeSource& source);
-  static Result<bool> any_marked(const StateReader& state);
-  using Read = std::function<Result<Operation>(BytesView op)>;
-  static Result<void> rebuild(State& state, const NodeSource& source, const Read& read);
-  /// Rebuilds one document, if it is marked.
-  static Result<void> rebuild(State& state, std::string_view id, const NodeSource& source,
-                              const Read& read);
+  /// Applies the document's operations again in rank order, and removes its mark.
+  Result<void> rebuild(const NodeSource& source);
 
  private:
   Document(State& state, std::string_view id) : state_(state), id_(id) {}
@@ -86,7 +79,6 @@ class Document {
   Result<void> clear_content();
   Result<void> forget();
   Result<void> mark();
-  Result<void> replay(const NodeSource& source, const Read& read);
   /// Removes the patches at and below `path` that do not rank above `until` (nullopt: all of them).
   Result<void> drop_places(BytesView path, const std::optional<Rank>& until);
   struct Patched {

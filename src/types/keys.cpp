@@ -56,6 +56,21 @@ KeyRange page_range(std::string_view prefix, const std::optional<std::string>& a
   return range;
 }
 
+KeyRange keys_with(Bytes prefix) {
+  Bytes until = after_prefix(prefix);
+  return {std::move(prefix), std::move(until)};
+}
+
+Result<std::vector<Bytes>> scan_keys(const StateReader& state, Space space, const KeyRange& range,
+                                     size_t most, bool reverse) {
+  std::vector<Bytes> keys;
+  PTWOP_CHECK(state.scan(space, range.from, range.until, reverse, [&](BytesView key, BytesView) {
+    keys.emplace_back(key);
+    return keys.size() < most;
+  }));
+  return keys;
+}
+
 bool page_full(size_t entries, size_t limit, size_t bytes) {
   return entries == limit || (entries > 0 && bytes > limits::kPageBytesMax);
 }
@@ -63,9 +78,7 @@ bool page_full(size_t entries, size_t limit, size_t bytes) {
 namespace {
 
 Bytes expiry_key(uint64_t at_ms, BytesView key = {}) {
-  Bytes out("\0\x02", 2);
-  append_be64(out, at_ms);
-  return out.append(key);
+  return Bytes("\0\x02", 2).append(be64(at_ms)).append(key);
 }
 
 }  // namespace

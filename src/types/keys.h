@@ -24,6 +24,27 @@ struct KeyRange {
   Bytes from, until;
 };
 KeyRange page_range(std::string_view prefix, const std::optional<std::string>& after, bool reverse);
+/// The range of all keys that start with `prefix`.
+KeyRange keys_with(Bytes prefix);
+
+/// Returns the first `most` keys of `range` in the direction of travel. `most` must not be 0.
+Result<std::vector<Bytes>> scan_keys(const StateReader& state, Space space, const KeyRange& range,
+                                     size_t most = SIZE_MAX, bool reverse = false);
+
+/// Like StateReader::scan, but `visit` returns a Result<bool>. Its first error ends the scan, and
+/// is returned.
+template <class Visitor>
+Result<void> try_scan(const StateReader& state, Space space, const KeyRange& range, bool reverse,
+                      const Visitor& visit) {
+  Result<void> visited;
+  const auto visit_row = [&](BytesView key, BytesView value) {
+    const Result<bool> more = visit(key, value);
+    if (!more) visited = more.error();
+    return more && *more;
+  };
+  PTWOP_CHECK(state.scan(space, range.from, range.until, reverse, visit_row));
+  return visited;
+}
 
 /// Whether an entry is too many for a page of `entries` so far, `bytes` being the size of their
 /// values with its own.

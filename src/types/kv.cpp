@@ -43,9 +43,7 @@ Bytes kv_put_op(std::string_view key, BytesView value_cbor, std::optional<uint64
 }
 
 Bytes kv_del_op(std::string_view key) {
-  ipld::CborWriter out;
-  out.array(2).text(kDel).text(key);
-  return out.take();
+  return ipld::CborWriter().array(2).text(kDel).text(key).take();
 }
 
 uint64_t KvEntry::version() const { return version_of(signed_ms ? record_mark : mark_of(id)); }
@@ -103,20 +101,14 @@ Result<KvPage> kv_list(const StateReader& state, std::string_view prefix,
                        uint64_t now_ms, const KvFormat& format) {
   KvPage page;
   size_t bytes = 0;
-  bool damaged = false;
-  const KeyRange range = page_range(prefix, after, reverse);
-  PTWOP_CHECK(state.scan(
-      Space::state, range.from, range.until, reverse, [&](BytesView key, BytesView value) {
-        auto entry = format.entry_from(Bytes(value));
-        damaged = !entry.ok();
-        if (damaged) return false;
-        if (!entry->live(now_ms)) return true;
-        page.more = page_full(page.entries.size(), limit, bytes += entry->value.size());
-        if (page.more) return false;
-        page.entries.emplace_back(key, std::move(*entry));
-        return true;
-      }));
-  if (damaged) return corrupt_state(format.type.name());
+  const auto add = [&](BytesView key, BytesView stored) -> Result<bool> {
+    PTWOP_TRY(KvEntry entry, format.entry_from(Bytes(stored)));
+    if (!entry.live(now_ms)) return true;
+    page.more = page_full(page.entries.size(), limit, bytes += entry.value.size());
+    if (!page.more) page.entries.emplace_back(key, std::move(entry));
+    return !page.more;
+  };
+  PTWOP_CHECK(try_scan(state, Space::state, page_range(prefix, after, reverse), reverse, add));
   return page;
 }
 

@@ -57,10 +57,7 @@ const KvFormat& kv_format();
 Result<std::optional<KvEntry>> kv_get(const StateReader& state, std::string_view key,
                                       const KvFormat& format = kv_format());
 
-struct KvPage {
-  std::vector<std::pair<std::string, KvEntry>> entries;
-  bool more = false;
-};
+using KvPage = Listing<std::pair<std::string, KvEntry>>;
 /// Live keys with `prefix`, strictly after `after` in the direction of travel, in byte order of
 /// keys. A page also ends once its values exceed limits::kPageBytesMax.
 Result<KvPage> kv_list(const StateReader& state, std::string_view prefix,

@@ -42,15 +42,11 @@ Result<LogEntry> entry_from(const OpId& id, BytesView stored) {
   return LogEntry{id, list::PublicKey::from(stored), Bytes(stored.substr(list::PublicKey::kSize))};
 }
 
-Result<bool> has_del(const StateReader& state, BytesView entry) {
-  bool found = false;
-  const Bytes prefix = del_key(entry);
-  PTWOP_CHECK(
-      state.scan(Space::index, prefix, after_prefix(prefix), false, [&](BytesView, BytesView) {
-        found = true;
-        return false;
-      }));
-  return found;
+/// Returns the encoded id of the oldest `del` of `entry`, if there is one.
+Result<std::optional<Bytes>> first_del(const StateReader& state, BytesView entry) {
+  const KeyRange dels = keys_with(del_key(entry));
+  PTWOP_TRY(const auto keys, scan_keys(state, Space::index, dels, 1));
+  return keys.empty() ? std::nullopt : std::optional(keys.front().substr(dels.from.size()));
 }
 
 Result<void> show_again(State& state, const OpId& id, const NodeSource& source) {
@@ -82,16 +78,10 @@ class LogJudge final : public Judge {
 
   Result<Verdict> judge_add(const OpId& id) const {
     if (has_aged_out(id)) return Verdict{.fate = dead, .has_dead_value = true};
-    Verdict verdict;
-    const Bytes prefix = del_key(op_id_bytes(id));
-    PTWOP_CHECK(state_.scan(Space::index, prefix, after_prefix(prefix), false,
-                            [&](BytesView key, BytesView) {
-                              const auto oldest = op_id_from(key.substr(prefix.size()));
-                              if (oldest && oldest->time >> 16 < window_.since_ms)
-                                verdict = {.fate = dead, .by = {*oldest}, .has_dead_value = true};
-                              return false;
-                            }));
-    return verdict;
+    PTWOP_TRY(const auto del, first_del(state_, op_id_bytes(id)));
+    const auto oldest = del ? op_id_from(*del) : std::nullopt;
+    if (!oldest || oldest->time >> 16 >= window_.since_ms) return Verdict{};
+    return Verdict{.fate = dead, .by = {*oldest}, .has_dead_value = true};
   }
 
   // A tombstone has no time of its own, so the entry's time decides when a deletion is dropped.
@@ -121,7 +111,7 @@ class Log final : public CrdtType {
     PTWOP_TRY(const Operation op, read(bytes));
     if (op.word == kAdd) {
       const Bytes entry = op_id_bytes(at.id);
-      PTWOP_TRY(const bool hidden, has_del(state, entry));
+      PTWOP_TRY(const auto hidden, first_del(state, entry));
       if (hidden && !PTWOP_MUTANT(del_comes_first))
         return state.put(Space::index, hidden_key(entry), {});
       return put_entry(state, entry, at.writer, op.value);
@@ -144,7 +134,7 @@ class Log final : public CrdtType {
     }
     const Bytes entry = op_id_bytes(op.entry);
     PTWOP_CHECK(state.erase(Space::index, del_key(entry, op_id_bytes(at.id))));
-    PTWOP_TRY(const bool still_hidden, has_del(state, entry));
+    PTWOP_TRY(const auto still_hidden, first_del(state, entry));
     if (still_hidden) return {};
     PTWOP_TRY(const auto here, state.get(Space::index, hidden_key(entry)));
     return here ? show_again(state, op.entry, source) : Result<void>();
@@ -158,14 +148,11 @@ class Log final : public CrdtType {
   uint64_t stamp_of(const OpId&, const Operation& op) const override { return op.word != kAdd; }
   Result<Cover> cover(const StateReader& state, const OpId& id, const Operation& op, uint64_t floor,
                       BytesView) const override {
-    const Bytes row = row_of(id, op), prefix = del_key(row);
+    const Bytes row = row_of(id, op);
     PTWOP_TRY(const auto entry, state.get(Space::state, row));
     std::optional<OpId> write = entry && floor == 0 ? op_id_from(row) : std::nullopt;
-    PTWOP_CHECK(state.scan(Space::index, prefix, after_prefix(prefix), false,
-                           [&](BytesView key, BytesView) {
-                             write = op_id_from(key.substr(prefix.size()));
-                             return false;
-                           }));
+    PTWOP_TRY(const auto del, first_del(state, row));
+    if (del) write = op_id_from(*del);
     return write ? Cover{{*write}, true} : Cover{};
   }
 
@@ -175,7 +162,7 @@ class Log final : public CrdtType {
     PTWOP_TRY(const auto stored, state.get(Space::state, row));
     if (stored) return Fingerprint{"1"};
     // A deletion matters without its entry too, because the entry may still arrive.
-    PTWOP_TRY(const bool deleted, has_del(state, row));
+    PTWOP_TRY(const auto deleted, first_del(state, row));
     return Fingerprint{{}, deleted ? read_be64(row) : 0};
   }
 
@@ -197,9 +184,7 @@ class Log final : public CrdtType {
 
   Result<OpResult> result(const StateReader&, const OpContext& at, BytesView bytes) const override {
     PTWOP_TRY(const Operation op, read(bytes));
-    OpResult result;
-    if (op.word == kAdd) result.id = log_id(at.id);
-    return result;
+    return op.word == kAdd ? OpResult{.id = log_id(at.id)} : OpResult{};
   }
 };
 
@@ -211,17 +196,13 @@ const CrdtType& log_type() {
 }
 
 Bytes log_add_op(BytesView value_cbor) {
-  ipld::CborWriter out;
-  out.array(2).text(kAdd).raw(value_cbor);
-  return out.take();
+  return ipld::CborWriter().array(2).text(kAdd).raw(value_cbor).take();
 }
 
 Result<Bytes> log_del_op(std::string_view id) {
   const auto entry = log_id_from(id);
   if (!entry) return fail(Code::invalid_params, "This is not the id of a log entry.");
-  ipld::CborWriter out;
-  out.array(2).text("del").bytes(op_id_bytes(*entry));
-  return out.take();
+  return ipld::CborWriter().array(2).text("del").bytes(op_id_bytes(*entry)).take();
 }
 
 std::string log_id(const OpId& id) { return base64url(op_id_bytes(id)); }
@@ -232,12 +213,7 @@ std::optional<OpId> log_id_from(std::string_view text) {
 }
 
 Bytes log_key_at(uint64_t time_ms) {
-  Bytes key;
-  if (time_ms > UINT64_MAX >> 16)
-    key.assign(kOpIdBytes + 1, '\xff');
-  else
-    append_be64(key, time_ms << 16);
-  return key;
+  return time_ms > UINT64_MAX >> 16 ? Bytes(kOpIdBytes + 1, '\xff') : be64(time_ms << 16);
 }
 
 Result<LogEntry> log_get(const StateReader& state, const OpId& id) {
@@ -250,25 +226,22 @@ Result<LogPage> log_list(const StateReader& state, const std::optional<OpId>& af
                          bool reverse, uint64_t since_ms, uint64_t until_ms) {
   LogPage page;
   size_t bytes = 0;
-  bool damaged = false;
   const auto position = after ? std::optional<std::string>(op_id_bytes(*after)) : std::nullopt;
   KeyRange range = page_range({}, position, reverse);
   range.from = std::max(range.from, log_key_at(since_ms));
   if (const Bytes end = log_key_at(until_ms); range.until.empty() || end < range.until)
     range.until = end;
   if (range.until <= range.from) return page;
-  PTWOP_CHECK(state.scan(Space::state, range.from, range.until, reverse,
-                         [&](BytesView key, BytesView value) {
-                           page.more = page_full(page.entries.size(), limit, bytes += value.size());
-                           if (page.more) return false;
-                           const auto id = op_id_from(key);
-                           auto entry = entry_from(id.value_or(OpId{}), value);
-                           damaged = !id || !entry.ok();
-                           if (damaged) return false;
-                           page.entries.push_back(std::move(*entry));
-                           return true;
-                         }));
-  if (damaged) return corrupt_state("log");
+  const auto add = [&](BytesView key, BytesView stored) -> Result<bool> {
+    page.more = page_full(page.entries.size(), limit, bytes += stored.size());
+    if (page.more) return false;
+    const auto id = op_id_from(key);
+    if (!id) return corrupt_state("log");
+    PTWOP_TRY(LogEntry entry, entry_from(*id, stored));
+    page.entries.push_back(std::move(entry));
+    return true;
+  };
+  PTWOP_CHECK(try_scan(state, Space::state, range, reverse, add));
   return page;
 }
 

@@ -28,13 +28,9 @@ struct LogEntry {
 /// not_found when there is none or it is hidden.
 Result<LogEntry> log_get(const StateReader& state, const OpId& id);
 
+using LogPage = Listing<LogEntry>;
 /// Visible entries strictly after `after` (in the direction of travel), at most `limit`.
 /// A page also ends once its values exceed limits::kPageBytesMax.
-/// `more` tells whether at least one further entry follows.
-struct LogPage {
-  std::vector<LogEntry> entries;
-  bool more = false;
-};
 /// Only entries from `since_ms` on and before `until_ms` are listed.
 Result<LogPage> log_list(const StateReader& state, const std::optional<OpId>& after, size_t limit,
                          bool reverse, uint64_t since_ms = 0, uint64_t until_ms = UINT64_MAX);

@@ -46,11 +46,7 @@ uint64_t mark_of(const OpId& id) {
 
 uint64_t version_of(uint64_t marks) { return 1 + marks % ((uint64_t{1} << 53) - 1); }
 
-Bytes rank_bytes(const Rank& rank) {
-  Bytes out;
-  append_be64(out, rank.stamp);
-  return out += op_id_bytes(rank.id);
-}
+Bytes rank_bytes(const Rank& rank) { return be64(rank.stamp).append(op_id_bytes(rank.id)); }
 
 std::optional<Rank> rank_from(BytesView bytes) {
   if (bytes.size() != kRankBytes) return std::nullopt;

@@ -54,8 +54,7 @@ class LwwJudge final : public Judge {
   bool is_past(const Rank& rank) const { return written_ms(rank) < window_.since_ms; }
 
   Result<KeyWinner> read_winner(const Subject& subject) const {
-    PTWOP_TRY(const auto stored, state_.get(Space::state, subject.key));
-    const auto winner = stored ? winner_from(*stored) : std::nullopt;
+    PTWOP_TRY(const auto winner, type_.find_winner(state_, subject.key));
     if (!winner) return corrupt_state(type_.name());
     return KeyWinner{winner->rank(), is_past(winner->rank()) && winner->gone_at(window_.since_ms)};
   }

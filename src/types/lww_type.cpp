@@ -72,13 +72,14 @@ std::optional<Winner> winner_from(BytesView stored) {
   return out;
 }
 
-Result<std::optional<LwwType::Known>> LwwType::known(const StateReader& state,
-                                                     std::string_view key) const {
+Result<std::optional<Winner>> LwwType::find_winner(const StateReader& state,
+                                                   std::string_view key) const {
   PTWOP_TRY(const auto stored, state.get(Space::state, key));
-  if (!stored) return std::optional<Known>();
-  const auto winner = winner_from(*stored);
+  if (!stored) return std::optional<Winner>();
+  auto winner = winner_from(*stored);
   if (!winner) return corrupt_state(name());
-  return std::optional(Known{winner->rank(), winner->expires_ms});
+  winner->value = {};  // it points into `stored`
+  return winner;
 }
 
 Result<Bytes> LwwType::winner_of(const NodeSource& source, const OpId& id,
@@ -92,14 +93,14 @@ Result<Bytes> LwwType::winner_of(const NodeSource& source, const OpId& id,
 
 Result<void> LwwType::apply(State& state, const OpContext& at, BytesView bytes) const {
   PTWOP_TRY(const Operation op, read(bytes));
-  PTWOP_TRY(const auto winner, known(state, op.key));
+  PTWOP_TRY(const auto winner, find_winner(state, op.key));
   const Rank rank = rank_of(at.id, op.stamp);
-  if (winner && PTWOP_MUTANT(no_tie_break) && winner->rank.stamp == rank.stamp &&
-      winner->rank.id.list != at.id.list)
+  if (winner && PTWOP_MUTANT(no_tie_break) && winner->rank().stamp == rank.stamp &&
+      winner->rank().id.list != at.id.list)
     return {};
-  if (winner && winner->rank > rank && !PTWOP_MUTANT(last_comes_wins))
+  if (winner && winner->rank() > rank && !PTWOP_MUTANT(last_comes_wins))
     return state.put(Space::index, index_key(op.key, rank), {});
-  if (winner) PTWOP_CHECK(state.put(Space::index, index_key(op.key, winner->rank), {}));
+  if (winner) PTWOP_CHECK(state.put(Space::index, index_key(op.key, winner->rank()), {}));
   PTWOP_CHECK(move_expiry(state, op.key, winner ? winner->expires_ms : 0, op.time_ms));
   return state.put(Space::state, op.key, winner_bytes(at, op));
 }
@@ -107,10 +108,10 @@ Result<void> LwwType::apply(State& state, const OpContext& at, BytesView bytes) 
 Result<void> LwwType::undo(State& state, const OpContext& at, BytesView bytes,
                            const NodeSource& source) const {
   PTWOP_TRY(const Operation op, read(bytes));
-  PTWOP_TRY(const auto winner, known(state, op.key));
+  PTWOP_TRY(const auto winner, find_winner(state, op.key));
   if (!winner) return corrupt_state(name());
   const Rank rank = rank_of(at.id, op.stamp);
-  if (winner->rank != rank) return state.erase(Space::index, index_key(op.key, rank));
+  if (winner->rank() != rank) return state.erase(Space::index, index_key(op.key, rank));
   PTWOP_TRY(auto rest, last_by_list(state, op.key));
   if (PTWOP_MUTANT(undo_forgets_others)) rest.clear();
   if (rest.empty()) {
@@ -128,9 +129,7 @@ Result<void> LwwType::undo(State& state, const OpContext& at, BytesView bytes,
 Result<void> LwwType::admit(const StateReader& state, BytesView bytes) const {
   PTWOP_TRY(const Operation op, read(bytes));
   if (op.word != kDel) return {};
-  PTWOP_TRY(const auto stored, state.get(Space::state, op.key));
-  const auto winner = stored ? winner_from(*stored) : std::nullopt;
-  if (stored && !winner) return corrupt_state(name());
+  PTWOP_TRY(const auto winner, find_winner(state, op.key));
   if (!winner || winner->deleted)
     return fail(Code::not_found, "There is no such key; nothing was written.");
   return {};
@@ -139,9 +138,9 @@ Result<void> LwwType::admit(const StateReader& state, BytesView bytes) const {
 Result<uint64_t> LwwType::stamp(const StateReader& state, const OpId& id, BytesView bytes,
                                 uint64_t unseen) const {
   PTWOP_TRY(const Operation op, read(bytes));
-  PTWOP_TRY(const auto winner, known(state, op.key));
+  PTWOP_TRY(const auto winner, find_winner(state, op.key));
   const Rank least{unseen, {.time = UINT64_MAX}};
-  return stamp_above(winner ? std::max(winner->rank, least) : least, id);
+  return stamp_above(winner ? std::max(winner->rank(), least) : least, id);
 }
 
 Result<std::optional<VisibleValue>> LwwType::show(const StateReader&, BytesView, BytesView stored,
@@ -207,10 +206,10 @@ Result<std::vector<Bytes>> LwwType::siblings(const StateReader& state, const Nod
 // `time_ms`, the key has not changed since then.
 Result<bool> LwwType::row_as_of(const StateReader& now, const NodeSource& source,
                                 std::string_view key, uint64_t time_ms, State& then) const {
-  PTWOP_TRY(const auto winner, known(now, key));
-  if (!winner || winner->rank.stamp >> 16 <= time_ms) return false;
+  PTWOP_TRY(const auto winner, find_winner(now, key));
+  if (!winner || winner->rank().stamp >> 16 <= time_ms) return false;
   PTWOP_TRY(auto rest, last_by_list(now, key, time_ms));
-  if (written_ms(winner->rank) <= time_ms) rest.push_back(winner->rank);
+  if (written_ms(winner->rank()) <= time_ms) rest.push_back(winner->rank());
   if (rest.empty()) return true;
   const Rank first = *std::ranges::max_element(rest);
   for (const Rank& rank : rest)  // siblings() reads the losers from the index
@@ -222,20 +221,16 @@ Result<bool> LwwType::row_as_of(const StateReader& now, const NodeSource& source
 
 Result<Fingerprint> LwwType::fingerprint(const StateReader& state, BytesView key,
                                          uint64_t now_ms) const {
-  PTWOP_TRY(const auto stored, state.get(Space::state, key));
-  if (!stored) return Fingerprint{};
-  const auto winner = winner_from(*stored);
-  if (!winner) return corrupt_state(name());
+  PTWOP_TRY(const auto winner, find_winner(state, key));
+  if (!winner) return Fingerprint{};
   if (!winner->gone_at(now_ms)) return Fingerprint{op_id_bytes(winner->at.id)};
   return Fingerprint{{}, winner->rank().stamp, winner->expires_ms};
 }
 
 Result<Cover> LwwType::cover(const StateReader& state, const OpId&, const Operation& op,
                              uint64_t floor, BytesView) const {
-  PTWOP_TRY(const auto stored, state.get(Space::state, op.key));
-  if (!stored) return Cover{};
-  const auto winner = winner_from(*stored);
-  if (!winner) return corrupt_state(name());
+  PTWOP_TRY(const auto winner, find_winner(state, op.key));
+  if (!winner) return Cover{};
   return winner->rank().stamp < floor ? Cover{} : Cover{{winner->at.id}, true};
 }
 
@@ -243,7 +238,7 @@ Result<Cover> LwwType::cover(const StateReader& state, const OpId&, const Operat
 Result<std::vector<Rank>> LwwType::operations(const StateReader& state, std::string_view key,
                                               const std::optional<Rank>& before,
                                               size_t most) const {
-  PTWOP_TRY(const auto winner, known(state, key));
+  PTWOP_TRY(const auto winner, find_winner(state, key));
   std::set<Rank, std::greater<>> latest;
   const auto is_full_at = [&](const Rank& rank) {
     return latest.size() >= most && rank < *latest.rbegin();
@@ -253,7 +248,7 @@ Result<std::vector<Rank>> LwwType::operations(const StateReader& state, std::str
     latest.insert(rank);
     if (latest.size() > most) latest.erase(std::prev(latest.end()));
   };
-  if (winner) take(winner->rank);
+  if (winner) take(winner->rank());
   PTWOP_CHECK(scan_backwards(state, key, [&](const Rank& rank) -> SkipBelow {
     if (before && rank.stamp > before->stamp) return before->stamp + 1;
     if (is_full_at(rank)) return 0;

@@ -59,13 +59,8 @@ class LwwType : public CrdtType {
                                        const std::optional<Rank>& before, size_t most) const;
   /// Reads the operation `id` from its node and encodes it as a stored row (see winner_from()).
   Result<Bytes> winner_of(const NodeSource& source, const OpId& id, std::string_view key) const;
-
- private:
-  struct Known {
-    Rank rank;
-    uint64_t expires_ms;
-  };
-  Result<std::optional<Known>> known(const StateReader& state, std::string_view key) const;
+  /// Returns the winner of `key` without its value, or nullopt if no operation names the key.
+  Result<std::optional<Winner>> find_winner(const StateReader& state, std::string_view key) const;
 };
 
 }  // namespace ptwop::types

@@ -178,6 +178,10 @@ size_t patch_key_bytes(std::string_view id, BytesView patch) {
   return bytes;
 }
 
+bool is_storable_patch(std::string_view id, BytesView patch) {
+  return has_short_paths(patch) && patch_key_bytes(id, patch) <= kPatchKeyBytesMax;
+}
+
 std::vector<BytesView> path_prefixes(BytesView path) {
   std::vector<BytesView> way{{}};
   for (BytesView rest = path; !rest.empty() && rest != kBeObject;) {
@@ -210,16 +214,18 @@ Bytes apply_paths(BytesView document, const std::vector<PatchedPlace>& places) {
   return out.take();
 }
 
-// A merge patch cannot set a member to null, so the patch is verified by applying it.
-std::optional<Bytes> patch_between(BytesView from, BytesView to, std::string_view id) {
-  Bytes patch = changes(from, to);
-  if (!has_short_paths(patch) || patch_key_bytes(id, patch) > kPatchKeyBytesMax)
-    return std::nullopt;
+Bytes apply_merge_patch(BytesView document, BytesView patch) {
   std::vector<PatchedPlace> places;
   each_patched_path(patch, [&](const Path& path, BytesView value) {
     places.push_back({path, Bytes(value)});
   });
-  if (apply_paths(from, places) != to) return std::nullopt;
+  return apply_paths(document, places);
+}
+
+// A merge patch cannot set a member to null, so the patch is verified by applying it.
+std::optional<Bytes> patch_between(BytesView from, BytesView to, std::string_view id) {
+  Bytes patch = changes(from, to);
+  if (!is_storable_patch(id, patch) || apply_merge_patch(from, patch) != to) return std::nullopt;
   return patch;
 }
 

@@ -30,6 +30,8 @@ bool has_short_paths(BytesView patch);
 inline constexpr size_t kPatchKeyBytesMax = 16 << 20;
 /// Returns the total size of those keys for `patch`.
 size_t patch_key_bytes(std::string_view id, BytesView patch);
+/// True if `patch` is within both of these limits.
+bool is_storable_patch(std::string_view id, BytesView patch);
 /// Returns a merge patch that turns the object `from` into the object `to`, or nullopt if no valid
 /// patch can. `id` names the document.
 std::optional<Bytes> patch_between(BytesView from, BytesView to, std::string_view id = {});
@@ -48,5 +50,7 @@ struct PatchedPlace {
 /// applied after its parent. Ancestors that are not objects become objects. An empty `document` is
 /// treated as an empty object.
 Bytes apply_paths(BytesView document, const std::vector<PatchedPlace>& places);
+/// Returns `document` with the merge patch `patch` applied.
+Bytes apply_merge_patch(BytesView document, BytesView patch);
 
 }  // namespace ptwop::types

@@ -111,9 +111,7 @@ Result<PathPage> keys_by_path(const StateReader& state, const PathRange& range,
 Result<void> move_path_entry(State& state, BytesView row, uint64_t from_ms, uint64_t to_ms) {
   if (from_ms == to_ms || author_part(row).empty()) return {};
   if (to_ms == 0) return state.erase(Space::index, path_entry(row));
-  Bytes expiry;
-  if (to_ms != UINT64_MAX) append_be64(expiry, to_ms);
-  return state.put(Space::index, path_entry(row), std::move(expiry));
+  return state.put(Space::index, path_entry(row), to_ms == UINT64_MAX ? Bytes() : be64(to_ms));
 }
 
 Result<bool> is_path_index_complete(const StateReader& state) {

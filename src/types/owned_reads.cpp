@@ -102,15 +102,12 @@ Result<std::vector<BlockedAuthor>> blocked_authors(const StateReader& state,
   const KeyRange range = page_range(
       kBlockRows, after ? std::optional(Bytes(kBlockRows) + *after) : std::nullopt, false);
   std::vector<BlockedAuthor> found;
-  bool damaged = false;
-  PTWOP_CHECK(
-      state.scan(Space::state, range.from, range.until, false, [&](BytesView, BytesView stored) {
-        const auto row = OwnedRow::from(stored);
-        damaged = !row;
-        if (row && row->blocks()) found.push_back({row->op.holder, row->writer, row->rank.time_ms});
-        return row && found.size() < most;
-      }));
-  if (damaged) return corrupt_state("owned");
+  const auto add = [&](BytesView, BytesView stored) -> Result<bool> {
+    PTWOP_TRY(const OwnedRow row, OwnedRow::from(stored));
+    if (row.blocks()) found.push_back({row.op.holder, row.writer, row.rank.time_ms});
+    return found.size() < most;
+  };
+  PTWOP_CHECK(try_scan(state, Space::state, range, false, add));
   return found;
 }
 

@@ -38,8 +38,7 @@ std::optional<OwnedRank> OwnedRank::from(BytesView bytes) {
 }
 
 Bytes OwnedRank::bytes() const {
-  Bytes out;
-  append_be64(out, time_ms);
+  Bytes out = be64(time_ms);
   out += hash.view();
   out += static_cast<char>(!is_tombstone);
   return out += inverted(op_id_bytes(id));
@@ -74,15 +73,12 @@ Result<void> each_rank(const StateReader& state, BytesView row, const std::optio
   const Bytes prefix = escaped(row);
   const KeyRange range =
       page_range(prefix, after ? std::optional(prefix + *after) : std::nullopt, reverse);
-  bool damaged = false;
-  PTWOP_CHECK(
-      state.scan(Space::index, range.from, range.until, reverse, [&](BytesView key, BytesView) {
-        const auto rank = OwnedRank::from(key.substr(prefix.size()));
-        damaged = !rank;
-        return rank && visit(*rank);
-      }));
-  if (damaged) return corrupt_state("owned");
-  return {};
+  return try_scan(state, Space::index, range, reverse,
+                  [&](BytesView key, BytesView) -> Result<bool> {
+                    const auto rank = OwnedRank::from(key.substr(prefix.size()));
+                    if (!rank) return corrupt_state("owned");
+                    return visit(*rank);
+                  });
 }
 
 Result<Bytes> load_row(const NodeSource& source, const OpId& id, bool hidden) {

@@ -1,16 +1,14 @@
 #include "types/past.h"
 
+#include "types/keys.h"
+
 namespace ptwop::types {
 
 Result<void> each_row(const StateReader& state, Bytes from, Bytes until, bool reverse,
                       const std::function<Result<bool>(const Bytes& row)>& visit) {
   constexpr size_t kRowsAhead = 256;
   for (;;) {
-    std::vector<Bytes> rows;
-    PTWOP_CHECK(state.scan(Space::state, from, until, reverse, [&](BytesView row, BytesView) {
-      rows.emplace_back(row);
-      return rows.size() < kRowsAhead;
-    }));
+    PTWOP_TRY(const auto rows, scan_keys(state, Space::state, {from, until}, kRowsAhead, reverse));
     for (const Bytes& row : rows) {
       PTWOP_TRY(const bool more, visit(row));
       if (!more) return {};

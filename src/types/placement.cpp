@@ -1,6 +1,7 @@
 #include "types/placement.h"
 
 #include "base/mutant.h"
+#include "list/node.h"
 #include "types/keys.h"
 
 namespace ptwop::types {
@@ -19,23 +20,13 @@ void write_rest(ipld::CborWriter& out, const Placement& its) {
   out.unsigned_integer(its.bytes).boolean(its.kept).array(its.move ? 2 : 0);
   if (its.move) out.bytes(its.move->to.view()).bytes(its.move->from.view());
 }
-std::vector<list::PublicKey> read_voters(ipld::CborReader& in) {
-  std::vector<list::PublicKey> out;
-  size_t count = in.array();
-  if (count > kVotersMax) in.fail();
-  for (; in.ok() && count > 0; --count)
-    if (const BytesView voter = in.bytes(list::PublicKey::kSize); in.ok())
-      out.push_back(list::PublicKey::from(voter));
-  return out;
-}
 
 void read_rest(ipld::CborReader& in, Placement& out) {
-  out.voters = read_voters(in);
+  const auto read_voter = list::read_octets<list::PublicKey>;
+  out.voters = in.array_of(kVotersMax, read_voter);
   out.bytes = in.unsigned_integer();
   out.kept = in.boolean();
-  if (in.array() == 0) return;
-  const BytesView to = in.bytes(list::PublicKey::kSize), from = in.bytes(list::PublicKey::kSize);
-  if (in.ok()) out.move = {list::PublicKey::from(to), list::PublicKey::from(from)};
+  if (in.array() > 0) out.move = Placement::Move{read_voter(in), read_voter(in)};
 }
 
 Result<Placement> placement_from(BytesView stored) {
@@ -59,10 +50,7 @@ Bytes placement_op(std::string_view partition, const Placement& now) {
 
 std::string_view placement_in(BytesView op) {
   ipld::CborReader in(op);
-  const bool seven = in.array() == 7;
-  if (!seven || in.text() != kPlace) return {};
-  const std::string_view partition = in.text();
-  return in.ok() ? partition : std::string_view();
+  return in.array() == 7 && in.text() == kPlace ? in.text() : std::string_view();
 }
 
 Result<CommandResult> place(CommandStep& step, ipld::CborReader& in) {
@@ -101,14 +89,12 @@ Result<std::optional<Placement>> placement(const StateReader& state, std::string
 Result<void> each_placement(
     const StateReader& state, std::string_view after,
     const std::function<bool(std::string_view partition, const Placement&)>& visit) {
-  Result<void> damage;
-  PTWOP_CHECK(state.scan(Space::index, after.empty() ? Bytes("v") : row_of(after) + '\0', "w",
-                         false, [&](BytesView row, BytesView stored) {
-                           const auto its = placement_from(stored);
-                           if (!its) damage = its.error();
-                           return damage && visit(row.substr(1), *its);
-                         }));
-  return damage;
+  const KeyRange range{after.empty() ? Bytes("v") : row_of(after) + '\0', "w"};
+  const auto visit_row = [&](BytesView row, BytesView stored) -> Result<bool> {
+    PTWOP_TRY(const Placement its, placement_from(stored));
+    return visit(row.substr(1), its);
+  };
+  return try_scan(state, Space::index, range, false, visit_row);
 }
 
 }  // namespace ptwop::types

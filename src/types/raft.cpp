@@ -14,13 +14,6 @@ using ipld::CborReader;
 using ipld::CborWriter;
 
 constexpr std::string_view kTxn = "txn", kRaftPut = "put", kRaftDel = "del", kRaftGet = "get";
-constexpr size_t kStepsMax = kRaftStepsMax;
-
-std::string_view read_key(CborReader& in) {
-  const std::string_view key = in.text();
-  if (!valid_key_size(key)) in.fail();
-  return key;
-}
 
 void write_steps(CborWriter& out, const std::vector<RaftStep>& steps) {
   out.array(steps.size());
@@ -33,75 +26,93 @@ void write_steps(CborWriter& out, const std::vector<RaftStep>& steps) {
     }
   }
 }
-std::vector<RaftStep> read_steps(CborReader& in) {
-  std::vector<RaftStep> steps;
-  const size_t count = in.array();
-  if (count > kStepsMax) in.fail();
-  for (size_t i = 0; in.ok() && i < count; ++i) {
-    RaftStep step;
-    const size_t items = in.array();
-    const std::string_view word = in.text();
-    step.key = read_key(in);
-    if (word == kRaftPut && (items == 3 || items == 4)) {
-      step.kind = RaftStep::Kind::put;
-      step.value = Bytes(in.item());
-      if (step.value.size() > limits::kValueBytesMax) in.fail();
-      if (items == 4) step.ttl_ms = in.unsigned_integer();
-    } else if (word == kRaftDel && items == 2) {
-      step.kind = RaftStep::Kind::del;
-    } else if (word != kRaftGet || items != 2) {
-      in.fail();
-    }
-    steps.push_back(std::move(step));
+
+RaftStep read_step(CborReader& in) {
+  RaftStep step;
+  const size_t items = in.array();
+  const std::string_view word = in.text();
+  step.key = read_key_text(in);
+  if (word == kRaftPut && (items == 3 || items == 4)) {
+    step.kind = RaftStep::Kind::put;
+    step.value = Bytes(in.item());
+    if (step.value.size() > limits::kValueBytesMax) in.fail();
+    if (items == 4) step.ttl_ms = in.unsigned_integer();
+  } else if (word == kRaftDel && items == 2) {
+    step.kind = RaftStep::Kind::del;
+  } else if (word != kRaftGet || items != 2) {
+    in.fail();
   }
-  return steps;
+  return step;
 }
 
-/// Applies one "txn" operation.
-class Txn {
- public:
-  explicit Txn(CommandStep& step) : step_(step), state_(step.state) {}
+std::vector<RaftStep> read_steps(CborReader& in) { return in.array_of(kRaftStepsMax, read_step); }
 
-  Result<CommandResult> decide(CborReader& in, bool& keep) {
+/// Checks the response size before anything is written. A `get` may return a value that an
+/// earlier step of the same transaction puts.
+Result<void> answer_fits(const StateReader& state, const std::vector<RaftStep>& steps) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < steps.size() && bytes <= limits::kPageBytesMax; ++i) {
+    if (steps[i].kind != RaftStep::Kind::get) continue;
+    const auto put = std::find_if(
+        steps.rend() - static_cast<ptrdiff_t>(i), steps.rend(), [&](const RaftStep& before) {
+          return before.kind != RaftStep::Kind::get && before.key == steps[i].key;
+        });
+    if (put != steps.rend()) {
+      bytes += put->value.size();
+    } else {
+      PTWOP_TRY(const auto entry, raft_get(state, steps[i].key));
+      if (entry) bytes += entry->value.size();
+    }
+  }
+  if (bytes <= limits::kPageBytesMax) return {};
+  return fail(Code::too_large,
+              "the transaction would return more than 1 MiB: nothing was written; read fewer keys");
+}
+
+class Raft final : public ConsensusType {
+ public:
+  std::string_view name() const override { return "raft"; }
+  Features features() const override { return {Feature::consensus, Feature::keys}; }
+  std::string_view word() const override { return kTxn; }
+  Result<CommandResult> decide(CommandStep& command, CborReader& in, bool& keep) const override {
     std::set<std::pair<std::string, uint64_t>> conditions;
-    const size_t count = in.array();
-    if (count > kStepsMax) in.fail();
+    const size_t count = in.array_up_to(kRaftStepsMax);
     for (size_t i = 0; in.ok() && i < count; ++i) {
       in.array(2);
-      const std::string_view key = read_key(in);
+      const std::string_view key = read_key_text(in);
       conditions.emplace(key, in.unsigned_integer());
     }
     const auto then = read_steps(in), otherwise = read_steps(in);
     PTWOP_CHECK(in.finish("transaction"));
     const auto writes = [](const RaftStep& step) { return step.kind != RaftStep::Kind::get; };
     keep = std::ranges::any_of(then, writes) || std::ranges::any_of(otherwise, writes);
-    CommandResult outcome{.held = true, .results = {}, .lock = {}};
+    CommandResult outcome{.held = true};
     // Each condition reads a whole value, so no key is read more than twice.
     for (const auto& [key, version] : conditions) {
-      PTWOP_TRY(const auto entry, raft_get(state_, key));
+      PTWOP_TRY(const auto entry, raft_get(command.state, key));
       outcome.held = (entry ? entry->version : 0) == version;
       if (!outcome.held) break;
     }
     const auto& steps = outcome.held ? then : otherwise;
-    PTWOP_CHECK(answer_fits(steps));
+    PTWOP_CHECK(answer_fits(command.state, steps));
     uint64_t version = 0;  // all writes of a transaction share it
     for (const RaftStep& step : steps) {
-      PTWOP_TRY(auto before, raft_get(state_, step.key));
+      PTWOP_TRY(auto before, raft_get(command.state, step.key));
       if (step.kind == RaftStep::Kind::get) {
         outcome.results.push_back(before ? std::move(*before) : VersionedValue{});
         continue;
       }
       if (version == 0 && (before || step.kind == RaftStep::Kind::put)) {
-        PTWOP_TRY(version, step_.next_version());
+        PTWOP_TRY(version, command.next_version());
       }
-      if (before) PTWOP_CHECK(step_.move_end(step.key, before->expires_ms, 0, 0));
-      VersionedValue now{version, step_.at.wall_ms, step_.at.writer, 0, step.value};
+      if (before) PTWOP_CHECK(command.move_end(step.key, before->expires_ms, 0, 0));
+      VersionedValue now{version, command.at.wall_ms, command.at.writer, 0, step.value};
       if (step.kind == RaftStep::Kind::put) {
-        if (step.ttl_ms) now.expires_ms = step_.ends_after(step.ttl_ms);
-        PTWOP_CHECK(step_.move_end(step.key, 0, now.expires_ms, version));
-        PTWOP_CHECK(state_.put(Space::state, step.key, encode(now)));
+        if (step.ttl_ms) now.expires_ms = command.ends_after(step.ttl_ms);
+        PTWOP_CHECK(command.move_end(step.key, 0, now.expires_ms, version));
+        PTWOP_CHECK(command.state.put(Space::state, step.key, encode(now)));
       } else if (before) {
-        PTWOP_CHECK(state_.erase(Space::state, step.key));
+        PTWOP_CHECK(command.state.erase(Space::state, step.key));
       } else {
         now.version = 0;
       }
@@ -109,43 +120,6 @@ class Txn {
       outcome.results.push_back(std::move(now));
     }
     return outcome;
-  }
-
- private:
-  /// Checks the response size before anything is written. A `get` may return a value that an
-  /// earlier step of the same transaction puts.
-  Result<void> answer_fits(const std::vector<RaftStep>& steps) const {
-    size_t bytes = 0;
-    for (size_t i = 0; i < steps.size() && bytes <= limits::kPageBytesMax; ++i) {
-      if (steps[i].kind != RaftStep::Kind::get) continue;
-      const auto put = std::find_if(
-          steps.rend() - static_cast<ptrdiff_t>(i), steps.rend(), [&](const RaftStep& before) {
-            return before.kind != RaftStep::Kind::get && before.key == steps[i].key;
-          });
-      if (put != steps.rend()) {
-        bytes += put->value.size();
-      } else {
-        PTWOP_TRY(const auto entry, raft_get(state_, steps[i].key));
-        if (entry) bytes += entry->value.size();
-      }
-    }
-    if (bytes <= limits::kPageBytesMax) return {};
-    return fail(
-        Code::too_large,
-        "the transaction would return more than 1 MiB: nothing was written; read fewer keys");
-  }
-
-  CommandStep& step_;
-  State& state_;
-};
-
-class Raft final : public ConsensusType {
- public:
-  std::string_view name() const override { return "raft"; }
-  Features features() const override { return {Feature::consensus, Feature::keys}; }
-  std::string_view word() const override { return kTxn; }
-  Result<CommandResult> decide(CommandStep& step, CborReader& in, bool& keep) const override {
-    return Txn(step).decide(in, keep);
   }
   Bytes about(CborReader in) const override {
     Bytes all;
@@ -183,11 +157,6 @@ class Raft final : public ConsensusType {
           if (step.kind != RaftStep::Kind::get) touched.push_back({step.key});
     }
   }
-  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView, BytesView stored,
-                                           uint64_t) const override {
-    PTWOP_TRY(auto entry, versioned_value_from(stored));
-    return std::optional(VisibleValue{std::move(entry.value), entry.writer, entry.time_ms});
-  }
 };
 
 }  // namespace
@@ -207,29 +176,21 @@ Bytes raft_txn_op(BytesView request, const RaftTxn& txn) {
   return out.take();
 }
 Result<std::optional<VersionedValue>> raft_get(const StateReader& state, std::string_view key) {
-  PTWOP_TRY(const auto stored, state.get(Space::state, key));
-  if (!stored) return std::optional<VersionedValue>();
-  PTWOP_TRY(auto entry, versioned_value_from(*stored));
-  return std::optional(std::move(entry));
+  return find_versioned(state, key);
 }
 
 Result<RaftPage> raft_list(const StateReader& state, std::string_view prefix,
                            const std::optional<std::string>& after, size_t limit, bool reverse) {
   RaftPage page;
   size_t bytes = 0;
-  bool damaged = false;
-  const KeyRange range = page_range(prefix, after, reverse);
-  PTWOP_CHECK(state.scan(Space::state, range.from, range.until, reverse,
-                         [&](BytesView key, BytesView stored) {
-                           auto entry = versioned_value_from(stored);
-                           damaged = !entry.ok();
-                           if (damaged) return false;
-                           bytes += entry->value.size();
-                           page.more = page_full(page.entries.size(), limit, bytes);
-                           if (!page.more) page.entries.emplace_back(key, std::move(*entry));
-                           return !page.more;
-                         }));
-  if (damaged) return corrupt_state("raft");
+  const auto add = [&](BytesView key, BytesView stored) -> Result<bool> {
+    auto entry = versioned_value_from(stored);
+    if (!entry) return corrupt_state("raft");
+    page.more = page_full(page.entries.size(), limit, bytes += entry->value.size());
+    if (!page.more) page.entries.emplace_back(key, std::move(*entry));
+    return !page.more;
+  };
+  PTWOP_CHECK(try_scan(state, Space::state, page_range(prefix, after, reverse), reverse, add));
   return page;
 }
 

@@ -24,10 +24,7 @@ struct RaftTxn {
 };
 Bytes raft_txn_op(BytesView request, const RaftTxn& txn);
 Result<std::optional<VersionedValue>> raft_get(const StateReader& state, std::string_view key);
-struct RaftPage {
-  std::vector<std::pair<std::string, VersionedValue>> entries;
-  bool more = false;
-};
+using RaftPage = Listing<std::pair<std::string, VersionedValue>>;
 /// Returns one page of entries in byte order of their keys. Paging works as in kv_list().
 Result<RaftPage> raft_list(const StateReader& state, std::string_view prefix,
                            const std::optional<std::string>& after, size_t limit, bool reverse);

@@ -59,12 +59,8 @@ Result<std::vector<Bytes>> take_parts(State& state, std::string_view partition, 
 /// stored pages, so the cost does not depend on the declared database size.
 Result<size_t> erase_pages_after(State& state, std::string_view place, uint32_t count,
                                  size_t most = SIZE_MAX) {
-  std::vector<Bytes> gone;
-  PTWOP_CHECK(state.scan(Space::index, page_row(place, count) + '\0',
-                         page_row(place, UINT32_MAX) + '\0', false, [&](BytesView row, BytesView) {
-                           gone.emplace_back(row);
-                           return gone.size() < most;
-                         }));
+  const KeyRange pages{page_row(place, count) + '\0', page_row(place, UINT32_MAX) + '\0'};
+  PTWOP_TRY(const auto gone, scan_keys(state, Space::index, pages, most));
   for (const Bytes& row : gone) PTWOP_CHECK(state.erase(Space::index, row));
   return gone.size();
 }
@@ -81,20 +77,12 @@ Result<void> put_head(State& state, std::string_view partition, const SqlHead& h
   return state.put(Space::index, head_row(partition), std::move(row));
 }
 
-Result<std::optional<VersionedValue>> entry_at(const StateReader& state,
-                                               std::string_view partition) {
-  PTWOP_TRY(const auto stored, state.get(Space::state, partition));
-  if (!stored) return std::optional<VersionedValue>();
-  PTWOP_TRY(auto entry, versioned_value_from(*stored));
-  return std::optional(std::move(entry));
-}
-
 /// Restarts the expiry timer of a staging partition, or cancels it if `version` is 0. Returns the
 /// new expiry time; 0 if cancelled or not a staging partition.
 Result<uint64_t> reset_staging_expiry(CommandStep& step, std::string_view partition,
                                       uint64_t version) {
   if (!partition.starts_with(kSqlStaging)) return 0;
-  PTWOP_TRY(const auto before, entry_at(step.state, partition));
+  PTWOP_TRY(const auto before, find_versioned(step.state, partition));
   const uint64_t to_ms = version ? step.ends_after(kSqlStagingMs) : 0;
   PTWOP_CHECK(step.move_end(partition, before ? before->expires_ms : 0, to_ms, version));
   return to_ms;
@@ -192,8 +180,7 @@ class Sql final : public ConsensusType {
     uint64_t pages = 0;
     PTWOP_CHECK(PageWriter::check(ranges, count, pages));
     PTWOP_TRY(const SqlHead before, sql_head(step.state, partition));
-    CommandResult outcome{
-        .held = before.id == base || PTWOP_MUTANT(any_base), .results = {}, .lock = {}};
+    CommandResult outcome{.held = before.id == base || PTWOP_MUTANT(any_base)};
     SqlHead now{Bytes(id), static_cast<uint32_t>(count), schema, before.place};
     if (moves && outcome.held) {
       PTWOP_TRY(const SqlHead source, sql_head(step.state, from));
@@ -253,7 +240,7 @@ class Sql final : public ConsensusType {
   }
   /// Deletes an expired staging partition. A large one takes several calls.
   Result<void> end(CommandStep& step, std::string_view partition, uint64_t version) const override {
-    PTWOP_TRY(const auto entry, entry_at(step.state, partition));
+    PTWOP_TRY(const auto entry, find_versioned(step.state, partition));
     if (!entry || entry->version != version || !entry->expires_ms ||
         entry->expires_ms > step.at.group_ms)
       return {};
@@ -275,11 +262,10 @@ class Sql final : public ConsensusType {
     if (!in.ok() || rows > kSqlRowsMax) return touched.push_back({partition});
     for (size_t row = 0; row < rows; ++row) touched.push_back({partition, Bytes(in.item())});
   }
-  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView partition,
-                                           BytesView stored, uint64_t) const override {
+  Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView partition,
+                                           BytesView stored, uint64_t now_ms) const override {
     if (partition.starts_with(kSqlReserved)) return std::optional<VisibleValue>();
-    PTWOP_TRY(auto entry, versioned_value_from(stored));
-    return std::optional(VisibleValue{std::move(entry.value), entry.writer, entry.time_ms});
+    return ConsensusType::show(state, partition, stored, now_ms);
   }
 };
 

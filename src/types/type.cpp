@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
+#include "list/node.h"
 #include "types/keys.h"
 #include "types/lww.h"
 #include "types/merge_patch.h"
@@ -45,8 +46,7 @@ void read_item(ipld::CborReader& in, Item item, Operation& op) {
       op.upon = in.unsigned_integer();
       break;
     case Item::holder:
-      if (const BytesView key = in.bytes(list::PublicKey::kSize); in.ok())
-        op.holder = list::PublicKey::from(key);
+      op.holder = list::read_octets<list::PublicKey>(in);
       break;
     case Item::signed_ms:
       op.signed_ms = in.unsigned_integer();
@@ -133,11 +133,9 @@ class UnknownType final : public CrdtType {
 
 const Type* unknown_type(std::string_view name) {
   static std::mutex mutex;
-  static std::map<std::string, UnknownType, std::less<>> known;
+  static std::map<std::string, UnknownType> known;
   const std::lock_guard lock(mutex);
-  auto at = known.find(name);
-  if (at == known.end()) at = known.emplace(name, name).first;
-  return &at->second;
+  return &known.try_emplace(std::string(name), name).first->second;
 }
 
 const CrdtType& crdt_of(const Type& type) {
@@ -160,11 +158,7 @@ const Type* find_type(std::string_view name) {
 }
 
 Result<void> State::erase_prefix(Space space, BytesView prefix) {
-  std::vector<Bytes> keys;
-  PTWOP_CHECK(scan(space, prefix, after_prefix(prefix), false, [&](BytesView key, BytesView) {
-    keys.emplace_back(key);
-    return true;
-  }));
+  PTWOP_TRY(const auto keys, scan_keys(*this, space, keys_with(Bytes(prefix))));
   for (const Bytes& key : keys) PTWOP_CHECK(erase(space, key));
   return {};
 }

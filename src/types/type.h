@@ -52,6 +52,13 @@ class State : public StateReader {
   virtual Result<void> erase_prefix(Space space, BytesView prefix);
 };
 
+/// One page of a listing.
+template <class Entry>
+struct Listing {
+  std::vector<Entry> entries;
+  bool more = false;  ///< At least one further entry follows.
+};
+
 /// What an accepted node of this channel says in clear.
 struct SourceNode {
   list::PublicKey writer;

@@ -39,10 +39,8 @@ Result<uint64_t> plan_version_jump(State& state, uint64_t last_index, uint64_t w
                             ? (last - before.clock_us) / kRestartGap * kRestartGap
                             : 0;
   const uint64_t next = clock_us + lead > last ? clock_us + lead : last + kBlindJump;
-  Bytes row;
-  append_be64(row, next - lead);
-  append_be64(row, before.skipped + (next - version));
-  PTWOP_CHECK(state.put(Space::index, "j", std::move(row)));
+  const uint64_t skipped = before.skipped + (next - version);
+  PTWOP_CHECK(state.put(Space::index, "j", be64(next - lead) + be64(skipped)));
   return next;
 }
 
