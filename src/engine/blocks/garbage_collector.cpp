@@ -47,7 +47,7 @@ void GarbageCollector::wait_for(const ipld::Cid& cid, Item item) {
   due_.emplace(item.due_ms, cid);
 }
 
-void GarbageCollector::forget(const ipld::Cid& cid) {
+void GarbageCollector::forget(ipld::Cid cid) {
   if (const auto it = waiting_.find(cid); it != waiting_.end()) {
     due_.erase({it->second.due_ms, cid});
     waiting_.erase(it);

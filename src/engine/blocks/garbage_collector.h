@@ -40,7 +40,8 @@ class GarbageCollector {
     unsigned refused = 0;
   };
   void wait_for(const ipld::Cid& cid, Item item);
-  void forget(const ipld::Cid& cid);
+  /// Takes a copy, because the argument may be the element that it erases.
+  void forget(ipld::Cid cid);
 
   World& world_;
   std::map<ipld::Cid, Item> waiting_;

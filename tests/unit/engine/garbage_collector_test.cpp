@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "alone.h"
+#include "engine/common/meta_rows.h"
 #include "list/pack.h"
 #include "replicas.h"
 #include "types/count.h"
@@ -178,6 +179,21 @@ struct Told : test::Alone {
 };
 
 }  // namespace
+
+TEST_CASE_FIXTURE(Told, "a full queue drops its oldest block, also from the store") {
+  constexpr size_t kFull = 16'384;
+  const auto key_of = [](size_t n) {
+    return engine::meta_key(engine::Meta::unlinked_block, ipld::Cid::of(be64(n)).bytes());
+  };
+  engine::Changes rows(kFull);
+  for (size_t n = 0; n < kFull; ++n) rows[n] = {.key = key_of(n), .value = be64(wall - (n == 0))};
+  REQUIRE(disk.commit(std::move(rows), true).ok());
+  start();
+  add_one();
+  run_ms(2'000);
+  REQUIRE_FALSE(puts.empty());
+  CHECK_FALSE(disk.get(engine::Table::meta, key_of(0)).value());
+}
 
 TEST_CASE_FIXTURE(Told, "what is on its way to Kubo is noted before it leaves") {
   add_one();
