@@ -1,6 +1,6 @@
 # rpc-schema/ says what methods there are. What is made from it: the OpenRPC document, the method table, and the table of functions.
 methods = files('methods/backup.cpp', 'methods/channel.cpp', 'methods/channel_adopt.cpp', 'methods/channel_changes.cpp', 'methods/channel_files.cpp', 'methods/channel_revert.cpp', 'methods/channel_verify.cpp', 'methods/channels.cpp',
-  'methods/gateway.cpp', 'methods/health.cpp', 'methods/identity.cpp', 'methods/indexes.cpp', 'methods/member.cpp', 'methods/query.cpp', 'methods/raft_leases.cpp', 'methods/raft_restore.cpp', 'methods/repair.cpp', 'methods/rpc.cpp', 'methods/sql_files.cpp', 'methods/sql_functions.cpp', 'methods/sql_partitions.cpp', 'methods/system.cpp', 'methods/token.cpp')
+  'methods/gateway.cpp', 'methods/health.cpp', 'methods/identity.cpp', 'methods/indexes.cpp', 'methods/member.cpp', 'methods/query.cpp', 'methods/raft_restore.cpp', 'methods/repair.cpp', 'methods/rpc.cpp', 'methods/sql_files.cpp', 'methods/sql_functions.cpp', 'methods/sql_partitions.cpp', 'methods/system.cpp', 'methods/token.cpp')
 foreach type : types
   methods += files('methods' / type + '.cpp')
 endforeach
@@ -15,7 +15,7 @@ rpc_wire_dep = declare_dependency(link_with: rpc_wire_lib, dependencies: [base_d
 rpc_lib = static_library('rpc',
   'access_tokens.cpp', 'clients.cpp', 'cursor.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'framing.cpp', 'input_budget.cpp', 'mailbox.cpp', 'request.cpp',
   'request_id.cpp', 'server.cpp', 'session.cpp', 'unix_connection.cpp', 'wait_queues.cpp',
-  'allowances.cpp', 'key_prefixes.cpp', 'openings.cpp', 'visitors.cpp', methods, 'methods/batch.cpp', 'methods/past.cpp', from_schemas[2], from_schemas[3],
+  'allowances.cpp', 'key_prefixes.cpp', 'openings.cpp', 'visitors.cpp', methods, 'methods/batch.cpp', 'methods/reads.cpp', from_schemas[2], from_schemas[3],
   'health/backup_rules.cpp', 'health/channel_rules.cpp', 'health/daemon_rules.cpp', 'health/dial_rules.cpp', 'health/kubo_rules.cpp', 'health/retention_rules.cpp',
   'backend.cpp', 'backup_folders.cpp', 'json_file.cpp', 'member_names.cpp',
   dependencies: [rpc_wire_dep, engine_dep, net_dep, query_dep])

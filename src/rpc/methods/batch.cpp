@@ -11,22 +11,27 @@
 #include "rpc/reply.h"
 
 namespace ptwop::rpc {
-namespace {
 
-constexpr uint64_t kExactInJson = (uint64_t{1} << 53) - 1;
-
-/// Returns nullopt if `member` is absent or null, and -1, which is never valid, for a non-integer.
 std::optional<int64_t> optional_integer(const json::Value* member) {
   if (!member || member->is(json::Kind::null)) return std::nullopt;
   return member->is(json::Kind::integer) ? member->integer : -1;
 }
 
-}  // namespace
+Result<uint64_t> ttl_from(std::optional<int64_t> ttl_ms) {
+  if (ttl_ms && *ttl_ms < 1)
+    return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
+  return static_cast<uint64_t>(ttl_ms.value_or(0));
+}
+
+Result<uint64_t> version_from(int64_t if_version) {
+  if (if_version >= 0) return static_cast<uint64_t>(if_version);
+  return fail(Code::invalid_params,
+              "\"if_version\" must be a \"version\" from an earlier read, or 0.");
+}
 
 Result<std::optional<uint64_t>> expiry(const Clock& clock, std::optional<int64_t> ttl_ms) {
-  if (!ttl_ms) return std::optional<uint64_t>();
-  if (*ttl_ms < 1) return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
-  return std::optional(clock.wall_ms() + static_cast<uint64_t>(*ttl_ms));
+  PTWOP_TRY(const uint64_t ttl, ttl_from(ttl_ms));
+  return ttl ? std::optional(clock.wall_ms() + ttl) : std::nullopt;
 }
 
 Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms,
@@ -40,10 +45,6 @@ Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* tt
       static_cast<uint64_t>(expires_ms->integer) > kExactInJson)
     return fail(Code::invalid_params, "\"expires_ms\" must be an integer from 1 to 2^53 - 1.");
   return std::optional(std::max(static_cast<uint64_t>(expires_ms->integer), clock.wall_ms() + 1));
-}
-
-void append_expiry(std::string& out, uint64_t expires_ms) {
-  if (expires_ms) out += fmt::format(R"(,"expires_ms":{})", std::min(expires_ms, kExactInJson));
 }
 
 Result<Members> members(const json::Value& object, std::initializer_list<std::string_view> names) {
@@ -76,16 +77,10 @@ Result<std::string_view> op_key(std::string_view name, const json::Value* key) {
   return std::string_view(key->text);
 }
 
-Result<void> expect_version(Write& write, std::string_view key, const json::Value* if_version) {
-  return expect_version(write, key, optional_integer(if_version));
-}
-
 Result<void> expect_version(Write& write, std::string_view key, std::optional<int64_t> if_version) {
   if (!if_version) return {};
-  if (*if_version < 0)
-    return fail(Code::invalid_params,
-                "\"if_version\" must be a \"version\" from an earlier read, or 0.");
-  write.expected.push_back({std::string(key), static_cast<uint64_t>(*if_version)});
+  PTWOP_TRY(const uint64_t version, version_from(*if_version));
+  write.expected.push_back({std::string(key), version});
   return {};
 }
 

@@ -6,6 +6,13 @@
 
 namespace ptwop::rpc {
 
+/// Returns nullopt if `member` is absent or null, and -1, which is never valid, for a non-integer.
+std::optional<int64_t> optional_integer(const json::Value* member);
+/// Returns 0 if `ttl_ms` is absent. Error: invalid_params, unless it is positive.
+Result<uint64_t> ttl_from(std::optional<int64_t> ttl_ms);
+/// Error: invalid_params, if `if_version` is negative.
+Result<uint64_t> version_from(int64_t if_version);
+
 /// Returns the Unix time at which a value written now with `ttl_ms` expires, or nullopt if `ttl_ms`
 /// is absent. Error: invalid_params, unless it is a positive integer.
 Result<std::optional<uint64_t>> expiry(const Clock& clock, std::optional<int64_t> ttl_ms);
@@ -13,8 +20,6 @@ Result<std::optional<uint64_t>> expiry(const Clock& clock, std::optional<int64_t
 /// becomes the next millisecond. Error: invalid_params, also if both are given.
 Result<std::optional<uint64_t>> expiry(const Clock& clock, const json::Value* ttl_ms,
                                        const json::Value* expires_ms);
-/// Appends `,"expires_ms":…`, or nothing for 0 (never).
-void append_expiry(std::string& out, uint64_t expires_ms);
 
 /// Returns the members of `object` in the order of `names`, with null for those that are absent.
 /// Error: invalid_params, if it is not an object or has any other member.
@@ -27,9 +32,8 @@ Result<Members> one_member(const json::Value& op, std::initializer_list<std::str
 Result<std::string_view> op_key(std::string_view name, const json::Value* key);
 
 /// Adds the condition that `key` has version `if_version` to `write`. Does nothing if `if_version`
-/// is absent or null.
+/// is absent.
 Result<void> expect_version(Write& write, std::string_view key, std::optional<int64_t> if_version);
-Result<void> expect_version(Write& write, std::string_view key, const json::Value* if_version);
 /// Returns the current version of `key`, or 0 if it has no value.
 using VersionAt = std::function<Result<uint64_t>(const types::StateReader& state,
                                                  std::string_view key, uint64_t now_ms)>;

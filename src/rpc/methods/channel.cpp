@@ -16,6 +16,7 @@ namespace ptwop::rpc {
 namespace {
 
 using engine::ChannelView;
+using engine::Engine;
 
 constexpr int64_t kGuestWaitMsMax = 60'000;          ///< Of who is no user of this machine.
 constexpr uint64_t kHistoryMs = 30 * 86'400'000ull;  ///< Of new channels.
@@ -43,12 +44,6 @@ void render_stays(json::Writer& w, const std::vector<engine::RetainedList>& list
   for (const engine::RetainedList& list : lists)
     w.object_of("list", list.list, "writer", list.writer, "bytes", list.bytes, "why", list.why);
   w.end_array();
-}
-
-void render_late(json::Writer& w, const engine::LateWrites& late) {
-  if (late.nodes == 0) return;
-  w.key("late").object_of("nodes", late.nodes, "writer", access::did_from(late.writer), "seen_ms",
-                          late.seen_ms);
 }
 
 void render_losses(json::Writer& w, const engine::ChannelInfo& info) {
@@ -111,7 +106,9 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.kept.history_ms) w.key("history_ms").number(*info.kept.history_ms);
   if (info.kept.keep_ms) w.key("keep_ms").number(*info.kept.keep_ms);
   if (info.kept.tombstone_ms) w.key("tombstone_ms").number(*info.kept.tombstone_ms);
-  render_late(w, info.late);
+  if (info.late.nodes > 0)
+    w.key("late").object_of("nodes", info.late.nodes, "writer", access::did_from(info.late.writer),
+                            "seen_ms", info.late.seen_ms);
   render_losses(w, info);
   if (info.only_admin) w.key("only_admin").boolean(true);
   if (!info.older.empty()) w.members("older", info.older);
@@ -120,30 +117,16 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.outdated) w.key("outdated").boolean(true);
 }
 
-/// Runs `use(engine, channel)` on the engine's thread for a method whose only check here is the
-/// channel's form.
-template <class Use>
-Result<void> with_channel(Request& request, Use use) {
-  PTWOP_CHECK(check_channel(request.channel()));
-  request.backend.submit([channel = std::string(request.channel()), later = request.later(),
-                          use](engine::Engine& engine) { use(engine, channel, later); });
-  return {};
-}
-
-/// The same for what changes who is in it: where members decide on one order, a majority has to be
-/// there.
+/// Like with_channel(), for a change of membership. In a Raft channel, it needs a quorum.
 template <class Use>
 Result<void> with_majority(Request& request, Use use) {
   constexpr uint64_t kMajorityMs = 5'000;
-  Backend& backend = request.backend;
-  return with_channel(request, [use, &backend](engine::Engine& engine, const std::string& channel,
-                                               const Later& later) {
-    const engine::ChannelRef view = backend.directory->find(channel);
+  return with_channel(request, [use](Engine& engine, const ChannelCall& call) {
+    const engine::ChannelRef view = call.backend.directory->find(call.channel);
     const types::Type* type = view ? view->type.load() : nullptr;
-    if (!type || type->is_crdt()) return use(engine, channel, later);
-    engine.read_barrier(channel, kMajorityMs, [=, &backend](const Result<std::string>& there) {
-      if (!there) return later.fail(there.error());
-      backend.submit([=](engine::Engine& now) { use(now, channel, later); });
+    if (!type || type->is_crdt()) return use(engine, call);
+    engine.read_barrier(call.channel, kMajorityMs, [use, call](const Result<std::string>& there) {
+      there ? call.submit(use) : call.later.fail(there.error());
     });
   });
 }
@@ -180,20 +163,21 @@ Result<void> check_keeping(const engine::Retention& kept, const types::Type& typ
   return {};
 }
 
-void render_members(json::Writer& w, const std::vector<engine::Member>& members) {
+void render_members(bool history, json::Writer& w, const engine::Members& members) {
   w.key("members").array();
-  for (const engine::Member& member : members) {
-    w.object().key("id").string(member.id).key("role").string(member.role);
-    w.key("since_ms").number(member.since_ms);
+  for (const engine::Member& member : members.now) {
+    w.object().members("id", member.id, "role", member.role, "since_ms", member.since_ms);
     if (!member.version.empty()) w.key("version").string(member.version);
     w.end_object();
   }
   w.end_array();
-}
-
-void render_invitations(json::Writer& w, const std::vector<engine::Invitation>& invitations) {
-  w.key("invitations").array();
-  for (const engine::Invitation& invitation : invitations)
+  if (!history) return;
+  w.key("history").array();
+  for (const engine::MemberEvent& event : members.history)
+    w.object_of("time_ms", event.time_ms, "by", event.by, "id", event.id, "role",
+                json::or_null(event.role));
+  w.end_array().key("invitations").array();
+  for (const engine::Invitation& invitation : members.invitations)
     w.object_of("id", invitation.id, "by", invitation.by, "role", invitation.role, "expires_ms",
                 invitation.expires_ms, "once", invitation.once);
   w.end_array();
@@ -205,14 +189,6 @@ Result<void> check_role(std::string_view role) {
         Code::invalid_params,
         fmt::format("There is no role \"{}\": use read, write, send or admin.", shown(role)));
   return {};
-}
-
-void render_history(json::Writer& w, const std::vector<engine::MemberEvent>& history) {
-  w.key("history").array();
-  for (const engine::MemberEvent& event : history)
-    w.object_of("time_ms", event.time_ms, "by", event.by, "id", event.id, "role",
-                json::or_null(event.role));
-  w.end_array();
 }
 
 }  // namespace
@@ -238,7 +214,7 @@ Result<void> channel_create(Request& request, const ChannelCreateParams& params)
   PTWOP_CHECK(check_keeping(kept, *types::find_type(type)));
   request.backend.submit([name = std::string(params.name), type = std::string(type),
                           is_public = params.public_, kept,
-                          later = request.later()](engine::Engine& engine) {
+                          later = request.later()](Engine& engine) {
     engine.create(name, type, is_public, done_opened(later), kept);
   });
   return {};
@@ -251,19 +227,17 @@ Result<void> channel_set(Request& request, const ChannelSetParams& params) {
                 "Nothing to set: pass \"history_ms\", \"keep_ms\" or \"tombstone_ms\".");
   if (const auto channel = request.backend.directory->find(params.channel))
     if (const types::Type* type = channel->type) PTWOP_CHECK(check_keeping(kept, *type));
-  return with_channel(
-      request, [kept](engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.keep(channel, kept, later.done<engine::RetentionResult>(render_set));
-      });
+  return with_channel(request, [kept](Engine& engine, const ChannelCall& call) {
+    engine.keep(call.channel, kept, call.later.done<engine::RetentionResult>(render_set));
+  });
 }
 
 Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
   Backend& backend = request.backend;
-  const auto start = [timeout_ms = params.timeout_ms, &backend](
-                         engine::Engine& engine, const std::string& channel, const Later& later) {
-    engine.purge(channel, timeout_ms, [=, &backend](const Result<engine::PurgeResult>& purge) {
-      if (!purge) return later.fail(purge.error());
-      const auto render = [result = *purge, aside = backend.disk.set_aside()](
+  const auto start = [timeout_ms = params.timeout_ms](Engine& engine, const ChannelCall& call) {
+    engine.purge(call.channel, timeout_ms, [call](const Result<engine::PurgeResult>& purge) {
+      if (!purge) return call.later.fail(purge.error());
+      const auto render = [result = *purge, aside = call.backend.disk.set_aside()](
                               json::Writer& w, const engine::ChannelInfo& info) {
         w.key("at").string(result.at).key("before_ms").number(result.before_ms);
         w.key("done").boolean(result.done);
@@ -271,16 +245,17 @@ Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
         render_stays(w, info.staying);
         if (!aside.empty()) w.members("set_aside", aside);
       };
-      backend.submit(
-          [=](engine::Engine& now) { now.info(channel, later.done<engine::ChannelInfo>(render)); });
+      call.backend.submit([call, render](Engine& now) {
+        now.info(call.channel, call.later.done<engine::ChannelInfo>(render));
+      });
     });
   };
   const engine::ChannelRef own = backend.directory->find(params.channel);
   if (!own || !own->has(types::Feature::own_schema) || !own->writable)
     return with_channel(request, start);
-  backend.work([&backend, own, start, later = request.later()] {
-    if (const auto done = prepare_purge(backend, own); !done) return later.fail(done.error());
-    backend.submit([=](engine::Engine& engine) { start(engine, own->name, later); });
+  backend.work([own, start, call = ChannelCall{backend, own->name, request.later()}] {
+    const auto done = prepare_purge(call.backend, own);
+    done ? call.submit(start) : call.later.fail(done.error());
   });
   return {};
 }
@@ -298,7 +273,7 @@ Result<void> channel_join(Request& request, const ChannelJoinParams& params) {
     PTWOP_CHECK(check_name(params.name.value_or("")));
   request.backend.submit([address = std::string(params.address),
                           name = std::string(params.name.value_or("")), options,
-                          later = request.later()](engine::Engine& engine) {
+                          later = request.later()](Engine& engine) {
     engine.join(address, name, done_opened(later), options);
   });
   return {};
@@ -319,109 +294,94 @@ Result<void> channel_list(Request& request, const ChannelListParams&) {
 }
 
 Result<void> channel_info(Request& request, const ChannelInfoParams&) {
-  return with_channel(request,
-                      [](engine::Engine& engine, const std::string& channel, const Later& later) {
-                        engine.info(channel, later.done<engine::ChannelInfo>(render_info));
-                      });
+  return with_channel(request, [](Engine& engine, const ChannelCall& call) {
+    engine.info(call.channel, call.later.done<engine::ChannelInfo>(render_info));
+  });
 }
 
 Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
   constexpr uint64_t kStopVotingMs = 10'000;
-  return with_channel(
-      request, [only_if_safe = params.only_if_safe, force = params.force](
-                   engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.stop_voting(channel, kStopVotingMs, [=, &engine](const Result<std::string>& risk) {
-          const auto done = later.done<uint64_t>([risk](json::Writer& w, uint64_t only_here) {
-            w.key("left").boolean(true).key("only_here").number(only_here);
-            if (!risk->empty()) w.key("warning").string(*risk);
-          });
-          if (!risk) return done(risk.error());
-          if (only_if_safe && !risk->empty())
-            return done(fail(Code::no_majority, "The channel was not left. " + *risk));
-          if (force) return engine.leave(channel, done);
-          engine.check_leaving(channel, [=, &engine](const Result<std::optional<Loss>>& loss) {
-            const auto may = loss ? refuse_loss(*loss, false) : loss.error();
-            may ? engine.leave(channel, done) : done(may.error());
-          });
-        });
+  const bool only_if_safe = params.only_if_safe, force = params.force;
+  return with_channel(request, [=](Engine& engine, const ChannelCall& call) {
+    engine.stop_voting(call.channel, kStopVotingMs, [=, &engine](const Result<std::string>& risk) {
+      const auto done = call.later.done<uint64_t>([risk](json::Writer& w, uint64_t only_here) {
+        w.key("left").boolean(true).key("only_here").number(only_here);
+        if (!risk->empty()) w.key("warning").string(*risk);
       });
+      if (!risk) return done(risk.error());
+      if (only_if_safe && !risk->empty())
+        return done(fail(Code::no_majority, "The channel was not left. " + *risk));
+      if (force) return engine.leave(call.channel, done);
+      engine.check_leaving(call.channel, [=, &engine](const Result<std::optional<Loss>>& loss) {
+        const auto may = loss ? refuse_loss(*loss, false) : loss.error();
+        may ? engine.leave(call.channel, done) : done(may.error());
+      });
+    });
+  });
 }
 
 Result<void> channel_grant(Request& request, const ChannelGrantParams& params) {
-  const std::string_view id = params.id, role = params.role;
+  const std::string id(params.id), role(params.role);
   PTWOP_CHECK(access::key_from_did(id));
   PTWOP_CHECK(check_role(role));
-  return with_majority(request,
-                       [id = std::string(id), role = std::string(role), adopt = params.adopt](
-                           engine::Engine& engine, const std::string& channel, const Later& later) {
-                         engine.grant(channel, id, role, adopt, done_at(later));
-                       });
+  return with_majority(request, [=, adopt = params.adopt](Engine& engine, const ChannelCall& call) {
+    engine.grant(call.channel, id, role, adopt, done_at(call.later));
+  });
 }
 
 Result<void> channel_revoke(Request& request, const ChannelRevokeParams& params) {
   const std::string id(params.id);
   PTWOP_TRY(const list::PublicKey key, access::key_from_did(id));
   const CatchUp catch_up{key, params.now, params.only_if_safe};
-  return with_majority(
-      request, [=, &backend = request.backend](engine::Engine& engine, const std::string& channel,
-                                               const Later& later) {
-        catch_up.run(
-            backend, engine, channel, later, [=](engine::Engine& now, const std::string& warning) {
-              now.revoke(channel, id,
-                         later.done<std::string>([warning](json::Writer& w, const std::string& at) {
-                           w.key("at").string(at);
-                           if (!warning.empty()) w.key("warning").string(warning);
-                         }));
-            });
-      });
+  return with_majority(request, [id, catch_up](Engine& engine, const ChannelCall& call) {
+    catch_up.run(engine, call, [id, call](Engine& now, const std::string& warning) {
+      const auto render = [warning](json::Writer& w, const std::string& at) {
+        w.key("at").string(at);
+        if (!warning.empty()) w.key("warning").string(warning);
+      };
+      now.revoke(call.channel, id, call.later.done<std::string>(render));
+    });
+  });
 }
 
 Result<void> channel_invite(Request& request, const ChannelInviteParams& params) {
-  const std::string_view role = params.role;
+  const std::string role(params.role);
   const int64_t ttl_ms = params.ttl_ms;
   PTWOP_CHECK(check_role(role));
   if (ttl_ms < 1 || ttl_ms > kTicketTtlMsMax)
     return fail(Code::invalid_params, "\"ttl_ms\" must be from 1 ms to ten years.");
-  return with_channel(
-      request, [role = std::string(role), ttl_ms, once = params.once](
-                   engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.invite(channel, role, static_cast<uint64_t>(ttl_ms), once,
-                      later.done<engine::Invited>([](json::Writer& w, const auto& made) {
-                        w.key("ticket").string(made.ticket).key("id").string(made.id);
-                        w.key("at").string(made.at).key("invitation").string(made.invitation);
-                      }));
-      });
+  const auto render = [](json::Writer& w, const engine::Invited& made) {
+    w.members("ticket", made.ticket, "id", made.id, "at", made.at, "invitation", made.invitation);
+  };
+  return with_channel(request, [=, once = params.once](Engine& engine, const ChannelCall& call) {
+    engine.invite(call.channel, role, static_cast<uint64_t>(ttl_ms), once,
+                  call.later.done<engine::Invited>(render));
+  });
 }
 
 Result<void> channel_rekey(Request& request, const ChannelRekeyParams&) {
-  return with_majority(request, [](engine::Engine& engine, const std::string& channel,
-                                   const Later& later) { engine.rekey(channel, done_at(later)); });
+  return with_majority(request, [](Engine& engine, const ChannelCall& call) {
+    engine.rekey(call.channel, done_at(call.later));
+  });
 }
 
 Result<void> channel_settle(Request& request, const ChannelSettleParams& params) {
   const int64_t upto = params.upto.value_or(INT64_MAX);
   if (upto < 1) return fail(Code::invalid_params, "\"upto\" must be a positive integer.");
-  return with_channel(
-      request, [list = std::string(params.list), upto](
-                   engine::Engine& engine, const std::string& channel, const Later& later) {
-        engine.settle(channel, list, static_cast<uint64_t>(upto),
-                      later.done<engine::Settled>([](json::Writer& w, const auto& settled) {
-                        w.key("at").string(settled.at).key("from").number(settled.from);
-                        w.key("upto").number(settled.upto);
-                      }));
-      });
+  const std::string list(params.list);
+  const auto render = [](json::Writer& w, const engine::Settled& settled) {
+    w.members("at", settled.at, "from", settled.from, "upto", settled.upto);
+  };
+  return with_channel(request, [=](Engine& engine, const ChannelCall& call) {
+    engine.settle(call.channel, list, static_cast<uint64_t>(upto),
+                  call.later.done<engine::Settled>(render));
+  });
 }
 
 Result<void> channel_members(Request& request, const ChannelMembersParams& params) {
-  return with_channel(request, [history = params.history](engine::Engine& engine,
-                                                          const std::string& channel,
-                                                          const Later& later) {
-    engine.members(channel, later.done<engine::Members>([history](json::Writer& w, const auto& m) {
-      render_members(w, m.now);
-      if (!history) return;
-      render_history(w, m.history);
-      render_invitations(w, m.invitations);
-    }));
+  const auto render = std::bind_front(render_members, params.history);
+  return with_channel(request, [render](Engine& engine, const ChannelCall& call) {
+    engine.members(call.channel, call.later.done<engine::Members>(render));
   });
 }
 
@@ -437,45 +397,42 @@ Result<void> channel_wait(Request& request, const ChannelWaitParams& params) {
   if (!peer.empty()) positions.clear();
   Backend& backend = request.backend;
   const uint64_t until_ms = backend.clock->mono_ms() + timeout_ms;
-  return with_channel(request, [=, &backend](engine::Engine& engine, const std::string& channel,
-                                             const Later& later) {
-    const auto left = [later] { return later.left(); };
+  return with_channel(request, [=, &backend](Engine& engine, const ChannelCall& call) {
+    const auto left = [later = call.later] { return later.left(); };
     // A newcomer that waits for its invitation expects the older data too. Released programs must
     // not fail if that takes longer.
-    const auto wait_for_older = [=, &backend](engine::Engine& now) {
-      const auto respond = [later](const Result<bool>& synced) {
+    const auto wait_for_older = [=, &backend](Engine& now) {
+      const auto respond = [later = call.later](const Result<bool>& synced) {
         later.result(synced ? R"({"reached":true})" : R"({"reached":true,"first_sync":true})");
       };
-      const auto inviter = now.inviter_to_await(channel, positions);
+      const auto inviter = now.inviter_to_await(call.channel, positions);
       if (!inviter) return respond(true);
-      now.sync(channel, until_ms - std::min(until_ms, backend.clock->mono_ms()), respond, left,
+      now.sync(call.channel, until_ms - std::min(until_ms, backend.clock->mono_ms()), respond, left,
                inviter);
     };
     const auto on_reached = [=, &backend](const Result<bool>& reached) {
-      const engine::ChannelRef view = backend.directory->find(channel);
+      const engine::ChannelRef view = backend.directory->find(call.channel);
       if (reached && view && view->first_sync) return backend.submit(wait_for_older);
-      reached ? later.result(R"({"reached":true})") : later.fail(reached.error());
+      reached ? call.later.result(R"({"reached":true})") : call.later.fail(reached.error());
     };
-    engine.wait(channel, tokens, timeout_ms, peer, on_reached, left);
+    engine.wait(call.channel, tokens, timeout_ms, peer, on_reached, left);
   });
 }
 
 Result<void> channel_sync(Request& request, const ChannelSyncParams& params) {
   PTWOP_TRY(const uint64_t timeout_ms, wait_limit(request, params.timeout_ms));
-  return with_channel(request, [timeout_ms](engine::Engine& engine, const std::string& channel,
-                                            const Later& later) {
-    engine.sync(channel, timeout_ms,
-                later.done<bool>([](json::Writer& w, bool) { w.key("synced").boolean(true); }),
-                [later] { return later.left(); });
+  return with_channel(request, [timeout_ms](Engine& engine, const ChannelCall& call) {
+    engine.sync(call.channel, timeout_ms,
+                call.later.done<bool>([](json::Writer& w, bool) { w.key("synced").boolean(true); }),
+                [later = call.later] { return later.left(); });
   });
 }
 
 Result<void> channel_clock(Request& request, const ChannelClockParams&) {
   const auto render = [](json::Writer& w, const auto& tokens) { w.members("at", tokens); };
-  return with_channel(request,
-                      [=](engine::Engine& engine, const std::string& channel, const Later& later) {
-                        engine.clock(channel, later.done<std::vector<std::string>>(render));
-                      });
+  return with_channel(request, [render](Engine& engine, const ChannelCall& call) {
+    engine.clock(call.channel, call.later.done<std::vector<std::string>>(render));
+  });
 }
 
 }  // namespace ptwop::rpc

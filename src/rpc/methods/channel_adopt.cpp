@@ -8,6 +8,8 @@
 namespace ptwop::rpc {
 namespace {
 
+using Action = engine::AdoptRequest::Action;
+
 /// Names the writes of a `tables` channel in terms of SQL. An insert is an `over` and a `put`.
 void name_rows(std::vector<engine::Adopted::Write>& writes) {
   std::vector<engine::Adopted::Write> named;
@@ -22,49 +24,43 @@ void name_rows(std::vector<engine::Adopted::Write>& writes) {
   writes = std::move(named);
 }
 
-Result<engine::Adopted> adopt_all(Backend& backend, const std::string& channel,
-                                  const engine::AdoptRequest& request) {
-  Shown shown(backend, "channel.adopt");
-  engine::Adopted state;
-  do {
-    PTWOP_TRY(state, ask_engine<engine::Adopted>(backend, [=](engine::Engine& engine, auto done) {
-                engine.adopt(channel, request, state, done);
-              }));
-    shown.tell(state.writes, 0);
-  } while (!state.cursor.empty());
-  if (const auto view = backend.directory->find(channel); view && view->is_derived())
-    name_rows(state.first);
-  return state;
-}
-
-void render_adopted(json::Writer& w, const engine::Adopted& adopted) {
-  w.key("writes").number(adopted.writes).key("skipped").number(adopted.skipped);
+std::string render_adopted(Action action, const engine::Adopted& adopted) {
+  std::string out;
+  json::Writer w(out);
+  w.object().key("outcome").string(action == Action::list      ? "listed"
+                                   : action == Action::discard ? "discarded"
+                                                               : "adopted");
+  w.members("writes", adopted.writes, "skipped", adopted.skipped);
   if (!adopted.at.empty()) w.key("at").string(adopted.at);
   w.key("first").array();
   for (const auto& [op, key, time_ms] : adopted.first)
     w.object_of("op", op, "key", key, "time_ms", time_ms);
-  w.end_array();
+  w.end_array().end_object();
+  return out;
+}
+
+Result<std::string> adopt_all(Backend& backend, const std::string& channel,
+                              const engine::AdoptRequest& request) {
+  Shown shown(backend, "channel.adopt");
+  engine::Adopted state;
+  do {
+    PTWOP_TRY(state, ask_engine<engine::Adopted>(backend, &engine::Engine::adopt, channel, request,
+                                                 state));
+    shown.tell(state.writes, 0);
+  } while (!state.cursor.empty());
+  if (const auto view = backend.directory->find(channel); view && view->is_derived())
+    name_rows(state.first);
+  return render_adopted(request.action, state);
 }
 
 }  // namespace
 
 Result<void> channel_adopt(Request& request, const ChannelAdoptParams& params) {
-  using Action = engine::AdoptRequest::Action;
   PTWOP_CHECK(check_channel(params.channel));
   engine::AdoptRequest what;
   PTWOP_TRY(what.writer, access::key_from_did(params.id));
   what.action = params.dry_run ? Action::list : params.discard ? Action::discard : Action::adopt;
-  const auto render = [action = what.action](json::Writer& w, const engine::Adopted& adopted) {
-    w.key("outcome").string(action == Action::list      ? "listed"
-                            : action == Action::discard ? "discarded"
-                                                        : "adopted");
-    render_adopted(w, adopted);
-  };
-  request.backend.work([&backend = request.backend, what, channel = std::string(params.channel),
-                        done = request.later().done<engine::Adopted>(render)] {
-    done(adopt_all(backend, channel, what));
-  });
-  return {};
+  return run_job(request, adopt_all, std::string(params.channel), what);
 }
 
 }  // namespace ptwop::rpc

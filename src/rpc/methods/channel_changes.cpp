@@ -6,10 +6,8 @@
 
 #include "base/limits.h"
 #include "engine/channel/change_feed.h"
-#include "ipld/dag_json.h"
 #include "rpc/feed_cursor.h"
-#include "rpc/methods/batch.h"
-#include "rpc/methods/channels.h"
+#include "rpc/methods/reads.h"
 #include "rpc/reply.h"
 #include "sql/common/rows_now.h"
 #include "sql/databases/databases.h"
@@ -94,7 +92,10 @@ struct Call : std::enable_shared_from_this<Call> {
             if (!now) return self->later.fail(now.error());
             TimedView view{std::move(*now), self->backend.clock->wall_ms(),
                            self->backend.clock->mono_ms()};
-            auto task = [self, view = std::move(view)] { self->respond_or_wait(view); };
+            auto task = [self, view = std::move(view)] {
+              if (const auto done = self->respond_or_wait(view); !done)
+                self->later.fail(done.error());
+            };
             // Reading SQL rows takes bounded time, so HTTP clients need not use the throttled
             // queue.
             self->has_rows() ? void(self->backend.ask(std::move(task), false))
@@ -106,31 +107,27 @@ struct Call : std::enable_shared_from_this<Call> {
 
   bool has_rows() const { return channel->has(types::Feature::tables) && !channel->is_derived(); }
   Result<void> init_cursor(const TimedView& now);
-  void respond_or_wait(const TimedView& now);
+  Result<void> respond_or_wait(const TimedView& now);
 };
 
 Result<void> append(std::string& out, std::string_view word, const engine::PlaceChange& change,
                     bool records) {
-  json::Writer w(out);
-  w.object().key(word).string(change.place);
+  EntryWriter w(out);
+  w.object().members(word, change.place);
   const bool has_record = records && !change.record.empty();
-  if (has_record) w.key("record").string(base64url(change.record));
+  if (has_record) w.members("record", base64url(change.record));
   if (change.part) {
     out += *change.part;
   } else if (!change.shown) {
-    w.key("deleted").boolean(true);
+    w.members("deleted", true);
   } else if (!has_record) {
-    w.key("value");
-    PTWOP_CHECK(ipld::append_json_from_cbor(out, change.shown->value));
-    append_expiry(out, change.shown->expires_ms);
+    PTWOP_CHECK(w.cbor("value", change.shown->value));
+    w.expiry(change.shown->expires_ms);
   }
-  if (change.conflicts) out += fmt::format(R"(,"conflicts":{})", change.conflicts);
-  if (change.writer) {
-    out += R"(,"writer":)";
-    append_writer(out, *change.writer);
-  }
-  if (change.time_ms) out += fmt::format(R"(,"time_ms":{})", change.time_ms);
-  out += '}';
+  if (change.conflicts) w.members("conflicts", change.conflicts);
+  if (change.writer) w.writer(*change.writer);
+  if (change.time_ms) w.members("time_ms", change.time_ms);
+  w.end_object();
   return {};
 }
 
@@ -160,9 +157,9 @@ Result<void> Call::init_cursor(const TimedView& now) {
 }
 
 /// Responds with the next page of changes, or waits again if there are none and time remains.
-void Call::respond_or_wait(const TimedView& now) {
+Result<void> Call::respond_or_wait(const TimedView& now) {
   if (!at) {
-    if (const auto begun = init_cursor(now); !begun) return later.fail(begun.error());
+    PTWOP_CHECK(init_cursor(now));
   } else if (at->lost(now, *channel, now.wall_ms)) {  // while the call was waiting
     at = FeedCursor::nothing(now, now.wall_ms);
     anew = true;
@@ -174,32 +171,30 @@ void Call::respond_or_wait(const TimedView& now) {
   if (range) changes.select(*range, paused);
   // One change can wake many waiting calls. If the client is not reading its responses, send an
   // empty page with `more` set instead of buffering more data.
-  const auto all = waits && later.behind() ? Result<bool>(false) : changes.tell(*at);
-  if (!all) return later.fail(all.error());
-  Result<std::vector<engine::PlaceChange>> derived = std::vector<engine::PlaceChange>();
+  PTWOP_TRY(const bool all, waits&& later.behind() ? Result<bool>(false) : changes.tell(*at));
+  std::vector<engine::PlaceChange> derived;
   if (channel->is_derived()) {
-    const auto view = backend.databases->deriver(channel)->view_of(now.history->store());
-    derived = view ? tables::as_row_changes(*view, changes.told()) : view.error();
-    if (!derived) return later.fail(derived.error());
+    PTWOP_TRY(const auto view, backend.databases->deriver(channel)->view_of(now.history->store()));
+    PTWOP_TRY(derived, tables::as_row_changes(view, changes.told()));
   }
-  const auto& page = channel->is_derived() ? *derived : changes.told();
-  if (page.empty() && *all && !anew && !behind && mono_ms < until_ms && !later.left()) {
-    const auto wake_ms = changes.next_expiry_ms(wall_ms + (until_ms - mono_ms));
-    if (!wake_ms) return later.fail(wake_ms.error());
-    return follow(at->clock, mono_ms + (*wake_ms - wall_ms));
+  const auto& page = channel->is_derived() ? derived : changes.told();
+  if (page.empty() && all && !anew && !behind && mono_ms < until_ms && !later.left()) {
+    PTWOP_TRY(const uint64_t wake_ms, changes.next_expiry_ms(wall_ms + (until_ms - mono_ms)));
+    follow(at->clock, mono_ms + (wake_ms - wall_ms));
+    return {};
   }
   std::string answer = R"({"changes":[)";
   const std::string_view word = channel->type.load()->place_word();
   for (const engine::PlaceChange& change : page) {
     if (answer.back() == '}') answer += ',';
-    if (const auto done = append(answer, word, change, records); !done)
-      return later.fail(done.error());
+    PTWOP_CHECK(append(answer, word, change, records));
   }
   answer += fmt::format(R"(],"at":"{}","more":{},"anew":{})",
-                        base64url(encode_feed_cursor(*at, channel->cid)), !*all, anew);
+                        base64url(encode_feed_cursor(*at, channel->cid)), !all, anew);
   if (behind) answer += R"(,"behind":true)";
   if (range && at->listed) answer += R"(,"unlisted":true)";
   later.result(answer += '}');
+  return {};
 }
 
 }  // namespace

@@ -122,10 +122,8 @@ class Import {
     ipld::CarReader car([&](char* to, size_t size) { return file->read(to, size); });
     PTWOP_TRY(const Bytes manifest, read_manifest(car));
     PTWOP_TRY(const auto first_node, check_length(car, file->size()));
-    PTWOP_TRY(channel_, ask_engine<engine::ChannelRef>(
-                            backend_, [manifest, name = name_](Engine& engine, auto done) {
-                              engine.import_channel(manifest, name, done);
-                            }));
+    PTWOP_TRY(channel_,
+              ask_engine<engine::ChannelRef>(backend_, &Engine::import_channel, manifest, name_));
     PTWOP_CHECK(send());  // nothing yet: how much is here before
     const uint64_t before = held_;
     if (first_node) take(*first_node);
@@ -203,11 +201,8 @@ class Import {
 
   Result<void> send() {
     PTWOP_TRY(const auto done,
-              ask_engine<engine::Imported>(
-                  backend_, [cid = channel_->cid, blocks = std::exchange(batch_, {})](
-                                Engine& engine, auto answer) mutable {
-                    engine.import_blocks(cid, std::move(blocks), answer);
-                  }));
+              ask_engine<engine::Imported>(backend_, &Engine::import_blocks, channel_->cid,
+                                           std::exchange(batch_, {})));
     batch_bytes_ = 0;
     here_ += done.here;
     refused_ += done.refused;
@@ -265,20 +260,14 @@ Result<void> channel_export(Request& request, const ChannelExportParams& params)
     return fail(Code::wrong_type,
                 "`raft` and `sql` channels cannot be exported as CAR files. Use system.backup, or "
                 "read the data with raft.list or sql.export.");
-  request.backend.work([&backend = request.backend, later = request.later(), what = std::move(what),
-                        channel] { later.answer(run_export(backend, what, channel)); });
-  return {};
+  return run_job(request, run_export, what, channel);
 }
 
 Result<void> channel_import(Request& request, const ChannelImportParams& params) {
   PTWOP_CHECK(check_path(params.from));
   if (params.name) PTWOP_CHECK(check_name(*params.name));
-  request.backend.work([&backend = request.backend, later = request.later(),
-                        from = std::string(params.from),
-                        name = std::string(params.name.value_or(""))] {
-    later.answer(Import(backend, from, name).run());
-  });
-  return {};
+  const std::string from(params.from), name(params.name.value_or(""));
+  return run_job(request, [=](Backend& backend) { return Import(backend, from, name).run(); });
 }
 
 }  // namespace ptwop::rpc

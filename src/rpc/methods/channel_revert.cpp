@@ -5,8 +5,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "ipld/dag_json.h"
-#include "rpc/methods/past.h"
+#include "rpc/methods/reads.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
 #include "types/doc.h"
@@ -121,16 +120,11 @@ class Revert {
                     const std::optional<types::VisibleValue>& was) {
     if (changed_++ >= static_cast<int64_t>(kPlacesShown) || places_.size() > kShownBytes) return {};
     if (!places_.empty()) places_ += ',';
-    json::Writer(places_).object().key(type_.place_word()).string(type_.place_name(row));
-    if (is) {
-      places_ += R"(,"now":)";
-      PTWOP_CHECK(ipld::append_json_from_cbor(places_, is->value));
-    }
-    if (was) {
-      places_ += R"(,"then":)";
-      PTWOP_CHECK(ipld::append_json_from_cbor(places_, was->value));
-    }
-    places_ += '}';
+    EntryWriter w(places_);
+    w.object().members(type_.place_word(), type_.place_name(row));
+    if (is) PTWOP_CHECK(w.cbor("now", is->value));
+    if (was) PTWOP_CHECK(w.cbor("then", was->value));
+    w.end_object();
     return {};
   }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
 #include <thread>
 
 #include "engine/blocks/pins.h"
@@ -134,9 +135,7 @@ class Verify {
     const std::string& fault = checked.integrity.fault;
     PTWOP_TRY(const auto known, engine::corrupt_databases(*store, channel_->number));
     if (fault.empty() == known.contains(name))  // A full disk must not hide the result.
-      (void)ask_engine<bool>(backend_, [channel = channel_, checked](Engine& engine, auto done) {
-        engine.note_integrity(channel, checked.integrity, done);
-      });
+      (void)ask_engine<bool>(backend_, &Engine::note_integrity, channel_, checked.integrity);
     if (fault.empty() && checked.violation.empty()) return {};
     violations_ += fault.empty();  // Every replica has the same rows, so no repair can help.
     add_problem({.kind = "damaged",
@@ -199,11 +198,8 @@ class Verify {
     for (const Problem& problem : std::vector(lists_.problems)) {
       if (!problem.list || problem.count == 0 || problem.kind == std::string_view("proof"))
         continue;
-      PTWOP_TRY(const auto roots, ask_engine<std::vector<ipld::Cid>>(
-                                      backend_, [cid = channel_->cid, list = *problem.list](
-                                                    Engine& engine, auto done) {
-                                        engine.known_roots(cid, list, done);
-                                      }));
+      PTWOP_TRY(const auto roots, ask_engine<std::vector<ipld::Cid>>(backend_, &Engine::known_roots,
+                                                                     channel_->cid, *problem.list));
       uint64_t last = problem.number + problem.count - 1;
       for (const ipld::Cid& root : roots)
         if (last >= problem.number) PTWOP_CHECK(mend_by(root, problem.number, last));
@@ -222,10 +218,7 @@ class Verify {
         blocks.push_back(std::move(it->second));
       if (blocks.empty()) return {};
       PTWOP_TRY(const uint64_t mended,
-                ask_engine<uint64_t>(backend_, [cid = channel_->cid, blocks = std::move(blocks)](
-                                                   Engine& engine, auto done) mutable {
-                  engine.mend(cid, std::move(blocks), done);
-                }));
+                ask_engine<uint64_t>(backend_, &Engine::mend, channel_->cid, std::move(blocks)));
       if (mended == 0) return {};
       mended_ += mended;
       last -= mended;
@@ -242,9 +235,7 @@ class Verify {
     };
     std::ranges::copy_if(kubo_->lists, std::inserter(lists, lists.end()), whole);
     if (lists.empty() && !kubo_->lists.empty()) return false;  // it could not be made from here
-    PTWOP_CHECK(ask_engine<bool>(backend_, [cid = channel_->cid, lists](Engine& engine, auto done) {
-      engine.put_again(cid, lists, done);
-    }));
+    PTWOP_CHECK(ask_engine<bool>(backend_, &Engine::put_again, channel_->cid, lists));
     put_again_ = lists.size();
     PTWOP_CHECK(wait_for_roots(lists));
     PTWOP_CHECK(wait_for_pin(kStillMs));
@@ -289,27 +280,20 @@ class Verify {
     repair_ ? w.object_of("nodes", mended_, "lists", put_again_) : w.null();
     if (rebuilding) w.key("rebuilding").boolean(true);
     w.key("by_list").array();
-    for (size_t i = 0; i < std::min(lists_.lists.size(), kListsShownMax); ++i)
-      render_list(w, lists_.lists[i]);
+    for (const engine::ListChecked& list : lists_.lists | std::views::take(kListsShownMax))
+      w.object_of("list", hex(list.list.view()), "writer", access::did_from(list.name.writer),
+                  "control", list.name.control, "nodes", list.nodes, "bytes", list.bytes,
+                  "problems", list.problems);
     w.end_array().key("problems").array();
-    for (size_t i = 0; i < std::min(lists_.problems.size(), kProblemsShownMax); ++i)
-      render_problem(w, lists_.problems[i]);
+    for (const Problem& problem : lists_.problems | std::views::take(kProblemsShownMax)) {
+      const auto list = problem.list ? std::optional(hex(problem.list->view())) : std::nullopt;
+      w.object_of("kind", problem.kind, "list", list, "number", problem.number, "count",
+                  problem.count, "why", problem.why);
+    }
     w.end_array().key("lacking").array();
     for (const ipld::Cid& cid : kubo.lacking) w.string(cid.text());
     w.end_array().end_object();
     return out;
-  }
-
-  static void render_list(json::Writer& w, const engine::ListChecked& list) {
-    w.object_of("list", hex(list.list.view()), "writer", access::did_from(list.name.writer),
-                "control", list.name.control, "nodes", list.nodes, "bytes", list.bytes, "problems",
-                list.problems);
-  }
-
-  static void render_problem(json::Writer& w, const Problem& problem) {
-    const auto list = problem.list ? std::optional(hex(problem.list->view())) : std::nullopt;
-    w.object_of("kind", problem.kind, "list", list, "number", problem.number, "count",
-                problem.count, "why", problem.why);
   }
 
   Backend& backend_;
@@ -328,15 +312,14 @@ class Verify {
 Result<void> channel_verify(Request& request, const ChannelVerifyParams& params) {
   const std::string_view name = params.channel;
   PTWOP_CHECK(check_channel(name));
-  const bool repair = params.repair;
   const bool is_open = request.backend.phase == Phase::ready;
   if (!is_open && !request.backend.is_closed_for_repair()) return request.backend.unready();
   const engine::ChannelRef channel = is_open ? request.backend.directory->find(name) : nullptr;
   if (is_open && !channel) return no_channel(name);
   const bool online = request.backend.kubo().connected && request.backend.kubo_blocks;
-  request.backend.work([&backend = request.backend, later = request.later(), channel, repair,
-                        online] { later.answer(Verify(backend, channel, repair, online).run()); });
-  return {};
+  return run_job(request, [=, repair = params.repair](Backend& backend) {
+    return Verify(backend, channel, repair, online).run();
+  });
 }
 
 }  // namespace ptwop::rpc

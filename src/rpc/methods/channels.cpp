@@ -2,9 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <unordered_map>
-
-#include "access/identity.h"
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "rpc/reply.h"
@@ -13,7 +10,6 @@ namespace ptwop::rpc {
 namespace {
 
 constexpr std::string_view kAddressPrefix = "/ptwop/";
-constexpr size_t kWritersKept = 1024;
 
 /// U+0000 to U+001F and U+007F to U+009F, in valid UTF-8.
 bool has_control(std::string_view text) {
@@ -148,12 +144,6 @@ Result<engine::ChannelRef> joined_channel(const Request& request) {
   return no_channel(request.channel());
 }
 
-const types::Type& type_among(const Request& request, const types::Type& special,
-                              const types::Type& usual) {
-  const engine::ChannelRef channel = request.backend.directory->find(request.channel());
-  return channel && channel->type.load() == &special ? special : usual;
-}
-
 namespace {
 
 /// `type`: null for any that is known.
@@ -195,18 +185,6 @@ Result<engine::ChannelRef> channel_to_read(const Request& request) {
   return find_to_read(request, nullptr);
 }
 
-void append_writer(std::string& out, const list::PublicKey& writer) {
-  static thread_local std::unordered_map<list::PublicKey, std::string, list::PublicKey::Hash> known;
-  auto found = known.find(writer);
-  if (found == known.end()) {
-    if (known.size() >= kWritersKept) known.clear();
-    found = known.emplace(writer, access::did_from(writer)).first;
-  }
-  out += '"';
-  out += found->second;
-  out += '"';
-}
-
 Result<Page> page_to_read(const Request& request, const types::Type& type,
                           const PageParams& params) {
   const std::string_view name = request.channel();
@@ -226,11 +204,9 @@ Result<Page> page_to_read(const Request& request, const types::Type& type,
   return page;
 }
 
-void end_page(std::string& out, const Page& page, const std::optional<std::string>& last) {
-  out += R"(],"next":)";
-  json::Writer(out).string_or_null(
+void end_page(json::Writer& w, const Page& page, const std::optional<std::string>& last) {
+  w.end_array().key("next").string_or_null(
       last ? cursor_from({page.method, page.prefix, page.reverse}, page.channel->cid, *last) : "");
-  out += '}';
 }
 
 Result<Write> new_write(const Request& request, const types::CrdtType& type,

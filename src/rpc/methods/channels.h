@@ -15,6 +15,9 @@
 
 namespace ptwop::rpc {
 
+/// The largest integer that every JSON reader keeps exactly.
+inline constexpr uint64_t kExactInJson = (uint64_t{1} << 53) - 1;
+
 /// invalid_params unless it is a local name (1 to 64 bytes of UTF-8, no control characters, no
 /// leading `/`).
 Result<void> check_name(std::string_view name);
@@ -46,57 +49,35 @@ void render_opened(json::Writer& w, const engine::ChannelView& channel);
 /// A callback that responds with a position token.
 engine::Done<std::string> done_at(const Later& later);
 
+/// A request on a channel, as it continues on other threads.
+struct ChannelCall {
+  Backend& backend;
+  std::string channel;
+  Later later;
+
+  /// Runs `use(engine, call)` on the engine's thread.
+  template <class Use>
+  void submit(Use use) const {
+    backend.submit(
+        [call = *this, use = std::move(use)](engine::Engine& engine) { use(engine, call); });
+  }
+};
+
+/// Checks the form of the request's channel, and runs `use(engine, call)` on the engine's thread.
+template <class Use>
+Result<void> with_channel(Request& request, Use use, AnswerSize size = AnswerSize::small) {
+  PTWOP_CHECK(check_channel(request.channel()));
+  const ChannelCall call{request.backend, std::string(request.channel()), request.later(size)};
+  call.submit(std::move(use));
+  return {};
+}
+
 /// The request's channel, which need not be readable. Errors: invalid_params, no_channel.
 Result<engine::ChannelRef> joined_channel(const Request& request);
-/// Returns `special` if the request's channel has that type, and otherwise `usual`.
-const types::Type& type_among(const Request& request, const types::Type& special,
-                              const types::Type& usual);
 /// The channel for a read of that type. Errors in the contract's order: -32602, 101, 301, 103, 401.
 Result<engine::ChannelRef> channel_to_read(const Request& request, const types::Type& type);
 /// The same for a channel of any type that this version knows.
 Result<engine::ChannelRef> channel_to_read(const Request& request);
-
-/// Appends the did:key as a JSON string. Kept for the next time: base58 is slow.
-void append_writer(std::string& out, const list::PublicKey& writer);
-
-/// A point read: at once when the data is in memory, else on the reader's thread. A visitor's read
-/// always goes to the visitors' thread, because rendering a large value would delay other clients.
-/// `render(const types::StateReader&, std::string_view key, std::string& out) -> Result<void>`
-/// appends one object; it is copied to the other thread, so it holds nothing of the request.
-template <class Render>
-Result<void> read_point(Request& request, const engine::ChannelRef& channel, std::string_view key,
-                        Render render) {
-  const engine::StateStore& store = *request.backend.store;
-  const uint64_t wall_ms = request.backend.clock->wall_ms();
-  if (!request.visit()) {
-    const engine::LatestState memory(store, *channel, wall_ms, engine::ReadMode::memory);
-    Result<void> outcome = render(memory, key, request.result());
-    if (outcome.ok() || outcome.error().code != Code::overloaded) return outcome;
-    request.take_back();
-  }
-  request.reader()([later = request.later(AnswerSize::large), &store, channel, wall_ms,
-                    key = std::string(key), render] {
-    std::string object;
-    const engine::LatestState any(store, *channel, wall_ms);
-    const Result<void> read = render(any, key, object);
-    later.answer(read, object);
-  });
-  return {};
-}
-
-/// A scan: on the reader's thread. `render(const types::StateReader&, std::string& out) ->
-/// Result<void>`.
-template <class Render>
-void read_scan(Request& request, const engine::ChannelRef& channel, Render render) {
-  const engine::StateStore& store = *request.backend.store;
-  request.reader()([later = request.later(AnswerSize::large), &store, channel,
-                    wall_ms = request.backend.clock->wall_ms(), render] {
-    std::string object;
-    const engine::LatestState any(store, *channel, wall_ms);
-    const Result<void> read = render(any, object);
-    later.answer(read, object);
-  });
-}
 
 /// What a list method was asked for: a page of a channel, from a place on.
 struct Page {
@@ -126,9 +107,9 @@ struct PageParams {
 Result<Page> page_to_read(const Request& request, const types::Type& type,
                           const PageParams& params);
 
-/// Ends `{"entries":[…` that was written to `out`: `last` is the place of its last entry, if
-/// another follows.
-void end_page(std::string& out, const Page& page, const std::optional<std::string>& last);
+/// Ends the array `entries`, and writes `next`. `last` is the place of the last entry, if another
+/// follows.
+void end_page(json::Writer& w, const Page& page, const std::optional<std::string>& last);
 
 /// One write. `size`: too_large for the first of its parts that is, or ok. Clients are told that
 /// only if the channel is there and they may write in it, which the engine's thread checks first.

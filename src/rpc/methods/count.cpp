@@ -1,6 +1,7 @@
 #include "types/count.h"
 
 #include "rpc/methods/batch.h"
+#include "rpc/methods/reads.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -13,6 +14,21 @@ Result<void> append_count_op(Write& write, const Clock&, const json::Value& op) 
     return fail(Code::invalid_params, "An \"add\" needs \"by\", a 64-bit integer.");
   if (write.size.ok()) write.size = check_key_size(key);
   write.ops.push_back(types::count_add_op(key, add[1]->integer));
+  return {};
+}
+
+Result<void> render_count(std::string_view key, const ReadView& view, EntryWriter& w) {
+  PTWOP_TRY(const auto count, types::count_get(view.state, key));
+  w.members("value", count.value);
+  if (count.saturated) w.members("saturated", true);
+  return {};
+}
+
+Result<void> render_counts(const Page& page, const ReadView& view, EntryWriter& w) {
+  PTWOP_TRY(const auto found, types::count_list(view.state, page.prefix, page.after, page.limit));
+  w.key("entries").array();
+  for (const auto& [key, count] : found.entries) w.object_of("key", key, "value", count.value);
+  end_page(w, page, found.more ? std::optional(found.entries.back().first) : std::nullopt);
   return {};
 }
 
@@ -40,32 +56,12 @@ Result<void> count_get(Request& request, const CountGetParams& params) {
   PTWOP_CHECK(check_key(key));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::count_type()));
   PTWOP_CHECK(check_key_size(key));
-  return read_point(request, channel, key,
-                    [](const types::StateReader& state, std::string_view wanted,
-                       std::string& out) -> Result<void> {
-                      PTWOP_TRY(const auto count, types::count_get(state, wanted));
-                      json::Writer w(out);
-                      w.object().key("value").number(count.value);
-                      if (count.saturated) w.key("saturated").boolean(true);
-                      w.end_object();
-                      return {};
-                    });
+  return read_point(request, channel, key, render_count);
 }
 
 Result<void> count_list(Request& request, const CountListParams& params) {
   PTWOP_TRY(const Page page, page_to_read(request, types::count_type(), params));
-  read_scan(
-      request, page.channel,
-      [page](const types::StateReader& state, std::string& out) -> Result<void> {
-        PTWOP_TRY(const auto found, types::count_list(state, page.prefix, page.after, page.limit));
-        json::Writer w(out);
-        w.object().key("entries").array();
-        for (const auto& [key, count] : found.entries)
-          w.object().key("key").string(key).key("value").number(count.value).end_object();
-        end_page(out, page, found.more ? std::optional(found.entries.back().first) : std::nullopt);
-        return {};
-      });
-  return {};
+  return read_scan(request, page.channel, std::bind_front(render_counts, page));
 }
 
 }  // namespace ptwop::rpc

@@ -9,7 +9,7 @@
 #include "ipld/dag_json.h"
 #include "ipld/json_pointer.h"
 #include "rpc/methods/batch.h"
-#include "rpc/methods/past.h"
+#include "rpc/methods/reads.h"
 #include "rpc/reply.h"
 #include "types/doc_conflicts.h"
 
@@ -20,96 +20,83 @@ Error no_document(std::string_view id) {
   return fail(Code::not_found, fmt::format("There is no document \"{}\".", shown(id)));
 }
 
-Result<void> append_document(std::string& out, const types::DocEntry& entry, BytesView value) {
-  out += '{';
-  json::Writer(out).key("id").string(entry.id).key("value");
-  PTWOP_CHECK(ipld::append_json_from_cbor(out, value));
-  out += R"(,"writer":)";
-  append_writer(out, entry.writer);
-  out += R"(,"time_ms":)";
-  out += fmt::format(R"({},"version":{})", entry.time_ms, entry.version);
-  append_expiry(out, entry.expires_ms);
-  out += '}';
+/// `value` is the document, or a part of it.
+Result<void> write_document(EntryWriter& w, const types::DocEntry& entry, BytesView value) {
+  w.members("id", entry.id);
+  PTWOP_CHECK(w.cbor("value", value));
+  w.writer(entry.writer).members("time_ms", entry.time_ms, "version", entry.version);
+  w.expiry(entry.expires_ms);
   return {};
 }
 
-Result<void> render_at(const ReadView& view, std::string_view id, std::string_view path,
-                       std::string& out) {
+Result<void> render_at(std::string_view path, std::string_view id, const ReadView& view,
+                       EntryWriter& w) {
   PTWOP_TRY(const auto entry, types::doc_get(view.state, id, view.now_ms));
   if (!entry) return no_document(id);
   const auto value = ipld::at_pointer(entry->value, path);
   if (!value)
     return fail(Code::not_found,
                 fmt::format("The document \"{}\" has no {}.", shown(id), shown(path)));
-  return append_document(out, *entry, *value);
+  return write_document(w, *entry, *value);
 }
 
-/// Appends `"conflicts":[…]`, with at most a page of them.
-Result<void> append_conflicts(std::string& out, const types::DocConflicts& conflicts) {
-  const size_t size_max = out.size() + limits::kPageBytesMax;
-  out += R"("conflicts":[)";
+/// Writes `conflicts`, with at most a page of them.
+Result<void> write_conflicts(EntryWriter& w, const types::DocConflicts& conflicts) {
+  const size_t size_max = w.size() + limits::kPageBytesMax;
+  w.key("conflicts").array();
   for (const types::DocConflict& conflict : conflicts.lost | std::views::take(limits::kPageMax)) {
-    if (out.size() >= size_max) break;
-    out += out.back() == '}' ? R"(,{"path":)" : R"({"path":)";
-    json::append_string(out, types::pointer_to(conflict.path));
-    out += conflict.value.empty() ? R"(,"deleted":true)" : R"(,"value":)";
-    if (!conflict.value.empty()) PTWOP_CHECK(ipld::append_json_from_cbor(out, conflict.value));
-    out += R"(,"writer":)";
-    append_writer(out, conflict.writer);
-    out += fmt::format(R"(,"time_ms":{}}})", conflict.time_ms());
+    if (w.size() >= size_max) break;
+    w.object().members("path", types::pointer_to(conflict.path));
+    if (conflict.value.empty())
+      w.members("deleted", true);
+    else
+      PTWOP_CHECK(w.cbor("value", conflict.value));
+    w.writer(conflict.writer).members("time_ms", conflict.time_ms()).end_object();
   }
-  out += ']';
+  w.end_array();
   return {};
 }
 
 /// Like render_at(), with the conflicts of the whole document. If that finds nothing, they go into
 /// the error.
-Result<void> render_with_conflicts(const ReadView& view, std::string_view id, std::string_view path,
-                                   std::string& out) {
+Result<void> render_with_conflicts(std::string_view path, std::string_view id, const ReadView& view,
+                                   EntryWriter& w) {
   PTWOP_TRY(const bool has_expired, types::has_expired(view.state, id, view.now_ms));
   if (has_expired) return no_document(id);
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(view.state, id));
-  if (const auto rendered = render_at(view, id, path, out); !rendered) {
-    Error error = rendered.error();
-    if (error.code == Code::not_found && !conflicts.lost.empty())
-      PTWOP_CHECK(append_conflicts(error.data, conflicts));
-    return error;
-  }
-  out.back() = ',';
-  PTWOP_CHECK(append_conflicts(out, conflicts));
-  out += '}';
-  return {};
+  const auto rendered = render_at(path, id, view, w);
+  if (rendered) return write_conflicts(w, conflicts);
+  Error error = rendered.error();
+  EntryWriter data(error.data);
+  if (error.code == Code::not_found && !conflicts.lost.empty())
+    PTWOP_CHECK(write_conflicts(data, conflicts));
+  return error;
 }
 
-Result<void> render_conflicted(const ReadView& view, const Page& page, std::string& out) {
+Result<void> render_conflicted(const Page& page, const ReadView& view, EntryWriter& w) {
   PTWOP_TRY(const auto found,
             types::conflicted_docs(view.state, page.prefix, page.after, page.limit));
-  out += R"({"entries":[)";
+  w.key("entries").array();
   for (const auto& [id, conflicts] : found) {
     PTWOP_TRY(const bool has_expired, types::has_expired(view.state, id, view.now_ms));
     if (has_expired) continue;
-    out += out.back() == '}' ? R"(,{"id":)" : R"({"id":)";
-    json::append_string(out, id);
-    PTWOP_CHECK(append_conflicts(out += ',', conflicts));
-    out += '}';
+    w.object().members("id", id);
+    PTWOP_CHECK(write_conflicts(w, conflicts));
+    w.end_object();
   }
   const auto last = found.empty() ? page.after : found.back().first;
   PTWOP_TRY(const auto rest, types::conflicted_docs(view.state, page.prefix, last, 1));
-  end_page(out, page, rest.empty() ? std::nullopt : last);
+  end_page(w, page, rest.empty() ? std::nullopt : last);
   return {};
 }
 
-Result<void> render_documents(const ReadView& view, const Page& page, std::string& out) {
+Result<void> render_documents(const Page& page, const ReadView& view, EntryWriter& w) {
   PTWOP_TRY(const auto found, types::doc_list(view.state, page.prefix, page.after, page.limit,
                                               page.reverse, view.now_ms));
   const auto next = found.more ? std::optional(found.entries.back().id) : view.stopped();
-  out += R"({"entries":[)";
-  for (const types::DocEntry& entry : found.entries) {
-    if (out.back() == '}') out += ',';
-    PTWOP_CHECK(append_document(out, entry, entry.value));
-  }
-  end_page(out, page, next);
-  return {};
+  return write_page(w, page, found.entries, next, [](EntryWriter& to, const auto& entry) {
+    return write_document(to, entry, entry.value);
+  });
 }
 
 Result<uint64_t> version_of_doc(const types::StateReader& state, std::string_view id,
@@ -118,27 +105,21 @@ Result<uint64_t> version_of_doc(const types::StateReader& state, std::string_vie
   return row && row->live(now_ms) ? row->version() : 0;
 }
 
-Result<void> append_doc_change(std::string& out, const types::DocChange& change) {
-  if (change.word == types::DocWord::del) {
-    out += R"({"deleted":true)";
-  } else {
-    out += change.word == types::DocWord::put ? R"({"put":)" : R"({"patch":)";
-    PTWOP_CHECK(ipld::append_json_from_cbor(out, change.value));
-  }
-  out += R"(,"writer":)";
-  append_writer(out, change.writer);
-  out += R"(,"time_ms":)";
-  out += std::to_string(change.time_ms) + '}';
+Result<void> write_doc_change(EntryWriter& w, const types::DocChange& change) {
+  if (change.word == types::DocWord::del)
+    w.members("deleted", true);
+  else
+    PTWOP_CHECK(w.cbor(change.word == types::DocWord::put ? "put" : "patch", change.value));
+  w.writer(change.writer).members("time_ms", change.time_ms);
   return {};
 }
 
-/// Returns a hook that rebuilds the operations on the engine thread, against the documents' state
-/// at the time of the write.
-engine::Admit rebase_on_current_state(const Clock& clock) {
-  return [&clock](const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
-    PTWOP_TRY(ops, types::doc_ops_upon(state, ops, clock.wall_ms()));
-    return {};
-  };
+Result<void> render_doc_history(const Page& page, const ReadView& view, EntryWriter& w) {
+  PTWOP_TRY(const auto changes,
+            types::doc_history(view.state, *view.source, page.prefix, page.after, page.limit));
+  if (!changes) return no_document(page.prefix);
+  const auto next = changes->more ? std::optional(changes->entries.back().place) : std::nullopt;
+  return write_page(w, page, changes->entries, next, write_doc_change);
 }
 
 /// Encodes a document or patch as DAG-CBOR; it must be an object. `what` names it in error
@@ -200,29 +181,34 @@ Result<void> append_doc_op(Write& write, const Clock& clock, const json::Value& 
     PTWOP_TRY(const auto id, op_key("id", put[0]));
     if (!put[1]) return fail(Code::invalid_params, "A \"put\" needs a \"value\".");
     PTWOP_TRY(const auto expires, expiry(clock, put[2], put[4]));
-    PTWOP_CHECK(expect_version(write, id, put[3]));
+    PTWOP_CHECK(expect_version(write, id, optional_integer(put[3])));
     return append_put(write, id, *put[1], expires);
   }
   if (one[1]) {
     PTWOP_TRY(const auto patch, members(*one[1], {"id", "patch", "if_version"}));
     PTWOP_TRY(const auto id, op_key("id", patch[0]));
     if (!patch[1]) return fail(Code::invalid_params, "A \"patch\" needs a \"patch\".");
-    PTWOP_CHECK(expect_version(write, id, patch[2]));
+    PTWOP_CHECK(expect_version(write, id, optional_integer(patch[2])));
     return append_patch(write, id, *patch[1]);
   }
   PTWOP_TRY(const auto del, members(*one[2], {"id", "if_version"}));
   PTWOP_TRY(const auto id, op_key("id", del[0]));
-  PTWOP_CHECK(expect_version(write, id, del[1]));
+  PTWOP_CHECK(expect_version(write, id, optional_integer(del[1])));
   if (write.size.ok()) write.size = check_key_size(id);
   write.ops.push_back(types::doc_del_op(id));
   return {};
 }
 
-Write write_to(const Request& request, std::string_view request_id) {
-  return {.channel = std::string(request.channel()),
-          .type = &types::doc_type(),
-          .request = std::string(request_id),
-          .admit = rebase_on_current_state(*request.backend.clock)};
+/// Returns a write whose operations are rebuilt on the engine thread, against the documents' state
+/// at the time of the write.
+Result<Write> doc_write(const Request& request, std::optional<std::string_view> request_id) {
+  PTWOP_TRY(Write write, new_write(request, types::doc_type(), request_id));
+  write.admit = [&clock = *request.backend.clock](const types::StateReader& state,
+                                                  std::vector<Bytes>& ops) -> Result<void> {
+    PTWOP_TRY(ops, types::doc_ops_upon(state, ops, clock.wall_ms()));
+    return {};
+  };
+  return write;
 }
 
 template <class Params>
@@ -237,8 +223,7 @@ Result<void> doc_put(Request& request, const DocPutParams& params) {
   PTWOP_CHECK(check_channel(params.channel));
   PTWOP_CHECK(check_key(params.id, "id"));
   PTWOP_TRY(const auto expires, expiry(*request.backend.clock, params.ttl_ms));
-  PTWOP_CHECK(check_request_id(params.request));
-  Write write = write_to(request, params.request.value_or(""));
+  PTWOP_TRY(Write write, doc_write(request, params.request));
   if (params.held && !request.on_socket())
     return fail(Code::not_permitted,
                 "An ephemeral (\"held\") document needs a connection to the unix socket. Use "
@@ -255,8 +240,7 @@ Result<void> doc_put(Request& request, const DocPutParams& params) {
 Result<void> doc_patch(Request& request, const DocPatchParams& params) {
   PTWOP_CHECK(check_channel(params.channel));
   PTWOP_CHECK(check_key(params.id, "id"));
-  PTWOP_CHECK(check_request_id(params.request));
-  Write write = write_to(request, params.request.value_or(""));
+  PTWOP_TRY(Write write, doc_write(request, params.request));
   PTWOP_CHECK(append_patch(write, params.id, params.patch));
   check_patch_keys(write);
   return submit_if_version(request, std::move(write), params);
@@ -266,9 +250,8 @@ Result<void> doc_del(Request& request, const DocDelParams& params) {
   const std::string_view id = params.id;
   PTWOP_CHECK(check_channel(params.channel));
   PTWOP_CHECK(check_key(id, "id"));
-  Write write = write_to(request, {});
+  Write write{std::string(params.channel), &types::doc_type(), {types::doc_del_op(id)}};
   write.size = check_key_size(id);
-  write.ops.push_back(types::doc_del_op(id));
   write.admit = [&clock = *request.backend.clock, id = std::string(id)](
                     const types::StateReader& state, std::vector<Bytes>&) -> Result<void> {
     PTWOP_TRY(const auto row, types::Document::row(state, id));
@@ -279,8 +262,7 @@ Result<void> doc_del(Request& request, const DocDelParams& params) {
 
 Result<void> doc_batch(Request& request, const DocBatchParams& params) {
   PTWOP_CHECK(check_channel(params.channel));
-  PTWOP_CHECK(check_request_id(params.request));
-  Write write = write_to(request, params.request.value_or(""));
+  PTWOP_TRY(Write write, doc_write(request, params.request));
   PTWOP_CHECK(read_ops(request, params.ops, write, append_doc_op));
   check_patch_keys(write);
   return submit_if(request, std::move(write), version_of_doc);
@@ -297,55 +279,31 @@ Result<void> doc_get(Request& request, const DocGetParams& params) {
   PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::doc_type()));
   PTWOP_CHECK(check_key_size(id));
-  if (const bool conflicts = params.conflicts; conflicts || as_of) {
-    read_with_history(request, channel, as_of,
-                      [conflicts, wanted = std::string(id), path = std::string(path)](
-                          const ReadView& view, std::string& out) {
-                        return conflicts ? render_with_conflicts(view, wanted, path, out)
-                                         : render_at(view, wanted, path, out);
-                      });
-    return {};
-  }
-  return read_point(
-      request, channel, id,
-      [&clock = *request.backend.clock, path = std::string(path)](
-          const types::StateReader& state, std::string_view wanted, std::string& out) {
-        return render_at({state, clock.wall_ms()}, wanted, path, out);
-      });
+  const auto render =
+      std::bind_front(params.conflicts ? render_with_conflicts : render_at, std::string(path));
+  if (!params.conflicts && !as_of) return read_point(request, channel, id, render);
+  return read_with_history(request, channel, as_of, std::bind_front(render, std::string(id)));
 }
 
 Result<void> doc_list(Request& request, const DocListParams& params) {
   PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(), params));
-  if (as_of) {
-    read_with_history(request, page.channel, as_of, [page](const ReadView& view, std::string& out) {
-      return render_documents(view, page, out);
-    });
-    return {};
-  }
-  read_scan(
-      request, page.channel,
-      [page, &clock = *request.backend.clock](const types::StateReader& state, std::string& out) {
-        return render_documents({state, clock.wall_ms()}, page, out);
-      });
-  return {};
+  const auto render = std::bind_front(render_documents, page);
+  if (as_of) return read_with_history(request, page.channel, as_of, render);
+  return read_scan(request, page.channel, render);
 }
 
 Result<void> doc_conflicts(Request& request, const DocConflictsParams& params) {
   PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(), params));
-  read_with_history(request, page.channel, {}, [page](const ReadView& view, std::string& out) {
-    return render_conflicted(view, page, out);
-  });
-  return {};
+  return read_with_history(request, page.channel, {}, std::bind_front(render_conflicted, page));
 }
 
 Result<void> doc_resolve(Request& request, const DocResolveParams& params) {
   PTWOP_CHECK(check_key(params.id, "id"));
   PTWOP_CHECK(check_key_size(params.id));
   if (!ipld::valid_pointer(params.path.value_or(""))) return no_pointer();
-  PTWOP_CHECK(check_request_id(params.request));
+  PTWOP_TRY(Write write, doc_write(request, params.request));
   PTWOP_CHECK(channel_to_read(request, types::doc_type()));
-  Write write = write_to(request, params.request.value_or(""));
   write.admit = [rebase = std::move(write.admit), &clock = *request.backend.clock,
                  id = std::string(params.id), path = std::optional<std::string>(params.path),
                  writer = std::optional<std::string>(params.writer), restore = params.restore](
@@ -371,21 +329,7 @@ Result<void> doc_history(Request& request, const DocHistoryParams& params) {
   PTWOP_CHECK(check_key(params.id, "id"));
   PTWOP_TRY(const Page page, page_to_read(request, types::doc_type(), {params, params.id}));
   PTWOP_CHECK(check_key_size(page.prefix));
-  read_with_history(
-      request, page.channel, {}, [page](const ReadView& view, std::string& out) -> Result<void> {
-        PTWOP_TRY(const auto changes, types::doc_history(view.state, *view.source, page.prefix,
-                                                         page.after, page.limit));
-        if (!changes) return no_document(page.prefix);
-        out += R"({"entries":[)";
-        for (const types::DocChange& change : changes->entries) {
-          if (out.back() == '}') out += ',';
-          PTWOP_CHECK(append_doc_change(out, change));
-        }
-        end_page(out, page,
-                 changes->more ? std::optional(changes->entries.back().place) : std::nullopt);
-        return {};
-      });
-  return {};
+  return read_with_history(request, page.channel, {}, std::bind_front(render_doc_history, page));
 }
 
 }  // namespace ptwop::rpc

@@ -12,8 +12,6 @@
 namespace ptwop::rpc {
 namespace {
 
-constexpr int64_t kVisitorLimitMax = (int64_t{1} << 53) - 1;
-
 Result<VisitorLimits> visitor_limits_from(const GatewayOpenParams& params) {
   const VisitorLimits out{.record_bytes = static_cast<uint64_t>(params.record_bytes),
                           .author_rate = static_cast<uint64_t>(params.author_rate),
@@ -24,7 +22,7 @@ Result<VisitorLimits> visitor_limits_from(const GatewayOpenParams& params) {
                           .read_rate = static_cast<uint64_t>(params.read_rate)};
   for (const auto& [name, limit] : kVisitorLimits) {
     const int64_t most =
-        limit == &VisitorLimits::record_bytes ? int64_t{limits::kValueBytesMax} : kVisitorLimitMax;
+        limit == &VisitorLimits::record_bytes ? limits::kValueBytesMax : kExactInJson;
     PTWOP_CHECK(check_range(name, static_cast<int64_t>(out.*limit), 1, most));
   }
   return out;

@@ -9,7 +9,7 @@
 #include "engine/engine.h"
 #include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
-#include "rpc/methods/partition.h"
+#include "rpc/methods/sql.h"
 #include "rpc/reply.h"
 #include "sql/databases/databases.h"
 

@@ -62,11 +62,10 @@ Result<void> identity_rotate(Request& request, const IdentityRotateParams& param
   const auto proceed = [=, &backend](engine::Engine& engine, const std::string& quorum) {
     if (catch_up.only_if_safe && !quorum.empty())
       return later.fail(fail(Code::not_reached, quorum + " Nothing was changed."));
-    catch_up.run(
-        backend, engine, "", later, [=, &backend](engine::Engine&, const std::string& writes) {
-          backend.work(
-              [=] { rotate(quorum + (quorum.empty() || writes.empty() ? "" : " ") + writes); });
-        });
+    catch_up.run(engine, {backend, "", later}, [=, &backend](auto&, const std::string& writes) {
+      backend.work(
+          [=] { rotate(quorum + (quorum.empty() || writes.empty() ? "" : " ") + writes); });
+    });
   };
   backend.submit(
       [=, &backend, force = params.force, id = backend.identity](engine::Engine& engine) {

@@ -5,12 +5,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ipld/dag_json.h"
 #include "rpc/methods/batch.h"
-#include "rpc/methods/past.h"
+#include "rpc/methods/reads.h"
 #include "rpc/reply.h"
 #include "types/keys.h"
 #include "types/owned.h"
@@ -37,123 +38,92 @@ VersionAt version_in(const KvFormat& format) {
   };
 }
 
-/// Appends `"writer":…,"time_ms":…`.
-void append_origin(std::string& out, const types::KvEntry& entry) {
-  out += R"("writer":)";
-  append_writer(out, entry.writer);
-  out += R"(,"time_ms":)";
-  out += std::to_string(entry.time_ms());
-}
-
-void append_version(std::string& out, const types::KvEntry& entry) {
-  out += R"(,"version":)";
-  out += std::to_string(entry.version());
-}
-
-/// Appends `"value":…,"writer":…,"time_ms":…`.
-Result<void> append_entry(std::string& out, const types::KvEntry& entry) {
-  out += R"("value":)";
-  PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
-  out += ',';
-  append_origin(out, entry);
+/// Writes the result of kv.get.
+Result<void> write_value(EntryWriter& w, const types::KvEntry& entry) {
+  PTWOP_CHECK(w.cbor("value", entry.value));
+  w.writer(entry.writer).members("time_ms", entry.time_ms(), "version", entry.version());
+  w.expiry(entry.expires_ms);
   return {};
 }
 
-/// Appends the result of kv.get without its closing brace.
-Result<void> begin_value(std::string& out, const types::KvEntry& entry) {
-  PTWOP_CHECK(append_entry(out += '{', entry));
-  append_version(out, entry);
-  append_expiry(out, entry.expires_ms);
+/// Writes a deletion, or a put with its value under `name`.
+Result<void> write_put_or_del(std::string_view name, EntryWriter& w, const types::KvEntry& entry) {
+  if (entry.deleted)
+    w.members("deleted", true);
+  else
+    PTWOP_CHECK(w.cbor(name, entry.value));
+  w.writer(entry.writer).members("time_ms", entry.time_ms());
   return {};
 }
 
-/// Appends `"siblings":[…]`: those after the first that have not expired.
-Result<void> append_siblings(std::string& out, const std::vector<types::KvEntry>& entries,
-                             uint64_t now_ms) {
-  out += R"("siblings":[)";
-  bool first = true;
-  for (size_t i = 1; i < entries.size(); ++i) {
-    const types::KvEntry& entry = entries[i];
+/// Writes `siblings`: the entries after the first that have not expired.
+Result<void> write_siblings(EntryWriter& w, const std::vector<types::KvEntry>& entries,
+                            uint64_t now_ms) {
+  w.key("siblings").array();
+  for (const types::KvEntry& entry : entries | std::views::drop(1)) {
     if (!entry.deleted && !entry.live(now_ms)) continue;
-    out += std::exchange(first, false) ? "{" : ",{";
-    if (entry.deleted) {
-      out += R"("deleted":true,)";
-      append_origin(out, entry);
-    } else {
-      PTWOP_CHECK(append_entry(out, entry));
-    }
-    out += '}';
+    w.object();
+    PTWOP_CHECK(write_put_or_del("value", w, entry));
+    w.end_object();
   }
-  out += ']';
+  w.end_array();
   return {};
 }
 
-Result<void> render_value(const KvFormat& format, const ReadView& view, std::string_view key,
-                          std::string& out) {
+Result<void> render_value(const KvFormat& format, std::string_view key, const ReadView& view,
+                          EntryWriter& w) {
   PTWOP_TRY(const auto entry, types::kv_get(view.state, key, format));
   if (!entry || !entry->live(view.now_ms)) return no_key(key);
-  PTWOP_CHECK(begin_value(out, *entry));
-  out += '}';
-  return {};
+  return write_value(w, *entry);
 }
 
-Result<void> render_siblings(const KvFormat& format, const ReadView& view, std::string_view key,
-                             std::string& out) {
+Result<void> render_siblings(const KvFormat& format, std::string_view key, const ReadView& view,
+                             EntryWriter& w) {
   PTWOP_TRY(const auto entries, format.siblings(view.state, *view.source, key));
-  const uint64_t now_ms = view.now_ms;
-  if (!entries.empty() && entries.front().live(now_ms)) {
-    PTWOP_CHECK(begin_value(out, entries.front()));
-    out += ',';
-    PTWOP_CHECK(append_siblings(out, entries, now_ms));
-    out += '}';
-    return {};
+  if (!entries.empty() && entries.front().live(view.now_ms)) {
+    PTWOP_CHECK(write_value(w, entries.front()));
+    return write_siblings(w, entries, view.now_ms);
   }
   Error error = no_key(key);
-  if (entries.size() > 1) PTWOP_CHECK(append_siblings(error.data, entries, now_ms));
+  EntryWriter data(error.data);
+  if (entries.size() > 1) PTWOP_CHECK(write_siblings(data, entries, view.now_ms));
   return error;
 }
 
-Result<void> render_entries(const KvFormat& format, const ReadView& view,
-                            const types::KvPage& found, bool details, std::string& out) {
-  out += R"({"entries":[)";
-  for (const auto& [key, entry] : found.entries) {
-    if (out.back() == '}') out += ',';
-    json::Writer(out).object().key("key").string(key).key("value");
-    PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
-    append_expiry(out, entry.expires_ms);
-    if (details) {
-      out += ',';
-      append_origin(out, entry);
-      append_version(out, entry);
-      PTWOP_TRY(const auto all, format.siblings(view.state, *view.source, key));
-      const bool conflict = std::ranges::any_of(all, [&](const types::KvEntry& one) {
-        return one.id != all.front().id && (one.deleted || one.live(view.now_ms));
-      });
-      out += conflict ? R"(,"conflict":true)" : R"(,"conflict":false)";
-    }
-    out += '}';
-  }
+Result<void> write_listed(const KvFormat& format, const ReadView& view, bool details,
+                          EntryWriter& w, const std::pair<std::string, types::KvEntry>& listed) {
+  const auto& [key, entry] = listed;
+  w.members("key", key);
+  PTWOP_CHECK(w.cbor("value", entry.value));
+  w.expiry(entry.expires_ms);
+  if (!details) return {};
+  w.writer(entry.writer).members("time_ms", entry.time_ms(), "version", entry.version());
+  PTWOP_TRY(const auto all, format.siblings(view.state, *view.source, key));
+  const bool conflict = std::ranges::any_of(all, [&](const types::KvEntry& one) {
+    return one.id != all.front().id && (one.deleted || one.live(view.now_ms));
+  });
+  w.members("conflict", conflict);
   return {};
 }
 
-Result<void> render_page(const KvFormat& format, const ReadView& view, const Page& page,
-                         bool details, std::string& out) {
+Result<void> render_page(const KvFormat& format, const Page& page, bool details,
+                         const ReadView& view, EntryWriter& w) {
   PTWOP_TRY(const auto found, types::kv_list(view.state, page.prefix, page.after, page.limit,
                                              page.reverse, view.now_ms, format));
   const auto next = found.more ? std::optional(found.entries.back().first) : view.stopped();
-  PTWOP_CHECK(render_entries(format, view, found, details, out));
-  end_page(out, page, next);
-  return {};
+  return write_page(w, page, found.entries, next,
+                    std::bind_front(write_listed, std::cref(format), view, details));
 }
 
-Result<void> render_path_page(const types::PathRange& range, const ReadView& view, const Page& page,
-                              bool details, std::string& out) {
+Result<void> render_path_page(const types::PathRange& range, const Page& page, bool details,
+                              const ReadView& view, EntryWriter& w) {
+  const KvFormat& format = types::owned_format();
   PTWOP_TRY(auto listed,
             types::keys_by_path(view.state, range, page.after, page.limit, view.now_ms));
   types::KvPage found;
   size_t bytes = 0;
   for (const std::string& key : listed.keys) {
-    PTWOP_TRY(auto entry, types::kv_get(view.state, key, types::owned_format()));
+    PTWOP_TRY(auto entry, types::kv_get(view.state, key, format));
     if (!entry) return types::corrupt_state("owned");
     bytes += entry->value.size();
     if (types::page_full(found.entries.size(), page.limit, bytes)) {
@@ -162,9 +132,17 @@ Result<void> render_path_page(const types::PathRange& range, const ReadView& vie
     }
     found.entries.emplace_back(key, std::move(*entry));
   }
-  PTWOP_CHECK(render_entries(types::owned_format(), view, found, details, out));
-  end_page(out, page, listed.next);
-  return {};
+  return write_page(w, page, found.entries, listed.next,
+                    std::bind_front(write_listed, std::cref(format), view, details));
+}
+
+Result<void> render_key_history(const KvFormat& format, const Page& page, const ReadView& view,
+                                EntryWriter& w) {
+  PTWOP_TRY(const auto history,
+            format.history(view.state, *view.source, page.prefix, page.after, page.limit));
+  if (!history) return no_key(page.prefix);
+  return write_page(w, page, history->entries, history->next,
+                    std::bind_front(write_put_or_del, "put"));
 }
 
 Result<void> list_by_path(Request& request, const KvListParams& params, std::string_view path) {
@@ -179,56 +157,49 @@ Result<void> list_by_path(Request& request, const KvListParams& params, std::str
   paging.prefix = scope;
   PTWOP_TRY(const Page page, page_to_read(request, type, paging));
   PTWOP_TRY(const auto range, types::PathRange::of(type, path, prefix, params.reverse));
-  read_with_history(
-      request, page.channel, {},
-      [range, page, details = params.details](const ReadView& view, std::string& out) {
-        return render_path_page(range, view, page, details, out);
-      });
-  return {};
+  return read_with_history(request, page.channel, {},
+                           std::bind_front(render_path_page, range, page, params.details));
 }
 
-Result<void> render_many(const KvFormat& format, const ReadView& view,
-                         const std::vector<std::string>& keys, std::string& out) {
-  out += R"({"entries":[)";
+Result<void> render_many(const KvFormat& format, const std::vector<std::string>& keys,
+                         const ReadView& view, EntryWriter& w) {
+  w.key("entries").array();
   size_t next = 0;
   for (size_t bytes = 0; next < keys.size() && bytes <= limits::kPageBytesMax; ++next) {
     PTWOP_TRY(const auto entry, types::kv_get(view.state, keys[next], format));
     if (!entry || !entry->live(view.now_ms)) continue;
     bytes += entry->value.size();
-    if (out.back() == '}') out += ',';
-    json::Writer(out).object().key("key").string(keys[next]).key("value");
-    PTWOP_CHECK(ipld::append_json_from_cbor(out, entry->value));
-    append_version(out, *entry);
-    append_expiry(out, entry->expires_ms);
-    out += '}';
+    w.object().members("key", keys[next]);
+    PTWOP_CHECK(w.cbor("value", entry->value));
+    w.members("version", entry->version());
+    w.expiry(entry->expires_ms);
+    w.end_object();
   }
-  out += next < keys.size() ? fmt::format(R"(],"next":{}}})", next) : R"(],"next":null})";
+  w.end_array().members("next", next < keys.size() ? std::optional(next) : std::nullopt);
   return {};
 }
 
 /// One element of `ops`, appended to the write.
 Result<void> append_op(Write& write, const Clock& clock, const json::Value& op) {
   PTWOP_TRY(const auto either, one_member(op, {"put", "del"}));
-  Result<void> size;
   if (either[1]) {
     PTWOP_TRY(const auto del, members(*either[1], {"key", "if_version"}));
     PTWOP_TRY(const auto key, op_key("key", del[0]));
-    PTWOP_CHECK(expect_version(write, key, del[1]));
-    size = check_key_size(key);
+    PTWOP_CHECK(expect_version(write, key, optional_integer(del[1])));
+    if (write.size.ok()) write.size = check_key_size(key);
     write.ops.push_back(types::kv_del_op(key));
   } else {
     PTWOP_TRY(const auto put,
               members(*either[0], {"key", "value", "ttl_ms", "if_version", "expires_ms"}));
     PTWOP_TRY(const auto key, op_key("key", put[0]));
-    PTWOP_CHECK(expect_version(write, key, put[3]));
+    PTWOP_CHECK(expect_version(write, key, optional_integer(put[3])));
     if (!put[1]) return fail(Code::invalid_params, "A \"put\" needs a \"value\".");
     PTWOP_TRY(const Bytes value, ipld::cbor_from_json(*put[1]));
     PTWOP_TRY(const auto expires, expiry(clock, put[2], put[4]));
-    size = check_key_size(key);
-    if (size.ok()) size = check_value_size(value);
+    if (write.size.ok()) write.size = check_key_size(key);
+    if (write.size.ok()) write.size = check_value_size(value);
     write.ops.push_back(types::kv_put_op(key, value, expires));
   }
-  if (write.size.ok()) write.size = size;
   return {};
 }
 
@@ -303,21 +274,10 @@ Result<void> kv_get(Request& request, const KvGetParams& params) {
   const KvFormat& format = format_of(request);
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, format.type));
   PTWOP_CHECK(check_key_size(key));
-  if (const bool siblings = params.siblings; siblings || as_of) {
-    read_with_history(
-        request, channel, as_of,
-        [&format, siblings, wanted = std::string(key)](const ReadView& view, std::string& out) {
-          return siblings ? render_siblings(format, view, wanted, out)
-                          : render_value(format, view, wanted, out);
-        });
-    return {};
-  }
-  return read_point(
-      request, channel, key,
-      [&format, clock = request.backend.clock](const types::StateReader& state,
-                                               std::string_view wanted, std::string& out) {
-        return render_value(format, {state, clock->wall_ms()}, wanted, out);
-      });
+  const auto render =
+      std::bind_front(params.siblings ? render_siblings : render_value, std::cref(format));
+  if (!params.siblings && !as_of) return read_point(request, channel, key, render);
+  return read_with_history(request, channel, as_of, std::bind_front(render, std::string(key)));
 }
 
 Result<void> kv_get_many(Request& request, const KvGetManyParams& params) {
@@ -334,11 +294,8 @@ Result<void> kv_get_many(Request& request, const KvGetManyParams& params) {
   const KvFormat& format = format_of(request);
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, format.type));
   for (const std::string& key : keys) PTWOP_CHECK(check_key_size(key));
-  read_with_history(request, channel, {},
-                    [&format, keys = std::move(keys)](const ReadView& view, std::string& out) {
-                      return render_many(format, view, keys, out);
-                    });
-  return {};
+  return read_with_history(request, channel, {},
+                           std::bind_front(render_many, std::cref(format), std::move(keys)));
 }
 
 Result<void> kv_expire(Request& request, const KvExpireParams& params) {
@@ -417,27 +374,8 @@ Result<void> kv_history(Request& request, const KvHistoryParams& params) {
   const KvFormat& format = format_of(request);
   PTWOP_TRY(const Page page, page_to_read(request, format.type, {params, params.key}));
   PTWOP_CHECK(check_key_size(page.prefix));
-  read_with_history(
-      request, page.channel, {},
-      [&format, page](const ReadView& view, std::string& out) -> Result<void> {
-        PTWOP_TRY(const auto history,
-                  format.history(view.state, *view.source, page.prefix, page.after, page.limit));
-        if (!history) return no_key(page.prefix);
-        out += R"({"entries":[)";
-        for (const types::KvEntry& entry : history->entries) {
-          if (out.back() == '}') out += ',';
-          out += entry.deleted ? R"({"deleted":true,)" : R"({"put":)";
-          if (!entry.deleted) {
-            PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
-            out += ',';
-          }
-          append_origin(out, entry);
-          out += '}';
-        }
-        end_page(out, page, history->next);
-        return {};
-      });
-  return {};
+  return read_with_history(request, page.channel, {},
+                           std::bind_front(render_key_history, std::cref(format), page));
 }
 
 Result<void> kv_list(Request& request, const KvListParams& params) {
@@ -445,19 +383,9 @@ Result<void> kv_list(Request& request, const KvListParams& params) {
   PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   const KvFormat& format = format_of(request);
   PTWOP_TRY(const Page page, page_to_read(request, format.type, params));
-  if (const bool details = params.details; details || as_of) {
-    read_with_history(request, page.channel, as_of,
-                      [&format, page, details](const ReadView& view, std::string& out) {
-                        return render_page(format, view, page, details, out);
-                      });
-    return {};
-  }
-  read_scan(request, page.channel,
-            [&format, page, &clock = *request.backend.clock](const types::StateReader& state,
-                                                             std::string& out) {
-              return render_page(format, {state, clock.wall_ms()}, page, false, out);
-            });
-  return {};
+  const auto render = std::bind_front(render_page, std::cref(format), page, params.details);
+  if (params.details || as_of) return read_with_history(request, page.channel, as_of, render);
+  return read_scan(request, page.channel, render);
 }
 
 }  // namespace ptwop::rpc

@@ -4,23 +4,25 @@
 
 #include "ipld/dag_json.h"
 #include "rpc/methods/batch.h"
-#include "rpc/methods/past.h"
+#include "rpc/methods/reads.h"
 #include "rpc/reply.h"
 
 namespace ptwop::rpc {
 namespace {
 
-Result<void> append_entry(std::string& out, const types::LogEntry& entry) {
-  out += R"({"id":")";
-  out += types::log_id(entry.id);
-  out += R"(","value":)";
-  PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
-  out += R"(,"writer":)";
-  append_writer(out, entry.writer);
-  out += R"(,"time_ms":)";
-  out += std::to_string(entry.time_ms());
-  out += '}';
+Result<void> write_log_entry(EntryWriter& w, const types::LogEntry& entry) {
+  w.members("id", types::log_id(entry.id));
+  PTWOP_CHECK(w.cbor("value", entry.value));
+  w.writer(entry.writer).members("time_ms", entry.time_ms());
   return {};
+}
+
+Result<void> render_log_entry(std::string_view id, const ReadView& view, EntryWriter& w) {
+  // Ids are opaque: one that is none names no entry.
+  const auto place = types::log_id_from(id);
+  if (!place) return fail(Code::not_found, fmt::format("There is no entry \"{}\".", shown(id)));
+  PTWOP_TRY(const auto entry, types::log_get(view.state, *place));
+  return write_log_entry(w, entry);
 }
 
 Result<void> append_log_op(Write& write, const Clock&, const json::Value& op) {
@@ -61,17 +63,7 @@ Result<void> log_get(Request& request, const LogGetParams& params) {
   const std::string_view id = params.id;
   if (id.empty()) return fail(Code::invalid_params, "An entry's \"id\" must not be empty.");
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::log_type()));
-  return read_point(request, channel, id,
-                    [](const types::StateReader& state, std::string_view wanted,
-                       std::string& out) -> Result<void> {
-                      // Ids are opaque: one that is none names no entry.
-                      const auto place = types::log_id_from(wanted);
-                      if (!place)
-                        return fail(Code::not_found,
-                                    fmt::format("There is no entry \"{}\".", shown(wanted)));
-                      PTWOP_TRY(const auto entry, types::log_get(state, *place));
-                      return append_entry(out, entry);
-                    });
+  return read_point(request, channel, id, render_log_entry);
 }
 
 Result<void> log_list(Request& request, const LogListParams& params) {
@@ -84,22 +76,14 @@ Result<void> log_list(Request& request, const LogListParams& params) {
     if (!after)
       return fail(Code::invalid_params, "\"after\" must be the \"next\" of an earlier page.");
   }
-  read_scan(
-      request, page.channel,
-      [page, after, since, until](const types::StateReader& state,
-                                  std::string& out) -> Result<void> {
-        PTWOP_TRY(const auto found, types::log_list(state, after, page.limit, page.reverse,
-                                                    since.value_or(0), until.value_or(UINT64_MAX)));
-        out += R"({"entries":[)";
-        for (const types::LogEntry& entry : found.entries) {
-          if (out.back() == '}') out += ',';
-          PTWOP_CHECK(append_entry(out, entry));
-        }
-        end_page(out, page,
-                 found.more ? std::optional(types::log_id(found.entries.back().id)) : std::nullopt);
-        return {};
-      });
-  return {};
+  const auto render = [=](const ReadView& view, EntryWriter& w) -> Result<void> {
+    PTWOP_TRY(const auto found, types::log_list(view.state, after, page.limit, page.reverse,
+                                                since.value_or(0), until.value_or(UINT64_MAX)));
+    const auto next =
+        found.more ? std::optional(types::log_id(found.entries.back().id)) : std::nullopt;
+    return write_page(w, page, found.entries, next, write_log_entry);
+  };
+  return read_scan(request, page.channel, render);
 }
 
 }  // namespace ptwop::rpc

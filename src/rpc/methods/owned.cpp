@@ -6,7 +6,7 @@
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
-#include "rpc/methods/channels.h"
+#include "rpc/methods/reads.h"
 #include "rpc/visitors.h"
 #include "types/owned_paths.h"
 #include "types/record.h"
@@ -17,6 +17,7 @@ namespace {
 using types::Standing;
 
 constexpr size_t kCountedPathsMax = 100;
+constexpr std::string_view kStandings[] = {"stored", "duplicate", "superseded", "unseen"};
 
 /// Reads one item. False if a request could not hold it in `levels` levels of JSON brackets.
 bool fits_json(ipld::CborReader& in, size_t levels) {
@@ -38,18 +39,6 @@ Result<void> check_expressible(BytesView value) {
   return fail(Code::invalid_params,
               "The record's value cannot be expressed in JSON, so nothing was written. Avoid "
               "integers beyond 64 bits with sign, the map key \"/\" and more than 62 levels.");
-}
-
-std::string relay_result(const Standing& standing, std::string_view at) {
-  constexpr std::string_view kStatus[] = {"stored", "duplicate", "superseded", "unseen"};
-  std::string out;
-  json::Writer w(out);
-  w.object().key("status").string(kStatus[static_cast<size_t>(standing.kind)]);
-  w.key("time_ms").number(standing.time_ms);
-  if (!standing.shown.empty()) w.key("record").string(base64url(standing.shown));
-  if (!at.empty()) w.key("at").string(at);
-  w.end_object();
-  return out;
 }
 
 /// One call of owned.relay.
@@ -89,8 +78,14 @@ void relay(engine::Engine& engine, RelayedRecord call, const list::PublicKey& au
   const auto done = [standing, later = call.later,
                      seen_ms = call.seen_ms](const Result<engine::Written>& written) {
     if (!written && written.error().code != Code::exists) return later.fail(written.error());
-    if (written || !seen_ms) standing->shown.clear();
-    later.result(relay_result(*standing, written ? std::string_view(written->at) : ""));
+    later.respond([&](json::Writer& w) {
+      w.members("status", kStandings[static_cast<size_t>(standing->kind)]);
+      w.members("time_ms", standing->time_ms);
+      if (written)
+        w.members("at", written->at);
+      else if (seen_ms && !standing->shown.empty())
+        w.members("record", base64url(standing->shown));
+    });
   };
   engine.write(call.channel->address, types::owned_type(), {std::move(call.bytes)}, {}, done,
                admit);
@@ -120,6 +115,24 @@ Result<std::vector<types::PathRange>> ranges_to_count(const OwnedCountParams& pa
   }
   if (ranges.empty()) return invalid;
   return ranges;
+}
+
+Result<void> write_blocked(const engine::StateStore& store, const Page& page, EntryWriter& w) {
+  const auto snapshot = store.as_now();
+  PTWOP_CHECK(engine::check_joined(*snapshot, page.channel->number));
+  PTWOP_TRY(auto found, types::blocked_authors(engine::StateView(*snapshot, page.channel->number),
+                                               page.after, page.limit + 1));
+  std::optional<std::string> last;
+  if (found.size() > page.limit) {
+    found.pop_back();
+    last = found.back().author.view();
+  }
+  w.key("entries").array();
+  for (const types::BlockedAuthor& one : found)
+    w.object_of("author", access::did_from(one.author), "writer", access::did_from(one.admin),
+                "time_ms", one.time_ms);
+  end_page(w, page, last);
+  return {};
 }
 
 Result<void> set_blocked(Request& request, std::string_view did, bool blocked) {
@@ -173,21 +186,16 @@ Result<void> owned_count(Request& request, const OwnedCountParams& params) {
   if (params.prefix) PTWOP_CHECK(check_key_size(*params.prefix));
   PTWOP_TRY(const auto ranges, ranges_to_count(params));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::owned_type()));
-  read_scan(
-      request, channel,
-      [ranges, limit, now_ms = request.backend.clock->wall_ms()](const types::StateReader& state,
-                                                                 std::string& out) -> Result<void> {
-        json::Writer w(out);
-        w.object().key("counts").array();
-        for (const types::PathRange& range : ranges) {
-          PTWOP_TRY(const auto page, types::keys_by_path(state, range, {}, limit, now_ms));
-          w.object().key("path").string(range.path).key("count").number(uint64_t{page.keys.size()});
-          w.key("capped").boolean(page.next.has_value()).end_object();
-        }
-        w.end_array().end_object();
-        return {};
-      });
-  return {};
+  const uint64_t now_ms = request.backend.clock->wall_ms();
+  return read_scan(request, channel, [=](const ReadView& view, EntryWriter& w) -> Result<void> {
+    w.key("counts").array();
+    for (const types::PathRange& range : ranges) {
+      PTWOP_TRY(const auto page, types::keys_by_path(view.state, range, {}, limit, now_ms));
+      w.object_of("path", range.path, "count", page.keys.size(), "capped", page.next.has_value());
+    }
+    w.end_array();
+    return {};
+  });
 }
 
 Result<void> owned_block(Request& request, const OwnedBlockParams& params) {
@@ -202,24 +210,7 @@ Result<void> owned_blocked(Request& request, const OwnedBlockedParams& params) {
   const engine::StateStore& store = *request.backend.store;
   // read_scan() would omit these rows, because they show no value.
   request.backend.read([later = request.later(AnswerSize::large), &store, page] {
-    const auto snapshot = store.as_now();
-    if (const auto joined = engine::check_joined(*snapshot, page.channel->number); !joined)
-      return later.fail(joined.error());
-    auto found = types::blocked_authors(engine::StateView(*snapshot, page.channel->number),
-                                        page.after, page.limit + 1);
-    if (!found) return later.fail(found.error());
-    std::optional<std::string> last;
-    if (found->size() > page.limit) {
-      found->pop_back();
-      last = found->back().author.view();
-    }
-    std::string out = R"({"entries":[)";
-    for (const types::BlockedAuthor& one : *found)
-      out += fmt::format(R"({}{{"author":"{}","writer":"{}","time_ms":{}}})",
-                         out.back() == '}' ? "," : "", access::did_from(one.author),
-                         access::did_from(one.admin), one.time_ms);
-    end_page(out, page, last);
-    later.result(out);
+    later.answer(render_object([&](EntryWriter& w) { return write_blocked(store, page, w); }));
   });
   return {};
 }

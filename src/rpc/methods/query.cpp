@@ -3,7 +3,7 @@
 #include "base/json_lazy.h"
 #include "base/json_value.h"
 #include "rpc/methods/channels.h"
-#include "rpc/methods/cursor_owner.h"
+#include "rpc/methods/sql.h"
 #include "sql/databases/databases.h"
 #include "sql/query/query.h"
 

@@ -6,43 +6,42 @@
 #include "base/limits.h"
 #include "ipld/dag_json.h"
 #include "rpc/methods/batch.h"
+#include "rpc/methods/reads.h"
 #include "rpc/reply.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {
 namespace {
 
+using engine::Engine;
 using engine::ProposalResult;
 using types::RaftStep;
 using types::VersionedValue;
 
 /// Returns the time left until `ends` on the Raft group's clock. The lock or key is guaranteed to
 /// last that long, regardless of clock skew.
-uint64_t left_ms(const ProposalResult& proposal, uint64_t ends) {
-  return ends > proposal.group_ms ? ends - proposal.group_ms : 0;
-}
+uint64_t left_ms(uint64_t ends, uint64_t group_ms) { return ends - std::min(ends, group_ms); }
 uint64_t left_ms(const ProposalResult& proposal) {
-  return left_ms(proposal, proposal.outcome.lock.expires_ms);
+  return left_ms(proposal.outcome.lock.expires_ms, proposal.group_ms);
 }
 
-/// Appends `"value":…,"version":…,"time_ms":…`.
-Result<void> append_value(std::string& out, const VersionedValue& entry) {
-  out += R"("value":)";
-  PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
-  fmt::format_to(std::back_inserter(out), R"(,"version":{},"time_ms":{})", entry.version,
-                 entry.time_ms);
+Result<void> write_versioned(EntryWriter& w, const VersionedValue& entry) {
+  PTWOP_CHECK(w.cbor("value", entry.value));
+  w.members("version", entry.version, "time_ms", entry.time_ms);
   return {};
 }
 
-/// Returns a callback that responds with a proposal's error, or with its result as formatted by
-/// `render(const ProposalResult&, std::string& out) -> Result<void>`.
+/// Returns a callback that responds with a proposal's error, or with the members that
+/// `render(const ProposalResult&, EntryWriter&) -> Result<void>` writes and the position token.
 template <class Render>
 engine::Done<ProposalResult> respond_with(const Later& later, Render render) {
-  return [later, render](const Result<ProposalResult>& outcome) {
-    if (!outcome) return later.fail(outcome.error());
-    std::string object;
-    const Result<void> rendered = render(*outcome, object);
-    later.answer(rendered, object);
+  return [later, render](const Result<ProposalResult>& proposal) {
+    if (!proposal) return later.fail(proposal.error());
+    later.answer(render_object([&](EntryWriter& w) -> Result<void> {
+      PTWOP_CHECK(render(*proposal, w));
+      w.members("at", proposal->at);
+      return {};
+    }));
   };
 }
 
@@ -53,7 +52,7 @@ Result<void> submit(Request& request, const types::Type* type, Result<Bytes> op,
                     uint64_t timeout_ms, Render render) {
   request.backend.submit(
       [channel = std::string(request.channel()), type, op = std::move(op), timeout_ms,
-       done = respond_with(request.later(AnswerSize::large), render)](engine::Engine& engine) {
+       done = respond_with(request.later(AnswerSize::large), render)](Engine& engine) {
         engine.propose(channel, type, op, timeout_ms, done);
       });
   return {};
@@ -69,11 +68,7 @@ Result<RaftStep> step_from(const json::Value& step) {
     PTWOP_TRY(out.key, op_key("key", put[0]));
     if (!put[1]) return fail(Code::invalid_params, "A \"put\" needs a \"value\".");
     PTWOP_TRY(out.value, ipld::cbor_from_json(*put[1]));
-    if (put[2] && !put[2]->is(json::Kind::null)) {
-      if (!put[2]->is(json::Kind::integer) || put[2]->integer < 1)
-        return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
-      out.ttl_ms = static_cast<uint64_t>(put[2]->integer);
-    }
+    PTWOP_TRY(out.ttl_ms, ttl_from(optional_integer(put[2])));
   } else {
     out.kind = either[1] ? RaftStep::Kind::del : RaftStep::Kind::get;
     PTWOP_TRY(const auto its, members(either[1] ? *either[1] : *either[2], {"key"}));
@@ -115,121 +110,164 @@ Result<Bytes> txn_op(std::string_view request, const types::RaftTxn& txn) {
   return op;
 }
 
-Result<void> append_result(std::string& out, const ProposalResult& proposal, const RaftStep& step,
-                           const VersionedValue& result) {
-  if (step.kind == RaftStep::Kind::get && result.version == 0) {
-    out += "null";
-  } else if (step.kind == RaftStep::Kind::get) {
+Result<void> write_step_result(EntryWriter& w, const RaftStep& step, const VersionedValue& result,
+                               uint64_t group_ms) {
+  if (step.kind == RaftStep::Kind::put) {
+    w.object_of("version", result.version);
+  } else if (step.kind == RaftStep::Kind::del) {
+    w.object_of("deleted", result.version != 0);
+  } else if (result.version == 0) {
+    w.null();
+  } else {
     if (result.value.empty())
       return fail(Code::too_large,
                   "This request was already applied, but the values that it read were too large to "
                   "keep for a retry. Read them again.");
-    out += '{';
-    PTWOP_CHECK(append_value(out, result));
-    if (result.expires_ms)
-      out += fmt::format(R"(,"left_ms":{})", left_ms(proposal, result.expires_ms));
-    out += '}';
-  } else if (step.kind == RaftStep::Kind::put) {
-    out += fmt::format(R"({{"version":{}}})", result.version);
-  } else {
-    out += result.version ? R"({"deleted":true})" : R"({"deleted":false})";
+    w.object();
+    PTWOP_CHECK(write_versioned(w, result));
+    if (result.expires_ms) w.members("left_ms", left_ms(result.expires_ms, group_ms));
+    w.end_object();
   }
   return {};
 }
 
 /// Submits a single put or delete, which is conditional if the request has `if_version`.
-template <class Params, class Render>
-Result<void> submit_step(Request& request, const Params& params, RaftStep step, Render render) {
+template <class Params>
+Result<void> submit_step(Request& request, const Params& params, RaftStep step) {
   PTWOP_CHECK(check_channel(request.channel()));
   PTWOP_CHECK(check_key(step.key));
   PTWOP_CHECK(check_request_id(params.request));
   const std::string key = step.key;
   types::RaftTxn txn;
   if (params.if_version) {
-    if (*params.if_version < 0)
-      return fail(Code::invalid_params,
-                  "\"if_version\" must be a \"version\" from an earlier read, or 0.");
-    txn.conditions.emplace_back(key, static_cast<uint64_t>(*params.if_version));
+    PTWOP_TRY(const uint64_t version, version_from(*params.if_version));
+    txn.conditions.emplace_back(key, version);
     txn.otherwise.push_back({.key = key});
   }
+  const auto render = [key, is_put = step.kind == RaftStep::Kind::put](
+                          const ProposalResult& proposal, EntryWriter& w) -> Result<void> {
+    if (proposal.outcome.results.empty()) return fail(Code::internal, "a step has no outcome");
+    const uint64_t version = proposal.outcome.results[0].version;
+    if (!proposal.outcome.held) return other_version(key, version);
+    if (!is_put && version == 0) return no_key(key);
+    if (is_put) w.members("version", version);
+    return {};
+  };
   txn.then.push_back(std::move(step));
   return submit(request, &types::raft_type(), txn_op(params.request.value_or(""), txn),
-                params.timeout_ms,
-                [key, render](const ProposalResult& proposal, std::string& out) -> Result<void> {
-                  const auto& results = proposal.outcome.results;
-                  if (results.empty()) return fail(Code::internal, "a step has no outcome");
-                  if (!proposal.outcome.held) return other_version(key, results[0].version);
-                  return render(proposal, results[0], out);
-                });
+                params.timeout_ms, render);
 }
 
-Result<void> render_key(const types::StateReader& state, std::string_view key, std::string& out) {
-  PTWOP_TRY(const auto entry, types::raft_get(state, key));
-  if (!entry) return no_key(key);
-  out += '{';
-  PTWOP_CHECK(append_value(out, *entry));
-  out += '}';
-  return {};
+Result<void> render_key(std::string_view key, const ReadView& view, EntryWriter& w) {
+  PTWOP_TRY(const auto entry, types::raft_get(view.state, key));
+  return entry ? write_versioned(w, *entry) : no_key(key);
 }
 
-Result<void> render_page(const types::StateReader& state, const Page& page, std::string& out) {
+Result<void> render_keys(const Page& page, const ReadView& view, EntryWriter& w) {
   PTWOP_TRY(const auto found,
-            types::raft_list(state, page.prefix, page.after, page.limit, page.reverse));
-  out += R"({"entries":[)";
+            types::raft_list(view.state, page.prefix, page.after, page.limit, page.reverse));
+  w.key("entries").array();
   for (const auto& [key, entry] : found.entries) {
-    if (out.back() == '}') out += ',';
-    json::Writer(out).object().key("key").string(key).key("value");
-    PTWOP_CHECK(ipld::append_json_from_cbor(out, entry.value));
-    out += fmt::format(R"(,"version":{}}})", entry.version);
+    w.object().members("key", key);
+    PTWOP_CHECK(w.cbor("value", entry.value));
+    w.members("version", entry.version).end_object();
   }
-  end_page(out, page, found.more ? std::optional(found.entries.back().first) : std::nullopt);
+  end_page(w, page, found.more ? std::optional(found.entries.back().first) : std::nullopt);
   return {};
 }
 
-/// Linearizable read. Waits for a read barrier, then responds with the output of `render(const
-/// types::StateReader&, std::string& out) -> Result<void>`. A `point` read is first tried from
-/// memory on the engine thread; everything else runs on the reader thread.
-template <class Render>
-void read_linearizable(Request& request, const engine::ChannelRef& channel, uint64_t timeout_ms,
-                       bool point, Render render) {
+Result<void> render_ttl(std::string_view key, uint64_t group_ms, const ReadView& view,
+                        EntryWriter& w) {
+  PTWOP_TRY(const auto entry, types::raft_get(view.state, key));
+  if (!entry) return no_key(key);
+  w.key("left_ms");
+  entry->expires_ms ? w.number(left_ms(entry->expires_ms, group_ms)) : w.null();
+  return {};
+}
+
+Result<void> render_locks(const Page& page, uint64_t group_ms, const ReadView& view,
+                          EntryWriter& w) {
+  PTWOP_TRY(const auto found, types::list_locks(view.state, page.after, page.limit));
+  w.key("entries").array();
+  for (const auto& [name, lock] : found.locks)
+    w.object_of("name", name, "token", lock.token, "ttl_ms", lock.ttl_ms, "left_ms",
+                left_ms(lock.expires_ms, group_ms));
+  end_page(w, page, found.more ? std::optional(found.locks.back().first) : std::nullopt);
+  return {};
+}
+
+Result<void> write_discarded(const Page& page, const engine::DiscardedWrites& found,
+                             EntryWriter& w) {
+  w.key("entries").array();
+  for (const auto& [key, value] : found.entries) {
+    w.object().members("key", key);
+    if (value) PTWOP_CHECK(w.cbor("value", *value));
+    w.end_object();
+  }
+  end_page(w, page, found.more ? std::optional(found.entries.back().first) : std::nullopt);
+  return {};
+}
+
+/// Linearizable read. Waits for a read barrier, then responds with the output of `render`. A
+/// `point` read is first tried from memory on the engine thread; everything else runs on the reader
+/// thread.
+Result<void> read_linearizable(Request& request, const engine::ChannelRef& channel,
+                               uint64_t timeout_ms, bool point, const RenderView& render) {
   Backend& backend = request.backend;
-  backend.submit([later = request.later(AnswerSize::large), channel, timeout_ms, &backend, point,
-                  render](engine::Engine& engine) {
-    engine.read_barrier(
-        channel->address, timeout_ms, [=, &backend](const Result<std::string>& barrier) {
-          if (!barrier) return later.fail(barrier.error());
-          const auto read = [=, store = backend.store,
-                             wall_ms = backend.clock->wall_ms()](engine::ReadMode mode) {
-            std::string object;
-            const engine::LatestState state(*store, *channel, wall_ms, mode);
-            const Result<void> outcome = render(state, object);
-            const bool more = !outcome && outcome.error().code == Code::overloaded;
-            if (!more || mode == engine::ReadMode::any) later.answer(outcome, object);
-            return !more;
-          };
-          if (!point || !read(engine::ReadMode::memory))
-            backend.read([read] { read(engine::ReadMode::any); });
-        });
+  backend.submit([=, &backend, later = request.later(AnswerSize::large)](Engine& engine) {
+    engine.read_barrier(channel->address, timeout_ms, [=, &backend](const auto& barrier) {
+      if (!barrier) return later.fail(barrier.error());
+      const uint64_t wall_ms = backend.clock->wall_ms();
+      if (point) {
+        const auto read =
+            render_latest(backend, *channel, wall_ms, render, engine::ReadMode::memory);
+        if (read || read.error().code != Code::overloaded) return later.answer(read);
+      }
+      backend.read(
+          [=, &backend] { later.answer(render_latest(backend, *channel, wall_ms, render)); });
+    });
   });
+  return {};
+}
+
+/// Reads the group's clock, then responds on the reader thread with the output of `render`, a
+/// RenderView that takes that time first.
+template <class Render>
+Result<void> read_with_group_clock(Request& request, const engine::ChannelRef& channel,
+                                   Render render) {
+  Backend& backend = request.backend;
+  backend.submit([=, &backend, later = request.later(AnswerSize::large)](Engine& engine) {
+    engine.group_status(channel->address, [=, &backend](const Result<engine::GroupStatus>& status) {
+      if (!status) return later.fail(status.error());
+      backend.read([=, &backend, wall_ms = backend.clock->wall_ms(), group_ms = status->group_ms] {
+        later.answer(render_latest(backend, *channel, wall_ms, std::bind_front(render, group_ms)));
+      });
+    });
+  });
+  return {};
+}
+
+/// Like page_to_read(), for a `raft` or `sql` channel.
+Result<Page> group_page_to_read(const Request& request, const PageParams& params) {
+  const engine::ChannelRef channel = request.backend.directory->find(request.channel());
+  const bool is_sql = channel && channel->type.load() == &types::sql_type();
+  return page_to_read(request, is_sql ? types::sql_type() : types::raft_type(), params);
 }
 
 template <class Params>
 Result<void> set_voter(Request& request, const Params& params, engine::VoterChange how) {
-  PTWOP_CHECK(check_channel(request.channel()));
   // A restored daemon that adds itself forces a new group.
   const bool may_resume =
       how == engine::VoterChange::add && !params.force && params.id == request.backend.identity;
-  const auto done = done_at(request.later());
-  request.backend.submit([channel = std::string(request.channel()), id = std::string(params.id),
-                          how, timeout_ms = params.timeout_ms, may_resume,
-                          done](engine::Engine& engine) {
-    if (!may_resume) return engine.set_voter(channel, id, how, timeout_ms, done);
-    engine.check_resuming(channel, [=, &engine](const Result<std::optional<Loss>>& loss) {
+  return with_channel(request, [id = std::string(params.id), how, timeout_ms = params.timeout_ms,
+                                may_resume](Engine& engine, const ChannelCall& call) {
+    const auto done = done_at(call.later);
+    if (!may_resume) return engine.set_voter(call.channel, id, how, timeout_ms, done);
+    engine.check_resuming(call.channel, [=, &engine](const Result<std::optional<Loss>>& loss) {
       const auto may = loss ? refuse_loss(*loss, false) : loss.error();
-      may ? engine.set_voter(channel, id, how, timeout_ms, done) : done(may.error());
+      may ? engine.set_voter(call.channel, id, how, timeout_ms, done) : done(may.error());
     });
   });
-  return {};
 }
 
 /// Fails with not_holder if the caller no longer held the lock.
@@ -244,29 +282,13 @@ Result<void> check_lock_held(const ProposalResult& proposal) {
 
 Result<void> raft_put(Request& request, const RaftPutParams& params) {
   PTWOP_TRY(const Bytes value, ipld::cbor_from_json(params.value));
-  RaftStep step{RaftStep::Kind::put, std::string(params.key), value, 0};
-  if (params.ttl_ms) {
-    if (*params.ttl_ms < 1)
-      return fail(Code::invalid_params, "\"ttl_ms\" must be a positive integer.");
-    step.ttl_ms = static_cast<uint64_t>(*params.ttl_ms);
-  }
-  return submit_step(
-      request, params, std::move(step),
-      [](const ProposalResult& proposal, const VersionedValue& put, std::string& out) {
-        out = fmt::format(R"({{"version":{},"at":"{}"}})", put.version, proposal.at);
-        return Result<void>();
-      });
+  PTWOP_TRY(const uint64_t ttl_ms, ttl_from(params.ttl_ms));
+  return submit_step(request, params,
+                     {RaftStep::Kind::put, std::string(params.key), value, ttl_ms});
 }
 
 Result<void> raft_del(Request& request, const RaftDelParams& params) {
-  const std::string key(params.key);
-  return submit_step(request, params, {RaftStep::Kind::del, key, {}, 0},
-                     [key](const ProposalResult& proposal, const VersionedValue& del,
-                           std::string& out) -> Result<void> {
-                       if (del.version == 0) return no_key(key);
-                       out = fmt::format(R"({{"at":"{}"}})", proposal.at);
-                       return {};
-                     });
+  return submit_step(request, params, {RaftStep::Kind::del, std::string(params.key), {}, 0});
 }
 
 Result<void> raft_get(Request& request, const RaftGetParams& params) {
@@ -275,23 +297,23 @@ Result<void> raft_get(Request& request, const RaftGetParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::raft_type()));
   PTWOP_CHECK(check_key_size(key));
   if (params.stale) return read_point(request, channel, key, render_key);
-  read_linearizable(request, channel, params.timeout_ms, true,
-                    [key = std::string(key)](const types::StateReader& state, std::string& out) {
-                      return render_key(state, key, out);
-                    });
-  return {};
+  return read_linearizable(request, channel, params.timeout_ms, true,
+                           std::bind_front(render_key, std::string(key)));
+}
+
+Result<void> raft_ttl(Request& request, const RaftTtlParams& params) {
+  const std::string key(params.key);
+  PTWOP_CHECK(check_key(key));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::raft_type()));
+  PTWOP_CHECK(check_key_size(key));
+  return read_with_group_clock(request, channel, std::bind_front(render_ttl, key));
 }
 
 Result<void> raft_list(Request& request, const RaftListParams& params) {
   PTWOP_TRY(const Page page, page_to_read(request, types::raft_type(), params));
-  const auto render = [page](const types::StateReader& state, std::string& out) {
-    return render_page(state, page, out);
-  };
-  if (params.stale)
-    read_scan(request, page.channel, render);
-  else
-    read_linearizable(request, page.channel, params.timeout_ms, false, render);
-  return {};
+  const auto render = std::bind_front(render_keys, page);
+  if (params.stale) return read_scan(request, page.channel, render);
+  return read_linearizable(request, page.channel, params.timeout_ms, false, render);
 }
 
 Result<void> raft_txn(Request& request, const RaftTxnParams& params) {
@@ -313,15 +335,13 @@ Result<void> raft_txn(Request& request, const RaftTxnParams& params) {
   auto op = txn_op(params.request.value_or(""), txn);
   return submit(
       request, &types::raft_type(), std::move(op), params.timeout_ms,
-      [txn = std::move(txn)](const ProposalResult& proposal, std::string& out) -> Result<void> {
+      [txn = std::move(txn)](const ProposalResult& proposal, EntryWriter& w) -> Result<void> {
         const auto& steps = proposal.outcome.held ? txn.then : txn.otherwise;
         const auto& results = proposal.outcome.results;
-        out = fmt::format(R"({{"held":{},"results":[)", proposal.outcome.held);
-        for (size_t i = 0; i < results.size() && i < steps.size(); ++i) {
-          if (i) out += ',';
-          PTWOP_CHECK(append_result(out, proposal, steps[i], results[i]));
-        }
-        out += fmt::format(R"(],"at":"{}"}})", proposal.at);
+        w.members("held", proposal.outcome.held).key("results").array();
+        for (size_t i = 0; i < results.size() && i < steps.size(); ++i)
+          PTWOP_CHECK(write_step_result(w, steps[i], results[i], proposal.group_ms));
+        w.end_array();
         return {};
       });
 }
@@ -330,13 +350,12 @@ Result<void> raft_lock(Request& request, const RaftLockParams& params) {
   PTWOP_CHECK(check_channel(params.channel));
   PTWOP_CHECK(check_key(params.name, "name"));
   PTWOP_CHECK(check_request_id(params.request));
-  const auto render = [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+  const auto render = [](const ProposalResult& proposal, EntryWriter& w) -> Result<void> {
     const uint64_t left = left_ms(proposal);
     if (!proposal.outcome.held)
       return Error{Code::lock_held, "Another client holds the lock. Wait, or try again later.",
                    fmt::format(R"("left_ms":{})", left)};
-    out = fmt::format(R"({{"token":{},"left_ms":{},"at":"{}"}})", proposal.outcome.lock.token, left,
-                      proposal.at);
+    w.members("token", proposal.outcome.lock.token, "left_ms", left);
     return {};
   };
   request.backend.submit([channel = std::string(params.channel), name = std::string(params.name),
@@ -344,7 +363,7 @@ Result<void> raft_lock(Request& request, const RaftLockParams& params) {
                           wait_ms = static_cast<uint64_t>(params.wait_ms),
                           id = std::string(params.request.value_or("")),
                           timeout_ms = params.timeout_ms, later = request.later(AnswerSize::waits),
-                          render](engine::Engine& engine) {
+                          render](Engine& engine) {
     engine.lock(channel, name, id, ttl_ms, wait_ms, timeout_ms, respond_with(later, render),
                 [later] { return later.left(); });
   });
@@ -357,9 +376,9 @@ Result<void> raft_renew(Request& request, const RaftRenewParams& params) {
   const auto ttl_ms = static_cast<uint64_t>(params.ttl_ms.value_or(0));
   return submit(
       request, nullptr, types::renew_op(params.name, static_cast<uint64_t>(params.token), ttl_ms),
-      params.timeout_ms, [](const ProposalResult& proposal, std::string& out) -> Result<void> {
+      params.timeout_ms, [](const ProposalResult& proposal, EntryWriter& w) -> Result<void> {
         PTWOP_CHECK(check_lock_held(proposal));
-        out = fmt::format(R"({{"left_ms":{},"at":"{}"}})", left_ms(proposal), proposal.at);
+        w.members("left_ms", left_ms(proposal));
         return {};
       });
 }
@@ -369,11 +388,13 @@ Result<void> raft_unlock(Request& request, const RaftUnlockParams& params) {
   PTWOP_CHECK(check_key(params.name, "name"));
   return submit(
       request, nullptr, types::unlock_op(params.name, static_cast<uint64_t>(params.token)),
-      params.timeout_ms, [](const ProposalResult& proposal, std::string& out) -> Result<void> {
-        PTWOP_CHECK(check_lock_held(proposal));
-        out = fmt::format(R"({{"at":"{}"}})", proposal.at);
-        return {};
-      });
+      params.timeout_ms,
+      [](const ProposalResult& proposal, EntryWriter&) { return check_lock_held(proposal); });
+}
+
+Result<void> raft_locks(Request& request, const RaftLocksParams& params) {
+  PTWOP_TRY(const Page page, group_page_to_read(request, params));
+  return read_with_group_clock(request, page.channel, std::bind_front(render_locks, page));
 }
 
 Result<void> raft_add(Request& request, const RaftAddParams& params) {
@@ -385,26 +406,13 @@ Result<void> raft_remove(Request& request, const RaftRemoveParams& params) {
 }
 
 Result<void> raft_aside(Request& request, const RaftAsideParams& params) {
-  const types::Type& type = type_among(request, types::sql_type(), types::raft_type());
-  PTWOP_TRY(const Page page, page_to_read(request, type, params));
-  request.backend.submit([page, later = request.later(AnswerSize::large)](engine::Engine& engine) {
-    engine.discarded_writes(
-        page.channel->address, page.after.value_or(""), page.limit,
-        [page, later](const Result<engine::DiscardedWrites>& found) {
-          if (!found) return later.fail(found.error());
-          std::string out = R"({"entries":[)";
-          Result<void> outcome;
-          for (const auto& [key, value] : found->entries) {
-            if (out.back() == '}') out += ',';
-            json::Writer(out).object().key("key").string(key);
-            if (value) out += R"(,"value":)";
-            if (value && outcome) outcome = ipld::append_json_from_cbor(out, *value);
-            out += '}';
-          }
-          end_page(out, page,
-                   found->more ? std::optional(found->entries.back().first) : std::nullopt);
-          later.answer(outcome, out);
-        });
+  PTWOP_TRY(const Page page, group_page_to_read(request, params));
+  const auto respond = [page, later = request.later(AnswerSize::large)](const auto& found) {
+    if (!found) return later.fail(found.error());
+    later.answer(render_object([&](EntryWriter& w) { return write_discarded(page, *found, w); }));
+  };
+  request.backend.submit([page, respond](Engine& engine) {
+    engine.discarded_writes(page.channel->address, page.after.value_or(""), page.limit, respond);
   });
   return {};
 }

@@ -92,10 +92,9 @@ Result<std::string> restore_all(Backend& backend, const std::string& channel,
             ask_engine<RestoreResult>(backend, [=, &backend](engine::Engine& engine, auto done) {
               restore_if_lost(backend, engine, channel, options, done);
             }));
-  PTWOP_TRY(const auto partitions, ask_engine<std::vector<engine::PartitionStatus>>(
-                                       backend, [=](engine::Engine& engine, auto done) {
-                                         engine.partitions(channel, "", SIZE_MAX, done);
-                                       }));
+  PTWOP_TRY(const auto partitions,
+            ask_engine<std::vector<engine::PartitionStatus>>(backend, &engine::Engine::partitions,
+                                                             channel, "", SIZE_MAX));
   std::vector<std::string> local;
   for (const engine::PartitionStatus& one : partitions)
     if (one.group) local.push_back(one.name);
@@ -146,13 +145,10 @@ Result<void> raft_restore(Request& request, const RaftRestoreParams& params) {
 }
 
 Result<void> raft_dismiss(Request& request, const RaftDismissParams& params) {
-  PTWOP_CHECK(check_channel(params.channel));
   const auto render = [](json::Writer& w, bool) { w.key("dismissed").boolean(true); };
-  request.backend.submit([channel = std::string(params.channel),
-                          done = request.later().done<bool>(render)](engine::Engine& engine) {
-    engine.dismiss_discarded(channel, done);
+  return with_channel(request, [render](engine::Engine& engine, const ChannelCall& call) {
+    engine.dismiss_discarded(call.channel, call.later.done<bool>(render));
   });
-  return {};
 }
 
 }  // namespace ptwop::rpc

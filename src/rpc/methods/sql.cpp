@@ -1,4 +1,4 @@
-#include "types/sql.h"
+#include "rpc/methods/sql.h"
 
 #include <fmt/format.h>
 
@@ -11,15 +11,13 @@
 #include "base/log.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/channels.h"
-#include "rpc/methods/cursor_owner.h"
-#include "rpc/methods/partition.h"
-#include "rpc/methods/sql_functions.h"
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
 #include "sql/query/query.h"
 #include "sql/sqlite/connection.h"
 #include "sql/sqlite/regexp.h"
 #include "types/raft.h"
+#include "types/sql.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -41,9 +39,8 @@ Result<void> check_args(const json::Value* args) {
               "\"args\" must be an array, or an object for :name parameters.");
 }
 
-/// The request's `session`, or null if it has none.
-Result<const json::Value*> sql_session_of(const json::Value* session) {
-  if (!session) return nullptr;
+Result<void> check_session(const json::Value* session) {
+  if (!session) return {};
   PTWOP_TRY(const auto given,
             members(*session, {"last_insert_rowid", "changes", "total_changes", "foreign_keys",
                                "legacy_alter_table", "recursive_triggers", "declared_types"}));
@@ -52,7 +49,7 @@ Result<const json::Value*> sql_session_of(const json::Value* session) {
       return fail(Code::invalid_params,
                   "In \"session\", \"last_insert_rowid\", \"changes\" and \"total_changes\" must "
                   "be integers, and the other members must be booleans.");
-  return session;
+  return {};
 }
 
 /// Validates the statements and returns them as JSON text, which takes less memory than the parsed
@@ -73,21 +70,30 @@ Result<std::string> statements_of(const json::Value& statements,
   return text;
 }
 
+Result<std::string> partition_in(const engine::ChannelView& channel,
+                                 std::optional<std::string_view> given) {
+  if (!channel.is_derived() || given.value_or("main") == "main") return partition_of(given);
+  return fail(Code::invalid_params,
+              "A tables channel has no partitions besides \"main\". Use one channel for each "
+              "database.");
+}
+
 Result<void> check_busy_timeout(std::optional<int64_t> ms) {
   constexpr int64_t kBusyMsMax = 600'000;
   return ms ? check_range("busy_timeout_ms", *ms, 1, kBusyMsMax) : Result<void>();
 }
 
 /// Creates a task whose result becomes the response to `request`.
-SqlTask task_of(Request& request, uint64_t timeout_ms, std::optional<int64_t> busy_ms = {}) {
+SqlTask task_of(Request& request, SqlTask::Kind kind, const Database& database, uint64_t timeout_ms,
+                std::optional<int64_t> busy_ms = {}) {
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
-  SqlTask task;
+  SqlTask task{.kind = kind, .channel = database.channel, .partition = database.partition};
   task.until_ms = backend.clock->mono_ms() + timeout_ms;
   if (busy_ms) task.busy_ms = static_cast<uint64_t>(*busy_ms);
   task.start_waiting(backend.clock->mono_ms());
   // A write completes even if its client closed the socket after sending it.
-  const bool writes = request.method() != "sql.query" && request.method() != "sql.begin";
+  const bool writes = kind != SqlTask::Kind::query && kind != SqlTask::Kind::begin;
   task.abandoned = [&backend, later, writes] {
     return backend.ending() || (writes ? later.cancelled() : later.left());
   };
@@ -208,12 +214,16 @@ const types::Type& database_type(const Request& request) {
   return types::sql_type();
 }
 
-Result<std::string> partition_of(const engine::ChannelView& channel,
-                                 std::optional<std::string_view> given) {
-  if (!channel.is_derived() || given.value_or("main") == "main") return partition_of(given);
-  return fail(Code::invalid_params,
-              "A tables channel has no partitions besides \"main\". Use one channel for each "
-              "database.");
+Result<Database> database_of(const Request& request, std::optional<std::string_view> partition) {
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
+  PTWOP_TRY(const std::string name, partition_in(*channel, partition));
+  return Database{channel, name};
+}
+
+sqldb::CursorOwner cursor_owner(const Request& request) {
+  using Kind = sqldb::CursorOwner::Kind;
+  const std::string token = request.token().name;
+  return {token.empty() ? Kind::socket : Kind::token, token};
 }
 
 Result<std::string> partition_of(std::optional<std::string_view> given) {
@@ -229,56 +239,50 @@ Result<std::string> partition_of(std::optional<std::string_view> given) {
 
 Result<void> sql_exec(Request& request, const SqlExecParams& params) {
   PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
-  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
+  PTWOP_TRY(const Database database, database_of(request, params.partition));
   PTWOP_CHECK(check_request_id(params.request));
-  PTWOP_TRY(const json::Value* const session, sql_session_of(params.session));
-  PTWOP_TRY(std::string statements, statements_of(params.statements, session));
-  const bool cursor = params.cursor;
-  if (cursor && params.tx.value_or("").empty())
+  PTWOP_CHECK(check_session(params.session));
+  PTWOP_TRY(std::string statements, statements_of(params.statements, params.session));
+  if (params.cursor && params.tx.value_or("").empty())
     return fail(Code::invalid_params,
                 "\"cursor\" requires \"tx\". Outside a transaction, use sql.query. The statements "
                 "were not run.");
   PTWOP_TRY(auto functions, functions_of(params.functions));
-  SqlTask task = task_of(request, params.timeout_ms, params.busy_timeout_ms);
+  SqlTask task =
+      task_of(request, SqlTask::Kind::exec, database, params.timeout_ms, params.busy_timeout_ms);
   if (params.tx && request.on_socket()) task.client_closed = request.ended();
-  if (cursor) task.cursor = cursor_owner(request);
+  if (params.cursor) task.cursor = cursor_owner(request);
   task.tx = params.tx.value_or("");
-  task.channel = channel;
-  if (task.tx.empty() || params.partition) task.partition = partition;
+  if (!task.tx.empty() && !params.partition) task.partition.clear();
   task.statements = std::move(statements);
   // Not forwarded: an older daemon would run it with the default flags.
   const auto has_flag = [&](std::string_view name, bool value) {
-    const json::Value* const flag = session ? session->find(name) : nullptr;
+    const json::Value* const flag = params.session ? params.session->find(name) : nullptr;
     return flag && flag->boolean == value;
   };
   task.local = has_flag("foreign_keys", false) || has_flag("legacy_alter_table", true) ||
                has_flag("recursive_triggers", true);
   task.request = params.request.value_or("");
   task.splits = params.split;
-  task.is_migration = params.migration && channel->has(types::Feature::own_schema);
+  task.is_migration = params.migration && database.channel->has(types::Feature::own_schema);
   attach_functions(request, std::move(functions), task);
   request.backend.databases->run(std::move(task));
   return {};
 }
 
 Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
-  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
+  PTWOP_TRY(const Database database, database_of(request, params.partition));
   // Catch up first: an interactive transaction cannot be rerun if it read outdated pages.
   Backend& backend = request.backend;
   const auto wait_ms = static_cast<uint64_t>(params.wait_ms);
-  SqlTask task = task_of(request, wait_ms);
-  task.kind = SqlTask::Kind::begin;
-  task.is_migration = params.migration && channel->has(types::Feature::own_schema);
+  SqlTask task = task_of(request, SqlTask::Kind::begin, database, wait_ms);
+  task.is_migration = params.migration && database.channel->has(types::Feature::own_schema);
   task.is_immediate = params.immediate || task.is_migration;
   task.splits = params.split;
   task.client = request.client();
   task.yields_when_idle = params.yield_when_idle;
   if (request.on_socket()) task.client_closed = request.ended();
-  task.channel = channel;
-  task.partition = partition;
-  if (channel->is_derived()) {
+  if (database.channel->is_derived()) {
     backend.databases->run(std::move(task));
     return {};
   }
@@ -293,22 +297,18 @@ Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
 
 Result<void> sql_commit(Request& request, const SqlCommitParams& params) {
   PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
-  SqlTask task = task_of(request, params.timeout_ms, params.busy_timeout_ms);
-  task.kind = SqlTask::Kind::commit;
+  SqlTask task =
+      task_of(request, SqlTask::Kind::commit, {}, params.timeout_ms, params.busy_timeout_ms);
   task.tx = params.tx;
   request.backend.databases->run(std::move(task));
   return {};
 }
 
 Result<void> sql_outcome(Request& request, const SqlOutcomeParams& params) {
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
-  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
+  PTWOP_TRY(const Database database, database_of(request, params.partition));
   if (params.tx.size() != 2 * sqldb::kTxBytes)
     return fail(Code::invalid_params, "\"tx\" must be an ID that sql.begin returned.");
-  SqlTask task = task_of(request, params.timeout_ms);
-  task.kind = SqlTask::Kind::recall;
-  task.channel = channel;
-  task.partition = partition;
+  SqlTask task = task_of(request, SqlTask::Kind::recall, database, params.timeout_ms);
   task.tx = params.tx;
   task.done = [done = std::move(task.done)](const Result<std::string>& commit) {
     if (commit) return done(R"({"committed":true,)" + commit->substr(1));
@@ -320,16 +320,15 @@ Result<void> sql_outcome(Request& request, const SqlOutcomeParams& params) {
 }
 
 Result<void> sql_rollback(Request& request, const SqlRollbackParams& params) {
-  SqlTask task = task_of(request, kRollbackMs);
-  task.kind = SqlTask::Kind::rollback;
+  SqlTask task = task_of(request, SqlTask::Kind::rollback, {}, kRollbackMs);
   task.tx = params.tx;
   request.backend.databases->run(std::move(task));
   return {};
 }
 
 Result<void> sql_unlock(Request& request, const SqlUnlockParams& params) {
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
-  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
+  PTWOP_TRY(const Database database, database_of(request, params.partition));
+  const auto& [channel, partition] = database;
   const auto client = request.backend.databases->end_transaction(channel->number, partition);
   if (!client)
     return fail(Code::not_found,
@@ -381,14 +380,13 @@ Result<void> sql_migrate(Request& request, const SqlMigrateParams& params) {
 Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
-  const json::Value* const given = params.args;
-  PTWOP_CHECK(check_args(given));
+  PTWOP_CHECK(check_args(params.args));
   std::string partition(kAllPartitions);
   if (params.partition != kAllPartitions || channel->is_derived()) {
-    PTWOP_TRY(partition, partition_of(*channel, params.partition));
+    PTWOP_TRY(partition, partition_in(*channel, params.partition));
   }
-  PTWOP_TRY(const json::Value* const session, sql_session_of(params.session));
-  if (session && partition == kAllPartitions)
+  PTWOP_CHECK(check_session(params.session));
+  if (params.session && partition == kAllPartitions)
     return fail(Code::invalid_params, "\"session\" requires a single partition, not \"*\".");
   PTWOP_TRY(auto functions, functions_of(params.functions));
   if (!functions.empty() && partition == kAllPartitions)
@@ -396,10 +394,8 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
                 "User-defined functions require a single partition, not \"*\".");
   PTWOP_CHECK(check_range("limit", params.limit, 1, kSqlRowsMax));
   Backend& backend = request.backend;
-  SqlTask task = task_of(request, params.timeout_ms, params.busy_timeout_ms);
-  task.kind = SqlTask::Kind::query;
-  task.channel = channel;
-  task.partition = partition;
+  SqlTask task = task_of(request, SqlTask::Kind::query, {channel, partition}, params.timeout_ms,
+                         params.busy_timeout_ms);
   task.rows = static_cast<size_t>(params.limit);
   task.stale = params.stale;
   task.dispatch = [&backend, guest = !request.on_socket()](std::function<void()> job) {
@@ -407,8 +403,8 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   };
   json::Writer w(task.statements);
   w.array().object().key("sql").string(params.sql).key("args");
-  w.raw(given ? json::to_json(*given) : "null");
-  if (session) w.key("session").raw(json::to_json(*session));
+  w.raw(params.args ? json::to_json(*params.args) : "null");
+  if (params.session) w.members("session", *params.session);
   if (params.cursor) {
     task.cursor = cursor_owner(request);
     w.key("cursor").boolean(true);

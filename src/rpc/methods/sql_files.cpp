@@ -11,7 +11,7 @@
 #include "base/json_text.h"
 #include "engine/engine.h"
 #include "rpc/methods/channels.h"
-#include "rpc/methods/partition.h"
+#include "rpc/methods/sql.h"
 #include "rpc/methods/tables.h"
 #include "rpc/methods/work.h"
 #include "sql/common/migrations.h"
@@ -32,11 +32,6 @@ constexpr uint64_t kBeginMs = 10'000, kStepMs = 60'000;
 /// The number of proposals in flight during an import.
 constexpr size_t kOpsInFlight = 4;
 
-struct Database {
-  engine::ChannelRef channel;
-  std::string partition;
-};
-
 engine::GroupRef group_of(const Database& database) {
   return sqldb::group_of(database.channel, database.partition);
 }
@@ -44,15 +39,12 @@ engine::GroupRef group_of(const Database& database) {
 /// Blocks until every acknowledged write to the partition is applied locally. Returns the position
 /// token.
 Result<std::string> catch_up(const Backend& backend, const Database& database) {
-  return ask_engine<std::string>(backend, [of = group_of(database)](Engine& engine, auto done) {
-    engine.read_barrier(of, kBeginMs, done);
-  });
+  return ask_engine<std::string>(backend, &Engine::read_barrier, group_of(database), kBeginMs);
 }
 
 /// Returns the position of the local copy. Needs no quorum.
 Result<std::string> local_position(const Backend& backend, const Database& database) {
-  return ask_engine<std::string>(
-      backend, [of = group_of(database)](Engine& engine, auto done) { engine.applied(of, done); });
+  return ask_engine<std::string>(backend, &Engine::applied, group_of(database));
 }
 
 // --- export --------------------------------------------------------------------------------------
@@ -273,7 +265,8 @@ class DatabaseImport {
                       schema_));
     const types::SqlHead& head = last_ = pages->head();
     PTWOP_CHECK(check_replaceable(pages));
-    types::SqlWrite nothing = write_to(database_.partition, head.id, head.schema);
+    types::SqlWrite nothing{
+        .partition = database_.partition, .base = head.id, .schema = head.schema};
     nothing.id = new_id();
     nothing.count = head.count;
     nothing.rows.emplace();
@@ -301,14 +294,6 @@ class DatabaseImport {
                 fmt::format("The partition \"{}\" already has tables, so nothing was changed. "
                             "Import into another partition, or pass replace=true.",
                             database_.partition));
-  }
-
-  static types::SqlWrite write_to(const std::string& partition, Bytes base, uint64_t schema) {
-    types::SqlWrite write;
-    write.partition = partition;
-    write.base = std::move(base);
-    write.schema = schema;
-    return write;
   }
 
   /// Proposes `ops` and waits for their outcomes. Returns false if the state machine rejects one.
@@ -355,7 +340,7 @@ class DatabaseImport {
       for (size_t i = before; i < ranges.size(); ++i) bytes += ranges[i].bytes.size();
       const bool end = number == pages.count();
       if (bytes < types::kSqlPartBytes && !end) continue;
-      types::SqlWrite write = write_to(staging_, std::exchange(id_, new_id()), 0);
+      types::SqlWrite write{.partition = staging_, .base = std::exchange(id_, new_id())};
       write.id = id_;
       write.count = number;
       for (const sql::Range& range : ranges)
@@ -375,7 +360,7 @@ class DatabaseImport {
   /// conflict that leaves the target replaceable, such as one with a background vacuum step.
   Result<std::string> commit(const sql::Pages& pages) {
     const uint64_t until_ms = backend_.clock->mono_ms() + kStepMs;
-    types::SqlWrite write = write_to(database_.partition, last_.id, schema_);
+    types::SqlWrite write{.partition = database_.partition, .base = last_.id, .schema = schema_};
     write.id = id_;
     write.from = staging_;
     for (;;) {
@@ -415,31 +400,23 @@ class DatabaseImport {
 
 Result<void> sql_export(Request& request, const SqlExportParams& params) {
   PTWOP_CHECK(check_path(params.file));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
-  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
-  request.backend.work(
-      [&backend = request.backend, later = request.later(), database = Database{channel, partition},
-       options =
-           ExportOptions{std::string(params.file), params.stale, params.force, params.aside}] {
-        later.answer(export_database(backend, database, options));
-      });
-  return {};
+  PTWOP_TRY(const Database database, database_of(request, params.partition));
+  return run_job(request, export_database, database,
+                 ExportOptions{std::string(params.file), params.stale, params.force, params.aside});
 }
 
 Result<void> sql_import(Request& request, const SqlImportParams& params) {
   PTWOP_CHECK(check_path(params.file));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
-  PTWOP_TRY(const std::string partition, partition_of(*channel, params.partition));
-  if (params.schema < 0 || (params.schema > 0 && channel->is_derived()))
+  PTWOP_TRY(const Database database, database_of(request, params.partition));
+  if (params.schema < 0 || (params.schema > 0 && database.channel->is_derived()))
     return fail(Code::invalid_params, "\"schema\" must be a version from sql.migrate, or 0.");
-  request.backend.work([&backend = request.backend, later = request.later(),
-                        database = Database{channel, partition}, from = std::string(params.file),
-                        schema = static_cast<uint64_t>(params.schema), replace = params.replace] {
-    later.answer(database.channel->is_derived()
-                     ? import_into_tables(backend, database.channel, from, replace)
-                     : DatabaseImport(backend, database, from, schema, replace).run());
+  const std::string from(params.file);
+  if (database.channel->is_derived())
+    return run_job(request, import_into_tables, database.channel, from, params.replace);
+  return run_job(request, [=, schema = static_cast<uint64_t>(params.schema),
+                           replace = params.replace](Backend& backend) {
+    return DatabaseImport(backend, database, from, schema, replace).run();
   });
-  return {};
 }
 
 }  // namespace ptwop::rpc

@@ -1,5 +1,4 @@
-#include "rpc/methods/sql_functions.h"
-
+// The parameter `functions` of sql.exec and sql.query, and query.resume.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,7 +6,7 @@
 
 #include "base/json_lazy.h"
 #include "rpc/methods/batch.h"
-#include "rpc/methods/cursor_owner.h"
+#include "rpc/methods/sql.h"
 #include "sql/databases/databases.h"
 
 namespace ptwop::rpc {
@@ -62,8 +61,7 @@ Result<std::vector<sql::FunctionSpec>> functions_of(const json::Value* declared)
     return fail(Code::invalid_params, fmt::format("\"functions\" must not have more than {} items.",
                                                   sql::kClientFunctionsMax));
   for (const json::Value& declaration : json::Items(*declared)) {
-    PTWOP_TRY(sql::FunctionSpec function, function_of(declaration));
-    functions.push_back(std::move(function));
+    PTWOP_TRY(functions.emplace_back(), function_of(declaration));
   }
   return functions;
 }

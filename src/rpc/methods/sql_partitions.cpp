@@ -7,8 +7,8 @@
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "engine/engine.h"
-#include "rpc/methods/channels.h"
-#include "rpc/methods/partition.h"
+#include "rpc/methods/reads.h"
+#include "rpc/methods/sql.h"
 #include "rpc/methods/work.h"
 #include "sql/common/pages.h"
 #include "sql/databases/databases.h"
@@ -17,21 +17,20 @@
 namespace ptwop::rpc {
 namespace {
 
+using engine::Engine;
 using engine::PartitionStatus;
 
 constexpr std::string_view kMain = "main";
 constexpr uint64_t kPlacementPollMs = 100;
 
-/// Appends one entry of sql.partitions. Call on the reader thread.
-Result<void> append_partition(std::string& out, Backend& backend, const engine::ChannelRef& channel,
-                              const PartitionStatus& one) {
+/// Writes one entry of sql.partitions. Call on the reader thread.
+Result<void> write_partition(json::Writer& w, Backend& backend, const engine::ChannelRef& channel,
+                             const PartitionStatus& one) {
   PTWOP_TRY(const uint32_t rows, sqldb::state_number_of(*backend.store, channel->number, one.name));
   PTWOP_TRY(const types::SqlHead head,
             types::sql_head(engine::StateView(*backend.store, rows), one.name));
   // "main" exists only after its first write.
   if (one.name == kMain && head.id.empty()) return {};
-  if (out.back() == '}') out += ',';
-  json::Writer w(out);
   w.object().key("partition").string(one.name).key("here").boolean(one.group.has_value());
   w.key("bytes");
   one.group ? w.number(uint64_t{head.count} * types::kSqlPageBytes) : w.null();
@@ -71,46 +70,34 @@ class Move {
 
   Result<std::string> run() {
     Shown shown(backend_, "sql.place");
-    PTWOP_TRY(voters_, ask<std::vector<std::string>>([this](engine::Engine& engine, auto done) {
-                engine.begin_partition(of_, voters_, left_ms(), done);
-              }));
+    PTWOP_TRY(voters_, ask_engine<std::vector<std::string>>(backend_, &Engine::begin_partition, of_,
+                                                            voters_, left_ms()));
     for (const std::string& voter : voters_) PTWOP_CHECK(set(voter, engine::VoterChange::add));
-    PTWOP_CHECK(wait([this](const engine::GroupStatus& now) {
-      return std::ranges::all_of(voters_, [&](const std::string& voter) {
-        return std::ranges::any_of(now.voters, [&](const auto& one) {
-          return one.id == voter && one.state != "catching up";
-        });
-      });
-    }));
+    PTWOP_CHECK(wait_for_voters());
     PTWOP_TRY(const engine::GroupStatus now, status());
     for (const std::string& voter : ids_of(now))
       if (std::ranges::find(voters_, voter) == voters_.end())
         PTWOP_CHECK(set(voter, engine::VoterChange::remove));
-    return ask<std::string>(
-        [this](engine::Engine& engine, auto done) { engine.read_barrier(of_, left_ms(), done); });
+    return ask_engine<std::string>(backend_, &Engine::read_barrier, of_, left_ms());
   }
 
  private:
   uint64_t left_ms() const { return until_ms_ - std::min(until_ms_, backend_.clock->mono_ms()); }
-  template <class T, class Ask>
-  Result<T> ask(Ask its) const {
-    return ask_engine<T>(backend_, std::move(its));
-  }
   Result<engine::GroupStatus> status() const {
-    return ask<engine::GroupStatus>(
-        [this](engine::Engine& engine, auto done) { engine.group_status(of_, done); });
+    return ask_engine<engine::GroupStatus>(backend_, &Engine::group_status, of_);
   }
-  Result<void> set(const std::string& voter, engine::VoterChange how) const {
-    PTWOP_CHECK(ask<std::string>([&](engine::Engine& engine, auto done) {
-      engine.set_voter(of_, voter, how, left_ms(), done);
-    }));
-    return {};
+  Result<std::string> set(const std::string& voter, engine::VoterChange how) const {
+    return ask_engine<std::string>(backend_, &Engine::set_voter, of_, voter, how, left_ms());
   }
-  template <class Predicate>
-  Result<void> wait(Predicate reached) const {
+  Result<void> wait_for_voters() const {
     for (;;) {
       PTWOP_TRY(const engine::GroupStatus now, status());
-      if (reached(now)) return {};
+      const auto has_caught_up = [&](const std::string& voter) {
+        return std::ranges::any_of(now.voters, [&](const auto& one) {
+          return one.id == voter && one.state != "catching up";
+        });
+      };
+      if (std::ranges::all_of(voters_, has_caught_up)) return {};
       if (backend_.ending()) return ending();
       if (left_ms() == 0)
         return fail(Code::timed_out,
@@ -143,15 +130,16 @@ Result<void> sql_partitions(Request& request, const SqlPartitionsParams& params)
     backend.read([=, &backend, found = std::move(found)]() mutable {
       const bool more = found.size() > page.limit;
       if (more) found.resize(page.limit);
-      std::string out = R"({"entries":[)";
-      for (const PartitionStatus& one : found)
-        if (const auto done = append_partition(out, backend, page.channel, one); !done)
-          return later.fail(done.error());
-      end_page(out, page, more ? std::optional(found.back().name) : std::nullopt);
-      later.result(out);
+      later.answer(render_object([&](EntryWriter& w) -> Result<void> {
+        w.key("entries").array();
+        for (const PartitionStatus& one : found)
+          PTWOP_CHECK(write_partition(w, backend, page.channel, one));
+        end_page(w, page, more ? std::optional(found.back().name) : std::nullopt);
+        return {};
+      }));
     });
   };
-  backend.submit([=](engine::Engine& engine) {
+  backend.submit([=](Engine& engine) {
     const auto all = std::make_shared<std::vector<PartitionStatus>>();
     if (first)
       engine.group_status(page.channel->address, [all](const Result<engine::GroupStatus>& main) {
@@ -187,7 +175,7 @@ Result<void> sql_place(Request& request, const SqlPlaceParams& params) {
   if (params.drop) {
     if (!voters.empty())
       return fail(Code::invalid_params, "\"drop\" cannot be combined with \"voters\".");
-    backend.submit([=](engine::Engine& engine) { engine.end_partition(of, timeout_ms, answer); });
+    backend.submit([=](Engine& engine) { engine.end_partition(of, timeout_ms, answer); });
     return {};
   }
   backend.work([=, &backend] { answer(Move(backend, of, voters, timeout_ms).run()); });

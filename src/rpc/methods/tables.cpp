@@ -197,11 +197,8 @@ Result<void> prepare_purge(Backend& backend, const engine::ChannelRef& channel) 
     tables::OpBatch batch(true);
     PTWOP_TRY(from, tables::replace_lost_weak_values(engine::StateView(*store, channel->number),
                                                      *from, batch));
-    const auto write = [channel, commit = std::move(batch.commit)](engine::Engine& engine,
-                                                                   auto done) {
-      engine.commit_rows(channel, commit, done);
-    };
-    PTWOP_CHECK(ask_engine<std::string>(backend, write));
+    PTWOP_CHECK(ask_engine<std::string>(backend, &engine::Engine::commit_rows, channel,
+                                        std::move(batch.commit)));
   }
   return {};
 }

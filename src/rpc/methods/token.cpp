@@ -8,6 +8,7 @@
 #include "rpc/access_tokens.h"
 #include "rpc/key_prefixes.h"
 #include "rpc/methods/channels.h"
+#include "rpc/methods/work.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -50,12 +51,10 @@ Result<void> token_add(Request& request, const TokenAddParams& params) {
   if (params.prefixes) {
     PTWOP_TRY(token.prefixes, prefixes_from(*params.prefixes));
   }
-  request.backend.work([&tokens = request.backend.tokens, token, later = request.later()] {
-    auto secret = tokens.add(token);
-    if (!secret) return later.fail(secret.error());
-    later.result(json::object_text("token", *secret));
+  return run_job(request, [token](Backend& backend) -> Result<std::string> {
+    PTWOP_TRY(const std::string secret, backend.tokens.add(token));
+    return json::object_text("token", secret);
   });
-  return {};
 }
 
 Result<void> token_link(Request& request, const TokenLinkParams& params) {

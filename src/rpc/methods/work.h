@@ -2,6 +2,7 @@
 #pragma once
 #include <fmt/format.h>
 
+#include <functional>
 #include <memory>
 
 #include "base/answers.h"
@@ -39,15 +40,28 @@ class Shown {
   WorkProgress& progress_;
 };
 
-/// Asks the engine and waits for its answer, unless the daemon ends before.
-template <class T, class Ask>
-Result<T> ask_engine(const Backend& backend, Ask ask) {
+/// Calls `ask(engine, args..., done)` on the engine's thread, and waits for what `done` is given,
+/// unless the daemon ends before. `ask` may be a member function of Engine.
+template <class T, class Ask, class... Args>
+Result<T> ask_engine(const Backend& backend, Ask ask, Args... args) {
   const auto answers = std::make_shared<Answers<T>>(1);
-  backend.submit([ask = std::move(ask), answers](engine::Engine& engine) mutable {
-    ask(engine, [answers](Result<T> answer) { answers->bring(0, std::move(answer)); });
-  });
+  const engine::Done<T> done = [answers](Result<T> one) { answers->bring(0, std::move(one)); };
+  backend.submit(
+      [ask = std::move(ask), ... args = std::move(args), done](engine::Engine& engine) mutable {
+        std::invoke(ask, engine, std::move(args)..., done);
+      });
   PTWOP_TRY(auto all, answers->wait(backend.ending));
   return std::move(*all[0]);
+}
+
+/// Calls `job(backend, args...) -> Result<std::string>` on the files' thread, and responds with its
+/// result. The arguments must hold nothing of the request.
+template <class Job, class... Args>
+Result<void> run_job(Request& request, Job job, Args... args) {
+  request.backend.work([=, &backend = request.backend, later = request.later()] {
+    later.answer(job(backend, args...));
+  });
+  return {};
 }
 
 }  // namespace ptwop::rpc
