@@ -10,7 +10,6 @@
 
 #include "base/json_value.h"
 #include "base/parsing.h"
-#include "http/fields.h"
 
 namespace ptwop::http {
 namespace {
@@ -72,42 +71,6 @@ void Message::add(Field field, std::string_view name, std::string_view value) {
                     static_cast<uint32_t>(head_.size())});
 }
 
-std::string_view Message::operator[](Field name) const {
-  const auto line = std::ranges::find(lines_, name, &Line::field);
-  return line == lines_.end() ? std::string_view() : part(line->value, line->end);
-}
-
-std::string_view Message::operator[](std::string_view name) const {
-  const auto line = std::ranges::find_if(
-      lines_, [&](const Line& one) { return equals_ignore_case(part(one.name, one.value), name); });
-  return line == lines_.end() ? std::string_view() : part(line->value, line->end);
-}
-
-size_t Message::count(Field name) const {
-  return static_cast<size_t>(std::ranges::count(lines_, name, &Line::field));
-}
-
-size_t Message::count(std::string_view name) const {
-  return static_cast<size_t>(std::ranges::count_if(lines_, [&](const Line& one) {
-    return equals_ignore_case(part(one.name, one.value), name);
-  }));
-}
-
-std::string Message::list(Field name) const {
-  std::string all;
-  for (const Line& line : lines_)
-    if (line.field == name) all.append(all.empty() ? "" : ", ").append(part(line.value, line.end));
-  return all;
-}
-
-std::string Message::list(std::string_view name) const {
-  std::string all;
-  for (const Line& line : lines_)
-    if (equals_ignore_case(part(line.name, line.value), name))
-      all.append(all.empty() ? "" : ", ").append(part(line.value, line.end));
-  return all;
-}
-
 const std::string* Target::find(std::string_view name) const {
   const auto found = std::ranges::find(query, name, &std::pair<std::string, std::string>::first);
   return found == query.end() ? nullptr : &found->second;
@@ -163,6 +126,10 @@ Response problem_from(std::string_view text) {
   return problem({static_cast<Code>(json::member_integer(*error, "code")),
                   std::string(json::member_text(*error, "message")),
                   data.substr(1, data.size() - 2)});
+}
+
+Response unavailable(std::string text) {
+  return {.status = 503, .type = kText, .body = std::move(text), .headers = "Retry-After: 1\r\n"};
 }
 
 void append_head(std::string& out, int status) {

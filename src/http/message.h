@@ -1,5 +1,6 @@
 // HTTP requests and responses.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 // field.hpp of Boost 1.83 does not include <cstdint> itself.
 #include <boost/beast/http/field.hpp>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "base/error.h"
+#include "http/fields.h"
 
 namespace ptwop::http {
 
@@ -29,14 +31,24 @@ class Message {
 
   std::string_view method_text() const { return part(0, method_end_); }
   std::string_view target() const { return part(method_end_, target_end_); }
-  /// Returns the value of the first header with this name, or "" if there is none.
-  std::string_view operator[](Field name) const;
-  std::string_view operator[](std::string_view name) const;
-  size_t count(Field name) const;
-  size_t count(std::string_view name) const;
+  /// Returns the value of the first header with this name, or "" if there is none. A name is a
+  /// Field or a string.
+  std::string_view operator[](const auto& name) const {
+    for (const Line& line : lines_)
+      if (is_named(line, name)) return part(line.value, line.end);
+    return {};
+  }
+  size_t count(const auto& name) const {
+    return std::ranges::count_if(lines_, [&](const Line& line) { return is_named(line, name); });
+  }
   /// Returns the values of all headers with this name, joined by commas.
-  std::string list(Field name) const;
-  std::string list(std::string_view name) const;
+  std::string list(const auto& name) const {
+    std::string all;
+    for (const Line& line : lines_)
+      if (is_named(line, name))
+        all.append(all.empty() ? "" : ", ").append(part(line.value, line.end));
+    return all;
+  }
   bool reads() const { return method == Verb::get || method == Verb::head; }
 
   void begin(std::string_view method_text, std::string_view target);
@@ -49,6 +61,10 @@ class Message {
   };
   std::string_view part(size_t from, size_t end) const {
     return std::string_view(head_).substr(from, end - from);
+  }
+  bool is_named(const Line& line, Field name) const { return line.field == name; }
+  bool is_named(const Line& line, std::string_view name) const {
+    return equals_ignore_case(part(line.name, line.value), name);
   }
 
   std::string head_;  ///< The method, the target, and all header names and values, concatenated.
@@ -92,6 +108,9 @@ constexpr std::string_view kSandbox = "Content-Security-Policy: default-src 'non
 Response problem(const Error& error, int status = 0);
 /// Like problem(), for the JSON text of a JSON-RPC response's `error` member.
 Response problem_from(std::string_view error);
+
+/// Builds a 503 response in plain text, which asks the client to retry.
+Response unavailable(std::string text);
 
 /// Appends the status line and the headers common to all responses.
 void append_head(std::string& out, int status);

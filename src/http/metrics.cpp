@@ -7,7 +7,7 @@
 
 #include "base/json_text.h"
 #include "http/caller.h"
-#include "rpc/problem_kinds.h"
+#include "rpc/health/report.h"
 
 namespace ptwop::http {
 namespace {
@@ -109,7 +109,7 @@ void append_health(std::string& out, const json::Value& health) {
          json::member_true(health, "can_write") ? "1" : "0");
   const auto& problems = json::member(health, "problems").items;
   describe_metric(out, "problems", "Current problems, by kind");
-  for (const std::string_view kind : rpc::kProblemKinds)
+  for (const std::string_view kind : rpc::health::kKindNames)
     out += fmt::format("ptwop_problems{{kind=\"{}\"}} {}\n", kind,
                        std::ranges::count(problems, kind, [](const json::Value& problem) {
                          return json::member_text(problem, "kind");
@@ -170,12 +170,10 @@ class Metrics final : public Caller {
     describe_metric(text_, "build_info", "The running version");
     text_ += fmt::format("ptwop_build_info{{version={}}} 1\n",
                          json::member_text(info.result, "version"));
-    request("system.health", json::object_value(), [this](const Outcome& health) { end(health); });
-  }
-
-  void end(const Outcome& health) {
-    if (const auto parsed = json::parse(health.result)) append_health(text_, *parsed);
-    peer_.respond({.type = "text/plain; version=0.0.4; charset=utf-8", .body = std::move(text_)});
+    request("system.health", json::object_value(), [this](const Outcome& health) {
+      if (const auto parsed = json::parse(health.result)) append_health(text_, *parsed);
+      peer_.respond({.type = "text/plain; version=0.0.4; charset=utf-8", .body = std::move(text_)});
+    });
   }
 
   std::string text_;

@@ -17,14 +17,26 @@ class Parser final : public boost::beast::http::basic_parser<true> {
   using Error = boost::beast::error_code;
   using View = boost::beast::string_view;
 
-  void on_request_impl(Verb method, View text, View target, int version, Error&) override;
-  void on_field_impl(Field field, View name, View value, Error&) override;
+  void on_request_impl(Verb method, View text, View target, int version, Error&) override {
+    message.method = method;
+    message.version = version;
+    message.begin(text, target);
+  }
+  void on_field_impl(Field field, View name, View value, Error&) override {
+    if (is_header_done()) return;  // Before 1.90, Boost also reports trailers here.
+    message.add(field, name, value);
+  }
 #if BOOST_VERSION >= 109000
   void on_trailer_field_impl(Field, View, View, Error&) override {}  // Trailers are ignored.
 #endif
   void on_header_impl(Error&) override { message.keep_alive = keep_alive(); }
-  void on_body_init_impl(const boost::optional<uint64_t>& length, Error&) override;
-  size_t on_body_impl(View part, Error&) override;
+  void on_body_init_impl(const boost::optional<uint64_t>& length, Error&) override {
+    if (length) message.body.reserve(*length);  // The parser has already enforced body_limit.
+  }
+  size_t on_body_impl(View part, Error&) override {
+    message.body.append(part.data(), part.size());
+    return part.size();
+  }
   size_t on_chunk_body_impl(uint64_t, View part, Error& error) override {
     return on_body_impl(part, error);
   }

@@ -10,21 +10,14 @@
 namespace ptwop::http {
 namespace {
 
-Response not_ready(std::string_view why) {
-  return {.status = 503,
-          .type = kText,
-          .body = fmt::format("cannot write: {}\n", why),
-          .headers = "Retry-After: 1\r\n"};
-}
-
 Response readiness_of(std::string_view result) {
   const auto health = json::parse(result);
-  if (!health) return not_ready("the health check failed");
+  if (!health) return unavailable("cannot write: the health check failed\n");
   if (json::member_true(*health, "can_write")) return {.type = kText, .body = "ready\n"};
   std::set<std::string_view> kinds;
   for (const json::Value& problem : json::member(*health, "problems").items)
     kinds.insert(json::member_text(problem, "kind"));
-  return not_ready(fmt::format("{}", fmt::join(kinds, ", ")));
+  return unavailable(fmt::format("cannot write: {}\n", fmt::join(kinds, ", ")));
 }
 
 class Readiness final : public Caller {

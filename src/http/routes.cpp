@@ -27,10 +27,6 @@ constexpr std::string_view kPageHeaders =
 /// The body of a request without a token may be this much larger than one record.
 constexpr size_t kVisitorBodyBytes = 256 << 10;
 
-Response no_route() {
-  return problem(fail(Code::method_not_found, "No such route. See /openapi.json."));
-}
-
 Response wrong_verb(std::string_view allowed) {
   Response response = problem(
       fail(Code::invalid_request, fmt::format("This route only supports {}.", allowed)), 405);
@@ -41,11 +37,7 @@ Response wrong_verb(std::string_view allowed) {
 /// The response to /healthz. It needs no token, so it reveals only the daemon's phase.
 Response health(const rpc::Backend& backend) {
   if (backend.phase == rpc::Phase::ready) return {.type = kText, .body = "ready\n"};
-  const bool starts = backend.phase == rpc::Phase::starting;
-  return {.status = 503,
-          .type = kText,
-          .body = starts ? "starting\n" : "stopping\n",
-          .headers = "Retry-After: 1\r\n"};
+  return unavailable(backend.phase == rpc::Phase::starting ? "starting\n" : "stopping\n");
 }
 
 std::string_view secret_of(const Message& message) {
@@ -53,10 +45,6 @@ std::string_view secret_of(const Message& message) {
   const std::string_view given = message[Field::authorization];
   const bool is_bearer = equals_ignore_case(given.substr(0, kScheme.size()), kScheme);
   return is_bearer ? given.substr(kScheme.size()) : "";
-}
-
-Token token_of(const Message& message, const rpc::Backend& backend) {
-  return backend.tokens.find(secret_of(message), backend.clock->wall_ms());
 }
 
 Response unauthorized(const Error& why = rpc::token_required()) {
@@ -126,7 +114,8 @@ Begun by_method(Peer& peer, const ServerState& server, Token token, Target targe
     allowed += (allowed.empty() ? "" : ", ") + std::string(method.http.verb);
   }
   if (token->visitor) return unauthorized();
-  return allowed.empty() ? no_route() : wrong_verb(allowed);
+  if (!allowed.empty()) return wrong_verb(allowed);
+  return problem(fail(Code::method_not_found, "No such route. See /openapi.json."));
 }
 
 /// Returns the openings that a request without a token could use. For /rpc, whose body has not
@@ -178,11 +167,11 @@ std::optional<Response> refuse_visitor(const rpc::Visitor& visitor, const Guard&
 
 Begun begin(Peer& peer, ServerState& server, Sender& sender) {
   const Message& message = peer.message();
+  rpc::Backend& backend = server.services.backend;
   if (auto refused = server.guard.refuses_host(message)) return std::move(*refused);
   auto target = read_target(message.target());
   if (target && !message.count(Field::authorization))
-    if (const auto openings = openings_for(message, *target, server.services.backend);
-        !openings.empty())
+    if (const auto openings = openings_for(message, *target, backend); !openings.empty())
       return begin_visit(peer, server, sender, std::move(*target), openings);
   if (auto refused = server.guard.refuses_origin(message)) return std::move(*refused);
   if (message.method == Verb::options) return server.guard.preflight();
@@ -194,17 +183,17 @@ Begun begin(Peer& peer, ServerState& server, Sender& sender) {
   const bool is_openapi = target->noun == "openapi.json";
   if (asset != files.end() && !is_openapi)
     return message.reads() ? file(*asset) : wrong_verb("GET");
-  if (!target->channel && target->noun == "healthz") return health(server.services.backend);
+  if (!target->channel && target->noun == "healthz") return health(backend);
   if (!target->channel && target->noun == "readyz") {
     if (!message.reads()) return wrong_verb("GET");
-    if (server.services.backend.phase != rpc::Phase::ready) return health(server.services.backend);
+    if (backend.phase != rpc::Phase::ready) return health(backend);
     return readiness_exchange(peer, server.services);
   }
   if (!target->channel && target->noun == "session") return session(message, server);
-  Token token = token_of(message, server.services.backend);
+  Token token = backend.tokens.find(secret_of(message), backend.clock->wall_ms());
   // A repair may be about to restore the file with the token.
   if (!token && target->noun == "changes" && wants_events(message) &&
-      server.services.backend.is_closed_for_repair())
+      backend.is_closed_for_repair())
     return retry_events();
   if (!token) return unauthorized();
   sender.has_token = true;

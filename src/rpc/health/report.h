@@ -11,6 +11,7 @@
 namespace ptwop::rpc::health {
 
 using Kind = engine::HealthProblem::Kind;
+inline constexpr auto kKindNames = engine::HealthProblem::kKindNames;
 
 /// `pending` is about to become `ok` or `problem`, so the caller should check again.
 enum class Verdict : uint8_t { ok, note, pending, problem };
