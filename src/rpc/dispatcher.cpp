@@ -5,13 +5,13 @@
 #include <algorithm>
 
 #include "base/json_lazy.h"
+#include "base/json_text.h"
 #include "base/json_value.h"
 #include "base/log.h"
 #include "rpc/handler.h"
 #include "rpc/key_prefixes.h"
 #include "rpc/methods/channels.h"
 #include "rpc/reply.h"
-#include "rpc/request_id.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -51,6 +51,26 @@ bool is_visitor(const Caller& caller) { return caller.token() && caller.token()-
 
 }  // namespace
 
+std::optional<std::string> id_text(const json::Value& request, std::string_view source) {
+  const json::Value* id = request.find("id");
+  if (!id) return std::nullopt;
+  switch (id->kind) {
+    case Kind::null:
+      return "null";
+    case Kind::integer:
+    case Kind::real:
+    case Kind::out_of_range:
+      return id->text;
+    case Kind::string:
+      break;
+    default:
+      return std::nullopt;
+  }
+  // Without a backslash in the whole text, a string's content is its source.
+  if (source.find('\\') == std::string_view::npos) return '"' + id->text + '"';
+  return std::string(json::member_text(source, "id"));
+}
+
 Dispatcher::Dispatcher(Backend& backend, std::shared_ptr<Mailbox> mailbox, Stats& stats)
     : backend_(backend), mailbox_(std::move(mailbox)), stats_(stats) {}
 
@@ -87,7 +107,7 @@ Dispatcher::Outcome Dispatcher::start(const json::Value& request, std::string_vi
   }
   if (!id) ++stats_.notifications;
   const Method* method = find_method(envelope.method->text);
-  if (method) return run(*method, envelope.params, id, caller, tag, out);
+  if (method) return run({*method, envelope.params, id, caller, tag, out});
   if (is_visitor(*caller)) return refused(token_required(), id, out);
   return refused(fail(Code::method_not_found,
                       fmt::format("There is no method \"{}\".", shown(envelope.method->text))),
@@ -98,7 +118,7 @@ Dispatcher::Outcome Dispatcher::start(const Method& method, const json::Value& p
                                       std::string_view id, const std::shared_ptr<Caller>& caller,
                                       std::string& out) {
   ++stats_.requests;
-  return run(method, &params, std::string(id), caller, {}, out);
+  return run({method, &params, std::string(id), caller, {}, out});
 }
 
 Dispatcher::Outcome Dispatcher::refused(const Error& error, const std::optional<std::string>& id,
@@ -108,88 +128,76 @@ Dispatcher::Outcome Dispatcher::refused(const Error& error, const std::optional<
   return std::nullopt;
 }
 
-Dispatcher::Outcome Dispatcher::run(const Method& method, const json::Value* params,
-                                    const std::optional<std::string>& id,
-                                    const std::shared_ptr<Caller>& caller, Tag tag,
-                                    std::string& out) {
-  if (is_visitor(*caller)) return run_for_visitor(method, params, id, caller, tag, out);
-  if (caller->role() < method.role)
-    return refused(
-        fail(Code::not_permitted,
-             fmt::format("{} requires the role {}, but this user has the role {}. The daemon's "
-                         "`clients` setting assigns roles.",
-                         method.name, role_name(method.role), role_name(caller->role()))),
-        id, out);
+Dispatcher::Outcome Dispatcher::run(const Invocation& call) {
+  const auto outcome = is_visitor(*call.caller) ? run_for_visitor(call) : run_for_user(call);
+  return outcome ? *outcome : refused(outcome.error(), call.id, call.out);
+}
+
+Result<Dispatcher::Outcome> Dispatcher::run_for_user(const Invocation& call) {
+  const Method& method = call.method;
+  if (call.caller->role() < method.role)
+    return fail(Code::not_permitted,
+                fmt::format("{} requires the role {}, but this user has the role {}. The daemon's "
+                            "`clients` setting assigns roles.",
+                            method.name, role_name(method.role), role_name(call.caller->role())));
   json::Value positional;
-  auto bound = bind_params(method, params, positional);
-  if (!bound.ok()) return refused(bound.error(), id, out);
-  if (!(handler_of(method).phases & in_phase(backend_.phase)))
-    return refused(backend_.unready(), id, out);
+  PTWOP_TRY(Bound bound, bind_params(method, call.params, positional));
+  if (!(handler_of(method).phases & in_phase(backend_.phase))) return backend_.unready();
 
   json::Value idempotency_key;
-  if (const AccessToken* token = caller->token()) {
-    if (const auto may = permitted(method, *bound, *token); !may.ok())
-      return refused(may.error(), id, out);
+  if (const AccessToken* token = call.caller->token()) {
+    PTWOP_CHECK(permitted(method, bound, *token));
     const json::Value* given =
-        token->prefixes.empty() ? nullptr : bound_param(method, *bound, "request");
+        token->prefixes.empty() ? nullptr : bound_param(method, bound, "request");
     if (auto key = given ? confined_idempotency_key(token->prefixes, given->text) : std::nullopt) {
       idempotency_key = json::text_value(std::move(*key));
-      *std::ranges::find(*bound, given) = &idempotency_key;
+      *std::ranges::find(bound, given) = &idempotency_key;
     }
   }
-  return call(method, *bound, id, {backend_, stats_, mailbox_, caller, tag}, out);
+  return invoke(call, bound, nullptr);
 }
 
 /// Checks that the channel is open before anything else, so that no error tells a closed channel
 /// from a missing one.
-Dispatcher::Outcome Dispatcher::run_for_visitor(const Method& method, const json::Value* params,
-                                                const std::optional<std::string>& id,
-                                                const std::shared_ptr<Caller>& caller, Tag tag,
-                                                std::string& out) {
-  const std::shared_ptr<Visitor>& visitor = caller->token()->visitor;
+Result<Dispatcher::Outcome> Dispatcher::run_for_visitor(const Invocation& call) {
+  const std::shared_ptr<Visitor>& visitor = call.caller->token()->visitor;
   ++visitor->calls;
   if (backend_.phase != Phase::ready) {
     visitor->reached = true;
-    return refused(backend_.unready(), id, out);
+    return backend_.unready();
   }
   const auto refuse = [&](const Error& error) {
-    return refused(error.code == Code::not_permitted ? visitor->refuse(error) : error, id, out);
+    return error.code == Code::not_permitted ? visitor->refuse(error) : error;
   };
-  const auto opening = Visit::opening_for(backend_, *visitor, method, params);
+  const auto opening = Visit::opening_for(backend_, *visitor, call.method, call.params);
   if (!opening) return refuse(opening.error());
   json::Value positional;
-  auto bound = bind_params(method, params, positional);
+  auto bound = bind_params(call.method, call.params, positional);
   if (!bound) return refuse(bound.error());
   // A name could refer to another channel by the time the engine looks it up.
   const json::Value address = json::text_value((*opening)->address);
   (*bound)[kChannelParam] = &address;
-  auto visit = Visit::begin(backend_, visitor_load_, visitor, *opening, method, *bound);
+  auto visit = Visit::begin(backend_, visitor_load_, visitor, *opening, call.method, *bound);
   if (!visit) return refuse(visit.error());
-  return call(method, *bound, id, {backend_, stats_, mailbox_, caller, tag, std::move(*visit)},
-              out);
+  return invoke(call, *bound, *visit);
 }
 
-Dispatcher::Outcome Dispatcher::call(const Method& method, const Bound& bound,
-                                     const std::optional<std::string>& id,
-                                     const Request::Context& context, std::string& out) {
-  const size_t mark = out.size();
-  Request request(context, method, bound, id, out);
-  const Result<void> outcome = handler_of(method).run(request, bound);
+Result<Dispatcher::Outcome> Dispatcher::invoke(const Invocation& call, const Bound& bound,
+                                               const std::shared_ptr<Visit>& visit) {
+  Request request(backend_, stats_, mailbox_, call, bound, visit);
+  const Result<void> outcome = handler_of(call.method).run(request, bound);
   if (const auto size = request.taken_later()) {
     ++stats_.in_flight;
     return size;
   }
-  if (!outcome.ok()) {
-    out.resize(mark);
-    const Error error =
-        request.is_in_first_sync() ? during_first_sync(outcome.error()) : outcome.error();
-    return refused(context.visit ? context.visit->public_error(error) : error, id, out);
-  }
-  if (id)
-    out += '}';
+  if (outcome && call.id)
+    call.out += '}';
   else
-    out.resize(mark);
-  return std::nullopt;
+    request.take_back();
+  if (outcome) return Outcome();
+  const Error error =
+      request.is_in_first_sync() ? during_first_sync(outcome.error()) : outcome.error();
+  return visit ? visit->public_error(error) : error;
 }
 
 /// A token is worth less than a user of this machine, and may be for some channels only.

@@ -10,6 +10,10 @@
 
 namespace ptwop::rpc {
 
+/// The id's source text: `request` is an object whose JSON text is `source`. Nothing when there is
+/// no id or when it is no string, number or null.
+std::optional<std::string> id_text(const json::Value& request, std::string_view source);
+
 class Dispatcher {
  public:
   Dispatcher(Backend& backend, std::shared_ptr<Mailbox> mailbox, Stats& stats);
@@ -32,13 +36,11 @@ class Dispatcher {
   const Backend& backend() const { return backend_; }
 
  private:
-  Outcome run(const Method& method, const json::Value* params, const std::optional<std::string>& id,
-              const std::shared_ptr<Caller>& caller, Tag tag, std::string& out);
-  Outcome run_for_visitor(const Method& method, const json::Value* params,
-                          const std::optional<std::string>& id,
-                          const std::shared_ptr<Caller>& caller, Tag tag, std::string& out);
-  Outcome call(const Method& method, const Bound& bound, const std::optional<std::string>& id,
-               const Request::Context& context, std::string& out);
+  Outcome run(const Invocation& call);
+  Result<Outcome> run_for_user(const Invocation& call);
+  Result<Outcome> run_for_visitor(const Invocation& call);
+  Result<Outcome> invoke(const Invocation& call, const Bound& bound,
+                         const std::shared_ptr<Visit>& visit);
   Outcome refused(const Error& error, const std::optional<std::string>& id, std::string& out);
   Result<void> permitted(const Method& method, const Bound& bound, const AccessToken& token) const;
 

@@ -170,40 +170,41 @@ void Later::answer(const Result<std::string>& object) const {
 // --- Request -------------------------------------------------------------------------------------
 
 Backend::Reader Request::reader() const {
-  if (!context_.visit) return backend.read;
-  return std::bind_front(backend.read_for_visitor, context_.visit->client());
+  if (!visit_) return backend.read;
+  return std::bind_front(backend.read_for_visitor, visit_->client());
 }
 
 std::string& Request::result() {
-  if (id_) begin_result(out_, *id_);
-  return out_;
+  if (call_.id) begin_result(call_.out, *call_.id);
+  return call_.out;
 }
 
-void Request::take_back() { out_.resize(mark_); }
+void Request::take_back() { call_.out.resize(mark_); }
 
 Later Request::later(AnswerSize size) {
   later_ = size;
   const auto state = std::make_shared<Later::State>();
-  state->mailbox = context_.mailbox;
-  state->caller = context_.caller;
-  state->tag = context_.tag;
+  state->mailbox = mailbox_;
+  state->caller = call_.caller;
+  state->tag = call_.tag;
   state->size = size;
-  state->id = id_;
-  state->visit = context_.visit;
+  state->id = call_.id;
+  state->visit = visit_;
   state->first_sync = is_in_first_sync();
   return Later(state);
 }
 
 std::string Request::client() const {
-  const Caller& caller = *context_.caller;
+  const Caller& caller = *call_.caller;
   if (caller.token())
     return fmt::format("an HTTP client with the token \"{}\"", caller.token()->name);
   return caller.pid() ? fmt::format("process {}", caller.pid()) : "a process in another container";
 }
 
 bool Request::is_in_first_sync() const {
-  const json::Value* const name = bound_param(method_, bound_, "channel");
-  if (!name || backend.phase != Phase::ready || bound_param(method_, bound_, "tx")) return false;
+  const json::Value* const name = bound_param(call_.method, bound_, "channel");
+  if (!name || backend.phase != Phase::ready || bound_param(call_.method, bound_, "tx"))
+    return false;
   const engine::ChannelRef found = backend.directory->find(name->text);
   return found && found->first_sync;
 }

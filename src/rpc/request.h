@@ -79,50 +79,50 @@ class Later {
   std::shared_ptr<State> state_;
 };
 
+/// A well-formed request for a known method, and where an immediate response goes.
+struct Invocation {
+  const Method& method;
+  const json::Value* params;
+  const std::optional<std::string>& id;  ///< Nothing for a notification.
+  const std::shared_ptr<Caller>& caller;
+  Tag tag;
+  std::string& out;
+};
+
 /// Valid while the method's function runs. The function writes one object to `result()` and
 /// returns, or takes `later()` and returns, or returns an error.
 class Request {
  public:
-  struct Context {
-    Backend& backend;
-    const Stats& stats;
-    const std::shared_ptr<Mailbox>& mailbox;
-    const std::shared_ptr<Caller>& caller;
-    Tag tag;
-    std::shared_ptr<Visit> visit = nullptr;
-  };
-  Request(const Context& context, const Method& method, const Bound& bound,
-          const std::optional<std::string>& id, std::string& out)
-      : backend(context.backend),
-        stats(context.stats),
-        context_(context),
-        method_(method),
+  Request(Backend& its_backend, const Stats& its_stats, const std::shared_ptr<Mailbox>& mailbox,
+          const Invocation& call, const Bound& bound, const std::shared_ptr<Visit>& visit)
+      : backend(its_backend),
+        stats(its_stats),
+        mailbox_(mailbox),
+        call_(call),
         bound_(bound),
-        id_(id),
-        out_(out),
-        mark_(out.size()) {}
+        visit_(visit) {}
 
   Backend& backend;
   const Stats& stats;
 
   /// The parameter `channel`. Only for a method that requires it.
   std::string_view channel() const { return bound_[kChannelParam]->text; }
-  std::string_view method() const { return method_.name; }
-  ClientRole role() const { return context_.caller->role(); }  ///< The caller's.
+  std::string_view method() const { return call_.method.name; }
+  ClientRole role() const { return call_.caller->role(); }  ///< The caller's.
   /// What the caller may see: for a user of this machine, all.
   AccessToken token() const {
-    const AccessToken* its = context_.caller->token();
+    const AccessToken* its = call_.caller->token();
     return its ? *its : AccessToken{};
   }
-  bool on_socket() const { return !context_.caller->token(); }  ///< Else it came by a token.
+  bool on_socket() const { return !call_.caller->token(); }  ///< Else it came by a token.
   /// Null unless the caller has no token, and uses an open channel.
-  const std::shared_ptr<Visit>& visit() const { return context_.visit; }
+  const std::shared_ptr<Visit>& visit() const { return visit_; }
   /// The thread for this caller's reads from the store.
   Backend::Reader reader() const;
   /// The caller as an operator can find it, such as "process 1234".
   std::string client() const;
   /// See Caller::ended.
-  auto ended() const { return context_.caller->ended(); }
+  auto ended() const { return call_.caller->ended(); }
 
   /// Whether the request names a channel whose first sync has not ended.
   bool is_in_first_sync() const;
@@ -134,12 +134,11 @@ class Request {
   std::optional<AnswerSize> taken_later() const { return later_; }
 
  private:
-  const Context& context_;
-  const Method& method_;
+  const std::shared_ptr<Mailbox>& mailbox_;
+  const Invocation& call_;
   const Bound& bound_;
-  const std::optional<std::string>& id_;
-  std::string& out_;
-  size_t mark_;
+  const std::shared_ptr<Visit>& visit_;
+  const size_t mark_ = call_.out.size();
   std::optional<AnswerSize> later_;
 };
 

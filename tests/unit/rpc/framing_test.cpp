@@ -6,7 +6,7 @@
 
 #include "base/json_text.h"
 #include "base/limits.h"
-#include "rpc/request_id.h"
+#include "rpc/dispatcher.h"
 
 using namespace ptwop;
 using rpc::Framing;
