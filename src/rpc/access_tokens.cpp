@@ -25,14 +25,9 @@ Bytes hash_of(std::string_view secret) {
   return out;
 }
 
-std::string_view text_of(const json::Value& object, std::string_view name) {
-  const json::Value* member = object.find(name);
-  return member ? std::string_view(member->text) : std::string_view();
-}
-
 Result<AccessToken> token_from(const json::Value& stored) {
-  AccessToken token{.name = std::string(text_of(stored, "name"))};
-  const auto role = role_from(text_of(stored, "role"));
+  AccessToken token{.name = std::string(json::member_text(stored, "name"))};
+  const auto role = role_from(json::member_text(stored, "role"));
   const json::Value* channels = stored.find("channels");
   const json::Value* expires = stored.find("expires_ms");
   if (token.name.empty() || !role || !channels || !expires) return fail(Code::corrupt, "");
@@ -56,7 +51,7 @@ Result<void> AccessTokens::open(std::string path) {
   PTWOP_TRY(const json::Value all, file_.read(std::move(path), damaged));
   for (const json::Value& stored : all.items) {
     auto token = token_from(stored);
-    auto hash = from_hex(text_of(stored, "hash"));
+    auto hash = from_hex(json::member_text(stored, "hash"));
     if (!token || !hash) return damaged;
     // A released daemon has rewritten the file, and dropped this token's prefixes.
     if (hash->size() > crypto_generichash_BYTES && token->prefixes.empty()) continue;

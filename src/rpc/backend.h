@@ -97,15 +97,10 @@ struct Files {
 struct WorkProgress {
   std::atomic<const char*> method{nullptr};  ///< Null: nothing is under way.
   std::atomic<uint64_t> done_bytes{0}, bytes{0};
-  void begin(const char* what) {
-    done_bytes = bytes = 0;
-    method = what;
-  }
   void tell(uint64_t done, uint64_t all) {
     done_bytes = done;
     bytes = all;
   }
-  void end() { method = nullptr; }
 };
 
 /// Lives on the loop's thread: app changes it there and only there. The pointers are set before

@@ -153,6 +153,5 @@ SessionPart Server::part() const {
   return {impl_->dispatcher, impl_->stats, impl_->pending_of_all, impl_->after_tick};
 }
 size_t Server::connections() const { return impl_->connections.size(); }
-size_t Server::in_flight() const { return impl_->stats.in_flight; }
 
 }  // namespace ptwop::rpc

@@ -48,7 +48,6 @@ class Server {
   /// For sessions that come another way; good as long as the server is.
   SessionPart part() const;
   size_t connections() const;
-  size_t in_flight() const;  ///< Requests of all connections that were started and not answered.
 
  private:
   struct Impl;

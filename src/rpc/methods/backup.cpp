@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
-#include "rpc/reply.h"
 
 namespace ptwop::rpc {
 namespace {

@@ -1,7 +1,6 @@
 // channel.adopt. On the files' thread, because it takes many turns of the engine.
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
-#include "rpc/reply.h"
 #include "sql/tables/row.h"
 #include "sql/tables/schema.h"
 

@@ -12,7 +12,6 @@
 #include "sql/common/rows_now.h"
 #include "sql/databases/databases.h"
 #include "sql/tables/feed.h"
-#include "types/sql.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -171,7 +170,8 @@ Result<void> Call::respond_or_wait(const TimedView& now) {
   if (range) changes.select(*range, paused);
   // One change can wake many waiting calls. If the client is not reading its responses, send an
   // empty page with `more` set instead of buffering more data.
-  PTWOP_TRY(const bool all, waits&& later.behind() ? Result<bool>(false) : changes.tell(*at));
+  const bool holds_back = waits && later.behind();
+  PTWOP_TRY(const bool all, holds_back ? Result<bool>(false) : changes.tell(*at));
   std::vector<engine::PlaceChange> derived;
   if (channel->is_derived()) {
     PTWOP_TRY(const auto view, backend.databases->deriver(channel)->view_of(now.history->store()));

@@ -2,15 +2,10 @@
 // kRevertBytes.
 #include <fmt/format.h>
 
-#include <algorithm>
-
-#include "base/limits.h"
 #include "rpc/methods/reads.h"
 #include "rpc/methods/work.h"
-#include "rpc/reply.h"
 #include "types/doc.h"
 #include "types/keys.h"
-#include "types/kv.h"
 #include "types/restate.h"
 
 namespace ptwop::rpc {

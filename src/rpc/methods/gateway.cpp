@@ -2,12 +2,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 
 #include "base/limits.h"
 #include "rpc/key_prefixes.h"
 #include "rpc/methods/channels.h"
-#include "rpc/reply.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -21,8 +19,8 @@ Result<VisitorLimits> visitor_limits_from(const GatewayOpenParams& params) {
                           .total_bytes = static_cast<uint64_t>(params.total_bytes),
                           .read_rate = static_cast<uint64_t>(params.read_rate)};
   for (const auto& [name, limit] : kVisitorLimits) {
-    const int64_t most =
-        limit == &VisitorLimits::record_bytes ? limits::kValueBytesMax : kExactInJson;
+    const int64_t most = limit == &VisitorLimits::record_bytes ? int64_t{limits::kValueBytesMax}
+                                                               : int64_t{kExactInJson};
     PTWOP_CHECK(check_range(name, static_cast<int64_t>(out.*limit), 1, most));
   }
   return out;

@@ -10,7 +10,6 @@
 #include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
-#include "rpc/reply.h"
 #include "sql/databases/databases.h"
 
 namespace ptwop::rpc {

@@ -1,9 +1,7 @@
 // Creates, drops and lists the path indexes of `doc` and `log` channels.
-#include <fmt/format.h>
 
 #include "ipld/json_pointer.h"
 #include "rpc/methods/channels.h"
-#include "rpc/reply.h"
 #include "types/doc.h"
 #include "types/log.h"
 

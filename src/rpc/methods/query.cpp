@@ -1,11 +1,9 @@
-#include <fmt/format.h>
-
+#include "sql/query/query.h"
 #include "base/json_lazy.h"
 #include "base/json_value.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
 #include "sql/databases/databases.h"
-#include "sql/query/query.h"
 
 namespace ptwop::rpc {
 namespace {

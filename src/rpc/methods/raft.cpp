@@ -2,12 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ipld/dag_json.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/reads.h"
-#include "rpc/reply.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {

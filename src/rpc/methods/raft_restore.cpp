@@ -7,7 +7,6 @@
 
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
-#include "rpc/reply.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -144,7 +143,7 @@ Result<void> raft_restore(Request& request, const RaftRestoreParams& params) {
   return {};
 }
 
-Result<void> raft_dismiss(Request& request, const RaftDismissParams& params) {
+Result<void> raft_dismiss(Request& request, const RaftDismissParams&) {
   const auto render = [](json::Writer& w, bool) { w.key("dismissed").boolean(true); };
   return with_channel(request, [render](engine::Engine& engine, const ChannelCall& call) {
     engine.dismiss_discarded(call.channel, call.later.done<bool>(render));

@@ -59,9 +59,10 @@ json::Writer& EntryWriter::writer(const list::PublicKey& id) {
   auto found = known.find(id);
   if (found == known.end()) {
     if (known.size() >= kWritersKept) known.clear();
-    found = known.emplace(id, '"' + access::did_from(id) + '"').first;
+    found = known.emplace(id, access::did_from(id)).first;
   }
-  return key("writer").raw(found->second);
+  text_.append(R"(,"writer":")").append(found->second) += '"';
+  return *this;
 }
 
 void EntryWriter::expiry(uint64_t expires_ms) {

@@ -37,7 +37,7 @@ class EntryWriter : public json::Writer {
   explicit EntryWriter(std::string& out) : Writer(out), text_(out) {}
   /// Writes the member `name`, whose value is given as DAG-CBOR.
   Result<void> cbor(std::string_view name, BytesView value);
-  /// Writes the member `writer`, a did:key.
+  /// Writes the member `writer`, a did:key. It must not be the first of its object.
   json::Writer& writer(const list::PublicKey& id);
   /// Writes the member `expires_ms`, or nothing for 0 (never).
   void expiry(uint64_t expires_ms);

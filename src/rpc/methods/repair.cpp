@@ -1,7 +1,6 @@
 // system.repair. On the files' thread.
 #include "rpc/method_params.h"
 #include "rpc/methods/work.h"
-#include "rpc/reply.h"
 
 namespace ptwop::rpc {
 namespace {

@@ -14,9 +14,7 @@
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
 #include "sql/query/query.h"
-#include "sql/sqlite/connection.h"
 #include "sql/sqlite/regexp.h"
-#include "types/raft.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {

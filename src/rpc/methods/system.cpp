@@ -46,11 +46,8 @@ void refused_group(json::Writer& w, const Stats& rpc, uint64_t kubo,
   w.end_object();
 }
 
-std::string render_stats(const Stats& rpc, const KuboSnapshot& kubo,
-                         const engine::EngineStats& engine) {
-  std::string out;
-  json::Writer w(out);
-  w.object();
+void render_stats(json::Writer& w, const Stats& rpc, const KuboSnapshot& kubo,
+                  const engine::EngineStats& engine) {
   w.key("requests")
       .object_of("total", rpc.requests, "notifications", rpc.notifications, "batches", rpc.batches);
   w.key("writes").object_of("operations", engine.writes, "nodes", engine.nodes_written, "turns",
@@ -72,8 +69,6 @@ std::string render_stats(const Stats& rpc, const KuboSnapshot& kubo,
   w.key("queues").object_of("connections", rpc.connections, "in_flight", rpc.in_flight,
                             "waiting_nodes", engine.waiting_nodes, "outbox", engine.outbox,
                             "outgoing", engine.outgoing, "waiters", engine.waiters);
-  w.end_object();
-  return out;
 }
 
 }  // namespace
@@ -105,7 +100,7 @@ Result<void> system_ready(Request& request, const SystemReadyParams&) {
 Result<void> system_stats(Request& request, const SystemStatsParams&) {
   request.backend.submit([later = request.later(), rpc = request.stats,
                           kubo = request.backend.kubo()](engine::Engine& engine) {
-    later.result(render_stats(rpc, kubo, engine.stats()));
+    later.respond([&](json::Writer& w) { render_stats(w, rpc, kubo, engine.stats()); });
   });
   return {};
 }

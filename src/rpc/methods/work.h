@@ -31,9 +31,10 @@ inline Result<void> check_outside(const Backend& backend, const std::string& pat
 class Shown {
  public:
   Shown(Backend& backend, const char* method) : progress_(*backend.progress) {
-    progress_.begin(method);
+    tell(0, 0);
+    progress_.method = method;
   }
-  ~Shown() { progress_.end(); }
+  ~Shown() { progress_.method = nullptr; }
   void tell(uint64_t done, uint64_t all) { progress_.tell(done, all); }
 
  private:
@@ -57,7 +58,7 @@ Result<T> ask_engine(const Backend& backend, Ask ask, Args... args) {
 /// Calls `job(backend, args...) -> Result<std::string>` on the files' thread, and responds with its
 /// result. The arguments must hold nothing of the request.
 template <class Job, class... Args>
-Result<void> run_job(Request& request, Job job, Args... args) {
+Result<void> run_job(Request& request, Job job, const Args&... args) {
   request.backend.work([=, &backend = request.backend, later = request.later()] {
     later.answer(job(backend, args...));
   });
