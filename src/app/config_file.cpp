@@ -21,13 +21,12 @@ Result<std::string> content(const std::string& path) {
   std::string text(kBytesMax + 1, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (!file.is_open() || file.bad())
-    return fail(Code::not_found, fmt::format("the configuration file {} cannot be read: {}", path,
-                                             errno ? std::strerror(errno) : "input error"));
+    return fail(Code::not_found, "the configuration file {} cannot be read: {}", path,
+                errno ? std::strerror(errno) : "input error");
   text.resize(static_cast<size_t>(file.gcount()));
   if (text.size() > kBytesMax)
-    return fail(
-        Code::invalid_params,
-        fmt::format("the configuration file {} is larger than 1 MiB: check the path", path));
+    return fail(Code::invalid_params,
+                "the configuration file {} is larger than 1 MiB: check the path", path);
   return text;
 }
 
@@ -53,8 +52,7 @@ std::vector<std::string> values_of(const toml::node& node, Setting::Form form) {
 }  // namespace
 
 Error wrong_line(const std::string& path, uint32_t line, std::string_view why) {
-  return fail(Code::invalid_params,
-              fmt::format("invalid configuration file: {}, line {}: {}", path, line, why));
+  return fail(Code::invalid_params, "invalid configuration file: {}, line {}: {}", path, line, why);
 }
 
 Result<std::map<std::string, FileSetting>> read_config_file(const std::string& path) {

@@ -66,8 +66,8 @@ std::optional<std::string> DiskMonitor::denied_file() const {
 Result<void> DiskMonitor::check_accessible() const {
   if (folder_.is_gone())
     return fail(Code::would_lose_data,
-                fmt::format("The data folder {} was deleted or moved. Nothing was changed. {}",
-                            folder_.path(), rpc::kFolderDeletedAdvice));
+                "The data folder {} was deleted or moved. Nothing was changed. {}", folder_.path(),
+                rpc::kFolderDeletedAdvice);
   const auto denied = denied_file();
   return denied ? files::check_permitted(*denied) : Result<void>();
 }
@@ -129,8 +129,8 @@ Result<void> DiskMonitor::check(store::RocksStore& store,
   (void)files::write_unsynced(folder_.in(kCheckedMarker), {});
   const auto damage = status().damage;
   if (damage.empty()) return {};
-  return fail(Code::corrupt,
-              fmt::format("the data folder is damaged ({}): run ptwopctl repair", damage.front()));
+  return fail(Code::corrupt, "the data folder is damaged ({}): run ptwopctl repair",
+              damage.front());
 }
 
 uint64_t DiskMonitor::last_check_ms() const {

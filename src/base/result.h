@@ -1,5 +1,7 @@
 // Result<T>: a value or an Error. (std::expected is C++23.)
 #pragma once
+#include <fmt/format.h>
+
 #include <cassert>
 #include <memory>
 #include <optional>
@@ -62,6 +64,11 @@ class [[nodiscard]] Result {
 };
 
 Error fail(Code code, std::string message);
+/// The same, with a message that is formatted as by fmt::format.
+template <class First, class... More>
+Error fail(Code code, fmt::format_string<First, More...> format, First&& first, More&&... more) {
+  return fail(code, fmt::format(format, std::forward<First>(first), std::forward<More>(more)...));
+}
 
 // PTWOP_CHECK(expr): returns the error of a Result expression, if it is one.
 // PTWOP_TRY(declaration, expr): the same, else binds the value: PTWOP_TRY(auto cid,

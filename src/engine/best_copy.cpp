@@ -48,11 +48,9 @@ std::vector<Group*> shared_groups(RaftChannel& channel) {
 Error copy_not_fetched(const list::PublicKey& from) {
   return fail(
       Code::not_reached,
-      fmt::format(
-          "{} has not supplied its copy, so nothing was changed. Check that it is connected, may "
-          "read the channel and has this version of ptwopd, and run ptwopctl doctor on its "
-          "machine.",
-          access::did_from(from)));
+      "{} has not supplied its copy, so nothing was changed. Check that it is connected, may read "
+      "the channel and has this version of ptwopd, and run ptwopctl doctor on its machine.",
+      access::did_from(from));
 }
 
 }  // namespace

@@ -1,6 +1,4 @@
 // The Engine methods for `raft` and `sql` channels.
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "access/identity.h"
@@ -15,7 +13,7 @@ namespace {
 constexpr uint64_t kPartitionWaitMs = 10'000;  ///< Timeout for locating or fetching a partition.
 
 Error no_partition(const GroupRef& of) {
-  return fail(Code::not_found, fmt::format("there is no partition \"{}\"", of.partition));
+  return fail(Code::not_found, "there is no partition \"{}\"", of.partition);
 }
 
 Result<void> may_vote(const Channel& channel, const list::PublicKey& id) {
@@ -31,10 +29,10 @@ Result<void> may_vote(const Channel& channel, const list::PublicKey& id) {
 }
 
 Error too_many_voters() {
-  return fail(Code::invalid_params,
-              fmt::format("a Raft group can have at most {} voters, and three or five are usual; "
-                          "no voter was added",
-                          limits::kVotersMax));
+  return fail(
+      Code::invalid_params,
+      "a Raft group can have at most {} voters, and three or five are usual; no voter was added",
+      limits::kVotersMax);
 }
 
 }  // namespace
@@ -50,8 +48,8 @@ Result<RaftChannel*> Engine::Impl::raft_channel(const std::string& name, const t
   if (const types::Type* found = types::find_type(its);
       found && !found->is_crdt() && (!type || type == found))
     return no_manifest();
-  return fail(Code::wrong_type, fmt::format("the channel is of type {}, not {}", its,
-                                            type ? type->name() : "raft or sql"));
+  return fail(Code::wrong_type, "the channel is of type {}, not {}", its,
+              type ? type->name() : "raft or sql");
 }
 
 Result<RaftChannel*> Engine::Impl::writable_raft(const std::string& name, const types::Type* type) {

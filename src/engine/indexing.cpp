@@ -1,6 +1,4 @@
 // The engine's part of `doc.index` and `log.index`.
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "engine/impl.h"
@@ -34,9 +32,9 @@ void Engine::index(const std::string& name, const IndexRequest& request, Done<In
     PTWOP_TRY(const Channel* now, usable(e.channels.at(number), name));
     if (!commit_failed() || !is_building(*now, request.path)) return as_crdt(now)->index_status();
     const Error& error = *e.world.failed_commit;
-    return fail(error.code, fmt::format("the index is not complete, and its build resumes once "
-                                        "writes succeed again: {}",
-                                        error.message));
+    return fail(error.code,
+                "the index is not complete, and its build resumes once writes succeed again: {}",
+                error.message);
   };
   const auto is_over = [=](const Channel& now) {
     return now.quarantine() || commit_failed() || !is_building(now, request.path);

@@ -64,9 +64,9 @@ Error not_synced(const Channel& channel) {
           ? "no grant or key has arrived; an expired or used invitation brings none"
           : "no member that has all the data has reported what it holds";
   return fail(Code::not_reached,
-              fmt::format("This replica has not caught up with the other members: {}. The sync "
-                          "continues. Wait longer, or run ptwopctl doctor.",
-                          why));
+              "This replica has not caught up with the other members: {}. The sync continues. Wait "
+              "longer, or run ptwopctl doctor.",
+              why);
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include "http/client_address.h"
 
 #include <arpa/inet.h>
-#include <fmt/format.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 
@@ -71,9 +70,9 @@ Result<TrustedProxies> TrustedProxies::parse(const std::vector<std::string>& ent
         slash == entry.npos ? kIpBits - implied : parse_integer<size_t>(entry.substr(slash + 1));
     if (!ip || !bits || *bits > kIpBits - implied)
       return fail(Code::invalid_params,
-                  fmt::format("--http-trusted-proxy: {} is not an address. Use the form 127.0.0.1, "
-                              "10.0.0.0/8, ::1 or unix",
-                              entry));
+                  "--http-trusted-proxy: {} is not an address. Use the form 127.0.0.1, 10.0.0.0/8, "
+                  "::1 or unix",
+                  entry);
     out.networks_.push_back({*ip, implied + *bits});
   }
   return out;

@@ -114,12 +114,10 @@ class ConditionalWrite final : public Caller {
   Error why_not_written(int64_t version) const {
     if (!conditions_.hold_for(version))
       return fail(
-          Code::other_version,
-          fmt::format(
-              "The request's condition does not hold, so nothing was written: {}.",
-              version ? fmt::format("the key has version {}. Read it again for its current ETag",
-                                    version)
-                      : "the key does not exist"));
+          Code::other_version, "The request's condition does not hold, so nothing was written: {}.",
+          version
+              ? fmt::format("the key has version {}. Read it again for its current ETag", version)
+              : "the key does not exist");
     if (!may_write(version)) return fail(Code::not_found, "The key does not exist.");
     return fail(Code::overloaded,
                 "Other clients keep changing this key, so nothing was written. Try again.");

@@ -40,9 +40,9 @@ Result<std::optional<TagList>> tag_list(const Message& message, Field field) {
   if (value == "*") return std::optional(TagList{.any = true});
   const auto malformed = [field] {
     return fail(Code::invalid_params,
-                fmt::format("{} must be * or a list of ETags with their double quotes. The request "
-                            "was not carried out.",
-                            name_of(field)));
+                "{} must be * or a list of ETags with their double quotes. The request was not "
+                "carried out.",
+                name_of(field));
   };
   TagList list;
   for (std::string_view tag : split(value, ',')) {

@@ -1,7 +1,5 @@
 #include "http/negotiation.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "http/conditions.h"
@@ -25,10 +23,10 @@ bool has_tag(const TagList& list, const std::string& tag, bool weak_too) {
 /// Returns the 406, 412 or 400 response that must replace a successful read, if any.
 std::optional<Response> read_refusal(const Response& response, const Message& to, bool encodable) {
   if (preference(to.list(Field::accept), response.type).excluded())
-    return problem(fail(Code::invalid_request,
-                        fmt::format("The response is {}, which the Accept header excludes.",
-                                    bare(response.type))),
-                   406);
+    return problem(
+        fail(Code::invalid_request, "The response is {}, which the Accept header excludes.",
+             bare(response.type)),
+        406);
   if (!encodable)
     return problem(
         fail(Code::invalid_request, "Accept-Encoding must allow identity, or gzip with HTTP/1.1."),

@@ -28,8 +28,8 @@ constexpr std::string_view kPageHeaders =
 constexpr size_t kVisitorBodyBytes = 256 << 10;
 
 Response wrong_verb(std::string_view allowed) {
-  Response response = problem(
-      fail(Code::invalid_request, fmt::format("This route only supports {}.", allowed)), 405);
+  Response response =
+      problem(fail(Code::invalid_request, "This route only supports {}.", allowed), 405);
   response.headers += fmt::format("Allow: {}\r\n", allowed);
   return response;
 }

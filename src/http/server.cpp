@@ -1,7 +1,5 @@
 #include "http/server.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/address.hpp>
@@ -52,25 +50,23 @@ Result<void> check(const Settings& settings) {
   PTWOP_TRY(const Address address, address_from(settings.address));
   for (const std::string& origin : settings.origins)
     if (!origin.starts_with("http://") && !origin.starts_with("https://"))
-      return fail(Code::invalid_params,
-                  fmt::format("--http-origin: {} is not an origin. Use the form "
-                              "https://example.org, without a path",
-                              origin));
-  for (const std::string& host : settings.hosts)
-    if (host.find_first_not_of(kHostLetters) != host.npos)
       return fail(
           Code::invalid_params,
-          fmt::format("--http-host: {} is not a host name. Use the form db.example.org", host));
+          "--http-origin: {} is not an origin. Use the form https://example.org, without a path",
+          origin);
+  for (const std::string& host : settings.hosts)
+    if (host.find_first_not_of(kHostLetters) != host.npos)
+      return fail(Code::invalid_params,
+                  "--http-host: {} is not a host name. Use the form db.example.org", host);
   PTWOP_CHECK(TrustedProxies::parse(settings.trusted_proxies));
   if (address.ip.empty() || settings.behind_proxy ||
       boost::asio::ip::make_address(address.ip).is_loopback())
     return {};
   return fail(Code::invalid_params,
-              fmt::format("--http: {} is reachable from other machines, and the HTTP server does "
-                          "not support TLS, so tokens and data would be sent unencrypted. Listen "
-                          "on 127.0.0.1 behind a TLS proxy, or pass --http-behind-proxy if such a "
-                          "proxy already protects {}.",
-                          address.ip, address.ip));
+              "--http: {} is reachable from other machines, and the HTTP server does not support "
+              "TLS, so tokens and data would be sent unencrypted. Listen on 127.0.0.1 behind a TLS "
+              "proxy, or pass --http-behind-proxy if such a proxy already protects {}.",
+              address.ip, address.ip);
 }
 
 struct Server::Impl : std::enable_shared_from_this<Impl> {

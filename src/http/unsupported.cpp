@@ -13,9 +13,9 @@ namespace ptwop::http {
 namespace {
 
 Response reject(int status, std::string_view why, std::string_view remedy) {
-  return problem(fail(Code::invalid_request,
-                      fmt::format("{}, so the request was not carried out. {}.", why, remedy)),
-                 status);
+  return problem(
+      fail(Code::invalid_request, "{}, so the request was not carried out. {}.", why, remedy),
+      status);
 }
 
 std::optional<Response> repeated_header(const Message& message) {

@@ -1,6 +1,5 @@
 #include "net/tcp.h"
 
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include <boost/asio/io_context.hpp>
@@ -72,8 +71,7 @@ Result<void> TcpListener::listen(const std::string& address, uint16_t port) {
                       : error == boost::system::errc::address_not_available ? Code::invalid_params
                                                                             : Code::internal;
     close();
-    return fail(code,
-                fmt::format("cannot listen on {} port {}: {}", address, port, error.message()));
+    return fail(code, "cannot listen on {} port {}: {}", address, port, error.message());
   }
   impl_->accept();
   return {};

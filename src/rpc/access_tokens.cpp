@@ -1,6 +1,5 @@
 #include "rpc/access_tokens.h"
 
-#include <fmt/format.h>
 #include <sodium.h>
 
 #include <algorithm>
@@ -47,7 +46,7 @@ bool AccessToken::sees(std::string_view address) const {
 
 Result<void> AccessTokens::open(std::string path) {
   const std::lock_guard lock(mutex_);
-  const Error damaged = fail(Code::corrupt, fmt::format("{} is damaged: make new tokens", path));
+  const Error damaged = fail(Code::corrupt, "{} is damaged: make new tokens", path);
   PTWOP_TRY(const json::Value all, file_.read(std::move(path), damaged));
   for (const json::Value& stored : all.items) {
     auto token = token_from(stored);
@@ -81,9 +80,8 @@ Result<std::string> AccessTokens::add(AccessToken token) {
   for (const auto& [hash, other] : by_hash_)
     if (other->name == token.name)
       return fail(Code::exists,
-                  fmt::format("A token named \"{}\" already exists. Remove it first, or "
-                              "choose another name.",
-                              token.name));
+                  "A token named \"{}\" already exists. Remove it first, or choose another name.",
+                  token.name);
   if (!token.persistent) return put(by_hash_, std::move(token));
   ByHash next = by_hash_;
   std::string secret = put(next, std::move(token));
@@ -121,7 +119,7 @@ Result<void> AccessTokens::remove(std::string_view name) {
   const auto found =
       std::ranges::find_if(by_hash_, [&](const auto& item) { return item.second->name == name; });
   if (found == by_hash_.end())
-    return fail(Code::not_found, fmt::format("There is no token named \"{}\".", name));
+    return fail(Code::not_found, "There is no token named \"{}\".", name);
   const auto token = found->second;
   ByHash next = by_hash_;
   next.erase(found->first);

@@ -38,8 +38,7 @@ Result<void> charge_rate(double& full_at_ms, uint64_t rate, uint64_t mono_ms, st
 }  // namespace
 
 Error rate_limited(std::string_view why, uint64_t retry_ms, std::string_view limit) {
-  Error error =
-      fail(Code::rate_limited, fmt::format("{} Try again in {} s.", why, (retry_ms + 999) / 1000));
+  Error error = fail(Code::rate_limited, "{} Try again in {} s.", why, (retry_ms + 999) / 1000);
   error.data = fmt::format(R"("retry_ms":{})", retry_ms);
   if (!limit.empty()) error.data += fmt::format(R"(,"limit":"{}")", limit);
   return error;

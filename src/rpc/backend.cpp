@@ -1,7 +1,5 @@
 #include "rpc/backend.h"
 
-#include <fmt/format.h>
-
 namespace ptwop::rpc {
 
 bool Backend::is_closed_for_repair() const {
@@ -11,9 +9,8 @@ bool Backend::is_closed_for_repair() const {
 Error Backend::unready() const {
   if (phase == Phase::stopping) return fail(Code::shutting_down, "The daemon is stopping.");
   if (reason == kDamagedReason)
-    return fail(Code::starting, fmt::format("The daemon cannot serve requests: {}.", reason));
-  return fail(Code::starting,
-              fmt::format("The daemon is still starting: {}. Try again in a moment.", reason));
+    return fail(Code::starting, "The daemon cannot serve requests: {}.", reason);
+  return fail(Code::starting, "The daemon is still starting: {}. Try again in a moment.", reason);
 }
 
 }  // namespace ptwop::rpc

@@ -1,7 +1,5 @@
 #include "rpc/backup_folders.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <tuple>
@@ -51,7 +49,7 @@ void write_backup_folder(json::Writer& w, const BackupFolder& folder) {
 
 Result<void> BackupFolders::load(std::string path) {
   const std::lock_guard lock(mutex_);
-  const Error damaged = fail(Code::corrupt, fmt::format("{} is damaged: back up again", path));
+  const Error damaged = fail(Code::corrupt, "{} is damaged: back up again", path);
   PTWOP_TRY(const json::Value stored, file_.read(std::move(path), damaged));
   for (const json::Value& one : stored.items)
     if (BackupFolder folder = folder_from(one); !folder.path.empty())
@@ -111,8 +109,8 @@ Result<void> BackupFolders::dismiss(const std::string& path) {
   const std::lock_guard lock(mutex_);
   ByPath rest = folders_;
   if (rest.erase(normal_path(path)) == 0)
-    return fail(Code::not_found,
-                fmt::format("{} is not a known backup folder. ptwopctl status lists them.", path));
+    return fail(Code::not_found, "{} is not a known backup folder. ptwopctl status lists them.",
+                path);
   PTWOP_CHECK(save(rest));
   folders_ = std::move(rest);
   return {};

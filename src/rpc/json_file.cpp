@@ -1,7 +1,5 @@
 #include "rpc/json_file.h"
 
-#include <fmt/format.h>
-
 #include "base/files.h"
 #include "base/spare_file.h"
 
@@ -10,9 +8,8 @@ namespace {
 
 Result<void> check_against_spare(const std::string& path) {
   if (!files::spare_if_damaged(path)) return {};
-  return fail(
-      Code::corrupt,
-      fmt::format("{} is damaged or missing, and was not changed: run ptwopctl repair", path));
+  return fail(Code::corrupt, "{} is damaged or missing, and was not changed: run ptwopctl repair",
+              path);
 }
 
 /// Accepts a file that an editor or an earlier release has rewritten. Damage keeps the length of a
@@ -43,8 +40,7 @@ Result<json::Value> JsonFile::read(std::string path, const Error& damaged) {
 Result<void> JsonFile::write(std::string_view text) const {
   PTWOP_CHECK(files::check_permitted(path_));
   if (was_denied_)
-    return fail(Code::overloaded,
-                fmt::format("{} is not loaded yet, and was not changed: try again", path_));
+    return fail(Code::overloaded, "{} is not loaded yet, and was not changed: try again", path_);
   PTWOP_CHECK(check_against_spare(path_));
   PTWOP_CHECK(files::replace(path_, text));
   return check_against_spare(path_);

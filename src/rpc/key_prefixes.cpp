@@ -20,9 +20,9 @@ Result<void> check_within(const Prefixes& prefixes, std::string_view key, std::s
   if (std::ranges::any_of(prefixes, [&](const std::string& one) { return key.starts_with(one); }))
     return {};
   return fail(Code::not_permitted,
-              fmt::format("Access is limited to keys that start with \"{}\", and the {} \"{}\" "
-                          "does not. The request was not carried out.",
-                          fmt::join(prefixes, "\" or \""), what, shown(key)));
+              "Access is limited to keys that start with \"{}\", and the {} \"{}\" does not. The "
+              "request was not carried out.",
+              fmt::join(prefixes, "\" or \""), what, shown(key));
 }
 
 /// Checks operations such as {"put": {"key": …}}. Their method refuses malformed ones.
@@ -57,9 +57,8 @@ Result<std::string> key_of_record(std::string_view text) {
 Result<Prefixes> prefixes_from(const json::Value& list) {
   const Error invalid = fail(
       Code::invalid_params,
-      fmt::format("\"prefixes\" must be a list of 1 to {} strings of 1 to {} bytes. Omit it to "
-                  "allow all keys.",
-                  kPrefixesMax, limits::kKeyBytesMax));
+      "\"prefixes\" must be a list of 1 to {} strings of 1 to {} bytes. Omit it to allow all keys.",
+      kPrefixesMax, limits::kKeyBytesMax);
   Prefixes out;
   for (const json::Value& item : json::Items(list)) {
     if (!item.is(json::Kind::string) || item.text.empty() ||
@@ -78,9 +77,9 @@ Result<void> check_prefixes(const Prefixes& prefixes, const Method& method, cons
   if (prefixes.empty()) return {};
   if (!method.keys)
     return fail(Code::not_permitted,
-                fmt::format("Access is limited to key prefixes, and {} cannot be limited to them. "
-                            "Use a token without prefixes.",
-                            method.name));
+                "Access is limited to key prefixes, and {} cannot be limited to them. Use a token "
+                "without prefixes.",
+                method.name);
   const std::string_view param = *method.keys;
   if (param.empty()) return {};
   if (const types::Type* type = channel ? channel->type.load() : nullptr;

@@ -1,7 +1,5 @@
 #include "rpc/member_names.h"
 
-#include <fmt/format.h>
-
 #include "base/json_value.h"
 
 namespace ptwop::rpc {
@@ -13,8 +11,7 @@ constexpr size_t kMemberNamesMax = 10'000;
 
 Result<void> MemberNames::load(std::string path) {
   const std::lock_guard lock(mutex_);
-  const Error damaged =
-      fail(Code::corrupt, fmt::format("{} is damaged: run ptwopctl member name again", path));
+  const Error damaged = fail(Code::corrupt, "{} is damaged: run ptwopctl member name again", path);
   PTWOP_TRY(const json::Value stored, file_.read(std::move(path), damaged));
   DidByName loaded;
   for (const json::Value& entry : stored.items) {
@@ -30,14 +27,13 @@ Result<void> MemberNames::set(const std::string& did, const std::string& name) {
   DidByName names = all();
   std::erase_if(names, [&](const auto& entry) { return entry.second == did; });
   if (!name.empty() && !names.emplace(name, did).second)
-    return fail(Code::exists, fmt::format("\"{}\" is already the name of {}, so nothing was "
-                                          "changed. Choose another name.",
-                                          name, names[name]));
+    return fail(Code::exists,
+                "\"{}\" is already the name of {}, so nothing was changed. Choose another name.",
+                name, names[name]);
   if (names.size() > kMemberNamesMax)
     return fail(Code::too_large,
-                fmt::format("At most {} members can have names, so nothing was changed. Remove a "
-                            "name first.",
-                            kMemberNamesMax));
+                "At most {} members can have names, so nothing was changed. Remove a name first.",
+                kMemberNamesMax);
   std::string text;
   json::Writer w(text);
   w.array();

@@ -1,7 +1,5 @@
 #include "rpc/openings.h"
 
-#include <fmt/format.h>
-
 #include "base/json_value.h"
 #include "rpc/key_prefixes.h"
 
@@ -42,8 +40,7 @@ void Opening::write_settings(json::Writer& w) const {
 
 Result<void> Openings::load(std::string path, const Clock& clock) {
   const std::lock_guard lock(mutex_);
-  const Error damaged =
-      fail(Code::corrupt, fmt::format("{} is damaged: run ptwopctl gateway open again", path));
+  const Error damaged = fail(Code::corrupt, "{} is damaged: run ptwopctl gateway open again", path);
   PTWOP_TRY(const json::Value all, file_.read(std::move(path), damaged));
   std::map<std::string, OpeningRef> loaded;
   for (const json::Value& stored : all.items) {

@@ -17,9 +17,9 @@ constexpr std::string_view kRelayMethod = "owned.relay";
 
 Error needs_token(std::string_view what) {
   return fail(Code::not_permitted,
-              fmt::format("This channel is open, but {} needs an access token. Send one as "
-                          "Authorization: Bearer TOKEN.",
-                          what));
+              "This channel is open, but {} needs an access token. Send one as Authorization: "
+              "Bearer TOKEN.",
+              what);
 }
 
 /// Every method that takes a channel takes it first.

@@ -49,9 +49,7 @@ bool is_name(std::string_view name) {
          });
 }
 
-Error damaged(const std::string& path) {
-  return fail(Code::corrupt, fmt::format("{} is damaged", path));
-}
+Error damaged(const std::string& path) { return fail(Code::corrupt, "{} is damaged", path); }
 
 }  // namespace
 
@@ -93,9 +91,9 @@ Result<BackupList> read_backup_list(const std::string& path) {
   if (!text.starts_with("ptwopdb backup ")) return damaged(path);
   if (!text.starts_with(kFirstLine))
     return fail(Code::corrupt,
-                fmt::format("{} was made by another version of PtwopDB, and this ptwopd {} cannot "
-                            "read it: use that version",
-                            path, PTWOP_VERSION));
+                "{} was made by another version of PtwopDB, and this ptwopd {} cannot read it: use "
+                "that version",
+                path, PTWOP_VERSION);
   const size_t last = text.rfind("sha256 ");
   if (last == text.npos ||
       text.substr(last) !=
@@ -179,7 +177,7 @@ Result<files::Fd> lock_backup(const std::string& path, int how) {
   files::Fd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!fd) return files::system_error("open", path);
   if (::flock(fd.get(), how | LOCK_NB) != 0)
-    return fail(Code::exists, fmt::format("another backup or restore is using {}", path));
+    return fail(Code::exists, "another backup or restore is using {}", path);
   return fd;
 }
 

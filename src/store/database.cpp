@@ -37,8 +37,7 @@ Result<void> set_torn_aside(const std::string& database, const std::string& asid
     if (fs::file_size(entry.path(), error) >= kNonceBytes) continue;
     if (name == "LOCK" || name == "SYNCED") continue;
     fs::rename(entry.path(), fs::path(aside) / name, error);
-    if (error)
-      return fail(Code::internal, fmt::format("cannot quarantine {}: {}", name, error.message()));
+    if (error) return fail(Code::internal, "cannot quarantine {}: {}", name, error.message());
     log::warn("store", "quarantined a truncated file", {{"file", name}});
   }
   return {};
@@ -84,8 +83,7 @@ void Database::set_automatic_compactions(bool on) const {
 Result<void> Database::collect(rocksdb::WriteBatch& batch, const engine::Changes& changes) const {
   for (const Change& change : changes) {
     if (change.key.size() > kKeyBytesMax)
-      return fail(Code::too_large,
-                  fmt::format("a stored key must not exceed {} bytes", kKeyBytesMax));
+      return fail(Code::too_large, "a stored key must not exceed {} bytes", kKeyBytesMax);
     auto* in = family(change.table);
     rocksdb::Status status;
     switch (change.kind) {

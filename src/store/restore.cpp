@@ -51,8 +51,7 @@ Result<void> move_all(const DataFolder& folder, bool back) {
     if (error) break;
     fs::rename(fs::path(from) / name, fs::path(to) / name, error);
   }
-  if (error)
-    return fail(Code::internal, fmt::format("cannot move {} to {}: {}", from, to, error.message()));
+  if (error) return fail(Code::internal, "cannot move {} to {}: {}", from, to, error.message());
   if (!files::sync_folder(replaced) || !files::sync_folder(folder.path()))
     return files::system_error("sync", folder.path());
   return {};
@@ -73,9 +72,9 @@ Result<bool> make_empty(const DataFolder& folder, const IsUnused& is_unused) {
   const std::string replaced = folder.in(kReplaced);
   if (folder.has(kReplaced) || !is_unused || !is_unused(folder))
     return fail(Code::exists,
-                fmt::format("the data folder {} is not empty (it contains {}): choose another "
-                            "folder, or move this one away; nothing was changed",
-                            folder.path(), found));
+                "the data folder {} is not empty (it contains {}): choose another folder, or move "
+                "this one away; nothing was changed",
+                folder.path(), found);
   if (::mkdir(replaced.c_str(), 0700) != 0) return files::system_error("make", replaced);
   PTWOP_CHECK(move_all(folder, false));
   return true;
@@ -86,9 +85,10 @@ Result<std::string> restore_file(const std::string& from, const BackupFile& file
                                  const std::string& to) {
   const std::string path = from + "/files/" + file.hash;
   if (files::is_denied(path))
-    return fail(Code::internal, fmt::format("permission denied for {}: run the restore as a user "
-                                            "that may read the backup; nothing was restored",
-                                            path));
+    return fail(Code::internal,
+                "permission denied for {}: run the restore as a user that may read the backup; "
+                "nothing was restored",
+                path);
   auto input = files::Input::open(path, false);
   if (!input) return input.error().code == Code::not_found ? "missing" : input.error().message;
   if (input->size() != file.size)
@@ -129,11 +129,9 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
   const size_t count = wrong.size();
   if (count > kNamedMax) wrong.resize(kNamedMax);
   if (count > 0)
-    return fail(
-        Code::corrupt,
-        fmt::format("the backup in {} is damaged, and nothing was restored: {}{}", from,
-                    fmt::join(wrong, "; "),
-                    count > kNamedMax ? fmt::format("; and {} more", count - kNamedMax) : ""));
+    return fail(Code::corrupt, "the backup in {} is damaged, and nothing was restored: {}{}", from,
+                fmt::join(wrong, "; "),
+                count > kNamedMax ? fmt::format("; and {} more", count - kNamedMax) : "");
   PTWOP_CHECK(folder.write(kRestored, fmt::format("from the backup of {}\n", list.made_ms)));
   const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::chrono::system_clock::now().time_since_epoch());
@@ -154,13 +152,11 @@ Result<RestoreDone> restore(const std::string& from, const std::string& data,
   auto list = read_backup_list(is_list ? from : from + '/' + kNewestList);
   if (!list && list.error().code == Code::not_found)
     return fail(Code::not_found,
-                fmt::format("{} holds no backup: there is no file {} in it; nothing "
-                            "was changed",
-                            from, kNewestList));
+                "{} holds no backup: there is no file {} in it; nothing was changed", from,
+                kNewestList);
   if (!list) return fail(list.error().code, list.error().message + "; nothing was changed");
   if (const char* name = list->missing_file())
-    return fail(Code::corrupt,
-                fmt::format("the backup in {} is missing {}; nothing was changed", from, name));
+    return fail(Code::corrupt, "the backup in {} is missing {}; nothing was changed", from, name);
   PTWOP_TRY(const files::Fd lock, lock_backup(backup, LOCK_SH));
   PTWOP_TRY(const DataFolder folder, DataFolder::lock(data));
   PTWOP_TRY(const bool replaced, make_empty(folder, is_unused));

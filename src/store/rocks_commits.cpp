@@ -1,6 +1,4 @@
 // Commits and syncs, and the checks that come before them.
-#include <fmt/format.h>
-
 #include "engine/repair/essential_rows.h"
 #include "store/rocks_store_impl.h"
 
@@ -71,9 +69,10 @@ Result<void> RocksStoreImpl::check_writable() {
 /// Writes to deleted files would succeed, and be gone at the next start.
 Result<void> RocksStoreImpl::check_in_place() const {
   if (files::is_same_file(opened_folder_.get(), path_)) return {};
-  return fail(Code::internal, fmt::format("{} was deleted or moved, so nothing was written; do "
-                                          "not stop the daemon, and run ptwopctl doctor",
-                                          path_));
+  return fail(Code::internal,
+              "{} was deleted or moved, so nothing was written; do not stop the daemon, and run "
+              "ptwopctl doctor",
+              path_);
 }
 
 Result<void> RocksStoreImpl::write(const engine::Changes& changes, bool sync) {
@@ -139,11 +138,10 @@ Result<void> RocksStoreImpl::check_space(uint64_t batch_bytes) {
 }
 
 Error RocksStoreImpl::no_space() const {
-  return fail(
-      Code::disk_full,
-      fmt::format("the disk is full: the file system of {} has {} MiB left, and writes stop at "
-                  "{} MiB; reads continue, and writes resume when space is available",
-                  folder_, free_bytes() >> 20, free_bytes_min_ >> 20));
+  return fail(Code::disk_full,
+              "the disk is full: the file system of {} has {} MiB left, and writes stop at {} MiB; "
+              "reads continue, and writes resume when space is available",
+              folder_, free_bytes() >> 20, free_bytes_min_ >> 20);
 }
 
 }  // namespace ptwop::store

@@ -1,6 +1,4 @@
 // Work on the database's files: checks, flushes, snapshots for backups, and reclaiming space.
-#include <fmt/format.h>
-
 #include <filesystem>
 
 #include "store/database_files.h"
@@ -101,8 +99,7 @@ Result<std::vector<SnapshotFile>> RocksStoreImpl::link_files(const std::string& 
       fs::create_hard_link(path_ + name, path, error);
     }
     uint64_t size = error ? 0 : fs::file_size(path, error);
-    if (error)
-      return fail(Code::internal, fmt::format("cannot make {}: {}", path, error.message()));
+    if (error) return fail(Code::internal, "cannot make {}: {}", path, error.message());
     if (is_manifest(name)) size = std::min(size, manifest_bytes + kNonceBytes);
     files.push_back({name.substr(1), size});
   }

@@ -114,8 +114,8 @@ class RetryingSender {
     std::vector<Tried> tried;
     auto fresh = Client::connect({client.path()}, tried);
     if (!fresh)
-      return fail(Code::starting, fmt::format("Cannot reach ptwopd at {}: {}.", client.path(),
-                                              std::strerror(tried[0].error)));
+      return fail(Code::starting, "Cannot reach ptwopd at {}: {}.", client.path(),
+                  std::strerror(tried[0].error));
     client = std::move(*fresh);
     return {};
   }

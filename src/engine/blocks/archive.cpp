@@ -1,7 +1,5 @@
 #include "engine/blocks/archive.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "engine/common/records.h"
@@ -25,9 +23,8 @@ class Archive {
       return fail(Code::no_manifest, "the channel's manifest has not arrived yet: try again");
     PTWOP_TRY(const auto lists, read_lists(store_, channel_.number));
     if (of_.only && !lists.contains(*of_.only))
-      return fail(Code::not_found,
-                  fmt::format("this replica has no list {} in the channel: see channel.info",
-                              hex(of_.only->view())));
+      return fail(Code::not_found, "this replica has no list {} in the channel: see channel.info",
+                  hex(of_.only->view()));
     PTWOP_CHECK(take_(record.manifest));
     for (const bool control : {true, false})
       for (const auto& [id, list] : lists)
@@ -85,9 +82,10 @@ class Archive {
       return fail(
           Code::overloaded,
           "A list was compacted or cut during the export. Nothing was exported. Try again.");
-    return fail(Code::corrupt, fmt::format("Batch {} of list {} is missing from the store. Nothing "
-                                           "was exported. Run channel verify with --repair.",
-                                           number, hex(id.view())));
+    return fail(Code::corrupt,
+                "Batch {} of list {} is missing from the store. Nothing was exported. Run channel "
+                "verify with --repair.",
+                number, hex(id.view()));
   }
 
   Result<void> read_orphans() {

@@ -1,7 +1,5 @@
 #include "engine/channel/authorship.h"
 
-#include <fmt/format.h>
-
 #include <atomic>
 
 #include "access/admin_list.h"
@@ -17,9 +15,9 @@ constexpr size_t kAheadOps = 256, kAheadBytes = 1 << 20;  ///< A look-ahead stop
 
 Error needs_admin(std::string_view own_prefix) {
   return fail(Code::not_admin,
-              fmt::format("only the channel's admins may block authors or write keys without '~', "
-                          "so nothing was written; this daemon's own keys begin with {}",
-                          own_prefix));
+              "only the channel's admins may block authors or write keys without '~', so nothing "
+              "was written; this daemon's own keys begin with {}",
+              own_prefix);
 }
 
 }  // namespace
@@ -124,9 +122,9 @@ Result<Bytes> RecordSigner::complete_draft(const types::StateReader& state, Byte
   const bool is_foreign = owner && *owner != me;
   if (is_foreign && !(write.value.empty() && membership_->is_admin(me)))
     return fail(Code::not_author,
-                fmt::format("the key belongs to another author, so nothing was written; this "
-                            "daemon's own keys begin with {}",
-                            types::author_prefix(me)));
+                "the key belongs to another author, so nothing was written; this daemon's own keys "
+                "begin with {}",
+                types::author_prefix(me));
   if (owner == me) PTWOP_CHECK(types::check_not_blocked(state, me));
   PTWOP_TRY(const uint64_t time_ms, next_time_ms(state, Bytes(write.key)));
   if (!is_foreign) return types::sign_record(world_.me, core_.view->address, write, time_ms);

@@ -1,7 +1,5 @@
 #include "engine/common/records.h"
 
-#include <fmt/format.h>
-
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
@@ -26,8 +24,7 @@ list::ListId raft_log_id(const ipld::Cid& channel, std::string_view partition, u
 list::ListId kept_chunks_id() { return list::ListId::from(Bytes(list::ListId::kSize, '\xff')); }
 
 Error channel_left(const std::string& name) {
-  return fail(Code::no_channel,
-              fmt::format("this daemon left the channel '{}' during the request", name));
+  return fail(Code::no_channel, "this daemon left the channel '{}' during the request", name);
 }
 
 Bytes encode(const ChannelRecord& record) {

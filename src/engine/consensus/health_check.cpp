@@ -1,7 +1,5 @@
 #include "engine/consensus/health_check.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <tuple>
 
@@ -45,8 +43,7 @@ Result<std::optional<ChannelHealth>> HealthCheck::advance(const Parts& parts) {
   PTWOP_TRY(auto groups, parts.probe.groups());
   if (!partition_.empty()) {
     std::erase_if(groups, [&](const GroupFacts& one) { return one.partition != partition_; });
-    if (groups.empty())
-      return fail(Code::not_found, fmt::format("there is no partition \"{}\"", partition_));
+    if (groups.empty()) return fail(Code::not_found, "there is no partition \"{}\"", partition_);
     if (selected) {
       groups.front() = selected->facts();
       groups.front().partition = partition_;

@@ -1,7 +1,5 @@
 #include "engine/consensus/verify_groups.h"
 
-#include <fmt/format.h>
-
 #include "engine/common/databases.h"
 #include "engine/common/records.h"
 #include "engine/consensus/group_record.h"
@@ -16,7 +14,7 @@ Result<void> check_log(const StoreReader& store, const GroupHome& home) {
   for (uint64_t index = group.base.index + 1; index <= group.committed; ++index) {
     PTWOP_TRY(const auto entry, store.get(Table::nodes, node_key(home.number, home.log, index)));
     if (!entry || !raft::entry_from(*entry, index))
-      return fail(Code::corrupt, fmt::format("Raft log entry {} is missing or malformed", index));
+      return fail(Code::corrupt, "Raft log entry {} is missing or malformed", index);
   }
   return {};
 }

@@ -80,11 +80,10 @@ Error Voters::quorum_at_risk(const raft::Core& core, const Change& change) const
   for (const raft::Id& id : core.members().voters)
     if (id != change.id && !change.running.contains(id)) missing.push_back(access::did_from(id));
   return fail(Code::invalid_params,
-              fmt::format("the remaining voters would have no quorum, so the voter was not "
-                          "removed; first start or remove those that are down or still catching "
-                          "up ({}){}",
-                          fmt::join(missing, ", "),
-                          home_.address.empty() ? ", or use raft.remove with force=true" : ""));
+              "the remaining voters would have no quorum, so the voter was not removed; first "
+              "start or remove those that are down or still catching up ({}){}",
+              fmt::join(missing, ", "),
+              home_.address.empty() ? ", or use raft.remove with force=true" : "");
 }
 
 void Voters::send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& out) {

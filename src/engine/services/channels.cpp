@@ -1,7 +1,5 @@
 #include "engine/services/channels.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "base/log.h"
@@ -80,11 +78,10 @@ std::vector<Channel*> Channels::take_due() {
 
 void Channels::quarantine(Channel& channel, const Error& why) {
   Damage& d = damage_[channel.view()->number];
-  d.error =
-      fail(Code::corrupt,
-           fmt::format("the local data of '{}' is damaged ({}): reads may be incomplete and "
-                       "writes are refused; run ptwopctl repair, or channel.verify with repair",
-                       channel.view()->name, why.message));
+  d.error = fail(Code::corrupt,
+                 "the local data of '{}' is damaged ({}): reads may be incomplete and writes are "
+                 "refused; run ptwopctl repair, or channel.verify with repair",
+                 channel.view()->name, why.message);
   d.after_ms = std::clamp(2 * d.after_ms, kDamagedMs, kDamagedMsMax);
   d.again_at_ms = world_.now_ms() + d.after_ms;
   channel.set_quarantine(d.error);

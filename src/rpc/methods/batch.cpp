@@ -55,8 +55,7 @@ Result<Members> members(const json::Value& object, std::initializer_list<std::st
   for (const auto& [name, value] : json::Members(object)) {
     const auto place = std::ranges::find(names, name);
     if (place == names.end())
-      return fail(Code::invalid_params,
-                  fmt::format("Unknown field \"{}\" in an operation.", shown(name)));
+      return fail(Code::invalid_params, "Unknown field \"{}\" in an operation.", shown(name));
     out[static_cast<size_t>(place - names.begin())] = &value;
   }
   return out;
@@ -65,14 +64,13 @@ Result<Members> members(const json::Value& object, std::initializer_list<std::st
 Result<Members> one_member(const json::Value& op, std::initializer_list<std::string_view> names) {
   PTWOP_TRY(Members found, members(op, names));
   if (std::ranges::count(found, nullptr) + 1 == static_cast<ptrdiff_t>(names.size())) return found;
-  return fail(Code::invalid_params,
-              fmt::format("An operation must be {{\"{}\":{{…}}}}.",
-                          fmt::join(names.begin(), names.end(), "\":{…}} or {\"")));
+  return fail(Code::invalid_params, "An operation must be {{\"{}\":{{…}}}}.",
+              fmt::join(names.begin(), names.end(), "\":{…}} or {\""));
 }
 
 Result<std::string_view> op_key(std::string_view name, const json::Value* key) {
   if (!key || !key->is(json::Kind::string))
-    return fail(Code::invalid_params, fmt::format("An operation needs \"{}\", a string.", name));
+    return fail(Code::invalid_params, "An operation needs \"{}\", a string.", name);
   PTWOP_CHECK(check_key(key->text, name));
   return std::string_view(key->text);
 }
@@ -107,16 +105,16 @@ Result<void> read_ops(const Request& request, const json::Value& ops, Write& wri
   for (const json::Value& op : json::Items(ops)) {
     ++number;
     if (const auto done = append(write, *request.backend.clock, op); !done)
-      return fail(done.error().code, fmt::format("Operation {}: {}", number, done.error().message));
+      return fail(done.error().code, "Operation {}: {}", number, done.error().message);
   }
   if (write.ops.empty())
     return fail(Code::invalid_params, "\"ops\" must have at least one operation.");
   size_t bytes = 0;
   for (const Bytes& op : write.ops) bytes += op.size();
   if (write.size.ok() && bytes > limits::kBatchBytesMax)
-    write.size = fail(Code::too_large,
-                      fmt::format("The batch has {} bytes, and at most {} are allowed: split it.",
-                                  bytes, limits::kBatchBytesMax));
+    write.size =
+        fail(Code::too_large, "The batch has {} bytes, and at most {} are allowed: split it.",
+             bytes, limits::kBatchBytesMax);
   return {};
 }
 

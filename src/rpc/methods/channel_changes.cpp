@@ -30,9 +30,9 @@ struct Since {
 
 Error bad_since(std::string_view why) {
   return fail(Code::invalid_params,
-              fmt::format("\"since\" {}: pass the \"at\" of an earlier response, the tokens from "
-                          "channel.clock, or \"now\".",
-                          why));
+              "\"since\" {}: pass the \"at\" of an earlier response, the tokens from "
+              "channel.clock, or \"now\".",
+              why);
 }
 
 Result<Since> since_from(const json::Value* value) {

@@ -166,9 +166,8 @@ Result<void> channel_revert(Request& request, const ChannelRevertParams& params)
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
   const types::Type& type = *channel->type.load();
   if (!type.has(types::Feature::revert))
-    return fail(Code::wrong_type,
-                fmt::format("The channel \"{}\" is of type {}: {}.", channel->name, type.name(),
-                            instead_of_reverting(type)));
+    return fail(Code::wrong_type, "The channel \"{}\" is of type {}: {}.", channel->name,
+                type.name(), instead_of_reverting(type));
   request.backend.work([later = request.later(AnswerSize::large),
                         revert = std::make_shared<Revert>(
                             request.backend, channel, *to, std::string(params.prefix.value_or("")),

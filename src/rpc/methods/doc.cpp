@@ -1,6 +1,5 @@
 #include "types/doc.h"
 
-#include <fmt/format.h>
 #include <ranges>
 
 #include "access/identity.h"
@@ -17,7 +16,7 @@ namespace ptwop::rpc {
 namespace {
 
 Error no_document(std::string_view id) {
-  return fail(Code::not_found, fmt::format("There is no document \"{}\".", shown(id)));
+  return fail(Code::not_found, "There is no document \"{}\".", shown(id));
 }
 
 /// `value` is the document, or a part of it.
@@ -35,8 +34,7 @@ Result<void> render_at(std::string_view path, std::string_view id, const ReadVie
   if (!entry) return no_document(id);
   const auto value = ipld::at_pointer(entry->value, path);
   if (!value)
-    return fail(Code::not_found,
-                fmt::format("The document \"{}\" has no {}.", shown(id), shown(path)));
+    return fail(Code::not_found, "The document \"{}\" has no {}.", shown(id), shown(path));
   return write_document(w, *entry, *value);
 }
 
@@ -127,11 +125,10 @@ Result<void> render_doc_history(const Page& page, const ReadView& view, EntryWri
 Result<Bytes> object_from(Write& write, std::string_view id, const json::Value& value,
                           std::string_view what) {
   if (!value.is(json::Kind::object))
-    return fail(Code::invalid_params, fmt::format("{} must be an object.", what));
+    return fail(Code::invalid_params, "{} must be an object.", what);
   PTWOP_TRY(Bytes object, ipld::cbor_from_json(value));
   if (ipld::CborReader(object).peek() != ipld::CborKind::map)
-    return fail(Code::invalid_params,
-                fmt::format("{} must be a plain object, not bytes or a link.", what));
+    return fail(Code::invalid_params, "{} must be a plain object, not bytes or a link.", what);
   if (write.size.ok()) write.size = check_key_size(id);
   if (write.size.ok()) write.size = check_value_size(object);
   return object;
@@ -165,11 +162,11 @@ void check_patch_keys(Write& write) {
     bytes += types::patch_key_bytes(id, in.item());
   }
   if (bytes > types::kPatchKeyBytesMax)
-    write.size = fail(Code::too_large,
-                      fmt::format("The paths of the patched fields, each with its document's ID, "
-                                  "total {} bytes, and at most {} are allowed. Nothing was "
-                                  "written. Use doc.put, or patch fewer fields at a time.",
-                                  bytes, types::kPatchKeyBytesMax));
+    write.size = fail(
+        Code::too_large,
+        "The paths of the patched fields, each with its document's ID, total {} bytes, and at most "
+        "{} are allowed. Nothing was written. Use doc.put, or patch fewer fields at a time.",
+        bytes, types::kPatchKeyBytesMax);
 }
 
 /// Parses one element of doc.batch's `ops` and appends it to `write`.
@@ -316,9 +313,9 @@ Result<void> doc_resolve(Request& request, const DocResolveParams& params) {
     });
     if (chosen.lost.empty() || has_expired)
       return fail(Code::not_found,
-                  fmt::format("The document \"{}\" has no such conflict, so nothing was written. "
-                              "doc.conflicts lists them.",
-                              shown(id)));
+                  "The document \"{}\" has no such conflict, so nothing was written. doc.conflicts "
+                  "lists them.",
+                  shown(id));
     PTWOP_TRY(ops, types::resolving_ops(state, id, chosen, restore));
     return rebase(state, ops);
   };

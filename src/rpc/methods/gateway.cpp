@@ -30,9 +30,8 @@ Result<void> check_can_open(const engine::ChannelView& channel, const Opening& o
   // Reads of `raft` and `sql` channels involve other daemons or run the caller's code.
   const types::Type& type = *channel.type.load();
   const auto refuse = [&](std::string_view rule) {
-    return fail(Code::wrong_type,
-                fmt::format("The channel \"{}\" is of type {}, and {}. Nothing was changed.",
-                            channel.name, type.name(), rule));
+    return fail(Code::wrong_type, "The channel \"{}\" is of type {}, and {}. Nothing was changed.",
+                channel.name, type.name(), rule);
   };
   if (!type.is_crdt()) return refuse("only eventually consistent channels can be opened");
   if (type.is_derived()) return refuse("clients without a token cannot run SQL");
@@ -90,9 +89,9 @@ void save_openings(Request& request, OpeningRef opening, std::string result) {
     if (saved) return later.result(result);
     if (opening) openings.close(opening);
     later.fail(fail(saved.error().code,
-                    fmt::format("The change could not be saved: {}. The channel is closed now, but "
-                                "a restart restores its earlier state. Try again.",
-                                saved.error().message)));
+                    "The change could not be saved: {}. The channel is closed now, but a restart "
+                    "restores its earlier state. Try again.",
+                    saved.error().message));
   });
 }
 

@@ -1,8 +1,6 @@
 // The owned.* methods. The kv.* methods do everything else in an `owned` channel.
 #include "types/owned.h"
 
-#include <fmt/format.h>
-
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
@@ -54,10 +52,10 @@ struct RelayedRecord {
 Result<types::Record> verified(const RelayedRecord& call) {
   PTWOP_TRY(const types::Record record, types::read_record(call.bytes));
   if (!types::is_signed_by(record.author, call.channel->address, call.bytes))
-    return fail(Code::not_author,
-                fmt::format("The record was not signed for {} by the author that its key names. "
-                            "Nothing was written.",
-                            call.channel->address));
+    return fail(
+        Code::not_author,
+        "The record was not signed for {} by the author that its key names. Nothing was written.",
+        call.channel->address);
   PTWOP_CHECK(check_expressible(record.value));
   PTWOP_CHECK(types::check_signed_time(record.time_ms, call.backend.clock->wall_ms()));
   return record;
@@ -104,8 +102,7 @@ void verify_and_relay(RelayedRecord call) {
 
 Result<std::vector<types::PathRange>> ranges_to_count(const OwnedCountParams& params) {
   const Error invalid =
-      fail(Code::invalid_params,
-           fmt::format("\"paths\" must be a list of 1 to {} strings.", kCountedPathsMax));
+      fail(Code::invalid_params, "\"paths\" must be a list of 1 to {} strings.", kCountedPathsMax);
   std::vector<types::PathRange> ranges;
   for (const json::Value& path : json::Items(params.paths)) {
     if (!path.is(json::Kind::string) || ranges.size() == kCountedPathsMax) return invalid;
@@ -163,8 +160,8 @@ Result<void> owned_relay(Request& request, const OwnedRelayParams& params) {
   if (request.visit() || params.seen_ms || channel->type.load() != &types::owned_type())
     PTWOP_CHECK(channel_to_read(request, types::owned_type()));
   if (bytes->size() > limits::kBatchBytesMax)
-    return fail(Code::too_large, fmt::format("The record has {} bytes, and at most {} are allowed.",
-                                             bytes->size(), limits::kBatchBytesMax));
+    return fail(Code::too_large, "The record has {} bytes, and at most {} are allowed.",
+                bytes->size(), limits::kBatchBytesMax);
   RelayedRecord call{
       request.backend,   channel,
       std::move(*bytes), params.seen_ms,

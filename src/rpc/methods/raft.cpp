@@ -83,8 +83,8 @@ Result<std::vector<RaftStep>> steps_from(std::string_view branch, const json::Va
   for (const json::Value& step : json::Items(steps)) {
     auto parsed = step_from(step);
     if (!parsed)
-      return fail(parsed.error().code, fmt::format("Step {} of \"{}\": {}", out.size() + 1, branch,
-                                                   parsed.error().message));
+      return fail(parsed.error().code, "Step {} of \"{}\": {}", out.size() + 1, branch,
+                  parsed.error().message);
     out.push_back(std::move(*parsed));
   }
   return out;
@@ -105,9 +105,8 @@ Result<Bytes> txn_op(std::string_view request, const types::RaftTxn& txn) {
       op.size() > limits::kBatchBytesMax)
     return fail(
         Code::too_large,
-        fmt::format(
-            "A transaction may have at most {} conditions, as many steps, and {} bytes: split it.",
-            types::kRaftStepsMax, limits::kBatchBytesMax));
+        "A transaction may have at most {} conditions, as many steps, and {} bytes: split it.",
+        types::kRaftStepsMax, limits::kBatchBytesMax);
   return op;
 }
 

@@ -1,7 +1,5 @@
 #include "rpc/methods/reads.h"
 
-#include <fmt/format.h>
-
 #include <unordered_map>
 
 #include "access/identity.h"
@@ -25,8 +23,8 @@ Result<std::optional<uint64_t>> time_bound(const Request& request, std::optional
   const int64_t ms = *given;
   if (ms < kEarliestMs)
     return fail(Code::invalid_params,
-                fmt::format("{} is not a valid time: give milliseconds since 1970, such as {}.", ms,
-                            request.backend.clock->wall_ms()));
+                "{} is not a valid time: give milliseconds since 1970, such as {}.", ms,
+                request.backend.clock->wall_ms());
   return std::optional(static_cast<uint64_t>(ms));
 }
 
@@ -34,18 +32,18 @@ Result<std::optional<uint64_t>> moment(const Request& request, std::optional<int
   PTWOP_TRY(const auto time_ms, time_bound(request, given));
   // Allow for clock skew: a writer whose clock is ahead gives its writes future timestamps.
   if (time_ms > request.backend.clock->wall_ms() + limits::kFutureMs)
-    return fail(Code::invalid_params,
-                fmt::format("That time is in the future. The daemon's clock shows {}.",
-                            utc_time(request.backend.clock->wall_ms())));
+    return fail(Code::invalid_params, "That time is in the future. The daemon's clock shows {}.",
+                utc_time(request.backend.clock->wall_ms()));
   return time_ms;
 }
 
 Result<void> check_retained(const engine::ChannelView& channel, uint64_t time_ms) {
   const uint64_t since_ms = channel.since_ms;
   if (time_ms >= since_ms) return {};
-  return fail(Code::forgotten, fmt::format("The channel's history is only retained since {}. "
-                                           "channel.info shows its retention (history_ms).",
-                                           utc_time(since_ms)));
+  return fail(Code::forgotten,
+              "The channel's history is only retained since {}. channel.info shows its retention "
+              "(history_ms).",
+              utc_time(since_ms));
 }
 
 Result<void> EntryWriter::cbor(std::string_view name, BytesView value) {

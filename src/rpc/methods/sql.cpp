@@ -55,8 +55,8 @@ Result<void> check_session(const json::Value* session) {
 Result<std::string> statements_of(const json::Value& statements,
                                   const json::Value* session = nullptr) {
   if (const size_t count = json::count(statements); count == 0 || count > kStatementsMax)
-    return fail(Code::invalid_params,
-                fmt::format("The number of \"statements\" must be from 1 to {}.", kStatementsMax));
+    return fail(Code::invalid_params, "The number of \"statements\" must be from 1 to {}.",
+                kStatementsMax);
   for (const json::Value& statement : json::Items(statements)) {
     PTWOP_TRY(const auto its, members(statement, {"sql", "args"}));
     if (!its[0] || !its[0]->is(json::Kind::string))
@@ -117,10 +117,10 @@ void catch_up_all(Backend& backend, const engine::ChannelRef& channel, uint64_t 
           std::ranges::count_if(*found, [](const auto& one) { return !one.group; });
       if (missing > kMissingMax)
         return done(fail(Code::too_large,
-                         fmt::format("{} partitions are not on this machine, and no daemon that "
-                                     "holds them is reachable. Query a single partition, or use a "
-                                     "daemon that holds most of them (see sql.partitions).",
-                                     missing)));
+                         "{} partitions are not on this machine, and no daemon that holds them is "
+                         "reachable. Query a single partition, or use a daemon that holds most of "
+                         "them (see sql.partitions).",
+                         missing));
       const auto barriers = std::make_shared<Barriers>(Barriers{found->size() + 1, std::string()});
       const auto on_barrier = [barriers, done](const Result<std::string>& at, bool main) {
         if (barriers->at && (main || !at)) barriers->at = at;
@@ -362,12 +362,11 @@ Result<void> sql_migrate(Request& request, const SqlMigrateParams& params) {
              if (rows.empty())
                return later.fail(fail(
                    Code::invalid_params,
-                   fmt::format("Version {} is not the next schema version. Nothing was changed.",
-                               version)));
+                   "Version {} is not the next schema version. Nothing was changed.", version));
              if (rows[0].items[0].integer == 0)
-               return later.fail(fail(
-                   Code::invalid_params,
-                   fmt::format("Version {} already exists with different statements.", version)));
+               return later.fail(fail(Code::invalid_params,
+                                      "Version {} already exists with different statements.",
+                                      version));
              backend.read([&backend, channel, until_ms, later, at = read->find("at")->text] {
                migrate_held_partitions(backend, channel, until_ms, at, later);
              });

@@ -54,9 +54,10 @@ Result<std::string> local_position(const Backend& backend, const Database& datab
 Result<void> check_no_journal(const std::string& path) {
   for (const char* const end : {"-journal", "-wal"})
     if (struct stat its{}; ::stat((path + end).c_str(), &its) == 0 && its.st_size > 0)
-      return fail(Code::invalid_params, fmt::format("{}{} belongs to a database that is in use or "
-                                                    "was not closed. Export to another file.",
-                                                    path, end));
+      return fail(
+          Code::invalid_params,
+          "{}{} belongs to a database that is in use or was not closed. Export to another file.",
+          path, end);
   return {};
 }
 
@@ -142,9 +143,8 @@ Result<std::string> export_database(Backend& backend, const Database& database,
   if (count == 0)
     return fail(
         Code::not_found,
-        fmt::format(
-            "The partition \"{}\" has never been written. sql.partitions lists the existing ones.",
-            database.partition));
+        "The partition \"{}\" has never been written. sql.partitions lists the existing ones.",
+        database.partition);
   auto file = files::NewFile::make(to, ".ptwop-part");
   if (!file) return path_error(file.error());
   Bytes buffer;
@@ -259,10 +259,8 @@ class DatabaseImport {
     PTWOP_TRY(const auto migrations,
               sqldb::read_migrations(pages->store(), database_.channel->number, *backend_.clock));
     if (schema_ > (migrations.empty() ? 0 : migrations.rbegin()->first))
-      return fail(
-          Code::invalid_params,
-          fmt::format("The channel's schema has no version {} yet. Add it with sql.migrate.",
-                      schema_));
+      return fail(Code::invalid_params,
+                  "The channel's schema has no version {} yet. Add it with sql.migrate.", schema_);
     const types::SqlHead& head = last_ = pages->head();
     PTWOP_CHECK(check_replaceable(pages));
     types::SqlWrite nothing{
@@ -291,9 +289,9 @@ class DatabaseImport {
     PTWOP_TRY(const bool full, has_tables(target));
     if (!full) return {};
     return fail(Code::exists,
-                fmt::format("The partition \"{}\" already has tables, so nothing was changed. "
-                            "Import into another partition, or pass replace=true.",
-                            database_.partition));
+                "The partition \"{}\" already has tables, so nothing was changed. Import into "
+                "another partition, or pass replace=true.",
+                database_.partition);
   }
 
   /// Proposes `ops` and waits for their outcomes. Returns false if the state machine rejects one.
@@ -367,10 +365,9 @@ class DatabaseImport {
       const auto done = propose({types::sql_pages_op(write)});
       if (!done && done.error().code == Code::outcome_unknown)
         return fail(Code::outcome_unknown,
-                    fmt::format("The outcome is unknown: either all of the file was imported, or "
-                                "none of it. Query the partition \"{}\" to see whether it has the "
-                                "file's tables and rows.",
-                                database_.partition));
+                    "The outcome is unknown: either all of the file was imported, or none of it. "
+                    "Query the partition \"{}\" to see whether it has the file's tables and rows.",
+                    database_.partition);
       if (!done) return done.error();
       if (*done) break;
       PTWOP_TRY(const auto target, read_target());

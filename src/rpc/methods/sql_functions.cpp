@@ -1,6 +1,4 @@
 // The parameter `functions` of sql.exec and sql.query, and query.resume.
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 
@@ -26,16 +24,15 @@ Result<sql::FunctionSpec> function_of(const json::Value& declaration) {
   if (!name || !name->is(Kind::string) || name->text.empty() ||
       name->text.size() > kFunctionNameBytesMax || name->text.find('\0') != std::string::npos)
     return fail(Code::invalid_params,
-                fmt::format("Each function must have a \"name\" of 1 to {} bytes, without NUL.",
-                            kFunctionNameBytesMax));
+                "Each function must have a \"name\" of 1 to {} bytes, without NUL.",
+                kFunctionNameBytesMax);
   const auto* const known =
       std::ranges::find(kFunctionKinds, kind ? std::string_view(kind->text) : kFunctionKinds[0]);
   if (known == kFunctionKinds.end())
     return fail(Code::invalid_params,
                 "A function's \"kind\" must be scalar, aggregate, window or collation.");
   if (arity && (!arity->is(Kind::integer) || arity->integer < -1 || arity->integer > kArityMax))
-    return fail(Code::invalid_params,
-                fmt::format("A function's \"arity\" must be from -1 to {}.", kArityMax));
+    return fail(Code::invalid_params, "A function's \"arity\" must be from -1 to {}.", kArityMax);
   if (deterministic && !deterministic->is(Kind::boolean))
     return fail(Code::invalid_params, "A function's \"deterministic\" must be a boolean.");
   return sql::FunctionSpec{
@@ -58,8 +55,8 @@ Result<std::vector<sql::FunctionSpec>> functions_of(const json::Value* declared)
   std::vector<sql::FunctionSpec> functions;
   if (!declared) return functions;
   if (json::count(*declared) > sql::kClientFunctionsMax)
-    return fail(Code::invalid_params, fmt::format("\"functions\" must not have more than {} items.",
-                                                  sql::kClientFunctionsMax));
+    return fail(Code::invalid_params, "\"functions\" must not have more than {} items.",
+                sql::kClientFunctionsMax);
   for (const json::Value& declaration : json::Items(*declared)) {
     PTWOP_TRY(functions.emplace_back(), function_of(declaration));
   }
@@ -75,8 +72,8 @@ void attach_functions(Request& request, std::vector<sql::FunctionSpec> functions
 
 Result<void> query_resume(Request& request, const QueryResumeParams& params) {
   if (params.error && params.error->size() > kFunctionErrorBytesMax)
-    return fail(Code::invalid_params,
-                fmt::format("\"error\" must not exceed {} bytes.", kFunctionErrorBytesMax));
+    return fail(Code::invalid_params, "\"error\" must not exceed {} bytes.",
+                kFunctionErrorBytesMax);
   Result<json::Value> result = params.value ? *params.value : json::Value();
   if (params.error) result = fail(Code::invalid_params, std::string(*params.error));
   Backend& backend = request.backend;

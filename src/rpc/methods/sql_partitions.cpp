@@ -165,8 +165,7 @@ Result<void> sql_place(Request& request, const SqlPlaceParams& params) {
   std::vector<std::string> voters;
   if (params.voters && json::count(*params.voters) > limits::kVotersMax)
     return fail(Code::invalid_params,
-                fmt::format("\"voters\" may name at most {} members. Nothing was changed.",
-                            limits::kVotersMax));
+                "\"voters\" may name at most {} members. Nothing was changed.", limits::kVotersMax);
   if (params.voters)
     for (const json::Value& voter : json::Items(*params.voters)) voters.push_back(voter.text);
   Backend& backend = request.backend;

@@ -46,9 +46,9 @@ class RowImport {
     if (copied && is_own_) copied = finish_own(file, objects);
     if (copied) return at_;
     return fail(copied.error().code,
-                fmt::format("The import stopped, and its schema and {} of its rows stay in the "
-                            "channel. Remove the cause, and run it again with replace=true. {}",
-                            rows_, copied.error().message));
+                "The import stopped, and its schema and {} of its rows stay in the channel. Remove "
+                "the cause, and run it again with replace=true. {}",
+                rows_, copied.error().message);
   }
 
  private:
@@ -83,9 +83,9 @@ class RowImport {
       const auto& [type, name, sql] = object;
       if (names.contains(lower(name)) && !replace_)
         return fail(Code::exists,
-                    fmt::format("The channel already has {}, so nothing was changed. Import into "
-                                "a new channel, or pass replace=true to overwrite its rows.",
-                                name));
+                    "The channel already has {}, so nothing was changed. Import into a new "
+                    "channel, or pass replace=true to overwrite its rows.",
+                    name);
       const std::string subject = fmt::format("{} {}", type, name);
       if (is_own_ ? tables::is_replicated(object) : type == "table") {
         auto table = tables::describe_table(
@@ -115,8 +115,8 @@ class RowImport {
   }
 
   static Error refused(const std::string& subject, const Error& error) {
-    return fail(error.code, fmt::format("Nothing was imported, because of the file's {}. {}",
-                                        subject, error.message));
+    return fail(error.code, "Nothing was imported, because of the file's {}. {}", subject,
+                error.message);
   }
 
   Result<void> count_rows(sqlite3* file) {

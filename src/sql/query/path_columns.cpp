@@ -100,9 +100,9 @@ Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection, A
     for (auto [other, end] = spellings.equal_range(lower(path)); other != end; ++other)
       if (other->second != path)
         return fail(Code::invalid_params,
-                    fmt::format("The paths \"{}\" and \"{}\" differ only in case, so SQL cannot "
-                                "tell them apart. Correct the spelling, or use json_extract().",
-                                path, other->second));
+                    "The paths \"{}\" and \"{}\" differ only in case, so SQL cannot tell them "
+                    "apart. Correct the spelling, or use json_extract().",
+                    path, other->second);
     spellings.emplace(lower(path), path);
     paths.push_back(path);
   }

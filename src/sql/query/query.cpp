@@ -237,9 +237,9 @@ bool Query::allows_read(const std::string& table, const std::string& column) {
   }
   if (rowid && context_.without_rowid.contains(table)) {
     refused_ = fail(Code::invalid_params,
-                    fmt::format("\"{}\" has no rowid: only a rowid table that exists in exactly "
-                                "one partition has one here. Use its key instead.",
-                                table));
+                    "\"{}\" has no rowid: only a rowid table that exists in exactly one partition "
+                    "has one here. Use its key instead.",
+                    table);
     return false;
   }
   context_.reads_rowid |= rowid;

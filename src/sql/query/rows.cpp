@@ -1,6 +1,5 @@
 #include "sql/query/rows.h"
 
-#include <fmt/format.h>
 #include <sqlite3.h>
 
 #include <algorithm>
@@ -10,8 +9,8 @@
 namespace ptwop::query {
 
 Error partition_unreachable(const std::string& partition) {
-  return fail(Code::no_majority,
-              fmt::format("No daemon that holds the partition \"{}\" is reachable.", partition));
+  return fail(Code::no_majority, "No daemon that holds the partition \"{}\" is reachable.",
+              partition);
 }
 
 Result<void> LocalRows::begin(const std::vector<sqlite3_value*>& args) {

@@ -34,26 +34,25 @@ Result<void> check_not_reserved(const RoutineName& routine) {
                                           : name.starts_with("sqlite_") || name.starts_with("->");
   if (!reserved) return {};
   return fail(Code::invalid_params,
-              fmt::format("The {} cannot be user-defined. The statement was not run. Choose "
-                          "another name.",
-                          described(routine)));
+              "The {} cannot be user-defined. The statement was not run. Choose another name.",
+              described(routine));
 }
 
 Result<void> check_definition(std::string_view sql, const NameFilter& is_clients) {
   const auto used = find_schema_call(sql, is_clients);
   if (!used) return {};
-  return fail(Code::invalid_params,
-              fmt::format("A schema cannot use the user-defined {}, because other replicas could "
-                          "not evaluate it. The statement was not run. Call it in INSERT, UPDATE "
-                          "or SELECT statements instead.",
-                          described(*used)));
+  return fail(
+      Code::invalid_params,
+      "A schema cannot use the user-defined {}, because other replicas could not evaluate it. The "
+      "statement was not run. Call it in INSERT, UPDATE or SELECT statements instead.",
+      described(*used));
 }
 
 Error used_by_schema(const RoutineName& routine, std::string_view object) {
   return fail(Code::invalid_params,
-              fmt::format("The {} cannot be user-defined, because the definition of {} uses that "
-                          "name. The statement was not run. Choose another name.",
-                          described(routine), quote_name(object.substr(0, 64))));
+              "The {} cannot be user-defined, because the definition of {} uses that name. The "
+              "statement was not run. Choose another name.",
+              described(routine), quote_name(object.substr(0, 64)));
 }
 
 /// Recent versions of SQLite report a schema that uses a stand-in as damaged when they load it.
@@ -100,10 +99,10 @@ Result<void> ClientFunctions::begin_statement(sqlite3* connection, FunctionHost*
     if (!stand_ins_.contains(name)) added.insert(std::move(name));
   }
   if (stand_ins_.size() + added.size() > kClientFunctionsMax)
-    return fail(Code::too_large,
-                fmt::format("A transaction may use at most {} user-defined functions. The "
-                            "statement was not run.",
-                            kClientFunctionsMax));
+    return fail(
+        Code::too_large,
+        "A transaction may use at most {} user-defined functions. The statement was not run.",
+        kClientFunctionsMax);
   const NameFilter is_clients = [&](const RoutineName& name) {
     return stand_ins_.contains(name) || added.contains(name);
   };
@@ -203,9 +202,8 @@ int ClientFunctions::compare(const StandIn& collation, std::string_view left,
   if (order && order->is(json::Kind::integer)) return (order->integer > 0) - (order->integer < 0);
   if (!failed_) failed_ = fail(Code::invalid_params, "a collation must return an integer");
   ports_.abort(fail(Code::invalid_params,
-                    fmt::format("A user-defined collation failed: {}. The transaction was rolled "
-                                "back.",
-                                failed_->message)));
+                    "A user-defined collation failed: {}. The transaction was rolled back.",
+                    failed_->message));
   return 0;
 }
 
@@ -214,9 +212,8 @@ Result<json::Value> ClientFunctions::request(const StandIn& function, Method met
                                              uint64_t instance, std::string_view args) {
   if (!host_ || !function.index || !ports_.runs_for_client()) {
     Error error = fail(Code::invalid_params,
-                       fmt::format("{} is user-defined in this transaction, but not for this "
-                                   "statement",
-                                   function.spec->name));
+                       "{} is user-defined in this transaction, but not for this statement",
+                       function.spec->name);
     if (function.spec->kind == FunctionSpec::Kind::collation) failed_ = error;
     return error;
   }

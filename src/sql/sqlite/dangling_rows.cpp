@@ -46,12 +46,11 @@ Result<bool> skip_to(const Statement& dangling, int64_t rowid) {
 }
 
 Error dangling_error(std::string_view problem) {
-  Error error = fail(
-      Code::invalid_params,
-      fmt::format("FOREIGN KEY constraint failed after DROP TABLE: {} Nothing was written. To "
-                  "rebuild a table, drop it and create its replacement in one transaction. To "
-                  "remove it, delete the referring rows first, or set PRAGMA foreign_keys=OFF.",
-                  problem));
+  Error error = fail(Code::invalid_params,
+                     "FOREIGN KEY constraint failed after DROP TABLE: {} Nothing was written. To "
+                     "rebuild a table, drop it and create its replacement in one transaction. To "
+                     "remove it, delete the referring rows first, or set PRAGMA foreign_keys=OFF.",
+                     problem);
   error.data = R"("constraint":"foreign_key")";
   return error;
 }

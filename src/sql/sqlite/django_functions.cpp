@@ -238,10 +238,9 @@ Result<void> check_no_stored_django_function(std::string_view sql) {
   const auto used = find_schema_call(django::without_defaults(sql), django::is_function);
   if (!used) return {};
   return fail(Code::invalid_params,
-              fmt::format("A schema cannot use {}(), because other replicas may lack it or compute "
-                          "another result. The statement was not run. Store its result in an "
-                          "ordinary column instead.",
-                          used->name));
+              "A schema cannot use {}(), because other replicas may lack it or compute another "
+              "result. The statement was not run. Store its result in an ordinary column instead.",
+              used->name);
 }
 
 }  // namespace ptwop::sql

@@ -61,9 +61,8 @@ Result<cctz::time_zone> find_time_zone(std::string_view name) {
   // cctz never frees a name that it was given, even if there is no such file.
   if (!std::filesystem::is_regular_file(path, ignored) || !cctz::load_time_zone(path, &zone))
     return fail(Code::invalid_params,
-                fmt::format("no such time zone: {}. Check the name, or update tzdata on the "
-                            "daemon's machine",
-                            name));
+                "no such time zone: {}. Check the name, or update tzdata on the daemon's machine",
+                name);
   loaded.emplace(name, zone);
   return zone;
 }

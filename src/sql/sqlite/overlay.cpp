@@ -26,14 +26,13 @@ Error Capacity::no_temp_space() const {
   const size_t mib = temp_pages * kPageBytes >> 20;
   if (shared_temp)
     return fail(Code::too_large,
-                fmt::format("The query needs more temporary space than is left of the {} MiB that "
-                            "all cursors share. Select fewer rows, or sort by an indexed column.",
-                            mib));
-  return fail(
-      Code::too_large,
-      fmt::format("The transaction needs more than {} MiB of temporary space for sorting "
-                  "or rollback. Select fewer rows, or split it into smaller transactions.{}",
-                  mib, folder.empty() ? "" : fmt::format(" {}", kLargerSchemaChange)));
+                "The query needs more temporary space than is left of the {} MiB that all cursors "
+                "share. Select fewer rows, or sort by an indexed column.",
+                mib);
+  return fail(Code::too_large,
+              "The transaction needs more than {} MiB of temporary space for sorting or rollback. "
+              "Select fewer rows, or split it into smaller transactions.{}",
+              mib, folder.empty() ? "" : fmt::format(" {}", kLargerSchemaChange));
 }
 
 const std::string& Capacity::overflow_at(size_t pages) const {
@@ -53,18 +52,17 @@ Result<Bytes> Overlay::page(uint32_t number) const {
   if (number > kept_) return Bytes(kPageBytes, '\0');
   PTWOP_TRY(Bytes page, pages_->page(number));
   if (page.size() != kPageBytes)
-    return fail(Code::corrupt, fmt::format("Page {} of the database has {} bytes instead of {}.",
-                                           number, page.size(), kPageBytes));
+    return fail(Code::corrupt, "Page {} of the database has {} bytes instead of {}.", number,
+                page.size(), kPageBytes);
   return page;
 }
 
 Result<void> Overlay::write(uint32_t number, BytesView page) {
   if (written_.size() >= capacity.written_pages && !written_.contains(number))
-    return fail(
-        Code::too_large,
-        fmt::format("A transaction may change at most {} MiB of the database, so this one was "
-                    "rolled back. Split it into smaller transactions. {}",
-                    capacity.written_pages * kPageBytes >> 20, kLargerSchemaChange));
+    return fail(Code::too_large,
+                "A transaction may change at most {} MiB of the database, so this one was rolled "
+                "back. Split it into smaller transactions. {}",
+                capacity.written_pages * kPageBytes >> 20, kLargerSchemaChange);
   PTWOP_CHECK(written_.write(number, 0, page, capacity.overflow_at(written_.size())));
   count_ = std::max(count_, number);
   return {};

@@ -63,8 +63,7 @@ Result<PlainHeader> read_plain_header(const std::string& path) {
   PTWOP_TRY(const size_t size, file.read(header.data(), header.size()));
   using namespace std::literals;
   if (size < header.size() || !header.starts_with("SQLite format 3\0"sv))
-    return fail(Code::corrupt,
-                fmt::format("{} is not a SQLite database. Nothing was changed.", path));
+    return fail(Code::corrupt, "{} is not a SQLite database. Nothing was changed.", path);
   const auto field = [&](size_t at) -> uint64_t { return read_be32(header.substr(at, 4)); };
   const uint64_t page_size = field(16) >> 16, page_bytes = page_size <= 1 ? 65536 : page_size;
   // The page count is valid only if it was written together with the change counter.
@@ -134,11 +133,10 @@ class FileCopier {
   Result<void> check_no_wal() const {
     std::error_code ignored;  // SQLite keeps the WAL next to the target of a symbolic link
     if (size_of(std::filesystem::canonical(from_, ignored).string() + "-wal") == 0) return {};
-    return fail(
-        Code::invalid_params,
-        fmt::format("{} is in use or was not closed, so part of its data is in its WAL. Make a "
-                    "copy with `sqlite3 FILE \"vacuum into 'COPY'\"` and import that.",
-                    from_));
+    return fail(Code::invalid_params,
+                "{} is in use or was not closed, so part of its data is in its WAL. Make a copy "
+                "with `sqlite3 FILE \"vacuum into 'COPY'\"` and import that.",
+                from_);
   }
 
   /// Closes a descriptor of the file, which releases this process's locks on it.
@@ -146,9 +144,9 @@ class FileCopier {
     PTWOP_TRY(const PlainHeader header, read_plain_header(from_));
     if (header.file_bytes >= header.expected_bytes) return {};
     return fail(Code::corrupt,
-                fmt::format("{} is damaged: it ends after {} of its {} bytes. Nothing was changed. "
-                            "Copy the file again.",
-                            from_, header.file_bytes, header.expected_bytes));
+                "{} is damaged: it ends after {} of its {} bytes. Nothing was changed. Copy the "
+                "file again.",
+                from_, header.file_bytes, header.expected_bytes);
   }
 
   bool report_progress() {
@@ -186,9 +184,9 @@ class FileCopier {
     // The lock does not stop `cp` or a download, and a database in WAL mode is read without one.
     if (version_of(from_) != version)
       return fail(Code::invalid_params,
-                  fmt::format("{} was written while it was read. Nothing was changed. Import it "
-                              "again when no program is writing it.",
-                              from_));
+                  "{} was written while it was read. Nothing was changed. Import it again when no "
+                  "program is writing it.",
+                  from_);
     if (!complete) return complete.error();
     return code == SQLITE_DONE ? Result<void>() : import_error(code);
   }
@@ -207,13 +205,13 @@ class FileCopier {
     if (found == "ok") return {};
     if (found.starts_with("CHECK constraint failed") || found.starts_with("NULL value in"))
       return fail(Code::corrupt,
-                  fmt::format("{} has a row that violates a constraint, and nothing was changed. "
-                              "SQLite's integrity_check says: {}. Correct the row, and import the "
-                              "file again. In a tables channel, ptwop_conflicts lists such rows.",
-                              from_, found.substr(0, 300)));
-    return fail(Code::corrupt, fmt::format("{} is damaged, and nothing was changed. SQLite's "
-                                           "integrity_check says: {}",
-                                           from_, found.substr(0, 300)));
+                  "{} has a row that violates a constraint, and nothing was changed. SQLite's "
+                  "integrity_check says: {}. Correct the row, and import the file again. In a "
+                  "tables channel, ptwop_conflicts lists such rows.",
+                  from_, found.substr(0, 300));
+    return fail(Code::corrupt,
+                "{} is damaged, and nothing was changed. SQLite's integrity_check says: {}", from_,
+                found.substr(0, 300));
   }
 
   Result<void> check_rows() {
@@ -225,10 +223,9 @@ class FileCopier {
       if (!rows) return with_file_name(rows.error());
       const int found = sqlite3_step(rows->get());
       if (found == SQLITE_ROW || (found & 0xff) == SQLITE_TOOBIG)
-        return fail(
-            Code::too_large,
-            fmt::format("{} was not imported: its table {} has a row above the limit of 1 MiB.",
-                        from_, text_at(tables.get(), 0).substr(0, 100)));
+        return fail(Code::too_large,
+                    "{} was not imported: its table {} has a row above the limit of 1 MiB.", from_,
+                    text_at(tables.get(), 0).substr(0, 100));
       if (found != SQLITE_DONE) return import_error(found);
     }
     return code == SQLITE_DONE ? Result<void>() : import_error(code);
@@ -241,16 +238,14 @@ class FileCopier {
       return fail(Code::disk_full,
                   "The data folder has no space for two copies of the file. Nothing was changed.");
     if ((code & 0xff) == SQLITE_BUSY)
-      return fail(
-          Code::invalid_params,
-          fmt::format(
-              "Another program is writing {}. Nothing was changed. Close that program first.",
-              from_));
+      return fail(Code::invalid_params,
+                  "Another program is writing {}. Nothing was changed. Close that program first.",
+                  from_);
     if ((code & 0xff) == SQLITE_READONLY)
       return fail(Code::invalid_params,
-                  fmt::format("{} has an unfinished transaction. Open it once with sqlite3 to roll "
-                              "that back, then import it.",
-                              from_));
+                  "{} has an unfinished transaction. Open it once with sqlite3 to roll that back, "
+                  "then import it.",
+                  from_);
     return with_file_name(sqlite_error(handle_.get(), code));
   }
   Error with_file_name(Error error) const {

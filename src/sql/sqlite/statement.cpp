@@ -42,12 +42,11 @@ Result<void> bind(sqlite3_stmt* to, int index, const json::Value& value, bool ex
   if (const auto scalar = Value::from_json(value)) return bind_to(*scalar);
   if (value.is(json::Kind::out_of_range))
     return fail(Code::invalid_params,
-                fmt::format("Argument {} is out of range: integers have 64 bits, and infinity "
-                            "is written 9e999 or -9e999.",
-                            index));
+                "Argument {} is out of range: integers have 64 bits, and infinity is written 9e999 "
+                "or -9e999.",
+                index);
   const auto cbor = ipld::cbor_from_json(value);
-  if (!cbor)
-    return fail(Code::invalid_params, fmt::format("Argument {}: {}", index, cbor.error().message));
+  if (!cbor) return fail(Code::invalid_params, "Argument {}: {}", index, cbor.error().message);
   if (const auto blob = blob_in(*cbor); blob && exact) return bind_to(*blob);
   std::string text;  // An array or object is bound as the JSON text that a `value` column shows.
   PTWOP_CHECK(ipld::append_json_from_cbor(text, *cbor));
@@ -113,11 +112,11 @@ Error sqlite_error(sqlite3* connection, int code, std::string_view sql) {
       return fail(Code::too_large, "A SQL value or table row must not exceed 1 MiB.");
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
-      return fail(Code::corrupt, fmt::format("The database is damaged. SQLite says: {}.", reason));
+      return fail(Code::corrupt, "The database is damaged. SQLite says: {}.", reason);
     default:
       break;
   }
-  Error error = fail(Code::invalid_params, fmt::format("SQLite says: {}.", reason));
+  Error error = fail(Code::invalid_params, "SQLite says: {}.", reason);
   if (connection && (code & 0xff) == SQLITE_CONSTRAINT)
     error.data =
         fmt::format(R"("constraint":"{}")", constraint_of(sqlite3_extended_errcode(connection)));
@@ -227,9 +226,8 @@ Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact) 
   if (!args || !args->is(json::Kind::object)) {
     const size_t given = args ? json::count(*args) : 0;
     if (given != static_cast<size_t>(wanted))
-      return fail(
-          Code::invalid_params,
-          fmt::format("\"args\" has {} values, and the statement takes {}.", given, wanted));
+      return fail(Code::invalid_params, "\"args\" has {} values, and the statement takes {}.",
+                  given, wanted);
     int index = 0;
     if (args)
       for (const json::Value& value : json::Items(*args))
@@ -240,16 +238,14 @@ Result<void> bind(sqlite3_stmt* statement, const json::Value* args, bool exact) 
   for (const auto& [name, value] : json::Members(*args)) {
     const int index = sqlite3_bind_parameter_index(statement, (":" + name).c_str());
     if (index == 0)
-      return fail(Code::invalid_params,
-                  fmt::format("The statement has no parameter :{}.", name.substr(0, 64)));
+      return fail(Code::invalid_params, "The statement has no parameter :{}.", name.substr(0, 64));
     PTWOP_CHECK(bind(statement, index, value, exact));
     names.insert(name);
   }
   for (int i = 1; exact && i <= wanted; ++i) {
     const char* const name = sqlite3_bind_parameter_name(statement, i);
     if (!name || !names.contains(name + 1))
-      return fail(Code::invalid_params,
-                  fmt::format("\"args\" has no value for {}.", name ? name : "?"));
+      return fail(Code::invalid_params, "\"args\" has no value for {}.", name ? name : "?");
   }
   return {};
 }

@@ -43,13 +43,11 @@ Result<bool> holds_converted(sqlite3* connection, const Definition& table, Cells
 Error value_refusal(const Definition& table, const Column& column, const Cells& key) {
   std::string row;
   append_key_json(row, key);
-  return fail(
-      Code::invalid_params,
-      fmt::format("A migration may only fill gaps, because every device repeats it. This one "
-                  "changes {}.{} in the row {}, so nothing was written. Fill a new column, "
-                  "or only those values that are NULL, or make the change once, as an "
-                  "ordinary write.",
-                  table.name(), column.name, row));
+  return fail(Code::invalid_params,
+              "A migration may only fill gaps, because every device repeats it. This one changes "
+              "{}.{} in the row {}, so nothing was written. Fill a new column, or only those "
+              "values that are NULL, or make the change once, as an ordinary write.",
+              table.name(), column.name, row);
 }
 
 }  // namespace
@@ -126,10 +124,10 @@ Result<void> Backfill::check(sqlite3* connection, const Table& table) {
   }));
   if (missing > 0)
     return fail(Code::invalid_params,
-                fmt::format("A migration may only fill gaps, because every device repeats it. This "
-                            "one deletes {} rows of {}, or changes their keys, so nothing was "
-                            "written. Do that before or afterwards, as an ordinary write.",
-                            missing, table.now->name()));
+                "A migration may only fill gaps, because every device repeats it. This one deletes "
+                "{} rows of {}, or changes their keys, so nothing was written. Do that before or "
+                "afterwards, as an ordinary write.",
+                missing, table.now->name());
   if (has_ops) pending_.push_back(table);
   return {};
 }

@@ -17,8 +17,7 @@ constexpr size_t kNameBytesMax = 200;
 constexpr std::string_view kDisplaced = "_displaced_";
 
 Error refusal(std::string_view what, std::string_view why) {
-  return fail(Code::invalid_params,
-              fmt::format("A tables channel cannot have {}, because {}.", what, why));
+  return fail(Code::invalid_params, "A tables channel cannot have {}, because {}.", what, why);
 }
 
 Error not_a_definition() {
@@ -181,9 +180,9 @@ Result<void> check_name(const std::string& name) {
       !lower(name).starts_with("ptwop_"))
     return {};
   return fail(Code::invalid_params,
-              fmt::format("A name in a tables channel must have 1 to {} bytes and no control "
-                          "characters, and must not begin with \"ptwop_\". Change the name {}.",
-                          kNameBytesMax, sql::quote_name(valid_utf8(name) ? name : "?")));
+              "A name in a tables channel must have 1 to {} bytes and no control characters, and "
+              "must not begin with \"ptwop_\". Change the name {}.",
+              kNameBytesMax, sql::quote_name(valid_utf8(name) ? name : "?"));
 }
 
 const Column* Definition::column_named(std::string_view wanted) const {

@@ -204,10 +204,9 @@ Result<void> Migration::check(sqlite3* connection) {
                         !schema_.names().was_dropped(name);
     if (is_old && found->first != table.prefix)
       return fail(Code::invalid_params,
-                  fmt::format("A migration cannot change the primary key of {}, because devices "
-                              "identify its rows by it. Nothing was written. Copy the rows into a "
-                              "table with another name.",
-                              table.name()));
+                  "A migration cannot change the primary key of {}, because devices identify its "
+                  "rows by it. Nothing was written. Copy the rows into a table with another name.",
+                  table.name());
     if (is_old && plainly_copied_ && plainly_copied_->contains(table.prefix) &&
         shows_same_values(found->second, table)) {
       PTWOP_TRY(const int64_t rows, count_rows(connection, table));

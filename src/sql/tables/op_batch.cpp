@@ -1,7 +1,5 @@
 #include "sql/tables/op_batch.h"
 
-#include <fmt/format.h>
-
 #include "base/limits.h"
 #include "types/doc.h"
 
@@ -15,13 +13,13 @@ constexpr size_t kSplitBytesMax = 64 << 20;
 
 Error OpBatch::too_large(std::string_view limit) const {
   return fail(Code::too_large,
-              fmt::format("A transaction on a tables channel may {}, so this one was rolled back. "
-                          "Change fewer rows at a time{}.",
-                          limit,
-                          splits_ ? ""
-                                  : ", or pass split=true to the sql.begin or sql.exec that begins "
-                                    "it. Other replicas may then see it in "
-                                    "parts"));
+              "A transaction on a tables channel may {}, so this one was rolled back. Change fewer "
+              "rows at a time{}.",
+              limit,
+              splits_ ? ""
+                      : ", or pass split=true to the sql.begin or sql.exec that begins "
+                        "it. Other replicas may then see it in "
+                        "parts");
 }
 
 Bytes OpBatch::patch_op(std::string_view id, BytesView patch, uint64_t upon) {

@@ -18,14 +18,12 @@ Result<void> try_objects(const std::vector<SchemaObject>& objects) {
     Result<void> done = create_object(scratch.get(), object);
     if (done && object.is_virtual()) done = maintain_full_text(scratch.get(), object);
     if (!done)
-      return fail(
-          done.error().code,
-          fmt::format(
-              "The {} {} must {}. Nothing was written. {}", object.type, object.name,
-              object.is_virtual()
-                  ? "have a content table, not a view, with a rowid and all the columns of FTS5"
-                  : "work without your program's functions and collations",
-              done.error().message));
+      return fail(done.error().code, "The {} {} must {}. Nothing was written. {}", object.type,
+                  object.name,
+                  object.is_virtual()
+                      ? "have a content table, not a view, with a rowid and all the columns of FTS5"
+                      : "work without your program's functions and collations",
+                  done.error().message);
   }
   return {};
 }

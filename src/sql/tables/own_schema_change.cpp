@@ -1,7 +1,5 @@
 #include "sql/tables/own_schema_change.h"
 
-#include <fmt/format.h>
-
 #include "sql/tables/derivation.h"
 #include "sql/tables/own_schema.h"
 #include "sql/tables/triggers.h"
@@ -11,10 +9,9 @@ namespace {
 
 Error needs_migration(std::string_view what) {
   return fail(Code::invalid_params,
-              fmt::format("With schema=own, only a migration may {}. Pass migration=true to "
-                          "sql.begin or sql.exec, or in SQLAlchemy's URL, or use ptwopctl sql "
-                          "--migration.",
-                          what));
+              "With schema=own, only a migration may {}. Pass migration=true to sql.begin or "
+              "sql.exec, or in SQLAlchemy's URL, or use ptwopctl sql --migration.",
+              what);
 }
 
 /// The parts of an ALTER TABLE statement, in lower case.

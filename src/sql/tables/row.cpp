@@ -94,9 +94,9 @@ Result<std::string> row_id(const Definition& table, const Cells& key) {
   }
   if (id.size() <= limits::kKeyBytesMax) return id;
   return fail(Code::too_large,
-              fmt::format("A primary key of {} takes {} bytes with the table's name, and at most "
-                          "{} are allowed. Use a shorter key, such as a hash.",
-                          table.name(), id.size(), limits::kKeyBytesMax));
+              "A primary key of {} takes {} bytes with the table's name, and at most {} are "
+              "allowed. Use a shorter key, such as a hash.",
+              table.name(), id.size(), limits::kKeyBytesMax);
 }
 
 std::string_view prefix_of(std::string_view id) {

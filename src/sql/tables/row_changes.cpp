@@ -101,9 +101,9 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
   const Definition* const table = schema_.table_of(conflict.id);
   if (!table || (!conflict.column.empty() && !table->column_named(conflict.column)))
     return fail(Code::invalid_params,
-                fmt::format("This replica lacks the table or the column of a value of {}, so "
-                            "nothing was restored. Create that first.",
-                            describe_row(conflict.id)));
+                "This replica lacks the table or the column of a value of {}, so nothing was "
+                "restored. Create that first.",
+                describe_row(conflict.id));
   if (!conflict.marker.empty()) PTWOP_CHECK(keep(conflict));
   const std::string name = sql::quote_name(table->name());
   Result<void> done;

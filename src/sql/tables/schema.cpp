@@ -193,7 +193,7 @@ class SchemaMerger {
     }
     PTWOP_CHECK(spend_tokens(table->sql));
     if (!sql_by_name_.emplace(lower(table->name()), table->sql).second)
-      return fail(Code::invalid_params, fmt::format("The table {} exists already.", table->name()));
+      return fail(Code::invalid_params, "The table {} exists already.", table->name());
     schema_.tables.emplace(newest.prefix, std::move(*table));
     return {};
   }

@@ -1,7 +1,5 @@
 #include "sql/tables/shared_schema_change.h"
 
-#include <fmt/format.h>
-
 #include "sql/tables/derivation.h"
 #include "types/doc.h"
 
@@ -38,9 +36,9 @@ Result<void> check_change(const SchemaObject* old, const Definition& table) {
                 "altered. Copy its rows to another table.");
   if (!old || old->sql.find(kRelaxedName) == std::string::npos) return {};
   return fail(Code::invalid_params,
-              fmt::format("Merged rows of {} have NULL in a NOT NULL column. Correct them before "
-                          "you alter the table: ptwop_conflicts lists them.",
-                          table.name()));
+              "Merged rows of {} have NULL in a NOT NULL column. Correct them before you alter the "
+              "table: ptwop_conflicts lists them.",
+              table.name());
 }
 
 Error cannot_merge() {
@@ -63,8 +61,7 @@ Result<void> SharedSchemaChange::prepare(sqlite3* connection, std::string_view,
   PTWOP_TRY(const bool has_rows,
             sql::finds_row(connection, "SELECT 1 FROM " + sql::quote_name(dropped)));
   if (!has_rows) return {};
-  return fail(Code::invalid_params,
-              fmt::format("The table {} has rows. {}", dropped, cannot_merge().message));
+  return fail(Code::invalid_params, "The table {} has rows. {}", dropped, cannot_merge().message);
 }
 
 Result<void> SharedSchemaChange::update(sqlite3* connection, std::string_view,

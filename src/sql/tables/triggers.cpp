@@ -74,11 +74,10 @@ Result<void> add_full_text(Definition& table, const SchemaObject& object) {
   table.has_full_text = true;
   const Column* const column = table.column_named(option_of(object, "content_rowid"));
   if (!column || (column->in_key && table.is_keyed_by_rowid)) return {};
-  return fail(
-      Code::invalid_params,
-      fmt::format("The content_rowid of {} must be rowid or an INTEGER PRIMARY KEY, because "
-                  "a merge can repeat the values of any other column.",
-                  object.name));
+  return fail(Code::invalid_params,
+              "The content_rowid of {} must be rowid or an INTEGER PRIMARY KEY, because a merge "
+              "can repeat the values of any other column.",
+              object.name);
 }
 
 Result<void> create_object(sqlite3* connection, const SchemaObject& object) {
