@@ -57,101 +57,84 @@ void write_body(CborWriter& w, const Direct& direct) {
   w.map(2).key("to").bytes(direct.to.view()).key("bytes").bytes(direct.bytes);
 }
 
-/// Reads the next key of a map, which must be `key`. Returns `r`, for reading the value.
-CborReader& field(CborReader& r, std::string_view key) {
-  r.expect_key(key);
-  return r;
+Bytes read_bytes(CborReader& r) { return Bytes(r.bytes()); }
+
+LargeNode read_large_node(CborReader& r) {
+  r.array(3);
+  return {read_octets<list::ListId>(r), r.unsigned_integer(), read_cid(r)};
+}
+
+ClockEntry read_clock_entry(CborReader& r) {
+  const size_t members = r.array();
+  ClockEntry e{list::read_at(r), r.unsigned_integer()};
+  if (members == 4) {
+    e.root_number = r.unsigned_integer();
+    e.root = read_cid(r);
+  } else if (members != 2) {
+    r.fail();
+  }
+  if (e.at.position.number == 0 || e.root_number > e.at.position.number) r.fail();
+  return e;
+}
+
+Range read_range(CborReader& r) {
+  r.array(3);
+  Range range{read_octets<list::ListId>(r), r.unsigned_integer(), r.unsigned_integer()};
+  if (range.from < 1 || range.to < range.from) r.fail();
+  return range;
 }
 
 Nodes read_nodes(CborReader& r) {
   Nodes n;
   r.map(4);
-  n.last = field(r, "last").boolean();
-  const size_t large = field(r, "large").array();
-  for (size_t i = 0; i < large && r.ok(); ++i) {
-    LargeNode& l = n.large.emplace_back();
-    r.array(3);
-    l.list = read_octets<list::ListId>(r);
-    l.number = r.unsigned_integer();
-    l.cid = read_cid(r);
-  }
-  const size_t nodes = field(r, "nodes").array();
-  for (size_t i = 0; i < nodes && r.ok(); ++i) n.nodes.emplace_back(r.bytes());
-  n.manifest = field(r, "manifest").bytes();
+  n.last = r.expect_key("last").boolean();
+  n.large = r.expect_key("large").array_of(SIZE_MAX, read_large_node);
+  n.nodes = r.expect_key("nodes").array_of(SIZE_MAX, read_bytes);
+  n.manifest = r.expect_key("manifest").bytes();
   return n;
 }
 
 ClockMessage read_clock(CborReader& r) {
   ClockMessage c;
   r.map(7);
-  c.ask = field(r, "ask").boolean();
-  c.peer = field(r, "peer").text();
+  c.ask = r.expect_key("ask").boolean();
+  c.peer = r.expect_key("peer").text();
   if (c.peer.size() > kPeerBytesMax) r.fail();
-  c.wall_ms = field(r, "wall").unsigned_integer();
-  const size_t entries = field(r, "clock").array();
-  if (entries > kClockEntriesMax) r.fail();
-  for (size_t i = 0; i < entries && r.ok(); ++i) {
-    ClockEntry& e = c.entries.emplace_back();
-    const size_t members = r.array();
-    e.at = list::read_at(r);
-    e.cut = r.unsigned_integer();
-    if (members == 4) {
-      e.root_number = r.unsigned_integer();
-      e.root = read_cid(r);
-    } else if (members != 2) {
-      r.fail();
-    }
-    if (e.at.position.number == 0 || e.root_number > e.at.position.number) r.fail();
-  }
-  const size_t roots = field(r, "roots").array();
-  if (roots > kRootsMax) r.fail();
-  for (size_t i = 0; i < roots && r.ok(); ++i) c.roots.emplace_back(r.bytes());
+  c.wall_ms = r.expect_key("wall").unsigned_integer();
+  c.entries = r.expect_key("clock").array_of(kClockEntriesMax, read_clock_entry);
+  c.roots = r.expect_key("roots").array_of(kRootsMax, read_bytes);
   c.is_partial = !c.roots.empty() && c.roots.back().empty();
   if (c.is_partial) c.roots.pop_back();
-  if (const BytesView digest = field(r, "digest").bytes(); digest.size() == kDigestParts * 8) {
+  if (const BytesView digest = r.expect_key("digest").bytes(); digest.size() == kDigestParts * 8) {
     c.digest.emplace();
     for (size_t i = 0; i < kDigestParts; ++i) (*c.digest)[i] = read_be64(digest.substr(8 * i));
   } else if (!digest.empty()) {
     r.fail();
   }
-  c.has_manifest = field(r, "manifest").boolean();
+  c.has_manifest = r.expect_key("manifest").boolean();
   return c;
 }
 
 Want read_want(CborReader& r) {
   Want want;
   r.map(4);
-  want.to = read_octets<list::PublicKey>(field(r, "to"));
-  want.to_boot = field(r, "boot").unsigned_integer();
-  const size_t ranges = field(r, "ranges").array();
-  if (ranges > kRangesMax) r.fail();
-  for (size_t i = 0; i < ranges && r.ok(); ++i) {
-    Range& range = want.ranges.emplace_back();
-    r.array(3);
-    range.list = read_octets<list::ListId>(r);
-    range.from = r.unsigned_integer();
-    range.to = r.unsigned_integer();
-    if (range.from < 1 || range.to < range.from) r.fail();
-  }
-  want.manifest = field(r, "manifest").boolean();
+  want.to = read_octets<list::PublicKey>(r.expect_key("to"));
+  want.to_boot = r.expect_key("boot").unsigned_integer();
+  want.ranges = r.expect_key("ranges").array_of(kRangesMax, read_range);
+  want.manifest = r.expect_key("manifest").boolean();
   return want;
 }
 
 Redeem read_redeem(CborReader& r) {
-  Redeem redeem;
   r.map(2);
-  redeem.key = field(r, "key").bytes();
-  redeem.body = field(r, "body").bytes();
+  Redeem redeem{read_bytes(r.expect_key("key")), read_bytes(r.expect_key("body"))};
   if (redeem.key.size() > 32 || redeem.body.size() > kClaimBytesMax) r.fail();
   return redeem;
 }
 
 Direct read_direct(CborReader& r) {
-  Direct direct;
   r.map(2);
-  direct.to = read_octets<list::PublicKey>(field(r, "to"));
-  direct.bytes = field(r, "bytes").bytes();
-  return direct;
+  return {read_octets<list::PublicKey>(r.expect_key("to")), read_bytes(r.expect_key("bytes"))};
 }
 
 Bytes encode(const Message& m, bool with_signature) {
@@ -179,14 +162,14 @@ Result<Message> decode(BytesView bytes, Bytes& unsigned_part) {
   CborReader r(bytes);
   Message m;
   r.map(8);
-  CborReader body(field(r, "body").item());
-  m.boot = field(r, "boot").unsigned_integer();
-  const std::string_view kind = field(r, "kind").text();
-  m.count = field(r, "count").unsigned_integer();
-  m.sender = read_octets<list::PublicKey>(field(r, "sender"));
-  m.channel = read_cid(field(r, "channel"));
-  if (field(r, "version").unsigned_integer() != 1) r.fail();
-  m.signature = read_octets<list::Signature>(field(r, "signature"));
+  CborReader body(r.expect_key("body").item());
+  m.boot = r.expect_key("boot").unsigned_integer();
+  const std::string_view kind = r.expect_key("kind").text();
+  m.count = r.expect_key("count").unsigned_integer();
+  m.sender = read_octets<list::PublicKey>(r.expect_key("sender"));
+  m.channel = read_cid(r.expect_key("channel"));
+  if (r.expect_key("version").unsigned_integer() != 1) r.fail();
+  m.signature = read_octets<list::Signature>(r.expect_key("signature"));
   PTWOP_CHECK(r.finish("message"));
   if (kind == "nodes")
     m.body = read_nodes(body);

@@ -136,15 +136,13 @@ Result<Snapshot> snapshot_from(const ChannelCore& core, const list::PublicKey& m
   PTWOP_TRY(const auto ops, access::unframe_ops(node.body));
   if (ops.size() != 1) return fail(Code::invalid_params, "malformed snapshot");
   ipld::CborReader in(ops[0]);
-  Snapshot out;
-  out.maker = maker;
+  Snapshot out{.maker = maker};
   in.array(7);
   out.at = {in.unsigned_integer(), in.unsigned_integer()};
   out.tag = in.unsigned_integer();
   out.time_ms = in.unsigned_integer();
   out.members = raft::read_members(in);
-  for (size_t count = in.array(); in.ok() && count > 0; --count)
-    out.chunks.push_back(list::read_cid(in));
+  out.chunks = in.array_of(SIZE_MAX, list::read_cid);
   PTWOP_CHECK(in.finish("snapshot"));
   return out;
 }
