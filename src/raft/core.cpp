@@ -39,15 +39,11 @@ bool sent_by_leader(Message::Kind kind) {
 Core::Core(Config start)
     : me_(start.me),
       persistent_(start.persistent),
-      last_persisted_(start.persistent),
       members_(std::move(start.members)),
       log_(std::move(start.log)),
       seed_(start.seed),
       committed_(start.applied),
-      applied_(start.applied),
-      lost_log_(start.lost_log),
-      persisted_lost_log_(start.lost_log),
-      election_timeout_(random_timeout()) {
+      lost_log_(start.lost_log) {
   if (start.elected) become_leader();
 }
 

@@ -211,12 +211,12 @@ class Core {
   unsigned random_timeout();
 
   const Id me_;
-  PersistentState persistent_, last_persisted_;
+  PersistentState persistent_, last_persisted_ = persistent_;
   Members members_;
   Log log_;
   uint64_t seed_;
-  uint64_t committed_, applied_;
-  bool lost_log_, persisted_lost_log_;
+  uint64_t committed_, applied_ = committed_;
+  bool lost_log_, persisted_lost_log_ = lost_log_;
   /// With `lost_log_`: the id of this process's recovery request, and the index that must be
   /// committed here before recovery ends. Both are 0 until known.
   uint64_t recovery_id_ = 0, recovery_index_ = 0;
@@ -227,7 +227,7 @@ class Core {
   std::optional<Id> leader_;
   /// Ticks since the last message from the leader; on a leader, since the last quorum check.
   unsigned elapsed_ = 0;
-  unsigned election_timeout_;  ///< In ticks.
+  unsigned election_timeout_ = random_timeout();  ///< In ticks.
 
   // Candidate state.
   bool pre_vote_ = false, forced_ = false;

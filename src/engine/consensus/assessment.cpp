@@ -22,13 +22,7 @@ class Assessment {
  public:
   Assessment(const ChannelCore& channel, const GroupFacts& group,
              const std::optional<HealthProblem>& storage)
-      : channel_(channel),
-        world_(channel.world),
-        group_(group),
-        storage_(storage),
-        reports_(channel.world.voter_reports[channel.number]),
-        me_(channel.world.me.key()),
-        quorum_(group.members.voters.size() / 2 + 1) {}
+      : channel_(channel), group_(group), storage_(storage) {}
 
   GroupStatus run() {
     if (group_.core) out_.term = group_.core->persistent().term;
@@ -288,12 +282,12 @@ class Assessment {
   }
 
   const ChannelCore& channel_;
-  const World& world_;
+  const World& world_ = channel_.world;
   const GroupFacts& group_;
   const std::optional<HealthProblem>& storage_;
-  const VoterReports& reports_;
-  const list::PublicKey& me_;
-  const size_t quorum_;
+  const VoterReports& reports_ = channel_.world.voter_reports[channel_.number];
+  const list::PublicKey& me_ = world_.me.key();
+  const size_t quorum_ = group_.members.voters.size() / 2 + 1;
   std::vector<std::optional<ProblemKind>> conditions_;  ///< One for each voter; unset if healthy.
   GroupStatus out_;
 };

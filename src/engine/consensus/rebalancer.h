@@ -9,8 +9,7 @@ namespace ptwop::engine {
 
 class Rebalancer : ChannelReader {
  public:
-  Rebalancer(const ChannelCore& core, Group& main)
-      : ChannelReader(core), main_(main), check_at_ms_(core.world.now_ms() + kCheckMs) {}
+  Rebalancer(const ChannelCore& core, Group& main) : ChannelReader(core), main_(main) {}
   void tick();
   uint64_t due_ms() const { return check_at_ms_; }
 
@@ -22,7 +21,7 @@ class Rebalancer : ChannelReader {
   Result<std::optional<Named>> find() const;
 
   Group& main_;
-  uint64_t check_at_ms_;
+  uint64_t check_at_ms_ = world_.now_ms() + kCheckMs;
 };
 
 }  // namespace ptwop::engine

@@ -36,11 +36,7 @@ class SnapshotMaker {
   /// Captures the committed state stored under `number`. Later writes do not affect the snapshot.
   /// With `is_kept`, reads the chunks that `snapshot` names instead, from the group `number`.
   SnapshotMaker(ChannelCore& core, uint32_t number, Snapshot snapshot, bool is_kept = false)
-      : core_(core),
-        number_(number),
-        is_kept_(is_kept),
-        snapshot_(std::move(snapshot)),
-        store_(core.world.ports.store.as_now()) {}
+      : core_(core), number_(number), is_kept_(is_kept), snapshot_(std::move(snapshot)) {}
 
   /// Returns the next chunks, which the caller must store in Kubo. After the last ones, `done()` is
   /// true and `block()` is valid.
@@ -59,7 +55,7 @@ class SnapshotMaker {
   const uint32_t number_;
   const bool is_kept_;
   Snapshot snapshot_;
-  std::shared_ptr<const StoreReader> store_;
+  std::shared_ptr<const StoreReader> store_ = core_.world.ports.store.as_now();
   size_t space_ = 0, kept_read_ = 0;
   Bytes next_;  ///< Key at which the scan resumes.
   bool done_ = false;

@@ -26,8 +26,7 @@ struct RepairedChannel {
 
 class RowRepair {
  public:
-  RowRepair(World& world, const Rebuild& input)
-      : world_(world), store_(world.ports.store), input_(input) {}
+  RowRepair(World& world, const Rebuild& input) : world_(world), input_(input) {}
 
   /// Errors: those of the store, of Kubo and of the progress callback.
   Result<std::vector<RepairedChannel>> run();
@@ -65,7 +64,7 @@ class RowRepair {
                             std::vector<list::PublicKey> voters);
 
   World& world_;
-  StateStore& store_;
+  StateStore& store_ = world_.ports.store;
   const Rebuild& input_;
   const Damage& damage_ = input_.damage;
   RowWriter rows_{store_};
