@@ -35,11 +35,9 @@ void Forwarder::ask(ForwardRequest question, const std::vector<list::PublicKey>&
                     Done<Response> done) {
   if (question.bytes.size() > kRequestBytesMax) return turn_.reply(std::move(done), Response());
   const uint64_t now = world_.now_ms();
-  Pending pending;
-  pending.number = ++last_number_;
-  pending.until_ms = now + std::min(question.timeout_ms, kCallMsMax);
+  const uint64_t until_ms = now + std::min(question.timeout_ms, kCallMsMax);
+  Pending pending{.number = ++last_number_, .question = std::move(question), .until_ms = until_ms};
   if (!core_.reach.lane.own_id().empty()) pending.connect_until_ms = now + kConnectMs;
-  pending.question = std::move(question);
   if (pending.question.only)
     pending.candidates.insert(*pending.question.only);
   else

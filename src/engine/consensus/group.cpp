@@ -67,7 +67,7 @@ void Group::save() {
   const GroupRecord record{
       core.persistent(), std::move(members),        core.committed(), core.log().last_time_ms(),
       core.log().base(), state_machine_.position(), core.lost_log()};
-  turn_.txn.put(Table::meta, meta_key(Meta::group, home_.number), encode(record));
+  turn_.txn.put(Table::meta, row_key(Meta::group), encode(record));
 }
 
 void Group::hand_over(const list::PublicKey& next) {
@@ -77,8 +77,7 @@ void Group::hand_over(const list::PublicKey& next) {
 
 Result<void> Group::load() {
   raft::Config start = new_config();
-  PTWOP_TRY(const auto stored,
-            world_.ports.store.get(Table::meta, meta_key(Meta::group, home_.number)));
+  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, row_key(Meta::group)));
   start.lost_log = true;  // without stored state: this identity may have been a voter before
   if (stored) {
     PTWOP_TRY(const GroupRecord record, decode_group(*stored));
@@ -93,8 +92,7 @@ Result<void> Group::load() {
   PTWOP_CHECK(clock_.load(*raft_));
   PTWOP_CHECK(load_forgotten_version());
   if (is_sole_voter() && can_store()) raft_->campaign();
-  PTWOP_TRY(const auto resumes,
-            world_.ports.store.get(Table::meta, meta_key(Meta::resumes, home_.number)));
+  PTWOP_TRY(const auto resumes, world_.ports.store.get(Table::meta, row_key(Meta::resumes)));
   resumes_by_itself_ = resumes.has_value();
   if (awaits_resume() && membership_) copies_.compare();
   PTWOP_CHECK(transfer_.load());
@@ -395,15 +393,12 @@ bool Group::apply_deferred() {
 }
 
 void Group::publish() {
-  for (auto& [to, kind, message] : std::exchange(outgoing_, {})) send(to, kind, message);
-}
-
-void Group::send(const list::PublicKey& to, char kind, BytesView message) {
-  const bool by_topic = !core_.reaches(to);
-  if (by_topic) core_.reach.topics.use(record_.cid, world_.now_ms());
-  const Bytes head = home_.address + kind;
-  talk_.direct(
-      {to, head + Bytes(message), head, by_topic && kind == 'r' && is_raft_status(message)});
+  for (const auto& [to, kind, message] : std::exchange(outgoing_, {})) {
+    const bool by_topic = !core_.reaches(to);
+    if (by_topic) core_.reach.topics.use(record_.cid, world_.now_ms());
+    const Bytes head = home_.address + kind;
+    talk_.direct({to, head + message, head, by_topic && kind == 'r' && is_raft_status(message)});
+  }
 }
 
 void Group::apply() {

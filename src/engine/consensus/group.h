@@ -175,7 +175,6 @@ class Group : GroupPart {
   void track_forgotten_version();
   void save();
   void apply();
-  void send(const list::PublicKey& to, char kind, BytesView message);
 
   std::optional<list::PublicKey> next_key_;
   std::optional<raft::Core> raft_;

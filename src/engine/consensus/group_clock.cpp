@@ -18,8 +18,7 @@ constexpr uint64_t kGroupTimeMsMax = uint64_t{1} << 53;
 }  // namespace
 
 Result<void> GroupClock::load(const raft::Core& core) {
-  PTWOP_TRY(const auto stored,
-            world_.ports.store.get(Table::meta, meta_key(Meta::group_clock, home_.number)));
+  PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, row_key(Meta::group_clock)));
   last_ = {};
   set(0);
   if (stored) {
@@ -65,7 +64,7 @@ void GroupClock::save() {
   ipld::CborWriter out;
   out.array(5).unsigned_integer(last_.term).unsigned_integer(last_.index);
   out.unsigned_integer(time_ms_).unsigned_integer(at_ms_).bytes(world_.ports.clock_id);
-  turn_.txn.put(Table::meta, meta_key(Meta::group_clock, home_.number), out.take());
+  turn_.txn.put(Table::meta, row_key(Meta::group_clock), out.take());
 }
 
 uint64_t GroupClock::save_due_ms(uint64_t expiry_ms) const {

@@ -28,6 +28,8 @@ class GroupPart : protected ChannelPart {
   ChannelState state_now() const { return ChannelState(turn_.txn, home_.state); }
   /// The group's state as of the last commit to the store.
   StateView state_stored() const { return StateView(world_.ports.store, home_.state); }
+  /// The key of one of the group's rows in Table::meta.
+  Bytes row_key(Meta kind, BytesView rest = {}) const { return meta_key(kind, home_.number, rest); }
 
   GroupLocation& home_;
 };

@@ -49,7 +49,7 @@ bool Group::awaits_resume() const {
 
 void Group::set_resumes_by_itself(bool resumes) {
   if (std::exchange(resumes_by_itself_, resumes) == resumes) return;
-  const Bytes key = meta_key(Meta::resumes, home_.number);
+  const Bytes key = row_key(Meta::resumes);
   resumes ? turn_.txn.put(Table::meta, key, {}) : turn_.txn.erase(Table::meta, key);
   turn_.sync_with_commit();
 }
@@ -152,8 +152,8 @@ bool Group::handle_earlier_restore(const raft::Message& message) {
   const uint64_t theirs = std::max(message.term, message.at.term);
   if (theirs < raft_->next_era(0) || raft_->outdated()) return true;
   const auto restart = types::last_forced_restart(state_now());
-  if (!restart) core_.break_turn(restart.error());
-  if (!restart || !*restart || message.at.index >= (*restart)->first) return true;
+  if (!core_.ok_or_break(restart) || !*restart || message.at.index >= (*restart)->first)
+    return true;
   if (!is_leader() || !is_sole_voter() || !raft_->members().learners.empty())
     return message.kind == raft::Message::Kind::append ||
            message.kind == raft::Message::Kind::snapshot;
@@ -165,7 +165,7 @@ bool Group::handle_earlier_restore(const raft::Message& message) {
 
 Result<void> Group::load_forgotten_version() {
   PTWOP_TRY(const auto stored,
-            world_.ports.store.get(Table::meta, meta_key(Meta::forgotten_version, home_.number)));
+            world_.ports.store.get(Table::meta, row_key(Meta::forgotten_version)));
   if (stored && stored->size() != 8) return fail(Code::corrupt, "the Raft state is corrupt");
   forgotten_version_ = stored ? read_be64(*stored) : 0;
   return {};
@@ -182,8 +182,7 @@ void Group::track_forgotten_version() {
     if (!version) return core_.break_turn(version.error());
     forgotten_version_ = *version;
   }
-  turn_.txn.put(Table::meta, meta_key(Meta::forgotten_version, home_.number),
-                be64(forgotten_version_));
+  turn_.txn.put(Table::meta, row_key(Meta::forgotten_version), be64(forgotten_version_));
 }
 
 }  // namespace ptwop::engine

@@ -1,7 +1,6 @@
 #include "engine/consensus/health_check.h"
 
 #include <algorithm>
-#include <tuple>
 
 namespace ptwop::engine {
 namespace {
@@ -18,11 +17,9 @@ bool is_unreachable(const VoterReport& report, uint64_t now_ms) {
 /// Adds a problem of `partition` to `all`, merged with the same problem of other partitions.
 void merge_problem(std::vector<HealthProblem>& all, HealthProblem problem,
                    const std::string& partition) {
-  const auto key = [](const HealthProblem& one) {
-    return std::tie(one.kind, one.cause, one.advice);
-  };
-  auto same =
-      std::ranges::find_if(all, [&](const HealthProblem& one) { return key(one) == key(problem); });
+  auto same = std::ranges::find_if(all, [&](const HealthProblem& one) {
+    return one.kind == problem.kind && one.cause == problem.cause && one.advice == problem.advice;
+  });
   if (same == all.end()) same = all.insert(all.end(), std::move(problem));
   if (!partition.empty()) same->partitions.push_back(partition);
 }

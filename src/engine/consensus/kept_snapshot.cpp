@@ -6,7 +6,7 @@ namespace ptwop::engine {
 
 // A descriptor that this daemon signed under an earlier identity is ignored, and fetched again.
 Result<void> KeptSnapshot::load() {
-  const Bytes prefix = meta_key(Meta::kept_snapshot, home_.number);
+  const Bytes prefix = row_key(Meta::kept_snapshot);
   const auto read = [&](BytesView key, BytesView value) {
     if (key == prefix) {
       if (auto stored = snapshot_from(core_, world_.me.key(), value))
@@ -36,8 +36,7 @@ void KeptSnapshot::add_chunk(const ipld::Cid& cid, Bytes chunk) {
   sizes_[cid] = chunk.size();
   Bytes size;
   append_be32(size, static_cast<uint32_t>(chunk.size()));
-  turn_.txn.put(Table::meta, meta_key(Meta::kept_snapshot, home_.number, cid.bytes()),
-                std::move(size));
+  turn_.txn.put(Table::meta, row_key(Meta::kept_snapshot, cid.bytes()), std::move(size));
   turn_.txn.put(Table::nodes, kept_chunk_key(home_.number, cid), std::move(chunk));
 }
 
@@ -45,15 +44,14 @@ void KeptSnapshot::replace(std::optional<Snapshot> snapshot) {
   std::set<ipld::Cid> needed;
   if (snapshot) {
     needed.insert(snapshot->chunks.begin(), snapshot->chunks.end());
-    turn_.txn.put(Table::meta, meta_key(Meta::kept_snapshot, home_.number),
-                  sign_snapshot(core_, *snapshot));
+    turn_.txn.put(Table::meta, row_key(Meta::kept_snapshot), sign_snapshot(core_, *snapshot));
   } else if (snapshot_ || !sizes_.empty()) {
-    turn_.txn.erase(Table::meta, meta_key(Meta::kept_snapshot, home_.number));
+    turn_.txn.erase(Table::meta, row_key(Meta::kept_snapshot));
   }
   snapshot_ = std::move(snapshot);
   std::erase_if(sizes_, [&](const auto& chunk) {
     if (needed.contains(chunk.first)) return false;
-    turn_.txn.erase(Table::meta, meta_key(Meta::kept_snapshot, home_.number, chunk.first.bytes()));
+    turn_.txn.erase(Table::meta, row_key(Meta::kept_snapshot, chunk.first.bytes()));
     turn_.txn.erase(Table::nodes, kept_chunk_key(home_.number, chunk.first));
     return true;
   });

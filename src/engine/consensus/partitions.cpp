@@ -284,9 +284,8 @@ Result<void> Partitions::follow(const StateMachine::PlacementChanges& placed) {
 
 void Partitions::unload(Held& held) {
   held.applied = held.group->applied().position;
-  const std::string& name = held.home.partition;
-  awake_.erase(name);
-  schedule_.remove(name);
+  awake_.erase(held.home.partition);
+  schedule_.remove(held.home.partition);
   held.group.reset();
   held.reported_voters.clear();  // the last report may have been lost
 }

@@ -65,9 +65,8 @@ Proposals::~Proposals() {
   if (idle()) return;
   const auto why = storage_problem(world_);  // a failed commit reloads the channel
   for (Node& node : nodes_) drop(node, why);
-  Node rest;
-  for (auto* requests : {&unbatched_, &lock_waiters_})
-    std::ranges::move(*requests, std::back_inserter(rest.requests));
+  Node rest{.requests = std::move(unbatched_)};
+  std::ranges::move(lock_waiters_, std::back_inserter(rest.requests));
   drop(rest, why);
   for (Barrier& barrier : barriers_) turn_.reply(std::move(barrier.done), read_failed(why));
 }

@@ -77,26 +77,25 @@ Result<std::vector<Block>> SnapshotMaker::encode_rows() {
   std::vector<Block> out;
   size_t made = 0;
   while (made < kTurnBytes && space_ < std::size(kSpaces)) {
-    const types::Space space = kSpaces[space_];
     const StateBounds bounds(number_, std::exchange(next_, {}), {});
     const auto [least, most] = snapshot_.chunks.size() < kManyChunks ? kChunk : kLargeChunk;
     std::vector<Bytes> rows;
     size_t bytes = 0;
     bool full = false;
-    PTWOP_CHECK(store_->scan(
-        table_of(space), bounds.from, bounds.until, false, [&](BytesView key, BytesView value) {
-          const BytesView its_key = key.substr(kNumberBytes);
-          if (full || (bytes > 0 && bytes + its_key.size() + value.size() > most)) {
-            next_ = Bytes(its_key);
-            return false;
-          }
-          ipld::CborWriter row;
-          row.array(3).unsigned_integer(space_).bytes(its_key).bytes(value);
-          rows.push_back(row.take());
-          bytes += rows.back().size();
-          full = bytes >= least && std::hash<BytesView>()(rows.back()) % kEndEvery == 0;
-          return true;
-        }));
+    const auto add = [&](BytesView key, BytesView value) {
+      const BytesView its_key = key.substr(kNumberBytes);
+      if (full || (bytes > 0 && bytes + its_key.size() + value.size() > most)) {
+        next_ = Bytes(its_key);
+        return false;
+      }
+      ipld::CborWriter row;
+      row.array(3).unsigned_integer(space_).bytes(its_key).bytes(value);
+      rows.push_back(row.take());
+      bytes += rows.back().size();
+      full = bytes >= least && std::hash<BytesView>()(rows.back()) % kEndEvery == 0;
+      return true;
+    };
+    PTWOP_CHECK(store_->scan(table_of(kSpaces[space_]), bounds.from, bounds.until, false, add));
     made += bytes;
     if (!rows.empty()) {
       PTWOP_TRY(Block block, seal(rows));

@@ -68,12 +68,12 @@ void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Out
 // --- receiving -----------------------------------------------------------------------------------
 
 Bytes SnapshotTransfer::marker_key(uint32_t number) const {
-  return meta_key(Meta::spare_state, home_.number, channel_prefix(number));
+  return row_key(Meta::spare_state, channel_prefix(number));
 }
 
 Result<void> SnapshotTransfer::load() {
   PTWOP_CHECK(kept_.load());
-  const Bytes prefix = meta_key(Meta::spare_state, home_.number);
+  const Bytes prefix = row_key(Meta::spare_state);
   return scan_prefix(world_.ports.store, Table::meta, prefix, [&](BytesView key, BytesView value) {
     interrupted_ |= value != kReplacedMarker;
     unused_.insert(read_be32(key.substr(prefix.size())));
@@ -227,7 +227,7 @@ void SnapshotTransfer::save_discarded(uint64_t applied) {
       incoming_->comparison.next(state_now(), ChannelState(turn_.txn, incoming_->number));
   if (!discarded) return core_.break_turn(discarded.error());
   for (const auto& [key, entry] : *discarded)
-    turn_.txn.put(Table::meta, meta_key(Meta::discarded_write, home_.number, key), entry);
+    turn_.txn.put(Table::meta, row_key(Meta::discarded_write, key), entry);
   incoming_->discarded += discarded->size();
   incoming_->progressed = true;
   incoming_->until_ms = world_.now_ms() + kSnapshotMs;
@@ -238,7 +238,7 @@ Result<DiscardedWrites> SnapshotTransfer::discarded_writes(const std::string& af
   DiscardedWrites out;
   size_t bytes = 0;
   Result<void> damage;
-  const Bytes prefix = meta_key(Meta::discarded_write, home_.number);
+  const Bytes prefix = row_key(Meta::discarded_write);
   PTWOP_CHECK(world_.ports.store.scan(Table::meta, prefix + after, after_prefix(prefix), false,
                                       [&](BytesView row, BytesView stored) {
                                         std::string key(row.substr(prefix.size()));

@@ -67,8 +67,7 @@ bool StateMachine::apply(const raft::Entry& entry, Proposals& proposals, bool al
       world_.refuse("void");
     }
   }
-  if (!applied) core_.break_turn(applied.error());
-  if (!applied || !*applied) return false;
+  if (!core_.ok_or_break(applied) || !*applied) return false;
   at_ = {entry.at.index, tag};
   return true;
 }

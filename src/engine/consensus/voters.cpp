@@ -1,6 +1,5 @@
 #include "engine/consensus/voters.h"
 
-#include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>

@@ -1,7 +1,6 @@
 // The part of RowRepair that repairs Raft groups.
 #include "engine/common/databases.h"
 #include "engine/common/directory.h"
-#include "engine/consensus/group_record.h"
 #include "engine/repair/row_repair.h"
 #include "raft/message.h"
 #include "types/placement.h"
