@@ -1,6 +1,8 @@
 // Which release a peer runs, and what each release supports. Released daemons refuse a message with
 // an unknown field, so the release travels in the high bits of Message::count.
 #pragma once
+#include <fmt/format.h>
+
 #include <array>
 #include <cstdint>
 #include <cstdlib>
@@ -29,7 +31,9 @@ class Release {
   static Release of(uint64_t count);
   /// The counter's starting value, from 0.4.0 on.
   constexpr uint64_t first_count() const { return code_ << kCounterBits; }
-  std::string text() const;
+  std::string text() const {
+    return fmt::format("{}.{}.{}", code_ >> 12, (code_ >> 5) % 128, code_ % 32);
+  }
   auto operator<=>(const Release&) const = default;
 
  private:
@@ -37,7 +41,7 @@ class Release {
   uint64_t code_ = 0;
 };
 
-extern const Release kThisRelease;
+inline constexpr Release kThisRelease{PTWOP_VERSION};
 
 /// The first release with each capability.
 namespace since {
@@ -49,5 +53,14 @@ inline constexpr Release kWriteQueue{"0.4.0"};  ///< As a leader, grants write l
 /// Responds to the requests of engine/channel/head_queries.h.
 inline constexpr Release kHeadQueries{"0.4.0"};
 }  // namespace since
+
+inline Release Release::of(uint64_t count) {
+  if (count < uint64_t{1} << 49) return since::kFirst;
+  if (count < uint64_t{1} << 50) return since::kCompaction;
+  if (count < since::kNumbered.first_count()) return since::kQuiet;
+  Release release = since::kNumbered;
+  release.code_ = count >> kCounterBits;
+  return release;
+}
 
 }  // namespace ptwop::sync
