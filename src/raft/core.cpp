@@ -1,6 +1,5 @@
 #include "raft/core.h"
 
-#include <algorithm>
 #include <functional>
 #include <tuple>
 
@@ -25,10 +24,6 @@ constexpr unsigned kWakeTimeoutTicks = 3;
 
 uint64_t era_of(uint64_t term) { return term >> kEraBits; }
 
-bool contains(const std::vector<Id>& ids, const Id& id) {
-  return std::binary_search(ids.begin(), ids.end(), id);
-}
-
 /// True for message kinds that only a leader sends.
 bool sent_by_leader(Message::Kind kind) {
   return kind == Message::Kind::append || kind == Message::Kind::snapshot;
@@ -46,10 +41,6 @@ Core::Core(Config start)
       lost_log_(start.lost_log) {
   if (start.elected) become_leader();
 }
-
-bool Core::votes(const Id& id) const { return contains(members_.voters, id); }
-
-bool Core::is_member(const Id& id) const { return votes(id) || contains(members_.learners, id); }
 
 bool Core::outdated() const {
   return diverged_ || era_of(persistent_.term) > era_of(log_.last().term);
@@ -486,10 +477,6 @@ void Core::on_read_index_response(const Message& m) {
 
 // --- followers and reads -------------------------------------------------------------------------
 
-Message Core::follow(const Id& to) const {
-  return {.kind = Message::Kind::follow, .from = me_, .to = to, .at = log_.last()};
-}
-
 void Core::on_follow(const Message& m) {
   if (era_of(m.term) > era_of(persistent_.term)) become_follower(m.term, {});
   if (role_ != Role::leader)
@@ -611,8 +598,6 @@ Output Core::take(bool flush_commit) {
   out.messages = std::exchange(messages_, {});
   return out;
 }
-
-void Core::forget(uint64_t index) { log_.forget(std::min(index, applied_)); }
 
 void Core::restore(const Point& at, uint64_t time_ms, Members members) {
   if (at.index <= committed_ && !outdated()) return;

@@ -15,6 +15,7 @@
 //     in a later range (an era). A replica that sees such a term neither votes nor campaigns until
 //     it has installed a snapshot from that era.
 #pragma once
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
@@ -92,7 +93,9 @@ class Core {
   void transfer_leadership(const Id& to);
   /// Builds a message that asks `to` to replicate the log to this replica, which need not be a
   /// member. Send it to the members periodically while no leader is known.
-  Message follow(const Id& to) const;
+  Message follow(const Id& to) const {
+    return {.kind = Message::Kind::follow, .from = me_, .to = to, .at = log_.last()};
+  }
   /// Returns and clears the pending output. With `flush_commit`, every follower is sent the current
   /// commit index. Otherwise only followers that wait for it are; the rest receive it with the next
   /// entries or heartbeat.
@@ -101,7 +104,7 @@ class Core {
   bool has_unsent_commit() const;
 
   /// Compacts the log: drops applied entries up to and including `index`.
-  void forget(uint64_t index);
+  void forget(uint64_t index) { log_.forget(std::min(index, applied_)); }
   /// Installs a snapshot that covers the log up to `at`, whose timestamp is `time_ms`. The snapshot
   /// may belong to a later era. Ignored if `at` is already committed and `outdated()` is false.
   void restore(const Point& at, uint64_t time_ms, Members members);
@@ -131,9 +134,11 @@ class Core {
   bool lost_log() const { return lost_log_; }
   /// Lets this replica vote again. Safe only if nothing was committed that its log lacks.
   void clear_lost_log() { lost_log_ = false; }
-  bool votes(const Id& id) const;
+  bool votes(const Id& id) const { return std::ranges::binary_search(members_.voters, id); }
   /// True for voters and learners.
-  bool is_member(const Id& id) const;
+  bool is_member(const Id& id) const {
+    return votes(id) || std::ranges::binary_search(members_.learners, id);
+  }
   bool has_leader() const { return leader_.has_value(); }
   /// True if this replica leads, nothing is pending, and every peer is up to date. Unresponsive
   /// non-voters and long-unresponsive voters are ignored.

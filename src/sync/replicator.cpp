@@ -38,15 +38,6 @@ constexpr uint64_t kBranchSpan = 63;  // a fork lies at or below the place where
 
 }  // namespace
 
-uint64_t Jitter::next() {
-  uint64_t z = (state_ += 0x9e3779b97f4a7c15u);
-  z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-  z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-  return z ^ (z >> 31);
-}
-
-uint64_t Jitter::between(uint64_t low, uint64_t high) { return low + next() % (high - low + 1); }
-
 void Replicator::on_nodes(const list::PublicKey& sender,
                           const std::map<list::ListId, list::At>& held_there, bool last,
                           uint64_t now_ms) {
@@ -223,11 +214,6 @@ void Replicator::on_lost(uint64_t now_ms) {
   if (backs_off(now_ms)) quiet_ = 0;
   confirmations_due_ = kConfirmations;
   clock_within(now_ms, kAfterChangeMs);
-}
-
-void Replicator::set_carries(bool carries) {
-  carries_ = carries;
-  if (carries) ignored_.clear();
 }
 
 void Replicator::ignore(const list::ListId& list) {

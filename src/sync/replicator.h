@@ -58,8 +58,14 @@ struct Peer {
 class Jitter {
  public:
   explicit Jitter(uint64_t seed) : state_(seed) {}
-  uint64_t next();
-  uint64_t between(uint64_t low, uint64_t high);  ///< inclusive
+  uint64_t next() {
+    uint64_t z = (state_ += 0x9e3779b97f4a7c15u);
+    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
+    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
+    return z ^ (z >> 31);
+  }
+  /// Both bounds are inclusive.
+  uint64_t between(uint64_t low, uint64_t high) { return low + next() % (high - low + 1); }
 
  private:
   uint64_t state_;
@@ -120,7 +126,10 @@ class Replicator {
   void set_channels(uint64_t count) { channels_ = count; }
   void set_duties(Duties duties) { duties_ = duties; }
   /// With false, this replica asks only for the first node of an unknown list, to learn its kind.
-  void set_carries(bool carries);
+  void set_carries(bool carries) {
+    carries_ = carries;
+    if (carries) ignored_.clear();
+  }
   bool carries() const { return carries_; }
   /// Never asks for this list again, unless `set_carries(true)` is called.
   void ignore(const list::ListId& list);

@@ -15,10 +15,6 @@ constexpr size_t kQueriedMembersMax = 16;
 
 }  // namespace
 
-bool Confirmations::stores(const list::ListId& log) const {
-  return log == main_.applied().list || partitions_.name_of(log);
-}
-
 bool Confirmations::has(const list::At& at) const {
   if (!stores(at.list)) return false;
   const auto reached =

@@ -34,7 +34,9 @@ class Confirmations : ChannelPart {
     uint64_t until_ms = 0;
   };
 
-  bool stores(const list::ListId& log) const;
+  bool stores(const list::ListId& log) const {
+    return log == main_.applied().list || partitions_.name_of(log);
+  }
   /// True if this replica has `at` in its own copy of the log.
   bool has(const list::At& at) const;
   void send(Notice::Kind kind, const list::PublicKey& to, const list::At& at);

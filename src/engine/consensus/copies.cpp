@@ -49,8 +49,6 @@ void Copies::compare(const CopyStatus& own) {
   ask_at_ms_ = 0;
 }
 
-bool Copies::is_comparing() const { return world_.now_ms() < until_ms_ && !silent().empty(); }
-
 void Copies::tick() {
   const uint64_t now = world_.now_ms();
   if (now < ask_at_ms_) return;

@@ -35,7 +35,7 @@ class Copies : GroupPart {
   /// Begins to ask the readers. Earlier reports stay valid until they are replaced.
   void compare(const CopyStatus& own = {});
   /// True until all readers have reported, but for kCompareMs at most.
-  bool is_comparing() const;
+  bool is_comparing() const { return world_.now_ms() < until_ms_ && !silent().empty(); }
   /// Repeats the query to the readers that have not reported since `compare`.
   void tick();
   static void report(ChannelCore& core, const list::PublicKey& to, const list::ListId& log,

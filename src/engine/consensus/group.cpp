@@ -30,10 +30,6 @@ bool is_raft_status(BytesView bytes) {
 
 // --- persistence ---------------------------------------------------------------------------------
 
-raft::Config Group::new_config() const {
-  return {.me = world_.me.key(), .log = raft::Log(), .seed = world_.random()};
-}
-
 void Group::begin() {
   raft::Config start = new_config();
   start.members.voters = {start.me};
@@ -251,14 +247,6 @@ void Group::wake() {
   active_ms_ = world_.now_ms();
   if (std::exchange(quiesced_, false)) next_tick_ms_ = active_ms_;
 }
-
-bool Group::idle() const {
-  return proposals_.idle() && voters_.idle() && transfer_.idle() && leases_.idle() &&
-         !copies_.is_comparing();
-}
-
-/// An election on a full disk would fail every turn, and with it the reads of all channels.
-bool Group::can_store() const { return world_.ports.store.check_writable().ok(); }
 
 void Group::tick() {
   const uint64_t now = world_.now_ms();

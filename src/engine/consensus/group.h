@@ -52,9 +52,11 @@ class Group : GroupPart {
   /// new group, so that no version is issued twice. Unless the state `is_complete`, it first asks
   /// the readers, and leaves the decision to the operator if one has a better copy.
   void begin_anew(bool is_complete = false);
-  bool is_sole_voter() const;
+  bool is_sole_voter() const { return voters() == std::vector{world_.me.key()}; }
   /// True if this replica is the only voter, comes from a backup, and has found no later group.
-  bool awaits_resume() const;
+  bool awaits_resume() const {
+    return raft_ && is_sole_voter() && raft_->lost_log() && !raft_->has_leader();
+  }
 
   /// Implements `raft.restore`: commits the whole local log and starts a new era with this daemon
   /// as the only voter. Replicas of the old group join the new one when they learn of it. Fails
@@ -155,10 +157,16 @@ class Group : GroupPart {
 
  private:
   uint64_t group_ms() const { return clock_.now_ms(); }
-  bool idle() const;
-  bool can_store() const;
+  bool idle() const {
+    return proposals_.idle() && voters_.idle() && transfer_.idle() && leases_.idle() &&
+           !copies_.is_comparing();
+  }
+  /// An election on a full disk would fail every turn, and with it the reads of all channels.
+  bool can_store() const { return world_.ports.store.check_writable().ok(); }
   /// Returns a configuration with no stored state, and a new seed.
-  raft::Config new_config() const;
+  raft::Config new_config() const {
+    return {.me = world_.me.key(), .log = raft::Log(), .seed = world_.random()};
+  }
   uint64_t tick_ms() const;
   void send_to_leader();
   void on_proposal(const list::PublicKey& from, BytesView block);

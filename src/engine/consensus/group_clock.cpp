@@ -38,11 +38,6 @@ Result<void> GroupClock::load(const raft::Core& core) {
   return {};
 }
 
-void GroupClock::set(uint64_t group_ms) {
-  time_ms_ = group_ms;
-  at_ms_ = world_.now_ms();
-}
-
 void GroupClock::follow(const raft::Core& core) {
   const raft::Log& log = core.log();
   if (log.last() == last_) return;

@@ -40,7 +40,10 @@ class GroupClock : GroupPart {
   void on_shared(BytesView payload);
 
  private:
-  void set(uint64_t group_ms);
+  void set(uint64_t group_ms) {
+    time_ms_ = group_ms;
+    at_ms_ = world_.now_ms();
+  }
 
   uint64_t time_ms_ = 0;              ///< The group time at `at_ms_`.
   uint64_t at_ms_ = world_.now_ms();  ///< Monotonic time of the last `set` or `save`.

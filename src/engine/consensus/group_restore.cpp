@@ -41,12 +41,6 @@ void Group::begin_anew(bool is_complete) {
   save();
 }
 
-bool Group::is_sole_voter() const { return voters() == std::vector{world_.me.key()}; }
-
-bool Group::awaits_resume() const {
-  return raft_ && is_sole_voter() && raft_->lost_log() && !raft_->has_leader();
-}
-
 void Group::set_resumes_by_itself(bool resumes) {
   if (std::exchange(resumes_by_itself_, resumes) == resumes) return;
   const Bytes key = row_key(Meta::resumes);

@@ -96,10 +96,6 @@ void Leases::send_request(uint64_t ticket, bool wanted) {
   Notice{Notice::Kind::lease_request, home_.order, payload}.send(core_, *leader_);
 }
 
-void Leases::on_request(const WriteQueue::Ticket& ticket, bool wanted) {
-  wanted ? queue_.request(ticket, expiry_for(ticket.daemon)) : queue_.release(ticket);
-}
-
 void Leases::send_reply(const WriteQueue::Reply& reply) {
   if (reply.to.daemon == world_.me.key()) return on_reply(reply);
   ipld::CborWriter out;

@@ -36,7 +36,9 @@ class Leases : GroupPart {
   void follow(const raft::Core& core);
   uint64_t expiry_for(const list::PublicKey& peer) const;
   void send_request(uint64_t ticket, bool wanted);
-  void on_request(const WriteQueue::Ticket& ticket, bool wanted);
+  void on_request(const WriteQueue::Ticket& ticket, bool wanted) {
+    wanted ? queue_.request(ticket, expiry_for(ticket.daemon)) : queue_.release(ticket);
+  }
   void send_reply(const WriteQueue::Reply& reply);
   void on_reply(const WriteQueue::Reply& reply);
   bool leader_has_no_queue() const;

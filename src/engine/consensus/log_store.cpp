@@ -71,10 +71,6 @@ bool LogStore::compact(raft::Core& raft, uint64_t applied) {
   return true;
 }
 
-bool LogStore::keeps_snapshot(const raft::Core& raft) const {
-  return !membership_->readable() && raft.votes(world_.me.key());
-}
-
 void LogStore::renew_kept_snapshot(const raft::Core& raft, Outgoing& outgoing) {
   if (!keeps_snapshot(raft)) {
     if (transfer_.keeping()) transfer_.cancel_up_to(UINT64_MAX);

@@ -20,7 +20,9 @@ class LogStore : GroupPart {
   /// key applies nothing, so it drops committed entries instead.
   bool compact(raft::Core& raft, uint64_t applied);
   /// True for a voter without the read key, which keeps a snapshot in place of the dropped entries.
-  bool keeps_snapshot(const raft::Core& raft) const;
+  bool keeps_snapshot(const raft::Core& raft) const {
+    return !membership_->readable() && raft.votes(world_.me.key());
+  }
   /// Asks a reader for a snapshot if the kept one does not allow the log to be compacted. The
   /// larger that is, the longer the log may grow, because the reader scans its whole state.
   void renew_kept_snapshot(const raft::Core& raft, Outgoing& outgoing);

@@ -1,6 +1,5 @@
 #include "engine/consensus/partitions.h"
 
-#include <algorithm>
 #include <cassert>
 #include <iterator>
 
@@ -32,10 +31,6 @@ Partitions::Held& Partitions::add_held(const std::string& name, uint64_t made, u
   held.made = made;
   held.used_ms = world_.now_ms();
   return held;
-}
-
-bool Partitions::lists_me(const types::Placement& placement) const {
-  return std::ranges::find(placement.voters, world_.me.key()) != placement.voters.end();
 }
 
 Result<void> Partitions::load() {
@@ -123,11 +118,6 @@ void Partitions::drop(const std::string& name, bool keeps_database) {
   awake_.erase(name);
   schedule_.remove(name);
   held_.erase(held);
-}
-
-Group& Partitions::activate(const std::string& name) {
-  schedule_.activate(name);
-  return *held_.at(name).group;
 }
 
 Result<Group*> Partitions::wake(Held& held) {
@@ -366,10 +356,6 @@ bool Partitions::on_stored(const list::ListId& order) {
   if (name == names_.end()) return false;
   if (awake_.contains(name->second)) activate(name->second).transfer().on_stored();
   return true;
-}
-
-void Partitions::on_time(const list::ListId& log, const list::PublicKey& from, BytesView payload) {
-  if (loaded(log)) activate(names_.at(log)).on_time(from, payload);
 }
 
 void Partitions::tick() {

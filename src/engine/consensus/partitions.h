@@ -5,6 +5,7 @@
 //
 // A partition's messages are those of group.h, prefixed with 'P' and the id of its log.
 #pragma once
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -83,7 +84,9 @@ class Partitions : ChannelPart {
   bool on_block(const ipld::Cid& cid, const Result<Bytes>& block);
   bool on_stored(const list::ListId& order);
   /// See Group::on_time. Ignored unless the partition with this log id is loaded.
-  void on_time(const list::ListId& log, const list::PublicKey& from, BytesView payload);
+  void on_time(const list::ListId& log, const list::PublicKey& from, BytesView payload) {
+    if (loaded(log)) activate(names_.at(log)).on_time(from, payload);
+  }
   void tick();
   void advance();
   /// Call after the partitions have sent their messages. Applies deferred entries, and deactivates
@@ -115,13 +118,18 @@ class Partitions : ChannelPart {
 
   /// Registers a local replica whose rows are stored under `number`, without loading it.
   Held& add_held(const std::string& name, uint64_t made, uint32_t number);
-  bool lists_me(const types::Placement& placement) const;
+  bool lists_me(const types::Placement& placement) const {
+    return std::ranges::find(placement.voters, world_.me.key()) != placement.voters.end();
+  }
   Held& hold(const std::string& name, const types::Placement& placement);
   static std::set<uint32_t> numbers_of(const Held& held);
   void save(const std::string& name, Held& held);
   Result<Group*> wake(Held& held);
   /// Returns the group of a loaded partition, and includes it in the next turn.
-  Group& activate(const std::string& name);
+  Group& activate(const std::string& name) {
+    schedule_.activate(name);
+    return *held_.at(name).group;
+  }
   void unload(Held& held);
   void drop(const std::string& name, bool keeps_database = false);
   bool was_discarded(const Held& held) const;

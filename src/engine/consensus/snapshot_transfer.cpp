@@ -67,10 +67,6 @@ void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Out
 
 // --- receiving -----------------------------------------------------------------------------------
 
-Bytes SnapshotTransfer::marker_key(uint32_t number) const {
-  return row_key(Meta::spare_state, channel_prefix(number));
-}
-
 Result<void> SnapshotTransfer::load() {
   PTWOP_CHECK(kept_.load());
   const Bytes prefix = row_key(Meta::spare_state);
@@ -98,10 +94,6 @@ void SnapshotTransfer::install(uint32_t number) {
     return turn_.txn.put(Table::meta, kept_database_key(core_.number, replaced), home_.partition);
   turn_.txn.put(Table::meta, marker_key(replaced), Bytes(kReplacedMarker));
   unused_.insert(replaced);
-}
-
-void SnapshotTransfer::erase_unused() {
-  for (const uint32_t number : std::exchange(unused_, {})) drop(number);
 }
 
 std::set<uint32_t> SnapshotTransfer::spare_numbers() const {

@@ -59,7 +59,9 @@ class SnapshotTransfer : GroupPart {
   /// stays readable until `erase_unused`. A database that loses writes is kept (databases.h).
   void install(uint32_t number);
   /// Call after a commit. Deletes replaced states and interrupted downloads with the next one.
-  void erase_unused();
+  void erase_unused() {
+    for (const uint32_t number : std::exchange(unused_, {})) drop(number);
+  }
   /// Returns the storage numbers that hold rows besides the state: a download, and unused rows.
   std::set<uint32_t> spare_numbers() const;
   /// Finds the unused rows that a shutdown left behind.
@@ -78,7 +80,9 @@ class SnapshotTransfer : GroupPart {
   static constexpr size_t kPendingPutsMax = 4;
   bool building() const { return maker_ && !maker_->done() && pending_puts_ < kPendingPutsMax; }
   /// Returns the key of the record that marks the rows under `number` for deletion at a restart.
-  Bytes marker_key(uint32_t number) const;
+  Bytes marker_key(uint32_t number) const {
+    return row_key(Meta::spare_state, channel_prefix(number));
+  }
   void drop(uint32_t number);
   Result<void> store_next_chunk();
   void keep_chunks();

@@ -29,11 +29,6 @@ std::optional<list::Node> valid_proposal(const ipld::Cid& channel, BytesView blo
 
 }  // namespace
 
-/// The cast is safe: only channels of a consensus type have a group (Engine::Impl::make_channel).
-const types::ConsensusType& StateMachine::type() const {
-  return static_cast<const types::ConsensusType&>(*core_.view->type.load());
-}
-
 void StateMachine::find_next_expiry() {
   const auto next = types::next_expiry_time(state_now());
   if (!next) return core_.break_turn(next.error());

@@ -14,7 +14,10 @@ namespace ptwop::engine {
 class StateMachine : GroupPart {
  public:
   StateMachine(ChannelCore& core, GroupLocation& home) : GroupPart(core, home) {}
-  const types::ConsensusType& type() const;
+  /// The cast is safe: only channels of a consensus type have a group (Engine::Impl::make_channel).
+  const types::ConsensusType& type() const {
+    return static_cast<const types::ConsensusType&>(*core_.view->type.load());
+  }
 
   /// The last applied position. It lags behind the commit index while a read key is missing.
   const list::Position& position() const { return at_; }

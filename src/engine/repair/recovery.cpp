@@ -26,10 +26,6 @@ Result<void> Recovery::load() {
   return {};
 }
 
-void Recovery::save() {
-  turn_.txn.put(Table::meta, meta_key(Meta::loss, core_.number), encode(*loss_));
-}
-
 void Recovery::advance() {
   if (!loss_ || applier_.behind() || turn_.broken) return;
   busy_ = false;

@@ -44,7 +44,7 @@ class Recovery : WritingPart {
   Result<std::vector<std::pair<Bytes, Bytes>>> first_rows(Meta kind) const;
   Result<Bytes> hash_of_row(BytesView row) const;
   Result<void> step();
-  void save();
+  void save() { turn_.txn.put(Table::meta, meta_key(Meta::loss, core_.number), encode(*loss_)); }
 
   std::optional<LossRecord> loss_;
   bool has_detached_ = false, busy_ = false;

@@ -144,19 +144,4 @@ Result<std::vector<Bytes>> RowRepair::parts_after(Table table, const Bytes& pref
   return parts;
 }
 
-bool RowRepair::is_meta_damaged(std::initializer_list<Meta> kinds, uint32_t number) const {
-  return std::ranges::any_of(
-      kinds, [&](Meta kind) { return damage_.touches(Table::meta, meta_key(kind, number)); });
-}
-
-bool RowRepair::is_state_damaged(uint32_t number) const {
-  return damage_.touches(Table::state, channel_prefix(number)) ||
-         damage_.touches(Table::index, channel_prefix(number));
-}
-
-Result<void> RowRepair::erase_state(uint32_t number) {
-  PTWOP_CHECK(rows_.erase_prefix(Table::state, channel_prefix(number)));
-  return rows_.erase_prefix(Table::index, channel_prefix(number));
-}
-
 }  // namespace ptwop::engine

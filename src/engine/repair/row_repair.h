@@ -42,9 +42,18 @@ class RowRepair {
   Result<void> erase_unowned();
   /// Returns the distinct strings of `size` bytes that follow `prefix` in the keys of a table.
   Result<std::vector<Bytes>> parts_after(Table table, const Bytes& prefix, size_t size) const;
-  bool is_meta_damaged(std::initializer_list<Meta> kinds, uint32_t number) const;
-  bool is_state_damaged(uint32_t number) const;
-  Result<void> erase_state(uint32_t number);
+  bool is_meta_damaged(std::initializer_list<Meta> kinds, uint32_t number) const {
+    return std::ranges::any_of(
+        kinds, [&](Meta kind) { return damage_.touches(Table::meta, meta_key(kind, number)); });
+  }
+  bool is_state_damaged(uint32_t number) const {
+    return damage_.touches(Table::state, channel_prefix(number)) ||
+           damage_.touches(Table::index, channel_prefix(number));
+  }
+  Result<void> erase_state(uint32_t number) {
+    PTWOP_CHECK(rows_.erase_prefix(Table::state, channel_prefix(number)));
+    return rows_.erase_prefix(Table::index, channel_prefix(number));
+  }
 
   // row_repair_lists.cpp
   /// Returns false if the damage has not touched the lists or what is derived from them.
