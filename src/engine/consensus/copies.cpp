@@ -74,11 +74,6 @@ void Copies::on_report(const list::PublicKey& from, BytesView payload) {
   reports_[from] = {copy, world_.now_ms(), true};
 }
 
-std::optional<CopyStatus> Copies::of(const list::PublicKey& member) const {
-  const auto report = reports_.find(member);
-  return report == reports_.end() ? std::nullopt : std::optional(report->second.copy);
-}
-
 std::optional<list::PublicKey> Copies::better_than(const CopyStatus& own) const {
   std::optional<list::PublicKey> holder;
   CopyStatus best = own;

@@ -43,7 +43,10 @@ class Copies : GroupPart {
   void on_report(const list::PublicKey& from, BytesView payload);
 
   /// Returns the member's last report, if it has sent one.
-  std::optional<CopyStatus> of(const list::PublicKey& member) const;
+  std::optional<CopyStatus> of(const list::PublicKey& member) const {
+    const auto report = reports_.find(member);
+    return report == reports_.end() ? std::nullopt : std::optional(report->second.copy);
+  }
   /// Returns the member with the best copy, if that is better than `own`.
   std::optional<list::PublicKey> better_than(const CopyStatus& own) const;
   /// What a new group that starts from `own` would destroy.

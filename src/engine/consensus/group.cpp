@@ -4,7 +4,7 @@
 #include <set>
 
 #include "base/limits.h"
-#include "engine/channel/source.h"
+#include "engine/lists/carrier_reader.h"
 
 namespace ptwop::engine {
 namespace {
@@ -66,11 +66,6 @@ void Group::save() {
   turn_.txn.put(Table::meta, row_key(Meta::group), encode(record));
 }
 
-void Group::hand_over(const list::PublicKey& next) {
-  next_key_ = next;
-  if (raft_) save();
-}
-
 Result<void> Group::load() {
   raft::Config start = new_config();
   PTWOP_TRY(const auto stored, world_.ports.store.get(Table::meta, row_key(Meta::group)));
@@ -103,17 +98,6 @@ void Group::persist(const raft::Output& out) {
     send_before_sync_ ? turn_.sync_by_turn_end() : turn_.sync_with_commit();
   if (out.changed_from || out.must_persist || !out.committed.empty()) save();
   clock_.follow(*raft_);
-}
-
-void Group::change(const list::PublicKey& id, VoterChange how, uint64_t timeout_ms,
-                   Done<std::string> done) {
-  wake();
-  voters_.change(*raft_, id, how, timeout_ms, std::move(done));
-}
-
-void Group::send_to_leader() {
-  proposals_.send_to_leader(*raft_, group_ms(), outgoing_);
-  voters_.send_to_leader(*raft_, group_ms(), outgoing_);
 }
 
 // --- incoming messages ---------------------------------------------------------------------------

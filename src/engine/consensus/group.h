@@ -46,7 +46,10 @@ class Group : GroupPart {
   Result<void> load();
   /// Prepares for identity rotation. If this daemon is the only voter, stores `next` as the voter,
   /// effective when the store is reopened with that key. Otherwise an admin must add the new key.
-  void hand_over(const list::PublicKey& next);
+  void hand_over(const list::PublicKey& next) {
+    next_key_ = next;
+    if (raft_) save();
+  }
   /// Call after a restore from backup. If other members could have committed entries since, this
   /// replica stops voting until it has caught up (raft::Config::lost_log). Otherwise it forces a
   /// new group, so that no version is issued twice. Unless the state `is_complete`, it first asks
@@ -87,7 +90,10 @@ class Group : GroupPart {
   }
   /// Adds or removes the voter `id`. See Voters::change.
   void change(const list::PublicKey& id, VoterChange how, uint64_t timeout_ms,
-              Done<std::string> done);
+              Done<std::string> done) {
+    wake();
+    voters_.change(*raft_, id, how, timeout_ms, std::move(done));
+  }
   /// Copies our control node at `at` (a change of roles or keys) into the Raft log, so that every
   /// replica that applies the entry also sees the change. Calls `done` with the node's position
   /// token, or with outcome_unknown if the entry is not applied in time.
@@ -168,7 +174,10 @@ class Group : GroupPart {
     return {.me = world_.me.key(), .log = raft::Log(), .seed = world_.random()};
   }
   uint64_t tick_ms() const;
-  void send_to_leader();
+  void send_to_leader() {
+    proposals_.send_to_leader(*raft_, group_ms(), outgoing_);
+    voters_.send_to_leader(*raft_, group_ms(), outgoing_);
+  }
   void on_proposal(const list::PublicKey& from, BytesView block);
   void persist(const raft::Output& out);
   void on_snapshot(const list::PublicKey& from, BytesView block);

@@ -158,10 +158,9 @@ bool Group::handle_earlier_restore(const raft::Message& message) {
 }
 
 Result<void> Group::load_forgotten_version() {
-  PTWOP_TRY(const auto stored,
-            world_.ports.store.get(Table::meta, row_key(Meta::forgotten_version)));
-  if (stored && stored->size() != 8) return fail(Code::corrupt, "the Raft state is corrupt");
-  forgotten_version_ = stored ? read_be64(*stored) : 0;
+  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, row_key(Meta::forgotten_version)));
+  if (row && row->size() != 8) return fail(Code::corrupt, "the Raft state is corrupt");
+  forgotten_version_ = row ? read_be64(*row) : 0;
   return {};
 }
 

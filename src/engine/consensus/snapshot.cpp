@@ -4,7 +4,7 @@
 
 #include "access/body.h"
 #include "access/identity.h"
-#include "engine/channel/source.h"
+#include "engine/lists/carrier_reader.h"
 #include "raft/message.h"
 
 namespace ptwop::engine {

@@ -5,7 +5,7 @@
 
 #include "access/identity.h"
 #include "base/log.h"
-#include "engine/channel/source.h"
+#include "engine/lists/carrier_reader.h"
 #include "types/placement.h"
 
 namespace ptwop::engine {
