@@ -21,7 +21,7 @@ constexpr int64_t kAtWaitMs = 5'000;  ///< How long `?at=` waits without `wait_m
 
 Error bad(std::string message) { return fail(Code::invalid_params, std::move(message)); }
 Error given_twice(std::string_view name) {
-  return bad(fmt::format("\"{}\" is given twice.", name));
+  return fail(Code::invalid_params, "\"{}\" is given twice.", name);
 }
 
 /// Parses one position token, or a comma-separated list of them.
@@ -42,17 +42,17 @@ Result<json::Value> param_from(const rpc::Param& param, const std::string& text)
   if (param.type == ParamType::integer || param.type == ParamType::moment ||
       param.type == ParamType::span) {
     if (const auto number = parse_integer<int64_t>(text)) return json::integer_value(*number);
-    return bad(fmt::format("\"{}\" must be an integer.", param.name));
+    return fail(Code::invalid_params, "\"{}\" must be an integer.", param.name);
   }
   if (param.type == ParamType::boolean) {
     if (text == "true" || text == "1" || text.empty()) return json::boolean_value(true);
     if (text == "false" || text == "0") return json::boolean_value(false);
-    return bad(fmt::format("\"{}\" must be true or false.", param.name));
+    return fail(Code::invalid_params, "\"{}\" must be true or false.", param.name);
   }
   if (param.type == ParamType::string || param.type == ParamType::secret)
     return json::text_value(text);
   if (param.type == ParamType::tokens) return tokens_from(text);
-  return bad(fmt::format("\"{}\" can only be passed with POST /rpc.", param.name));
+  return fail(Code::invalid_params, "\"{}\" can only be passed with POST /rpc.", param.name);
 }
 
 Result<json::Value> json_from(const std::string& body) {
@@ -146,7 +146,8 @@ Result<Params> read_params(const rpc::Method& method, const Target& target,
     const auto param = std::ranges::find(method.params, name, &rpc::Param::name);
     if (param == method.params.end()) {
       if (message.reads() && (name == "at" || name == "wait_ms")) continue;
-      return bad(fmt::format("Unknown parameter \"{}\". See /openapi.json.", rpc::shown(name)));
+      return fail(Code::invalid_params, "Unknown parameter \"{}\". See /openapi.json.",
+                  rpc::shown(name));
     }
     if (params.find(name)) return given_twice(name);
     PTWOP_TRY(json::Value value, param_from(*param, text));

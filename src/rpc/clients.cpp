@@ -31,20 +31,18 @@ Result<Clients> Clients::parse(const std::vector<std::string>& rules) {
     const auto rule = rule_from(text);
     if (!rule)
       return fail(Code::invalid_params,
-                  fmt::format("clients: \"{}\" is not uid:NUMBER=ROLE or gid:NUMBER=ROLE, where "
-                              "ROLE is read, write or admin",
-                              text));
+                  "clients: \"{}\" is not uid:NUMBER=ROLE or gid:NUMBER=ROLE, where "
+                  "ROLE is read, write or admin",
+                  text);
     if (rule->id == kOverflowId || rule->id == UINT32_MAX)
       return fail(
           Code::invalid_params,
-          fmt::format(
-              "clients: \"{}\": {} stands for every unmapped user, so it cannot be used in a rule",
-              text, rule->id));
+          "clients: \"{}\": {} stands for every unmapped user, so it cannot be used in a rule",
+          text, rule->id);
     if (std::ranges::any_of(clients.rules_, [&](const Rule& other) {
           return other.group == rule->group && other.id == rule->id;
         }))
-      return fail(Code::invalid_params,
-                  fmt::format("clients: \"{}\" is the second rule for the same id", text));
+      return fail(Code::invalid_params, "clients: \"{}\" is the second rule for the same id", text);
     clients.rules_.push_back(*rule);
   }
   return clients;

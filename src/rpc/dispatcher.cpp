@@ -109,9 +109,9 @@ Dispatcher::Outcome Dispatcher::start(const json::Value& request, std::string_vi
   const Method* method = find_method(envelope.method->text);
   if (method) return run({*method, envelope.params, id, caller, tag, out});
   if (is_visitor(*caller)) return refused(token_required(), id, out);
-  return refused(fail(Code::method_not_found,
-                      fmt::format("There is no method \"{}\".", shown(envelope.method->text))),
-                 id, out);
+  return refused(
+      fail(Code::method_not_found, "There is no method \"{}\".", shown(envelope.method->text)), id,
+      out);
 }
 
 Dispatcher::Outcome Dispatcher::start(const Method& method, const json::Value& params,
@@ -137,9 +137,9 @@ Result<Dispatcher::Outcome> Dispatcher::run_for_user(const Invocation& call) {
   const Method& method = call.method;
   if (call.caller->role() < method.role)
     return fail(Code::not_permitted,
-                fmt::format("{} requires the role {}, but this user has the role {}. The daemon's "
-                            "`clients` setting assigns roles.",
-                            method.name, role_name(method.role), role_name(call.caller->role())));
+                "{} requires the role {}, but this user has the role {}. The daemon's "
+                "`clients` setting assigns roles.",
+                method.name, role_name(method.role), role_name(call.caller->role()));
   json::Value positional;
   PTWOP_TRY(Bound bound, bind_params(method, call.params, positional));
   if (!(handler_of(method).phases & in_phase(backend_.phase))) return backend_.unready();
@@ -206,9 +206,9 @@ Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
   if (!token.valid(backend_.clock->wall_ms())) return token_removed();
   if (method.local)
     return fail(Code::not_permitted,
-                fmt::format("{} is available on the unix socket only, because it accesses this "
-                            "machine's files, keys or access settings. Use ptwopctl there.",
-                            method.name));
+                "{} is available on the unix socket only, because it accesses this "
+                "machine's files, keys or access settings. Use ptwopctl there.",
+                method.name);
   const json::Value* const name = bound_param(method, bound, "channel");
   const bool restricted = !token.channels.empty() || !token.prefixes.empty();
   if ((!token.prefixes.empty() || (name && restricted)) && backend_.phase != Phase::ready)
@@ -221,11 +221,9 @@ Result<void> Dispatcher::permitted(const Method& method, const Bound& bound,
     return {};
   if (!name && bound_param(method, bound, "tx")) return {};  // Only sql.begin reveals a `tx`.
   if (std::ranges::find(method.params, "channel", &Param::name) == method.params.end())
-    return fail(
-        Code::not_permitted,
-        fmt::format(
-            "This token is restricted to specific channels, and {} does not take a channel.",
-            method.name));
+    return fail(Code::not_permitted,
+                "This token is restricted to specific channels, and {} does not take a channel.",
+                method.name);
   if (seen) return {};
   return no_channel(name ? name->text : "");
 }

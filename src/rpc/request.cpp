@@ -59,8 +59,8 @@ Result<Bound> bind_params(const Method& method, const json::Value* params,
   Bound bound{};
   if (params && params->is(Kind::array)) {
     if (json::count(*params) > method.params.size())
-      return fail(Code::invalid_params, fmt::format("{} takes at most {} parameters.", method.name,
-                                                    method.params.size()));
+      return fail(Code::invalid_params, "{} takes at most {} parameters.", method.name,
+                  method.params.size());
     positional = json::with_items(*params);
     for (size_t i = 0; i < positional.items.size(); ++i) bound[i] = &positional.items[i];
   } else if (params) {
@@ -69,8 +69,7 @@ Result<Bound> bind_params(const Method& method, const json::Value* params,
     for (const auto& [name, value] : json::Members(*params)) {
       const size_t index = index_of(method, name);
       if (index == method.params.size())
-        return fail(Code::invalid_params,
-                    fmt::format("{} has no parameter \"{}\".", method.name, shown(name)));
+        return fail(Code::invalid_params, "{} has no parameter \"{}\".", method.name, shown(name));
       bound[index] = &value;
     }
   }
@@ -78,11 +77,10 @@ Result<Bound> bind_params(const Method& method, const json::Value* params,
     const Param& param = method.params[i];
     if (bound[i] && bound[i]->is(Kind::null) && param.type != ParamType::value) bound[i] = nullptr;
     if (!bound[i] && param.required)
-      return fail(Code::invalid_params,
-                  fmt::format("{} needs the parameter \"{}\".", method.name, param.name));
+      return fail(Code::invalid_params, "{} needs the parameter \"{}\".", method.name, param.name);
     if (!bound[i]) continue;
     if (const auto [ok, words] = fits(param.type, *bound[i]); !ok)
-      return fail(Code::invalid_params, fmt::format("\"{}\" must be {}.", param.name, words));
+      return fail(Code::invalid_params, "\"{}\" must be {}.", param.name, words);
   }
   return bound;
 }

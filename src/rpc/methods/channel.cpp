@@ -148,8 +148,8 @@ bool forgets(const types::Type& type) { return type.is_crdt() && !type.is_sum();
 
 Result<void> check_keeping(const engine::Retention& kept, const types::Type& type) {
   if (kept.history_ms && !type.is_crdt())
-    return fail(Code::wrong_type,
-                fmt::format("\"history_ms\" does not apply to channels of type {}.", type.name()));
+    return fail(Code::wrong_type, "\"history_ms\" does not apply to channels of type {}.",
+                type.name());
   if (kept.keep_ms && !type.has(types::Feature::sequence))
     return fail(Code::wrong_type,
                 "\"keep_ms\" applies only to log channels. In kv, set a time to live on each key.");
@@ -185,9 +185,8 @@ void render_members(bool history, json::Writer& w, const engine::Members& member
 
 Result<void> check_role(std::string_view role) {
   if (role != "read" && role != "write" && role != "send" && role != "admin")
-    return fail(
-        Code::invalid_params,
-        fmt::format("There is no role \"{}\": use read, write, send or admin.", shown(role)));
+    return fail(Code::invalid_params, "There is no role \"{}\": use read, write, send or admin.",
+                shown(role));
   return {};
 }
 
@@ -206,8 +205,8 @@ Result<void> channel_create(Request& request, const ChannelCreateParams& params)
   if (!types::find_type(type)) {
     std::vector<std::string_view> names;
     for (const types::Type* known : types::all_types()) names.push_back(known->name());
-    return fail(Code::invalid_params, fmt::format("There is no type \"{}\": use one of {}.",
-                                                  shown(type), fmt::join(names, ", ")));
+    return fail(Code::invalid_params, "There is no type \"{}\": use one of {}.", shown(type),
+                fmt::join(names, ", "));
   }
   engine::Retention kept = keeping_of(params);
   if (!kept.history_ms && forgets(*types::find_type(type))) kept.history_ms = kHistoryMs;

@@ -141,9 +141,8 @@ class Import {
       PTWOP_CHECK(send());
     } while (behind_);
     if (car.position() < length_.value_or(0))
-      return fail(Code::corrupt,
-                  fmt::format("{} was truncated while it was read. {} blocks were imported.", from_,
-                              blocks_));
+      return fail(Code::corrupt, "{} was truncated while it was read. {} blocks were imported.",
+                  from_, blocks_);
     return render(held_ - before);
   }
 
@@ -153,9 +152,8 @@ class Import {
     auto block = car.next();
     if (block) return block;
     const auto sent = send();
-    return fail(block.error().code,
-                fmt::format("{}: {} {} earlier blocks were imported.", from_, block.error().message,
-                            sent ? blocks_ : blocks_ - batch_.size()));
+    return fail(block.error().code, "{}: {} {} earlier blocks were imported.", from_,
+                block.error().message, sent ? blocks_ : blocks_ - batch_.size());
   }
 
   Result<Bytes> read_manifest(ipld::CarReader& car) {
@@ -176,14 +174,14 @@ class Import {
   Result<std::optional<ipld::CarBlock>> check_length(ipld::CarReader& car, uint64_t file_bytes) {
     auto block = car.next();
     if (!block)
-      return fail(block.error().code,
-                  fmt::format("{}: {} Nothing was imported.", from_, block.error().message));
+      return fail(block.error().code, "{}: {} Nothing was imported.", from_, block.error().message);
     if (*block) length_ = stated_length(**block);
     if (!length_) return block;
     if (file_bytes < *length_)
-      return fail(Code::corrupt, fmt::format("{} is truncated: it ends after {} of its {} bytes. "
-                                             "Nothing was imported. Copy the file again.",
-                                             from_, file_bytes, *length_));
+      return fail(Code::corrupt,
+                  "{} is truncated: it ends after {} of its {} bytes. "
+                  "Nothing was imported. Copy the file again.",
+                  from_, file_bytes, *length_);
     return std::optional<ipld::CarBlock>();
   }
 
@@ -246,9 +244,8 @@ Result<void> channel_export(Request& request, const ChannelExportParams& params)
   if (params.list) {
     const auto id = from_hex(*params.list);
     if (!id || id->size() != list::ListId::kSize)
-      return fail(
-          Code::invalid_params,
-          fmt::format("\"{}\" is not a list id. channel.info shows the ids.", shown(*params.list)));
+      return fail(Code::invalid_params, "\"{}\" is not a list id. channel.info shows the ids.",
+                  shown(*params.list));
     what.of.only = list::ListId::from(*id);
   }
   if (params.since) {

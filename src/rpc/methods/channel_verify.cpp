@@ -156,8 +156,8 @@ class Verify {
     if (looked || !of_kubo(looked.error())) return looked;
     kubo_.reset();
     if (!repair_) return {};
-    return fail(Code::kubo_offline,
-                fmt::format("Kubo went offline or is not responding: {}", looked.error().message));
+    return fail(Code::kubo_offline, "Kubo went offline or is not responding: {}",
+                looked.error().message);
   }
 
   Result<void> look_at_kubo() {

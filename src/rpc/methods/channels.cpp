@@ -46,9 +46,8 @@ Result<void> check_channel(std::string_view channel) {
 }
 
 Error no_channel(std::string_view channel) {
-  return fail(Code::no_channel,
-              fmt::format("There is no channel \"{}\" here: create or join it first.",
-                          channel.substr(0, 2 * limits::kNameBytesMax)));
+  return fail(Code::no_channel, "There is no channel \"{}\" here: create or join it first.",
+              channel.substr(0, 2 * limits::kNameBytesMax));
 }
 
 Error no_pointer() {
@@ -65,7 +64,7 @@ Error other_version(std::string_view key, uint64_t version) {
 }
 
 Error no_key(std::string_view key) {
-  return fail(Code::not_found, fmt::format("There is no key \"{}\".", shown(key)));
+  return fail(Code::not_found, "There is no key \"{}\".", shown(key));
 }
 
 Result<std::vector<list::At>> tokens_from(const json::Value& value) {
@@ -73,9 +72,8 @@ Result<std::vector<list::At>> tokens_from(const json::Value& value) {
   const auto add = [&](const std::string& text) -> Result<void> {
     const auto at = list::At::from_token(text);
     if (!at)
-      return fail(
-          Code::invalid_params,
-          fmt::format("\"{}\" is not a position token: give the \"at\" of a write.", shown(text)));
+      return fail(Code::invalid_params,
+                  "\"{}\" is not a position token: give the \"at\" of a write.", shown(text));
     out.push_back(*at);
     return {};
   };
@@ -87,38 +85,33 @@ Result<std::vector<list::At>> tokens_from(const json::Value& value) {
 Result<void> check_path(std::string_view path) {
   constexpr size_t kPathBytesMax = 4095;
   if (!path.starts_with('/') || path.size() > kPathBytesMax || has_control(path))
-    return fail(
-        Code::invalid_params,
-        fmt::format(
-            "\"{}\" is not a valid path. Give an absolute path in the daemon's file system.",
-            shown(path)));
+    return fail(Code::invalid_params,
+                "\"{}\" is not a valid path. Give an absolute path in the daemon's file system.",
+                shown(path));
   return {};
 }
 
 Result<void> check_range(std::string_view name, int64_t value, int64_t least, int64_t most) {
   if (value >= least && value <= most) return {};
-  return fail(Code::invalid_params,
-              fmt::format("\"{}\" must be from {} to {}.", name, least, most));
+  return fail(Code::invalid_params, "\"{}\" must be from {} to {}.", name, least, most);
 }
 
 Result<void> check_key(std::string_view key, std::string_view name) {
-  if (key.empty())
-    return fail(Code::invalid_params, fmt::format("\"{}\" must not be empty.", name));
+  if (key.empty()) return fail(Code::invalid_params, "\"{}\" must not be empty.", name);
   return {};
 }
 
 Result<void> check_key_size(std::string_view key) {
   if (key.size() > limits::kKeyBytesMax)
-    return fail(Code::too_large, fmt::format("The key has {} bytes, and at most {} are allowed.",
-                                             key.size(), limits::kKeyBytesMax));
+    return fail(Code::too_large, "The key has {} bytes, and at most {} are allowed.", key.size(),
+                limits::kKeyBytesMax);
   return {};
 }
 
 Result<void> check_value_size(BytesView cbor) {
   if (cbor.size() > limits::kValueBytesMax)
-    return fail(Code::too_large,
-                fmt::format("The value has {} bytes as DAG-CBOR, and at most {} are allowed.",
-                            cbor.size(), limits::kValueBytesMax));
+    return fail(Code::too_large, "The value has {} bytes as DAG-CBOR, and at most {} are allowed.",
+                cbor.size(), limits::kValueBytesMax);
   return {};
 }
 
@@ -152,27 +145,27 @@ Result<engine::ChannelRef> find_to_read(const Request& request, const types::Typ
   if (!channel->read.load(std::memory_order_relaxed)) channel->read = true;
   const types::Type* is = channel->type.load();
   if (!is)
-    return fail(Code::no_manifest, fmt::format("The manifest of \"{}\" has not arrived yet. It is "
-                                               "fetched as soon as another replica is reachable.",
-                                               channel->name));
+    return fail(Code::no_manifest,
+                "The manifest of \"{}\" has not arrived yet. It is "
+                "fetched as soon as another replica is reachable.",
+                channel->name);
   const bool known = types::find_type(is->name()) != nullptr;
   if (!known || (type && is != type))
-    return fail(
-        Code::wrong_type,
-        fmt::format("The channel \"{}\" is of type {}, {}.", channel->name, shown(is->name()),
-                    known ? fmt::format("not {}", type->name())
-                          : "which this version of ptwopd does not know: update it"));
+    return fail(Code::wrong_type, "The channel \"{}\" is of type {}, {}.", channel->name,
+                shown(is->name()),
+                known ? fmt::format("not {}", type->name())
+                      : "which this version of ptwopd does not know: update it");
   if (!channel->readable.load() && channel->revoked.load())
     return fail(Code::no_read_key,
-                fmt::format("This replica's role in \"{}\" was revoked. To read again, ask an "
-                            "admin of the channel to grant it the role read.",
-                            channel->name));
+                "This replica's role in \"{}\" was revoked. To read again, ask an "
+                "admin of the channel to grant it the role read.",
+                channel->name);
   if (!channel->readable.load())
     return fail(Code::no_read_key,
-                fmt::format("This replica has no key to read \"{}\". Ask an admin of the channel "
-                            "to grant this identity read access. If it has that already, run "
-                            "ptwopctl doctor.",
-                            channel->name));
+                "This replica has no key to read \"{}\". Ask an admin of the channel "
+                "to grant this identity read access. If it has that already, run "
+                "ptwopctl doctor.",
+                channel->name);
   return channel;
 }
 

@@ -282,8 +282,8 @@ Result<void> kv_get(Request& request, const KvGetParams& params) {
 
 Result<void> kv_get_many(Request& request, const KvGetManyParams& params) {
   const Error invalid =
-      fail(Code::invalid_params,
-           fmt::format("\"keys\" must be a list of 1 to {} non-empty strings.", limits::kPageMax));
+      fail(Code::invalid_params, "\"keys\" must be a list of 1 to {} non-empty strings.",
+           limits::kPageMax);
   std::vector<std::string> keys;
   for (const json::Value& key : json::Items(params.keys)) {
     if (!key.is(json::Kind::string) || key.text.empty() || keys.size() == limits::kPageMax)

@@ -20,7 +20,7 @@ Result<void> write_log_entry(EntryWriter& w, const types::LogEntry& entry) {
 Result<void> render_log_entry(std::string_view id, const ReadView& view, EntryWriter& w) {
   // Ids are opaque: one that is none names no entry.
   const auto place = types::log_id_from(id);
-  if (!place) return fail(Code::not_found, fmt::format("There is no entry \"{}\".", shown(id)));
+  if (!place) return fail(Code::not_found, "There is no entry \"{}\".", shown(id));
   PTWOP_TRY(const auto entry, types::log_get(view.state, *place));
   return write_log_entry(w, entry);
 }

@@ -22,8 +22,7 @@ inline Error path_error(Error error) {
 /// Not the daemon's own files.
 inline Result<void> check_outside(const Backend& backend, const std::string& path) {
   if (!files::is_outside(path, backend.data))
-    return fail(Code::invalid_params,
-                fmt::format("cannot use {}: choose a path outside the data folder", path));
+    return fail(Code::invalid_params, "cannot use {}: choose a path outside the data folder", path);
   return {};
 }
 
