@@ -18,6 +18,6 @@ else
 endif
 embedded = custom_target('assets.cpp', output: 'assets.cpp', input: page,
   command: [python, '-B', files('embed.py'), '--output', '@OUTPUT@', '--openapi', openapi, '@INPUT@'])
-http_lib = static_library('http', 'call.cpp', 'caller.cpp', 'client_address.cpp', 'conditional_write.cpp', 'conditions.cpp', 'connection.cpp', 'events.cpp', 'fields.cpp', 'guard.cpp', 'gzip.cpp',
+http_lib = static_library('http', 'call.cpp', 'client_address.cpp', 'conditional_write.cpp', 'conditions.cpp', 'connection.cpp', 'events.cpp', 'fields.cpp', 'gzip.cpp',
   'message.cpp', 'metrics.cpp', 'negotiation.cpp', 'params.cpp', 'readiness.cpp', 'routes.cpp', 'rpc.cpp', 'server.cpp', 'unsupported.cpp', embedded, dependencies: [rpc_dep, net_dep, boost_dep, zlib_dep])
 http_dep = declare_dependency(link_with: http_lib, dependencies: [rpc_dep, net_dep])

@@ -154,9 +154,16 @@ struct Backend {
   std::function<void()> stop;
   Disk disk;
 
-  bool is_closed_for_repair() const;
+  bool is_closed_for_repair() const {
+    return phase == Phase::starting && (reason == kDamagedReason || reason == kRepairingReason);
+  }
   /// The error for a request that cannot be served in the current phase.
-  Error unready() const;
+  Error unready() const {
+    if (phase == Phase::stopping) return fail(Code::shutting_down, "The daemon is stopping.");
+    if (reason == kDamagedReason)
+      return fail(Code::starting, "The daemon cannot serve requests: {}.", reason);
+    return fail(Code::starting, "The daemon is still starting: {}. Try again in a moment.", reason);
+  }
 };
 
 }  // namespace ptwop::rpc

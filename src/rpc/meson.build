@@ -9,14 +9,14 @@ from_schemas = custom_target('openrpc.cpp', input: methods, output: ['openrpc.cp
     '--version', meson.project_version(), '--types', types, '--depfile', '@DEPFILE@', '--folder', '@OUTDIR@', '--sources', '@INPUT@'])
 
 # What ptwopctl needs too: the method table, the schemas and the form of responses. Depends on base only.
-rpc_wire_lib = static_library('rpc_wire', 'method.cpp', 'reply.cpp', from_schemas[0], from_schemas[1], dependencies: [base_dep])
+rpc_wire_lib = static_library('rpc_wire', 'reply.cpp', from_schemas[0], from_schemas[1], dependencies: [base_dep])
 rpc_wire_dep = declare_dependency(link_with: rpc_wire_lib, dependencies: [base_dep])
 
 rpc_lib = static_library('rpc',
-  'access_tokens.cpp', 'clients.cpp', 'cursor.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'framing.cpp', 'input_budget.cpp', 'mailbox.cpp', 'request.cpp',
+  'access_tokens.cpp', 'clients.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'mailbox.cpp', 'request.cpp',
   'server.cpp', 'session.cpp', 'unix_connection.cpp', 'wait_queues.cpp',
   'allowances.cpp', 'key_prefixes.cpp', 'openings.cpp', 'visitors.cpp', methods, 'methods/batch.cpp', 'methods/reads.cpp', from_schemas[2], from_schemas[3],
   'health/backup_rules.cpp', 'health/channel_rules.cpp', 'health/daemon_rules.cpp', 'health/dial_rules.cpp', 'health/kubo_rules.cpp', 'health/retention_rules.cpp',
-  'backend.cpp', 'backup_folders.cpp', 'json_file.cpp', 'member_names.cpp',
+  'backup_folders.cpp', 'json_file.cpp', 'member_names.cpp',
   dependencies: [rpc_wire_dep, engine_dep, net_dep, query_dep])
 rpc_dep = declare_dependency(link_with: rpc_lib, dependencies: [rpc_wire_dep, engine_dep, net_dep])

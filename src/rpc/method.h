@@ -1,6 +1,7 @@
 // The method table: one row a method, made from rpc-schema/ by its generate.py. Dispatcher and
 // ptwopctl read it from here.
 #pragma once
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -33,7 +34,11 @@ enum class ClientRole : uint8_t {
 
 inline constexpr std::array<std::string_view, 3> kRoleNames = {"read", "write", "admin"};
 inline std::string_view role_name(ClientRole role) { return kRoleNames[static_cast<size_t>(role)]; }
-std::optional<ClientRole> role_from(std::string_view name);
+inline std::optional<ClientRole> role_from(std::string_view name) {
+  const auto* const found = std::ranges::find(kRoleNames, name);
+  if (found == kRoleNames.end()) return std::nullopt;
+  return static_cast<ClientRole>(found - kRoleNames.begin());
+}
 
 struct Param {
   std::string_view name;
@@ -68,6 +73,10 @@ struct Method {
 /// Sorted by name.
 std::span<const Method> methods();
 /// Null when there is none.
-const Method* find_method(std::string_view name);
+inline const Method* find_method(std::string_view name) {
+  const std::span<const Method> rows = methods();
+  const auto row = std::ranges::lower_bound(rows, name, {}, &Method::name);
+  return row != rows.end() && row->name == name ? &*row : nullptr;
+}
 
 }  // namespace ptwop::rpc
