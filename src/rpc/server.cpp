@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "engine/engine.h"
-#include "rpc/unix_connection.h"
+#include "net/unix_server.h"
+#include "net/unix_stream.h"
+#include "rpc/framing.h"
 
 namespace ptwop::rpc {
 
@@ -20,6 +22,110 @@ namespace {
 constexpr auto kEndCheckTime = std::chrono::milliseconds(50);
 constexpr int kEndChecks = 20;
 constexpr size_t kPartingMax = 16;
+// Flush once this much output is buffered, so that the client can process early responses while
+// later requests are still running.
+constexpr size_t kEarlyBytes = 4 << 10;
+
+/// A connection on the unix socket. Each request, batch and response is one line.
+class UnixConnection final : public net::UnixStream, private InputBudget::Client {
+ public:
+  UnixConnection(boost::asio::io_context& loop, int fd, net::Peer who, const SessionPart& part,
+                 std::weak_ptr<InputBudget> budget)
+      : UnixStream(loop, fd),
+        peer(std::move(who)),
+        session(*this, part),
+        budget_(std::move(budget)) {
+    session.set_pid(peer.pid);
+  }
+
+  const net::Peer peer;
+  Session session;
+  std::function<void()> on_left;  ///< Called when the client has finished sending.
+  std::function<void()> on_gone;  ///< Called once, when the connection is closed.
+
+ private:
+  void on_input() override { on_room(); }
+  void on_end() override {
+    ended_ = true;
+    on_room();
+    if (on_left) on_left();
+  }
+  /// Starts as many buffered requests as the session accepts. Applies backpressure by pausing reads
+  /// while the session is full.
+  void on_room() override {
+    bool ready = session.ready();
+    while (ready && start_next_line()) {
+      if (unsent() >= kEarlyBytes) flush();
+      ready = session.ready();
+    }
+    const bool reads = may_read(ready && !ended_);
+    if (ended_ && input().empty() && session.idle()) return finish();
+    // A client that closed its socket gets no responses, but every request that it sent is started.
+    if (ended_ && input().empty() && session.hung_up() && !session.has_unstarted()) return close();
+    if (!reads) watch_for_hang_up();  // no read is pending to detect it
+    pause_reading(!reads);
+  }
+
+  void on_closed() override {
+    may_read(false);
+    if (on_gone) std::exchange(on_gone, nullptr)();
+  }
+  void on_hang_up() override {
+    session.hang_up();
+    on_room();
+  }
+  void retry_reading() override {
+    const auto self = shared_from_this();
+    on_room();
+    flush();
+  }
+  void on_stalled() override {
+    const auto self = shared_from_this();
+    session.refuse(
+        Code::overloaded,
+        fmt::format("The rest of a request did not arrive within {} s, while other "
+                    "clients waited for memory. It was not run. Connect and send it again.",
+                    InputBudget::kStallMax.count()));
+    may_read(false);
+  }
+
+  bool start_next_line() {
+    const Framing::Result next = framing_.next(input(), ended_);
+    consume(next.consumed);
+    switch (next.found) {
+      case Framing::Found::line:
+        session.start(next.line);
+        return true;
+      case Framing::Found::nothing:
+        return false;
+      case Framing::Found::too_long:
+        session.refuse(
+            Code::invalid_request,
+            fmt::format("A request line must be at most {} bytes.", limits::kRequestBytesMax));
+        return false;
+      case Framing::Found::too_deep:
+        session.refuse(Code::invalid_request,
+                       fmt::format("A request must be nested at most {} brackets deep.",
+                                   limits::kRequestDepthMax));
+        return false;
+    }
+    return false;
+  }
+
+  /// Reports the connection's memory use to the budget. Returns true if it is `ready` and may read.
+  bool may_read(bool ready) {
+    const auto budget = budget_.lock();
+    if (!budget) return ready;
+    if (!open()) return budget->may_read(*this, {});
+    return budget->may_read(*this, {.buffered = input().size() + session.unstarted_bytes(),
+                                    .started = session.started_bytes(),
+                                    .wants_more = ready});
+  }
+
+  std::weak_ptr<InputBudget> budget_;  ///< Weak, because a connection may outlive the server.
+  Framing framing_;
+  bool ended_ = false;  ///< The input has reached end of file.
+};
 
 }  // namespace
 
