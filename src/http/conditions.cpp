@@ -72,14 +72,4 @@ Result<WriteConditions> WriteConditions::of(const Message& message, const ipld::
   return out;
 }
 
-bool WriteConditions::hold_for(int64_t version) const {
-  return std::ranges::count(forbidden_, version) == 0 &&
-         (!allowed_ || std::ranges::count(*allowed_, version) > 0);
-}
-
-std::optional<int64_t> WriteConditions::only_version() const {
-  if (!allowed_ || allowed_->size() > 1) return std::nullopt;
-  return allowed_->empty() ? kImpossible : allowed_->front();
-}
-
 }  // namespace ptwop::http

@@ -3,6 +3,7 @@
 // The tag of a value is "VERSION-chCHANNEL", followed by suffixes for the representation. CHANNEL
 // is taken from the channel's address, so it is the same on every replica.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -38,9 +39,15 @@ class WriteConditions {
   static Result<WriteConditions> of(const Message& message, const ipld::Cid& channel,
                                     std::optional<int64_t> if_version);
 
-  bool hold_for(int64_t version) const;
+  bool hold_for(int64_t version) const {
+    return std::ranges::count(forbidden_, version) == 0 &&
+           (!allowed_ || std::ranges::count(*allowed_, version) > 0);
+  }
   /// The version to send as `if_version`, if the conditions hold for at most one version.
-  std::optional<int64_t> only_version() const;
+  std::optional<int64_t> only_version() const {
+    if (!allowed_ || allowed_->size() > 1) return std::nullopt;
+    return allowed_->empty() ? kImpossible : allowed_->front();
+  }
 
   /// No key ever has this version.
   static constexpr int64_t kImpossible = INT64_MAX;

@@ -233,10 +233,6 @@ void Connection::refuse_large_body() {
   refuse(413, fmt::format("The request body exceeds {} bytes.", sender_.body_bytes_max));
 }
 
-std::string Connection::cors_headers() const {
-  return server_->guard.headers(parser_->message, sender_.visitor && sender_.visitor->reached);
-}
-
 void Connection::respond(Response response) {
   if (!open() || state_ == State::responded) return;
   Message& message = parser_->message;
@@ -281,11 +277,6 @@ void Connection::stream(std::string_view part) {
 void Connection::end_stream() {
   if (chunked_) out() += "0\r\n\r\n";
   done();
-}
-
-void Connection::done() {
-  state_ = State::responded;
-  since_ms_ = 0;
 }
 
 void Connection::check_timeouts(uint64_t now_ms) {
@@ -352,11 +343,6 @@ void Connection::await_acknowledgement(int polls_left, std::function<void(bool w
     if (unsent() == 0 && unacknowledged == 0) return then(true);
     await_acknowledgement(polls_left - 1, then);
   });
-}
-
-/// Removes what check_client() has sent from the status line at `head_at` in the output.
-void Connection::omit_early_bytes(size_t head_at) {
-  out().erase(head_at, std::exchange(early_bytes_, 0));
 }
 
 }  // namespace ptwop::http

@@ -57,14 +57,20 @@ class Connection final : public net::UnixStream, Peer {
   bool on_head();
   void refuse(int status, std::string_view why);
   void refuse_large_body();
-  std::string cors_headers() const;
+  std::string cors_headers() const {
+    return server_->guard.headers(parser_->message, sender_.visitor && sender_.visitor->reached);
+  }
   void compress_next();
-  void done();
+  void done() {
+    state_ = State::responded;
+    since_ms_ = 0;
+  }
   void update_memory_use();
   void probe();
   void check_client(std::function<void(bool waits)> then);
   void await_acknowledgement(int polls_left, std::function<void(bool waits)> then);
-  void omit_early_bytes(size_t head_at);
+  /// Removes what check_client() has sent from the status line at `head_at` in the output.
+  void omit_early_bytes(size_t head_at) { out().erase(head_at, std::exchange(early_bytes_, 0)); }
 
   /// The progress of the current request.
   enum class State : uint8_t { reading, handling, responded };

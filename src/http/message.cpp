@@ -71,11 +71,6 @@ void Message::add(Field field, std::string_view name, std::string_view value) {
                     static_cast<uint32_t>(head_.size())});
 }
 
-const std::string* Target::find(std::string_view name) const {
-  const auto found = std::ranges::find(query, name, &std::pair<std::string, std::string>::first);
-  return found == query.end() ? nullptr : &found->second;
-}
-
 std::optional<Target> read_target(std::string_view text) {
   if (!text.starts_with('/')) return std::nullopt;
   std::string_view query = text.substr(1), path = take_until(query, '?');

@@ -79,7 +79,10 @@ struct Target {
   std::optional<std::string> key;      ///< The rest of the path, which may contain slashes.
   std::vector<std::pair<std::string, std::string>> query;
 
-  const std::string* find(std::string_view name) const;
+  const std::string* find(std::string_view name) const {
+    const auto found = std::ranges::find(query, name, &std::pair<std::string, std::string>::first);
+    return found == query.end() ? nullptr : &found->second;
+  }
 };
 /// Parses a request target. Returns nullopt if it does not start with "/" or has a malformed
 /// percent escape.

@@ -40,10 +40,6 @@ Result<AccessToken> token_from(const json::Value& stored) {
 
 }  // namespace
 
-bool AccessToken::sees(std::string_view address) const {
-  return !visitor && (channels.empty() || std::ranges::find(channels, address) != channels.end());
-}
-
 Result<void> AccessTokens::open(std::string path) {
   const std::lock_guard lock(mutex_);
   const Error damaged = fail(Code::corrupt, "{} is damaged: make new tokens", path);

@@ -1,6 +1,7 @@
 // Bearer tokens that authenticate HTTP clients. Only the hashes of their secrets are stored, in a
 // file in the data folder.
 #pragma once
+#include <algorithm>
 #include <atomic>
 #include <map>
 #include <memory>
@@ -36,7 +37,9 @@ struct AccessToken {
   std::shared_ptr<Visitor> visitor;
 
   /// True if the token may access this channel. Other channels must appear not to exist.
-  bool sees(std::string_view address) const;
+  bool sees(std::string_view address) const {
+    return !visitor && (channels.empty() || std::ranges::find(channels, address) != channels.end());
+  }
   bool valid(uint64_t wall_ms) const {
     return !*removed && (expires_ms == 0 || wall_ms < expires_ms);
   }

@@ -44,19 +44,6 @@ Error rate_limited(std::string_view why, uint64_t retry_ms, std::string_view lim
   return error;
 }
 
-Allowances::Account Allowances::Accounts::peek(const std::string& name) const {
-  for (const auto* accounts : {&recent_, &older_})
-    if (const auto found = accounts->find(name); found != accounts->end()) return found->second;
-  return {};
-}
-
-Allowances::Account& Allowances::Accounts::use(const std::string& name) {
-  if (const auto found = recent_.find(name); found != recent_.end()) return found->second;
-  const Account account = peek(name);
-  if (recent_.size() == kRemembered) older_ = std::exchange(recent_, {});
-  return recent_[name] = account;
-}
-
 Result<void> Allowances::read(const VisitorLimits& limits, const std::string& client) {
   const std::lock_guard lock(mutex_);
   return charge_rate(readers_.use(client).full_at_ms, limits.read_rate, clock_.mono_ms(),
@@ -102,11 +89,6 @@ Result<void> Allowances::fits(const VisitorLimits& limits, const Cost& cost) {
                     "records per minute from one author. Nothing was written");
 }
 
-Result<void> Allowances::check(const VisitorLimits& limits, const Cost& cost) {
-  const std::lock_guard lock(mutex_);
-  return fits(limits, cost);
-}
-
 Result<bool> Allowances::spend(const VisitorLimits& limits, const Cost& cost) {
   const std::lock_guard lock(mutex_);
   PTWOP_CHECK(fits(limits, cost));
@@ -124,11 +106,6 @@ Allowances::Usage Allowances::usage(const VisitorLimits& limits) const {
   const std::lock_guard lock(mutex_);
   const uint64_t bytes = total_.on(clock_.wall_ms() / kUtcDayMs);
   return {bytes, bytes > 0 && bytes + refused_bytes_ > limits.total_bytes};
-}
-
-Allowances::Daily Allowances::to_save() const {
-  const std::lock_guard lock(mutex_);
-  return to_save_;
 }
 
 }  // namespace ptwop::rpc

@@ -67,14 +67,20 @@ class Allowances {
   Result<void> attempt(const VisitorLimits& limits, const std::string& client);
   /// Checks that the record would fit, and uses up nothing. So its author need not be verified yet.
   /// Errors: too_large, rate_limited.
-  Result<void> check(const VisitorLimits& limits, const Cost& cost);
+  Result<void> check(const VisitorLimits& limits, const Cost& cost) {
+    const std::lock_guard lock(mutex_);
+    return fits(limits, cost);
+  }
   /// Like check(), but uses up the allowances. Call it only for a verified record that is about to
   /// be stored. Returns true if to_save() has changed.
   Result<bool> spend(const VisitorLimits& limits, const Cost& cost);
 
   Usage usage(const VisitorLimits& limits) const;
   /// The daily total, rounded up so that it rarely changes and a restart never lowers it.
-  Daily to_save() const;
+  Daily to_save() const {
+    const std::lock_guard lock(mutex_);
+    return to_save_;
+  }
 
  private:
   struct Account {
@@ -83,8 +89,17 @@ class Allowances {
   };
   class Accounts {
    public:
-    Account peek(const std::string& name) const;
-    Account& use(const std::string& name);
+    Account peek(const std::string& name) const {
+      for (const auto* accounts : {&recent_, &older_})
+        if (const auto found = accounts->find(name); found != accounts->end()) return found->second;
+      return {};
+    }
+    Account& use(const std::string& name) {
+      if (const auto found = recent_.find(name); found != recent_.end()) return found->second;
+      const Account account = peek(name);
+      if (recent_.size() == kRemembered) older_ = std::exchange(recent_, {});
+      return recent_[name] = account;
+    }
 
    private:
     std::unordered_map<std::string, Account> recent_, older_;

@@ -35,10 +35,6 @@ BackupFolder folder_from(const json::Value& stored) {
 
 }  // namespace
 
-bool BackupFolder::is_overdue(uint64_t now_ms) const {
-  return interval_ms > 0 && now_ms > (success_ms ? success_ms : first_ms) + interval_ms / 4 * 5;
-}
-
 void write_backup_folder(json::Writer& w, const BackupFolder& folder) {
   using json::or_null;
   w.members("path", folder.path, "failed", folder.has_failed);

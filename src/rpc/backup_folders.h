@@ -20,7 +20,9 @@ struct BackupFolder {
   uint64_t vanished_ms = 0;  ///< When the earlier backup was found gone, unless it is back.
 
   /// True after 1.25 intervals without a successful backup. The margin allows for timer jitter.
-  bool is_overdue(uint64_t now_ms) const;
+  bool is_overdue(uint64_t now_ms) const {
+    return interval_ms > 0 && now_ms > (success_ms ? success_ms : first_ms) + interval_ms / 4 * 5;
+  }
 };
 
 class BackupFolders {

@@ -71,9 +71,6 @@ std::optional<std::string> id_text(const json::Value& request, std::string_view 
   return std::string(json::member_text(source, "id"));
 }
 
-Dispatcher::Dispatcher(Backend& backend, std::shared_ptr<Mailbox> mailbox, Stats& stats)
-    : backend_(backend), mailbox_(std::move(mailbox)), stats_(stats) {}
-
 void Dispatcher::refuse(Code code, std::string message, std::string& out) {
   stats_.refuse(code);
   if (const auto times = refusals_.due())

@@ -16,7 +16,8 @@ std::optional<std::string> id_text(const json::Value& request, std::string_view 
 
 class Dispatcher {
  public:
-  Dispatcher(Backend& backend, std::shared_ptr<Mailbox> mailbox, Stats& stats);
+  Dispatcher(Backend& backend, std::shared_ptr<Mailbox> mailbox, Stats& stats)
+      : backend_(backend), mailbox_(std::move(mailbox)), stats_(stats) {}
 
   /// The size of a response that follows through the mailbox. Nothing if the response (for a
   /// notification none) was appended to `out`.

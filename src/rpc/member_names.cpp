@@ -45,9 +45,4 @@ Result<void> MemberNames::set(const std::string& did, const std::string& name) {
   return {};
 }
 
-MemberNames::DidByName MemberNames::all() const {
-  const std::lock_guard lock(mutex_);
-  return names_;
-}
-
 }  // namespace ptwop::rpc

@@ -20,7 +20,10 @@ class MemberNames {
   /// Durably names `did`, or removes its name if `name` is empty. Call it on the files' thread
   /// only. Errors: exists, too_large, or an I/O error; nothing changes then.
   Result<void> set(const std::string& did, const std::string& name);
-  DidByName all() const;
+  DidByName all() const {
+    const std::lock_guard lock(mutex_);
+    return names_;
+  }
 
  private:
   mutable std::mutex mutex_;

@@ -33,11 +33,6 @@ OpeningRef stored_opening(const json::Value& stored, const Clock& clock) {
 
 }  // namespace
 
-void Opening::write_settings(json::Writer& w) const {
-  w.members("write", write, "prefixes", json::or_null(prefixes));
-  for (const auto& [name, limit] : kVisitorLimits) w.key(name).number(limits.*limit);
-}
-
 Result<void> Openings::load(std::string path, const Clock& clock) {
   const std::lock_guard lock(mutex_);
   const Error damaged = fail(Code::corrupt, "{} is damaged: run ptwopctl gateway open again", path);

@@ -30,7 +30,10 @@ struct Opening {
   mutable std::atomic<State> state = State::open;
 
   /// Writes `write`, `prefixes` and the limits into an open object.
-  void write_settings(json::Writer& w) const;
+  void write_settings(json::Writer& w) const {
+    w.members("write", write, "prefixes", json::or_null(prefixes));
+    for (const auto& [name, limit] : kVisitorLimits) w.key(name).number(limits.*limit);
+  }
 };
 using OpeningRef = std::shared_ptr<const Opening>;
 

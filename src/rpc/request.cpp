@@ -101,10 +101,6 @@ Error during_first_sync(Error error) {
   return error;
 }
 
-Error token_removed() {
-  return fail(Code::not_permitted, "This token was removed, or it has expired.");
-}
-
 struct Later::State {
   ~State() {
     if (answered) return;
@@ -176,8 +172,6 @@ std::string& Request::result() {
   if (call_.id) begin_result(call_.out, *call_.id);
   return call_.out;
 }
-
-void Request::take_back() { call_.out.resize(mark_); }
 
 Later Request::later(AnswerSize size) {
   later_ = size;

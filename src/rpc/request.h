@@ -34,7 +34,10 @@ const json::Value* bound_param(const Method& method, const Bound& bound, std::st
 /// Adds to a not_found error that the data may not have arrived yet.
 Error during_first_sync(Error error);
 
-Error token_removed();  ///< What its user is told.
+/// What its user is told.
+inline Error token_removed() {
+  return fail(Code::not_permitted, "This token was removed, or it has expired.");
+}
 
 /// An answer that comes later, from any thread. Copies share one answer: the first call gives it.
 /// When all copies are gone without it, the answer is -32000: what it was waiting for will not run
@@ -128,7 +131,8 @@ class Request {
   bool is_in_first_sync() const;
 
   std::string& result();
-  void take_back();  ///< Undoes `result()`.
+  /// Undoes `result()`.
+  void take_back() { call_.out.resize(mark_); }
   Later later(AnswerSize size = AnswerSize::small);
   /// The size given to `later`; nothing when it was not called.
   std::optional<AnswerSize> taken_later() const { return later_; }

@@ -80,13 +80,6 @@ bool Session::ready() {
   return room_for_document();
 }
 
-/// Only the last document can be a batch of which elements are left to start.
-bool Session::batch_left() const {
-  return !batches_.empty() && !batches_.rbegin()->second.exhausted();
-}
-
-bool Session::crowded() const { return part_.pending_of_all() >= limits::kUnreadTotalBytesMax; }
-
 bool Session::all_in_flight() const {
   return in_flight_ >= limits::kInFlightMax || large_in_flight_ >= kLargeInFlightMax ||
          (large_in_flight_ > 0 && crowded()) || (too_many_wait() && stalled_ms_ < kStallMs) ||
@@ -240,9 +233,6 @@ void Session::start_next_of_batch() {
   ++batch.waiting;
   admit(json::outline(source), source, at->first);
 }
-
-/// Where an answer of its own goes: not into the middle of a batch's.
-std::string& Session::answer_out() { return streaming_ != 0 ? held_ : connection_.out(); }
 
 void Session::add_to_batch(Batches::iterator at, std::string_view answer) {
   Batch& batch = at->second;

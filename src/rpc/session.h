@@ -86,18 +86,20 @@ class Session final : public Caller {
   void start_parked();
   void schedule_tick();
   void tick();
-  bool batch_left() const;
+  /// Only the last document can be a batch of which elements are left to start.
+  bool batch_left() const { return !batches_.empty() && !batches_.rbegin()->second.exhausted(); }
   void start_batch(const json::Value& document, std::string_view source);
   void start_next_of_batch();
 
   bool has_room() const;  ///< Not so much is unread that nothing more is to be made for it.
-  bool crowded() const;
+  bool crowded() const { return part_.pending_of_all() >= limits::kUnreadTotalBytesMax; }
   bool all_in_flight() const;
   bool too_many_wait() const;
   bool client_reads();
   bool room_for_document();
   bool room_for(const Batch& batch);
-  std::string& answer_out();
+  /// Where an answer of its own goes: not into the middle of a batch's.
+  std::string& answer_out() { return streaming_ != 0 ? held_ : connection_.out(); }
   void add_to_batch(Batches::iterator batch, std::string_view answer);
   void stream(Batches::iterator batch);
   void end_batch_if_done(Batches::iterator batch);

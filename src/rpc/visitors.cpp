@@ -106,10 +106,6 @@ Result<std::shared_ptr<Visit>> Visit::begin(Backend& backend, std::shared_ptr<Vi
   return visit;
 }
 
-Visit::~Visit() {
-  if (load_) load_->leave(kind_, visitor_->client);
-}
-
 Result<void> Visit::check_record(std::string_view text) {
   Allowances& allowances = *opening_->allowances;
   PTWOP_CHECK(allowances.attempt(opening_->limits, visitor_->client));

@@ -67,7 +67,9 @@ class Visit {
 
   Visit(Backend& backend, std::shared_ptr<Visitor> visitor, OpeningRef opening)
       : backend_(backend), visitor_(std::move(visitor)), opening_(std::move(opening)) {}
-  ~Visit();
+  ~Visit() {
+    if (load_) load_->leave(kind_, visitor_->client);
+  }
   Visit(const Visit&) = delete;
   Visit& operator=(const Visit&) = delete;
 

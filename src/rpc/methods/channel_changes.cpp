@@ -57,6 +57,27 @@ struct TimedView : engine::WatchView {
   uint64_t wall_ms = 0, mono_ms = 0;
 };
 
+Result<void> append(std::string& out, std::string_view word, const engine::PlaceChange& change,
+                    bool records) {
+  EntryWriter w(out);
+  w.object().members(word, change.place);
+  const bool has_record = records && !change.record.empty();
+  if (has_record) w.members("record", base64url(change.record));
+  if (change.part) {
+    out += *change.part;
+  } else if (!change.shown) {
+    w.members("deleted", true);
+  } else if (!has_record) {
+    PTWOP_CHECK(w.cbor("value", change.shown->value));
+    w.expiry(change.shown->expires_ms);
+  }
+  if (change.conflicts) w.members("conflicts", change.conflicts);
+  if (change.writer) w.writer(*change.writer);
+  if (change.time_ms) w.members("time_ms", change.time_ms);
+  w.end_object();
+  return {};
+}
+
 /// The state of one channel.changes call. It may wait several times before a change matches.
 struct Call : std::enable_shared_from_this<Call> {
   Call(const Request& request, Later its_later, engine::ChannelRef its_channel)
@@ -105,97 +126,76 @@ struct Call : std::enable_shared_from_this<Call> {
   }
 
   bool has_rows() const { return channel->has(types::Feature::tables) && !channel->is_derived(); }
-  Result<void> init_cursor(const TimedView& now);
-  Result<void> respond_or_wait(const TimedView& now);
-};
 
-Result<void> append(std::string& out, std::string_view word, const engine::PlaceChange& change,
-                    bool records) {
-  EntryWriter w(out);
-  w.object().members(word, change.place);
-  const bool has_record = records && !change.record.empty();
-  if (has_record) w.members("record", base64url(change.record));
-  if (change.part) {
-    out += *change.part;
-  } else if (!change.shown) {
-    w.members("deleted", true);
-  } else if (!has_record) {
-    PTWOP_CHECK(w.cbor("value", change.shown->value));
-    w.expiry(change.shown->expires_ms);
-  }
-  if (change.conflicts) w.members("conflicts", change.conflicts);
-  if (change.writer) w.writer(*change.writer);
-  if (change.time_ms) w.members("time_ms", change.time_ms);
-  w.end_object();
-  return {};
-}
-
-/// Sets the cursor from `since`. Sets `anew` if the client must reload the whole state.
-Result<void> Call::init_cursor(const TimedView& now) {
-  at = FeedCursor::nothing(now, now.wall_ms);
-  if (since.kind == Since::Kind::now) {
-    at->listed.reset();
-  } else if (since.kind == Since::Kind::at) {
-    if (!is_feed_cursor_of(since.at, channel->cid)) return bad_since("belongs to another channel");
-    auto known = decode_feed_cursor(since.at, now);
-    behind = known && known->is_ahead_of(now, *channel);
-    anew = !known || known->lost(now, *channel, now.wall_ms);
-    if (!anew) at = std::move(*known);
-  } else if (since.kind == Since::Kind::tokens) {
-    if (std::ranges::none_of(since.clock, [&](const auto& item) {
-          return now.clock.contains(item.first) || now.dropped->contains(item.first);
-        }))
-      return bad_since("belongs to another channel");
-    FeedCursor known = FeedCursor::from_tokens(since.clock);
-    anew = known.lost(now, *channel, now.wall_ms);
-    if (!anew) at = std::move(known);
-  } else {
-    anew = true;
-  }
-  return {};
-}
-
-/// Responds with the next page of changes, or waits again if there are none and time remains.
-Result<void> Call::respond_or_wait(const TimedView& now) {
-  if (!at) {
-    PTWOP_CHECK(init_cursor(now));
-  } else if (at->lost(now, *channel, now.wall_ms)) {  // while the call was waiting
+  /// Sets the cursor from `since`. Sets `anew` if the client must reload the whole state.
+  Result<void> init_cursor(const TimedView& now) {
     at = FeedCursor::nothing(now, now.wall_ms);
-    anew = true;
-  }
-  const uint64_t wall_ms = now.wall_ms, mono_ms = now.mono_ms;
-  std::optional<sqldb::RowsNow> rows;
-  if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);
-  engine::ChangeFeed changes(*channel, now, rows ? &*rows : nullptr, prefix, limit, wall_ms);
-  if (range) changes.select(*range, paused);
-  // One change can wake many waiting calls. If the client is not reading its responses, send an
-  // empty page with `more` set instead of buffering more data.
-  const bool holds_back = waits && later.behind();
-  PTWOP_TRY(const bool all, holds_back ? Result<bool>(false) : changes.tell(*at));
-  std::vector<engine::PlaceChange> derived;
-  if (channel->is_derived()) {
-    PTWOP_TRY(const auto view, backend.databases->deriver(channel)->view_of(now.history->store()));
-    PTWOP_TRY(derived, tables::as_row_changes(view, changes.told()));
-  }
-  const auto& page = channel->is_derived() ? derived : changes.told();
-  if (page.empty() && all && !anew && !behind && mono_ms < until_ms && !later.left()) {
-    PTWOP_TRY(const uint64_t wake_ms, changes.next_expiry_ms(wall_ms + (until_ms - mono_ms)));
-    follow(at->clock, mono_ms + (wake_ms - wall_ms));
+    if (since.kind == Since::Kind::now) {
+      at->listed.reset();
+    } else if (since.kind == Since::Kind::at) {
+      if (!is_feed_cursor_of(since.at, channel->cid))
+        return bad_since("belongs to another channel");
+      auto known = decode_feed_cursor(since.at, now);
+      behind = known && known->is_ahead_of(now, *channel);
+      anew = !known || known->lost(now, *channel, now.wall_ms);
+      if (!anew) at = std::move(*known);
+    } else if (since.kind == Since::Kind::tokens) {
+      if (std::ranges::none_of(since.clock, [&](const auto& item) {
+            return now.clock.contains(item.first) || now.dropped->contains(item.first);
+          }))
+        return bad_since("belongs to another channel");
+      FeedCursor known = FeedCursor::from_tokens(since.clock);
+      anew = known.lost(now, *channel, now.wall_ms);
+      if (!anew) at = std::move(known);
+    } else {
+      anew = true;
+    }
     return {};
   }
-  std::string answer = R"({"changes":[)";
-  const std::string_view word = channel->type.load()->place_word();
-  for (const engine::PlaceChange& change : page) {
-    if (answer.back() == '}') answer += ',';
-    PTWOP_CHECK(append(answer, word, change, records));
+
+  /// Responds with the next page of changes, or waits again if there are none and time remains.
+  Result<void> respond_or_wait(const TimedView& now) {
+    if (!at) {
+      PTWOP_CHECK(init_cursor(now));
+    } else if (at->lost(now, *channel, now.wall_ms)) {  // while the call was waiting
+      at = FeedCursor::nothing(now, now.wall_ms);
+      anew = true;
+    }
+    const uint64_t wall_ms = now.wall_ms, mono_ms = now.mono_ms;
+    std::optional<sqldb::RowsNow> rows;
+    if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);
+    engine::ChangeFeed changes(*channel, now, rows ? &*rows : nullptr, prefix, limit, wall_ms);
+    if (range) changes.select(*range, paused);
+    // One change can wake many waiting calls. If the client is not reading its responses, send an
+    // empty page with `more` set instead of buffering more data.
+    const bool holds_back = waits && later.behind();
+    PTWOP_TRY(const bool all, holds_back ? Result<bool>(false) : changes.tell(*at));
+    std::vector<engine::PlaceChange> derived;
+    if (channel->is_derived()) {
+      PTWOP_TRY(const auto view,
+                backend.databases->deriver(channel)->view_of(now.history->store()));
+      PTWOP_TRY(derived, tables::as_row_changes(view, changes.told()));
+    }
+    const auto& page = channel->is_derived() ? derived : changes.told();
+    if (page.empty() && all && !anew && !behind && mono_ms < until_ms && !later.left()) {
+      PTWOP_TRY(const uint64_t wake_ms, changes.next_expiry_ms(wall_ms + (until_ms - mono_ms)));
+      follow(at->clock, mono_ms + (wake_ms - wall_ms));
+      return {};
+    }
+    std::string answer = R"({"changes":[)";
+    const std::string_view word = channel->type.load()->place_word();
+    for (const engine::PlaceChange& change : page) {
+      if (answer.back() == '}') answer += ',';
+      PTWOP_CHECK(append(answer, word, change, records));
+    }
+    answer += fmt::format(R"(],"at":"{}","more":{},"anew":{})",
+                          base64url(encode_feed_cursor(*at, channel->cid)), !all, anew);
+    if (behind) answer += R"(,"behind":true)";
+    if (range && at->listed) answer += R"(,"unlisted":true)";
+    later.result(answer += '}');
+    return {};
   }
-  answer += fmt::format(R"(],"at":"{}","more":{},"anew":{})",
-                        base64url(encode_feed_cursor(*at, channel->cid)), !all, anew);
-  if (behind) answer += R"(,"behind":true)";
-  if (range && at->listed) answer += R"(,"unlisted":true)";
-  later.result(answer += '}');
-  return {};
-}
+};
 
 }  // namespace
 

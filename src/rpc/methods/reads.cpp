@@ -63,10 +63,6 @@ json::Writer& EntryWriter::writer(const list::PublicKey& id) {
   return *this;
 }
 
-void EntryWriter::expiry(uint64_t expires_ms) {
-  if (expires_ms) members("expires_ms", std::min(expires_ms, kExactInJson));
-}
-
 Result<std::string> render_object(const std::function<Result<void>(EntryWriter& w)>& render) {
   std::string out;
   EntryWriter w(out);

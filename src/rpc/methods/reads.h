@@ -40,7 +40,9 @@ class EntryWriter : public json::Writer {
   /// Writes the member `writer`, a did:key. It must not be the first of its object.
   json::Writer& writer(const list::PublicKey& id);
   /// Writes the member `expires_ms`, or nothing for 0 (never).
-  void expiry(uint64_t expires_ms);
+  void expiry(uint64_t expires_ms) {
+    if (expires_ms) members("expires_ms", std::min(expires_ms, kExactInJson));
+  }
   size_t size() const { return text_.size(); }
 
  private:
