@@ -1,7 +1,5 @@
 #include "http/params.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "base/bytes.h"

@@ -1,7 +1,5 @@
 #include "rpc/clients.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "base/parsing.h"

@@ -1,7 +1,5 @@
 #include "rpc/dispatcher.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "base/json_lazy.h"

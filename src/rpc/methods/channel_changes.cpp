@@ -8,7 +8,6 @@
 #include "engine/channel/change_feed.h"
 #include "rpc/feed_cursor.h"
 #include "rpc/methods/reads.h"
-#include "rpc/reply.h"
 #include "sql/common/rows_now.h"
 #include "sql/databases/databases.h"
 #include "sql/tables/feed.h"

@@ -6,7 +6,6 @@
 #include <filesystem>
 #include <span>
 
-#include "engine/engine.h"
 #include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"

@@ -2,8 +2,6 @@
 // signs them in an `owned` channel.
 #include "types/kv.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <ranges>
 

@@ -1,7 +1,5 @@
 #include "types/log.h"
 
-#include <fmt/format.h>
-
 #include "ipld/dag_json.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/reads.h"

@@ -10,7 +10,6 @@
 #include "base/json_value.h"
 #include "base/log.h"
 #include "rpc/methods/batch.h"
-#include "rpc/methods/channels.h"
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
 #include "sql/query/query.h"

@@ -6,10 +6,8 @@
 #include <filesystem>
 
 #include "base/files.h"
-#include "base/json.h"
 #include "base/json_lazy.h"
 #include "base/json_text.h"
-#include "engine/engine.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
 #include "rpc/methods/tables.h"

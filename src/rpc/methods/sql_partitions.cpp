@@ -6,7 +6,6 @@
 
 #include "base/json_lazy.h"
 #include "base/limits.h"
-#include "engine/engine.h"
 #include "rpc/methods/reads.h"
 #include "rpc/methods/sql.h"
 #include "rpc/methods/work.h"

@@ -5,10 +5,8 @@
 
 #include <set>
 
-#include "base/answers.h"
 #include "base/json_text.h"
 #include "base/json_value.h"
-#include "engine/engine.h"
 #include "rpc/methods/work.h"
 #include "sql/databases/databases.h"
 #include "sql/tables/backfill.h"

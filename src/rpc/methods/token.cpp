@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "base/json_lazy.h"
-#include "rpc/access_tokens.h"
 #include "rpc/key_prefixes.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
