@@ -25,8 +25,7 @@ Error given_twice(std::string_view name) {
 /// Parses one position token, or a comma-separated list of them.
 json::Value tokens_from(std::string_view text) {
   if (text.find(',') == text.npos) return json::text_value(std::string(text));
-  json::Value out;
-  out.kind = json::Kind::array;
+  json::Value out{.kind = json::Kind::array};
   for (size_t from = 0; from <= text.size();) {
     const size_t end = std::min(text.find(',', from), text.size());
     out.items.push_back(json::text_value(std::string(text.substr(from, end - from))));

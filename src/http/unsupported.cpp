@@ -18,14 +18,6 @@ Response reject(int status, std::string_view why, std::string_view remedy) {
       status);
 }
 
-std::optional<Response> repeated_header(const Message& message) {
-  for (const std::string_view name :
-       {"Authorization", "Content-Range", "Content-Type", "Idempotency-Key", "Last-Event-ID"})
-    if (message.count(name) > 1)
-      return reject(400, fmt::format("{} is given more than once", name), "Send it once");
-  return std::nullopt;
-}
-
 /// RFC 9110, 13.1: If-Match overrides If-Unmodified-Since, and a full response to If-Modified-Since
 /// is always correct. A write must ignore If-Modified-Since and If-Range.
 std::optional<Response> unknown_condition(const Message& message) {
@@ -75,7 +67,10 @@ std::optional<Response> partial_or_encoded(const Message& message) {
 }  // namespace
 
 std::optional<Response> unsupported_headers(const Message& message) {
-  if (auto refusal = repeated_header(message)) return refusal;
+  for (const std::string_view name :
+       {"Authorization", "Content-Range", "Content-Type", "Idempotency-Key", "Last-Event-ID"})
+    if (message.count(name) > 1)
+      return reject(400, fmt::format("{} is given more than once", name), "Send it once");
   if (auto refusal = unknown_condition(message)) return refusal;
   const std::string& body = message.body;
   // Some libraries send an empty JSON body with every request.

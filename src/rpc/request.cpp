@@ -47,9 +47,7 @@ std::pair<bool, std::string_view> fits(ParamType type, const json::Value& value)
 }
 
 size_t index_of(const Method& method, std::string_view name) {
-  size_t index = 0;
-  while (index < method.params.size() && method.params[index].name != name) ++index;
-  return index;
+  return std::ranges::find(method.params, name, &Param::name) - method.params.begin();
 }
 
 }  // namespace

@@ -11,18 +11,14 @@ namespace ptwop::rpc {
 namespace {
 
 void render_backup(json::Writer& w, const BackupDone& done) {
-  w.key("files").number(done.files).key("bytes").number(done.bytes);
-  w.key("copied_files").number(done.copied_files);
-  w.key("copied_bytes").number(done.copied_bytes);
-  w.key("private_key").boolean(done.identity);
+  w.members("files", done.files, "bytes", done.bytes, "copied_files", done.copied_files);
+  w.members("copied_bytes", done.copied_bytes, "private_key", done.identity);
   if (!done.warning.empty()) w.key("warning").string(done.warning);
   if (!done.aside.empty()) w.members("aside", done.aside);
   if (done.keep == 1) return;
   w.key("keep").number(done.keep).key("older").array();
-  for (const std::string& path : done.older) {
-    const bool damaged = std::ranges::count(done.damaged, path) > 0;
-    w.object_of("path", path, "damaged", damaged);
-  }
+  for (const std::string& path : done.older)
+    w.object_of("path", path, "damaged", std::ranges::count(done.damaged, path) > 0);
   w.end_array();
 }
 

@@ -284,8 +284,7 @@ Result<void> channel_list(Request& request, const ChannelListParams&) {
   w.object().key("channels").array();
   for (const auto& [name, channel] : request.backend.directory->all()) {
     if (!token.sees(channel->address)) continue;
-    w.object();
-    render_summary(w, *channel, channel->nodes.load());
+    render_summary(w.object(), *channel, channel->nodes.load());
     w.end_object();
   }
   w.end_array().end_object();

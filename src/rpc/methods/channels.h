@@ -65,9 +65,9 @@ struct ChannelCall {
 
 /// Checks the form of the request's channel, and runs `use(engine, call)` on the engine's thread.
 template <class Use>
-Result<void> with_channel(Request& request, Use use, AnswerSize size = AnswerSize::small) {
+Result<void> with_channel(Request& request, Use use) {
   PTWOP_CHECK(check_channel(request.channel()));
-  const ChannelCall call{request.backend, std::string(request.channel()), request.later(size)};
+  const ChannelCall call{request.backend, std::string(request.channel()), request.later()};
   call.submit(std::move(use));
   return {};
 }

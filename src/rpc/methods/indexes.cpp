@@ -21,13 +21,12 @@ void render_indexes(json::Writer& w, const engine::IndexStatus& status) {
 template <class Params>
 Result<void> change_index(Request& request, const types::Type& type, const Params& params) {
   const std::string path(params.path.value_or(""));
-  const bool drop = params.drop;
   if (!ipld::valid_pointer(path)) return no_pointer();
-  if (drop && path.empty()) return fail(Code::invalid_params, "\"drop\" needs a \"path\".");
+  if (params.drop && path.empty()) return fail(Code::invalid_params, "\"drop\" needs a \"path\".");
   if (params.wait_ms) PTWOP_CHECK(check_range("wait_ms", *params.wait_ms, 0, kIndexWaitMsMax));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, type));
   const engine::IndexRequest change{
-      path, drop, params.wait_ms ? static_cast<uint64_t>(*params.wait_ms) : kUntilBuiltMs};
+      path, params.drop, params.wait_ms ? static_cast<uint64_t>(*params.wait_ms) : kUntilBuiltMs};
   request.backend.submit(
       [later = request.later(), address = channel->address, change](engine::Engine& engine) {
         engine.index(address, change, later.done<engine::IndexStatus>(render_indexes),

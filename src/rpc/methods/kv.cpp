@@ -351,8 +351,7 @@ Result<void> kv_del(Request& request, const KvDelParams& params) {
   write.admit = [&format, clock = request.backend.clock, key = std::string(key)](
                     const types::StateReader& state, std::vector<Bytes>&) -> Result<void> {
     PTWOP_TRY(const auto entry, types::kv_get(state, key, format));
-    if (!entry || !entry->live(clock->wall_ms())) return no_key(key);
-    return {};
+    return entry && entry->live(clock->wall_ms()) ? Result<void>() : no_key(key);
   };
   PTWOP_CHECK(expect_version(write, key, params.if_version));
   return submit_if(request, std::move(write), version_in(format));

@@ -51,10 +51,9 @@ Result<void> log_batch(Request& request, const LogBatchParams& params) {
 }
 
 Result<void> log_del(Request& request, const LogDelParams& params) {
-  const std::string_view channel = params.channel;
-  PTWOP_CHECK(check_channel(channel));
+  PTWOP_CHECK(check_channel(params.channel));
   PTWOP_TRY(const Bytes op, types::log_del_op(params.id));
-  return submit_write(request, {std::string(channel), &types::log_type(), {op}, {}, {}, {}});
+  return submit_write(request, {std::string(params.channel), &types::log_type(), {op}});
 }
 
 Result<void> log_get(Request& request, const LogGetParams& params) {

@@ -133,15 +133,14 @@ Result<void> write_blocked(const engine::StateStore& store, const Page& page, En
 }
 
 Result<void> set_blocked(Request& request, std::string_view did, bool blocked) {
-  const std::string_view channel = request.channel();
-  PTWOP_CHECK(check_channel(channel));
+  PTWOP_CHECK(check_channel(request.channel()));
   const auto author = access::parse_did(did);
   if (!author)
     return fail(
         Code::invalid_params,
         "\"author\" must be a did:key (did:key:z6Mk…), such as the \"writer\" of a record.");
   // The engine replaces the time.
-  return submit_write(request, {.channel = std::string(channel),
+  return submit_write(request, {.channel = std::string(request.channel()),
                                 .type = &types::owned_type(),
                                 .ops = {types::owned_block_op(*author, blocked, 1)}});
 }

@@ -196,16 +196,10 @@ Result<void> render_locks(const Page& page, uint64_t group_ms, const ReadView& v
   return {};
 }
 
-Result<void> write_discarded(const Page& page, const engine::DiscardedWrites& found,
-                             EntryWriter& w) {
-  w.key("entries").array();
-  for (const auto& [key, value] : found.entries) {
-    w.object().members("key", key);
-    if (value) PTWOP_CHECK(w.cbor("value", *value));
-    w.end_object();
-  }
-  end_page(w, page, found.more ? std::optional(found.entries.back().first) : std::nullopt);
-  return {};
+Result<void> write_discarded(EntryWriter& w,
+                             const std::pair<std::string, std::optional<Bytes>>& entry) {
+  w.members("key", entry.first);
+  return entry.second ? w.cbor("value", *entry.second) : Result<void>();
 }
 
 /// Linearizable read. Waits for a read barrier, then responds with the output of `render`. A
@@ -409,7 +403,10 @@ Result<void> raft_aside(Request& request, const RaftAsideParams& params) {
   PTWOP_TRY(const Page page, group_page_to_read(request, params));
   const auto respond = [page, later = request.later(AnswerSize::large)](const auto& found) {
     if (!found) return later.fail(found.error());
-    later.answer(render_object([&](EntryWriter& w) { return write_discarded(page, *found, w); }));
+    const auto next = found->more ? std::optional(found->entries.back().first) : std::nullopt;
+    later.answer(render_object([&](EntryWriter& w) {
+      return write_page(w, page, found->entries, next, write_discarded);
+    }));
   };
   request.backend.submit([page, respond](Engine& engine) {
     engine.discarded_writes(page.channel->address, page.after.value_or(""), page.limit, respond);

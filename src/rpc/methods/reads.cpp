@@ -20,12 +20,11 @@ constexpr size_t kWritersKept = 1024;
 
 Result<std::optional<uint64_t>> time_bound(const Request& request, std::optional<int64_t> given) {
   if (!given) return std::optional<uint64_t>();
-  const int64_t ms = *given;
-  if (ms < kEarliestMs)
+  if (*given < kEarliestMs)
     return fail(Code::invalid_params,
-                "{} is not a valid time: give milliseconds since 1970, such as {}.", ms,
+                "{} is not a valid time: give milliseconds since 1970, such as {}.", *given,
                 request.backend.clock->wall_ms());
-  return std::optional(static_cast<uint64_t>(ms));
+  return std::optional(static_cast<uint64_t>(*given));
 }
 
 Result<std::optional<uint64_t>> moment(const Request& request, std::optional<int64_t> given) {
