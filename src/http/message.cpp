@@ -122,10 +122,6 @@ Response problem_from(std::string_view text) {
                   data.substr(1, data.size() - 2)});
 }
 
-Response unavailable(std::string text) {
-  return {.status = 503, .type = kText, .body = std::move(text), .headers = "Retry-After: 1\r\n"};
-}
-
 void append_head(std::string& out, int status) {
   out.append("HTTP/1.1 ").append(std::to_string(status)).append(" ");
   out.append(reason_of(status)).append("\r\n").append(common_lines());

@@ -113,7 +113,9 @@ Response problem(const Error& error, int status = 0);
 Response problem_from(std::string_view error);
 
 /// Builds a 503 response in plain text, which asks the client to retry.
-Response unavailable(std::string text);
+inline Response unavailable(std::string text) {
+  return {.status = 503, .type = kText, .body = std::move(text), .headers = "Retry-After: 1\r\n"};
+}
 
 /// Appends the status line and the headers common to all responses.
 void append_head(std::string& out, int status);

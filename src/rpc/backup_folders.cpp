@@ -65,13 +65,6 @@ Result<void> BackupFolders::save(const ByPath& folders) const {
   return file_.write(text);
 }
 
-std::vector<BackupFolder> BackupFolders::all() const {
-  const std::lock_guard lock(mutex_);
-  std::vector<BackupFolder> out;
-  for (const auto& [path, folder] : folders_) out.push_back(folder);
-  return out;
-}
-
 bool BackupFolders::record(const Attempt& attempt) {
   const std::lock_guard lock(mutex_);
   const std::string path = normal_path(attempt.path);

@@ -28,7 +28,12 @@ struct BackupFolder {
 class BackupFolders {
  public:
   Result<void> load(std::string path);
-  std::vector<BackupFolder> all() const;
+  std::vector<BackupFolder> all() const {
+    const std::lock_guard lock(mutex_);
+    std::vector<BackupFolder> out;
+    for (const auto& [path, folder] : folders_) out.push_back(folder);
+    return out;
+  }
 
   struct Attempt {
     std::string path;

@@ -13,7 +13,7 @@ rpc_wire_lib = static_library('rpc_wire', 'reply.cpp', from_schemas[0], from_sch
 rpc_wire_dep = declare_dependency(link_with: rpc_wire_lib, dependencies: [base_dep])
 
 rpc_lib = static_library('rpc',
-  'access_tokens.cpp', 'clients.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'mailbox.cpp', 'request.cpp',
+  'access_tokens.cpp', 'dispatcher.cpp', 'feed_cursor.cpp', 'mailbox.cpp', 'request.cpp',
   'server.cpp', 'session.cpp', 'wait_queues.cpp',
   'allowances.cpp', 'key_prefixes.cpp', 'openings.cpp', 'visitors.cpp', methods, 'methods/batch.cpp', 'methods/reads.cpp', from_schemas[2], from_schemas[3],
   'health/backup_rules.cpp', 'health/channel_rules.cpp', 'health/daemon_rules.cpp', 'health/dial_rules.cpp', 'health/kubo_rules.cpp', 'health/retention_rules.cpp',

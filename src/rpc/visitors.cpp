@@ -66,13 +66,6 @@ Result<void> VisitorLoad::enter(Kind kind, const std::string& client) {
   return {};
 }
 
-void VisitorLoad::leave(Kind kind, const std::string& client) {
-  const std::lock_guard lock(mutex_);
-  Calls& calls = calls_[static_cast<size_t>(kind)];
-  --calls.total;
-  if (--calls.by_client[client] == 0) calls.by_client.erase(client);
-}
-
 Result<OpeningRef> Visit::opening_for(const Backend& backend, Visitor& visitor,
                                       const Method& method, const json::Value* params) {
   const OpeningRef opening =

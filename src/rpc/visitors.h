@@ -41,7 +41,12 @@ class VisitorLoad {
   enum class Kind : uint8_t { read, wait, write };
   /// Error: rate_limited. After a success, call leave() once.
   Result<void> enter(Kind kind, const std::string& client);
-  void leave(Kind kind, const std::string& client);
+  void leave(Kind kind, const std::string& client) {
+    const std::lock_guard lock(mutex_);
+    Calls& calls = calls_[static_cast<size_t>(kind)];
+    --calls.total;
+    if (--calls.by_client[client] == 0) calls.by_client.erase(client);
+  }
 
  private:
   struct Calls {

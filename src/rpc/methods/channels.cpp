@@ -41,10 +41,6 @@ Result<void> check_address(std::string_view address) {
   return {};
 }
 
-Result<void> check_channel(std::string_view channel) {
-  return channel.starts_with('/') ? check_address(channel) : check_name(channel);
-}
-
 Error no_channel(std::string_view channel) {
   return fail(Code::no_channel, "There is no channel \"{}\" here: create or join it first.",
               channel.substr(0, 2 * limits::kNameBytesMax));

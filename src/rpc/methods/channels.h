@@ -24,7 +24,9 @@ Result<void> check_name(std::string_view name);
 /// invalid_params unless it is `/ptwop/<cid>`.
 Result<void> check_address(std::string_view address);
 /// invalid_params unless it is one of both.
-Result<void> check_channel(std::string_view channel);
+inline Result<void> check_channel(std::string_view channel) {
+  return channel.starts_with('/') ? check_address(channel) : check_name(channel);
+}
 /// invalid_params for an empty key. Too long is another error, and later in the order: see
 /// `key_size`.
 Result<void> check_key(std::string_view key, std::string_view name = "key");
