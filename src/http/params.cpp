@@ -1,5 +1,7 @@
 #include "http/params.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/bytes.h"
@@ -17,10 +19,11 @@ using rpc::ParamType;
 
 constexpr int64_t kAtWaitMs = 5'000;  ///< How long `?at=` waits without `wait_ms`.
 
-Error bad(std::string message) { return fail(Code::invalid_params, std::move(message)); }
-Error given_twice(std::string_view name) {
-  return fail(Code::invalid_params, "\"{}\" is given twice.", name);
+template <class... Args>
+Error bad(fmt::format_string<Args...> format, Args&&... args) {
+  return fail(Code::invalid_params, fmt::format(format, std::forward<Args>(args)...));
 }
+Error given_twice(std::string_view name) { return bad("\"{}\" is given twice.", name); }
 
 /// Parses one position token, or a comma-separated list of them.
 json::Value tokens_from(std::string_view text) {
@@ -39,22 +42,22 @@ Result<json::Value> param_from(const rpc::Param& param, const std::string& text)
   if (param.type == ParamType::integer || param.type == ParamType::moment ||
       param.type == ParamType::span) {
     if (const auto number = parse_integer<int64_t>(text)) return json::integer_value(*number);
-    return fail(Code::invalid_params, "\"{}\" must be an integer.", param.name);
+    return bad("\"{}\" must be an integer.", param.name);
   }
   if (param.type == ParamType::boolean) {
     if (text == "true" || text == "1" || text.empty()) return json::boolean_value(true);
     if (text == "false" || text == "0") return json::boolean_value(false);
-    return fail(Code::invalid_params, "\"{}\" must be true or false.", param.name);
+    return bad("\"{}\" must be true or false.", param.name);
   }
   if (param.type == ParamType::string || param.type == ParamType::secret)
     return json::text_value(text);
   if (param.type == ParamType::tokens) return tokens_from(text);
-  return fail(Code::invalid_params, "\"{}\" can only be passed with POST /rpc.", param.name);
+  return bad("\"{}\" can only be passed with POST /rpc.", param.name);
 }
 
 Result<json::Value> json_from(const std::string& body) {
   auto value = json::parse_lazy(body);
-  if (!value) return bad("Invalid request body: " + value.error().message);
+  if (!value) return bad("Invalid request body: {}", value.error().message);
   return value;
 }
 
@@ -143,8 +146,7 @@ Result<Params> read_params(const rpc::Method& method, const Target& target,
     const auto param = std::ranges::find(method.params, name, &rpc::Param::name);
     if (param == method.params.end()) {
       if (message.reads() && (name == "at" || name == "wait_ms")) continue;
-      return fail(Code::invalid_params, "Unknown parameter \"{}\". See /openapi.json.",
-                  rpc::shown(name));
+      return bad("Unknown parameter \"{}\". See /openapi.json.", rpc::shown(name));
     }
     if (params.find(name)) return given_twice(name);
     PTWOP_TRY(json::Value value, param_from(*param, text));

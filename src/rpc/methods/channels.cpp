@@ -22,6 +22,36 @@ bool has_control(std::string_view text) {
   return false;
 }
 
+/// `type`: null for any that is known.
+Result<engine::ChannelRef> find_to_read(const Request& request, const types::Type* type) {
+  PTWOP_TRY(engine::ChannelRef channel, joined_channel(request));
+  if (!channel->read.load(std::memory_order_relaxed)) channel->read = true;
+  const types::Type* is = channel->type.load();
+  if (!is)
+    return fail(Code::no_manifest,
+                "The manifest of \"{}\" has not arrived yet. It is "
+                "fetched as soon as another replica is reachable.",
+                channel->name);
+  const bool known = types::find_type(is->name()) != nullptr;
+  if (!known || (type && is != type))
+    return fail(Code::wrong_type, "The channel \"{}\" is of type {}, {}.", channel->name,
+                shown(is->name()),
+                known ? fmt::format("not {}", type->name())
+                      : "which this version of ptwopd does not know: update it");
+  if (!channel->readable.load() && channel->revoked.load())
+    return fail(Code::no_read_key,
+                "This replica's role in \"{}\" was revoked. To read again, ask an "
+                "admin of the channel to grant it the role read.",
+                channel->name);
+  if (!channel->readable.load())
+    return fail(Code::no_read_key,
+                "This replica has no key to read \"{}\". Ask an admin of the channel "
+                "to grant this identity read access. If it has that already, run "
+                "ptwopctl doctor.",
+                channel->name);
+  return channel;
+}
+
 }  // namespace
 
 Result<void> check_name(std::string_view name) {
@@ -132,40 +162,6 @@ Result<engine::ChannelRef> joined_channel(const Request& request) {
   if (auto channel = request.backend.directory->find(request.channel())) return channel;
   return no_channel(request.channel());
 }
-
-namespace {
-
-/// `type`: null for any that is known.
-Result<engine::ChannelRef> find_to_read(const Request& request, const types::Type* type) {
-  PTWOP_TRY(engine::ChannelRef channel, joined_channel(request));
-  if (!channel->read.load(std::memory_order_relaxed)) channel->read = true;
-  const types::Type* is = channel->type.load();
-  if (!is)
-    return fail(Code::no_manifest,
-                "The manifest of \"{}\" has not arrived yet. It is "
-                "fetched as soon as another replica is reachable.",
-                channel->name);
-  const bool known = types::find_type(is->name()) != nullptr;
-  if (!known || (type && is != type))
-    return fail(Code::wrong_type, "The channel \"{}\" is of type {}, {}.", channel->name,
-                shown(is->name()),
-                known ? fmt::format("not {}", type->name())
-                      : "which this version of ptwopd does not know: update it");
-  if (!channel->readable.load() && channel->revoked.load())
-    return fail(Code::no_read_key,
-                "This replica's role in \"{}\" was revoked. To read again, ask an "
-                "admin of the channel to grant it the role read.",
-                channel->name);
-  if (!channel->readable.load())
-    return fail(Code::no_read_key,
-                "This replica has no key to read \"{}\". Ask an admin of the channel "
-                "to grant this identity read access. If it has that already, run "
-                "ptwopctl doctor.",
-                channel->name);
-  return channel;
-}
-
-}  // namespace
 
 Result<engine::ChannelRef> channel_to_read(const Request& request, const types::Type& type) {
   return find_to_read(request, &type);

@@ -137,7 +137,7 @@ Result<void> gateway_close(Request& request, const GatewayCloseParams&) {
   const OpeningRef opening = request.backend.openings.find(channel);
   if (opening) request.backend.openings.close(opening);
   // Saves even if the channel was closed already, because an earlier attempt may have failed to.
-  save_openings(request, nullptr, fmt::format(R"({{"was_open":{}}})", opening != nullptr));
+  save_openings(request, nullptr, json::object_text("was_open", opening != nullptr));
   return {};
 }
 

@@ -135,7 +135,7 @@ Result<void> raft_restore(Request& request, const RaftRestoreParams& params) {
       return later.fail(
           fail(Code::invalid_params,
                "The group still has a quorum and needs no restore: nothing was changed."));
-    later.result(fmt::format(R"({{"at":"{}"}})", result->at));
+    later.result(json::object_text("at", result->at));
   };
   backend.submit([=, &backend](engine::Engine& engine) {
     restore_if_lost(backend, engine, {channel, partition}, options, respond);

@@ -157,8 +157,7 @@ Result<std::string> export_database(Backend& backend, const Database& database,
   }
   if (const auto finished = file->finish(); !finished) return path_error(finished.error());
   if (!options.aside) database.channel->saved_nodes = nodes;
-  return fmt::format(R"({{"bytes":{},"schema":{},"at":"{}"}})", file->written(), current.schema,
-                     current.at);
+  return json::object_text("bytes", file->written(), "schema", current.schema, "at", current.at);
 }
 
 // --- import --------------------------------------------------------------------------------------
@@ -375,8 +374,7 @@ class DatabaseImport {
         return too_slow();
       write.base = target->head().id;
     }
-    return fmt::format(R"({{"bytes":{},"at":"{}"}})", uint64_t{pages.count()} * sql::kPageBytes,
-                       at_);
+    return json::object_text("bytes", uint64_t{pages.count()} * sql::kPageBytes, "at", at_);
   }
 
   Backend& backend_;
