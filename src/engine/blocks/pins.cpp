@@ -31,8 +31,7 @@ Block pin_block(const access::Identity& me, const ipld::Cid& manifest,
 /// The blocks that may be pinned, the newest last.
 Result<std::vector<ipld::Cid>> read_record(BytesView record) {
   ipld::CborReader r(record);
-  std::vector<ipld::Cid> pins;
-  for (size_t left = r.array(); left > 0 && r.ok(); --left) pins.push_back(list::read_cid(r));
+  std::vector<ipld::Cid> pins = r.array_of(SIZE_MAX, list::read_cid);
   PTWOP_CHECK(r.finish("pin record", Code::corrupt));
   return pins;
 }
@@ -43,18 +42,12 @@ Result<PinBlock> read_pin_block(BytesView block) {
   ipld::CborReader r(block);
   PinBlock pin;
   r.map(6);
-  r.expect_key("kind");
-  if (r.text() != "pin") r.fail();
-  r.expect_key("owner");
-  (void)r.bytes(kOwnerBytes);
-  r.expect_key("roots");
-  for (size_t left = r.array(); left > 0 && r.ok(); --left) pin.roots.push_back(r.cid());
-  r.expect_key("channel");
-  (void)r.bytes();
-  r.expect_key("version");
-  if (r.unsigned_integer() != 1) r.fail();
-  r.expect_key("manifest");
-  pin.manifest = r.cid();
+  if (r.expect_key("kind").text() != "pin") r.fail();
+  (void)r.expect_key("owner").bytes(kOwnerBytes);
+  pin.roots = r.expect_key("roots").array_of(SIZE_MAX, [](auto& in) { return in.cid(); });
+  (void)r.expect_key("channel").bytes();
+  if (r.expect_key("version").unsigned_integer() != 1) r.fail();
+  pin.manifest = r.expect_key("manifest").cid();
   PTWOP_CHECK(r.finish("pin"));
   return pin;
 }

@@ -65,9 +65,7 @@ void Contacts::write_entries(ipld::CborWriter& out, bool with_own) const {
 
 std::vector<Contacts::Entry> Contacts::read(ipld::CborReader& in) const {
   std::vector<Entry> entries;
-  const size_t count = in.array();
-  if (count > 2 * kContactsPerChannelMax) in.fail();
-  for (size_t left = count; in.ok() && left > 0; --left) {
+  for (size_t left = in.array_up_to(2 * kContactsPerChannelMax); in.ok() && left > 0; --left) {
     Entry entry;
     in.array(3);
     entry.contact.peer = in.text();

@@ -56,8 +56,7 @@ void HeadQueries::on_message(const list::PublicKey& from, BytesView message) {
     if (!in.finish("head query")) return world_.refuse("malformed_message");
     return respond(from, nonce, writer);
   }
-  std::vector<list::At> heads;
-  for (size_t left = in.array(); left > 0 && in.ok(); --left) heads.push_back(list::read_at(in));
+  const std::vector<list::At> heads = in.array_of(SIZE_MAX, list::read_at);
   if (!in.finish("heads")) return world_.refuse("malformed_message");
   for (const auto& kept : queries_)
     if (const auto query = kept.lock(); query && query->nonce == nonce)

@@ -246,11 +246,8 @@ void Rescue::on_message(const list::PublicKey& from, BytesView bytes) {
   const std::string_view kind = in.text();
   const uint64_t id = in.unsigned_integer();
   if (kind == "receipt") {
-    std::vector<list::At> copies;
-    for (size_t left = in.array(); left > 0 && in.ok(); --left) copies.push_back(list::read_at(in));
-    std::vector<uint64_t> discarded;
-    for (size_t left = in.array(); left > 0 && in.ok(); --left)
-      discarded.push_back(in.unsigned_integer());
+    auto copies = in.array_of(SIZE_MAX, list::read_at);
+    auto discarded = in.array_of(SIZE_MAX, [](auto& r) { return r.unsigned_integer(); });
     if (!in.finish("receipt")) return world_.refuse("malformed_message");
     core_.break_if_failed(delivery_.on_receipt(from, id, discarded));
     if (membership_->is_admin(from))
