@@ -6,7 +6,9 @@
 #include <array>
 #include <span>
 
+#include "base/mutant.h"
 #include "engine/channel/core.h"
+#include "types/lww.h"
 
 namespace ptwop::engine {
 
@@ -29,24 +31,57 @@ class Stamps : ChannelReader {
  public:
   explicit Stamps(const ChannelCore& core) : ChannelReader(core) {}
   /// Loads the saved clock. Returns false if the store was written by a version without stamps.
-  Result<bool> load();
+  Result<bool> load() {
+    PTWOP_TRY(const auto row, core_.load_row(Meta::stamps));
+    const bool known = row && row->size() >= 8;
+    version_ = static_cast<types::StateVersion>(row && row->size() == 9 ? row->back() : 0);
+    if (known)
+      stamp_max_ = read_be64(*row);
+    else
+      save();
+    return known;
+  }
   /// The version of the state at `load`. Unless it is the current one, CrdtType::upgrade must run.
   types::StateVersion version() const { return version_; }
-  void save();
+  void save() {
+    const Bytes row = be64(stamp_max_) + static_cast<char>(types::StateVersion::current);
+    turn_.txn.put(Table::meta, meta_key(Meta::stamps, core_.number), row);
+  }
 
   /// Returns the timestamp for a new local node whose predecessor has the timestamp `last`.
-  uint64_t next_time(uint64_t last) const;
+  /// The bits below the millisecond are chosen randomly at each start, so that two copies of a data
+  /// folder are unlikely to give two nodes the same timestamp.
+  uint64_t next_time(uint64_t last) const {
+    const uint64_t wall = world_.wall_ms() << 16 | world_.stamp_tail;
+    const uint64_t follow = time_max_ > last ? time_max_ + world_.stamp_tail : 0;
+    if (PTWOP_MUTANT(time_by_clock)) return wall;
+    return std::max(
+        {last + world_.stamp_tail, wall, std::min(follow, wall + (limits::kOwnLeadMs << 16))});
+  }
   void note_time(uint64_t time) { time_max_ = std::max(time_max_, time); }
-  void note(std::span<const Bytes> ops);
+  void note(std::span<const Bytes> ops) {
+    uint64_t last = stamp_max_;
+    for (const Bytes& op : ops) last = std::max(last, types::read_stamp(op).stamp);
+    if (std::exchange(stamp_max_, last) != last) save();
+  }
   /// The latest timestamp of any node or operation on this replica.
   uint64_t latest() const { return std::max(time_max_, stamp_max_); }
   uint64_t stamp_max() const { return stamp_max_; }
   uint64_t time_max() const { return time_max_; }
   /// Records that a list is being dropped. It may contain deletions that other replicas still hold.
-  void note_compacted(const access::CompactOp& op);
+  void note_compacted(const access::CompactOp& op) {
+    forgotten_ = std::max(forgotten_, std::min(op.since_ms << 16, std::max(op.time, stamp_max_)));
+  }
   /// Returns a timestamp that new writes must exceed although the state does not show it. It covers
   /// deletions dropped by compaction or, if this daemon cannot read the channel, its own writes.
-  uint64_t unseen() const;
+  uint64_t unseen() const {
+    if (membership_->readable()) return PTWOP_MUTANT(below_forgotten) ? 0 : forgotten_;
+    uint64_t last = stamp_max_;
+    for (const auto& [id, state] : lists_.all())
+      if (state.record.name.writer == world_.me.key() && !state.record.name.control)
+        last = std::max(last, state.record.time);
+    return last;
+  }
 
  private:
   /// Latest timestamp of any stored node. New local nodes follow it.
