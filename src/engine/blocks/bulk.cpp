@@ -25,8 +25,6 @@ constexpr size_t kFailedMax = 1024;
 
 }  // namespace
 
-Bulk::~Bulk() { stop(); }
-
 bool Bulk::is_penalised(const list::ListId& list, const list::PublicKey& peer) const {
   const auto it = failed_.find({list, peer});
   return it != failed_.end() && world_.now_ms() < it->second.until_ms;

@@ -22,7 +22,7 @@ class Bulk {
   };
   Bulk(World& world, Totals& totals, const ipld::Cid& channel, Lists& lists)
       : world_(world), totals_(totals), channel_(channel), lists_(lists) {}
-  ~Bulk();
+  ~Bulk() { stop(); }
   Bulk(const Bulk&) = delete;
   Bulk& operator=(const Bulk&) = delete;
 

@@ -23,14 +23,6 @@ ChannelCore::ChannelCore(const Shared& shared, uint32_t its_number, ChannelRecor
   view->cid = record.cid;
 }
 
-void ChannelCore::save_record() const {
-  world.turn.txn.put(Table::meta, meta_key(Meta::channel, number), encode(record));
-}
-
-void ChannelCore::save_marks() const {
-  world.turn.txn.put(Table::meta, meta_key(Meta::retention_marks, number), encode(marks));
-}
-
 void ChannelCore::break_turn(const Error& error) const {
   if (world.turn.broken) return;
   world.turn.broken = error;
@@ -63,20 +55,8 @@ bool ChannelCore::is_cut_off(const list::PublicKey& writer, const list::At& at) 
   return list->revoked && at.position.number > list->record.limit;
 }
 
-bool ChannelCore::is_member(const list::PublicKey& key) const {
-  return membership && membership->role(key) != access::Role::none;
-}
-
-bool ChannelCore::reaches(const list::PublicKey& key) const {
-  return key == world.me.key() || reach.lane.reaches(key, record.cid);
-}
-
 void ChannelCore::get_block(const ipld::Cid& cid, const list::PublicKey& holder) const {
   reach.blocks.get(record.cid, cid, holder, [this](const auto& key) { return is_member(key); });
-}
-
-list::ListName ChannelCore::own_list(bool control) const {
-  return {world.me.key(), control ? record.control : record.data, control};
 }
 
 Result<std::optional<list::Node>> ChannelCore::counted(const Place& place,

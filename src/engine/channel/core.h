@@ -63,8 +63,12 @@ struct ChannelCore {
   Result<std::optional<Bytes>> load_row(Meta kind) const {
     return world.ports.store.get(Table::meta, meta_key(kind, number));
   }
-  void save_record() const;
-  void save_marks() const;
+  void save_record() const {
+    world.turn.txn.put(Table::meta, meta_key(Meta::channel, number), encode(record));
+  }
+  void save_marks() const {
+    world.turn.txn.put(Table::meta, meta_key(Meta::retention_marks, number), encode(marks));
+  }
   /// Records a store failure, which discards the current turn.
   void break_turn(const Error& error) const;
   void break_if_failed(const Result<void>& result) const {
@@ -89,14 +93,20 @@ struct ChannelCore {
   bool is_derived() const;
   /// True if this daemon's role lets it re-append the data node `node`, or an excerpt of it.
   bool may_reappend(const list::Node& node) const;
-  bool is_member(const list::PublicKey& key) const;
+  bool is_member(const list::PublicKey& key) const {
+    return membership && membership->role(key) != access::Role::none;
+  }
   /// True if a revocation or key rotation has cut off this position in a list of `writer`.
   bool is_cut_off(const list::PublicKey& writer, const list::At& at) const;
   /// True if `key` is this daemon, or a daemon that it has an open stream to.
-  bool reaches(const list::PublicKey& key) const;
+  bool reaches(const list::PublicKey& key) const {
+    return key == world.me.key() || reach.lane.reaches(key, record.cid);
+  }
   /// Fetches a block that `holder` has, over a stream if possible. Outcome: Channel::on_block.
   void get_block(const ipld::Cid& cid, const list::PublicKey& holder) const;
-  list::ListName own_list(bool control) const;
+  list::ListName own_list(bool control) const {
+    return {world.me.key(), control ? record.control : record.data, control};
+  }
   /// Returns the node in effect at this log position: the applied original, else a re-appended
   /// copy. A copy that equals `known` is not read again.
   Result<std::optional<list::Node>> counted(const Place& place,

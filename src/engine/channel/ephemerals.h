@@ -16,7 +16,7 @@ class Ephemerals : ChannelPart {
   void tick();
   uint64_t due_ms() const { return check_at_ms_; }
   /// Schedules a check, because ownership may have changed.
-  void check_soon();
+  void check_soon() { check_at_ms_ = std::min(check_at_ms_, world_.now_ms() + kCheckMs); }
   /// Records that a node of `list` arrived by any route, which shows that its writer is alive.
   void on_grown(const ListRecord& list);
   /// Checks immediately. Call it when a client connection has closed.

@@ -16,10 +16,6 @@ constexpr size_t kEntriesPerTurn = 256;
 
 }  // namespace
 
-Bytes Redating::key(BytesView entry) const {
-  return meta_key(Meta::guessed_date, core_.number, entry);
-}
-
 // The uptime after the newest entry is not known after a restart. It counts as downtime, so the
 // corrected times may be too late, but never too early.
 Result<void> Redating::load() {
@@ -84,10 +80,6 @@ std::optional<list::ClockMap> Redating::replacements(const list::At& at) const {
     return list::ClockMap();
   if (newest_ || (correction_ && correction_->shift_ms)) return std::nullopt;
   return corrected_;
-}
-
-uint64_t Redating::guess_ms() const {
-  return newest_->time_ms + (world_.now_ms() - newest_->mono_ms);
 }
 
 void Redating::begin_correction() {

@@ -34,10 +34,12 @@ class Redating : ChannelReader {
   };
   using Entries = std::vector<std::pair<types::OpId, Bytes>>;
 
-  Bytes key(BytesView entry = {}) const;
+  Bytes key(BytesView entry = {}) const {
+    return meta_key(Meta::guessed_date, core_.number, entry);
+  }
   /// Removes and returns some of the stored entries from before `until_ms`, oldest first.
   Result<Entries> take(uint64_t until_ms);
-  uint64_t guess_ms() const;
+  uint64_t guess_ms() const { return newest_->time_ms + (world_.now_ms() - newest_->mono_ms); }
   void begin_correction();
   Result<void> append_again(const Entries& entries, uint64_t shift_ms);
 

@@ -274,8 +274,4 @@ Bytes Roles::written_by(const list::PublicKey& writer) const {
   return Bytes(ipld::sha256(w.out()));
 }
 
-Result<std::vector<Bytes>> Roles::revocation_of(const list::PublicKey& id) const {
-  return access::make_revocation(*membership_, id, accepted_of(id), world_.ports.entropy);
-}
-
 }  // namespace ptwop::engine

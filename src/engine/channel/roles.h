@@ -48,7 +48,9 @@ class Roles : ChannelPart {
   /// nodes.
   Bytes written_by(const list::PublicKey& writer) const;
   /// Builds the operations that revoke all roles of `id`. Its writes that are held here stay valid.
-  Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) const;
+  Result<std::vector<Bytes>> revocation_of(const list::PublicKey& id) const {
+    return access::make_revocation(*membership_, id, accepted_of(id), world_.ports.entropy);
+  }
 
  private:
   void remember_keys(const list::Node& node, const std::vector<Bytes>& ops);

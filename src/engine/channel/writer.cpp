@@ -322,10 +322,6 @@ std::vector<list::At> Writer::reappend(const std::vector<access::Repeated>& node
   return out;
 }
 
-list::At Writer::write_tombstones(const std::vector<Bytes>& ops) {
-  return append(ops, Side::tombstones, 1);
-}
-
 list::At Writer::write_backdated(const std::vector<Bytes>& ops, uint64_t time) {
   const ListState* list = lists_.find(sides_[Side::backdated].id);
   if (list && list->record.time >> 16 < period_start_ms(*membership_, time >> 16))

@@ -35,14 +35,18 @@ class Writer : ChannelPart {
     return reappend(nodes, true);
   }
   /// Appends and applies one node of tombstones, in a side list.
-  list::At write_tombstones(const std::vector<Bytes>& ops);
+  list::At write_tombstones(const std::vector<Bytes>& ops) {
+    return append(ops, Side::tombstones, 1);
+  }
   /// Appends and applies one node with a `time` in the past, in a list of its own.
   list::At write_backdated(const std::vector<Bytes>& ops, uint64_t time);
   /// Makes sure that this daemon appends nothing more to the list.
   void end_list(const list::ListId& id);
 
   /// Ends this daemon's data list and control list, and starts new ones.
-  void begin_anew();
+  void begin_anew() {
+    for (const bool control : {false, true}) renew_own(control);
+  }
   /// Starts a new list if a member's version vector shows more of an own list than is stored here.
   /// This data folder is then an older copy, and continuing the list would fork it.
   void note_own(const sync::ClockMessage& clock);
@@ -120,7 +124,9 @@ class Writer : ChannelPart {
   void prepare_to_settle();
   void check_own(bool control);
   /// True if this daemon's data lists must be admin lists (access/admin_list.h).
-  bool writes_as_admin() const;
+  bool writes_as_admin() const {
+    return core_.is_signed() && membership_->is_admin(world_.me.key());
+  }
   /// True if the data list is large enough to be ended, so that it can be compacted.
   bool is_full(const ListRecord& list) const;
   /// True if the data list is from an earlier period, and a sweep may have to compact it.

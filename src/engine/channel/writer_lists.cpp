@@ -37,10 +37,6 @@ bool Writer::can_continue(const list::ListId& id, const ListRecord& list) const 
          (list.time >> 16) <= world_.wall_ms() + limits::kFutureMs;
 }
 
-bool Writer::writes_as_admin() const {
-  return core_.is_signed() && membership_->is_admin(world_.me.key());
-}
-
 void Writer::check_own(bool control) {
   if (!control && access::is_admin_list(core_.own_list(false)) != writes_as_admin())
     return renew_own(control);
@@ -146,10 +142,6 @@ void Writer::renew_own(bool control, bool stamped) {
   (control ? core_.record.control : core_.record.data) = next.incarnation;
   own_[control] = {list::list_id(record_.cid, next), true};
   core_.save_record();
-}
-
-void Writer::begin_anew() {
-  for (const bool control : {false, true}) renew_own(control);
 }
 
 void Writer::note_own(const sync::ClockMessage& clock) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "types/keys.h"
 
 namespace ptwop::engine {
 namespace {
@@ -67,10 +66,6 @@ Result<NodeClaims> decode_claims(BytesView bytes) {
   }
   PTWOP_CHECK(in.finish("claims"));
   return claims;
-}
-
-Bytes Claims::key(const types::OpId& id) const {
-  return meta_key(Meta::claim, core_.number, types::op_id_bytes(id));
 }
 
 Result<NodeClaims> Claims::of(const list::Node& node) const {
@@ -145,10 +140,6 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
     for (const types::OpId& write : cover.writes) PTWOP_CHECK(add(write, claim));
   }
   return {};
-}
-
-Bytes Claims::copies_key(const list::Node& node) const {
-  return meta_key(Meta::erased_copies, core_.number, types::op_id_bytes(op_id(node, 0)));
 }
 
 // A revocation cuts off a writer's later copies first, so its first one is enough.

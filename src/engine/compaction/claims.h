@@ -5,6 +5,7 @@
 
 #include "engine/channel/applier.h"
 #include "ipld/dag_cbor.h"
+#include "types/keys.h"
 
 namespace ptwop::engine {
 
@@ -56,8 +57,12 @@ class Claims : ChannelPart {
   Result<bool> is_superseded(const Applier::Part& part) const;
 
  private:
-  Bytes key(const types::OpId& id) const;
-  Bytes copies_key(const list::Node& node) const;
+  Bytes key(const types::OpId& id) const {
+    return meta_key(Meta::claim, core_.number, types::op_id_bytes(id));
+  }
+  Bytes copies_key(const list::Node& node) const {
+    return meta_key(Meta::erased_copies, core_.number, types::op_id_bytes(op_id(node, 0)));
+  }
   Result<void> add(const types::OpId& id, Claim claim);
   Result<bool> is_met(const types::OpId& id, BytesView op, const Claim& claim);
   /// Returns the operations that apply at `place`. None if no node does.

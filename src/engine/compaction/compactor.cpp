@@ -37,10 +37,6 @@ std::vector<Bytes> take_batch(std::set<Bytes>& from, Throttle& throttle) {
 
 }  // namespace
 
-uint64_t Compactor::due_ms() const {
-  return takes_part() && !eraser_.is_busy() ? throttle_.due_ms() : UINT64_MAX;
-}
-
 void Compactor::advance() {
   if (!takes_part() || turn_.broken) return;
   if (applier_.take_oldest_arrival_ms() < due_purge_ms()) sweep_anew();

@@ -23,7 +23,10 @@ class Compactor : WritingPart {
   void look_again() {
     if (!job_) throttle_.wake();
   }
-  uint64_t due_ms() const;  ///< Monotonic time.
+  /// Monotonic time.
+  uint64_t due_ms() const {
+    return takes_part() && !eraser_.is_busy() ? throttle_.due_ms() : UINT64_MAX;
+  }
   /// True if every list has been swept up to `cutoff_ms`, as far as that is possible here.
   bool has_swept(uint64_t cutoff_ms) const { return swept_ms_ >= cutoff_ms && !eraser_.is_busy(); }
   /// The largest lists that are due for removal but still stored, with the reasons.

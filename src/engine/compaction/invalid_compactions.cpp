@@ -1,32 +1,17 @@
 #include "engine/compaction/invalid_compactions.h"
 
-#include <algorithm>
 #include <cassert>
 
 #include "base/mutant.h"
 #include "engine/compaction/node_check.h"
 
 namespace ptwop::engine {
-namespace {
-
-/// A `compact` that only a fork has cut off is re-appended within this time.
-constexpr uint64_t kTakeBackMs = 30'000;
-
-}  // namespace
 
 void InvalidCompactions::look() {
   auto before = std::exchange(since_ms_, {});
   for (const auto& [id, state] : lists_.all())
     if (judge(id, state.record) != TakeBack::nothing && !PTWOP_MUTANT(compact_never_undone))
       since_ms_[id] = before.try_emplace(id, world_.now_ms()).first->second;
-}
-
-InvalidCompactions::Times::const_iterator InvalidCompactions::oldest() const {
-  return std::ranges::min_element(since_ms_, {}, &Times::value_type::second);
-}
-
-uint64_t InvalidCompactions::due_ms() const {
-  return since_ms_.empty() ? UINT64_MAX : oldest()->second + kTakeBackMs;
 }
 
 // A revoked member receives nothing more, so it keeps what it shows. No admin restates totals on

@@ -64,11 +64,6 @@ void NodeCheck::set_orphan(const list::Node& part, bool orphan) {
   });
 }
 
-Result<RowChanges> NodeCheck::observe_orphan(const list::Node& part, const std::vector<Bytes>& ops,
-                                             bool orphan) {
-  return observe(part, ops, [&] { set_orphan(part, orphan); });
-}
-
 Result<void> NodeCheck::note_erased(const Applier::Part& part, const list::Node& holder) {
   const bool from_carrier = part.node.cid != holder.cid;
   if (from_carrier) PTWOP_CHECK(claims_.note_copy(part.node, holder));

@@ -42,7 +42,9 @@ class NodeCheck : ChannelPart {
                              const Step& step);
   /// The same for the step that makes `part` an orphan, or ends that.
   Result<RowChanges> observe_orphan(const list::Node& part, const std::vector<Bytes>& ops,
-                                    bool orphan);
+                                    bool orphan) {
+    return observe(part, ops, [&] { set_orphan(part, orphan); });
+  }
   /// Puts the claims for a part that is erased with the node `holder`.
   Result<void> note_erased(const Applier::Part& part, const list::Node& holder);
   bool matters(const RowChanges& changes) const;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
 
@@ -191,11 +190,6 @@ std::vector<LostList> PendingCompactions::lost() const {
   return out;
 }
 
-// A sum loses nothing, and totals are wrong until it is applied, so it need not wait for a jump.
-uint64_t PendingCompactions::erase_time_ms() const {
-  return core_.rules().keeps_copies ? world_.trusted_ms() : world_.wall_ms();
-}
-
 uint64_t PendingCompactions::horizon_ms() const {
   const uint64_t now_ms = erase_time_ms();
   uint64_t latest_ms = 0;
@@ -203,10 +197,6 @@ uint64_t PendingCompactions::horizon_ms() const {
     if (const access::CompactOp& op = compacted.op; op.since_ms <= now_ms)
       latest_ms = std::max(latest_ms, std::min(op.since_ms, op.horizon_ms.value_or(UINT64_MAX)));
   return latest_ms;
-}
-
-bool PendingCompactions::any_in_future() const {
-  return latest_ms_ > world_.wall_ms() + limits::kFutureMs;
 }
 
 }  // namespace ptwop::engine

@@ -43,12 +43,15 @@ class PendingCompactions : ChannelPart {
   std::vector<LostList> lost() const;
 
   /// The time that decides whether a compaction may be carried out.
-  uint64_t erase_time_ms() const;
+  /// A sum loses nothing, and totals are wrong until it is applied, so it need not wait for a jump.
+  uint64_t erase_time_ms() const {
+    return core_.rules().keeps_copies ? world_.trusted_ms() : world_.wall_ms();
+  }
   /// The channel's horizon (README.md).
   uint64_t horizon_ms() const;
   /// True if a compaction is stamped in the future. Other replicas have not seen it or its copies,
   /// so a compaction that relied on this replica's state would make them lose data.
-  bool any_in_future() const;
+  bool any_in_future() const { return latest_ms_ > world_.wall_ms() + limits::kFutureMs; }
 
  private:
   bool is_applied(const list::At& at) const;

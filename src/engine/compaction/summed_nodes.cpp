@@ -39,10 +39,6 @@ bool SummedNodes::is_last_to_ask(const list::ListId& id) const {
          (applied->writer == world_.me.key() || !membership_->is_admin(applied->writer));
 }
 
-Bytes SummedNodes::key(const list::ListId& id, const access::CompactOp& op) const {
-  return meta_key(Meta::summed_tags, core_.number, be64(~op.time).append(id.view()));
-}
-
 Result<void> SummedNodes::record(const list::ListId& id, const access::CompactOp& op,
                                  const std::vector<uint32_t>& tags) {
   if (!membership_->is_admin(world_.me.key())) return {};

@@ -31,7 +31,9 @@ class SummedNodes : ChannelPart {
  private:
   /// The compaction whose totals the state holds, or null.
   const access::Membership::Compacted* applied_compaction(const list::ListId& id) const;
-  Bytes key(const list::ListId& id, const access::CompactOp& op) const;
+  Bytes key(const list::ListId& id, const access::CompactOp& op) const {
+    return meta_key(Meta::summed_tags, core_.number, be64(~op.time).append(id.view()));
+  }
 };
 
 }  // namespace ptwop::engine

@@ -187,14 +187,6 @@ Result<std::optional<list::Node>> Again::node(const list::At& at) const {
   return found;
 }
 
-Result<void> Again::each(const list::ListId& list, const Use& use) const {
-  return each_under(meta_key(Meta::copy, channel_, list.view()), list, use);
-}
-
-Result<void> Again::each(const list::ListId& list, uint64_t number, const Use& use) const {
-  return each_under(meta_key(Meta::copy, channel_, list.view()) + be64(number), list, use);
-}
-
 Result<bool> Again::is_control(const list::ListId& list) const {
   bool control = false;
   const Bytes prefix = meta_key(Meta::copy, channel_, list.view());

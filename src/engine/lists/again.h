@@ -86,8 +86,12 @@ class Again {
   Result<std::vector<list::At>> writers(const list::Node& node) const;
   using Use = std::function<void(list::Node)>;
   /// All nodes of a list that were written again; one that several wrote again more than once.
-  Result<void> each(const list::ListId& list, const Use& use) const;
-  Result<void> each(const list::ListId& list, uint64_t number, const Use& use) const;
+  Result<void> each(const list::ListId& list, const Use& use) const {
+    return each_under(meta_key(Meta::copy, channel_, list.view()), list, use);
+  }
+  Result<void> each(const list::ListId& list, uint64_t number, const Use& use) const {
+    return each_under(meta_key(Meta::copy, channel_, list.view()) + be64(number), list, use);
+  }
   /// True if the list is a control list. Reads no node, so it needs no key.
   Result<bool> is_control(const list::ListId& list) const;
 

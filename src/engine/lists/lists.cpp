@@ -459,11 +459,6 @@ Result<bool> Lists::is_stored(const list::At& at) const {
   return stored == at.position;
 }
 
-bool Lists::is_reached(const list::At& at) const {
-  const ListRecord* list = record(at.list);
-  return list && list->applied.number >= at.position.number;
-}
-
 bool Lists::met(const list::At& seen) const {
   const ListState* list = find(seen.list);
   return is_reached(seen) ||

@@ -67,7 +67,10 @@ class Lists {
   /// True if exactly this node is stored. `met` also accepts a node of another branch.
   Result<bool> is_stored(const list::At& at) const;
   /// True if the node with this number is or was applied, on whichever branch.
-  bool is_reached(const list::At& at) const;
+  bool is_reached(const list::At& at) const {
+    const ListRecord* list = record(at.list);
+    return list && list->applied.number >= at.position.number;
+  }
   /// True if a node with this number and CID would prove a fork that is not known here.
   bool would_fork(const list::ListId& id, uint64_t number, const ipld::Cid& cid) const;
   const sync::Holdings& holdings() const { return holdings_; }

@@ -14,10 +14,6 @@ constexpr uint64_t kStoredBytesMax = 256 << 20;
 
 }  // namespace
 
-Bytes CutOffNodes::key(Meta kind, const list::Node& node) const {
-  return meta_key(kind, node_key(core_.number, node.id, node.number)) + be64(node.cid.tag());
-}
-
 bool CutOffNodes::has_role() const {
   const auto is_member = [this](const access::Identity& one) { return core_.is_member(one.key()); };
   return is_member(world_.me) || std::ranges::any_of(roles_.previous_keys(), is_member);

@@ -57,7 +57,9 @@ class CutOffNodes : ChannelPart {
   bool had_role(const list::PublicKey& writer, access::Role role) const;
   /// True for a member, also while its role has yet to move to a new key.
   bool has_role() const;
-  Bytes key(Meta kind, const list::Node& node) const;
+  Bytes key(Meta kind, const list::Node& node) const {
+    return meta_key(kind, node_key(core_.number, node.id, node.number)) + be64(node.cid.tag());
+  }
   Result<void> collect(const ListState& list, const list::Node& node);
 
   const Roles& roles_;

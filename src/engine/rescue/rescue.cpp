@@ -33,10 +33,6 @@ const list::PublicKey* only_writer(const std::vector<access::Repeated>& nodes) {
 
 }  // namespace
 
-NodeCheck Rescue::make_check() const {
-  return {core_, applier_, eraser_.pending().horizon_ms(), world_.trusted_ms()};
-}
-
 bool Rescue::has_work() const {
   return (again_.orphan_count() > 0 && membership_->readable()) ||
          !eraser_.unconfirmed_lists().empty();

@@ -43,7 +43,9 @@ class Rescue : WritingPart {
     std::vector<uint64_t> discarded;
   };
 
-  NodeCheck make_check() const;
+  NodeCheck make_check() const {
+    return {core_, applier_, eraser_.pending().horizon_ms(), world_.trusted_ms()};
+  }
   bool has_work() const;
   /// The admins and the optional `writer`, if an offer is likely to reach them.
   std::vector<list::PublicKey> receivers(const list::PublicKey* writer) const;
