@@ -7,14 +7,10 @@
 #include "list/pack.h"
 
 namespace ptwop::engine {
-namespace {
-
-/// Cache limit. Larger than the number of links in a large pack.
-constexpr size_t kLinksMax = 16'384;
-
-}  // namespace
 
 Result<void> PackItems::each(const Span& span, const std::function<bool(Item)>& use) {
+  /// Cache limit. Larger than the number of links in a large pack.
+  constexpr size_t kLinksMax = 16'384;
   const auto key_of = [&](uint64_t number) { return node_key(span.channel, span.list, number); };
   if (links_.size() >= kLinksMax) links_.clear();
   const Bytes end = after_prefix(key_of(span.last));

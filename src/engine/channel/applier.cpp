@@ -1,6 +1,5 @@
 #include "engine/channel/applier.h"
 
-#include <algorithm>
 #include <cassert>
 #include <set>
 

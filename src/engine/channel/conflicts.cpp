@@ -4,11 +4,6 @@
 #include "engine/lists/periods.h"
 
 namespace ptwop::engine {
-namespace {
-
-constexpr uint64_t kConflictSweepMs = 3'600'000;
-
-}  // namespace
 
 types::ConflictContext Conflicts::context() const {
   const auto saw_compaction = [this](const list::ClockMap& seen, const types::OpId& op) {
@@ -55,6 +50,7 @@ Result<void> Conflicts::advance() {
 
 // A conflict goes at the first cutoff after it was learned, like a value that was overwritten then.
 Result<void> Conflicts::sweep() {
+  constexpr uint64_t kConflictSweepMs = 3'600'000;
   const types::ConflictContext now = context();
   if (std::exchange(purged_ms_, now.purged_ms) < now.purged_ms) cursor_.reset();
   ChannelState state = applier_.state();

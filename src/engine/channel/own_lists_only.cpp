@@ -3,11 +3,6 @@
 #include <algorithm>
 
 namespace ptwop::engine {
-namespace {
-
-constexpr uint64_t kConfirmPauseMsMin = 10'000, kConfirmPauseMsMax = 3'600'000;
-
-}  // namespace
 
 Result<void> OwnListsOnly::load() {
   PTWOP_TRY(const auto marked, core_.load_row(Meta::own_lists_only));
@@ -21,6 +16,7 @@ void OwnListsOnly::begin() {
 }
 
 void OwnListsOnly::advance(bool changed) {
+  constexpr uint64_t kConfirmPauseMsMin = 10'000, kConfirmPauseMsMax = 3'600'000;
   if (core_.carries()) return;
   const uint64_t now = world_.now_ms();
   if (membership_->readable()) {

@@ -1,7 +1,6 @@
 #include "engine/channel/roles.h"
 
 #include <algorithm>
-#include <set>
 
 #include "base/limits.h"
 #include "base/log.h"

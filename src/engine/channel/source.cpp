@@ -3,11 +3,6 @@
 #include "base/mutant.h"
 
 namespace ptwop::engine {
-namespace {
-
-constexpr size_t kOpenedBytesMax = 32 << 20;
-
-}  // namespace
 
 DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint32_t channel) {
   return
@@ -29,6 +24,7 @@ DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint3
 }
 
 Result<DecryptingSource::Opened*> DecryptingSource::open(const types::OpId& id) const {
+  constexpr size_t kOpenedBytesMax = 32 << 20;
   const types::OpId first{id.time, id.list, id.number, 0};
   if (const auto known = opened_.find(first); known != opened_.end()) return &known->second;
   PTWOP_TRY(auto found, load_(Place(id), epochs_));

@@ -4,7 +4,6 @@
 #include "engine/channel/writer.h"
 
 #include <algorithm>
-#include <map>
 
 #include "access/admin_list.h"
 #include "access/excerpt.h"

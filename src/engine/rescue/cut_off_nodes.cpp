@@ -7,12 +7,6 @@
 #include "engine/compaction/summed_nodes.h"
 
 namespace ptwop::engine {
-namespace {
-
-/// Beyond this, offers of members that cannot write are dropped.
-constexpr uint64_t kStoredBytesMax = 256 << 20;
-
-}  // namespace
 
 bool CutOffNodes::has_role() const {
   const auto is_member = [this](const access::Identity& one) { return core_.is_member(one.key()); };
@@ -99,6 +93,8 @@ bool CutOffNodes::had_role(const list::PublicKey& writer, access::Role role) con
 
 Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* from,
                                uint64_t horizon_ms) {
+  /// Beyond this, offers of members that cannot write are dropped.
+  constexpr uint64_t kStoredBytesMax = 256 << 20;
   const list::Node& node = item.node;
   const bool needs_admin = access::is_admin_list(node.list);
   const bool is_old = node.time >= types::kTombstoneTimeEnd && node.time_ms() < horizon_ms;
