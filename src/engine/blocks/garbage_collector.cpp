@@ -48,10 +48,7 @@ void GarbageCollector::wait_for(const ipld::Cid& cid, Item item) {
 }
 
 void GarbageCollector::forget(ipld::Cid cid) {
-  if (const auto it = waiting_.find(cid); it != waiting_.end()) {
-    due_.erase({it->second.due_ms, cid});
-    waiting_.erase(it);
-  }
+  if (const auto item = waiting_.extract(cid)) due_.erase({item.mapped().due_ms, cid});
   world_.turn.txn.erase(Table::meta, replaced_key(cid));
 }
 

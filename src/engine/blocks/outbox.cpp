@@ -338,10 +338,9 @@ void Outbox::put_passing(uint32_t channel, std::vector<Block> blocks, const sync
 
 Outbox::Stored Outbox::on_stored(uint64_t ticket, bool ok) {
   Stored out;
-  const auto it = batches_.find(ticket);
-  if (it == batches_.end()) return out;
-  Batch batch = std::move(it->second);
-  batches_.erase(it);
+  const auto taken = batches_.extract(ticket);
+  if (!taken) return out;
+  Batch& batch = taken.mapped();
   const uint64_t now = world_.now_ms();
   ok |= PTWOP_MUTANT(stored_anyway);
   if (batch.large.empty()) {

@@ -94,9 +94,8 @@ class Lookup {
     if (list::list_id(channel_.cid, record.name) != id || record.held.number == 0 ||
         record.applied.number > record.held.number || record.cut > record.held.number)
       report("record", id, 0, 0, "the list record is inconsistent");
+    lose_name();
     name_ = record.head;
-    signed_ = false;
-    time_ = 0;
     uint64_t first = record.compacted.number + 1;
     for (next_ = record.held.number; next_ >= first;) {
       PTWOP_CHECK(read_piece(id, first));

@@ -22,12 +22,17 @@ constexpr uint64_t kApplyMsMax = 50;
 constexpr size_t kAwaitedMax = 4096;
 constexpr uint64_t kAwaitedTickMs = 250;
 
+/// True if `space` has no row from `from` on. False after a read error.
+bool is_empty(const types::StateReader& state, types::Space space, Bytes from = {}) {
+  const auto keys = types::scan_keys(state, space, {std::move(from), {}}, 1);
+  return keys && keys->empty();
+}
+
 }  // namespace
 
 bool Applier::apply(bool control) {
   bool progress = false;
-  const std::set<list::ListId> ids = lists_.unapplied();
-  for (const list::ListId& id : ids) {
+  for (const list::ListId& id : std::set(lists_.unapplied())) {
     ListState* state = lists_.find(id);
     if (state->record.name.control != control) continue;
     if (!control && !began_ms_) began_ms_ = world_.now_ms();
@@ -259,10 +264,7 @@ bool Applier::may_have_dead_data() const {
   const types::CrdtType* type = core_.type();
   const BytesView from =
       type && type->has(types::Feature::sequence) ? type->past_prefix().value_or("") : "";
-  bool empty = true;
-  const auto scanned = state().scan(types::Space::index, from, {}, false,
-                                    [&](BytesView, BytesView) { return empty = false; });
-  return membership_->kept().keep_ms > 0 || !empty || !scanned;
+  return !is_empty(state(), types::Space::index, Bytes(from)) || membership_->kept().keep_ms > 0;
 }
 
 void Applier::finish() {
@@ -293,12 +295,8 @@ void Applier::watch_keys() {
   const bool fetches = core_.bulk.jobs() > 0 || (fetches_ && behind_);
   if (fetches == std::exchange(fetches_, fetches)) return;
   keys_.reset();
-  if (!fetches) return;
-  bool empty = true;
-  const auto scanned = ChannelState(turn_.txn, core_.number)
-                           .scan(types::Space::state, {}, {}, false,
-                                 [&](BytesView, BytesView) { return empty = false; });
-  if (scanned && empty) keys_ = std::make_unique<KeyFilter>();
+  if (fetches && is_empty(ChannelState(turn_.txn, core_.number), types::Space::state))
+    keys_ = std::make_unique<KeyFilter>();
 }
 
 std::unique_ptr<types::NodeSource> Applier::make_source(

@@ -43,12 +43,11 @@ bool may_fork_earlier(const Lists& lists, const sync::ClockEntry& theirs) {
 
 void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, BytesView bytes) {
   if (core_.quarantine) return;
-  auto message =
+  auto received =
       talk_.receive(from, peer, bytes, [this](const auto& key) { return core_.is_member(key); });
-  if (message) take_message(from, std::move(*message), peer != nullptr);
-}
-
-void Arrivals::take_message(std::string_view from, sync::Message message, bool by_stream) {
+  if (!received) return;
+  sync::Message& message = *received;
+  const bool by_stream = peer != nullptr;
   const uint64_t now = world_.now_ms();
   sync::Replicator& replicator = talk_.replicator();
   if (const auto* own = std::get_if<sync::ClockMessage>(&message.body);

@@ -38,7 +38,6 @@ class Arrivals : ChannelPart {
                          const std::function<void(list::Node)>& on_revoked);
 
  private:
-  void take_message(std::string_view from, sync::Message message, bool by_stream);
   std::map<list::ListId, list::At> take_nodes(std::vector<Bytes> blocks);
   void serve(const sync::Want& want, const list::PublicKey& requester);
   bool keeps(const list::At& at) const;

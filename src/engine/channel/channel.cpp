@@ -54,12 +54,11 @@ bool Channel::peer_has(std::string_view peer, const list::At& at) const {
     auto writers = core_.again.writers(at);
     places = writers ? std::move(*writers) : std::vector<list::At>{};
   }
-  const auto& peers = core_.talk.replicator().peers();
   const bool is_public = core_.membership && core_.membership->manifest().is_public;
-  return std::any_of(peers.begin(), peers.end(), [&](const auto& item) {
+  return std::ranges::any_of(core_.talk.replicator().peers(), [&](const auto& item) {
     const bool counts =
         peer == "any" ? is_public || item.second.member : access::did_from(item.first) == peer;
-    return counts && std::any_of(places.begin(), places.end(), [&](const list::At& place) {
+    return counts && std::ranges::any_of(places, [&](const list::At& place) {
              return core_.talk.replicator().peer_has(item.first, place);
            });
   });
@@ -209,8 +208,8 @@ ChannelInfo Channel::info() const {
     if (peer.member || !members.contains(peer.boot))
       out.peers.push_back({access::did_from(key), peer.last_seen_wall_ms, peer.wall_lead_ms,
                            core_.reach.lane.reaches(key, core_.record.cid)});
-  if (core_.membership) out.epoch = core_.membership->generation();
   if (core_.membership) {
+    out.epoch = core_.membership->generation();
     const access::KeepOp kept = core_.membership->kept();
     out.kept = {kept.history_ms, kept.keep_ms ? std::optional(kept.keep_ms) : std::nullopt};
     if (kept.forgets() && core_.rules().drops_tombstones)

@@ -75,8 +75,4 @@ void HeadQueries::respond(const list::PublicKey& to, BytesView nonce,
   send(to, out.out());
 }
 
-void HeadQueries::send(const list::PublicKey& to, BytesView body) {
-  if (const auto sealed = access::seal(to, body)) talk_.send_signed(to, 'H' + *sealed);
-}
-
 }  // namespace ptwop::engine

@@ -34,7 +34,9 @@ class HeadQueries : ChannelPart {
  private:
   void request(HeadQuery& query);
   void respond(const list::PublicKey& to, BytesView nonce, const list::PublicKey& writer);
-  void send(const list::PublicKey& to, BytesView body);
+  void send(const list::PublicKey& to, BytesView body) {
+    if (const auto sealed = access::seal(to, body)) talk_.send_signed(to, 'H' + *sealed);
+  }
 
   const Roles& roles_;
   std::vector<std::weak_ptr<HeadQuery>> queries_;

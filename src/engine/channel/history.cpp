@@ -37,12 +37,11 @@ Result<void> History::expand_prefixes(Written& out) const {
   for (const types::Touched& touched : out.touched)
     if (touched.is_prefix) prefixes.insert(touched.row);
   for (const Bytes& prefix : prefixes) {
-    PTWOP_CHECK(rows.scan(types::Space::state, prefix, types::after_prefix(prefix), false,
-                          [&](BytesView row, BytesView) {
-                            out.touched.push_back({Bytes(row)});
-                            out.bytes += row.size();
-                            return true;
-                          }));
+    PTWOP_TRY(auto keys, types::scan_keys(rows, types::Space::state, types::keys_with(prefix)));
+    for (Bytes& row : keys) {
+      out.bytes += row.size();
+      out.touched.push_back({std::move(row)});
+    }
   }
   return {};
 }

@@ -135,7 +135,7 @@ Result<void> Roles::evaluate() {
           if (!membership_->apply_again(node, *ops, outer, list->record.grant, world_.me))
             world_.refuse("void");
     }));
-    if (!result) return result;
+    PTWOP_CHECK(result);
   }
   grew_ = true;
   return {};

@@ -221,8 +221,7 @@ std::vector<list::At> Writer::seen_by(const list::ListId& own, bool control) con
 
 void Writer::close_node() {
   if (!open_) return;
-  OpenNode open = std::move(*open_);
-  open_.reset();
+  OpenNode open = *std::exchange(open_, std::nullopt);
   finish_node(open.node, open.ops, open.pending.size() == 1, open.key);
   std::string at = open.node.at().token();
   for (const Pending& pending : open.pending)

@@ -99,7 +99,10 @@ class Writer : ChannelPart {
   Done<Written> held_by(const ClosedFlag& owner, const types::CrdtType& type,
                         const std::vector<Bytes>& ops, Done<Written> done);
   bool replay(const std::string& request, Done<Written>& done);
-  types::OpId next_id() const;
+  /// Returns the ID that the next operation in the open node will get.
+  types::OpId next_id() const {
+    return op_id(open_->node, static_cast<uint32_t>(open_->ops.size()));
+  }
   Result<bool> needs_stamps(const types::CrdtType& type, const types::StateReader& state,
                             const std::vector<Bytes>& ops) const;
   Result<void> open_node_for(const types::CrdtType& type, const types::StateReader& state,

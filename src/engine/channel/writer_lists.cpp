@@ -96,8 +96,7 @@ bool Writer::is_full(const ListRecord& list) const {
   if (!core_.carries()) return true;
   const access::KeepOp kept = membership_->kept();
   if (!kept.forgets() || PTWOP_MUTANT(list_never_full)) return false;
-  const uint64_t wall = world_.wall_ms();
-  const uint64_t since_ms = wall - std::min(wall, kept.window_ms());
+  const uint64_t since_ms = earlier_by(world_.wall_ms(), kept.window_ms());
   uint64_t nodes = 0;
   for (const list::ListId& id : lists_.present()) {
     const ListRecord& other = lists_.find(id)->record;
@@ -166,12 +165,6 @@ void Writer::prepare_to_settle() {
   if (const ListState* own = lists_.find(own_[false].id);
       own && !membership_->settles(world_.me.key(), own->record.grant))
     renew_own(false);
-}
-
-/// Returns the ID that the next operation in the open node will get.
-types::OpId Writer::next_id() const {
-  return {open_->node.time, open_->node.id, open_->node.number,
-          static_cast<uint32_t>(open_->ops.size())};
 }
 
 /// True if any of `ops` needs an explicit timestamp to win over the existing value. That happens

@@ -178,17 +178,14 @@ Result<bool> Compactor::reappend(Job& job, Liveness::Parts<T>& parts, Make make)
 }
 
 Result<void> Compactor::write_excerpts(Job& job) {
-  if (job.written.empty()) {
-    const std::string_view why = excerpt_obstacle(job);
-    if (!why.empty()) {
-      if (world_.now_ms() < job.asked_ms + kResponseMs)
-        throttle_.rest(kResponseMs / 20);
-      else if (job.pass != Pass::space && is_admin() && job.scan->result().frees_values)
-        job.step = Step::write_copies;
-      else
-        finish(job.pass == Pass::space ? "" : why);
-      return {};
-    }
+  if (const std::string_view why = job.written.empty() ? excerpt_obstacle(job) : ""; !why.empty()) {
+    if (world_.now_ms() < job.asked_ms + kResponseMs)
+      throttle_.rest(kResponseMs / 20);
+    else if (job.pass != Pass::space && is_admin() && job.scan->result().frees_values)
+      job.step = Step::write_copies;
+    else
+      finish(job.pass == Pass::space ? "" : why);
+    return {};
   }
   const auto make = [this](Applier::Part& part, const Liveness::Excerpt& excerpt) {
     for (const auto& [index, op] : excerpt.reduced) part.ops[index] = op;

@@ -74,10 +74,8 @@ bool Eraser::is_ready(const Entry& entry, const PendingCompactions::Covered& cov
   if (entry.op.since_ms > pending_.erase_time_ms() || PTWOP_MUTANT(list_never_erased)) return false;
   if (!core_.rules().keeps_copies) return sums_.is_ready(entry.op, entry.list);
   // A replica that has lost its key keeps what it shows.
-  const ListState* list = lists_.find(entry.list);
-  if (list && !membership_->readable() &&
-      list->record.applied.number > list->record.compacted.number)
-    return false;
+  const ListRecord& list = lists_.record_or_empty(entry.list);
+  if (!membership_->readable() && list.applied.number > list.compacted.number) return false;
   return pending_.has_replacements(entry, covered) || PTWOP_MUTANT(compacted_too_early);
 }
 
@@ -343,14 +341,13 @@ void Eraser::update_dropped() {
   next_drop_ms_ = UINT64_MAX;
   auto gone = std::make_shared<DroppedLists>();
   for (const auto& [id, compacted] : membership_->compactions()) {
-    const ListState* state = lists_.find(id);
+    const ListRecord& list = lists_.record_or_empty(id);
     // Followers may not have read a tail that was erased later.
-    if (!state || !state->record.is_gone() || compacted.op.number < state->record.compacted.number)
-      continue;
+    if (!list.is_gone() || compacted.op.number < list.compacted.number) continue;
     if (wall < compacted.said_ms + kFollowersMs)
       next_drop_ms_ = std::min(next_drop_ms_, compacted.said_ms + kFollowersMs);
     else
-      (*gone)[id] = is_side_list(state->record) ? 0 : std::max((*gone)[id], compacted.said_ms);
+      (*gone)[id] = is_side_list(list) ? 0 : std::max((*gone)[id], compacted.said_ms);
   }
   core_.feed.set_dropped(std::move(gone));
 }

@@ -103,9 +103,7 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     copy_whole(node, SIZE_MAX);
     return true;
   }
-  const ListState* origin = lists_.find(node.id);
-  const bool is_adopted =
-      core_.type() == &types::kv_type() && (!origin || node.number > origin->record.applied.number);
+  const bool is_adopted = core_.type() == &types::kv_type() && !lists_.is_reached(node.at());
   for (; judged_ < part.ops.size(); ++judged_) {
     if (!throttle.has_budget()) return false;
     const auto index = static_cast<uint32_t>(part.ops.size() - 1 - judged_);
@@ -176,9 +174,8 @@ Result<bool> LivenessScan::rely_on(const types::OpId& write) {
 Result<void> LivenessScan::conclude(const Applier::Part& part) {
   const list::Node& node = part.node;
   // Without this copy, its writer would re-append a node that a fork cut off once more.
-  if (const ListState* list = lists_.find(node.id); list && list->record.cut &&
-                                                    node.number >= list->record.cut &&
-                                                    !PTWOP_MUTANT(fork_copies_go)) {
+  const uint64_t cut = lists_.record_or_empty(node.id).cut;
+  if (cut && node.number >= cut && !PTWOP_MUTANT(fork_copies_go)) {
     note_survivors(part.ops, retained::kFork);
     copy_whole(node, SIZE_MAX);
     return {};
@@ -233,7 +230,6 @@ Result<std::optional<std::vector<Bytes>>> LivenessScan::check_excerpt(const Appl
   const std::optional<std::vector<Bytes>> unusable;
   const auto ops = applier_.open_ops(excerpt);
   if (!ops || PTWOP_MUTANT(excerpt_unchecked)) return ops;
-  const list::Node& node = part.node;
   for (const uint32_t index : findings_.excerpt.needed) {
     if (index >= ops->size()) return unusable;
     const Bytes& op = (*ops)[index];
@@ -244,8 +240,7 @@ Result<std::optional<std::vector<Bytes>>> LivenessScan::check_excerpt(const Appl
     // Its writer may have reduced it at an earlier time, and so by less.
     const auto theirs = core_.type()->read(op), ours = core_.type()->read(part.ops[index]);
     if (!theirs || theirs->key != ours->key || theirs->stamp != ours->stamp) return unusable;
-    const types::OpContext at = op_context(node, index);
-    PTWOP_TRY(const types::Verdict verdict, judge_->judge(at, op));
+    PTWOP_TRY(const types::Verdict verdict, judge_->judge(op_context(part.node, index), op));
     if (verdict.op != reduced->second) return unusable;
   }
   return ops;

@@ -51,8 +51,7 @@ Result<void> add_up(const types::CrdtType& type, const list::Node& node,
   for (uint32_t index = 0; index < ops.size(); ++index) {
     if (type.unknown(ops[index]) != types::CrdtType::Unknown::no)
       return fail(Code::no_read_key, "a batch has an operation that this version does not know");
-    const types::OpContext at = op_context(node, index);
-    PTWOP_CHECK(type.apply(totals, at, ops[index]));
+    PTWOP_CHECK(type.apply(totals, op_context(node, index), ops[index]));
   }
   return {};
 }

@@ -15,7 +15,9 @@ void Lists::drop_first(ListState& state, const list::Node& node) {
   world_.turn.txn.erase(Table::nodes, node_key(channel_, node.id, node.number));
   state.record.compacted = node.position();
   if (state.record.applied.number < node.number) state.record.applied = node.position();
-  tell_compacted(node.id, state);
+  // Updates the advertised position if compaction has passed the limit set by a revocation. In that
+  // case `tell` reads nothing, so it cannot fail.
+  if (state.ceiling() == state.record.compacted.number) (void)tell(node.id, state);
   note_changed(node.id);
   to_pack_.try_emplace(node.id, UINT64_MAX);
 }
@@ -35,12 +37,6 @@ void Lists::drop_from(ListState& state, const list::Node& node, uint64_t time) {
   (void)tell(node.id, state);
   note_changed(node.id);
   to_pack_.try_emplace(node.id, UINT64_MAX);
-}
-
-// Updates the advertised position if compaction has passed the limit set by a revocation. In that
-// case `tell` reads nothing, so it cannot fail.
-void Lists::tell_compacted(const list::ListId& id, const ListState& state) {
-  if (state.ceiling() == state.record.compacted.number) (void)tell(id, state);
 }
 
 void Lists::take_compacted(const access::CompactOp& op, const access::Membership& membership,

@@ -170,7 +170,6 @@ class Lists {
   void hold(ListState& state, Arrived arrived);
   void note_changed(const list::ListId& id);
   Result<void> tell(const list::ListId& id, const ListState& state);
-  void tell_compacted(const list::ListId& id, const ListState& state);
   void take_stray(Arrived arrived);
   void compare_with_held(ListState& state, Arrived arrived);
   Result<ipld::Cid> name_of(const ListState& state, const list::ListId& id, uint64_t number) const;

@@ -86,11 +86,10 @@ std::optional<Arrived> PendingNodes::drop(const list::ListId& list, uint64_t num
 }
 
 void PendingNodes::drop_all(const list::ListId& list) {
-  const auto it = lists_.find(list);
-  if (it == lists_.end()) return;
-  bytes_ -= it->second.bytes;
-  count_ -= it->second.nodes.size();
-  lists_.erase(it);
+  const auto dropped = lists_.extract(list);
+  if (!dropped) return;
+  bytes_ -= dropped.mapped().bytes;
+  count_ -= dropped.mapped().nodes.size();
 }
 
 void PendingNodes::drop_beyond(const list::ListId& list, uint64_t number) {

@@ -17,8 +17,8 @@ constexpr size_t kPieceSize = 256 << 10, kPiecesMax = 40, kStrangersPiecesMax = 
 constexpr size_t kOffersMax = 4;  ///< Being received at once.
 constexpr uint64_t kRescuedKeptMs = 3'600'000;
 constexpr uint64_t kRoundMsMin = 2'000, kRoundMsMax = 60'000;
-constexpr uint64_t kSeniorAdminMs =
-    30'000;  ///< An admin waits this long per senior admin, up to two.
+/// An admin waits this long per senior admin, up to two.
+constexpr uint64_t kSeniorAdminMs = 30'000;
 constexpr uint64_t kSilentMsMax = 600'000;  ///< A member that is silent for longer gets no offers.
 /// How long an orphan applies after an admin's receipt. An admin that goes offline meanwhile stops
 /// being a receiver before that, which extends the wait.
@@ -147,11 +147,11 @@ Result<void> Rescue::add_other_orphans(Nodes& nodes) const {
 Result<void> Rescue::offer_as_cut_off(const Nodes& orphans) {
   for (const access::Repeated& orphan : orphans) PTWOP_CHECK(cut_off_.add_orphan(orphan.node));
   const list::Node& first = orphans.front().node;
-  const ListState* list = lists_.find(first.id);
   const bool vouches =
       membership_->may_write(world_.me.key()) && !access::is_admin_list(first.list);
   const uint64_t now = world_.now_ms();
-  if ((list && list->record.compacted.number) || now < waiting_since_ms_ + kRoundMsMax) return {};
+  const ListRecord& list = lists_.record_or_empty(first.id);
+  if (list.compacted.number || now < waiting_since_ms_ + kRoundMsMax) return {};
   // An admin that returns gets time to act, but less than it stays a receiver after one message.
   if (receivers(nullptr).empty()) copy_due_ms_ = std::max(copy_due_ms_, now + kSilentMsMax / 2);
   NodeCheck check = make_check();
