@@ -25,11 +25,6 @@ constexpr size_t kFailedMax = 1024;
 
 }  // namespace
 
-bool Bulk::is_penalised(const list::ListId& list, const list::PublicKey& peer) const {
-  const auto it = failed_.find({list, peer});
-  return it != failed_.end() && world_.now_ms() < it->second.until_ms;
-}
-
 void Bulk::offer(std::vector<Bytes> roots) {
   for (Bytes& root : roots) {
     const ipld::Cid cid = ipld::Cid::of(root);
@@ -93,10 +88,6 @@ void Bulk::end(Jobs::iterator job, bool failed) {
   }
   jobs_.erase(job);
   --totals_.jobs;
-}
-
-void Bulk::stop() {
-  while (!jobs_.empty()) end(jobs_.begin(), false);
 }
 
 void Bulk::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {

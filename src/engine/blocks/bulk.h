@@ -44,7 +44,9 @@ class Bulk {
   bool fetches(const list::ListId& list) const { return jobs_.contains(list); }
   size_t jobs() const { return jobs_.size(); }
   /// Kubo went away, and with it what was on its way.
-  void stop();
+  void stop() {
+    while (!jobs_.empty()) end(jobs_.begin(), false);
+  }
 
  private:
   enum class Kind : uint8_t { root, runs, node, items };
@@ -79,7 +81,10 @@ class Bulk {
   void ask(const list::ListId& list, Job& job);
   void drop_slot(Slot& slot);
   void end(Jobs::iterator job, bool failed);
-  bool is_penalised(const list::ListId& list, const list::PublicKey& peer) const;
+  bool is_penalised(const list::ListId& list, const list::PublicKey& peer) const {
+    const auto it = failed_.find({list, peer});
+    return it != failed_.end() && world_.now_ms() < it->second.until_ms;
+  }
   uint64_t held(const list::ListId& list) const {
     return sync::number_held(lists_.holdings(), list);
   }

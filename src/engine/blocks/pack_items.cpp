@@ -9,7 +9,7 @@
 namespace ptwop::engine {
 
 Result<void> PackItems::each(const Span& span, const std::function<bool(Item)>& use) {
-  /// Cache limit. Larger than the number of links in a large pack.
+  // Cache limit. Larger than the number of links in a large pack.
   constexpr size_t kLinksMax = 16'384;
   const auto key_of = [&](uint64_t number) { return node_key(span.channel, span.list, number); };
   if (links_.size() >= kLinksMax) links_.clear();

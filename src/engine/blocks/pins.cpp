@@ -98,14 +98,6 @@ Result<void> Pins::open() {
   });
 }
 
-void Pins::wish_at(uint32_t channel, uint64_t at_ms) {
-  if (wished_.try_emplace(channel, at_ms).second) by_due_.emplace(at_ms, channel);
-}
-
-void Pins::drop_wish(uint32_t channel) {
-  if (const auto wished = wished_.extract(channel)) by_due_.erase({wished.mapped(), channel});
-}
-
 void Pins::wish(uint32_t channel) {
   const Pin& pin = pins_[channel];
   wish_at(channel, std::max(world_.now_ms(), pin.changed_ms ? pin.changed_ms + kChangeMs : 0));

@@ -36,7 +36,9 @@ class Pins {
   void wish(uint32_t channel);
   /// Kubo may have lost it: it is pinned anew, with the next root or, if none is to come, at once.
   void again(uint32_t channel, bool at_once);
-  void drop_wish(uint32_t channel);
+  void drop_wish(uint32_t channel) {
+    if (const auto wished = wished_.extract(channel)) by_due_.erase({wished.mapped(), channel});
+  }
   /// Channels whose pin is to be changed.
   size_t count() const;
   /// It is pinned, or will be.
@@ -78,7 +80,9 @@ class Pins {
     unsigned failures = 0;
   };
   void fail(uint32_t channel, Pin& pin);
-  void wish_at(uint32_t channel, uint64_t at_ms);
+  void wish_at(uint32_t channel, uint64_t at_ms) {
+    if (wished_.try_emplace(channel, at_ms).second) by_due_.emplace(at_ms, channel);
+  }
   void record(uint32_t channel, const Pin& pin);
   void drop(const ipld::Cid& cid);
 

@@ -34,16 +34,6 @@ const types::CrdtType* ChannelCore::type() const {
   return known ? &types::crdt_of(*known) : nullptr;
 }
 
-bool ChannelCore::is_signed() const {
-  const types::CrdtType* known = type();
-  return known && known->is_signed();
-}
-
-bool ChannelCore::is_derived() const {
-  const types::CrdtType* known = type();
-  return known && known->is_derived();
-}
-
 bool ChannelCore::may_reappend(const list::Node& node) const {
   return (node.list.writer == world.me.key() && !access::is_admin_list(node.list)) ||
          membership->is_admin(world.me.key());
@@ -53,10 +43,6 @@ bool ChannelCore::is_cut_off(const list::PublicKey& writer, const list::At& at) 
   const ListState* list = lists.find(at.list);
   if (!list) return membership->is_cut_off(writer, at);
   return list->revoked && at.position.number > list->record.limit;
-}
-
-void ChannelCore::get_block(const ipld::Cid& cid, const list::PublicKey& holder) const {
-  reach.blocks.get(record.cid, cid, holder, [this](const auto& key) { return is_member(key); });
 }
 
 Result<std::optional<list::Node>> ChannelCore::counted(const Place& place,

@@ -88,9 +88,15 @@ struct ChannelCore {
     return type() ? type()->compaction_rules() : types::CompactionRules();
   }
   /// True if authors sign the channel's writes, as in `owned`.
-  bool is_signed() const;
+  bool is_signed() const {
+    const types::CrdtType* known = type();
+    return known && known->is_signed();
+  }
   /// See types::Type::is_derived.
-  bool is_derived() const;
+  bool is_derived() const {
+    const types::CrdtType* known = type();
+    return known && known->is_derived();
+  }
   /// True if this daemon's role lets it re-append the data node `node`, or an excerpt of it.
   bool may_reappend(const list::Node& node) const;
   bool is_member(const list::PublicKey& key) const {
@@ -103,7 +109,9 @@ struct ChannelCore {
     return key == world.me.key() || reach.lane.reaches(key, record.cid);
   }
   /// Fetches a block that `holder` has, over a stream if possible. Outcome: Channel::on_block.
-  void get_block(const ipld::Cid& cid, const list::PublicKey& holder) const;
+  void get_block(const ipld::Cid& cid, const list::PublicKey& holder) const {
+    reach.blocks.get(record.cid, cid, holder, [this](const auto& key) { return is_member(key); });
+  }
   list::ListName own_list(bool control) const {
     return {world.me.key(), control ? record.control : record.data, control};
   }

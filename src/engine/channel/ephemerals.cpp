@@ -31,20 +31,12 @@ Ephemerals::Ephemerals(ChannelCore& core, const Applier& applier, Writer& writer
   if (world_.stats.turns > 0) reclaim_until_ms_ = 0;
 }
 
+void Ephemerals::check_soon() { check_at_ms_ = std::min(check_at_ms_, world_.now_ms() + kCheckMs); }
+
 void Ephemerals::on_grown(const ListRecord& list) {
   Moment& grown = grown_[list.name.writer];
   grown = {world_.now_ms(), std::max(grown.wall_ms, list.time >> 16)};
   check_soon();
-}
-
-void Ephemerals::check_now() {
-  check_at_ms_ = 0;
-  tick();
-}
-
-void Ephemerals::release_unowned() {
-  reclaim_until_ms_ = 0;
-  check_now();
 }
 
 void Ephemerals::tick() {

@@ -16,13 +16,19 @@ class Ephemerals : ChannelPart {
   void tick();
   uint64_t due_ms() const { return check_at_ms_; }
   /// Schedules a check, because ownership may have changed.
-  void check_soon() { check_at_ms_ = std::min(check_at_ms_, world_.now_ms() + kCheckMs); }
+  void check_soon();
   /// Records that a node of `list` arrived by any route, which shows that its writer is alive.
   void on_grown(const ListRecord& list);
   /// Checks immediately. Call it when a client connection has closed.
-  void check_now();
+  void check_now() {
+    check_at_ms_ = 0;
+    tick();
+  }
   /// Like check_now(), but does not wait for clients to reconnect after a restart.
-  void release_unowned();
+  void release_unowned() {
+    reclaim_until_ms_ = 0;
+    check_now();
+  }
 
  private:
   using Places = std::set<std::string, std::less<>>;

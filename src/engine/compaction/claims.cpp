@@ -107,10 +107,6 @@ Result<void> Claims::add(const types::OpId& id, Claim claim) {
   return {};
 }
 
-void Claims::forget(const list::Node& node, const std::vector<uint32_t>& indices) {
-  for (const uint32_t index : indices) turn_.txn.erase(Table::meta, key(op_id(node, index)));
-}
-
 Result<std::vector<Bytes>> Claims::applied_ops(const Place& place) const {
   PTWOP_TRY(const auto node, core_.counted(place));
   return (node ? applier_.open_ops(*node) : std::nullopt).value_or(std::vector<Bytes>());

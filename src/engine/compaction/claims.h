@@ -37,7 +37,9 @@ class Claims : ChannelPart {
   /// The same for a node that is cut off. It first forgets the erased writes that are cut off too.
   Result<NodeClaims> valid_of(const list::Node& node);
   Result<void> add(const list::Node& node, const NodeClaims& claims);
-  void forget(const list::Node& node, const std::vector<uint32_t>& indices);
+  void forget(const list::Node& node, const std::vector<uint32_t>& indices) {
+    for (const uint32_t index : indices) turn_.txn.erase(Table::meta, key(op_id(node, index)));
+  }
   /// Call after one form of a part was erased. Claims the writes that replace its lost operations.
   Result<void> note_erased(const list::Node& node, const std::vector<Bytes>& ops,
                            bool from_carrier);

@@ -31,6 +31,7 @@ class InvalidCompactions : ChannelPart {
  private:
   /// A `compact` that only a fork has cut off is re-appended within this time.
   static constexpr uint64_t kTakeBackMs = 30'000;
+
   using Times = std::map<list::ListId, uint64_t>;
   TakeBack judge(const list::ListId& id, const ListRecord& list) const;
   /// Erases the rest of the list. Returns false if it must be called again.

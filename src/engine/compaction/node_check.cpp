@@ -53,10 +53,6 @@ Result<RowChanges> NodeCheck::observe(const list::Node& part, const std::vector<
   return before.compare(state, *source);
 }
 
-bool NodeCheck::matters(const RowChanges& changes) const {
-  return changes.visible || (changes.deletion_stamp && changes.deletion_stamp >> 16 >= horizon_ms_);
-}
-
 void NodeCheck::set_orphan(const list::Node& part, bool orphan) {
   applier_.recount_quietly(part, [&] {
     if (!orphan) return again_.remove(part, {});

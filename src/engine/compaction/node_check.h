@@ -47,7 +47,10 @@ class NodeCheck : ChannelPart {
   }
   /// Puts the claims for a part that is erased with the node `holder`.
   Result<void> note_erased(const Applier::Part& part, const list::Node& holder);
-  bool matters(const RowChanges& changes) const;
+  bool matters(const RowChanges& changes) const {
+    return changes.visible ||
+           (changes.deletion_stamp && changes.deletion_stamp >> 16 >= horizon_ms_);
+  }
   /// Runs `undo`, and reverses it if the part is needed and `keep` is set. Returns true if so.
   Result<bool> remove_part(const list::Node& part, const std::vector<Bytes>& ops, bool keep,
                            const Step& undo);

@@ -102,12 +102,10 @@ PendingCompactions::Covered PendingCompactions::find_covered() const {
 
 uint64_t PendingCompactions::unapplied_ms(const Covered& covered) const {
   uint64_t latest_ms = 0;
-  for (const Entry& entry : all_) {
-    const ListState* list = lists_.find(entry.list);
+  for (const Entry& entry : all_)
     if (covered.contains(entry.list) && entry.op.since_ms <= erase_time_ms() &&
-        (!list || list->record.applied.number < entry.op.number))
+        !lists_.is_reached({entry.list, entry.op.last()}))
       latest_ms = std::max(latest_ms, entry.op.since_ms);
-  }
   return latest_ms;
 }
 

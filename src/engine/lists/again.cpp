@@ -138,11 +138,6 @@ void Again::remove(const list::Node& node, const list::At& by) {
   world_.turn.txn.erase(Table::meta, key(node, by));
 }
 
-Result<bool> Again::has(const list::At& at) const {
-  PTWOP_TRY(const auto found, writers(at));
-  return !found.empty();
-}
-
 Result<std::optional<list::At>> Again::writer(const Place& place) const {
   std::optional<list::At> first;
   if (!any(place.list)) return first;

@@ -76,7 +76,10 @@ class Again {
                                               const Place& place, const Epochs& epochs,
                                               CarrierReader& carriers, const ipld::Cid& but = {},
                                               const list::Node* known = nullptr);
-  Result<bool> has(const list::At& at) const;
+  Result<bool> has(const list::At& at) const {
+    PTWOP_TRY(const auto found, writers(at));
+    return !found.empty();
+  }
   Result<std::optional<list::Node>> node(const list::At& at) const;
   /// Where what counts there was written again (without the tag: 0), if somewhere.
   Result<std::optional<list::At>> writer(const Place& place) const;

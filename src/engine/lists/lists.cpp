@@ -42,11 +42,6 @@ Result<void> Lists::load() {
   });
 }
 
-ListState* Lists::find(const list::ListId& list) {
-  const auto it = lists_.find(list);
-  return it == lists_.end() ? nullptr : &it->second;
-}
-
 void Lists::append_own(const list::Node& node, const Bytes& block, bool applied) {
   ListState& state = lists_[node.id];
   assert(node.number == state.record.held.number + 1 && node.prev == state.record.head);
@@ -159,13 +154,12 @@ access::Limit Lists::limit(const list::ListId& id, const list::ListName& name,
   access::Limit out = membership.limit(id, name, grant);
   size_t steps = lists_.size();  // a hostile admin's grants may go in a circle
   for (auto at = grant; at && out.number == 0 && !out.revoked && steps > 0; --steps) {
-    const auto by = lists_.find(at->list);
-    if (by == lists_.end()) break;
-    const ListRecord& record = by->second.record;
-    const access::Limit end = membership.limit(by->first, record.name, record.grant);
+    const ListRecord* by = record(at->list);
+    if (!by) break;
+    const access::Limit end = membership.limit(at->list, by->name, by->grant);
     out.revoked = end.revoked && at->position.number > end.number;
     if (end.number) break;
-    at = record.grant;
+    at = by->grant;
   }
   return out;
 }

@@ -48,7 +48,10 @@ class Lists {
   const std::set<list::ListId>& present() const { return present_; }
   /// Nodes of all lists that are applied; of data where it cannot be read: that may count.
   uint64_t count(bool readable) const;
-  ListState* find(const list::ListId& list);
+  ListState* find(const list::ListId& list) {
+    const auto found = lists_.find(list);
+    return found == lists_.end() ? nullptr : &found->second;
+  }
   const ListState* find(const list::ListId& list) const {
     const auto found = lists_.find(list);
     return found == lists_.end() ? nullptr : &found->second;

@@ -17,11 +17,6 @@ constexpr uint64_t kUnknownKeptMs = 60'000;
 
 }  // namespace
 
-PendingNodes::Nodes* PendingNodes::find(const list::ListId& list) {
-  const auto it = lists_.find(list);
-  return it == lists_.end() ? nullptr : &it->second.nodes;
-}
-
 Arrived* PendingNodes::find(const list::ListId& list, uint64_t number) {
   Nodes* const nodes = find(list);
   if (!nodes) return nullptr;

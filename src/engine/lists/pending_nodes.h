@@ -26,7 +26,10 @@ class PendingNodes {
 
   bool contains(const list::ListId& list) const { return lists_.contains(list); }
   /// Returns the list's pending nodes, or null if it has none.
-  Nodes* find(const list::ListId& list);
+  Nodes* find(const list::ListId& list) {
+    const auto it = lists_.find(list);
+    return it == lists_.end() ? nullptr : &it->second.nodes;
+  }
   Arrived* find(const list::ListId& list, uint64_t number);
   void add(Arrived arrived, uint64_t now_ms);
   /// Returns whether `arrived` fits in the buffer. To make room it evicts nodes of the same list

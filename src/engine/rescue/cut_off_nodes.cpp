@@ -93,7 +93,7 @@ bool CutOffNodes::had_role(const list::PublicKey& writer, access::Role role) con
 
 Result<bool> CutOffNodes::take(const CutOffItem& item, const list::PublicKey* from,
                                uint64_t horizon_ms) {
-  /// Beyond this, offers of members that cannot write are dropped.
+  // Beyond this, offers of members that cannot write are dropped.
   constexpr uint64_t kStoredBytesMax = 256 << 20;
   const list::Node& node = item.node;
   const bool needs_admin = access::is_admin_list(node.list);
