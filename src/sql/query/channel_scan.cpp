@@ -88,7 +88,7 @@ Result<std::vector<ScannedRow>> ChannelScan::read_range() {
     }
     if (plan_.by_exact_value && !last && types::doc_index_rounds(key) &&
         without_id(key) == without_id(stored[i + 1].first)) {
-      const KeyRange run = prefix_range(without_id(key));
+      const KeyRange run = types::keys_with(Bytes(without_id(key)));
       run_ = Run{intersection({range}, {run}).front()};
       (plan_.backwards ? range.until : range.from) = plan_.backwards ? run.from : run.until;
       batch_rows_ = kFirstBatchRows;
@@ -111,13 +111,13 @@ Result<std::vector<ScannedRow>> ChannelScan::read_run() {
   std::map<SortKey, ScannedRow, decltype(precedes)> sorted(precedes);
   const auto from = std::exchange(run_->next, std::nullopt);
   size_t bytes = 0;
-  const auto add = [&](BytesView key) -> Result<void> {
+  const auto add = [&](BytesView key, BytesView) -> Result<bool> {
     if (context_.late()) return sql::sqlite_error(nullptr, SQLITE_INTERRUPT);
     PTWOP_TRY(auto row, row_at(key, {}));
-    if (!row) return {};
+    if (!row) return true;
     PTWOP_TRY(types::Cell cell, types::doc_cell(row->shown.value, plan_.path));
     SortKey at{std::move(cell), row->key};
-    if ((from && precedes(at, *from)) || (run_->next && precedes(*run_->next, at))) return {};
+    if ((from && precedes(at, *from)) || (run_->next && precedes(*run_->next, at))) return true;
     bytes += bytes_of(*row);
     sorted.emplace(std::move(at), std::move(*row));
     while (bytes > kSortPassBytes && sorted.size() > 1) {
@@ -126,15 +126,9 @@ Result<std::vector<ScannedRow>> ChannelScan::read_run() {
       run_->next = last->first;
       sorted.erase(last);
     }
-    return {};
+    return true;
   };
-  Result<void> added;
-  PTWOP_CHECK(state_.scan(types::Space::index, run_->range.from, run_->range.until, plan_.backwards,
-                          [&](BytesView key, BytesView) {
-                            added = add(key);
-                            return added.ok();
-                          }));
-  if (!added) return added.error();
+  PTWOP_CHECK(types::try_scan(state_, types::Space::index, run_->range, plan_.backwards, add));
   if (!run_->next) run_.reset();
   std::vector<ScannedRow> rows;
   rows.reserve(sorted.size());

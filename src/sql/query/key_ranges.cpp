@@ -26,8 +26,6 @@ KeyRange range_for(const Condition& condition, KeyRange equal, const KeyRange& a
 
 }  // namespace
 
-KeyRange prefix_range(BytesView prefix) { return {Bytes(prefix), types::after_prefix(prefix)}; }
-
 void add_key_ranges(KeyRanges& ranges, const types::Type& type, const Condition& condition,
                     sqlite3_value* value) {
   const sql::Value given = sql::Value::of(value);
@@ -64,7 +62,7 @@ KeyRange log_order_range(const Condition& condition, sqlite3_value* value) {
 std::string log_order_of(BytesView key) { return kLogOrderPrefix + hex(key); }
 
 KeyRange index_range(std::string_view path, bool with_nulls) {
-  KeyRange range = prefix_range(types::doc_index_rows(path));
+  KeyRange range = types::keys_with(types::doc_index_rows(path));
   if (!with_nulls) range.from = types::after_prefix(types::doc_index_key(path, {}));
   return range;
 }
@@ -84,7 +82,7 @@ void add_index_ranges(KeyRanges& ranges, std::string_view path, const Condition&
   types::Cell cell = std::string(given.bytes);
   if (given.is_integer()) cell = given.integer;
   if (given.kind == sql::Value::Kind::real) cell = given.real;
-  const KeyRange equal = prefix_range(types::doc_index_key(path, cell));
+  const KeyRange equal = types::keys_with(types::doc_index_key(path, cell));
   if (condition.is_equality()) {
     for (const auto& [from, until] : keys)
       ranges.push_back({equal.from + from, until.empty() ? equal.until : equal.from + until});

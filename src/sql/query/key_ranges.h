@@ -4,16 +4,13 @@
 #include <vector>
 
 #include "sql/query/condition.h"
+#include "types/keys.h"
 #include "types/type.h"
 
 namespace ptwop::query {
 
-struct KeyRange {
-  Bytes from, until;  ///< `until` is excluded; empty: no upper limit.
-};
+using types::KeyRange;  // An empty `until` is no upper limit.
 using KeyRanges = std::vector<KeyRange>;
-
-KeyRange prefix_range(BytesView prefix);
 
 /// Appends the ranges of the state for one value of a condition on the key column.
 void add_key_ranges(KeyRanges& ranges, const types::Type& type, const Condition& condition,

@@ -90,16 +90,6 @@ Result<KeyRanges> narrowed(KeyRange all, const std::vector<Condition>& condition
   return ranges;
 }
 
-Result<bool> has_index_entries(const types::StateReader& state, const KeyRange& range) {
-  bool found = false;
-  PTWOP_CHECK(
-      state.scan(types::Space::index, range.from, range.until, false, [&](BytesView, BytesView) {
-        found = true;
-        return false;
-      }));
-  return found;
-}
-
 }  // namespace
 
 std::string ChannelColumns::name(int column) const {
@@ -151,8 +141,9 @@ Result<ScanPlan> plan_scan(const ChannelColumns& columns, const Lookup& lookup,
   const std::string& path = columns.path(lookup.column);
   // A number may also equal texts, and the entries of several values are not in key order.
   if (lookup.order == Lookup::Order::key && lookup.on_path[0].may_match_numeric_text(*operands)) {
-    PTWOP_TRY(const bool mixed, has_index_entries(state, numeric_text_range(path)));
-    if (mixed) return by_key;
+    PTWOP_TRY(const auto texts,
+              types::scan_keys(state, types::Space::index, numeric_text_range(path), 1));
+    if (!texts.empty()) return by_key;
   }
   const auto add_entries = [&](KeyRanges& to, const Condition& condition, sqlite3_value* value) {
     add_index_ranges(to, path, condition, value, by_key.ranges);

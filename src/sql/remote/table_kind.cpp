@@ -85,15 +85,10 @@ void write_kind(ipld::CborWriter& out, const std::optional<TableKind>& kind,
 }
 
 std::optional<TableKind> read_kind(ipld::CborReader& in, std::set<std::string>& indexed_columns) {
-  if (in.peek() == ipld::CborKind::null) {
-    in.null();
-    return std::nullopt;
-  }
+  if (in.try_null()) return std::nullopt;
   TableKind kind;
   in.array(3);
-  size_t count = in.array();
-  if (count > kColumnsRead) in.fail();
-  for (; in.ok() && count > 0; --count) {
+  for (size_t left = in.array_up_to(kColumnsRead); in.ok() && left > 0; --left) {
     in.array(3);
     TableKind::Column& column = kind.columns.emplace_back();
     column.name = in.text();

@@ -16,17 +16,16 @@ namespace {
 using Parents = std::map<std::string, std::set<std::string>>;
 
 Result<Parents> read_parents(sqlite3* connection) {
-  PTWOP_TRY(const Statement keys,
-            prepare(connection,
-                    "SELECT t.name, k.\"table\" FROM sqlite_schema t LEFT JOIN"
-                    " pragma_foreign_key_list(t.name) k WHERE t.type = 'table'"));
-  for (Parents parents;;) {
-    PTWOP_TRY(const bool found, next_row(keys.get()));
-    if (!found) return parents;
-    std::set<std::string>& of_table = parents[lower(text_at(keys.get(), 0))];
-    if (sqlite3_column_type(keys.get(), 1) != SQLITE_NULL)
-      of_table.insert(lower(text_at(keys.get(), 1)));
-  }
+  constexpr const char* kKeys =
+      "SELECT t.name, k.\"table\" FROM sqlite_schema t LEFT JOIN"
+      " pragma_foreign_key_list(t.name) k WHERE t.type = 'table'";
+  Parents parents;
+  PTWOP_CHECK(execute(connection, kKeys, [&](sqlite3_stmt* row) {
+    std::set<std::string>& of_table = parents[lower(text_at(row, 0))];
+    if (sqlite3_column_type(row, 1) != SQLITE_NULL) of_table.insert(lower(text_at(row, 1)));
+    return true;
+  }));
+  return parents;
 }
 
 /// The rows are (table, rowid, parent table, key), ordered by rowid. A WITHOUT ROWID table gives

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "sql/tables/weak_values.h"
 #include "types/document.h"
+#include "types/keys.h"
 #include "types/tables.h"
 
 namespace ptwop::tables {
@@ -148,20 +149,19 @@ Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch) {
 
 Result<std::optional<Bytes>> replace_lost_weak_values(const types::StateReader& state,
                                                       const Bytes& from, OpBatch& batch) {
-  Result<std::optional<Bytes>> next = std::optional<Bytes>();
-  const auto replace = [&](BytesView id, BytesView stored) -> Result<void> {
+  std::optional<Bytes> next;
+  const auto replace = [&](BytesView id, BytesView stored) -> Result<bool> {
+    if (batch.bytes() >= kPartBytes) {
+      next = id;
+      return false;
+    }
     PTWOP_TRY(const types::DocRow row, types::doc_row_from(stored));
     PTWOP_TRY(const auto object, types::row_object(state, id, row, true));
     const Bytes patch = object ? erasing_patch(*object) : Bytes();
-    return patch.empty() ? Result<void>() : batch.add({batch.patch_op(id, patch, row.upon())});
+    if (!patch.empty()) PTWOP_CHECK(batch.add({batch.patch_op(id, patch, row.upon())}));
+    return true;
   };
-  PTWOP_CHECK(state.scan(types::Space::state, from, {}, false, [&](BytesView id, BytesView stored) {
-    if (batch.bytes() >= kPartBytes)
-      next = std::optional<Bytes>(id);
-    else if (const auto done = replace(id, stored); !done)
-      next = done.error();
-    return next && !*next;
-  }));
+  PTWOP_CHECK(types::try_scan(state, types::Space::state, {from, {}}, false, replace));
   return next;
 }
 

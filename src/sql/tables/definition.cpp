@@ -299,16 +299,11 @@ Result<void> check_index(sqlite3* connection, const std::string& name) {
       " SELECT (SELECT min(cid) < 0 OR count(DISTINCT cid) < count(*) FROM part), origin = 'pk',"
       "   \"unique\" AND EXISTS (SELECT 1 FROM pragma_table_xinfo(owner) WHERE pk AND cid NOT IN"
       "     (SELECT cid FROM part WHERE upper(coll) = 'BINARY')) FROM its";
-  bool has_expression = false, is_key = false, is_stricter_than_key = false;
-  PTWOP_CHECK(execute(
-      connection, kFacts,
-      [&](sqlite3_stmt* row) {
-        has_expression = sqlite3_column_int(row, 0) != 0;
-        is_key = sqlite3_column_int(row, 1) != 0;
-        is_stricter_than_key = sqlite3_column_int(row, 2) != 0;
-        return false;
-      },
-      name));
+  PTWOP_TRY(const auto rows, read_rows(connection, kFacts, name));
+  if (rows.empty()) return {};
+  const TextRow& facts = rows.front();
+  const bool has_expression = facts[0] == "1", is_key = facts[1] == "1";
+  const bool is_stricter_than_key = facts[2] == "1";
   if (has_expression)
     return refusal("an index with an expression or a repeated column",
                    "it can fail on a merged row. Store the value in a column, and index that");

@@ -17,9 +17,8 @@ Error OpBatch::too_large(std::string_view limit) const {
               "rows at a time{}.",
               limit,
               splits_ ? ""
-                      : ", or pass split=true to the sql.begin or sql.exec that begins "
-                        "it. Other replicas may then see it in "
-                        "parts");
+                      : ", or pass split=true to the sql.begin or sql.exec that begins it. "
+                        "Other replicas may then see it in parts");
 }
 
 Bytes OpBatch::patch_op(std::string_view id, BytesView patch, uint64_t upon) {

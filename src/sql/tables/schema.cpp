@@ -42,8 +42,7 @@ Result<std::vector<SchemaEntry>> read_entries(const types::StateReader& state) {
     PTWOP_TRY(const auto object, document_of(state, id, stored, false));
     ipld::CborReader in(object ? BytesView(*object) : BytesView());
     in.map(1);
-    in.expect_key("sql");
-    const std::string_view sql = in.text();
+    const std::string_view sql = in.expect_key("sql").text();
     if (!in.ok()) continue;
     bytes += sql.size();
     entries.push_back({id, std::string(bytes > kSchemaBytesMax ? std::string_view() : sql),
