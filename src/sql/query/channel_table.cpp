@@ -86,37 +86,37 @@ struct Cursor : sqlite3_vtab_cursor {
   }
   int next() { return ++at < rows.size() ? SQLITE_OK : read_batch(); }
   bool at_end() const { return at >= rows.size(); }
-  int column(sqlite3_context* to, int which) const;
+
+  int column(sqlite3_context* to, int which) const {
+    const auto& [key, shown] = rows[at];
+    if (which == kKey) {
+      sql::Value::of_text(place()).set_result(to);
+    } else if (which == table().order_column()) {
+      sql::Value::of_text(log_order_of(key)).set_result(to);
+    } else if (which == kValue && table().type->is_sum()) {
+      sqlite3_result_int64(to, ipld::CborReader(shown.value).integer());
+    } else if (which == kValue) {
+      std::string json;
+      if (!ipld::append_json_from_cbor(json, shown.value)) return SQLITE_ERROR;
+      sql::Value::of_text(json).set_result(to);
+    } else if (which == kWriter && shown.writer) {
+      sql::Value::of_text(access::did_from(*shown.writer)).set_result(to);
+    } else if (which == kTime && shown.writer) {
+      sqlite3_result_int64(to, static_cast<sqlite3_int64>(shown.time_ms));
+    } else if (which >= kFirstPath) {
+      const auto cell = types::doc_cell(shown.value, table().path(which));
+      if (!cell) return SQLITE_ERROR;
+      QueryContext& context = table().context;
+      context.has_read_paths = true;
+      if (*cell != types::Cell()) context.note_value(table().path(which), *cell);
+      sql::Value::of(*cell).set_result(to);
+    }
+    return SQLITE_OK;
+  }
+
   /// A hash of the key. SQLite uses it to drop rows that several branches of an OR find.
   int64_t rowid() const { return static_cast<int64_t>(read_be64(ipld::sha256(place()))); }
 };
-
-int Cursor::column(sqlite3_context* to, int which) const {
-  const auto& [key, shown] = rows[at];
-  if (which == kKey) {
-    sql::Value::of_text(place()).set_result(to);
-  } else if (which == table().order_column()) {
-    sql::Value::of_text(log_order_of(key)).set_result(to);
-  } else if (which == kValue && table().type->is_sum()) {
-    sqlite3_result_int64(to, ipld::CborReader(shown.value).integer());
-  } else if (which == kValue) {
-    std::string json;
-    if (!ipld::append_json_from_cbor(json, shown.value)) return SQLITE_ERROR;
-    sql::Value::of_text(json).set_result(to);
-  } else if (which == kWriter && shown.writer) {
-    sql::Value::of_text(access::did_from(*shown.writer)).set_result(to);
-  } else if (which == kTime && shown.writer) {
-    sqlite3_result_int64(to, static_cast<sqlite3_int64>(shown.time_ms));
-  } else if (which >= kFirstPath) {
-    const auto cell = types::doc_cell(shown.value, table().path(which));
-    if (!cell) return SQLITE_ERROR;
-    QueryContext& context = table().context;
-    context.has_read_paths = true;
-    if (*cell != types::Cell()) context.note_value(table().path(which), *cell);
-    sql::Value::of(*cell).set_result(to);
-  }
-  return SQLITE_OK;
-}
 
 }  // namespace
 

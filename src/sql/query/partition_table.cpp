@@ -97,11 +97,91 @@ struct PartitionTable : sqlite3_vtab {
   const sqldb::TableKind::Column& column(int number) const {
     return its.columns[static_cast<size_t>(number - kAddedColumns)];
   }
-  PartitionQuery query_for(const sqldb::TableKind& kind, const Plan& plan,
-                           const std::vector<Operand>& operands) const;
 
-  int declare(sqlite3* connection) const;
-  int best_index(sqlite3_index_info* info);
+  /// Builds the query for one partition. It may return more rows than the conditions allow
+  /// (condition.h). Column names are qualified, so that a column that was dropped meanwhile causes
+  /// an error and is not read as a string.
+  PartitionQuery query_for(const sqldb::TableKind& kind, const Plan& plan,
+                           const std::vector<Operand>& operands) const {
+    PartitionQuery out;
+    out.sql = plan.counts ? "SELECT count(*)" : "SELECT " + (kind.row.empty() ? "NULL" : kind.row);
+    for (size_t i = 0; i < its.columns.size() && !plan.counts; ++i) {
+      const std::string& name = its.columns[i].name;
+      const bool used = plan.used >> std::min<size_t>(i + size_t{kAddedColumns}, 63) & 1;
+      out.sql += used && kind.has(name) ? ", t." + quote_name(name) : ", NULL";
+    }
+    out.sql += fmt::format(" FROM {} AS t WHERE 1", quote_name(its.table));
+    for (size_t i = 0; i < operands.size(); ++i) {
+      const Condition& condition = plan.conditions[i];
+      if (condition.column < kAddedColumns) continue;
+      const sqldb::TableKind::Column& declared = column(condition.column);
+      const sqldb::TableKind::Column* const own = kind.find(declared.name);
+      if (!own)
+        out.sql += " AND 0";
+      else if (own->affinity == declared.affinity)
+        out.sql += " AND " + term_for(*own, condition, operands[i], out.args);
+    }
+    out.sql += plan.order;
+    return out;
+  }
+
+  int declare(sqlite3* connection) const {
+    std::string columns = its.partitions->hidden() ? "partition TEXT HIDDEN" : "partition TEXT";
+    for (const sqldb::TableKind::Column& column : its.columns)
+      columns += fmt::format(", {} {} COLLATE {}", declared_name(column), column.affinity,
+                             column.collation);
+    return sqlite3_declare_vtab(connection, fmt::format("CREATE TABLE x({})", columns).c_str());
+  }
+
+  int best_index(sqlite3_index_info* info) {
+    const QueryContext& context = its.partitions->context();
+    Plan plan{.used = info->colUsed,
+              .counts = info->colUsed >> kAddedColumns == 0 && !context.reads_rowid};
+    double rows = 1e6, cost = 1e6;
+    std::string description;
+    bool has_list = false;
+    for (int i = 0; i < info->nConstraint; ++i) {
+      const int number = info->aConstraint[i].iColumn;
+      const bool of_partition = number < kAddedColumns;
+      const std::string name = of_partition ? "partition" : column(number).name;
+      const auto condition = Condition::offered(info, i, name, context.text);
+      if (!condition) continue;
+      const bool equal = condition->is_equality();
+      if (of_partition && (!equal || condition->collation != "binary")) continue;
+      // One list only, so that a partition's query stays within SQLite's limit on parameters.
+      if (!of_partition && condition->is_list && std::exchange(has_list, true)) continue;
+      plan.counts &= of_partition;
+      plan.conditions.push_back(*condition);
+      condition->request(info, static_cast<int>(plan.conditions.size()));
+      description +=
+          fmt::format("{}{}{}", description.empty() ? "" : " ", name, condition->comparison);
+      rows /= equal ? 1000 : 4;
+      if (of_partition || its.indexed_columns.contains(lower(name))) cost /= equal ? 10'000 : 4;
+    }
+    // ORDER BY needs no sort if it is by `partition`, or if there is a single partition and the
+    // first sort column is indexed.
+    const int first = info->nOrderBy > 0 ? info->aOrderBy[0].iColumn : -1;
+    if (its.sources.size() > 1) {
+      info->orderByConsumed = info->nOrderBy == 1 && first == 0 && !info->aOrderBy[0].desc;
+    } else if (first >= kAddedColumns && its.indexed_columns.contains(lower(column(first).name))) {
+      for (int i = 0; i < info->nOrderBy; ++i) {
+        const auto& [number, backwards] = info->aOrderBy[i];
+        if (number < kAddedColumns) break;
+        plan.order += fmt::format("{}t.{} COLLATE {}{}", i > 0 ? ", " : " ORDER BY ",
+                                  quote_name(column(number).name), column(number).collation,
+                                  backwards ? " DESC" : "");
+        info->orderByConsumed = i + 1 == info->nOrderBy;
+      }
+      if (!info->orderByConsumed) plan.order.clear();
+    }
+    info->estimatedRows = std::max<sqlite3_int64>(1, static_cast<sqlite3_int64>(rows));
+    info->estimatedCost = std::max(cost, 1.0) * 2;
+    info->idxNum = static_cast<int>(plans.size());
+    plans.push_back(std::move(plan));
+    info->idxStr = sqlite3_mprintf("%s", description.empty() ? "all" : description.c_str());
+    info->needToFreeIdxStr = 1;
+    return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
+  }
 };
 
 struct PartitionCursor : sqlite3_vtab_cursor {
@@ -118,218 +198,127 @@ struct PartitionCursor : sqlite3_vtab_cursor {
   bool has_row = false;  ///< The cursor is on a row.
 
   const PartitionTable& table() const { return *static_cast<const PartitionTable*>(pVtab); }
-  void choose_partitions();
-  Result<void> start_next_partition();
-  Result<bool> next_row();
 
-  int filter(size_t number, sqlite3_value** values);
-  int next();
-  bool at_end() const { return !has_row; }
-  int column(sqlite3_context* to, int which) const;
-  int64_t rowid() const;
-};
-
-int PartitionTable::declare(sqlite3* connection) const {
-  std::string columns = its.partitions->hidden() ? "partition TEXT HIDDEN" : "partition TEXT";
-  for (const sqldb::TableKind::Column& column : its.columns)
-    columns +=
-        fmt::format(", {} {} COLLATE {}", declared_name(column), column.affinity, column.collation);
-  return sqlite3_declare_vtab(connection, fmt::format("CREATE TABLE x({})", columns).c_str());
-}
-
-int PartitionTable::best_index(sqlite3_index_info* info) {
-  const QueryContext& context = its.partitions->context();
-  Plan plan{.used = info->colUsed,
-            .counts = info->colUsed >> kAddedColumns == 0 && !context.reads_rowid};
-  double rows = 1e6, cost = 1e6;
-  std::string description;
-  bool has_list = false;
-  for (int i = 0; i < info->nConstraint; ++i) {
-    const int number = info->aConstraint[i].iColumn;
-    const bool of_partition = number < kAddedColumns;
-    const std::string name = of_partition ? "partition" : column(number).name;
-    const auto condition = Condition::offered(info, i, name, context.text);
-    if (!condition) continue;
-    const bool equal = condition->is_equality();
-    if (of_partition && (!equal || condition->collation != "binary")) continue;
-    // One list only, so that a partition's query stays within SQLite's limit on parameters.
-    if (!of_partition && condition->is_list && std::exchange(has_list, true)) continue;
-    plan.counts &= of_partition;
-    plan.conditions.push_back(*condition);
-    condition->request(info, static_cast<int>(plan.conditions.size()));
-    description +=
-        fmt::format("{}{}{}", description.empty() ? "" : " ", name, condition->comparison);
-    rows /= equal ? 1000 : 4;
-    if (of_partition || its.indexed_columns.contains(lower(name))) cost /= equal ? 10'000 : 4;
-  }
-  // ORDER BY needs no sort if it is by `partition`, or if there is a single partition and the first
-  // sort column is indexed.
-  const int first = info->nOrderBy > 0 ? info->aOrderBy[0].iColumn : -1;
-  if (its.sources.size() > 1) {
-    info->orderByConsumed = info->nOrderBy == 1 && first == 0 && !info->aOrderBy[0].desc;
-  } else if (first >= kAddedColumns && its.indexed_columns.contains(lower(column(first).name))) {
-    for (int i = 0; i < info->nOrderBy; ++i) {
-      const auto& [number, backwards] = info->aOrderBy[i];
-      if (number < kAddedColumns) break;
-      plan.order += fmt::format("{}t.{} COLLATE {}{}", i > 0 ? ", " : " ORDER BY ",
-                                quote_name(column(number).name), column(number).collation,
-                                backwards ? " DESC" : "");
-      info->orderByConsumed = i + 1 == info->nOrderBy;
+  /// Fills `remaining` with the partitions that the conditions on `partition` allow. Leaves it
+  /// empty if a condition matches no row.
+  void choose_partitions() {
+    const auto& all = table().its.sources;
+    std::optional<std::set<size_t>> named;
+    remaining.clear();
+    for (size_t i = 0; i < operands.size(); ++i) {
+      const Operand& operand = operands[i];
+      if (operand.too_large) continue;
+      if (operand.values.empty()) return;
+      if (plan->conditions[i].column >= kAddedColumns || operand.has_number) continue;
+      named.emplace();
+      for (const auto& value : operand.values) {
+        const std::string_view name = sql::Value::of(value.get()).bytes;
+        const auto found = std::ranges::lower_bound(
+            all, name, {}, [](const auto& one) { return std::string_view(one.first); });
+        if (found != all.end() && found->first == name)
+          named->insert(static_cast<size_t>(found - all.begin()));
+      }
     }
-    if (!info->orderByConsumed) plan.order.clear();
+    if (named) return remaining.assign(named->begin(), named->end());
+    for (size_t i = 0; i < all.size(); ++i) remaining.push_back(i);
   }
-  info->estimatedRows = std::max<sqlite3_int64>(1, static_cast<sqlite3_int64>(rows));
-  info->estimatedCost = std::max(cost, 1.0) * 2;
-  info->idxNum = static_cast<int>(plans.size());
-  plans.push_back(std::move(plan));
-  info->idxStr = sqlite3_mprintf("%s", description.empty() ? "all" : description.c_str());
-  info->needToFreeIdxStr = 1;
-  return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
-}
 
-/// Builds the query for one partition. It may return more rows than the conditions allow
-/// (condition.h). Column names are qualified, so that a column that was dropped meanwhile causes an
-/// error and is not read as a string.
-PartitionQuery PartitionTable::query_for(const sqldb::TableKind& kind, const Plan& plan,
-                                         const std::vector<Operand>& operands) const {
-  PartitionQuery out;
-  out.sql = plan.counts ? "SELECT count(*)" : "SELECT " + (kind.row.empty() ? "NULL" : kind.row);
-  for (size_t i = 0; i < its.columns.size() && !plan.counts; ++i) {
-    const std::string& name = its.columns[i].name;
-    const bool used = plan.used >> std::min<size_t>(i + size_t{kAddedColumns}, 63) & 1;
-    out.sql += used && kind.has(name) ? ", t." + quote_name(name) : ", NULL";
-  }
-  out.sql += fmt::format(" FROM {} AS t WHERE 1", quote_name(its.table));
-  for (size_t i = 0; i < operands.size(); ++i) {
-    const Condition& condition = plan.conditions[i];
-    if (condition.column < kAddedColumns) continue;
-    const sqldb::TableKind::Column& declared = column(condition.column);
-    const sqldb::TableKind::Column* const own = kind.find(declared.name);
-    if (!own)
-      out.sql += " AND 0";
-    else if (own->affinity == declared.affinity)
-      out.sql += " AND " + term_for(*own, condition, operands[i], out.args);
-  }
-  out.sql += plan.order;
-  return out;
-}
-
-/// Fills `remaining` with the partitions that the conditions on `partition` allow. Leaves it empty
-/// if a condition matches no row.
-void PartitionCursor::choose_partitions() {
-  const auto& all = table().its.sources;
-  std::optional<std::set<size_t>> named;
-  remaining.clear();
-  for (size_t i = 0; i < operands.size(); ++i) {
-    const Operand& operand = operands[i];
-    if (operand.too_large) continue;
-    if (operand.values.empty()) return;
-    if (plan->conditions[i].column >= kAddedColumns || operand.has_number) continue;
-    named.emplace();
-    for (const auto& value : operand.values) {
-      const std::string_view name = sql::Value::of(value.get()).bytes;
-      const auto found = std::ranges::lower_bound(
-          all, name, {}, [](const auto& one) { return std::string_view(one.first); });
-      if (found != all.end() && found->first == name)
-        named->insert(static_cast<size_t>(found - all.begin()));
+  /// Removes the first partition from `remaining` and starts to read it.
+  Result<void> start_next_partition() {
+    const PartitionedTable& its = table().its;
+    const size_t columns = plan->counts ? 1 : 1 + its.columns.size();
+    // Query the upcoming remote partitions in parallel.
+    for (size_t i = 0; i < std::min(remaining.size(), kPrefetchPartitions); ++i) {
+      const auto& [partition, kind] = its.sources[remaining[i]];
+      if (its.partitions->is_local(partition) || prefetched.contains(remaining[i])) continue;
+      auto [sql, args] = table().query_for(its.kinds[kind], *plan, operands);
+      PTWOP_TRY(auto begun, its.partitions->rows(partition, std::move(sql), columns));
+      PTWOP_CHECK(begun->begin(args));
+      prefetched[remaining[i]] = std::move(begun);
     }
-  }
-  if (named) return remaining.assign(named->begin(), named->end());
-  for (size_t i = 0; i < all.size(); ++i) remaining.push_back(i);
-}
-
-/// Removes the first partition from `remaining` and starts to read it.
-Result<void> PartitionCursor::start_next_partition() {
-  const PartitionedTable& its = table().its;
-  const size_t columns = plan->counts ? 1 : 1 + its.columns.size();
-  // Query the upcoming remote partitions in parallel.
-  for (size_t i = 0; i < std::min(remaining.size(), kPrefetchPartitions); ++i) {
-    const auto& [partition, kind] = its.sources[remaining[i]];
-    if (its.partitions->is_local(partition) || prefetched.contains(remaining[i])) continue;
+    const bool same_partition = rows && remaining.front() == current;
+    current = remaining.front();
+    remaining.pop_front();
+    if (auto begun = prefetched.extract(current); !begun.empty()) {
+      rows = std::move(begun.mapped());
+      return {};
+    }
+    const auto& [partition, kind] = its.sources[current];
     auto [sql, args] = table().query_for(its.kinds[kind], *plan, operands);
-    PTWOP_TRY(auto begun, its.partitions->rows(partition, std::move(sql), columns));
-    PTWOP_CHECK(begun->begin(args));
-    prefetched[remaining[i]] = std::move(begun);
-  }
-  const bool same_partition = rows && remaining.front() == current;
-  current = remaining.front();
-  remaining.pop_front();
-  if (auto begun = prefetched.extract(current); !begun.empty()) {
-    rows = std::move(begun.mapped());
-    return {};
-  }
-  const auto& [partition, kind] = its.sources[current];
-  auto [sql, args] = table().query_for(its.kinds[kind], *plan, operands);
-  if (!same_partition || sql != current_sql) {
-    PTWOP_TRY(rows, its.partitions->rows(partition, sql, columns));
-    current_sql = std::move(sql);
-  }
-  return rows->begin(args);
-}
-
-/// Advances within the current partition. Returns false at its end.
-Result<bool> PartitionCursor::next_row() {
-  if (counted_rows == 0) {
-    PTWOP_TRY(const bool more, rows->next());
-    if (!more || !plan->counts) return more;
-    counted_rows = static_cast<uint64_t>(std::max<int64_t>(rows->value(0).integer, 0));
-    if (counted_rows == 0) return false;
-  }
-  --counted_rows;
-  return true;
-}
-
-/// Advances to the next row, moving on to later partitions as needed.
-int PartitionCursor::next() {
-  QueryContext& context = table().its.partitions->context();
-  for (;;) {
-    if (has_row) {
-      const auto more = next_row();
-      if (!more) return context.fail_with(more.error());
-      has_row = *more;
-      if (has_row) return SQLITE_OK;
+    if (!same_partition || sql != current_sql) {
+      PTWOP_TRY(rows, its.partitions->rows(partition, sql, columns));
+      current_sql = std::move(sql);
     }
-    if (remaining.empty()) return SQLITE_OK;
-    if (context.late()) return SQLITE_INTERRUPT;
-    if (const auto started = start_next_partition(); !started)
-      return context.fail_with(started.error());
-    has_row = true;
+    return rows->begin(args);
   }
-}
 
-int PartitionCursor::filter(size_t number, sqlite3_value** values) {
-  plan = &table().plans[number];
-  operands.clear();
-  prefetched.clear();
-  counted_rows = 0;
-  has_row = false;
-  for (const Condition& condition : plan->conditions)
-    if (const int code = operands.emplace_back().read(condition, *values++)) return code;
-  choose_partitions();
-  return next();
-}
+  /// Advances within the current partition. Returns false at its end.
+  Result<bool> next_row() {
+    if (counted_rows == 0) {
+      PTWOP_TRY(const bool more, rows->next());
+      if (!more || !plan->counts) return more;
+      counted_rows = static_cast<uint64_t>(std::max<int64_t>(rows->value(0).integer, 0));
+      if (counted_rows == 0) return false;
+    }
+    --counted_rows;
+    return true;
+  }
 
-int PartitionCursor::column(sqlite3_context* to, int which) const {
-  if (which < kAddedColumns)
-    sql::Value::of_text(table().its.sources[current].first).set_result(to);
-  else if (!plan->counts)
-    rows->value(which - kAddedColumns + 1).set_result(to);  // Value 0 identifies the row.
-  return SQLITE_OK;
-}
+  int filter(size_t number, sqlite3_value** values) {
+    plan = &table().plans[number];
+    operands.clear();
+    prefetched.clear();
+    counted_rows = 0;
+    has_row = false;
+    for (const Condition& condition : plan->conditions)
+      if (const int code = operands.emplace_back().read(condition, *values++)) return code;
+    choose_partitions();
+    return next();
+  }
 
-/// SQLite uses this to recognise rows that an earlier branch of an OR found, or that a RIGHT JOIN
-/// matched. Rows without a rowid are identified by their values: rows that are equal in all columns
-/// that the query reads satisfy the same conditions, so they need not be told apart.
-int64_t PartitionCursor::rowid() const {
-  const PartitionedTable& its = table().its;
-  const sql::Value row = plan->counts ? sql::Value() : rows->value(0);
-  if (its.sources.size() == 1 && row.is_integer()) return row.integer;
-  ipld::CborWriter identity;
-  sqldb::write_value(identity.unsigned_integer(current), row);
-  if (!plan->counts && !row.is_integer())
-    for (int i = 1; i <= std::ssize(its.columns); ++i) sqldb::write_value(identity, rows->value(i));
-  return static_cast<int64_t>(read_be64(ipld::sha256(identity.out())));
-}
+  /// Advances to the next row, moving on to later partitions as needed.
+  int next() {
+    QueryContext& context = table().its.partitions->context();
+    for (;;) {
+      if (has_row) {
+        const auto more = next_row();
+        if (!more) return context.fail_with(more.error());
+        has_row = *more;
+        if (has_row) return SQLITE_OK;
+      }
+      if (remaining.empty()) return SQLITE_OK;
+      if (context.late()) return SQLITE_INTERRUPT;
+      if (const auto started = start_next_partition(); !started)
+        return context.fail_with(started.error());
+      has_row = true;
+    }
+  }
+
+  bool at_end() const { return !has_row; }
+
+  int column(sqlite3_context* to, int which) const {
+    if (which < kAddedColumns)
+      sql::Value::of_text(table().its.sources[current].first).set_result(to);
+    else if (!plan->counts)
+      rows->value(which - kAddedColumns + 1).set_result(to);  // Value 0 identifies the row.
+    return SQLITE_OK;
+  }
+
+  /// SQLite uses this to recognise rows that an earlier branch of an OR found, or that a RIGHT JOIN
+  /// matched. Rows without a rowid are identified by their values: rows that are equal in all
+  /// columns that the query reads satisfy the same conditions, so they need not be told apart.
+  int64_t rowid() const {
+    const PartitionedTable& its = table().its;
+    const sql::Value row = plan->counts ? sql::Value() : rows->value(0);
+    if (its.sources.size() == 1 && row.is_integer()) return row.integer;
+    ipld::CborWriter identity;
+    sqldb::write_value(identity.unsigned_integer(current), row);
+    if (!plan->counts && !row.is_integer())
+      for (int i = 1; i <= std::ssize(its.columns); ++i)
+        sqldb::write_value(identity, rows->value(i));
+    return static_cast<int64_t>(read_be64(ipld::sha256(identity.out())));
+  }
+};
 
 /// A view's computed columns have no affinity, but every column of a virtual table has one. This
 /// creates `name` as a view over the virtual table `source` that strips the affinity from those
