@@ -79,11 +79,6 @@ void Databases::query_derived(SqlTask task) {
   });
 }
 
-std::shared_ptr<DatabaseWriter> Databases::make_writer(const engine::ChannelRef& channel) {
-  if (!channel->is_derived()) return std::make_shared<Writer>(ports_, forwarding_, cursors_);
-  return std::make_shared<TablesWriter>(ports_, cursors_, deriver(channel));
-}
-
 void Databases::query(SqlTask task) {
   if (task.channel->is_derived()) return query_derived(std::move(task));
   if (!task.stale && !readers_.may_skip_engine(task)) return query_via_engine(std::move(task));
@@ -138,7 +133,9 @@ Result<std::shared_ptr<DatabaseWriter>> Databases::writer_for(SqlTask& task) {
       return item.second.use_count() == 1 && item.second->idle();
     });
   auto& writer = writers_[{task.channel->number, task.partition}];
-  if (!writer) writer = make_writer(task.channel);
+  if (!writer)
+    writer = task.channel->is_derived() ? tables_writer(ports_, cursors_, deriver(task.channel))
+                                        : std::make_shared<Writer>(ports_, forwarding_, cursors_);
   if (task.kind == SqlTask::Kind::begin) {
     task.tx = hex(ports_.entropy.bytes(kTxBytes));
     begun_[task.tx] = {task.channel, task.partition};

@@ -58,7 +58,6 @@ class Databases {
   void query_via_engine(SqlTask task);
   void query_derived(SqlTask task);
   Result<std::shared_ptr<DatabaseWriter>> writer_for(SqlTask& task);
-  std::shared_ptr<DatabaseWriter> make_writer(const engine::ChannelRef& channel);
   void forget_oldest_tx();
 
   const Ports ports_;

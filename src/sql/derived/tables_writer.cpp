@@ -5,6 +5,7 @@
 #include "engine/common/records.h"
 #include "engine/engine.h"
 #include "sql/common/attempts.h"
+#include "sql/tables/transaction.h"
 #include "types/sql.h"
 
 namespace ptwop::sqldb {
@@ -37,153 +38,177 @@ Result<std::string> replay(const SqlTask& task, const engine::Written& earlier) 
   return with_token(response, earlier.at);
 }
 
+class TablesWriter final : public DatabaseWriter {
+ public:
+  TablesWriter(const SqlPorts& ports, Cursors& cursors, std::shared_ptr<Deriver> deriver)
+      : DatabaseWriter(ports, cursors),
+        deriver_(std::move(deriver)),
+        transaction_(ports.clock, ports.entropy, transaction_capacity(ports, 0)) {}
+
+  void release_snapshots() override {
+    const std::scoped_lock lock(mutex_);
+    transaction_.rollback();
+    view_.reset();
+  }
+
+ private:
+  std::shared_ptr<TablesWriter> shared() {
+    return std::static_pointer_cast<TablesWriter>(shared_from_this());
+  }
+
+  void start() override {
+    const auto self = shared();
+    std::erase_if(recalls_, [&](const SqlTask& task) {
+      if (is_open(task.tx) || runs_task_of(task.tx)) return false;
+      ports_.run([self, task] { self->recall(task); });
+      return true;
+    });
+    if (std::deque<SqlTask>& queue = tx_ ? tx_->queued : waiting_; !task_ && !queue.empty()) {
+      task_ = std::move(queue.front());
+      queue.pop_front();
+      if (tx_) tx_->client_closed = task_->client_closed;
+      ports_.run([self, in_tx = tx_.has_value()] { in_tx ? self->run_in_tx() : self->catch_up(); });
+    }
+    if (tx_ || !waiting_.empty()) arm_timer();
+  }
+
+  bool is_running() const override { return task_.has_value(); }
+  bool runs_task_of(const std::string& tx) const override { return task_ && task_->tx == tx; }
+
+  Error timeout_error(const SqlTask&) const override {
+    return {Code::timed_out,
+            fmt::format(
+                "The write lock is held by another client of this daemon{}. Nothing was written.",
+                tx_ ? " (" + tx_->begun_by.client + ')' : ""),
+            std::string(kLockedData)};
+  }
+
+  void recall(const SqlTask& task) {
+    const auto earlier = recorded(ports_.store, task, task.tx);
+    if (!earlier || !*earlier) return task.done(earlier ? no_tx() : earlier.error());
+    task.done(with_token("{", (*earlier)->at));
+  }
+
+  // The others run `task_`, and end with a call of finish().
+  void catch_up() {
+    const uint64_t now_ms = ports_.clock.mono_ms();
+    if (task_->abandoned() || now_ms >= task_->until_ms)
+      return finish(Error{Code::timed_out,
+                          "The transaction timed out, possibly because other members kept changing "
+                          "its rows. Nothing was written.",
+                          std::string(kLockedData)});
+    if (const SharedView view = deriver_->current()) return begin(view);
+    deriver_->catch_up(task_->until_ms, [self = shared()](const Result<SharedView>& view) {
+      self->ports_.run([self, view] { view ? self->begin(*view) : self->finish(view.error()); });
+    });
+  }
+
+  void begin(const SharedView& view) {
+    const SqlTask& task = *task_;
+    if (!task.request.empty()) {
+      const auto earlier = recorded(ports_.store, task, task.request);
+      if (!earlier || *earlier) return finish(earlier ? replay(task, **earlier) : earlier.error());
+    }
+    if (const auto begun =
+            transaction_.begin(view, {task.splits, task.is_migration}, bounds_of(task));
+        !begun)
+      return finish(begun.error());
+    {
+      const std::scoped_lock lock(mutex_);
+      view_ = view;
+      if (task.kind == SqlTask::Kind::begin)
+        tx_.emplace(task, ports_.clock.mono_ms(), ports_.transaction_limit_ms);
+    }
+    if (task.kind == SqlTask::Kind::begin) return finish(fmt::format(R"({{"tx":"{}"}})", task.tx));
+    const auto response = run_all(task, transaction_.connection(),
+                                  std::bind_front(&tables::Transaction::run, &transaction_));
+    if (response) return commit(*response + ',');
+    transaction_.rollback();
+    submit({}, response);
+  }
+
+  void run_in_tx() {
+    if (task_->kind == SqlTask::Kind::commit) return commit("{");
+    if (task_->kind == SqlTask::Kind::rollback) {
+      transaction_.rollback();
+      return finish(std::string(R"({"ended":true})"));
+    }
+    finish(run_interactive(*task_, transaction_.connection(),
+                           std::bind_front(&tables::Transaction::run, &transaction_)));
+  }
+
+  void commit(std::string response) {
+    auto commit = transaction_.commit(bounds_of(*task_));
+    if (!commit) return submit({}, commit.error());
+    if (!transaction_.connection().in_transaction())
+      return submit(std::move(*commit), std::move(response));
+    const auto go_on = [self = shared(), response](const Result<std::string>& stored) {
+      self->ports_.run([self, response, stored] {
+        if (stored) return self->commit(response);
+        self->transaction_.rollback();
+        self->finish(stored);
+      });
+    };
+    ports_.submit(
+        [channel = task_->channel, part = std::move(*commit), go_on](auto& engine) mutable {
+          engine.commit_rows(channel, std::move(part), go_on);
+        });
+  }
+
+  /// Has the engine store the transaction, and its outcome if a client may ask for that again.
+  void submit(engine::RowCommit commit, Result<std::string> response) {
+    const SqlTask& task = *task_;
+    if (response) {
+      commit.request = task.tx.empty() || commit.ops.empty() ? task.request : task.tx;
+      commit.response = {response->size() > types::kSqlAnswerBytesMax ? "" : *response,
+                         fingerprint_of(task)};
+    } else if (response.error().code == Code::invalid_params && !task.request.empty() &&
+               records_failure(task.request)) {
+      commit.request = task.request;
+      commit.response.id = kFailedRequest;
+    } else {
+      return finish(response);
+    }
+    const auto self = shared();
+    const auto respond = [self, response](const Result<std::string>& at) {
+      if (!at && at.error().code == Code::other_version) {
+        if (self->task_->tx.empty()) return self->ports_.run([self] { self->catch_up(); });
+        self->transaction_.repeat_keys();
+      }
+      if (!at || !response) return self->finish(at ? response : at);
+      self->finish(with_token(*response, *at));
+    };
+    ports_.submit(
+        [channel = task.channel, commit = std::move(commit), respond](auto& engine) mutable {
+          engine.commit_rows(channel, std::move(commit), respond);
+        });
+  }
+
+  void finish(const Result<std::string>& response) {
+    std::unique_lock lock(mutex_);
+    const SqlTask task = *std::exchange(task_, std::nullopt);
+    if (tx_) tx_->keep_alive(ports_.clock.mono_ms());
+    if (tx_ && !transaction_.connection().in_transaction()) close();
+    if (!tx_) view_.reset();
+    start();
+    lock.unlock();
+    deriver_->note(response);
+    task.done(response);
+  }
+
+  const std::shared_ptr<Deriver> deriver_;
+
+  std::optional<SqlTask> task_;  ///< The running one. It changes only while `mutex_` is held.
+  SharedView view_;              ///< Of the transaction that is open or being committed.
+
+  tables::Transaction transaction_;  ///< Belongs to the thread that runs `task_`.
+};
+
 }  // namespace
 
-TablesWriter::TablesWriter(const SqlPorts& ports, Cursors& cursors,
-                           std::shared_ptr<Deriver> deriver)
-    : DatabaseWriter(ports, cursors),
-      deriver_(std::move(deriver)),
-      transaction_(ports.clock, ports.entropy, transaction_capacity(ports, 0)) {}
-
-void TablesWriter::release_snapshots() {
-  const std::scoped_lock lock(mutex_);
-  transaction_.rollback();
-  view_.reset();
-}
-
-void TablesWriter::start() {
-  const auto self = shared();
-  std::erase_if(recalls_, [&](const SqlTask& task) {
-    if (is_open(task.tx) || runs_task_of(task.tx)) return false;
-    ports_.run([self, task] { self->recall(task); });
-    return true;
-  });
-  if (std::deque<SqlTask>& queue = tx_ ? tx_->queued : waiting_; !task_ && !queue.empty()) {
-    task_ = std::move(queue.front());
-    queue.pop_front();
-    if (tx_) tx_->client_closed = task_->client_closed;
-    ports_.run([self, in_tx = tx_.has_value()] { in_tx ? self->run_in_tx() : self->catch_up(); });
-  }
-  if (tx_ || !waiting_.empty()) arm_timer();
-}
-
-Error TablesWriter::timeout_error(const SqlTask&) const {
-  return {
-      Code::timed_out,
-      fmt::format("The write lock is held by another client of this daemon{}. Nothing was written.",
-                  tx_ ? " (" + tx_->begun_by.client + ')' : ""),
-      std::string(kLockedData)};
-}
-
-void TablesWriter::recall(const SqlTask& task) {
-  const auto earlier = recorded(ports_.store, task, task.tx);
-  if (!earlier || !*earlier) return task.done(earlier ? no_tx() : earlier.error());
-  task.done(with_token("{", (*earlier)->at));
-}
-
-void TablesWriter::finish(const Result<std::string>& response) {
-  std::unique_lock lock(mutex_);
-  const SqlTask task = *std::exchange(task_, std::nullopt);
-  if (tx_) tx_->keep_alive(ports_.clock.mono_ms());
-  if (tx_ && !transaction_.connection().in_transaction()) close();
-  if (!tx_) view_.reset();
-  start();
-  lock.unlock();
-  deriver_->note(response);
-  task.done(response);
-}
-
-void TablesWriter::catch_up() {
-  const uint64_t now_ms = ports_.clock.mono_ms();
-  if (task_->abandoned() || now_ms >= task_->until_ms)
-    return finish(Error{Code::timed_out,
-                        "The transaction timed out, possibly because other members kept changing "
-                        "its rows. Nothing was written.",
-                        std::string(kLockedData)});
-  if (const SharedView view = deriver_->current()) return begin(view);
-  deriver_->catch_up(task_->until_ms, [self = shared()](const Result<SharedView>& view) {
-    self->ports_.run([self, view] { view ? self->begin(*view) : self->finish(view.error()); });
-  });
-}
-
-void TablesWriter::begin(const SharedView& view) {
-  const SqlTask& task = *task_;
-  if (!task.request.empty()) {
-    const auto earlier = recorded(ports_.store, task, task.request);
-    if (!earlier || *earlier) return finish(earlier ? replay(task, **earlier) : earlier.error());
-  }
-  if (const auto begun =
-          transaction_.begin(view, {task.splits, task.is_migration}, bounds_of(task));
-      !begun)
-    return finish(begun.error());
-  {
-    const std::scoped_lock lock(mutex_);
-    view_ = view;
-    if (task.kind == SqlTask::Kind::begin)
-      tx_.emplace(task, ports_.clock.mono_ms(), ports_.transaction_limit_ms);
-  }
-  if (task.kind == SqlTask::Kind::begin) return finish(fmt::format(R"({{"tx":"{}"}})", task.tx));
-  const auto response = run_all(task, transaction_.connection(),
-                                std::bind_front(&tables::Transaction::run, &transaction_));
-  if (response) return commit(*response + ',');
-  transaction_.rollback();
-  submit({}, response);
-}
-
-void TablesWriter::run_in_tx() {
-  if (task_->kind == SqlTask::Kind::commit) return commit("{");
-  if (task_->kind == SqlTask::Kind::rollback) {
-    transaction_.rollback();
-    return finish(std::string(R"({"ended":true})"));
-  }
-  finish(run_interactive(*task_, transaction_.connection(),
-                         std::bind_front(&tables::Transaction::run, &transaction_)));
-}
-
-void TablesWriter::commit(std::string response) {
-  auto commit = transaction_.commit(bounds_of(*task_));
-  if (!commit) return submit({}, commit.error());
-  if (!transaction_.connection().in_transaction())
-    return submit(std::move(*commit), std::move(response));
-  const auto go_on = [self = shared(), response](const Result<std::string>& stored) {
-    self->ports_.run([self, response, stored] {
-      if (stored) return self->commit(response);
-      self->transaction_.rollback();
-      self->finish(stored);
-    });
-  };
-  ports_.submit([channel = task_->channel, part = std::move(*commit), go_on](auto& engine) mutable {
-    engine.commit_rows(channel, std::move(part), go_on);
-  });
-}
-
-/// Has the engine store the transaction, and its outcome if a client may ask for that again.
-void TablesWriter::submit(engine::RowCommit commit, Result<std::string> response) {
-  const SqlTask& task = *task_;
-  if (response) {
-    commit.request = task.tx.empty() || commit.ops.empty() ? task.request : task.tx;
-    commit.response = {response->size() > types::kSqlAnswerBytesMax ? "" : *response,
-                       fingerprint_of(task)};
-  } else if (response.error().code == Code::invalid_params && !task.request.empty() &&
-             records_failure(task.request)) {
-    commit.request = task.request;
-    commit.response.id = kFailedRequest;
-  } else {
-    return finish(response);
-  }
-  const auto self = shared();
-  const auto respond = [self, response](const Result<std::string>& at) {
-    if (!at && at.error().code == Code::other_version) {
-      if (self->task_->tx.empty()) return self->ports_.run([self] { self->catch_up(); });
-      self->transaction_.repeat_keys();
-    }
-    if (!at || !response) return self->finish(at ? response : at);
-    self->finish(with_token(*response, *at));
-  };
-  ports_.submit(
-      [channel = task.channel, commit = std::move(commit), respond](auto& engine) mutable {
-        engine.commit_rows(channel, std::move(commit), respond);
-      });
+std::shared_ptr<DatabaseWriter> tables_writer(const SqlPorts& ports, Cursors& cursors,
+                                              std::shared_ptr<Deriver> deriver) {
+  return std::make_shared<TablesWriter>(ports, cursors, std::move(deriver));
 }
 
 }  // namespace ptwop::sqldb

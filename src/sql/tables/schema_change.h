@@ -46,4 +46,7 @@ class SchemaChange {
   Changed changed_;
 };
 
+/// Begins a change to a schema that all members share.
+std::unique_ptr<SchemaChange> shared_schema_change(std::shared_ptr<const Schema> base);
+
 }  // namespace ptwop::tables

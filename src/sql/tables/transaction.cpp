@@ -3,7 +3,6 @@
 #include <sqlite3.h>
 
 #include "base/answers.h"
-#include "sql/tables/shared_schema_change.h"
 #include "sql/tables/triggers.h"
 #include "sql/tables/weak_values.h"
 #include "types/document.h"
@@ -99,8 +98,7 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, Options option
   if (!std::exchange(repeats_keys_, false)) keys_.seed = entropy_.bytes(KeySequence::kSeedBytes);
   keys_.taken = 0;
   if (!schema->own) {
-    open_.emplace(std::move(view), std::make_unique<SharedSchemaChange>(schema), options.splits,
-                  "");
+    open_.emplace(std::move(view), shared_schema_change(schema), options.splits, "");
     return {};
   }
   auto change = std::make_unique<OwnSchemaChange>(schema, options.is_migration);
