@@ -5,7 +5,7 @@ sql_text_dep = declare_dependency(link_with: static_library('sql_text', 'sqlite/
 sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 'sqlite/client_functions.cpp',
   'sqlite/connection.cpp', 'sqlite/django_functions.cpp', 'sqlite/django_values.cpp', 'sqlite/files.cpp', 'sqlite/free_pages.cpp',
   'sqlite/functions.cpp', 'sqlite/dangling_rows.cpp', 'sqlite/overlay.cpp', 'sqlite/plain.cpp',
-  'sqlite/regexp.cpp', 'sqlite/rights.cpp', 'sqlite/schema_calls.cpp', 'sqlite/spool.cpp', 'sqlite/statement.cpp',
+  'sqlite/regexp.cpp', 'sqlite/rights.cpp', 'sqlite/schema_calls.cpp', 'sqlite/statement.cpp',
   'sqlite/value.cpp', 'sqlite/watchdog.cpp',
   dependencies: [cctz_dep, ipld_dep, re2_dep, sodium_dep, sqlite_dep, sql_text_dep])
 sql_dep = declare_dependency(link_with: sql_lib, dependencies: [ipld_dep, sql_text_dep])
@@ -13,9 +13,9 @@ sql_dep = declare_dependency(link_with: sql_lib, dependencies: [ipld_dep, sql_te
 tables_lib = static_library('tables',
   'tables/cell.cpp', 'tables/conflicts.cpp', 'tables/conflicts_constraints.cpp', 'tables/conflicts_table.cpp', 'tables/ddl.cpp', 'tables/definition.cpp',
   'tables/derivation.cpp', 'tables/feed.cpp', 'tables/generated_keys.cpp',
-  'tables/row.cpp', 'tables/row_changes.cpp', 'tables/schema.cpp', 'tables/schema_change.cpp', 'tables/sqlite.cpp',
-  'tables/transaction.cpp', 'tables/view.cpp', 'tables/op_batch.cpp', 'tables/shared_schema_change.cpp',
-  'tables/backfill.cpp', 'tables/hidden_rows.cpp', 'tables/migration.cpp', 'tables/migration_statements.cpp',
+  'tables/row.cpp', 'tables/row_changes.cpp', 'tables/schema.cpp', 'tables/sqlite.cpp',
+  'tables/transaction.cpp', 'tables/op_batch.cpp', 'tables/shared_schema_change.cpp',
+  'tables/backfill.cpp', 'tables/migration.cpp', 'tables/migration_statements.cpp',
   'tables/own_schema.cpp', 'tables/own_schema_change.cpp', 'tables/storage_names.cpp', 'tables/triggers.cpp',
   'tables/weak_values.cpp',
   cpp_args: '-DSQLITE_ENABLE_PREUPDATE_HOOK',  # sqlite3.h declares its functions only with this.
@@ -33,8 +33,8 @@ sqldb_lib = static_library('sqldb',
 sqldb_dep = declare_dependency(link_with: sqldb_lib, dependencies: [tables_dep])
 
 query_lib = static_library('query',
-  'query/channel_table.cpp', 'query/condition.cpp', 'query/key_ranges.cpp', 'query/partition_table.cpp',
-  'query/partitions.cpp', 'query/path_columns.cpp', 'query/query.cpp', 'query/rows.cpp', 'query/sql_text.cpp',
+  'query/channel_table.cpp', 'query/key_ranges.cpp', 'query/partition_table.cpp',
+  'query/partitions.cpp', 'query/path_columns.cpp', 'query/query.cpp', 'query/sql_text.cpp',
   'query/channel_scan.cpp', 'query/lookup.cpp',
   dependencies: [sqldb_dep, sqlite_dep])
 query_dep = declare_dependency(link_with: query_lib, dependencies: [sqldb_dep])

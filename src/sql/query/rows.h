@@ -1,6 +1,9 @@
 // Iterates over the result of a query on one partition, which is local or served by another daemon
 // (sql/remote/served_rows.h). Internal to this module.
 #pragma once
+#include <sqlite3.h>
+
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -12,7 +15,10 @@
 namespace ptwop::query {
 
 /// The no_majority error for a partition none of whose holders is reachable.
-Error partition_unreachable(const std::string& partition);
+inline Error partition_unreachable(const std::string& partition) {
+  return fail(Code::no_majority, "No daemon that holds the partition \"{}\" is reachable.",
+              partition);
+}
 
 class Rows {
  public:
@@ -29,7 +35,17 @@ class LocalRows final : public Rows {
  public:
   LocalRows(std::shared_ptr<sql::Connection> connection, sql::Statement statement)
       : connection_(std::move(connection)), statement_(std::move(statement)) {}
-  Result<void> begin(const std::vector<sqlite3_value*>& args) override;
+
+  Result<void> begin(const std::vector<sqlite3_value*>& args) override {
+    sqlite3_stmt* const statement = statement_.get();
+    sqlite3_reset(statement);
+    const size_t wanted = static_cast<size_t>(sqlite3_bind_parameter_count(statement));
+    for (size_t i = 0; i < std::min(args.size(), wanted); ++i)
+      if (const int code = sqlite3_bind_value(statement, static_cast<int>(i + 1), args[i]))
+        return connection_->step_error(code);
+    return {};
+  }
+
   Result<bool> next() override { return connection_->step_query(statement_.get()); }
   sql::Value value(int column) const override { return sql::Value::at(statement_.get(), column); }
 
@@ -45,12 +61,46 @@ class RemoteRows final : public Rows {
   RemoteRows(const sqldb::RemotePartitions& remote, std::string partition, std::string sql,
              size_t columns)
       : remote_(remote), partition_(std::move(partition)), sql_(std::move(sql)), values_(columns) {}
-  Result<void> begin(const std::vector<sqlite3_value*>& args) override;
-  Result<bool> next() override;
+
+  Result<void> begin(const std::vector<sqlite3_value*>& args) override {
+    ipld::CborWriter request;
+    request.array(4).text("rows").text(sql_).array(args.size());
+    for (sqlite3_value* const arg : args) sqldb::write_value(request, sql::Value::of(arg));
+    request.boolean(remote_.stale);
+    pending_ = remote_.send(partition_, request.take());
+    next_ = left_ = 0;
+    return {};
+  }
+
+  Result<bool> next() override {
+    while (left_ == 0) {
+      if (!pending_ && next_ == 0) return false;
+      if (!pending_)
+        pending_ = remote_.send(
+            partition_, ipld::CborWriter().array(2).text("next").unsigned_integer(next_).take(),
+            from_);
+      PTWOP_CHECK(take_page());
+    }
+    --left_;
+    rest_->array(values_.size());
+    for (sql::Value& value : values_) value = sqldb::read_value(*rest_);
+    return rest_->ok() ? Result<bool>(true) : sqldb::malformed_response();
+  }
+
   sql::Value value(int column) const override { return values_[static_cast<size_t>(column)]; }
 
  private:
-  Result<void> take_page();
+  Result<void> take_page() {
+    PTWOP_TRY(auto response, remote_.wait(std::exchange(pending_, nullptr)));
+    if (!response) return partition_unreachable(partition_);
+    from_ = response->from;
+    page_ = std::move(response->bytes);
+    rest_.emplace(page_);
+    rest_->array(2);
+    next_ = rest_->unsigned_integer();
+    left_ = rest_->array();
+    return rest_->ok() ? Result<void>() : sqldb::malformed_response();
+  }
 
   const sqldb::RemotePartitions& remote_;
   const std::string partition_, sql_;

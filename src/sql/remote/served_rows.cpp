@@ -15,26 +15,13 @@ using ipld::CborReader;
 using ipld::CborWriter;
 
 constexpr std::string_view kTable = "table", kRows = "rows", kNext = "next";
-/// The first page is small, because a query may need only a few rows. Each later page is four times
-/// as large, up to the maximum.
-constexpr size_t kFirstPageBytes = 8 << 10, kPageBytesMax = 512 << 10;
 constexpr uint64_t kIdleRowsMs = 20'000;
 constexpr size_t kOpenRowsMax = 64;
 
 }  // namespace
 
-struct ServedRows::Open {
-  explicit Open(const Clock& clock) : connection(clock, false, true) {}
-
-  sql::Bounds bounds;
-  sql::Connection connection;
-  sql::Statement rows;  ///< Must be destroyed before `connection`.
-  size_t page_bytes = kFirstPageBytes;
-};
-
 ServedRows::ServedRows(const SqlPorts& ports)
     : ports_(ports), open_(ports, kIdleRowsMs, kIdleRowsMs) {}
-ServedRows::~ServedRows() = default;
 
 std::optional<bool> ServedRows::stale(BytesView request) {
   CborReader in(request);
@@ -119,7 +106,5 @@ Result<Bytes> ServedRows::page(const engine::IncomingRequest& call, std::unique_
   }
   return out.take();
 }
-
-void ServedRows::clear() { open_.clear(); }
 
 }  // namespace ptwop::sqldb

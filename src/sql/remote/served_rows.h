@@ -11,13 +11,13 @@
 #include "engine/common/forwarding.h"
 #include "sql/common/suspended_queries.h"
 #include "sql/sqlite/bounds.h"
+#include "sql/sqlite/connection.h"
 
 namespace ptwop::sqldb {
 
 class ServedRows {
  public:
   explicit ServedRows(const SqlPorts& ports);
-  ~ServedRows();
 
   /// Returns whether the request may skip the read barrier, or nullopt if it is not one of the
   /// requests above.
@@ -25,10 +25,20 @@ class ServedRows {
   /// Runs the request and returns its result. Blocks while the query runs. Thread-safe.
   Result<Bytes> answer(const engine::IncomingRequest& call);
   /// Closes the queries that wait for their next page. Must be called before the store closes.
-  void clear();
+  void clear() { open_.clear(); }
 
  private:
-  struct Open;
+  /// The first page is small, because a query may need only a few rows. Each later page is four
+  /// times as large, up to the maximum.
+  static constexpr size_t kFirstPageBytes = 8 << 10, kPageBytesMax = 512 << 10;
+  struct Open {
+    explicit Open(const Clock& clock) : connection(clock, false, true) {}
+
+    sql::Bounds bounds;
+    sql::Connection connection;
+    sql::Statement rows;  ///< Must be destroyed before `connection`.
+    size_t page_bytes = kFirstPageBytes;
+  };
 
   sql::Bounds bounds_of(const engine::IncomingRequest& call) const;
   Result<Bytes> page(const engine::IncomingRequest& call, std::unique_ptr<Open> its);

@@ -3,6 +3,7 @@
 #include "sql/sqlite/rights.h"
 #include "sql/tables/generated_keys.h"
 #include "sql/tables/op_batch.h"
+#include "sql/tables/row.h"
 #include "sql/tables/schema.h"
 
 namespace ptwop::tables {
@@ -31,14 +32,27 @@ class SchemaChange {
 
   const Schema& base() const { return *base_; }
   /// These return null if there is no such table.
-  const Definition* named(const std::string& lower_case_name) const;
-  const Definition* table_of(std::string_view id) const;
+  const Definition* named(const std::string& lower_case_name) const {
+    const auto found = by_name_.find(lower_case_name);
+    return found == by_name_.end() ? nullptr : found->second;
+  }
+  const Definition* table_of(std::string_view id) const {
+    const auto found = changed_.find(prefix_of(id));
+    return found == changed_.end() ? base_->table_of(id) : found->second;
+  }
   FindTable finder() const { return std::bind_front(&SchemaChange::named, this); }
 
  protected:
   using Changed = std::map<std::string, const Definition*, std::less<>>;  ///< Null if dropped.
   /// Sets the tables that differ from the base, by prefix.
-  void use(Changed changed);
+  void use(Changed changed) {
+    changed_ = std::move(changed);
+    by_name_.clear();
+    for (const auto& [prefix, table] : base_->tables)
+      if (!changed_.contains(prefix)) by_name_[lower(table.name())] = &table;
+    for (const auto& [prefix, table] : changed_)
+      if (table) by_name_[lower(table->name())] = table;
+  }
 
  private:
   const std::shared_ptr<const Schema> base_;

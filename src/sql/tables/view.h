@@ -2,8 +2,10 @@
 #pragma once
 #include "engine/common/derived.h"
 #include "engine/common/directory.h"
+#include "engine/common/meta_rows.h"
 #include "sql/sqlite/pages.h"
 #include "sql/tables/schema.h"
+#include "types/keys.h"
 
 namespace ptwop::tables {
 
@@ -19,9 +21,22 @@ inline constexpr char kStateNote = 's';  ///< nothing → a hash of the schema, 
 class View final : public sql::Pages {
  public:
   using Store = std::shared_ptr<const engine::StoreReader>;
+
   /// Reads both the pages and the documents from `store`.
   static Result<View> open(Store store, engine::ChannelRef channel,
-                           std::shared_ptr<SchemaCache> schemas);
+                           std::shared_ptr<SchemaCache> schemas) {
+    using engine::Table;
+    View view;
+    PTWOP_CHECK(engine::check_joined(*store, channel->number));
+    PTWOP_TRY(const auto head, store->get(Table::index, engine::derived_head_key(channel->number)));
+    PTWOP_TRY(view.head_, engine::decode_derived_head(head));
+    PTWOP_TRY(const auto end, store->get(Table::index, engine::journal_end_key(channel->number)));
+    PTWOP_TRY(view.journal_end_, engine::decode_journal_end(end));
+    view.pages_ = view.documents_ = std::move(store);
+    view.channel_ = std::move(channel);
+    view.schemas_ = std::move(schemas);
+    return view;
+  }
 
   /// Takes the documents from an earlier view instead.
   void use_documents_of(const View& earlier) {
@@ -37,14 +52,37 @@ class View final : public sql::Pages {
   /// Whether the pages match the documents.
   bool is_current() const { return is_complete() && head_.status.position == journal_end_; }
   uint32_t count() const override { return head_.status.count; }
-  Result<Bytes> page(uint32_t number) const override;
+
+  Result<Bytes> page(uint32_t number) const override {
+    PTWOP_TRY(auto page, pages_->get(engine::Table::index,
+                                     engine::derived_page_key(channel_->number, number)));
+    return page ? std::move(*page) : Bytes(sql::kPageBytes, '\0');
+  }
 
   const Store& documents() const { return documents_; }
   uint64_t journal_end() const { return journal_end_; }
   engine::StateView state() const { return {*documents_, channel_->number}; }
-  Result<std::shared_ptr<const Schema>> schema() const;
+
+  Result<std::shared_ptr<const Schema>> schema() const {
+    if (!channel_->has(types::Feature::own_schema)) return schemas_->get(state());
+    const Bytes key = engine::meta_key(engine::Meta::own_schema, channel_->number);
+    PTWOP_TRY(auto record, documents_->get(engine::Table::meta, key));
+    return schemas_->get_own(std::move(record).value_or(Bytes()));
+  }
+
   /// Returns the notes that begin with `prefix`.
-  Result<Notes> notes(BytesView prefix, size_t limit = SIZE_MAX) const;
+  Result<Notes> notes(BytesView prefix, size_t limit = SIZE_MAX) const {
+    Notes out;
+    if (count() == 0 || !channel_->has(types::Feature::own_schema)) return out;
+    const Bytes from = engine::derived_note_key(channel_->number, prefix);
+    PTWOP_CHECK(pages_->scan(engine::Table::index, from, types::after_prefix(from), false,
+                             [&](BytesView key, BytesView note) {
+                               out.emplace_hint(out.end(), key.substr(from.size() - prefix.size()),
+                                                note);
+                               return out.size() < limit;
+                             }));
+    return out;
+  }
 
  private:
   Store pages_, documents_;
