@@ -52,14 +52,6 @@ void Callbacks::resume(const CursorOwner& owner, const std::string& continuation
   conversation.wake_.notify_one();
 }
 
-Conversation::Conversation(Callbacks& all, std::vector<sql::FunctionSpec> functions,
-                           CursorOwner owner, bool is_query, PendingRequest request)
-    : all_(all),
-      functions_(std::move(functions)),
-      owner_(std::move(owner)),
-      is_query_(is_query),
-      request_(std::move(request)) {}
-
 Result<json::Value> Conversation::call(std::string_view calls, const std::function<bool()>& late) {
   if (late()) return callback_timeout();
   const std::string continuation = hex(all_.ports_.entropy.bytes(kContinuationBytes));

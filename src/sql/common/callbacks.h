@@ -47,7 +47,12 @@ class Callbacks {
 class Conversation final : public sql::FunctionHost {
  public:
   Conversation(Callbacks& all, std::vector<sql::FunctionSpec> functions, CursorOwner owner,
-               bool is_query, PendingRequest request);
+               bool is_query, PendingRequest request)
+      : all_(all),
+        functions_(std::move(functions)),
+        owner_(std::move(owner)),
+        is_query_(is_query),
+        request_(std::move(request)) {}
 
   const std::vector<sql::FunctionSpec>& functions() const override { return functions_; }
   uint64_t new_instance() override { return ++instances_; }

@@ -88,14 +88,6 @@ Result<std::string> DatabaseWriter::run_interactive(SqlTask task, sql::Connectio
   return out;
 }
 
-bool DatabaseWriter::others_wait() const {
-  return !std::ranges::all_of(waiting_, &SqlTask::background);
-}
-
-bool DatabaseWriter::tx_expired() const {
-  return tx_ && tx_->is_expired(ports_.clock.mono_ms(), is_running(), others_wait());
-}
-
 void DatabaseWriter::arm_timer() {
   if (!std::exchange(timer_set_, true))
     ports_.after(kPollMs, [self = shared_from_this()] { self->check_timeouts(); });

@@ -51,11 +51,13 @@ class DatabaseWriter : public std::enable_shared_from_this<DatabaseWriter> {
   /// Called every kPollMs while the timer is armed.
   virtual void on_timer() {}
   /// Whether another writer waits for the open transaction.
-  virtual bool others_wait() const;
+  virtual bool others_wait() const { return !std::ranges::all_of(waiting_, &SqlTask::background); }
   virtual std::optional<LockHolder> holder_elsewhere() const { return std::nullopt; }
 
   bool is_open(const std::string& tx) const { return tx_ && tx_->begun_by.tx == tx; }
-  bool tx_expired() const;
+  bool tx_expired() const {
+    return tx_ && tx_->is_expired(ports_.clock.mono_ms(), is_running(), others_wait());
+  }
   /// Ends the interactive transaction. Its remaining tasks fail, or look up its outcome.
   void close();
   void arm_timer();

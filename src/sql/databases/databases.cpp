@@ -165,8 +165,6 @@ void Databases::release_snapshots() {
   for (const auto& [number, its] : derivers_) its->release_snapshots();
 }
 
-Bytes Databases::new_id() const { return ports_.entropy.bytes(types::kSqlIdBytes); }
-
 std::string Databases::migration_error(uint32_t channel, const std::string& partition) {
   const std::scoped_lock lock(mutex_);
   const auto writer = writers_.find({channel, partition});

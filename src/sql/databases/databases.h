@@ -44,7 +44,7 @@ class Databases {
   /// threads have stopped, and before the store closes.
   void release_snapshots();
   /// Returns a new random transaction ID.
-  Bytes new_id() const;
+  Bytes new_id() const { return ports_.entropy.bytes(types::kSqlIdBytes); }
   /// Returns why the partition's last schema migration failed on this daemon; empty if no failure
   /// is known.
   std::string migration_error(uint32_t channel, const std::string& partition);

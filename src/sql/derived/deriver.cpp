@@ -25,11 +25,6 @@ void Deriver::rebuild(std::string_view why) {
   wake();
 }
 
-std::string Deriver::failure() {
-  const std::scoped_lock lock(mutex_);
-  return failure_;
-}
-
 void Deriver::catch_up(uint64_t until_ms, Ready ready) {
   const std::scoped_lock lock(mutex_);
   waiters_.push_back({until_ms, std::move(ready)});

@@ -35,7 +35,10 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   }
   void rebuild(std::string_view why);
   /// Returns why the last step failed, or an empty string.
-  std::string failure();
+  std::string failure() {
+    const std::scoped_lock lock(mutex_);
+    return failure_;
+  }
 
   bool has_left() const { return has_left_; }
   /// See Databases::release_snapshots().

@@ -27,17 +27,6 @@ LockClaim AdvisoryLock::claim(const SqlTask& task) {
   return claim;
 }
 
-Result<bool> AdvisoryLock::held() const {
-  const std::scoped_lock lock(mutex_);
-  if (failure_) return *failure_;
-  return held_ && ports_.clock.mono_ms() >= settled_at_ms_;
-}
-
-bool AdvisoryLock::is_claimed() const {
-  const std::scoped_lock lock(mutex_);
-  return !claim_.expired();
-}
-
 Result<bool> AdvisoryLock::held_by_other(const StoredPages& pages) const {
   PTWOP_TRY(const auto holder, types::find_lock(pages.state(), kLockName));
   const std::scoped_lock lock(mutex_);

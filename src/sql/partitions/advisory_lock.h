@@ -20,8 +20,15 @@ class AdvisoryLock : public std::enable_shared_from_this<AdvisoryLock> {
   LockClaim claim(const SqlTask& task);
   /// Whether this daemon holds the lock, and the writes that others had in flight have had time to
   /// arrive. Fails if the lock cannot be acquired for a reason other than a timeout.
-  Result<bool> held() const;
-  bool is_claimed() const;
+  Result<bool> held() const {
+    const std::scoped_lock lock(mutex_);
+    if (failure_) return *failure_;
+    return held_ && ports_.clock.mono_ms() >= settled_at_ms_;
+  }
+  bool is_claimed() const {
+    const std::scoped_lock lock(mutex_);
+    return !claim_.expired();
+  }
   /// Whether another daemon holds the lock in the snapshot `pages`.
   Result<bool> held_by_other(const StoredPages& pages) const;
 

@@ -23,11 +23,6 @@ Staging::Staging(const SqlPorts& ports, std::shared_ptr<const AdvisoryLock> lock
       name_(std::string(types::kSqlStaging) + hex(ports.entropy.bytes(types::kSqlIdBytes))),
       pages_(std::move(pages)) {}
 
-void Staging::start(Done done) {
-  done_ = std::move(done);
-  schedule(0);
-}
-
 void Staging::schedule(uint64_t delay_ms) {
   ports_.after(delay_ms, [self = shared_from_this()] {
     self->ports_.run([self] {
@@ -99,11 +94,6 @@ void Staging::send(std::vector<Bytes> ops) {
                         if (--self->in_flight_ == 0) self->schedule(0);
                       });
   });
-}
-
-void Staging::finish(const Result<std::optional<Bytes>>& result) {
-  release_pages();
-  std::exchange(done_, nullptr)(result);
 }
 
 void Staging::discard() const {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "sql/partitions/advisory_lock.h"
 
@@ -23,7 +24,10 @@ class Staging : public std::enable_shared_from_this<Staging> {
           Bytes base, std::shared_ptr<const sql::Pages> pages);
 
   const std::string& name() const { return name_; }
-  void start(Done done);
+  void start(Done done) {
+    done_ = std::move(done);
+    schedule(0);
+  }
   /// Deletes the copy's pages, unless it was committed. If this fails, the copy expires.
   void discard() const;
   /// Releases the store's snapshot and the temporary file. No step may run afterwards.
@@ -34,7 +38,10 @@ class Staging : public std::enable_shared_from_this<Staging> {
   Result<void> step();
   Result<Bytes> next_op(types::SqlHead& staged) const;
   void send(std::vector<Bytes> ops);
-  void finish(const Result<std::optional<Bytes>>& result);
+  void finish(const Result<std::optional<Bytes>>& result) {
+    release_pages();
+    std::exchange(done_, nullptr)(result);
+  }
 
   const SqlPorts& ports_;
   const std::shared_ptr<const AdvisoryLock> lock_;

@@ -124,11 +124,6 @@ bool WriteArbiter::try_forward(const SqlTask& task, size_t in_flight) {
   return true;
 }
 
-void WriteArbiter::on_forwarded(bool has_response) {
-  --forwarded_;
-  if (!has_response) forward_until_ms_ = 0;
-}
-
 bool WriteArbiter::awaits_forwarded(const SqlTask* next) const {
   return forwarded_ >= kForwardedMax || (forwarded_ > 0 && next && !is_forwardable(*next));
 }

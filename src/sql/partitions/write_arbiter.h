@@ -46,7 +46,10 @@ class WriteArbiter {
   // Forwarding.
   /// True if `task` goes to the leader; then call `on_forwarded`. `in_flight` includes such tasks.
   bool try_forward(const SqlTask& task, size_t in_flight);
-  void on_forwarded(bool has_response);
+  void on_forwarded(bool has_response) {
+    --forwarded_;
+    if (!has_response) forward_until_ms_ = 0;
+  }
   /// Whether `next`, which may be null, must wait for forwarded tasks, so that all commit in order.
   bool awaits_forwarded(const SqlTask* next) const;
 

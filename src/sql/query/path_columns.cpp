@@ -34,11 +34,6 @@ Result<void> PathColumns::note_table(const std::string& name, const engine::Chan
   return {};
 }
 
-void PathColumns::note_read(const std::string& table, const std::string& column) {
-  if (const auto found = tables_.find(table); found != tables_.end())
-    found->second.read.insert(column);
-}
-
 bool PathColumns::is_indexed(const std::string& path) const {
   return std::ranges::any_of(
       tables_, [&](const auto& table) { return has_column_name(table.second.indexed, path); });

@@ -20,7 +20,10 @@ class PathColumns {
   /// Records a channel with paths that the connection has as the table `name`.
   Result<void> note_table(const std::string& name, const engine::ChannelRef& channel);
   /// The authorizer calls this for every column that a statement reads.
-  void note_read(const std::string& table, const std::string& column);
+  void note_read(const std::string& table, const std::string& column) {
+    if (const auto found = tables_.find(table); found != tables_.end())
+      found->second.read.insert(column);
+  }
 
   /// Whether the query has both paths and tables for them.
   bool needed() const { return !tables_.empty() && !context_.text.paths.empty(); }

@@ -161,10 +161,6 @@ void note_row_values(const std::vector<SqlToken>& tokens, SqlText& out) {
 
 }  // namespace
 
-bool SqlText::may_be_in_row_value(const std::string& column) const {
-  return !row_value_names.empty() && (renames_columns || row_value_names.contains(lower(column)));
-}
-
 SqlText scan_sql(std::string_view sql) {
   const std::vector<SqlToken> tokens = tokens_of(sql);
   SqlText out;

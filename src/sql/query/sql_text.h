@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/bytes.h"
+
 namespace ptwop::query {
 
 /// Bounds the memory of a scan. SQLite reaches its own memory limit on shorter queries.
@@ -39,7 +41,9 @@ struct SqlText {
   /// The names on the left of `(a, b) IN (…)`, in lower case.
   std::set<std::string> row_value_names;
   bool renames_columns = false;  ///< `row_value_names` may be aliases of other columns.
-  bool may_be_in_row_value(const std::string& column) const;
+  bool may_be_in_row_value(const std::string& column) const {
+    return !row_value_names.empty() && (renames_columns || row_value_names.contains(lower(column)));
+  }
 };
 
 /// Accepts any text; SQLite reports the syntax errors.

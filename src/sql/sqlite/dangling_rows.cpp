@@ -77,10 +77,6 @@ Result<void> verify_table(sqlite3* now, sqlite3* before, const std::string& tabl
 
 }  // namespace
 
-void DanglingRowCheck::touch(const std::set<std::string>& tables) {
-  for (const std::string& table : tables) touched_.insert(lower(table));
-}
-
 Result<bool> DanglingRowCheck::before_drop(sqlite3* connection, const std::string& table) {
   PTWOP_TRY(const Parents parents, read_parents(connection));
   const bool referred_to = std::ranges::any_of(

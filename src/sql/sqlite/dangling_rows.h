@@ -5,6 +5,7 @@
 #include <set>
 #include <string>
 
+#include "base/bytes.h"
 #include "base/result.h"
 #include "sql/sqlite/handle.h"
 
@@ -14,7 +15,9 @@ namespace ptwop::sql {
 class DanglingRowCheck {
  public:
   /// Records tables that a statement may write, alter or drop.
-  void touch(const std::set<std::string>& tables);
+  void touch(const std::set<std::string>& tables) {
+    for (const std::string& table : tables) touched_.insert(lower(table));
+  }
   /// Call before `table` is dropped. Returns whether a foreign key refers to it.
   Result<bool> before_drop(sqlite3* connection, const std::string& table);
 

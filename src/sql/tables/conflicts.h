@@ -66,7 +66,7 @@ class ConflictSearch {
   Result<void> find_dangling_rows(const Definition& table);
   /// Adds a copy of `conflict` for each row that meets `condition`.
   Result<void> add_rows(const Definition& table, std::string_view condition, Conflict conflict);
-  bool is_full() const;
+  bool is_full() const { return bytes_ >= 16 << 20; }
 
   const View& view_;
   const engine::StateView state_;

@@ -9,8 +9,6 @@
 
 namespace ptwop::tables {
 
-bool ConflictSearch::is_full() const { return bytes_ >= 16 << 20; }
-
 Result<void> ConflictSearch::find_broken_constraints() {
   if (!wants("check") && !wants("not_null") && !wants("foreign_key")) return {};
   std::map<std::string_view, const Definition*> known;

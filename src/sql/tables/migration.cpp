@@ -160,18 +160,10 @@ void Migration::note(sqlite3* connection, int action, const char* name, int64_t 
   if (auto id = hooked_row_id(connection, *table, true, new_rowid)) backfill_.note_insert(*id);
 }
 
-void Migration::note_drop(const std::string& name) {
-  if (const Definition* const table = schema_.named(lower(name))) dropped_.insert(table->prefix);
-}
-
 Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql) {
   copy_ = parse_copy(connection, as_insert(sql), schema_.finder());
   const sql::Effects none;
   return end_statement(connection, {}, nullptr, &none);
-}
-
-Result<void> Migration::end_step(sqlite3* connection) {
-  return schema_.edit(connection, &NameTracker::end_step);
 }
 
 Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
@@ -218,11 +210,6 @@ Result<void> Migration::check(sqlite3* connection) {
       PTWOP_CHECK(backfill_.check(connection, {&table, &found->second, rows_[table.prefix]}));
   }
   return {};
-}
-
-// A reader gets the seeds and backfills from the first writer that upgrades.
-Result<bool> Migration::add_ops(sqlite3* connection, OpBatch& batch) {
-  return view_.channel()->writable ? backfill_.add_ops(connection, batch) : false;
 }
 
 }  // namespace ptwop::tables

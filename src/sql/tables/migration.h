@@ -25,18 +25,25 @@ class Migration {
   /// duplicates, which derivation then hides. Otherwise it returns false.
   Result<bool> skip_duplicates(sqlite3* connection, std::string_view sql, const json::Value* args);
   /// Call when the app sets `user_version`.
-  Result<void> end_step(sqlite3* connection);
+  Result<void> end_step(sqlite3* connection) {
+    return schema_.edit(connection, &NameTracker::end_step);
+  }
   /// Call after CREATE, ALTER and DROP.
   Result<void> end_definition(sqlite3* connection, std::string_view sql);
   /// Call before a table is dropped.
-  void note_drop(const std::string& table);
+  void note_drop(const std::string& name) {
+    if (const Definition* const table = schema_.named(lower(name))) dropped_.insert(table->prefix);
+  }
   /// The body of SQLite's pre-update hook.
   void note(sqlite3* connection, int action, const char* table, int64_t new_rowid);
 
   /// Fails if the migration has done anything but fill gaps.
   Result<void> check(sqlite3* connection);
   /// After check(), adds some operations. Returns false once there are no more.
-  Result<bool> add_ops(sqlite3* connection, OpBatch& batch);
+  /// A reader gets the seeds and backfills from the first writer that upgrades.
+  Result<bool> add_ops(sqlite3* connection, OpBatch& batch) {
+    return view_.channel()->writable ? backfill_.add_ops(connection, batch) : false;
+  }
 
  private:
   Result<void> remove_violations(sqlite3* connection);
