@@ -11,7 +11,7 @@ sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 
 sql_dep = declare_dependency(link_with: sql_lib, dependencies: [ipld_dep, sql_text_dep])
 
 tables_lib = static_library('tables',
-  'tables/cell.cpp', 'tables/conflicts.cpp', 'tables/conflicts_constraints.cpp', 'tables/conflicts_table.cpp', 'tables/ddl.cpp', 'tables/definition.cpp',
+  'tables/cell.cpp', 'tables/conflicts.cpp', 'tables/conflicts_table.cpp', 'tables/ddl.cpp', 'tables/definition.cpp',
   'tables/derivation.cpp', 'tables/feed.cpp', 'tables/generated_keys.cpp',
   'tables/row.cpp', 'tables/row_changes.cpp', 'tables/schema.cpp', 'tables/sqlite.cpp',
   'tables/transaction.cpp', 'tables/op_batch.cpp', 'tables/shared_schema_change.cpp',
@@ -35,6 +35,6 @@ sqldb_dep = declare_dependency(link_with: sqldb_lib, dependencies: [tables_dep])
 query_lib = static_library('query',
   'query/channel_table.cpp', 'query/key_ranges.cpp', 'query/partition_table.cpp',
   'query/partitions.cpp', 'query/path_columns.cpp', 'query/query.cpp', 'query/sql_text.cpp',
-  'query/channel_scan.cpp', 'query/lookup.cpp',
+  'query/channel_scan.cpp',
   dependencies: [sqldb_dep, sqlite_dep])
 query_dep = declare_dependency(link_with: query_lib, dependencies: [sqldb_dep])
