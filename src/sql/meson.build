@@ -1,5 +1,5 @@
 # What ptwopctl needs too. It does not use SQLite.
-sql_text_dep = declare_dependency(link_with: static_library('sql_text', 'sqlite/pragmas.cpp', 'sqlite/tokens.cpp', dependencies:
+sql_text_dep = declare_dependency(link_with: static_library('sql_text', 'sqlite/tokens.cpp', dependencies:
   [base_dep]))
 
 sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 'sqlite/client_functions.cpp',
@@ -17,7 +17,6 @@ tables_lib = static_library('tables',
   'tables/transaction.cpp', 'tables/op_batch.cpp', 'tables/shared_schema_change.cpp',
   'tables/backfill.cpp', 'tables/migration.cpp', 'tables/migration_statements.cpp',
   'tables/own_schema.cpp', 'tables/own_schema_change.cpp', 'tables/storage_names.cpp', 'tables/triggers.cpp',
-  'tables/weak_values.cpp',
   cpp_args: '-DSQLITE_ENABLE_PREUPDATE_HOOK',  # sqlite3.h declares its functions only with this.
   dependencies: [engine_dep, sql_dep, sqlite_dep])
 tables_dep = declare_dependency(link_with: tables_lib, dependencies: [engine_dep, sql_dep])

@@ -3,25 +3,84 @@
 // an object of cells. The oldest wins, so no weak value overwrites anything.
 // StoredCell (row.h) reads them, and these functions write them.
 #pragma once
+#include <fmt/format.h>
+
+#include <map>
 #include <set>
 
 #include "base/clock.h"
+#include "ipld/cid.h"
 #include "sql/tables/row.h"
+#include "types/merge_patch.h"
 
 namespace ptwop::tables {
 
 /// Returns a name for weak values that are written now.
-std::string weak_name(const Clock& clock, Entropy& entropy);
+inline std::string weak_name(const Clock& clock, Entropy& entropy) {
+  return fmt::format("{}{:012x}{}", types::kWeakPrefix, clock.wall_ms(), hex(entropy.bytes(2)));
+}
+
 /// Returns a patch that adds the cells of `object` as weak values. A seed also creates the row.
-Bytes weak_patch(const std::string& name, BytesView object, bool is_seed);
+inline Bytes weak_patch(const std::string& name, BytesView object, bool is_seed) {
+  const Bytes marked =
+      is_seed ? types::apply_paths(object, {{types::member_path({}, types::kWeakPrefix), "\xf5"}})
+              : Bytes(object);
+  return ipld::CborWriter().map(1).key(name).raw(marked).take();
+}
+
 /// An update replaces a column's weak values with this checksum of one byte, so that a purge can
 /// erase them, and a late migration can still tell that it repeats a backfill.
-Bytes erased_cell(BytesView cell);
-/// Returns the patch that does so for those members, or an empty string if they have none.
-Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members);
-/// The same for the weak values that have lost to a concurrent write.
-Bytes erasing_patch(BytesView object);
+inline Bytes erased_cell(BytesView cell) {
+  const auto checksum = static_cast<uint8_t>(ipld::sha256(cell).front());
+  return ipld::CborWriter().array(1).unsigned_integer(checksum).take();
+}
+
+/// Returns a patch for the weak values that `chooses` accepts, oldest first, or an empty string.
+template <class Chooses>
+Bytes erase_weak(BytesView object, Chooses chooses) {
+  std::vector<types::PatchedPlace> erased;
+  each_member(object, [&](std::string_view name, BytesView values) {
+    if (!is_weak(name)) return;
+    each_member(values, [&](std::string_view member, BytesView cell) {
+      if (decode_cell(cell) && chooses(member, cell))
+        erased.push_back(
+            {types::member_path(types::member_path({}, name), member), erased_cell(cell)});
+    });
+  });
+  return erased.empty() ? Bytes() : types::apply_paths({}, erased);
+}
+
+/// Returns the patch that erases the weak values of those members, or an empty string if they have
+/// none.
+inline Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members) {
+  return erase_weak(object, [&](auto member, BytesView) { return members.contains(member); });
+}
+
+/// The same for the weak values that have lost to a concurrent write. A weak value can show
+/// through NULL.
+inline Bytes erasing_patch(BytesView object) {
+  std::map<std::string_view, BytesView> winners;
+  each_member(object, [&](std::string_view member, BytesView cell) {
+    if (!value_of(cell).is_null()) winners.emplace(member, cell);
+  });
+  return erase_weak(object, [&](auto member, BytesView cell) {
+    return cell != kNullCell && winners.emplace(member, cell).first->second != cell;
+  });
+}
+
 /// Returns `object` with the values of `old` for which `table` has no column.
-Bytes with_unknown_members(const Definition& table, BytesView object, BytesView old);
+inline Bytes with_unknown_members(const Definition& table, BytesView object, BytesView old) {
+  std::vector<types::PatchedPlace> kept;
+  each_cell(table, old, [&](auto name, BytesView value, std::optional<size_t> index) {
+    const types::Path path = types::member_path({}, name);
+    if (!index && !is_weak(name)) kept.push_back({path, Bytes(value)});
+    if (!is_weak(name)) return;
+    each_cell(table, value, [&](auto member, BytesView cell, std::optional<size_t> known) {
+      if (!known && !is_weak(member))
+        kept.push_back({types::member_path(path, member), Bytes(cell)});
+    });
+  });
+  return types::apply_paths(object, kept);
+}
 
 }  // namespace ptwop::tables
