@@ -1,5 +1,5 @@
-#include "sql/query/partition_table.h"
-
+// A SQLite virtual table that combines one table from all partitions of a `sql` channel. It passes
+// the query's conditions on to each partition.
 #include <fmt/format.h>
 
 #include <algorithm>

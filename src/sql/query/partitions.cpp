@@ -8,7 +8,6 @@
 #include "base/json.h"
 #include "ipld/cid.h"
 #include "sql/databases/databases.h"
-#include "sql/query/partition_table.h"
 #include "sql/sqlite/statement.h"
 
 namespace ptwop::query {

@@ -1,5 +1,5 @@
 // Read-only SQL queries over channels. SQLite runs them on virtual tables (channel_table.h,
-// partition_table.h). A query reads all local data from one snapshot of the store.
+// partitions.h). A query reads all local data from one snapshot of the store.
 #pragma once
 #include <map>
 #include <memory>
