@@ -1,7 +1,5 @@
 #include "sql/common/pages.h"
 
-#include <algorithm>
-
 #include "types/placement.h"
 
 namespace ptwop::sqldb {

@@ -6,14 +6,12 @@
 #include <deque>
 #include <span>
 #include <tuple>
-#include <vector>
 
 #include "access/identity.h"
 #include "ipld/dag_json.h"
 #include "sql/query/channel_scan.h"
 #include "sql/sqlite/statement.h"
 #include "sql/sqlite/virtual_table.h"
-#include "types/doc_index.h"
 
 namespace ptwop::query {
 namespace {

@@ -5,7 +5,6 @@
 
 #include "sql/sqlite/value.h"
 #include "types/doc_index.h"
-#include "types/keys.h"
 #include "types/log.h"
 
 namespace ptwop::query {

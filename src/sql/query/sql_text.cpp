@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <map>
 
-#include "base/bytes.h"
 #include "ipld/json_pointer.h"
 #include "sql/sqlite/tokens.h"
 

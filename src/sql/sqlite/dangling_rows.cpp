@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <map>
 
-#include "base/bytes.h"
 #include "sql/sqlite/statement.h"
 
 namespace ptwop::sql {

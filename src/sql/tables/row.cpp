@@ -10,7 +10,6 @@
 #include "base/parsing.h"
 #include "ipld/dag_cbor.h"
 #include "types/document.h"
-#include "types/tables.h"
 
 namespace ptwop::tables {
 namespace {

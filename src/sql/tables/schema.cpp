@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <ranges>
-#include <set>
 
 #include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
