@@ -1,13 +1,10 @@
 // The Engine methods for `raft` and `sql` channels.
 #include <algorithm>
 
-#include "access/identity.h"
-#include "base/limits.h"
 #include "engine/impl.h"
 #include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
-
 namespace {
 
 constexpr uint64_t kPartitionWaitMs = 10'000;  ///< Timeout for locating or fetching a partition.

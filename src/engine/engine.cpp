@@ -1,7 +1,5 @@
 #include "engine/engine.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "access/manifest.h"
@@ -40,8 +38,7 @@ Error bad_name() {
 }
 
 Error name_taken(std::string_view name) {
-  return fail(Code::exists,
-              fmt::format("a channel named '{}' already exists on this daemon", name));
+  return fail(Code::exists, "a channel named '{}' already exists on this daemon", name);
 }
 
 }  // namespace
@@ -49,9 +46,7 @@ Error name_taken(std::string_view name) {
 Error no_channel(std::string_view name) {
   return fail(
       Code::no_channel,
-      fmt::format(
-          "no channel is named '{}' on this daemon: see channel.list, or join it by its address",
-          name));
+      "no channel is named '{}' on this daemon: see channel.list, or join it by its address", name);
 }
 Error no_manifest() {
   return fail(
@@ -94,9 +89,8 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   World& world = e.world;
   if (!valid_name(name)) return e.refuse(done, bad_name());
   if (!types::find_type(type))
-    return e.refuse(
-        done, fail(Code::invalid_params,
-                   fmt::format("'{}' is not a channel type that this version supports", type)));
+    return e.refuse(done, fail(Code::invalid_params,
+                               "'{}' is not a channel type that this version supports", type));
   if (e.channels.find(name)) return e.refuse(done, name_taken(name));
   access::Manifest manifest;
   manifest.type = std::move(type);
@@ -155,17 +149,14 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
   }
   if (!valid_name(name)) return e.refuse(done, bad_name());
   const auto cid =
-      address.starts_with(kAddressPrefix)
-          ? ipld::Cid::from_text(std::string_view(address).substr(kAddressPrefix.size()))
-          : Result<ipld::Cid>(fail(Code::invalid_params, ""));
+      ipld::Cid::from_text(address.substr(std::min(address.size(), kAddressPrefix.size())));
   if (!cid || std::string(kAddressPrefix) + cid->text() != address)
     return e.refuse(done, fail(Code::invalid_params,
                                "invalid address: an address looks like /ptwop/bafyrei…; run "
                                "channel.info on a daemon that has the channel"));
   if (here)
-    return e.refuse(
-        done, fail(Code::exists, fmt::format("this daemon has already joined that channel, as '{}'",
-                                             here->view()->name)));
+    return e.refuse(done, fail(Code::exists, "this daemon has already joined that channel, as '{}'",
+                               here->view()->name));
   if (e.channels.find(name)) return e.refuse(done, name_taken(name));
   Channel& channel = e.add_channel({.name = std::move(name), .cid = *cid});
   if (ticket) channel.set_ticket(std::move(ticket));
@@ -188,9 +179,9 @@ void Engine::import_channel(Bytes manifest, std::string name, Done<ChannelRef> d
   if (!channel) {
     if (!valid_name(name))
       return e.refuse(done, fail(Code::invalid_params,
-                                 fmt::format("this daemon has not joined {}{}: give a name for it "
-                                             "(1 to 64 bytes, not starting with '/')",
-                                             kAddressPrefix, read->cid.text())));
+                                 "this daemon has not joined {}{}: give a name for it "
+                                 "(1 to 64 bytes, not starting with '/')",
+                                 kAddressPrefix, read->cid.text()));
     if (e.channels.find(name)) return e.refuse(done, name_taken(name));
     channel = &e.add_channel({.name = std::move(name), .cid = read->cid});
   }
@@ -274,18 +265,17 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
 }
 
 void Engine::info(const std::string& name, Done<ChannelInfo> done) {
-  Impl& e = *impl_;
-  Channel* channel = e.channels.find(name);
-  if (!channel) return e.refuse(done, no_channel(name));
-  e.world.turn.reply(std::move(done), channel->info());
+  Channel* channel = impl_->channels.find(name);
+  if (!channel) return impl_->refuse(done, no_channel(name));
+  impl_->world.turn.reply(std::move(done), channel->info());
 }
 
 Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Type& type) {
   PTWOP_TRY(Channel* const channel, with_manifest(channels.find(name), name));
   const access::Membership* membership = channel->membership();
   if (membership->manifest().type != type.manifest_name())
-    return fail(Code::wrong_type, fmt::format("the channel is of type {}, not {}",
-                                              membership->manifest().type, type.name()));
+    return fail(Code::wrong_type, "the channel is of type {}, not {}", membership->manifest().type,
+                type.name());
   if (!membership->may_write(world.me.key()))
     return fail(
         Code::no_write_role,

@@ -3,11 +3,6 @@
 #include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
-namespace {
-
-constexpr uint64_t kManifestRetryMs = 10'000;
-
-}  // namespace
 
 void Engine::on_message(const ipld::Cid& cid, std::string_view from, BytesView message) {
   if (Channel* channel = impl_->channels.find(cid))
@@ -140,6 +135,7 @@ void Engine::tick() {
 }
 
 void Engine::Impl::fetch_manifests() {
+  constexpr uint64_t kManifestRetryMs = 10'000;
   const uint64_t now = world.now_ms();
   if (!world.kubo.connected || now < manifest_at_ms) return;
   manifest_at_ms = now + kManifestRetryMs;

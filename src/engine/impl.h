@@ -20,7 +20,6 @@
 
 namespace ptwop::engine {
 
-class Group;
 class RaftChannel;
 
 Error no_channel(std::string_view name);

@@ -49,18 +49,14 @@ Knock knock_from(BytesView domain, BytesView secret) {
   return out;
 }
 
-std::array<uint8_t, 12> nonce_of(uint64_t count) {
-  std::array<uint8_t, 12> nonce{};
-  for (int i = 0; i < 8; ++i) nonce[11 - i] = static_cast<uint8_t>(count >> (8 * i));
-  return nonce;
-}
+Bytes nonce_of(uint64_t count) { return Bytes(4, '\0') + be64(count); }
 
 void seal_to(Bytes& out, BytesView plain, BytesView clear, uint64_t count, const uint8_t* key) {
   const size_t at = out.size();
   out.resize(at + plain.size() + kTagBytes);
   crypto_aead_chacha20poly1305_ietf_encrypt(u8(out) + at, nullptr, u8(plain), plain.size(),
-                                            u8(clear), clear.size(), nullptr,
-                                            nonce_of(count).data(), key);
+                                            u8(clear), clear.size(), nullptr, u8(nonce_of(count)),
+                                            key);
 }
 
 std::optional<Bytes> unseal(BytesView sealed, BytesView clear, uint64_t count, const uint8_t* key) {
@@ -68,7 +64,7 @@ std::optional<Bytes> unseal(BytesView sealed, BytesView clear, uint64_t count, c
   Bytes plain(sealed.size() - kTagBytes, '\0');
   if (crypto_aead_chacha20poly1305_ietf_decrypt(u8(plain), nullptr, nullptr, u8(sealed),
                                                 sealed.size(), u8(clear), clear.size(),
-                                                nonce_of(count).data(), key) != 0)
+                                                u8(nonce_of(count)), key) != 0)
     return std::nullopt;
   return plain;
 }
@@ -125,17 +121,9 @@ SecureSession SecureSession::accept(const access::Identity& me, Answers answers,
 // --- the handshake -------------------------------------------------------------------------------
 
 size_t SecureSession::expected_bytes() const {
-  switch (state_) {
-    case State::knocked:
-      return kCallBytes;
-    case State::called:
-      return kAnswerBytes;
-    case State::proving:
-      return kProofBytes + kTagBytes;
-    case State::open:
-      break;
-  }
-  return 0;
+  assert(state_ != State::open);
+  if (state_ == State::knocked) return kCallBytes;
+  return state_ == State::called ? kAnswerBytes : kProofBytes + kTagBytes;
 }
 
 // Both sides have both ephemeral keys and the knock's secret: keys follow.

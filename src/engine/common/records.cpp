@@ -5,7 +5,6 @@
 namespace ptwop::engine {
 namespace {
 
-using ipld::CborKind;
 using ipld::CborReader;
 using ipld::CborWriter;
 using list::read_cid;
@@ -95,10 +94,7 @@ Result<ListRecord> decode_list(BytesView bytes) {
   record.applied = read_position(r);
   record.cut = r.unsigned_integer();
   record.limit = r.unsigned_integer();
-  if (members == 11 && r.peek() == CborKind::null)
-    r.null();
-  else if (members > 9)
-    record.grant = list::read_at(r);
+  if (members == 10 || (members == 11 && !r.try_null())) record.grant = list::read_at(r);
   if (members == 11) record.compacted = read_position(r);
   PTWOP_CHECK(r.finish("list record", Code::corrupt));
   return record;
@@ -161,8 +157,7 @@ Result<ScanRecord> decode_scan(BytesView bytes) {
 Bytes encode(const PartitionRecord& record) {
   CborWriter w;
   w.array(3).unsigned_integer(record.number).unsigned_integer(record.state);
-  w.unsigned_integer(record.made);
-  return w.take();
+  return w.unsigned_integer(record.made).take();
 }
 
 Result<PartitionRecord> decode_partition(BytesView bytes) {
@@ -186,8 +181,7 @@ Result<LossRecord> decode_loss(BytesView bytes) {
   CborReader r(bytes);
   LossRecord record;
   r.array(5);
-  for (size_t left = r.array(); left > 0 && r.ok(); --left)
-    record.missing.push_back(list::read_at(r));
+  record.missing = r.array_of(SIZE_MAX, list::read_at);
   for (bool* flag : {&record.uncertain, &record.accepted}) *flag = r.boolean();
   record.saved_values = r.unsigned_integer();
   record.missing_when_saved = r.unsigned_integer();
@@ -210,14 +204,8 @@ Bytes encode(const RequestRecord& record) {
   CborWriter w;
   const auto& [id, value] = record.written.result;
   w.array(4).unsigned_integer(record.wall_ms).text(record.written.at);
-  if (id)
-    w.text(*id);
-  else
-    w.null();
-  if (value)
-    w.integer(*value);
-  else
-    w.null();
+  id ? w.text(*id) : w.null();
+  value ? w.integer(*value) : w.null();
   return w.take();
 }
 
@@ -227,14 +215,8 @@ Result<RequestRecord> decode_request(BytesView bytes) {
   r.array(4);
   record.wall_ms = r.unsigned_integer();
   record.written.at = std::string(r.text());
-  if (r.peek() == ipld::CborKind::text)
-    record.written.result.id = std::string(r.text());
-  else
-    r.null();
-  if (r.peek() == ipld::CborKind::null)
-    r.null();
-  else
-    record.written.result.value = r.integer();
+  if (!r.try_null()) record.written.result.id = std::string(r.text());
+  if (!r.try_null()) record.written.result.value = r.integer();
   PTWOP_CHECK(r.finish("request record", Code::corrupt));
   return record;
 }
@@ -243,11 +225,7 @@ Bytes request_key(uint32_t channel, std::string_view request) {
   return meta_key(Meta::request, channel, BytesView(ipld::sha256(request)).substr(0, 16));
 }
 
-Bytes channel_prefix(uint32_t channel) {
-  Bytes key;
-  append_be32(key, channel);
-  return key;
-}
+Bytes channel_prefix(uint32_t channel) { return state_key(channel, {}); }
 
 Bytes list_prefix(uint32_t channel, const list::ListId& list) {
   return state_key(channel, list.view());

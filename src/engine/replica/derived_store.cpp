@@ -7,9 +7,7 @@ namespace ptwop::engine {
 DerivedHead DerivedStore::read_head() {
   const auto row = turn_.txn.get(Table::index, derived_head_key(core_.number));
   auto head = row ? decode_derived_head(*row) : row.error();
-  if (head) return std::move(*head);
-  core_.break_turn(head.error());
-  return {};
+  return core_.ok_or_break(head) ? std::move(*head) : DerivedHead();
 }
 
 std::string DerivedStore::newest_token() const {

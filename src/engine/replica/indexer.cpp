@@ -41,8 +41,7 @@ void Indexer::advance() {
   };
   if (core_.type()->is_signed()) {
     const auto complete = types::build_path_index(state, spend);
-    if (!complete) core_.break_turn(complete.error());
-    has_path_index_ = complete && *complete;
+    has_path_index_ = core_.ok_or_break(complete) && *complete;
   } else {
     core_.break_if_failed(builder_.advance(*core_.type(), state, spend));
   }

@@ -24,8 +24,7 @@ Result<void> MemberChannel::load() {
   PTWOP_CHECK(core_.lists.load());
   PTWOP_CHECK(core_.again.load());
   PTWOP_CHECK(applier_.load());
-  PTWOP_TRY(const auto marks, core_.world.ports.store.get(
-                                  Table::meta, meta_key(Meta::retention_marks, core_.number)));
+  PTWOP_TRY(const auto marks, core_.load_row(Meta::retention_marks));
   if (marks) {
     PTWOP_TRY(core_.marks, decode_marks(*marks));
   }
@@ -284,8 +283,7 @@ Imported MemberChannel::import_blocks(std::vector<Bytes> blocks) {
   blocks.erase(orphans.begin(), orphans.end());
   const auto keep_if_cut_off = [this](list::Node node) {
     if (!cut_off_.is_beyond_revocation(node) || !core_.is_member(core_.world.me.key())) return;
-    if (const auto ok = cut_off_.take({std::move(node)}, nullptr, 0); !ok)
-      core_.break_turn(ok.error());
+    core_.ok_or_break(cut_off_.take({std::move(node)}, nullptr, 0));
   };
   Imported out = arrivals_.import_blocks(
       std::move(blocks), [this] { apply_all(); }, keep_if_cut_off);

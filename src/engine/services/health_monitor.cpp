@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "engine/consensus/health_check.h"
 #include "engine/replica/raft_channel.h"
 #include "engine/services/missing_keys.h"
 
@@ -34,20 +33,9 @@ std::optional<HealthProblem> damage_problem(Channel& channel) {
 
 }  // namespace
 
-HealthMonitor::HealthMonitor(World& world, Channels& channels, Messaging& messaging)
-    : world_(world), channels_(channels), messaging_(messaging) {}
-HealthMonitor::~HealthMonitor() = default;
-
 void HealthMonitor::check(uint32_t channel, const std::string& partition,
                           Done<ChannelHealth> done) {
   jobs_[{channel, partition}].next.push_back(std::move(done));
-}
-
-std::vector<HealthProblem> HealthMonitor::daemon_problems() const {
-  std::vector<HealthProblem> out;
-  if (auto storage = storage_problem(world_)) out.push_back(std::move(*storage));
-  if (world_.twins.present()) out.push_back(twin_problem());
-  return out;
 }
 
 void HealthMonitor::check_all(Done<Health> done) {
@@ -60,7 +48,8 @@ void HealthMonitor::check_all(Done<Health> done) {
   const auto finish_one = [this, pending] {
     if (--pending->left > 0) return;
     Health& health = pending->health;
-    health.problems = daemon_problems();
+    if (auto problem = storage_problem(world_)) health.problems.push_back(std::move(*problem));
+    if (world_.twins.present()) health.problems.push_back(twin_problem());
     health.can_write = std::ranges::none_of(health.problems, &HealthProblem::blocks_writes);
     for (const auto& [number, channel] : channels_) {
       if (auto problem = damage_problem(*channel)) health.problems.push_back(std::move(*problem));
@@ -106,7 +95,7 @@ void HealthMonitor::advance(std::set<uint32_t>& touched) {
 
 void HealthMonitor::advance(const Key& key, Job& job, std::set<uint32_t>& touched) {
   if (!job.running) {
-    job.running = std::make_unique<HealthCheck>(key.second, world_.now_ms());
+    job.running.emplace(key.second, world_.now_ms());
     job.waiting = std::exchange(job.next, {});
   }
   if (!job.running->is_due(world_.now_ms(), world_.voter_reports[key.first])) return;

@@ -2,20 +2,19 @@
 // daemon itself, and sends the notes that detect a second daemon with its identity.
 #pragma once
 #include <map>
-#include <memory>
+#include <optional>
 
 #include "engine/common/consensus_results.h"
+#include "engine/consensus/health_check.h"
 #include "engine/services/channels.h"
 #include "engine/services/messaging.h"
 
 namespace ptwop::engine {
 
-class HealthCheck;
-
 class HealthMonitor {
  public:
-  HealthMonitor(World& world, Channels& channels, Messaging& messaging);
-  ~HealthMonitor();
+  HealthMonitor(World& world, Channels& channels, Messaging& messaging)
+      : world_(world), channels_(channels), messaging_(messaging) {}
 
   /// Checks a channel, or one of its partitions. The check begins after this call. Requests that
   /// arrive during a check share the next one. `done` is called even if the turn's commit fails.
@@ -29,14 +28,13 @@ class HealthMonitor {
 
  private:
   struct Job {
-    std::unique_ptr<HealthCheck> running;
+    std::optional<HealthCheck> running;
     std::vector<Done<ChannelHealth>> waiting, next;
   };
   using Key = std::pair<uint32_t, std::string>;  ///< Channel number and partition.
 
   void advance(const Key& key, Job& job, std::set<uint32_t>& touched);
   void send_twin_note();
-  std::vector<HealthProblem> daemon_problems() const;
 
   World& world_;
   Channels& channels_;

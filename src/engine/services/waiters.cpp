@@ -1,7 +1,5 @@
 #include "engine/services/waiters.h"
 
-#include <algorithm>
-
 #include "base/mutant.h"
 
 namespace ptwop::engine {

@@ -91,14 +91,11 @@ void BlockExchange::on_message(const list::PublicKey& from, const ipld::Cid& cha
   const auto job = cid ? jobs_.find(*cid) : jobs_.end();
   if (job == jobs_.end() || job->second.source != from || job->second.step != Step::requested)
     return world_.refuse("unexpected_block");
-  if (found) {
-    const Bytes block(rest);
-    // As after bitswap, the block is in our Kubo for a while: the next snapshot may share it.
-    if (job->second.is_wanted_here) world_.ports.blocks.put(++world_.tickets, {{*cid, block}});
-    finish(job, &block);
-  } else {
-    finish(job, nullptr);
-  }
+  const Bytes block(rest);
+  // As after bitswap, the block is in our Kubo for a while: the next snapshot may share it.
+  if (found && job->second.is_wanted_here)
+    world_.ports.blocks.put(++world_.tickets, {{*cid, block}});
+  finish(job, found ? &block : nullptr);
   deadlines_ms_.erase(from);
   send_requests(from);
 }

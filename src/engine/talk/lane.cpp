@@ -33,8 +33,7 @@ Bytes serves_blocks_message() { return kChannel + Bytes(kTagBytes, '\0') + 'b'; 
 
 /// Reads the map member `key`, whose value is a sequence of tags.
 std::vector<BytesView> read_tags(CborReader& r, std::string_view key) {
-  r.expect_key(key);
-  BytesView rest = r.bytes();
+  BytesView rest = r.expect_key(key).bytes();
   if (rest.size() % kTagBytes != 0) r.fail();
   std::vector<BytesView> tags;
   for (; r.ok() && !rest.empty(); rest.remove_prefix(kTagBytes))
@@ -51,11 +50,8 @@ Result<void> Lane::open() {
   return scan_meta(world_.ports.store, Meta::peer_address, [&](BytesView key, BytesView value) {
     CborReader r(value);
     r.array(3);
-    Known known;
-    known.id = std::string(r.text());
-    known.address = std::string(r.text());
+    Known known{.id = std::string(r.text()), .address = std::string(r.text()), .member = true};
     known.seen_ms = r.unsigned_integer();
-    known.member = true;
     // It is a hint: what cannot be read is heard again.
     if (key.size() == 1 + list::PublicKey::kSize && r.finish("peer") &&
         known.seen_ms + kKnownMs > world_.trusted_ms() && known_.size() < kKnownMax)
@@ -160,9 +156,7 @@ void Lane::on_peer(const list::PublicKey& key, bool up, BytesView binding, uint6
   stale_ = unwanted_ = true;  // what is sought and dialled depends on it
   if (!up) return;
   Peer& peer = peers_[key];
-  peer.binding = Bytes(binding);
-  peer.since_ms = world_.now_ms();
-  peer.round_trip_ms = round_trip_ms;
+  peer = {.binding = Bytes(binding), .since_ms = world_.now_ms(), .round_trip_ms = round_trip_ms};
   greet(key, peer);
   transmit(key, peer, twin_message('n', world_.twins.note()), true);
   if (world_.ports.local_blocks) transmit(key, peer, serves_blocks_message(), true);
@@ -308,8 +302,7 @@ Lane::Heard Lane::receive(const list::PublicKey& from, BytesView message) {
   r.map(3);
   const auto open = read_tags(r, "open");
   const auto closed = read_tags(r, "closed");
-  r.expect_key("pubsub");
-  const bool pubsub = r.boolean();
+  const bool pubsub = r.expect_key("pubsub").boolean();
   if (!r.finish("hello") || open.size() + closed.size() > kTagsMax) return refuse();
   peer.told = peer.closed = std::set<Tag>(closed.begin(), closed.end());
   peer.told.insert(open.begin(), open.end());
@@ -388,13 +381,10 @@ void Lane::transmit(const list::PublicKey& key, Peer& peer, Bytes message, bool 
 }
 
 std::set<ipld::Cid> Lane::on_sent(const list::PublicKey& key, uint64_t ticket) {
-  const auto sent = on_way_.find(ticket);
-  if (sent == on_way_.end()) return {};
-  const size_t bytes = sent->second.bytes;
-  on_way_.erase(sent);
+  const auto sent = on_way_.extract(ticket);
   const auto it = peers_.find(key);
-  if (it == peers_.end()) return {};
-  it->second.on_way -= bytes;
+  if (!sent || it == peers_.end()) return {};
+  it->second.on_way -= sent.mapped().bytes;
   if (it->second.on_way >= kOnWayBytesMax) return {};
   return std::exchange(it->second.waiting, {});
 }

@@ -275,8 +275,7 @@ void Talk::tell_all(Body body, bool needs_topic) {
   const auto everybody = needs_topic ? std::vector<list::PublicKey>() : all_by_stream();
   for (const list::PublicKey& peer :
        everybody.empty() ? replicator_.deaf(world_.now_ms()) : everybody)
-    if (reach_.lane.reaches(peer, channel_) &&
-        std::ranges::find(by_stream, peer) == by_stream.end())
+    if (reach_.lane.reaches(peer, channel_) && !std::ranges::count(by_stream, peer))
       by_stream.push_back(peer);
   for (const list::PublicKey& peer : by_stream) {
     if (!reach_.lane.room(peer, channel_) || PTWOP_MUTANT(silent_streams)) continue;
@@ -345,15 +344,11 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
   flush_wants();
   if (may_say())
     for (sync::Redeem& claim : std::exchange(claims_, {})) tell_all(std::move(claim), true);
-  if (clock_due_ && may_say()) {
-    clock_due_ = false;
+  if (may_say() && std::exchange(clock_due_, false)) {
     const bool asks = ask_due_;
     tell_all(clock(has_manifest, root_of), asks);
   }
-  if (alive_due_ && may_say()) {
-    alive_due_ = false;
-    tell_all(sync::Nodes{}, true);
-  }
+  if (may_say() && std::exchange(alive_due_, false)) tell_all(sync::Nodes{}, true);
   flush_answers();
   if (had_room) flush_directs();
 }

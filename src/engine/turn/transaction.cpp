@@ -72,8 +72,7 @@ void Transaction::erase_prefix_now(Table table, BytesView prefix) {
 }
 
 bool Transaction::empty() const {
-  return prefixes_.empty() &&
-         std::all_of(pending_.begin(), pending_.end(), [](const Pending& p) { return p.empty(); });
+  return prefixes_.empty() && std::ranges::all_of(pending_, std::ranges::empty);
 }
 
 void Transaction::clear() {
