@@ -30,10 +30,6 @@ void Directory::remove(const ChannelRef& channel) {
 
 Result<bool> has_channels(const StateStore& store) { return has_meta(store, Meta::channel); }
 
-Bytes first_shown(const ChannelView& channel, uint64_t wall_ms) {
-  return first_shown(channel.keep_ms, wall_ms);
-}
-
 // The rows of a `log` begin with the time at which they were written.
 Bytes first_shown(uint64_t keep_ms, uint64_t wall_ms) {
   return keep_ms && keep_ms < wall_ms ? be64((wall_ms - keep_ms) << 16) : Bytes();

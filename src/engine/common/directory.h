@@ -69,8 +69,10 @@ class Directory {
 Result<bool> has_channels(const StateStore& store);
 
 /// The first row of Space::state that clients see at that time.
-Bytes first_shown(const ChannelView& channel, uint64_t wall_ms);
 Bytes first_shown(uint64_t keep_ms, uint64_t wall_ms);
+inline Bytes first_shown(const ChannelView& channel, uint64_t wall_ms) {
+  return first_shown(channel.keep_ms, wall_ms);
+}
 
 /// A channel's state as committed, for reads from any thread. `mode` memory: see ReadMode.
 class StateView : public types::StateReader {

@@ -20,8 +20,6 @@ list::ListId raft_log_id(const ipld::Cid& channel, std::string_view partition, u
   return list::ListId::from(ipld::sha256(name));
 }
 
-list::ListId kept_chunks_id() { return list::ListId::from(Bytes(list::ListId::kSize, '\xff')); }
-
 Error channel_left(const std::string& name) {
   return fail(Code::no_channel, "this daemon left the channel '{}' during the request", name);
 }
@@ -189,8 +187,6 @@ Result<LossRecord> decode_loss(BytesView bytes) {
   return record;
 }
 
-Result<bool> has_loss_records(const StoreReader& store) { return has_meta(store, Meta::loss); }
-
 Result<uint64_t> last_accepted_loss_ms(const StoreReader& store) {
   uint64_t last_ms = 0;
   PTWOP_CHECK(scan_meta(store, Meta::loss_accepted, [&](BytesView, BytesView row) {
@@ -219,24 +215,6 @@ Result<RequestRecord> decode_request(BytesView bytes) {
   if (!r.try_null()) record.written.result.value = r.integer();
   PTWOP_CHECK(r.finish("request record", Code::corrupt));
   return record;
-}
-
-Bytes request_key(uint32_t channel, std::string_view request) {
-  return meta_key(Meta::request, channel, BytesView(ipld::sha256(request)).substr(0, 16));
-}
-
-Bytes channel_prefix(uint32_t channel) { return state_key(channel, {}); }
-
-Bytes list_prefix(uint32_t channel, const list::ListId& list) {
-  return state_key(channel, list.view());
-}
-
-Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number) {
-  return list_prefix(channel, list) + be64(number);
-}
-
-Table table_of(types::Space space) {
-  return space == types::Space::state ? Table::state : Table::index;
 }
 
 Bytes state_key(uint32_t channel, BytesView key) {

@@ -42,7 +42,9 @@ inline constexpr size_t kNumberBytes = 4;
 list::ListId raft_log_id(const ipld::Cid& channel, std::string_view partition = {},
                          uint64_t made = 0);
 /// The same for the chunks of a kept snapshot.
-list::ListId kept_chunks_id();
+inline list::ListId kept_chunks_id() {
+  return list::ListId::from(Bytes(list::ListId::kSize, '\xff'));
+}
 inline bool holds_raft_rows(const ipld::Cid& channel, const list::ListId& id) {
   return id == raft_log_id(channel) || id == kept_chunks_id();
 }
@@ -136,7 +138,9 @@ struct LossRecord {
 };
 Bytes encode(const LossRecord& record);
 Result<LossRecord> decode_loss(BytesView bytes);
-Result<bool> has_loss_records(const StoreReader& store);
+inline Result<bool> has_loss_records(const StoreReader& store) {
+  return has_meta(store, Meta::loss);
+}
 /// 0 if the operator has never accepted one.
 Result<uint64_t> last_accepted_loss_ms(const StoreReader& store);
 
@@ -147,18 +151,26 @@ struct RequestRecord {
 Bytes encode(const RequestRecord& record);
 Result<RequestRecord> decode_request(BytesView bytes);
 
-Bytes channel_prefix(uint32_t channel);
-Bytes list_prefix(uint32_t channel, const list::ListId& list);
-Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number);
-Table table_of(types::Space space);
 Bytes state_key(uint32_t channel, BytesView key);
+inline Bytes channel_prefix(uint32_t channel) { return state_key(channel, {}); }
+inline Bytes list_prefix(uint32_t channel, const list::ListId& list) {
+  return state_key(channel, list.view());
+}
+inline Bytes node_key(uint32_t channel, const list::ListId& list, uint64_t number) {
+  return list_prefix(channel, list) + be64(number);
+}
+inline Table table_of(types::Space space) {
+  return space == types::Space::state ? Table::state : Table::index;
+}
 /// The bounds of a scan within one channel's state.
 struct StateBounds {
   Bytes from, until;
   StateBounds(uint32_t channel, BytesView from_key, BytesView until_key);
 };
 /// The key of the RequestRecord for an idempotency key.
-Bytes request_key(uint32_t channel, std::string_view request);
+inline Bytes request_key(uint32_t channel, std::string_view request) {
+  return meta_key(Meta::request, channel, BytesView(ipld::sha256(request)).substr(0, 16));
+}
 inline Bytes scan_key(uint32_t channel, const list::ListId& list) {
   return meta_key(Meta::scan, channel, list.view());
 }

@@ -33,11 +33,6 @@ std::optional<HealthProblem> damage_problem(Channel& channel) {
 
 }  // namespace
 
-void HealthMonitor::check(uint32_t channel, const std::string& partition,
-                          Done<ChannelHealth> done) {
-  jobs_[{channel, partition}].next.push_back(std::move(done));
-}
-
 void HealthMonitor::check_all(Done<Health> done) {
   struct Pending {
     Health health;

@@ -18,7 +18,9 @@ class HealthMonitor {
 
   /// Checks a channel, or one of its partitions. The check begins after this call. Requests that
   /// arrive during a check share the next one. `done` is called even if the turn's commit fails.
-  void check(uint32_t channel, const std::string& partition, Done<ChannelHealth> done);
+  void check(uint32_t channel, const std::string& partition, Done<ChannelHealth> done) {
+    jobs_[{channel, partition}].next.push_back(std::move(done));
+  }
   /// Checks the daemon and all its `raft` and `sql` channels.
   void check_all(Done<Health> done);
 

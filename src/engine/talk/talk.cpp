@@ -35,10 +35,6 @@ constexpr uint64_t kStrangerListensMs = 3'600'000, kReplyDelayMsMax = 2'000;
 
 }  // namespace
 
-std::string Talk::account_of(const list::PublicKey& member) {
-  return "member " + Bytes(member.view());
-}
-
 bool Talk::within_budget(std::string_view from, size_t bytes, double share) {
   const uint64_t now = world_.now_ms();
   auto it = budgets_.find(from);
@@ -181,9 +177,6 @@ sync::ClockMessage Talk::clock(bool has_manifest, const sync::Replicator::RootOf
   if (is_partial_) clock.roots.clear();  // The mark must not exceed their limit.
   return clock;
 }
-
-bool Talk::listens() const { return reach_.topics.listens(channel_); }
-bool Talk::streams() const { return reach_.lane.has_listeners(channel_); }
 
 Bytes Talk::sealed(Body body, const access::Alias* alias) {
   sync::Message message;
@@ -353,10 +346,6 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
   if (had_room) flush_directs();
 }
 
-void Talk::say_alive(uint64_t within_ms) {
-  alive_due_ = world_.now_ms() - told_all_ms_ >= within_ms;
-}
-
 void Talk::tick(bool has_manifest, bool is_admin, const sync::Replicator::Fetch& fetch,
                 const sync::Replicator::Reaches& reaches) {
   if (!online()) return;
@@ -381,8 +370,6 @@ void Talk::on_connected() {
   in_flight_ = 0;
   replicator_.on_connected(world_.now_ms());
 }
-
-void Talk::on_opened() { replicator_.on_opened(world_.now_ms()); }
 
 bool Talk::fetch(const ipld::Cid& cid, bool for_member) {
   const size_t max = for_member ? kFetchingMax : kFetchingForStrangersMax;

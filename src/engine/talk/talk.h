@@ -74,7 +74,7 @@ class Talk {
   void tell_twin(Bytes note);
 
   /// Says that we are here, unless we said something in this time.
-  void say_alive(uint64_t within_ms);
+  void say_alive(uint64_t within_ms) { alive_due_ = world_.now_ms() - told_all_ms_ >= within_ms; }
 
   /// To whoever hears it.
   void redeem(std::vector<sync::Redeem> claims) { claims_ = std::move(claims); }
@@ -87,7 +87,7 @@ class Talk {
             const sync::Replicator::Reaches& reaches);
   void on_published(bool ok);
   void on_connected();
-  void on_opened();
+  void on_opened() { replicator_.on_opened(world_.now_ms()); }
 
   /// True if this block is to be asked for; false while it is being fetched or too many are.
   bool fetch(const ipld::Cid& cid, bool for_member);
@@ -95,7 +95,9 @@ class Talk {
   /// is who pays: a member's own (account_of), or the Kubo peer that a stranger's message came
   /// from.
   void charge(std::string_view account, uint64_t refusals);
-  static std::string account_of(const list::PublicKey& member);
+  static std::string account_of(const list::PublicKey& member) {
+    return "member " + Bytes(member.view());
+  }
   bool is_fetching(const ipld::Cid& cid) const { return fetching_.contains(cid); }
   /// It came, or will not. False: it was not asked for.
   bool fetched(const ipld::Cid& cid) { return fetching_.erase(cid) > 0; }
@@ -120,8 +122,8 @@ class Talk {
   using Body = decltype(sync::Message::body);
   bool within_budget(std::string_view account, size_t bytes, double share);
   bool topic() const { return world_.kubo.connected && world_.kubo.pubsub; }
-  bool listens() const;
-  bool streams() const;
+  bool listens() const { return reach_.topics.listens(channel_); }
+  bool streams() const { return reach_.lane.has_listeners(channel_); }
   /// `alias`: under which we say it; null: under our own key.
   Bytes sealed(Body body, const access::Alias* alias = nullptr);
   /// The other replicas, if streams can stand in for the topic at the moment. Otherwise empty.
