@@ -5,7 +5,6 @@
 #include <map>
 
 #include "engine/common/records.h"
-#include "engine/turn/journal.h"
 #include "engine/turn/key_filter.h"
 #include "types/type.h"
 
@@ -45,6 +44,23 @@ class Transaction {
   std::array<Pending, kTables> pending_;
   Changes prefixes_;
   std::vector<std::pair<Table, Bytes>> hidden_;  ///< The prefixes of erase_prefix_now().
+};
+
+/// Records which state rows of a channel have changed, in the same commit as the changes
+/// (common/derived.h).
+class Journal {
+ public:
+  Journal(Transaction& txn, uint32_t channel) : txn_(txn), channel_(channel) {}
+
+  Result<void> note(BytesView row);
+
+  bool is_paused = false;  ///< Set while the changes are also written to the pages.
+  bool has_news = false;   ///< Set by note().
+
+ private:
+  Transaction& txn_;
+  const uint32_t channel_;
+  Bytes entry_key_, last_row_;  ///< Of the last call.
 };
 
 /// One channel's state within a transaction, as its type sees it. `keys`: of all that it was given
