@@ -4,30 +4,6 @@
 
 namespace ptwop::engine {
 
-ChannelRef Directory::find(std::string_view name_or_address) const {
-  const std::lock_guard lock(mutex_);
-  const auto& map = name_or_address.starts_with('/') ? by_address_ : by_name_;
-  const auto it = map.find(name_or_address);
-  return it == map.end() ? nullptr : it->second;
-}
-
-std::map<std::string, ChannelRef> Directory::all() const {
-  const std::lock_guard lock(mutex_);
-  return {by_name_.begin(), by_name_.end()};
-}
-
-void Directory::add(ChannelRef channel) {
-  const std::lock_guard lock(mutex_);
-  by_address_[channel->address] = channel;
-  by_name_[channel->name] = std::move(channel);
-}
-
-void Directory::remove(const ChannelRef& channel) {
-  const std::lock_guard lock(mutex_);
-  by_address_.erase(channel->address);
-  by_name_.erase(channel->name);
-}
-
 Result<bool> has_channels(const StateStore& store) { return has_meta(store, Meta::channel); }
 
 // The rows of a `log` begin with the time at which they were written.

@@ -55,10 +55,27 @@ using ChannelRef = std::shared_ptr<ChannelView>;
 class Directory {
  public:
   /// By local name or by address; null when there is none.
-  ChannelRef find(std::string_view name_or_address) const;
-  std::map<std::string, ChannelRef> all() const;  ///< By name.
-  void add(ChannelRef channel);
-  void remove(const ChannelRef& channel);
+  ChannelRef find(std::string_view name_or_address) const {
+    const std::lock_guard lock(mutex_);
+    const auto& map = name_or_address.starts_with('/') ? by_address_ : by_name_;
+    const auto it = map.find(name_or_address);
+    return it == map.end() ? nullptr : it->second;
+  }
+  /// By name.
+  std::map<std::string, ChannelRef> all() const {
+    const std::lock_guard lock(mutex_);
+    return {by_name_.begin(), by_name_.end()};
+  }
+  void add(ChannelRef channel) {
+    const std::lock_guard lock(mutex_);
+    by_address_[channel->address] = channel;
+    by_name_[channel->name] = std::move(channel);
+  }
+  void remove(const ChannelRef& channel) {
+    const std::lock_guard lock(mutex_);
+    by_address_.erase(channel->address);
+    by_name_.erase(channel->name);
+  }
 
  private:
   mutable std::mutex mutex_;

@@ -87,15 +87,15 @@ class CrdtChannel final : public MemberChannel {
   std::vector<RetainedList> staying() const override { return compactor_.staying(); }
 
   /// Returns the time for a purge that covers every write on this replica.
-  // Nodes from a member whose clock is ahead are covered too.
+  /// Nodes from a member whose clock is ahead are covered too.
   uint64_t purge_time_ms() const {
     const uint64_t wall_ms = core_.world.wall_ms();
     return std::clamp(stamps_.time_max() >> 16, wall_ms, wall_ms + limits::kFutureMs) + 1;
   }
 
   /// True once this replica has done all that it can for the purge at `before_ms`.
-  // Writers that are online need a moment for their excerpts, which are then scanned in turn.
   bool is_purged(uint64_t before_ms) const {
+    // Writers that are online need a moment for their excerpts, which are then scanned in turn.
     constexpr uint64_t kExcerptWaitMs = 15'000;
     const auto goes_soon = [](const RetainedList& list) {
       return list.why == retained::kWriterAway || list.why == retained::kPending;

@@ -69,6 +69,7 @@ class Watchers {
  private:
   /// How often a busy engine looks for clients that have stopped waiting on unchanged channels.
   static constexpr uint64_t kWatcherSweepMs = 100;
+
   struct Watcher {
     std::optional<list::ClockMap> since;  ///< Cleared after the first check.
     std::string prefix;
