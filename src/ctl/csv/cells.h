@@ -1,4 +1,4 @@
-// Converts CSV cells to JSON values.
+// Converts CSV cells to JSON values. Spreadsheets write numbers as 1,234.5 or 1.234,5 or 1 234,5.
 #pragma once
 #include <optional>
 #include <string>
@@ -13,6 +13,11 @@ struct NumberStyle {
   char separator = ',';         ///< Of the cells.
   std::optional<char> decimal;  ///< The decimal mark, if the user named it.
 };
+
+/// Rewrites a number whose decimal mark is `decimal` ('.' or ',') in the form that SQLite reads.
+/// Groups of three digits may be separated by the other mark, a space or an apostrophe. Returns
+/// nothing if the text is not such a number. No digit is changed.
+std::optional<std::string> plain_number(std::string_view text, char decimal);
 
 /// Parses the cell as JSON. Booleans may also be spelled as Python and spreadsheets do.
 Result<json::Value> parse_cell(const std::string& cell);

@@ -1,4 +1,4 @@
-// Decides where the data of a CSV file begins, and which column each cell belongs to.
+// Detects the separator of a CSV file, where its data begins, and each cell's column.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -29,7 +29,12 @@ struct ImportLayout {
   std::vector<std::string> notes;  ///< Warnings to print after a successful import.
 
   /// The columns that receive a value, in the order of the cells.
-  std::vector<ImportColumn> stored_columns() const;
+  std::vector<ImportColumn> stored_columns() const {
+    std::vector<ImportColumn> columns;
+    for (const ImportField& field : fields)
+      if (field.use == ImportField::Use::stored) columns.push_back(field.column);
+    return columns;
+  }
 };
 
 /// Reads the first rows of the file. Fails, naming the line and the remedy, if they are ambiguous.

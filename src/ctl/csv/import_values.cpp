@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "ctl/csv/cells.h"
-#include "ctl/csv/number_text.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "ctl/csv/number_text.h"
+#include "ctl/csv/cells.h"
 
 using namespace ptwop;
 using namespace ptwop::ctl;
