@@ -1,11 +1,12 @@
-// The commands of extras.cpp that have a source file of their own. Each `run_` function returns the
-// exit code.
+// The commands that have a source file of their own. Each `run_` function returns the exit code.
 #pragma once
 #include "ctl/options.h"
 #include "ctl/output.h"
 
 namespace ptwop::ctl {
 
+/// `<noun> <verb> …` and `call`, with --raw, --json, --all, --sync and --default.
+int run_request(const Options& options, Output& out);
 /// Returns 0 where all is well, and 1 where something was found.
 int run_doctor(const Options& options, Output& out);
 int run_load(const Options& options, Output& out);

@@ -1,5 +1,4 @@
-#include "ctl/requests.h"
-
+// One request and what is shown of its answer.
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -11,7 +10,7 @@
 #include "ctl/confirm.h"
 #include "ctl/connection.h"
 #include "ctl/csv/writer.h"
-#include "ctl/help.h"
+#include "ctl/entry_points.h"
 #include "ctl/name_book.h"
 #include "ctl/progress.h"
 #include "ctl/remarks.h"
