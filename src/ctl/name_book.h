@@ -1,11 +1,17 @@
 // The local names of members: shown next to identities, and accepted in their place.
 #pragma once
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "ctl/command.h"
 #include "ctl/connection.h"
+#include "ctl/schemas.h"
+#include "ctl/values.h"
 
 namespace ptwop::ctl {
 
@@ -15,15 +21,62 @@ class NameBook {
   explicit NameBook(Connection& connection) : connection_(connection) {}
 
   /// Returns `text` with each identity that has a name written as `name (did:key:…)`.
-  std::string label(std::string text);
+  std::string label(std::string text) {
+    for (size_t at = 0; (at = text.find(kDidStart, at)) != std::string::npos;) {
+      const auto named = std::ranges::find_if(names().items, [&](const json::Value& entry) {
+        return std::string_view(text).substr(at).starts_with(member_text(entry, "did"));
+      });
+      if (named == names().items.end()) {
+        at += kDidStart.size();
+        continue;
+      }
+      const std::string_view did = member_text(*named, "did");
+      const std::string labelled = fmt::format("{} ({})", member_text(*named, "name"), did);
+      text.replace(at, did.size(), labelled);
+      at += labelled.size();
+    }
+    return text;
+  }
+
   /// Labels the identities in a result of `method`. Stored keys and values stay as they are.
-  void label_result(std::string_view method, json::Value& result);
+  void label_result(std::string_view method, json::Value& result) {
+    if (result.is(json::Kind::string)) result.text = label(std::move(result.text));
+    for (json::Value& item : result.items) label_result(method, item);
+    for (auto& [name, value] : result.members)
+      if (!is_verbatim(method, name)) label_result(method, value);
+  }
+
   /// Replaces a name with its identity in each parameter that takes one. An unknown name is left
   /// for the daemon to refuse.
-  void resolve(Call& call);
+  void resolve(Call& call) {
+    for (json::Member& param : call.params.members) {
+      std::string& text = param.value.text;
+      if (text.starts_with(kDidStart) || !Schemas::get().is_identity(call.method, param.name))
+        continue;
+      for (const json::Value& entry : names().items)
+        if (member_text(entry, "name") == text) text = member_text(entry, "did");
+    }
+  }
 
  private:
-  const json::Value& names();
+  static constexpr std::string_view kDidStart = "did:";
+
+  /// Whether a member of a result of `method` holds what a user stored, or a command to copy.
+  static bool is_verbatim(std::string_view method, std::string_view name) {
+    constexpr std::array<std::string_view, 11> kNames = {"value",    "put",    "patch", "key",
+                                                         "keys",     "rows",   "name",  "did",
+                                                         "prefixes", "advice", "path"};
+    return std::ranges::find(kNames, name) != kNames.end() ||
+           (name == "id" && method.starts_with("doc."));
+  }
+
+  const json::Value& names() {
+    if (!names_) {
+      const auto answer = connection_.call("member.names", object_value());
+      names_ = answer && answer->ok ? member(answer->body, "names") : json::Value();
+    }
+    return *names_;
+  }
 
   Connection& connection_;
   std::optional<json::Value> names_;

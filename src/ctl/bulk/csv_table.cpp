@@ -151,10 +151,6 @@ void CsvTable::inspect(const CsvRow& row) {
   }
 }
 
-void CsvTable::remove_apostrophe(std::string& cell) const {
-  if (options_.apostrophes && cell.starts_with('\'')) cell.erase(0, 1);
-}
-
 Result<json::Value> CsvTable::convert(const Column& column, std::string cell) const {
   if (column.type == CellType::text) return text_value(std::move(cell));
   if (cell.empty()) return json::Value();

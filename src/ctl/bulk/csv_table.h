@@ -52,7 +52,9 @@ class CsvTable {
                            const std::function<Result<void>(CsvRow& row)>& visit);
   Result<void> survey_values(bool new_table, StatusLine& status);
   void inspect(const CsvRow& row);
-  void remove_apostrophe(std::string& cell) const;
+  void remove_apostrophe(std::string& cell) const {
+    if (options_.apostrophes && cell.starts_with('\'')) cell.erase(0, 1);
+  }
   Result<json::Value> convert(const Column& column, std::string cell) const;
 
   const LoadOptions& options_;

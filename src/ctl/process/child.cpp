@@ -17,8 +17,6 @@ QueuedSignals::QueuedSignals() {
   ::sigprocmask(SIG_BLOCK, fd_ ? &queued : nullptr, &mask_);
 }
 
-QueuedSignals::~QueuedSignals() { ::sigprocmask(SIG_SETMASK, &mask_, nullptr); }
-
 std::optional<signalfd_siginfo> QueuedSignals::next() const {
   signalfd_siginfo received{};
   if (::read(fd(), &received, sizeof received) <= 0) return std::nullopt;
@@ -77,16 +75,6 @@ void Child::update() {
   }
   if (finished_ && supervisor_ > 0) ::waitpid(supervisor_, nullptr, 0);
 }
-
-void Child::set_deadlines(Ms terminate_at, Ms kill_at) const {
-  send_message(socket_.get(), {Kind::deadlines, 0, terminate_at, kill_at});
-}
-
-void Child::send(int signal) const { send_message(socket_.get(), {Kind::signal, signal}); }
-
-void Child::stop() const { send_message(socket_.get(), {Kind::stop}); }
-
-void Child::detach() const { send_message(socket_.get(), {Kind::detach}); }
 
 void Child::wait(Ms limit) {
   const Ms deadline = boot_time() + limit;

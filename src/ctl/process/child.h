@@ -19,7 +19,7 @@ class QueuedSignals {
   QueuedSignals();
   QueuedSignals(const QueuedSignals&) = delete;
   QueuedSignals& operator=(const QueuedSignals&) = delete;
-  ~QueuedSignals();
+  ~QueuedSignals() { ::sigprocmask(SIG_SETMASK, &mask_, nullptr); }
 
   /// Readable while a signal is queued.
   int fd() const { return fd_.get(); }
@@ -54,15 +54,17 @@ class Child {
   bool finished() const { return finished_; }
 
   /// Replaces the deadlines of the plan. This does not save a command that is overdue.
-  void set_deadlines(Ms terminate_at, Ms kill_at) const;
+  void set_deadlines(Ms terminate_at, Ms kill_at) const {
+    send_message(socket_.get(), {Kind::deadlines, 0, terminate_at, kill_at});
+  }
   /// SIGTERM goes to all descendants. Any other signal goes to the command's process group, or only
   /// to the command if it shares ptwopctl's.
-  void send(int signal) const;
+  void send(int signal) const { send_message(socket_.get(), {Kind::signal, signal}); }
   /// Sends SIGTERM to the command and its descendants, unless send() has done so, and SIGKILL after
   /// the grace period.
-  void stop() const;
+  void stop() const { send_message(socket_.get(), {Kind::stop}); }
   /// Leaves the descendants running. Requires status(). Has no effect after stop() or if overdue().
-  void detach() const;
+  void detach() const { send_message(socket_.get(), {Kind::detach}); }
   /// Waits for finished() after stop() or detach(), for at most `limit`.
   void wait(Ms limit);
 

@@ -26,10 +26,6 @@ ChildPlan shell_plan(const std::string& command, std::optional<Ms> limit) {
 ShellCommand::ShellCommand(const std::string& command, std::optional<Ms> limit)
     : limit_(limit), child_(shell_plan(command, limit), signals_.mask()) {}
 
-std::array<pollfd, 2> ShellCommand::events() const {
-  return {{{child_.fd(), POLLIN, 0}, {signals_.fd(), POLLIN, 0}}};
-}
-
 void ShellCommand::exit_if_signalled() {
   while (const auto received = signals_.next()) {
     const int signal = static_cast<int>(received->ssi_signo);

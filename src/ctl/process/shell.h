@@ -19,7 +19,9 @@ class ShellCommand {
   ShellCommand(const std::string& command, std::optional<Ms> limit);
 
   /// What to poll for after result() has returned nothing.
-  std::array<pollfd, 2> events() const;
+  std::array<pollfd, 2> events() const {
+    return {{{child_.fd(), POLLIN, 0}, {signals_.fd(), POLLIN, 0}}};
+  }
   /// Returns nothing while the command runs, "" on success, or a phrase that describes the failure,
   /// such as "exited with 1". After a terminating signal, ends the command and then this process.
   std::optional<std::string> result();

@@ -85,16 +85,6 @@ json::Value SqlSession::database() const {
   return params;
 }
 
-void SqlSession::add_timeout(json::Value& params) const {
-  set(params, "timeout_ms", integer_value(static_cast<int64_t>(timeout_ms_)));
-}
-
-void SqlSession::update_state(const json::Value& result) {
-  if (const json::Value* const state = result.find("session")) state_ = *state;
-}
-
-void SqlSession::set_foreign_keys(bool on) { set(state_, "foreign_keys", boolean_value(on)); }
-
 void SqlSession::set_migration() {
   options_.migration = true;
   if (!options_.timeout_ms) timeout_ms_ = kMigrationMs;

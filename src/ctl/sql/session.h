@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "ctl/connection.h"
+#include "ctl/values.h"
 
 namespace ptwop::ctl {
 
@@ -51,8 +52,10 @@ class SqlSession {
   /// What SQLite keeps per connection, as the `session` of rpc-schema/sql.json.
   const json::Value& state() const { return state_; }
   /// Updates state() from a result of sql.exec.
-  void update_state(const json::Value& result);
-  void set_foreign_keys(bool on);
+  void update_state(const json::Value& result) {
+    if (const json::Value* const state = result.find("session")) state_ = *state;
+  }
+  void set_foreign_keys(bool on) { set(state_, "foreign_keys", boolean_value(on)); }
   /// Whether query() skips the quorum.
   void set_stale(bool on) { options_.stale = on; }
   /// Whether the transactions that begin from now on have the parameter `split`.
@@ -71,7 +74,9 @@ class SqlSession {
   Result<Answer> execute(json::Value statements, const json::Value& state);
   /// The parameters `channel` and `partition`.
   json::Value database() const;
-  void add_timeout(json::Value& params) const;
+  void add_timeout(json::Value& params) const {
+    set(params, "timeout_ms", integer_value(static_cast<int64_t>(timeout_ms_)));
+  }
 
  private:
   Options options_;

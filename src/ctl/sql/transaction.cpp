@@ -28,20 +28,6 @@ Answer conflict_answer() {
 
 }  // namespace
 
-Result<Answer> SqlTransaction::lock() {
-  is_immediate_ = true;
-  return run();
-}
-
-void SqlTransaction::pause() {
-  if (!is_immediate_) release();
-}
-
-void SqlTransaction::add(SqlStatement statement) {
-  pending_bytes_ += statement.sql.size();
-  statements_.push_back(std::move(statement));
-}
-
 void SqlTransaction::remove_last() {
   pause();
   statements_.pop_back();
@@ -51,11 +37,6 @@ void SqlTransaction::remove_last() {
 }
 
 bool SqlTransaction::has_full_request() const { return pending_bytes_ >= kRequestBytesMax; }
-
-void SqlTransaction::release() {
-  row_hashes_.clear();
-  roll_back();
-}
 
 void SqlTransaction::roll_back() {
   if (tx_.empty()) return;

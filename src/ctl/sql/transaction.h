@@ -19,10 +19,16 @@ class SqlTransaction {
   explicit SqlTransaction(SqlSession& session) : session_(session), start_(session.state()) {}
 
   /// Makes it an immediate transaction, and waits for the write lock. Call before add().
-  Result<Answer> lock();
+  Result<Answer> lock() {
+    is_immediate_ = true;
+    return run();
+  }
   bool is_immediate() const { return is_immediate_; }
   bool is_open() const { return !tx_.empty(); }  ///< In the daemon.
-  void add(SqlStatement statement);
+  void add(SqlStatement statement) {
+    pending_bytes_ += statement.sql.size();
+    statements_.push_back(std::move(statement));
+  }
   /// Forgets the last statement, which must be a query or have failed. Calls pause().
   void remove_last();
   std::span<const SqlStatement> statements() const { return statements_; }
@@ -38,9 +44,14 @@ class SqlTransaction {
   Result<Answer> commit();
   /// Rolls back in the daemon, but keeps the statements. A later run may return different rows
   /// without causing a conflict.
-  void release();
+  void release() {
+    row_hashes_.clear();
+    roll_back();
+  }
   /// Calls release(), unless the transaction is immediate.
-  void pause();
+  void pause() {
+    if (!is_immediate_) release();
+  }
 
  private:
   void roll_back();
