@@ -26,7 +26,7 @@ Result<std::string> read_bytes(Input& input, std::string_view word);
 /// The same as text: ctl/decode.h says what is made of it.
 Result<std::string> read_text(Input& input, std::string_view word);
 
-class SystemInput final : public Input {
+class SystemInput : public Input {
  public:
   Result<std::string> file(const std::string& path) override;
   Result<std::string> standard_input() override;
@@ -36,13 +36,9 @@ class SystemInput final : public Input {
 };
 
 /// For the lines of a batch, where standard input holds the lines.
-class BatchInput final : public Input {
+class BatchInput final : public SystemInput {
  public:
-  Result<std::string> file(const std::string& path) override { return files_.file(path); }
   Result<std::string> standard_input() override;
-
- private:
-  SystemInput files_;
 };
 
 }  // namespace ptwop::ctl

@@ -34,16 +34,13 @@ std::string about_import(const json::Value& result) {
   if (damaged > 0)
     out = fmt::format(
         "Damaged batches: {}. The file is damaged. All valid batches were imported. Export the "
-        "channel "
-        "again to get the rest.",
+        "channel again to get the rest.",
         damaged);
   if (refused > damaged)
     out += fmt::format(
         "{}Refused batches: {}. Their writers have no valid role for them, as after a revocation "
-        "or "
-        "key rotation. All valid batches were imported. ptwopctl doctor lists the writes that an "
-        "admin "
-        "can accept with ptwopctl channel adopt.",
+        "or key rotation. All valid batches were imported. ptwopctl doctor lists the writes that "
+        "an admin can accept with ptwopctl channel adopt.",
         out.empty() ? "" : "\n", refused - damaged);
   if (const int64_t open = member_integer(result, "conflicts"); open > 0)
     out += fmt::format("{}Open conflicts: {}. ptwopctl doctor tells how to list them.",

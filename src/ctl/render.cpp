@@ -84,9 +84,7 @@ std::optional<Bytes> as_bytes(const json::Value& value) {
   return from_base64(inner.members.front().value.text);
 }
 
-template <size_t n>
-const json::Value* first_of(const json::Value& object,
-                            const std::array<std::string_view, n>& names) {
+const json::Value* first_of(const json::Value& object, std::span<const std::string_view> names) {
   for (const std::string_view name : names)
     if (const json::Value* found = object.find(name)) return found;
   return nullptr;

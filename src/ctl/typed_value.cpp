@@ -9,24 +9,11 @@ namespace ptwop::ctl {
 namespace {
 
 bool shown_as_typed(const json::Value& value, std::string_view text) {
+  if (value.is(json::Kind::null) || value.is(json::Kind::boolean)) return to_json(value) == text;
+  if (value.is(json::Kind::integer)) return std::to_string(value.integer) == text;
+  if (!value.is(json::Kind::real)) return !value.is(json::Kind::out_of_range);
   std::string shown;
-  switch (value.kind) {
-    case json::Kind::string:
-    case json::Kind::array:
-    case json::Kind::object:
-      return true;
-    case json::Kind::out_of_range:
-      return false;
-    case json::Kind::integer:
-      shown = std::to_string(value.integer);
-      break;
-    case json::Kind::real:
-      json::append_real(shown, value.real);
-      break;
-    case json::Kind::null:
-    case json::Kind::boolean:
-      shown = to_json(value);
-  }
+  json::append_real(shown, value.real);
   return shown == text;
 }
 

@@ -188,10 +188,9 @@ void print_load_result(const Options& options, const LoadTotals& totals, uint64_
                                 clean(options.words[1].text), of_replaced));
   std::string result;
   json::Writer writer(result);
-  writer.object().key("written").number(written).key("repeated").number(repeated);
-  if (replaced > 0) writer.key("replaced").number(replaced);
-  writer.key("expired").number(totals.expired).key("at").string_or_null(position);
-  writer.end_object();
+  writer.object().members("written", written, "repeated", repeated);
+  if (replaced > 0) writer.members("replaced", replaced);
+  writer.members("expired", totals.expired, "at", json::or_null(position)).end_object();
   out.line(result);
 }
 

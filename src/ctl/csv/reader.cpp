@@ -16,18 +16,11 @@ Error quote_error(const std::string& what) {
 }  // namespace
 
 std::string separator_name(char separator) {
-  switch (separator) {
-    case ',':
-      return "comma";
-    case ';':
-      return "semicolon";
-    case '\t':
-      return "tab";
-    case '|':
-      return "pipe";
-    default:
-      return fmt::format("'{}'", separator);
-  }
+  if (separator == ',') return "comma";
+  if (separator == ';') return "semicolon";
+  if (separator == '\t') return "tab";
+  if (separator == '|') return "pipe";
+  return fmt::format("'{}'", separator);
 }
 
 void CsvReader::add(std::string_view text) {

@@ -77,19 +77,11 @@ bool looks_like_typed_value(std::string_view text) {
 
 /// `text` is the cell's exact form.
 bool needs_apostrophe(const json::Value& cell, std::string_view text) {
-  switch (cell.kind) {
-    case json::Kind::string:
-      return !is_plain_number(text) &&
-             (text.starts_with('\'') || looks_like_formula(text) || looks_like_typed_value(text));
-    case json::Kind::integer:
-      return !is_plain_number(text);
-    case json::Kind::real:
-      return std::isinf(cell.real);
-    case json::Kind::out_of_range:
-      return true;
-    default:
-      return false;
-  }
+  if (cell.is(json::Kind::integer)) return !is_plain_number(text);
+  if (cell.is(json::Kind::real)) return std::isinf(cell.real);
+  if (!cell.is(json::Kind::string)) return cell.is(json::Kind::out_of_range);
+  return !is_plain_number(text) &&
+         (text.starts_with('\'') || looks_like_formula(text) || looks_like_typed_value(text));
 }
 
 void append_quoted_cell(std::string& out, std::string_view text) {

@@ -11,6 +11,7 @@
 #include "ctl/bulk/table_load.h"
 #include "ctl/bulk/table_rows.h"
 #include "ctl/command.h"
+#include "ctl/completion.h"
 #include "ctl/csv/source.h"
 #include "ctl/nearest.h"
 #include "ctl/render.h"
@@ -22,6 +23,10 @@ namespace ptwop::ctl {
 namespace {
 
 using Words = std::span<const std::string>;
+
+struct SqlCommand {
+  std::string_view name, arguments, summary;
+};
 
 constexpr std::array kSqlCommands = {
     SqlCommand{".tables", "[LIKE]", "List tables and views"},
@@ -41,6 +46,10 @@ constexpr std::array kSqlCommands = {
     SqlCommand{".quit", "", "Exit (or press Ctrl-D)"},
 };
 
+constexpr std::string_view kNamesSql =
+    "select name from sqlite_schema where type in ('table', 'view') and name not like 'sqlite~_%' "
+    "escape '~' union select c.name from sqlite_schema t, pragma_table_info(t.name) c where t.type "
+    "in ('table', 'view')";
 constexpr int kReadDepthMax = 16;
 
 json::Value arguments(std::string text) {
@@ -48,8 +57,6 @@ json::Value arguments(std::string text) {
 }
 
 }  // namespace
-
-std::span<const SqlCommand> sql_commands() { return kSqlCommands; }
 
 int SqlShell::command(const SqlPiece& piece) {
   const auto split = split_words(piece.text);
@@ -206,6 +213,27 @@ int SqlShell::read(const std::string& path, const SqlPiece& piece) {
   const int code = run_file(file.get(), path);
   --depth_;
   return code;
+}
+
+std::vector<std::string> SqlShell::complete(std::string_view before, size_t& begin) {
+  if (before.starts_with(".read ") || before.starts_with(".import ")) {
+    begin = before.rfind(' ') + 1;
+    std::vector<std::string> paths = paths_like(before.substr(begin));
+    std::erase_if(paths, [&](const std::string& path) {
+      return !path.starts_with(before.substr(begin)) || clean(path) != path;
+    });
+    if (!paths.empty()) return paths;
+  }
+  begin = sql_last_word(before);
+  std::vector<std::string> names, commands;
+  for (const SqlCommand& command : kSqlCommands) commands.emplace_back(command.name);
+  if (before.empty() || before[begin < before.size() ? begin : 0] != '.')
+    if (const auto answer = session_.query_stale(kNamesSql); answer && answer->ok)
+      for (const json::Value& row : member(answer->body, "rows").items)
+        // Do not offer names that contain control characters.
+        if (!row.items.empty() && clean(row.items[0].text) == row.items[0].text)
+          names.push_back(row.items[0].text);
+  return sql_candidates(before, names, commands);
 }
 
 }  // namespace ptwop::ctl

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "ctl/completion.h"
 #include "ctl/decode.h"
 #include "ctl/sql/characters.h"
 #include "ctl/sql/line_editor.h"
@@ -22,10 +21,6 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr std::string_view kNamesSql =
-    "select name from sqlite_schema where type in ('table', 'view') and name not like 'sqlite~_%' "
-    "escape '~' union select c.name from sqlite_schema t, pragma_table_info(t.name) c where t.type "
-    "in ('table', 'view')";
 constexpr std::string_view kNothingWritten = "Nothing was written.";
 constexpr std::string_view kRowsMissing =
     "The result exceeds one response, so the remaining rows are missing. Fetch them with WHERE, or "
@@ -389,27 +384,6 @@ int SqlShell::failed(const Result<Answer>& answer, std::span<const SqlStatement>
   if (const std::string_view next = next_step(code); !next.empty())
     what += '\n' + std::string(next);
   return report_error(line, what, error_row(code).exit_code);
-}
-
-std::vector<std::string> SqlShell::complete(std::string_view before, size_t& begin) {
-  if (before.starts_with(".read ") || before.starts_with(".import ")) {
-    begin = before.rfind(' ') + 1;
-    std::vector<std::string> paths = paths_like(before.substr(begin));
-    std::erase_if(paths, [&](const std::string& path) {
-      return !path.starts_with(before.substr(begin)) || clean(path) != path;
-    });
-    if (!paths.empty()) return paths;
-  }
-  begin = sql_last_word(before);
-  std::vector<std::string> names, commands;
-  for (const SqlCommand& command : sql_commands()) commands.emplace_back(command.name);
-  if (before.empty() || before[begin < before.size() ? begin : 0] != '.')
-    if (const auto answer = session_.query_stale(kNamesSql); answer && answer->ok)
-      for (const json::Value& row : member(answer->body, "rows").items)
-        // Do not offer names that contain control characters.
-        if (!row.items.empty() && clean(row.items[0].text) == row.items[0].text)
-          names.push_back(row.items[0].text);
-  return sql_candidates(before, names, commands);
 }
 
 }  // namespace ptwop::ctl

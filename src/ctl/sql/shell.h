@@ -20,11 +20,6 @@ namespace ptwop::ctl {
 /// Calls begin_migration() from a script. sqlite3 ignores it.
 inline constexpr std::string_view kMigrationPragma = "PRAGMA ptwop_migration";
 
-struct SqlCommand {
-  std::string_view name, arguments, summary;
-};
-std::span<const SqlCommand> sql_commands();
-
 class SqlShell {
  public:
   SqlShell(const Options& options, std::string channel, std::string partition, Output& out);

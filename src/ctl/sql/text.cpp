@@ -66,25 +66,17 @@ std::string with_lf_line_ends(std::string_view text, bool crlf_is_data) {
   return out;
 }
 
-/// Iterates over the tokens of a statement, skipping white space and comments.
-class Tokens {
- public:
-  explicit Tokens(std::string_view text) : text_(text) {}
-  /// Returns the next token in lower case, or "" at the end. For a quoted token, returns only its
-  /// opening quote.
-  std::string next() {
-    const sql::Token token = sql::take_token(text_);
-    return lower(std::string(token.is_bare() ? token.source : token.source.substr(0, 1)));
-  }
-
- private:
-  std::string_view text_;
-};
+/// Removes the next token from `rest`, and returns it in lower case, or "" at the end. Skips white
+/// space and comments. For a quoted token, returns only its opening quote.
+std::string take_word(std::string_view& rest) {
+  const sql::Token token = sql::take_token(rest);
+  return lower(std::string(token.is_bare() ? token.source : token.source.substr(0, 1)));
+}
 
 /// Classifies a statement that begins with WITH by the first verb outside parentheses.
-SqlKind kind_after_with(Tokens& tokens) {
+SqlKind kind_after_with(std::string_view rest) {
   int depth = 0;
-  for (std::string word = tokens.next(); !word.empty(); word = tokens.next()) {
+  for (std::string word = take_word(rest); !word.empty(); word = take_word(rest)) {
     depth += word == "(" ? 1 : word == ")" ? -1 : 0;
     if (depth > 0) continue;
     if (word == "select" || word == "values") return SqlKind::query;
@@ -93,9 +85,9 @@ SqlKind kind_after_with(Tokens& tokens) {
   return SqlKind::write;
 }
 
-SqlKind kind_of_pragma(Tokens& tokens) {
-  std::string name = tokens.next(), then = tokens.next();
-  if (then == ".") name = tokens.next(), then = tokens.next();
+SqlKind kind_of_pragma(std::string_view rest) {
+  std::string name = take_word(rest), then = take_word(rest);
+  if (then == ".") name = take_word(rest), then = take_word(rest);
   if (name == "foreign_keys" && (then == "=" || then == "(")) return SqlKind::foreign_keys;
   if (name == "writable_schema" && then == "=") return SqlKind::writable_schema;
   if (name == "incremental_vacuum" || name == "optimize") return SqlKind::write;
@@ -186,8 +178,7 @@ std::optional<SqlPiece> SqlText::scan() {
       }
       begun_ = true;
     }
-    const bool ends = lexeme == ";" && (head_ != Head::trigger || after_end_);
-    if (ends) {
+    if (lexeme == ";" && (head_ != Head::trigger || after_end_)) {
       SqlPiece piece = take(at_, false);
       text_.erase(0, 1);
       return piece;
@@ -224,40 +215,38 @@ void SqlText::clear() {
 // --- Inspecting one statement ---
 
 SqlKind sql_kind(std::string_view statement) {
-  Tokens tokens(statement);
-  const std::string word = tokens.next();
+  std::string_view rest = statement;
+  const std::string word = take_word(rest);
   if (word == "select" || word == "values" || word == "explain") return SqlKind::query;
-  if (word == "with") return kind_after_with(tokens);
-  if (word == "pragma") return kind_of_pragma(tokens);
+  if (word == "with") return kind_after_with(rest);
+  if (word == "pragma") return kind_of_pragma(rest);
   if (word == "begin") return SqlKind::begin;
   if (word == "commit" || word == "end") return SqlKind::commit;
   if (word == "vacuum") return SqlKind::vacuum;
   if (word == "savepoint") return SqlKind::savepoint;
   if (word == "release") return SqlKind::release;
   if (word == "insert" || word == "create") {
-    std::string name = tokens.next();
+    std::string name = take_word(rest);
     while (name == "into" || name == "table" || name == "if" || name == "not" || name == "exists")
-      name = tokens.next();
+      name = take_word(rest);
     const bool edits = word == "create" ? name == "sqlite_sequence"
                                         : name == "sqlite_schema" || name == "sqlite_master";
     return edits ? SqlKind::edits_schema : SqlKind::write;
   }
   if (word != "rollback") return SqlKind::write;
-  for (std::string then = tokens.next(); !then.empty(); then = tokens.next())
+  for (std::string then = take_word(rest); !then.empty(); then = take_word(rest))
     if (then == "to") return SqlKind::rollback_to;
   return SqlKind::rollback;
 }
 
 bool sql_defines(std::string_view statement) {
-  const std::string word = Tokens(statement).next();
-  return word == "create" || word == "drop" || word == "alter";
+  return sql::take_token(statement).is({"create", "drop", "alter"});
 }
 
 bool sql_can_be_batched(std::string_view statement) {
   // Foreign keys to a dropped table are checked at commit, and a PRAGMA may stay in effect until
   // then.
-  const std::string word = Tokens(statement).next();
-  return word != "drop" && word != "pragma";
+  return !sql::take_token(statement).is({"drop", "pragma"});
 }
 
 std::vector<std::string_view> sql_tokens(std::string_view statement) {
@@ -284,7 +273,7 @@ std::optional<bool> sql_pragma_flag(std::string_view pragma) {
 }
 
 std::string sql_module(std::string_view statement) {
-  if (Tokens head(statement); head.next() != "create" || head.next() != "virtual") return "";
+  if (auto rest = statement; take_word(rest) != "create" || take_word(rest) != "virtual") return "";
   const std::vector<std::string_view> tokens = sql_tokens(statement);
   for (size_t i = 0; i + 1 < tokens.size(); ++i)
     if (lower(std::string(tokens[i])) == "using") return lower(sql_unquoted(tokens[i + 1]));

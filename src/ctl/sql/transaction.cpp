@@ -19,13 +19,6 @@ json::Value statement_value(const SqlStatement& statement) {
   return out;
 }
 
-Answer conflict_answer() {
-  return error_answer(Code::other_version,
-                      "The transaction had to run again because of another writer or a long pause, "
-                      "and no longer returns the rows that were printed. Nothing was written: run "
-                      "it again. BEGIN IMMEDIATE makes other writers wait.");
-}
-
 }  // namespace
 
 void SqlTransaction::remove_last() {
@@ -160,7 +153,10 @@ Result<Answer> SqlTransaction::send_next(json::Value& results) {
     if (shown != row_hashes_.end() &&
         shown->second != std::hash<std::string>()(to_json(member(result, "rows")))) {
       roll_back();
-      return conflict_answer();
+      return error_answer(Code::other_version,
+                          "The transaction had to run again because of another writer or a long "
+                          "pause, and no longer returns the rows that were printed. Nothing was "
+                          "written: run it again. BEGIN IMMEDIATE makes other writers wait.");
     }
     if (index++ >= reported_) results.items.push_back(result);
   }
