@@ -54,17 +54,17 @@ Result<json::Value> value_of(const Param& param, Given given, ValueAs as) {
   if (as == ValueAs::bytes) return json::bytes_value(given.text);
   if (!valid_utf8(given.text))
     return wrong(
-        fmt::format("{}: line {} is not valid UTF-8: nothing was sent. Convert it, for example "
-                    "with `iconv -f WINDOWS-1252 -t UTF-8`, or use --bytes to send it unchanged.",
-                    given.called(param), broken_line(given.text)));
+        "{}: line {} is not valid UTF-8: nothing was sent. Convert it, for example with `iconv -f "
+        "WINDOWS-1252 -t UTF-8`, or use --bytes to send it unchanged.",
+        given.called(param), broken_line(given.text));
   if (as == ValueAs::text) return text_value(std::move(given.text));
   json::Value value = json_or_text(given.text);
   const bool is_text = value.is(json::Kind::string) && value.text == given.text;
   if (is_text && !given.literal &&
       (given.source.ends_with(".json") || begins_like_json(given.text)))
     if (const auto parsed = json::parse(given.text, kDepthMax); !parsed)
-      return wrong(fmt::format("{}: {} Nothing was sent. To send it as a string, use --text.",
-                               given.called(param), parsed.error().message));
+      return wrong("{}: {} Nothing was sent. To send it as a string, use --text.",
+                   given.called(param), parsed.error().message);
   return value;
 }
 
@@ -85,9 +85,9 @@ Result<json::Value> tokens(const Param& param, const Given& given) {
 Result<json::Value> path(const Param& param, const std::string& text) {
   std::error_code error;
   const auto whole = std::filesystem::absolute(text, error).lexically_normal();
-  if (text.empty() || error) return wrong(fmt::format("{} is not a valid path.", param.name));
+  if (text.empty() || error) return wrong("{} is not a valid path.", param.name);
   if (!valid_utf8(whole.native()))
-    return wrong(fmt::format("{} is not valid UTF-8: \"{}\".", param.name, clean(whole.native())));
+    return wrong("{} is not valid UTF-8: \"{}\".", param.name, clean(whole.native()));
   return text_value(whole.string());
 }
 
@@ -97,7 +97,7 @@ Result<json::Value> typed(const Param& param, Given given, ValueAs as) {
   switch (argument_type(param)) {
     case ParamType::string:
     case ParamType::secret:
-      if (!valid_utf8(text)) return wrong(fmt::format("{} is not valid UTF-8.", param.name));
+      if (!valid_utf8(text)) return wrong("{} is not valid UTF-8.", param.name);
       return text_value(text);
     case ParamType::path:
       return path(param, text);
@@ -120,15 +120,13 @@ Result<json::Value> typed(const Param& param, Given given, ValueAs as) {
   const auto is = [&](json::Kind kind) { return parsed.ok() && parsed->is(kind); };
   const std::string why = parsed ? "." : ": " + parsed.error().message;
   if (param.type == ParamType::integer && !is(json::Kind::integer))
-    return wrong(
-        fmt::format("{} takes a 64-bit integer, not \"{}\".", param.name, clean(cut(text, 60))));
+    return wrong("{} takes a 64-bit integer, not \"{}\".", param.name, clean(cut(text, 60)));
   if (param.type == ParamType::boolean && !is(json::Kind::boolean))
-    return wrong(
-        fmt::format("{} takes true or false, not \"{}\".", param.name, clean(cut(text, 60))));
+    return wrong("{} takes true or false, not \"{}\".", param.name, clean(cut(text, 60)));
   if (param.type == ParamType::object && !is(json::Kind::object))
-    return wrong(fmt::format("{} takes a JSON object{}", given.called(param), why));
+    return wrong("{} takes a JSON object{}", given.called(param), why);
   if (param.type == ParamType::array && !is(json::Kind::array))
-    return wrong(fmt::format("{} takes a JSON list{}", given.called(param), why));
+    return wrong("{} takes a JSON list{}", given.called(param), why);
   return *parsed;
 }
 
@@ -169,10 +167,10 @@ const Param* nearly_named(const Method& method, const Word& word) {
 }
 
 Error no_such_name(const Method& method, std::string_view name, const Param* near) {
-  return wrong(fmt::format(
+  return wrong(
       "{} has no parameter \"{}\".{}\nUsage: {}", words_of(method), clean(cut(name, 60)),
       near ? fmt::format(" Did you mean {}=? (If it is data, put it after --.)", near->name) : "",
-      usage_of(method)));
+      usage_of(method));
 }
 
 Error unknown_noun(std::string_view word) {
@@ -184,9 +182,9 @@ Error unknown_noun(std::string_view word) {
       nouns.push_back(noun);
   std::string_view near = command_meant(word);
   if (near.empty()) near = nearest(word, nouns);
-  return wrong(fmt::format("Unknown command \"{}\". {}", clean(word),
-                           near.empty() ? "ptwopctl help commands lists them all."
-                                        : fmt::format("Did you mean {}?", near)));
+  return wrong("Unknown command \"{}\". {}", clean(word),
+               near.empty() ? "ptwopctl help commands lists them all."
+                            : fmt::format("Did you mean {}?", near));
 }
 
 }  // namespace
@@ -199,21 +197,20 @@ Result<const Method*> find_command(std::span<const Word> words) {
     if (method.name.starts_with(prefix)) verbs.push_back(method.name.substr(prefix.size()));
   if (verbs.empty()) return unknown_noun(words[0].text);
   if (words.size() < 2)
-    return wrong(
-        fmt::format("{} needs a subcommand. One of: {}.", words[0].text, fmt::join(verbs, ", ")));
+    return wrong("{} needs a subcommand. One of: {}.", words[0].text, fmt::join(verbs, ", "));
   if (const Method* method = rpc::find_method(prefix + words[1].text)) return method;
   const std::string_view near = nearest_verb(words[1].text, verbs);
-  return wrong(fmt::format("Unknown command \"{} {}\". {}", words[0].text, clean(words[1].text),
-                           near.empty() ? fmt::format("The subcommands of {} are: {}.",
-                                                      words[0].text, fmt::join(verbs, ", "))
-                                        : fmt::format("Did you mean {} {}?", words[0].text, near)));
+  return wrong("Unknown command \"{} {}\". {}", words[0].text, clean(words[1].text),
+               near.empty() ? fmt::format("The subcommands of {} are: {}.", words[0].text,
+                                          fmt::join(verbs, ", "))
+                            : fmt::format("Did you mean {} {}?", words[0].text, near));
 }
 
 Result<Arguments> read_arguments(const Method& method, std::span<const Word> words, ValueAs as,
                                  Input& input) {
   if (as != ValueAs::json_or_text && !param_of_type(method, ParamType::value))
-    return wrong(fmt::format("{} takes no value that --{} could send.", words_of(method),
-                             as == ValueAs::bytes ? "bytes" : "text"));
+    return wrong("{} takes no value that --{} could send.", words_of(method),
+                 as == ValueAs::bytes ? "bytes" : "text");
   std::vector<std::optional<json::Value>> given(method.params.size());
   std::vector<const Word*> positional;
   for (const Word& word : words) {
@@ -229,7 +226,7 @@ Result<Arguments> read_arguments(const Method& method, std::span<const Word> wor
       continue;
     }
     auto& slot = given[static_cast<size_t>(param - method.params.data())];
-    if (slot) return wrong(fmt::format("{} is given twice.", param->name));
+    if (slot) return wrong("{} is given twice.", param->name);
     PTWOP_TRY(slot, argument(*param, word.text.substr(param->name.size() + 1), false, as, input));
   }
   Arguments out{object_value(), {}};
@@ -237,8 +234,8 @@ Result<Arguments> read_arguments(const Method& method, std::span<const Word> wor
   for (const Word* word : positional) {
     while (at < given.size() && given[at]) ++at;
     if (at == given.size())
-      return wrong(fmt::format("Unexpected argument \"{}\".\nUsage: {}", clean(cut(word->text, 60)),
-                               usage_of(method)));
+      return wrong("Unexpected argument \"{}\".\nUsage: {}", clean(cut(word->text, 60)),
+                   usage_of(method));
     auto value = argument(method.params[at], word->text, word->literal, as, input);
     // `expires=5` where there is no such name: that is what is wrong, not what it was taken for.
     if (const auto name = unknown_name(method, *word); !value && !name.empty())
@@ -249,8 +246,7 @@ Result<Arguments> read_arguments(const Method& method, std::span<const Word> wor
   }
   for (size_t i = 0; i < given.size(); ++i) {
     if (!given[i] && method.params[i].required)
-      return wrong(
-          fmt::format("{} is missing.\nUsage: {}", method.params[i].name, usage_of(method)));
+      return wrong("{} is missing.\nUsage: {}", method.params[i].name, usage_of(method));
     if (given[i]) set(out.params, method.params[i].name, std::move(*given[i]));
   }
   return out;

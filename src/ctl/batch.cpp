@@ -25,8 +25,8 @@ constexpr size_t kReadBytes = 64 << 10;
 constexpr size_t kStrayWarningsMax = 5;
 
 Error too_long() {
-  return fail(Code::too_large, fmt::format("The request is longer than {} MiB: it was not sent.",
-                                           limits::kRequestBytesMax >> 20));
+  return fail(Code::too_large, "The request is longer than {} MiB: it was not sent.",
+              limits::kRequestBytesMax >> 20);
 }
 
 Result<Call> read_object(const json::Value& object) {
@@ -115,9 +115,9 @@ class Batch {
       return refuse(std::to_string(line.number), too_long());
     if (line.state == BatchText::State::never_closed)
       return refuse(std::to_string(line.number),
-                    wrong(fmt::format("Line {} has a quote that is not closed: nothing from there "
-                                      "to the end of the input was run.",
-                                      line.number)));
+                    wrong("Line {} has a quote that is not closed: nothing from there to the end "
+                          "of the input was run.",
+                          line.number));
     if (is_skipped(line.text)) return;
     const BatchLine parsed = read_batch_line(line.text, line.number, input_);
     if (!parsed.call) return refuse(parsed.id, parsed.call.error());

@@ -17,7 +17,7 @@ Result<Call> read_direct(const Options& options, Input& input) {
   if (words.size() < 2 || words.size() > 3)
     return wrong("Usage: ptwopctl call METHOD [JSON|@file|-]");
   if (const auto flag = misplaced_flag(options, "call"); !flag.empty())
-    return wrong(fmt::format("{} cannot be used with call: nothing was sent.", flag));
+    return wrong("{} cannot be used with call: nothing was sent.", flag);
   if (options.value_as == ValueAs::bytes)
     return wrong("--bytes cannot be used with call: write {\"/\":{\"bytes\":\"…\"}}.");
   if (options.value_as == ValueAs::text)
@@ -41,8 +41,8 @@ Result<Call> read_direct(const Options& options, Input& input) {
 Result<void> set_by_flag(json::Value& params, std::string_view name, json::Value value,
                          std::string_view flag) {
   if (const json::Value* given = params.find(name); given && to_json(*given) != to_json(value))
-    return wrong(fmt::format(
-        "{} and {}= contradict each other: nothing was sent. Give one of them.", flag, name));
+    return wrong("{} and {}= contradict each other: nothing was sent. Give one of them.", flag,
+                 name);
   set(params, name, std::move(value));
   return {};
 }
@@ -59,7 +59,7 @@ Result<Call> read_call(const Options& options, Input& input) {
   if (!options.words.empty() && options.words[0].text == "call") return read_direct(options, input);
   PTWOP_TRY(const rpc::Method* method, find_command(options.words));
   if (const auto flag = misplaced_flag(options, method->name); !flag.empty())
-    return wrong(fmt::format("{} cannot be used with {}.", flag, words_of(*method)));
+    return wrong("{} cannot be used with {}.", flag, words_of(*method));
   std::vector<Word> words(options.words.begin() + 2, options.words.end());
   if (!options.role.empty()) words.push_back({"role=" + options.role});
   if (options.keep) words.push_back({"keep=" + *options.keep});

@@ -21,8 +21,7 @@ constexpr std::string_view kMark16le = "\xff\xfe", kMark16be = "\xfe\xff";
 constexpr size_t kDetectBytes = 4;
 
 Error other_encoding(std::string_view name, std::string_view iconv_name) {
-  return wrong(
-      fmt::format("The text is in {}. Convert it with `iconv -f {} -t UTF-8`.", name, iconv_name));
+  return wrong("The text is in {}. Convert it with `iconv -f {} -t UTF-8`.", name, iconv_name);
 }
 
 }  // namespace
@@ -121,8 +120,7 @@ Result<Transcoder> Transcoder::open(const std::string& encoding) {
     iconv_t handle = ::iconv_open("UTF-8", encoding.c_str());
     if (reinterpret_cast<intptr_t>(handle) != -1) return Transcoder(handle, encoding);
   }
-  return wrong(fmt::format("The encoding \"{}\" is unknown. `iconv -l` lists the known ones.",
-                           clean(encoding)));
+  return wrong("The encoding \"{}\" is unknown. `iconv -l` lists the known ones.", clean(encoding));
 }
 
 Result<void> Transcoder::add(std::string_view piece, std::string& out) {
@@ -152,8 +150,6 @@ Result<void> Transcoder::finish(std::string& out) {
   return {};
 }
 
-Error Transcoder::invalid() const {
-  return wrong(fmt::format("The text is not valid {}.", clean(encoding_)));
-}
+Error Transcoder::invalid() const { return wrong("The text is not valid {}.", clean(encoding_)); }
 
 }  // namespace ptwop::ctl

@@ -21,13 +21,12 @@ Result<std::string> read_all(int fd, std::string_view name) {
   for (;;) {
     const ssize_t got = ::read(fd, chunk, sizeof chunk);
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return wrong(fmt::format("{} cannot be read: {}.", name, std::strerror(errno)));
+    if (got < 0) return wrong("{} cannot be read: {}.", name, std::strerror(errno));
     if (got == 0) return out;
     out.append(chunk, static_cast<size_t>(got));
     if (out.size() > limits::kRequestBytesMax)
-      return wrong(
-          fmt::format("{} exceeds the request limit of {} MiB: nothing was sent. Split it.", name,
-                      limits::kRequestBytesMax >> 20));
+      return wrong("{} exceeds the request limit of {} MiB: nothing was sent. Split it.", name,
+                   limits::kRequestBytesMax >> 20);
   }
 }
 
@@ -50,16 +49,16 @@ Result<std::string> read_text(Input& input, std::string_view word) {
   auto done = decoder.add(bytes, text);
   if (done) done = decoder.finish(text);
   if (!done)
-    return wrong(fmt::format("{}: {} Nothing was sent. With --bytes, a value is sent unchanged.",
-                             source_name(word), done.error().message));
+    return wrong("{}: {} Nothing was sent. With --bytes, a value is sent unchanged.",
+                 source_name(word), done.error().message);
   return text;
 }
 
 Result<std::string> SystemInput::file(const std::string& path) {
   const files::Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!fd)
-    return wrong(fmt::format("{} cannot be opened: {}. (Text that starts with @ goes after --.)",
-                             path, std::strerror(errno)));
+    return wrong("{} cannot be opened: {}. (Text that starts with @ goes after --.)", path,
+                 std::strerror(errno));
   return read_all(fd.get(), path);
 }
 

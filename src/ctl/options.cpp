@@ -26,8 +26,8 @@ Result<uint64_t> milliseconds(std::string_view flag, std::string_view text) {
   if (error == std::errc() && end != text.data() + text.size())
     return time_span(flag, text, kDaysMax);
   if (error != std::errc() || !(seconds >= 0 && seconds <= kSecondsMax))
-    return wrong(fmt::format("{} takes seconds from 0 to {}, not \"{}\".", flag,
-                             static_cast<int>(kSecondsMax), text));
+    return wrong("{} takes seconds from 0 to {}, not \"{}\".", flag, static_cast<int>(kSecondsMax),
+                 text);
   return static_cast<uint64_t>(seconds * 1000);
 }
 
@@ -45,7 +45,7 @@ Result<void> set_any(Options& options, std::string_view, const FlagValue& value)
 
 template <auto Field>
 Result<void> set_filled(Options& options, std::string_view flag, const FlagValue& value) {
-  if (value->empty()) return wrong(fmt::format("{} must not be empty.", flag));
+  if (value->empty()) return wrong("{} must not be empty.", flag);
   options.*Field = *value;
   return {};
 }
@@ -245,16 +245,13 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     const auto known = is_own ? own : flags();
     const auto flag = std::ranges::find(known, name, &Flag::name);
     if (flag == known.end() && !own.empty())
-      return wrong(fmt::format("Unknown flag {}. ptwopctl help {} lists the flags.", name,
-                               options.words[0].text));
-    if (flag == known.end())
-      return wrong(fmt::format("Unknown flag {}. {}", name, instead_of(name)));
-    if (flag->takes == Takes::nothing && value)
-      return wrong(fmt::format("{} takes no value.", name));
+      return wrong("Unknown flag {}. ptwopctl help {} lists the flags.", name,
+                   options.words[0].text);
+    if (flag == known.end()) return wrong("Unknown flag {}. {}", name, instead_of(name));
+    if (flag->takes == Takes::nothing && value) return wrong("{} takes no value.", name);
     const bool to_lock = !options.words.empty() && options.words[0].text == "lock";
     if ((flag->takes == Takes::required || (name == "--wait" && to_lock)) && !value) {
-      if (++i == arguments.size())
-        return wrong(fmt::format("{} needs {} after it.", name, flag->value));
+      if (++i == arguments.size()) return wrong("{} needs {} after it.", name, flag->value);
       value = arguments[i];
     }
     if (is_own)
@@ -262,11 +259,11 @@ Result<Options> parse_options(std::span<const std::string> arguments) {
     else
       PTWOP_CHECK(flag->set(options, name, value));
     if (options.every_ms == 0U || options.expires_ms == 0U || options.hold_ms == 0U)
-      return wrong(fmt::format("{} takes a value greater than 0.", name));
+      return wrong("{} takes a value greater than 0.", name);
     options.given.push_back(&*flag);
   }
   if (options.json + options.raw + options.csv.has_value() > 1)
-    return wrong(fmt::format("--json, --raw and {} cannot be combined.", csv_flag(options)));
+    return wrong("--json, --raw and {} cannot be combined.", csv_flag(options));
   return options;
 }
 

@@ -50,8 +50,8 @@ void ScratchFile::crypt(Bytes& chunk, size_t index) const {
 }
 
 Error ScratchFile::failure(std::string_view action) const {
-  return wrong(fmt::format("A temporary file in {} cannot be {}: {}. Set TMPDIR to another folder.",
-                           folder_, action, std::strerror(errno)));
+  return wrong("A temporary file in {} cannot be {}: {}. Set TMPDIR to another folder.", folder_,
+               action, std::strerror(errno));
 }
 
 }  // namespace ptwop::ctl

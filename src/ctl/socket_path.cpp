@@ -18,10 +18,9 @@ Result<std::vector<std::string>> socket_candidates(const std::string& flag,
                                                    Environment environment) {
   const std::string given = with_home(flag.empty() ? environment("PTWOP_SOCKET") : flag);
   if (given.size() > kSocketPathBytesMax)
-    return fail(
-        Code::invalid_params,
-        fmt::format("The socket path is {} bytes long, but the limit for a unix socket is {}.",
-                    given.size(), kSocketPathBytesMax));
+    return fail(Code::invalid_params,
+                "The socket path is {} bytes long, but the limit for a unix socket is {}.",
+                given.size(), kSocketPathBytesMax);
   if (!given.empty()) return std::vector{given};
   std::vector<std::string> out;
   // cron and some other services set none, and the user's daemon has one all the same.

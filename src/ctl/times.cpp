@@ -36,9 +36,8 @@ std::optional<int64_t> parse_local_time(const std::string& text) {
 
 Result<uint64_t> time_span(std::string_view name, std::string_view text, uint64_t most_days) {
   if (const auto ms = parse_duration(text, most_days)) return *ms;
-  return wrong(
-      fmt::format("{} takes a time like 30d, 12h, 45m, 90s or 500ms, at most {}d, not \"{}\".",
-                  name, most_days, text));
+  return wrong("{} takes a time like 30d, 12h, 45m, 90s or 500ms, at most {}d, not \"{}\".", name,
+               most_days, text);
 }
 
 Result<int64_t> span_from(std::string_view name, std::string_view text) {
@@ -46,10 +45,10 @@ Result<int64_t> span_from(std::string_view name, std::string_view text) {
   // As for other integers, white space around the number is allowed.
   if (const auto ms = json::parse(text); ms && ms->is(json::Kind::integer)) return ms->integer;
   if (const auto ms = time_span(name, text, kSpanDaysMax)) return static_cast<int64_t>(*ms);
-  return wrong(fmt::format(
+  return wrong(
       "{} takes milliseconds, or a whole number with a unit (500ms, 90s, 10m, 12h, 30d) up to {}d, "
       "not \"{}\".",
-      name, kSpanDaysMax, clean(cut(text, 60))));
+      name, kSpanDaysMax, clean(cut(text, 60)));
 }
 
 Result<int64_t> moment_from(std::string_view name, std::string_view text, int64_t now_ms) {
@@ -57,9 +56,9 @@ Result<int64_t> moment_from(std::string_view name, std::string_view text, int64_
   if (const auto ago = time_span(name, text, kAgoDaysMax))
     return now_ms - static_cast<int64_t>(*ago);
   if (const auto then = parse_local_time(std::string(text))) return *then;
-  return wrong(fmt::format(
+  return wrong(
       "{} takes a time ago (10m, 2h, 30d) or a local time (\"2026-12-19 14:00\"), not \"{}\".",
-      name, clean(cut(text, 60))));
+      name, clean(cut(text, 60)));
 }
 
 }  // namespace ptwop::ctl

@@ -11,6 +11,11 @@ inline constexpr size_t kDepthMax = 1000;
 
 /// What was typed is not what the command takes.
 inline Error wrong(std::string message) { return fail(Code::invalid_params, std::move(message)); }
+/// The same, with a message that is formatted as by fmt::format.
+template <class First, class... More>
+Error wrong(fmt::format_string<First, More...> format, First&& first, More&&... more) {
+  return wrong(fmt::format(format, std::forward<First>(first), std::forward<More>(more)...));
+}
 
 using json::boolean_value;
 using json::integer_value;

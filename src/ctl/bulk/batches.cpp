@@ -20,12 +20,11 @@ Result<LoadInput> LoadInput::check(const LoadOptions& options, ChannelKind kind,
                                    ImportColumns columns) {
   const std::string table = clean(options.file.table);
   if (kind == ChannelKind::table && columns.empty() && !options.csv)
-    return wrong(fmt::format(
-        "There is no table {}. Create it first, or if the input is CSV, add --csv.", table));
+    return wrong("There is no table {}. Create it first, or if the input is CSV, add --csv.",
+                 table);
   if (options.key && !columns.empty() &&
       lower(key_list(columns)) != lower(sql_quoted_name(*options.key)))
-    return wrong(
-        fmt::format("{} exists, and --key does not name its primary key. Leave it out.", table));
+    return wrong("{} exists, and --key does not name its primary key. Leave it out.", table);
   LoadInput input(options, kind);
   input.columns_.assign(columns.begin(), columns.end());
   StatusLine status;
@@ -58,7 +57,7 @@ Result<void> LoadInput::read(const BatchVisitor& visit) const {
 Error LoadInput::row_error(size_t line, uint64_t number, std::string_view what) const {
   const std::string& path = options_.file.source.path;
   if (shape_ == JsonShape::lines) return csv_error(path, line, what);
-  return wrong(fmt::format("{}, line {}, row {}: {}", path, line, number, what));
+  return wrong("{}, line {}, row {}: {}", path, line, number, what);
 }
 
 Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) const {

@@ -156,8 +156,8 @@ Result<json::Value> CsvTable::convert(const Column& column, std::string cell) co
   if (cell.empty()) return json::Value();
   auto value = column.type == CellType::number ? declared_number(cell, style_) : parse_cell(cell);
   if (value) return value;
-  return wrong(fmt::format("{} in column {} {}", shown_cell(cell), shown_cell(column.name),
-                           value.error().message));
+  return wrong("{} in column {} {}", shown_cell(cell), shown_cell(column.name),
+               value.error().message);
 }
 
 Result<void> CsvTable::read(const RowVisitor& visit, uint64_t& position) const {

@@ -187,7 +187,7 @@ class Follower {
         if (size > 0)
           add_lines({buffer.data(), static_cast<size_t>(size)});
         else if (errno != EINTR && errno != EAGAIN)
-          return wrong(fmt::format("Standard input cannot be read: {}.", std::strerror(errno)));
+          return wrong("Standard input cannot be read: {}.", std::strerror(errno));
       }
       if (in_ms(0) >= due_) flush();
     }

@@ -130,7 +130,7 @@ Result<json::Value> parse_row(const TextCursor& in, const RowText& row, std::str
     const size_t column = std::stoul(message.substr(at + label.size()), &digits);
     message.replace(at + label.size(), digits, std::to_string(row.indent + column));
   }
-  return wrong(fmt::format("{}: {}{}", in.path(), message, advice));
+  return wrong("{}: {}{}", in.path(), message, advice);
 }
 
 /// If the very first line is bad, the file is probably in another format.

@@ -155,8 +155,7 @@ Result<LoadOptions> with_flags(LoadOptions load, const Options& options) {
   for (const auto& [name, value] : options.command_flags) {
     const std::string_view summary = std::ranges::find(kLoadFlags, name, &Flag::name)->summary;
     if (to_table ? !is_for_tables(name) : summary.starts_with("Tables"))
-      return wrong(fmt::format("{} {} a table.", name,
-                               to_table ? "cannot be used with" : "applies only to"));
+      return wrong("{} {} a table.", name, to_table ? "cannot be used with" : "applies only to");
     if (summary.starts_with("CSV") || (name == "--ignore-extra" && !to_table)) csv_only = name;
     PTWOP_CHECK((summary.starts_with("CSV") ? set_csv_flag : set_general_flag)(load, name,
                                                                                value.value_or("")));
@@ -178,12 +177,12 @@ Result<LoadOptions> with_flags(LoadOptions load, const Options& options) {
   if (load.follow && (options.csv || !csv_only.empty()))
     return wrong("--follow reads only JSON Lines. Convert other lines with `jq -cR --unbuffered`.");
   if (load.jsonl && options.csv)
-    return wrong(fmt::format("--jsonl and {} cannot be combined.", csv_flag(options)));
+    return wrong("--jsonl and {} cannot be combined.", csv_flag(options));
   const std::string path = lower(file.source.path);
   load.csv = options.csv ||
              (!load.jsonl && (load.in_shell || path.ends_with(".csv") || path.ends_with(".tsv")));
   if (!load.csv && !csv_only.empty())
-    return wrong(fmt::format("{} applies only to CSV. If the input is CSV, add --csv.", csv_only));
+    return wrong("{} applies only to CSV. If the input is CSV, add --csv.", csv_only);
   if (load.value && load.whole_row) return wrong("--value and --whole-row cannot be combined.");
   load.apostrophes = options.csv == CsvStyle::spreadsheet;
   if (to_table && load.csv) file.skip = std::exchange(load.skip, 0);
@@ -214,8 +213,8 @@ Result<LoadOptions> parse_import_options(std::span<const std::string> words) {
     else if (name == "--csv" || name == "--spreadsheet")
       options.csv = name == "--csv" ? options.csv.value_or(CsvStyle::exact) : CsvStyle::spreadsheet;
     else if (flag == kLoadFlags.end() || (flag->takes == Takes::nothing && equals != name.npos))
-      return wrong(fmt::format(".import has no option {}. `.import --help` lists the options.",
-                               clean(words[i])));
+      return wrong(".import has no option {}. `.import --help` lists the options.",
+                   clean(words[i]));
     else if (flag->takes == Takes::nothing)
       options.command_flags.emplace_back(name, std::nullopt);
     else

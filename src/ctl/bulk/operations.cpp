@@ -34,14 +34,12 @@ size_t nesting_depth(const json::Value& value) {
 Result<std::string> key_of_row(const json::Value& row, const std::string& field) {
   const json::Value* const key = find_field(row, field);
   if (!key || key->is(json::Kind::null) || (key->is(json::Kind::string) && key->text.empty()))
-    return wrong(fmt::format("the key in {} is missing or empty.", shown_cell(field)));
+    return wrong("the key in {} is missing or empty.", shown_cell(field));
   if (key->is(json::Kind::string) || key->is(json::Kind::integer)) return key->text;
   if (!key->members.empty())
-    return wrong(fmt::format("the key in {} is an object. Choose a field of it, as in --key {}.",
-                             shown_cell(field),
-                             shell_quoted(clean(field + '.' + key->members[0].name))));
-  return wrong(
-      fmt::format("the key in {} is not a string or a 64-bit integer.", shown_cell(field)));
+    return wrong("the key in {} is an object. Choose a field of it, as in --key {}.",
+                 shown_cell(field), shell_quoted(clean(field + '.' + key->members[0].name)));
+  return wrong("the key in {} is not a string or a 64-bit integer.", shown_cell(field));
 }
 
 }  // namespace
@@ -71,7 +69,7 @@ Result<RowEntry> entry_of_row(json::Value row, const RowForm& form) {
     return entry;
   }
   auto value = take_field(row, *form.value);
-  if (!value) return wrong(fmt::format("it has no field {}.", shown_cell(*form.value)));
+  if (!value) return wrong("it has no field {}.", shown_cell(*form.value));
   entry.value = std::move(*value);
   return entry;
 }
@@ -113,7 +111,7 @@ Result<std::string> within_request(std::string op) {
 
 Result<void> check_depth(const json::Value& value) {
   if (nesting_depth(value) <= kBatchValueDepthMax) return {};
-  return wrong(fmt::format("the value has more than {} levels.", kBatchValueDepthMax));
+  return wrong("the value has more than {} levels.", kBatchValueDepthMax);
 }
 
 bool fits_in_batch(size_t rows, size_t bytes, std::string_view op, ChannelKind kind) {

@@ -54,9 +54,8 @@ Result<std::string> default_key(const FieldNames& names, ChannelKind kind) {
         names, {}, [&](std::string_view field) { return underscores_before(wanted, field); });
     if (best != names.end() && underscores_before(wanted, *best)) return std::string(*best);
   }
-  return wrong(
-      fmt::format("no field is called key or id. Choose one with --key. The fields are: {}.",
-                  listed_fields(names)));
+  return wrong("no field is called key or id. Choose one with --key. The fields are: {}.",
+               listed_fields(names));
 }
 
 std::string key_choice_warning(FieldNames names, std::string_view chosen) {
@@ -82,9 +81,9 @@ Result<RowForm> form_of_fields(const FieldNames& names, const json::Value& row,
   }
   if (form.value) return form;
   if (kind == ChannelKind::count && !has_field(names, "value"))
-    return wrong(fmt::format(
+    return wrong(
         "no field is called value. Choose the amount to add with --value. The fields are: {}.",
-        listed_fields(names)));
+        listed_fields(names));
   form.dumped = kind != ChannelKind::count && may_be_dump && !options.whole_row &&
                 form.key != "value" && has_dumped_fields(names, form.key);
   if (form.dumped || kind == ChannelKind::count) form.value = "value";
@@ -138,9 +137,9 @@ std::optional<size_t> underscores_before(std::string_view name, std::string_view
 }
 
 Error no_such_field(std::string_view name, const FieldNames& names) {
-  return wrong(fmt::format(
-      "no field is called {}. The fields are: {}.{}", shown_cell(name), listed_fields(names),
-      name.ends_with('.') ? " In a shell, put a name with $ in single quotes." : ""));
+  return wrong("no field is called {}. The fields are: {}.{}", shown_cell(name),
+               listed_fields(names),
+               name.ends_with('.') ? " In a shell, put a name with $ in single quotes." : "");
 }
 
 }  // namespace ptwop::ctl

@@ -60,12 +60,11 @@ Result<void> RowInserter::match(const json::Value& row) {
     if (!column && options_.file.ignore_extra) continue;
     if (!column)
       return wrong(
-          fmt::format("{} has no column for the field {}. Rename the field, or add "
-                      "--ignore-extra to leave it out.",
-                      clean(options_.file.table), shown_cell(names_.cells[i])));
+          "{} has no column for the field {}. Rename the field, or add --ignore-extra to leave it "
+          "out.",
+          clean(options_.file.table), shown_cell(names_.cells[i]));
     if (std::ranges::count(match_.columns, column) > 1)
-      return wrong(
-          fmt::format("two fields name the column {}. Remove one.", shown_cell(column->name)));
+      return wrong("two fields name the column {}. Remove one.", shown_cell(column->name));
     names.push_back(sql_quoted_name(column->name));
     if (column->key == 0) updates.push_back(fmt::format("{0}=excluded.{0}", names.back()));
   }
@@ -95,7 +94,7 @@ Result<std::string> RowInserter::statement(const json::Value& row) {
     const json::Value *const text = tags.find("text"), *const exact = tags.find("value");
     const json::Value& value = text ? *text : exact ? *exact : given;
     if (const auto valid = check_argument(value); !valid)
-      return wrong(fmt::format("column {}: {}", shown_cell(column->name), valid.error().message));
+      return wrong("column {}: {}", shown_cell(column->name), valid.error().message);
     sql.append(args.empty() ? "" : ",").append(text ? "CAST(? AS TEXT)" : "?");
     json::append(args.append(args.empty() ? "" : ","), value);
     if (column->key > 0 && !value.is(json::Kind::null))

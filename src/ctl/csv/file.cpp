@@ -31,15 +31,14 @@ Result<CsvFile> CsvFile::open(const CsvSource& source, CsvFormat format) {
   CsvFile file(std::move(input), source, format);
   PTWOP_TRY(const std::string chunk, file.file_.next());
   for (const BinaryFormat& binary : kBinaryFormats)
-    if (chunk.starts_with(binary.signature))
-      return wrong(fmt::format("{} is {}.", source.path, binary.message));
+    if (chunk.starts_with(binary.signature)) return wrong("{} is {}.", source.path, binary.message);
   if (source.encoding) {
     const bool marked = chunk.starts_with(kByteOrderMark) || chunk.starts_with("\xff\xfe") ||
                         chunk.starts_with("\xfe\xff");
     if (marked && !lower(*source.encoding).starts_with("utf"))
-      return wrong(fmt::format(
+      return wrong(
           "{} begins with a Unicode byte-order mark, so it is not in {}. Leave out --encoding.",
-          source.path, clean(*source.encoding)));
+          source.path, clean(*source.encoding));
     PTWOP_TRY(file.transcoder_, Transcoder::open(*source.encoding));
   }
   file.decode(chunk);
@@ -49,7 +48,7 @@ Result<CsvFile> CsvFile::open(const CsvSource& source, CsvFormat format) {
 Result<std::optional<CsvRow>> CsvFile::next() {
   for (;;) {
     auto row = reader_.next();
-    if (!row) return wrong(fmt::format("{}, {}", path_, row.error().message));
+    if (!row) return wrong("{}, {}", path_, row.error().message);
     if (*row) {
       for (const std::string& cell : (*row)->cells)
         if (!valid_utf8(cell))
@@ -84,7 +83,7 @@ void CsvFile::decode(std::string_view chunk) {
 }
 
 Error csv_error(const std::string& path, size_t line, std::string_view what) {
-  return wrong(fmt::format("{}, line {}: {}", path, line, what));
+  return wrong("{}, line {}: {}", path, line, what);
 }
 
 std::string shown_cell(std::string_view cell) { return '"' + cut(clean(cell), 40) + '"'; }

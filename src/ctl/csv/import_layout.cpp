@@ -116,9 +116,9 @@ Result<const CsvSample*> choose_by_shape(std::span<const CsvSample> samples,
     const std::string first = separator_name(fitting[0]->format.separator);
     const std::string second = separator_name(fitting[1]->format.separator);
     if (fitting[0] != &commas || !commas_can_separate(*fitting[1]))
-      return wrong(fmt::format(
+      return wrong(
           "{0}: the separator could be {1} or {2}. Add --separator {1} or --separator {2}.", path,
-          first, second));
+          first, second);
     notes.push_back(fmt::format(
         "{}: the cells were split at commas, but --separator {} would also fit.", path, second));
   }
@@ -183,7 +183,7 @@ class LayoutDetector {
   Result<ImportLayout> run() {
     PTWOP_TRY(sample_, detect_separator(options_, columns_, layout_.notes));
     if (sample_.rows.empty())
-      return sample_.error.value_or(wrong(fmt::format("{} has no rows.", options_.source.path)));
+      return sample_.error.value_or(wrong("{} has no rows.", options_.source.path));
     const CsvRow& first = sample_.rows[0];
     for (const std::string& cell : first.cells)
       if (cell.find('\0') != cell.npos && !options_.source.encoding)

@@ -104,10 +104,10 @@ Result<void> ImportValues::inspect_number(const CsvRow& row, size_t index) {
 Result<void> ImportValues::settle() {
   const auto numeric = [](const ImportColumn& c) { return c.type == ImportColumn::Type::number; };
   if (options_.decimal && std::ranges::none_of(columns_, numeric))
-    return wrong(fmt::format(
+    return wrong(
         "--decimal applies to numeric columns, and the import fills none. Create {} with INTEGER "
         "or REAL columns first.",
-        clean(options_.table)));
+        clean(options_.table));
   if (needs_point_ && needs_comma_)
     return about(*needs_comma_,
                  fmt::format("needs a comma as the decimal mark, but {} on line {} needs a point. "

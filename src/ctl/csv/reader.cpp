@@ -88,8 +88,7 @@ Result<void> CsvReader::take(char c) {
         "line {}: a quote is opened on this line and not closed within {} MiB, the size "
         "limit of a row.",
         quote_line_, row_mib_));
-  return wrong(
-      fmt::format("line {}: the row is larger than the limit of {} MiB.", row_.line, row_mib_));
+  return wrong("line {}: the row is larger than the limit of {} MiB.", row_.line, row_mib_);
 }
 
 void CsvReader::end_cell() {

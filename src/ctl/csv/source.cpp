@@ -22,7 +22,7 @@ Result<ScratchFile> copy_to_temporary_file(int from, const std::string& name) {
   for (size_t filled = 0;;) {
     const ssize_t size = ::read(from, chunk.data() + filled, chunk.size() - filled);
     if (size < 0 && errno == EINTR) continue;
-    if (size < 0) return wrong(fmt::format("{} cannot be read: {}.", name, std::strerror(errno)));
+    if (size < 0) return wrong("{} cannot be read: {}.", name, std::strerror(errno));
     filled += static_cast<size_t>(size);
     if (size == 0 || filled == chunk.size())
       PTWOP_CHECK(copy.append(chunk.substr(0, std::exchange(filled, 0))));
@@ -41,7 +41,7 @@ Result<void> spool_if_needed(CsvSource& source, bool standard_input) {
     struct stat info {};
     opened = files::Fd(::open(source.path.c_str(), O_RDONLY | O_CLOEXEC));
     if (!opened || ::fstat(opened.get(), &info) != 0)
-      return wrong(fmt::format("{} cannot be opened: {}.", source.path, std::strerror(errno)));
+      return wrong("{} cannot be opened: {}.", source.path, std::strerror(errno));
     if (S_ISREG(info.st_mode)) return {};
   }
   PTWOP_TRY(ScratchFile copy,
