@@ -1,7 +1,5 @@
 #include "ctl/command.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "ctl/arguments.h"

@@ -1,7 +1,5 @@
 #include "ctl/decode.h"
 
-#include <fmt/format.h>
-
 #include <array>
 #include <boost/locale/utf.hpp>
 #include <cerrno>

@@ -19,7 +19,6 @@
 #include "ctl/help.h"
 #include "ctl/man.h"
 #include "ctl/name_book.h"
-#include "ctl/output.h"
 #include "ctl/process/shell.h"
 #include "ctl/repair.h"
 #include "ctl/status.h"

@@ -1,7 +1,6 @@
 #include "ctl/scratch_file.h"
 
 #include <fcntl.h>
-#include <fmt/format.h>
 #include <sodium.h>
 #include <unistd.h>
 

@@ -1,7 +1,5 @@
 #include "ctl/times.h"
 
-#include <fmt/format.h>
-
 #include <ctime>
 #include <optional>
 #include <string>

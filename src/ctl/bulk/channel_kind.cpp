@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 
-#include "ctl/output.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 

@@ -8,17 +8,14 @@
 #include <array>
 #include <cerrno>
 #include <climits>
-#include <cstdint>
 #include <cstring>
 #include <optional>
 #include <span>
-#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "base/limits.h"
-#include "ctl/bulk/channel_kind.h"
 #include "ctl/bulk/json_rows.h"
 #include "ctl/bulk/operations.h"
 #include "ctl/decode.h"

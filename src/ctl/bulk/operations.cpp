@@ -1,7 +1,5 @@
 #include "ctl/bulk/operations.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "base/json_lazy.h"

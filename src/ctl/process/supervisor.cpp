@@ -14,9 +14,7 @@
 #include <fstream>
 #include <map>
 #include <sstream>
-#include <string>
 #include <utility>
-#include <vector>
 
 namespace ptwop::ctl {
 namespace {

@@ -11,7 +11,6 @@
 #include "ctl/sql/transaction.h"
 #include "ctl/sync.h"
 #include "ctl/text.h"
-#include "ctl/values.h"
 
 namespace ptwop::ctl {
 namespace {
