@@ -45,12 +45,6 @@ Result<void> set_by_flag(json::Value& params, std::string_view name, json::Value
   return {};
 }
 
-json::Value text_list(const std::vector<std::string>& texts) {
-  json::Value list{.kind = json::Kind::array};
-  for (const std::string& text : texts) list.items.push_back(text_value(text));
-  return list;
-}
-
 }  // namespace
 
 Result<Call> read_call(const Options& options, Input& input) {

@@ -28,6 +28,12 @@ using json::set;
 using json::text_value;
 using json::to_json;
 
+inline json::Value text_list(const std::vector<std::string>& texts) {
+  json::Value list{.kind = json::Kind::array};
+  for (const std::string& text : texts) list.items.push_back(text_value(text));
+  return list;
+}
+
 /// Whether a result of channel.info lists this feature of the channel's type.
 inline bool has_feature(const json::Value& info, std::string_view feature) {
   return std::ranges::count(member(info, "features").items, feature, &json::Value::text) > 0;

@@ -29,10 +29,6 @@ std::string other_command(const json::Value& info, bool loading, const std::stri
 
 std::string_view kind_name(ChannelKind kind) { return kKindNames[static_cast<size_t>(kind)]; }
 
-std::string_view key_member(ChannelKind kind) {
-  return kind == ChannelKind::doc || kind == ChannelKind::log ? "id" : "key";
-}
-
 std::string BulkChannel::batch_params(std::string_view ops, std::string_view request) const {
   std::string params;
   json::Writer writer(params);

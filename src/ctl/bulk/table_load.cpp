@@ -45,7 +45,7 @@ class TableLoader {
   }
 
   bool load() {
-    const json::Value name{.kind = json::Kind::array, .items = {text_value(table_)}};
+    const json::Value name = text_list({table_});
     const auto described = session_.query(kTableColumnsSql, &name);
     if (!described || !described->ok) return stop(described);
     const std::vector<ImportColumn> columns = table_columns(described->body);

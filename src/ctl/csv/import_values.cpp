@@ -152,10 +152,6 @@ json::Value ImportValues::convert(CsvRow& row, size_t index) const {
   return text_value(std::move(cell));
 }
 
-std::optional<char> ImportValues::decimal() const {
-  return options_.decimal || needs_comma_ || ambiguous_ ? std::optional(decimal_) : std::nullopt;
-}
-
 std::vector<std::string> ImportValues::notes() const {
   std::vector<std::string> out;
   const auto warn = [&](const std::optional<Cell>& cell, std::string_view what) {

@@ -28,7 +28,9 @@ class ImportValues {
   json::Value convert(CsvRow& row, size_t index) const;
 
   /// The decimal mark, if the result depended on the choice.
-  std::optional<char> decimal() const;
+  std::optional<char> decimal() const {
+    return options_.decimal || needs_comma_ || ambiguous_ ? std::optional(decimal_) : std::nullopt;
+  }
   /// Warnings, one for the first cell of each kind that is stored as text.
   std::vector<std::string> notes() const;
 

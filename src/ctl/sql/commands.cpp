@@ -52,10 +52,6 @@ constexpr std::string_view kNamesSql =
     "in ('table', 'view')";
 constexpr int kReadDepthMax = 16;
 
-json::Value arguments(std::string text) {
-  return {.kind = json::Kind::array, .items = {text_value(std::move(text))}};
-}
-
 }  // namespace
 
 int SqlShell::command(const SqlPiece& piece) {
@@ -127,7 +123,7 @@ OrExit<std::vector<json::Value>> SqlShell::rows_of(std::string_view sql, const j
 }
 
 OrExit<std::vector<ImportColumn>> SqlShell::describe(const std::string& table) {
-  const json::Value name = arguments(table);
+  const json::Value name = text_list({table});
   PTWOP_TRY(const json::Value page, page_of(kTableColumnsSql, &name, true));
   return table_columns(page);
 }
@@ -141,7 +137,7 @@ OrExit<std::vector<std::string>> SqlShell::columns_of(const std::string& table) 
 }
 
 int SqlShell::show_tables(Words words) {
-  const json::Value like = arguments(words.empty() ? "%" : words[0]);
+  const json::Value like = text_list({words.empty() ? "%" : words[0]});
   PTWOP_TRY(
       const auto rows,
       rows_of("select name from sqlite_schema where type in ('table', 'view') and name not like "
@@ -155,7 +151,7 @@ int SqlShell::show_tables(Words words) {
 }
 
 int SqlShell::show_schema(Words words) {
-  const json::Value table = arguments(words.empty() ? "" : words[0]);
+  const json::Value table = text_list({words.empty() ? "" : words[0]});
   PTWOP_TRY(const auto rows,
             rows_of("select sql from sqlite_schema where sql is not null and name not like "
                     "'sqlite~_%' escape '~' and (?1 = '' or lower(tbl_name) = lower(?1)) "

@@ -206,12 +206,6 @@ SqlPiece SqlText::take(size_t end, bool command) {
   return out;
 }
 
-void SqlText::clear() {
-  const size_t line = line_;
-  *this = {};
-  line_ = line;
-}
-
 // --- Inspecting one statement ---
 
 SqlKind sql_kind(std::string_view statement) {

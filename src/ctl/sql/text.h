@@ -43,7 +43,11 @@ class SqlText {
   size_t pending_bytes() const { return text_.size() - (begun_ ? first_ : 0); }
   size_t line() const { return line_; }
   /// Discards all buffered input, but keeps the line number.
-  void clear();
+  void clear() {
+    const size_t line = line_;
+    *this = {};
+    line_ = line;
+  }
 
  private:
   enum class Head : uint8_t { start, explain, create, trigger, other };
