@@ -95,6 +95,8 @@ class Waiting(ThreeCase):
         with self.assertRaises(RpcError) as refused, one.connect(validate=False) as connection:
             connection.call("sql.place", channel="shop", partition="rome", voters=[identity(one)] * 65)
         self.assertIn("64", str(refused.exception))
+        with self.assertRaisesRegex(RpcError, "cannot be combined"):
+            one.call("sql.place", channel="shop", partition="paris", voters=[identity(one)], drop=True)
 
 
 if __name__ == "__main__":

@@ -167,12 +167,12 @@ Result<void> sql_place(Request& request, const SqlPlaceParams& params) {
                 "\"voters\" may name at most {} members. Nothing was changed.", limits::kVotersMax);
   if (params.voters)
     for (const json::Value& voter : json::Items(*params.voters)) voters.push_back(voter.text);
+  if (params.drop && !voters.empty())
+    return fail(Code::invalid_params, "\"drop\" cannot be combined with \"voters\".");
   Backend& backend = request.backend;
   const auto answer = done_at(request.later());
   const engine::GroupRef of = sqldb::group_of(channel, partition);
   if (params.drop) {
-    if (!voters.empty())
-      return fail(Code::invalid_params, "\"drop\" cannot be combined with \"voters\".");
     backend.submit([=](Engine& engine) { engine.end_partition(of, timeout_ms, answer); });
     return {};
   }
