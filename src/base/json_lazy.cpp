@@ -1,7 +1,5 @@
 #include "base/json_lazy.h"
 
-#include "base/json_text.h"
-
 namespace ptwop::json {
 namespace {
 

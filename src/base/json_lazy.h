@@ -11,7 +11,7 @@
 #include <iterator>
 #include <type_traits>
 
-#include "base/json_scanner.h"
+#include "base/json_text.h"
 
 namespace ptwop::json {
 
