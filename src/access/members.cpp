@@ -2,7 +2,6 @@
 #include "access/membership.h"
 
 #include <algorithm>
-#include <string>
 
 #include "base/limits.h"
 
@@ -108,8 +107,9 @@ Result<void> Membership::room_for(const PublicKey& id, Role role) const {
       readers().size() < limits::kReadersMax)
     return {};
   return fail(Code::too_large,
-              "no role was granted: " + std::to_string(limits::kReadersMax) +
-                  " members can read this channel, which is the limit; revoke one first");
+              "no role was granted: {} members can read this channel, which is the limit; revoke "
+              "one first",
+              limits::kReadersMax);
 }
 
 std::vector<Member> Membership::members() const {

@@ -2,7 +2,6 @@
 
 #include <endian.h>
 #include <fcntl.h>
-#include <fmt/format.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
 #include <linux/xattr.h>
@@ -23,7 +22,7 @@ Error system_error(std::string_view what, const std::string& path) {
   const Code code = number == ENOSPC || number == EDQUOT ? Code::disk_full
                     : number == ENOENT                   ? Code::not_found
                                                          : Code::internal;
-  return fail(code, fmt::format("cannot {} {}: {}", what, path, std::strerror(number)));
+  return fail(code, "cannot {} {}: {}", what, path, std::strerror(number));
 }
 
 void Fd::close() {
@@ -95,9 +94,10 @@ bool is_denied(const std::string& path) {
 
 Result<void> check_permitted(const std::string& path) {
   if (!is_denied(path)) return {};
-  return fail(Code::internal, fmt::format("permission denied for {}: give the user with the ID {} "
-                                          "access to it, with chown or chmod",
-                                          path, ::getuid()));
+  return fail(Code::internal,
+              "permission denied for {}: give the user with the ID {} "
+              "access to it, with chown or chmod",
+              path, ::getuid());
 }
 
 bool write_all(int fd, BytesView bytes) {
@@ -119,12 +119,11 @@ Result<Input> Input::open(const std::string& path, bool follow) {
   // Not to hang on a pipe that nobody writes to.
   Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | (follow ? 0 : O_NOFOLLOW)));
   if (!fd && errno == ENAMETOOLONG)
-    return fail(Code::invalid_params, fmt::format("cannot open {}: a name is too long", path));
+    return fail(Code::invalid_params, "cannot open {}: a name is too long", path);
   if (!fd) return system_error("open", path);
   struct stat info {};
   if (::fstat(fd.get(), &info) != 0) return system_error("stat", path);
-  if (!S_ISREG(info.st_mode))
-    return fail(Code::invalid_params, fmt::format("{} is not a regular file", path));
+  if (!S_ISREG(info.st_mode)) return fail(Code::invalid_params, "{} is not a regular file", path);
   return Input(std::move(fd), path, static_cast<uint64_t>(info.st_size));
 }
 

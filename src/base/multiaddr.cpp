@@ -6,6 +6,8 @@
 #include <array>
 #include <map>
 
+#include "base/parsing.h"
+
 namespace ptwop {
 namespace {
 
@@ -22,12 +24,8 @@ bool consists_of(std::string_view text, std::string_view punctuation) {
 
 /// Returns the text between the slashes `index` and `index + 1`.
 std::string_view part_at(std::string_view address, size_t index) {
-  for (size_t passed = 0; passed <= index; ++passed) {
-    const size_t slash = address.find('/');
-    if (slash == std::string_view::npos) return {};
-    address.remove_prefix(slash + 1);
-  }
-  return address.substr(0, address.find('/'));
+  for (size_t passed = 0; passed <= index; ++passed) take_until(address, '/');
+  return take_until(address, '/');
 }
 
 bool has_part(std::string_view address, std::string_view name) {

@@ -45,8 +45,7 @@ void append_car_block(Bytes& out, const Cid& cid, BytesView block) {
 }
 
 Error CarReader::damaged(std::string_view what) const {
-  return fail(Code::corrupt,
-              fmt::format("Invalid or damaged CAR file: {} at byte {}.", what, position_));
+  return fail(Code::corrupt, "Invalid or damaged CAR file: {} at byte {}.", what, position_);
 }
 
 /// False where the input ends before.

@@ -323,9 +323,8 @@ BytesView CborReader::item() {
 
 Result<void> CborReader::finish(std::string_view what, Code code) const {
   if (ok_ && in_.empty()) return {};
-  return ptwop::fail(code, "The " + std::string(what) +
-                               " is not strict DAG-CBOR of the expected form (near byte " +
-                               std::to_string(whole_.size() - in_.size()) + ").");
+  return ptwop::fail(code, "The {} is not strict DAG-CBOR of the expected form (near byte {}).",
+                     what, whole_.size() - in_.size());
 }
 
 Result<void> check_dag_cbor(BytesView bytes) {
