@@ -3,7 +3,6 @@
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "types/document.h"
-#include "types/past.h"
 
 namespace ptwop::types {
 

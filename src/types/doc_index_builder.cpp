@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "types/past.h"
+#include "types/keys.h"
 
 namespace ptwop::types {
 namespace {

@@ -71,6 +71,20 @@ Result<std::vector<Bytes>> scan_keys(const StateReader& state, Space space, cons
   return keys;
 }
 
+Result<void> each_row(const StateReader& state, Bytes from, Bytes until, bool reverse,
+                      const std::function<Result<bool>(const Bytes& row)>& visit) {
+  constexpr size_t kRowsAhead = 256;
+  for (;;) {
+    PTWOP_TRY(const auto rows, scan_keys(state, Space::state, {from, until}, kRowsAhead, reverse));
+    for (const Bytes& row : rows) {
+      PTWOP_TRY(const bool more, visit(row));
+      if (!more) return {};
+    }
+    if (rows.size() < kRowsAhead) return {};
+    (reverse ? until : from) = reverse ? rows.back() : rows.back() + '\0';
+  }
+}
+
 bool page_full(size_t entries, size_t limit, size_t bytes) {
   return entries == limit || (entries > 0 && bytes > limits::kPageBytesMax);
 }

@@ -31,6 +31,11 @@ KeyRange keys_with(Bytes prefix);
 Result<std::vector<Bytes>> scan_keys(const StateReader& state, Space space, const KeyRange& range,
                                      size_t most = SIZE_MAX, bool reverse = false);
 
+/// Calls `visit` for each key of Space::state in [from, until) until it returns false. Keys are
+/// fetched in batches, so `visit` may read the state, which a scan() callback may not.
+Result<void> each_row(const StateReader& state, Bytes from, Bytes until, bool reverse,
+                      const std::function<Result<bool>(const Bytes& row)>& visit);
+
 /// Like StateReader::scan, but `visit` returns a Result<bool>. Its first error ends the scan, and
 /// is returned.
 template <class Visitor>

@@ -3,7 +3,6 @@
 #include "ipld/dag_cbor.h"
 #include "types/owned_paths.h"
 #include "types/owned_row.h"
-#include "types/past.h"
 #include "types/record.h"
 
 namespace ptwop::types {

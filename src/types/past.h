@@ -3,14 +3,10 @@
 #pragma once
 #include <functional>
 
+#include "types/keys.h"
 #include "types/memory_rows.h"
 
 namespace ptwop::types {
-
-/// Calls `visit` for each key of Space::state in [from, until) until it returns false. Keys are
-/// fetched in batches, so `visit` may read the state, which a scan() callback may not.
-Result<void> each_row(const StateReader& state, Bytes from, Bytes until, bool reverse,
-                      const std::function<Result<bool>(const Bytes& row)>& visit);
 
 /// A read-only view of the state at a past time. Rows are reconstructed on demand, and index reads
 /// are valid only for the most recently read row. Not thread-safe.
@@ -23,9 +19,27 @@ class PastState final : public StateReader {
       std::function<bool()> enough = [] { return false; })
       : type_(type), now_(now), source_(source), time_ms_(time_ms), enough_(std::move(enough)) {}
 
-  Result<std::optional<Bytes>> get(Space space, BytesView key) const override;
+  Result<std::optional<Bytes>> get(Space space, BytesView key) const override {
+    if (space == Space::state) {
+      row_ = {};
+      PTWOP_TRY(changed_, crdt_of(type_).row_as_of(now_, source_, key, time_ms_, row_));
+    }
+    return last().get(space, key);
+  }
+
   Result<void> scan(Space space, BytesView from, BytesView until, bool reverse,
-                    const Visit& visit) const override;
+                    const Visit& visit) const override {
+    if (space == Space::index) return last().scan(space, from, until, reverse, visit);
+    stopped_.reset();
+    return each_row(now_, Bytes(from), Bytes(until), reverse,
+                    [&](const Bytes& row) -> Result<bool> {
+                      PTWOP_TRY(const auto stored, get(Space::state, row));
+                      if (stored && !visit(row, *stored)) return false;
+                      if (enough_()) stopped_ = row;
+                      return !stopped_;
+                    });
+  }
+
   /// If `enough` stopped the last scan of Space::state, the last key that the scan examined.
   const std::optional<Bytes>& stopped() const { return stopped_; }
 
