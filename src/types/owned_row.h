@@ -63,7 +63,4 @@ Result<void> each_rank(const StateReader& state, BytesView row, const std::optio
 /// Reads the operation `id` from its node and encodes it as a row.
 Result<Bytes> load_row(const NodeSource& source, const OpId& id, bool hidden);
 
-/// Defined in owned_judge.cpp. `state` must outlive the judge.
-std::unique_ptr<Judge> make_owned_judge(const StateReader& state, uint64_t since_ms);
-
 }  // namespace ptwop::types
