@@ -42,6 +42,16 @@ Result<Sum> read_sum(const StateReader& state, std::string_view key) {
   return sum_from(*stored);
 }
 
+/// Adds `more` to the sum of `key`, or takes it away if `back`.
+Result<void> add_sum(State& state, std::string_view key, const Sum& more, bool back) {
+  PTWOP_TRY(Sum sum, read_sum(state, key));
+  if (back && sum.operations < more.operations) return corrupt_state("count");
+  sum.value += back ? -more.value : more.value;
+  sum.operations += back ? -more.operations : more.operations;
+  if (sum.operations == 0) return state.erase(Space::state, key);
+  return state.put(Space::state, key, sum_bytes(sum));
+}
+
 CountValue shown(int128 sum) {
   if (sum > INT64_MAX) return {INT64_MAX, true};
   if (sum < INT64_MIN) return {INT64_MIN, true};
@@ -71,21 +81,13 @@ class Count final : public CrdtType {
 
   Result<void> apply(State& state, const OpContext&, BytesView bytes) const override {
     PTWOP_TRY(const Operation op, read(bytes));
-    PTWOP_TRY(Sum sum, read_sum(state, op.key));
-    sum.value += op.integer;
-    ++sum.operations;
-    return state.put(Space::state, op.key, sum_bytes(sum));
+    return add_sum(state, op.key, {op.integer, 1}, false);
   }
 
   Result<void> undo(State& state, const OpContext&, BytesView bytes,
                     const NodeSource&) const override {
     PTWOP_TRY(const Operation op, read(bytes));
-    PTWOP_TRY(Sum sum, read_sum(state, op.key));
-    if (sum.operations == 0) return corrupt_state(name());
-    sum.value -= PTWOP_MUTANT(undo_counts_nothing) ? 0 : op.integer;
-    --sum.operations;
-    if (sum.operations == 0) return state.erase(Space::state, op.key);
-    return state.put(Space::state, op.key, sum_bytes(sum));
+    return add_sum(state, op.key, {PTWOP_MUTANT(undo_counts_nothing) ? 0 : op.integer, 1}, true);
   }
 
   Result<void> admit(const StateReader& state, BytesView bytes) const override {
@@ -95,13 +97,8 @@ class Count final : public CrdtType {
   }
 
   Result<void> add_row(State& state, BytesView key, BytesView stored, bool back) const override {
-    PTWOP_TRY(Sum sum, read_sum(state, key));
     PTWOP_TRY(const Sum more, sum_from(stored));
-    if (back && sum.operations < more.operations) return corrupt_state(name());
-    sum.value += back ? -more.value : more.value;
-    sum.operations += back ? -more.operations : more.operations;
-    if (sum.operations == 0) return state.erase(Space::state, key);
-    return state.put(Space::state, key, sum_bytes(sum));
+    return add_sum(state, key, more, back);
   }
 
   Result<std::optional<VisibleValue>> show(const StateReader&, BytesView, BytesView stored,
