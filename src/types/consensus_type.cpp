@@ -184,15 +184,16 @@ class Machine {
       ended.emplace_back(kind, name, in.unsigned_integer());
     }
     PTWOP_CHECK(in.finish("expire"));
+    const auto is_due = [this](uint64_t ms) { return ms && ms <= step_.at.group_ms; };
     for (const auto& [kind, name, version] : ended) {
       if (kind == kKeyExpiry) {
-        PTWOP_CHECK(type_.end(step_, name, version));
+        PTWOP_TRY(const auto entry, find_versioned(state_, name));
+        if (entry && entry->version == version && is_due(entry->expires_ms))
+          PTWOP_CHECK(type_.end(step_, name, entry->expires_ms));
         continue;
       }
       PTWOP_TRY(const auto lock, find_lock(state_, name));
-      if (!lock || lock->token != version || !lock->expires_ms ||
-          lock->expires_ms > step_.at.group_ms)
-        continue;
+      if (!lock || lock->token != version || !is_due(lock->expires_ms)) continue;
       PTWOP_CHECK(move(state_, kLockExpiry, name, lock->expires_ms, 0, 0));
       PTWOP_CHECK(state_.erase(Space::index, 'l' + Bytes(name)));
     }

@@ -102,8 +102,8 @@ class ConsensusType : public Type {
   /// Returns a fingerprint of the request, used to detect an idempotency key that is reused for a
   /// different request. It does not depend on the values written.
   virtual Bytes about(ipld::CborReader in) const = 0;
-  /// Deletes the key `place` if it has expired and still has this version.
-  virtual Result<void> end(CommandStep& step, std::string_view place, uint64_t version) const = 0;
+  /// Deletes the key `place`, which has expired at `at_ms`.
+  virtual Result<void> end(CommandStep& step, std::string_view place, uint64_t at_ms) const = 0;
 
   Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView row,
                                            BytesView stored, uint64_t now_ms) const override;

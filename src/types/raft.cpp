@@ -129,12 +129,8 @@ class Raft final : public ConsensusType {
         all += static_cast<char>(step.kind) + step.key + '\0';
     return all;
   }
-  Result<void> end(CommandStep& step, std::string_view key, uint64_t version) const override {
-    PTWOP_TRY(const auto entry, raft_get(step.state, key));
-    if (!entry || entry->version != version || !entry->expires_ms ||
-        entry->expires_ms > step.at.group_ms)
-      return {};
-    PTWOP_CHECK(step.move_end(key, entry->expires_ms, 0, 0));
+  Result<void> end(CommandStep& step, std::string_view key, uint64_t at_ms) const override {
+    PTWOP_CHECK(step.move_end(key, at_ms, 0, 0));
     return step.state.erase(Space::state, key);
   }
   void add_touched(const OpId&, BytesView op, std::vector<Touched>& touched) const override {

@@ -239,11 +239,7 @@ class Sql final : public ConsensusType {
     return Bytes(in.bytes());
   }
   /// Deletes an expired staging partition. A large one takes several calls.
-  Result<void> end(CommandStep& step, std::string_view partition, uint64_t version) const override {
-    PTWOP_TRY(const auto entry, find_versioned(step.state, partition));
-    if (!entry || entry->version != version || !entry->expires_ms ||
-        entry->expires_ms > step.at.group_ms)
-      return {};
+  Result<void> end(CommandStep& step, std::string_view partition, uint64_t) const override {
     PTWOP_CHECK(step.state.erase(Space::index, head_row(partition)));
     PTWOP_TRY(const size_t gone, erase_pages_after(step.state, partition, 0, kExpirePagesMax));
     if (gone == kExpirePagesMax) return {};
