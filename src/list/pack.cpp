@@ -13,11 +13,6 @@ using ipld::CborWriter;
 
 constexpr size_t kPackItemsMax = 1 << 16;
 
-void write_run(CborWriter& w, const Run& run) {
-  w.array(4).unsigned_integer(run.first).unsigned_integer(run.last.number);
-  w.bytes(tag_bytes(run.last.tag)).link(run.cid);
-}
-
 Run read_run(CborReader& r) {
   Run run;
   r.array(4);
@@ -42,7 +37,10 @@ std::vector<Run> read_runs(CborReader& r, size_t max) {
 
 void write_runs(CborWriter& w, const std::vector<Run>& runs) {
   w.array(runs.size());
-  for (const Run& run : runs) write_run(w, run);
+  for (const Run& run : runs) {
+    w.array(4).unsigned_integer(run.first).unsigned_integer(run.last.number);
+    w.bytes(tag_bytes(run.last.tag)).link(run.cid);
+  }
 }
 
 void write_items(CborWriter& w, const std::vector<Bytes>& items) {

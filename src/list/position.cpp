@@ -1,11 +1,6 @@
 #include "list/position.h"
 
 namespace ptwop::list {
-namespace {
-
-constexpr size_t kTagBytes = 8;
-
-}  // namespace
 
 std::string At::token() const {
   Bytes bytes(list.view());
@@ -22,7 +17,7 @@ std::optional<At> At::from_token(std::string_view token) {
   at.list = ListId::from(rest.substr(0, ListId::kSize));
   rest.remove_prefix(ListId::kSize);
   const auto number = read_varint(rest);
-  if (!number || rest.size() != kTagBytes) return std::nullopt;
+  if (!number || rest.size() != sizeof at.position.tag) return std::nullopt;
   at.position = {*number, read_be64(rest)};
   return at;
 }

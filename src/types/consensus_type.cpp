@@ -409,12 +409,8 @@ Result<ExpiryBatch> expiry_batch(const StateReader& state, uint64_t group_ms) {
 }
 
 Result<uint64_t> next_expiry_time(const StateReader& state) {
-  uint64_t next = UINT64_MAX;
-  PTWOP_CHECK(state.scan(Space::index, "x", "y", false, [&](BytesView row, BytesView) {
-    if (row.size() > 9) next = read_be64(row.substr(1));
-    return false;
-  }));
-  return next;
+  PTWOP_TRY(const auto rows, scan_keys(state, Space::index, keys_with("x"), 1));
+  return rows.empty() || rows[0].size() <= 9 ? UINT64_MAX : read_be64(rows[0].substr(1));
 }
 
 Result<void> record_forced_restart(State& state, const ForcedRestart& anew) {

@@ -1,7 +1,5 @@
 #include "types/doc_index.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <bit>
 
@@ -78,8 +76,7 @@ Result<void> doc_check_new_index(const std::vector<std::string>& paths, std::str
     return refuse("At most 16 paths of a channel can be indexed: drop an index first.");
   for (const std::string& other : paths)
     if (lower(other) == lower(std::string(path)))
-      return refuse(
-          fmt::format("{} is already indexed, and SQL column names are case-insensitive.", other));
+      return refuse(other + " is already indexed, and SQL column names are case-insensitive.");
   return {};
 }
 
@@ -168,10 +165,7 @@ Result<void> doc_reindex(State& state, const std::vector<std::string>& paths, st
 }
 
 Bytes doc_index_rows(std::string_view path) {
-  Bytes out(kRows);
-  out += static_cast<char>(path.size());
-  out += path;
-  return out;
+  return (Bytes(kRows) + static_cast<char>(path.size())).append(path);
 }
 
 Bytes doc_index_key(std::string_view path, const Cell& value, std::string_view id) {

@@ -5,12 +5,6 @@
 #include "types/keys.h"
 
 namespace ptwop::types {
-namespace {
-
-/// Counting this many documents costs about as much as indexing one.
-constexpr uint64_t kCountedPerIndexed = 16;
-
-}  // namespace
 
 Result<void> DocIndexBuilder::load(const StateReader& state) {
   PTWOP_TRY(indexes_, doc_indexes(state));
@@ -55,6 +49,8 @@ Result<void> DocIndexBuilder::advance(const Type& type, State& state, const Spen
 }
 
 Result<bool> DocIndexBuilder::count(const State& state, const Spend& spend) {
+  // Counting this many documents costs about as much as indexing one.
+  constexpr uint64_t kCountedPerIndexed = 16;
   bool more = true;
   const Bytes from = pass_.next;
   PTWOP_CHECK(state.scan(Space::state, from, {}, false, [&](BytesView id, BytesView row) {

@@ -384,7 +384,9 @@ Result<bool> Document::replaced(BytesView path, const Rank& rank) const {
 }
 
 Result<bool> Document::shows(const Rank& rank, const Operation& patch) const {
-  for (const Path& path : paths_of(patch.value)) {
+  std::vector<Path> paths;
+  each_patched_path(patch.value, [&](const Path& path, BytesView) { paths.push_back(path); });
+  for (const Path& path : paths) {
     PTWOP_TRY(const Rank by, patched_by(state_, id_, path));
     if (by == rank) return true;
   }

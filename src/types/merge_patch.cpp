@@ -160,12 +160,6 @@ void each_patched_path(BytesView patch,
   });
 }
 
-std::vector<Path> paths_of(BytesView patch) {
-  std::vector<Path> paths;
-  each_patched_path(patch, [&](const Path& path, BytesView) { paths.push_back(path); });
-  return paths;
-}
-
 bool has_short_paths(BytesView patch) {
   Path path;
   ipld::CborReader in(patch);

@@ -21,8 +21,6 @@ inline constexpr std::string_view kBeObject = "\xff\xff";
 /// value means that the field is removed, unless the path ends with kBeObject.
 void each_patched_path(BytesView patch,
                        const std::function<void(const Path&, BytesView value)>& visit);
-/// Returns the paths that `patch` changes, in byte order.
-std::vector<Path> paths_of(BytesView patch);
 /// True if no path in `patch` is longer than kPathBytesMax.
 bool has_short_paths(BytesView patch);
 /// Each changed path is stored under a key that repeats the document's ID and the whole path, so a

@@ -224,9 +224,8 @@ class Sql final : public ConsensusType {
       }
       PTWOP_CHECK(put_head(step.state, partition, now));
       PTWOP_TRY(entry.expires_ms, reset_staging_expiry(step, partition, entry.version));
-      CborWriter size;
-      size.map(1).key("bytes").unsigned_integer(uint64_t{now.count} * kSqlPageBytes);
-      entry.value = size.take();
+      const uint64_t bytes = uint64_t{now.count} * kSqlPageBytes;
+      entry.value = CborWriter().map(1).key("bytes").unsigned_integer(bytes).take();
       PTWOP_CHECK(step.state.put(Space::state, partition, encode(entry)));
     }
     entry.value = CborWriter().array(2).bytes(id).text(answer).take();
