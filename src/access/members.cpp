@@ -16,15 +16,11 @@ const Grant* Membership::write_grant(const PublicKey& id) const {
   return best;
 }
 
+// grants_ is in the order of ranks: the first is the most senior one.
 const Grant* Membership::find_grant(const PublicKey& id, Role role) const {
   const auto it = std::ranges::find_if(
       grants_, [&](const Grant& g) { return g.id == id && g.role == role && g.active(); });
   return it == grants_.end() ? nullptr : &*it;
-}
-
-// grants_ is in the order of ranks: the first is the most senior one.
-const Grant* Membership::admin_grant(const PublicKey& id) const {
-  return find_grant(id, Role::admin);
 }
 
 size_t Membership::rank(const PublicKey& admin) const {

@@ -37,11 +37,6 @@ Membership Membership::anew() const {
   return out;
 }
 
-Result<void> Membership::apply(const list::Node& node, const std::vector<Bytes>& ops,
-                               const std::optional<list::At>& grant, const Identity& me) {
-  return apply_again(node, ops, node.at(), grant, me);
-}
-
 Result<void> Membership::apply_again(const list::Node& node, const std::vector<Bytes>& ops,
                                      const list::At& outer, const std::optional<list::At>& grant,
                                      const Identity& me) {

@@ -109,7 +109,9 @@ class Membership {
   /// which it counts. `me` opens what is sealed to it. Error: it is void, and does nothing.
   /// evaluate() makes it count.
   Result<void> apply(const list::Node& node, const std::vector<Bytes>& ops,
-                     const std::optional<list::At>& grant, const Identity& me);
+                     const std::optional<list::At>& grant, const Identity& me) {
+    return apply_again(node, ops, node.at(), grant, me);
+  }
   /// The same for a node that `outer` writes again.
   Result<void> apply_again(const list::Node& node, const std::vector<Bytes>& ops,
                            const list::At& outer, const std::optional<list::At>& grant,
@@ -132,7 +134,7 @@ class Membership {
 
   /// The best grant under which `id` may write data; nothing if none. The creator needs none.
   const Grant* write_grant(const PublicKey& id) const;
-  const Grant* admin_grant(const PublicKey& id) const;
+  const Grant* admin_grant(const PublicKey& id) const { return find_grant(id, Role::admin); }
   /// An active grant of exactly this role.
   const Grant* find_grant(const PublicKey& id, Role role) const;
   bool is_creator(const PublicKey& id) const { return id == creator_; }

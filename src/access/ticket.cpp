@@ -20,8 +20,6 @@ Bytes statement(const ipld::Cid& channel, const PublicKey& about, BytesView writ
 
 }  // namespace
 
-PublicKey Ticket::key() const { return Identity::from_seed(seed)->key(); }
-
 std::string text_of(const Ticket& ticket) {
   ipld::CborWriter w;
   w.map(8).key("kind").text(kKind).key("name").text(ticket.name);

@@ -30,7 +30,7 @@ struct Ticket {
   bool once = false;
   Secret seed;
 
-  PublicKey key() const;
+  PublicKey key() const { return Identity::from_seed(seed)->key(); }
 };
 
 inline constexpr std::string_view kTicketPrefix = "ptwop-ticket:";

@@ -103,7 +103,6 @@ CborWriter& CborWriter::real(double finite) {
   append_be64(out_, std::bit_cast<uint64_t>(finite));
   return *this;
 }
-CborWriter& CborWriter::link(const Cid& cid) { return link_bytes(cid.bytes()); }
 CborWriter& CborWriter::link_bytes(BytesView any_cid) {
   item();
   out_ += kLinkTag;
@@ -193,7 +192,6 @@ void CborReader::map(size_t exactly) {
   if (map() != exactly) fail();
 }
 
-std::string_view CborReader::key() { return text(); }
 CborReader& CborReader::expect_key(std::string_view name) {
   if (key() != name) fail();
   return *this;

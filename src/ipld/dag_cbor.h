@@ -29,7 +29,7 @@ class CborWriter {
   CborWriter& boolean(bool value);
   CborWriter& null();
   CborWriter& real(double finite);
-  CborWriter& link(const Cid& cid);
+  CborWriter& link(const Cid& cid) { return link_bytes(cid.bytes()); }
   CborWriter& link_bytes(BytesView any_cid);
   CborWriter& raw(BytesView encoded);  ///< One item that is already strict DAG-CBOR.
   const Bytes& out() const { return out_; }
@@ -89,7 +89,7 @@ class CborReader {
   void map(size_t exactly);
   /// The next map key. Order within a map is the caller's to check (`key_in_order`), or fixed by
   /// `expect_key`.
-  std::string_view key();
+  std::string_view key() { return text(); }
   /// Fails unless the next item is this text string. Returns the reader, to read the key's value.
   CborReader& expect_key(std::string_view name);
   bool try_key(std::string_view name);  ///< Consumes it only if it is this one (optional members).

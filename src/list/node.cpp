@@ -67,8 +67,6 @@ ipld::Cid read_cid(ipld::CborReader& in) {
   return cid ? *cid : ipld::Cid{};
 }
 
-Bytes tag_bytes(uint64_t tag) { return be64(tag); }
-
 uint64_t read_tag(ipld::CborReader& in) {
   const BytesView tag = in.bytes(8);
   return in.ok() ? read_be64(tag) : 0;

@@ -85,7 +85,7 @@ void write_at(ipld::CborWriter& out, const At& at);
 At read_at(ipld::CborReader& in);
 void write_position(ipld::CborWriter& out, const Position& position);
 Position read_position(ipld::CborReader& in);
-Bytes tag_bytes(uint64_t tag);
+inline Bytes tag_bytes(uint64_t tag) { return be64(tag); }
 uint64_t read_tag(ipld::CborReader& in);
 
 }  // namespace ptwop::list

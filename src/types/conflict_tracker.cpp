@@ -6,11 +6,6 @@
 
 namespace ptwop::types {
 
-Result<void> ConflictTracker::load(const StateReader& state) {
-  PTWOP_TRY(count_, count_conflicts(state));
-  return {};
-}
-
 Result<void> ConflictTracker::note_applied(const StateReader& state, std::string_view id,
                                            const Rank& rank) {
   if (count_ == 0 || due_.contains(id)) return {};

@@ -10,7 +10,10 @@ namespace ptwop::types {
 
 class ConflictTracker {
  public:
-  Result<void> load(const StateReader& state);
+  Result<void> load(const StateReader& state) {
+    PTWOP_TRY(count_, count_conflicts(state));
+    return {};
+  }
   uint64_t count() const { return count_; }
 
   /// Call when the operation at `rank` is applied. It may end a conflict.

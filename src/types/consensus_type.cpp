@@ -345,10 +345,6 @@ Result<uint64_t> CommandStep::next_version() {
   return last + 1;
 }
 
-uint64_t CommandStep::ends_after(uint64_t ttl_ms) const {
-  return at.group_ms + std::min(ttl_ms, UINT64_MAX / 4);
-}
-
 Result<void> CommandStep::move_end(std::string_view place, uint64_t from_ms, uint64_t to_ms,
                                    uint64_t version) {
   return move(state, kKeyExpiry, place, from_ms, to_ms, version);

@@ -82,7 +82,9 @@ struct CommandStep {
   const CommandContext& at;
 
   Result<uint64_t> next_version();
-  uint64_t ends_after(uint64_t ttl_ms) const;
+  uint64_t ends_after(uint64_t ttl_ms) const {
+    return at.group_ms + std::min(ttl_ms, UINT64_MAX / 4);
+  }
   /// Moves the expiry of key `place` from `from_ms` to `to_ms`; 0 means no expiry. The "expire"
   /// operation will carry `version`, so that it cannot delete a newer write.
   Result<void> move_end(std::string_view place, uint64_t from_ms, uint64_t to_ms, uint64_t version);

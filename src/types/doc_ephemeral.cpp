@@ -54,8 +54,4 @@ const EphemeralRules& doc_ephemeral_rules() {
   return holding;
 }
 
-Bytes doc_held_key(const list::PublicKey& holder, std::string_view id) {
-  return Bytes("h").append(holder.view()).append(id);
-}
-
 }  // namespace ptwop::types

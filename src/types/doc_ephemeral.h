@@ -7,6 +7,8 @@ namespace ptwop::types {
 const EphemeralRules& doc_ephemeral_rules();
 
 /// Returns the index key which records that `holder` holds document `id`.
-Bytes doc_held_key(const list::PublicKey& holder, std::string_view id);
+inline Bytes doc_held_key(const list::PublicKey& holder, std::string_view id) {
+  return Bytes("h").append(holder.view()).append(id);
+}
 
 }  // namespace ptwop::types

@@ -34,10 +34,6 @@ Result<void> DocIndexBuilder::change(State& state, const std::string& path, bool
   return doc_save_indexes(state, indexes_);
 }
 
-void DocIndexBuilder::begin_pass() {
-  pass_ = {.builds = indexes_.building, .counting = !indexes_.building.empty()};
-}
-
 Result<void> DocIndexBuilder::advance(const Type& type, State& state, const Spend& spend) {
   while (indexes_.pending) {
     PTWOP_TRY(const bool at_end, pass_.counting ? count(state, spend) : update(type, state, spend));

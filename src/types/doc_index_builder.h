@@ -36,7 +36,9 @@ class DocIndexBuilder {
     Bytes next = {};        ///< The first document that it has not visited.
     uint64_t done = 0, total = 0;
   };
-  void begin_pass();
+  void begin_pass() {
+    pass_ = {.builds = indexes_.building, .counting = !indexes_.building.empty()};
+  }
   /// These return true once they have reached the last document.
   Result<bool> count(const State& state, const Spend& spend);
   Result<bool> update(const Type& type, State& state, const Spend& spend);

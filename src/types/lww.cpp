@@ -34,8 +34,6 @@ Bytes with_stamp(BytesView op, uint64_t stamp) {
   return ipld::CborWriter().array(3).text(kAt).unsigned_integer(stamp).raw(op).take();
 }
 
-Rank rank_of(const OpId& id, uint64_t stamp) { return {std::max(id.time, stamp), id}; }
-
 uint64_t mark_of(const OpId& id) {
   uint64_t mark = mixed(id.time);
   for (const uint64_t part : {read_be64(id.list.view()), read_be64(id.list.view().substr(8)),
@@ -43,10 +41,6 @@ uint64_t mark_of(const OpId& id) {
     mark = mixed(mark ^ part) + part;
   return mark;
 }
-
-uint64_t version_of(uint64_t marks) { return 1 + marks % ((uint64_t{1} << 53) - 1); }
-
-Bytes rank_bytes(const Rank& rank) { return be64(rank.stamp).append(op_id_bytes(rank.id)); }
 
 std::optional<Rank> rank_from(BytesView bytes) {
   if (bytes.size() != kRankBytes) return std::nullopt;

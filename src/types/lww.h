@@ -38,7 +38,7 @@ Bytes with_stamp(BytesView op, uint64_t stamp);
 inline constexpr size_t kStampBytesMax = 13;
 
 /// Returns the operation's rank. An explicit stamp is ignored unless it exceeds the node's time.
-Rank rank_of(const OpId& id, uint64_t stamp);
+inline Rank rank_of(const OpId& id, uint64_t stamp) { return {std::max(id.time, stamp), id}; }
 
 /// True for an operation that compaction wrote in place of a deletion or an expired write. It has
 /// the original's stamp and a node time in 1970, so it ranks just below the original.
@@ -54,11 +54,11 @@ inline uint64_t written_ms(const Rank& rank) {
 uint64_t mark_of(const OpId& id);
 /// Maps a sum of mark_of() values to a version number from 1 to 2^53 - 1, the range that JSON
 /// parsers represent exactly.
-uint64_t version_of(uint64_t marks);
+inline uint64_t version_of(uint64_t marks) { return 1 + marks % ((uint64_t{1} << 53) - 1); }
 
 /// Size of an encoded rank. Encoded ranks sort bytewise in rank order.
 inline constexpr size_t kRankBytes = 8 + kOpIdBytes;
-Bytes rank_bytes(const Rank& rank);
+inline Bytes rank_bytes(const Rank& rank) { return be64(rank.stamp).append(op_id_bytes(rank.id)); }
 /// Decodes a rank. Returns nullopt unless `bytes` is exactly kRankBytes long.
 std::optional<Rank> rank_from(BytesView bytes);
 

@@ -172,10 +172,6 @@ size_t patch_key_bytes(std::string_view id, BytesView patch) {
   return bytes;
 }
 
-bool is_storable_patch(std::string_view id, BytesView patch) {
-  return has_short_paths(patch) && patch_key_bytes(id, patch) <= kPatchKeyBytesMax;
-}
-
 std::vector<BytesView> path_prefixes(BytesView path) {
   std::vector<BytesView> way{{}};
   for (BytesView rest = path; !rest.empty() && rest != kBeObject;) {

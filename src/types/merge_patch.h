@@ -29,7 +29,9 @@ inline constexpr size_t kPatchKeyBytesMax = 16 << 20;
 /// Returns the total size of those keys for `patch`.
 size_t patch_key_bytes(std::string_view id, BytesView patch);
 /// True if `patch` is within both of these limits.
-bool is_storable_patch(std::string_view id, BytesView patch);
+inline bool is_storable_patch(std::string_view id, BytesView patch) {
+  return has_short_paths(patch) && patch_key_bytes(id, patch) <= kPatchKeyBytesMax;
+}
 /// Returns a merge patch that turns the object `from` into the object `to`, or nullopt if no valid
 /// patch can. `id` names the document.
 std::optional<Bytes> patch_between(BytesView from, BytesView to, std::string_view id = {});

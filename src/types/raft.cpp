@@ -171,9 +171,6 @@ Bytes raft_txn_op(BytesView request, const RaftTxn& txn) {
   write_steps(out, txn.otherwise);
   return out.take();
 }
-Result<std::optional<VersionedValue>> raft_get(const StateReader& state, std::string_view key) {
-  return find_versioned(state, key);
-}
 
 Result<RaftPage> raft_list(const StateReader& state, std::string_view prefix,
                            const std::optional<std::string>& after, size_t limit, bool reverse) {

@@ -23,7 +23,10 @@ struct RaftTxn {
   std::vector<RaftStep> then, otherwise;
 };
 Bytes raft_txn_op(BytesView request, const RaftTxn& txn);
-Result<std::optional<VersionedValue>> raft_get(const StateReader& state, std::string_view key);
+inline Result<std::optional<VersionedValue>> raft_get(const StateReader& state,
+                                                      std::string_view key) {
+  return find_versioned(state, key);
+}
 using RaftPage = Listing<std::pair<std::string, VersionedValue>>;
 /// Returns one page of entries in byte order of their keys. Paging works as in kv_list().
 Result<RaftPage> raft_list(const StateReader& state, std::string_view prefix,

@@ -18,10 +18,6 @@ Bytes text_to_sign(BytesView unsigned_part, std::string_view address) {
 
 }  // namespace
 
-std::string author_prefix(const list::PublicKey& author) {
-  return '~' + access::did_from(author) + '/';
-}
-
 Result<std::optional<list::PublicKey>> owner_of(std::string_view key) {
   if (!key.starts_with('~')) return std::optional<list::PublicKey>();
   if (const size_t slash = key.find('/'); slash != std::string_view::npos)

@@ -10,7 +10,9 @@ namespace ptwop::types {
 inline constexpr uint64_t kRecordMsMax = (uint64_t{1} << 53) - 1;
 
 /// Returns `~did:key:…/`, with which all keys of `author` begin.
-std::string author_prefix(const list::PublicKey& author);
+inline std::string author_prefix(const list::PublicKey& author) {
+  return '~' + access::did_from(author) + '/';
+}
 /// Returns the author that `key` belongs to, or nullopt for a key of the admins. Error:
 /// invalid_params, if it begins with `~` but not with an author's prefix.
 Result<std::optional<list::PublicKey>> owner_of(std::string_view key);

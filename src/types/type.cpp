@@ -104,11 +104,6 @@ CrdtType::Unknown CrdtType::unknown(BytesView bytes) const {
   return word[0] == '?' ? Unknown::passed_over : Unknown::too_new;
 }
 
-Result<bool> CrdtType::row_as_of(const StateReader&, const NodeSource&, std::string_view, uint64_t,
-                                 State&) const {
-  return fail(Code::wrong_type, "this channel type keeps no history");
-}
-
 namespace {
 
 class UnknownType final : public CrdtType {

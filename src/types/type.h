@@ -215,8 +215,10 @@ class CrdtType : public Type {
   virtual const EphemeralRules* ephemeral_rules() const { return nullptr; }
   /// A row as it was (past.h): what the operations on it up to that time make of it goes into
   /// `then`, which is empty. False: these are all there are.
-  virtual Result<bool> row_as_of(const StateReader& now, const NodeSource& source,
-                                 std::string_view row, uint64_t time_ms, State& then) const;
+  virtual Result<bool> row_as_of(const StateReader&, const NodeSource&, std::string_view /*row*/,
+                                 uint64_t /*time_ms*/, State& /*then*/) const {
+    return fail(Code::wrong_type, "this channel type keeps no history");
+  }
   virtual CompactionRules compaction_rules() const { return {}; }
   /// Returns a judge for one scan, or null if the type's rows are sums. `state` and `source` must
   /// outlive it. `end` is the last node that the scan covers.
