@@ -11,20 +11,6 @@ namespace {
 
 constexpr size_t kPieceBytes = 64 << 10;
 constexpr size_t kVarintBytesMax = 9;
-constexpr size_t kCidV0Bytes = 34;
-
-/// The length of the CID that a section begins with; nothing where there is none.
-std::optional<size_t> cid_size(BytesView section) {
-  if (section.starts_with("\x12\x20"))
-    return section.size() >= kCidV0Bytes ? std::optional(kCidV0Bytes) : std::nullopt;
-  BytesView rest = section;
-  for (int i = 0; i < 3; ++i)  // version, codec, hash
-    if (!read_varint(rest)) return std::nullopt;
-  const auto digest_bytes = read_varint(rest);
-  if (!digest_bytes || *digest_bytes > rest.size()) return std::nullopt;
-  const size_t size = section.size() - rest.size() + static_cast<size_t>(*digest_bytes);
-  return valid_cid_bytes(section.substr(0, size)) ? std::optional(size) : std::nullopt;
-}
 
 }  // namespace
 

@@ -109,12 +109,14 @@ std::string Cid::text() const { return 'b' + to_base32(bytes()); }
 
 uint64_t Cid::tag() const { return read_be64(bytes().substr(kOwnPrefix.size())); }
 
-bool valid_cid_bytes(BytesView bytes) {
-  if (is_v0(bytes)) return true;
-  if (read_varint(bytes) != 1U) return false;                    // version
-  if (!read_varint(bytes) || !read_varint(bytes)) return false;  // codec, hash
-  const auto digest_bytes = read_varint(bytes);
-  return digest_bytes && *digest_bytes == bytes.size();
+std::optional<size_t> cid_size(BytesView bytes) {
+  if (is_v0(bytes.substr(0, kV0Bytes))) return kV0Bytes;
+  BytesView rest = bytes;
+  if (read_varint(rest) != 1U) return std::nullopt;                   // version
+  if (!read_varint(rest) || !read_varint(rest)) return std::nullopt;  // codec, hash
+  const auto digest_bytes = read_varint(rest);
+  if (!digest_bytes || *digest_bytes > rest.size()) return std::nullopt;
+  return bytes.size() - rest.size() + static_cast<size_t>(*digest_bytes);
 }
 
 Result<Bytes> cid_bytes_from_text(std::string_view text) {

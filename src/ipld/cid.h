@@ -54,7 +54,9 @@ class Cid {
 /// well formed: shortest varints, digest length that matches.
 Result<Bytes> cid_bytes_from_text(std::string_view text);
 Result<std::string> cid_text_from_bytes(BytesView bytes);
-bool valid_cid_bytes(BytesView bytes);
+/// Returns the length of the well-formed CID at the start of `bytes`, or nullopt if there is none.
+std::optional<size_t> cid_size(BytesView bytes);
+inline bool valid_cid_bytes(BytesView bytes) { return cid_size(bytes) == bytes.size(); }
 
 }  // namespace ptwop::ipld
 
