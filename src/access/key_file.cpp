@@ -65,8 +65,7 @@ Result<PublicKey> owner_of(BytesView file) {
     PTWOP_TRY(const Sealed sealed, parse(file));
     return sealed.owner;
   }
-  if (file.size() != kSeed) return damaged();
-  PTWOP_TRY(const Identity identity, Identity::from_seed(file));
+  PTWOP_TRY(const Identity identity, open_key_file(file, {}));
   return identity.key();
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/chrono.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <iterator>
@@ -25,21 +26,13 @@ void append_time(std::string& line) {
                  fmt::gmtime(system_clock::to_time_t(now)), ms);
 }
 
-bool plain(std::string_view text) {
-  if (text.empty() || !valid_utf8(text)) return false;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte <= ' ' || byte == 0x7f || c == '"' || c == '\\') return false;
-  }
-  return true;
-}
+bool is_control(char c) { return static_cast<unsigned char>(c) < ' ' || c == 0x7f; }
 
-// What a stranger sent must not forge a second line or drive a terminal.
-void append_message(std::string& line, std::string_view message) {
-  for (const char c : message) {
-    const auto byte = static_cast<unsigned char>(c);
-    line += byte < ' ' || byte == 0x7f ? ' ' : c;
-  }
+bool plain(std::string_view text) {
+  const auto needs_quotes = [](char c) {
+    return is_control(c) || c == ' ' || c == '"' || c == '\\';
+  };
+  return !text.empty() && valid_utf8(text) && std::ranges::none_of(text, needs_quotes);
 }
 
 }  // namespace
@@ -58,7 +51,8 @@ void write(Level level, std::string_view where, std::string_view message,
   std::string line;
   append_time(line);
   fmt::format_to(std::back_inserter(line), " {} {}: ", kNames[static_cast<size_t>(level)], where);
-  append_message(line, message);
+  // What a stranger sent must not forge a second line or drive a terminal.
+  for (const char c : message) line += is_control(c) ? ' ' : c;
   for (const Field& field : fields) {
     line += ' ';
     line += field.name;

@@ -31,12 +31,7 @@ std::string shell_quoted(std::string_view text) {
   if (!text.empty() && text.find_first_not_of(kPlain) == std::string_view::npos)
     return std::string(text);
   std::string out = "'";
-  for (const char c : text) {
-    if (c == '\'')
-      out += "'\\''";
-    else
-      out += c;
-  }
+  for (const char c : text) out += c == '\'' ? R"('\'')" : std::string(1, c);
   return out + "'";
 }
 

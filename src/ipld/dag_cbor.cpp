@@ -86,16 +86,8 @@ CborWriter& CborWriter::integer(int64_t value) {
   if (value >= 0) return item(kUint, static_cast<uint64_t>(value));
   return item(kNint, ~static_cast<uint64_t>(value));  // −1 − value, in two's complement
 }
-CborWriter& CborWriter::boolean(bool value) {
-  item();
-  out_ += static_cast<char>(value ? kTrue : kFalse);
-  return *this;
-}
-CborWriter& CborWriter::null() {
-  item();
-  out_ += static_cast<char>(kNull);
-  return *this;
-}
+CborWriter& CborWriter::boolean(bool value) { return item(kSimple, (value ? kTrue : kFalse) & 31); }
+CborWriter& CborWriter::null() { return item(kSimple, kNull & 31); }
 CborWriter& CborWriter::real(double finite) {
   assert(std::isfinite(finite));
   item();

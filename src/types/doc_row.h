@@ -32,7 +32,6 @@ struct DocRow {
   struct Holds {
     Rank last;                             ///< The last `!hold` or `!free`.
     std::vector<list::PublicKey> holders;  ///< Sorted.
-    bool operator==(const Holds&) const = default;
   };
   std::optional<Holds> holds;  ///< Set if the document has had a holder since the last `over`.
 

@@ -47,21 +47,18 @@ uint64_t seen_upto(const SourceNode& node, const OpId& by, const OpContext& of) 
 Result<void> scan_backwards(const StateReader& state, std::string_view key,
                             const std::function<SkipBelow(const Rank&)>& visit) {
   const Bytes prefix = escaped(key);
-  for (std::optional<Bytes> next = after_prefix(prefix); next;) {
-    const Bytes until = *std::exchange(next, std::nullopt);
-    bool damaged = false;
-    PTWOP_CHECK(state.scan(Space::index, prefix, until, true, [&](BytesView place, BytesView) {
-      const auto rank = rank_at(place.substr(prefix.size()));
-      damaged = !rank;
-      if (damaged) return false;
-      const SkipBelow below = visit(*rank);
-      if (!below) return true;
-      next = Bytes(prefix).append(rank->id.list.view());
-      if (*below) append_be64(*next, *below);
-      return false;
-    }));
-    if (damaged) return corrupt_state("kv");
-  }
+  std::optional<Bytes> next = after_prefix(prefix);
+  const auto visit_row = [&](BytesView place, BytesView) -> Result<bool> {
+    const auto rank = rank_at(place.substr(prefix.size()));
+    if (!rank) return corrupt_state("kv");
+    const SkipBelow below = visit(*rank);
+    if (!below) return true;
+    next = Bytes(prefix).append(rank->id.list.view());
+    if (*below) append_be64(*next, *below);
+    return false;
+  };
+  while (next)
+    PTWOP_CHECK(try_scan(state, Space::index, {prefix, *std::exchange(next, {})}, true, visit_row));
   return {};
 }
 

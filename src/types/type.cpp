@@ -71,6 +71,24 @@ const Form* form_of(const CrdtType& type, ipld::CborReader& in, Operation& op) {
   return form == all.end() ? nullptr : &*form;
 }
 
+class UnknownType final : public CrdtType {
+ public:
+  explicit UnknownType(std::string_view its_name) : name_(its_name) {}
+  std::string_view name() const override { return name_; }
+  std::span<const Form> forms() const override { return {}; }
+  Result<void> apply(State&, const OpContext&, BytesView) const override { return {}; }
+  Result<void> undo(State&, const OpContext&, BytesView, const NodeSource&) const override {
+    return {};
+  }
+  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView, BytesView,
+                                           uint64_t) const override {
+    return std::optional<VisibleValue>();
+  }
+
+ private:
+  const std::string name_;
+};
+
 }  // namespace
 
 Result<Operation> CrdtType::read(BytesView bytes) const {
@@ -103,28 +121,6 @@ CrdtType::Unknown CrdtType::unknown(BytesView bytes) const {
     return Unknown::no;
   return word[0] == '?' ? Unknown::passed_over : Unknown::too_new;
 }
-
-namespace {
-
-class UnknownType final : public CrdtType {
- public:
-  explicit UnknownType(std::string_view its_name) : name_(its_name) {}
-  std::string_view name() const override { return name_; }
-  std::span<const Form> forms() const override { return {}; }
-  Result<void> apply(State&, const OpContext&, BytesView) const override { return {}; }
-  Result<void> undo(State&, const OpContext&, BytesView, const NodeSource&) const override {
-    return {};
-  }
-  Result<std::optional<VisibleValue>> show(const StateReader&, BytesView, BytesView,
-                                           uint64_t) const override {
-    return std::optional<VisibleValue>();
-  }
-
- private:
-  const std::string name_;
-};
-
-}  // namespace
 
 const Type* unknown_type(std::string_view name) {
   static std::mutex mutex;
