@@ -1,7 +1,6 @@
 #include "base/phrases.h"
 
 #include <fmt/chrono.h>
-#include <fmt/format.h>
 
 namespace ptwop {
 

@@ -5,7 +5,6 @@
 #include "base/limits.h"
 #include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
-#include "ipld/json_pointer.h"
 #include "types/doc.h"
 
 namespace ptwop::types {

@@ -2,7 +2,6 @@
 
 #include "ipld/dag_cbor.h"
 #include "list/node.h"
-#include "types/keys.h"
 
 namespace ptwop::types {
 namespace {

@@ -1,7 +1,5 @@
 #include "types/lww.h"
 
-#include <algorithm>
-
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
 

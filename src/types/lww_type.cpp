@@ -17,7 +17,6 @@
 #include <set>
 
 #include "base/mutant.h"
-#include "types/keys.h"
 #include "types/lww_index.h"
 
 namespace ptwop::types {

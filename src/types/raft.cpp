@@ -4,7 +4,6 @@
 #include <set>
 
 #include "base/limits.h"
-#include "ipld/dag_cbor.h"
 #include "types/keys.h"
 
 namespace ptwop::types {

@@ -1,9 +1,7 @@
 #include "types/sql.h"
 
-#include <algorithm>
 #include <utility>
 
-#include "base/limits.h"
 #include "base/mutant.h"
 #include "types/keys.h"
 
