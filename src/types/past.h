@@ -31,13 +31,13 @@ class PastState final : public StateReader {
                     const Visit& visit) const override {
     if (space == Space::index) return last().scan(space, from, until, reverse, visit);
     stopped_.reset();
-    return each_row(now_, Bytes(from), Bytes(until), reverse,
-                    [&](const Bytes& row) -> Result<bool> {
-                      PTWOP_TRY(const auto stored, get(Space::state, row));
-                      if (stored && !visit(row, *stored)) return false;
-                      if (enough_()) stopped_ = row;
-                      return !stopped_;
-                    });
+    const auto visit_row = [&](const Bytes& row) -> Result<bool> {
+      PTWOP_TRY(const auto stored, get(Space::state, row));
+      if (stored && !visit(row, *stored)) return false;
+      if (enough_()) stopped_ = row;
+      return !stopped_;
+    };
+    return each_row(now_, Bytes(from), Bytes(until), reverse, visit_row);
   }
 
   /// If `enough` stopped the last scan of Space::state, the last key that the scan examined.
