@@ -99,7 +99,7 @@ Result<std::string> repair(const Config& config) {
   PTWOP_CHECK(files::check_permitted(config.data));
   if (!std::filesystem::exists(config.data + "/store.key") &&
       !std::filesystem::exists(config.data + "/rocksdb"))
-    return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));
+    return fail(Code::not_found, "there is no data folder {}", config.data);
   PTWOP_TRY(const auto folder, store::DataFolder::lock(config.data));
   PTWOP_TRY(const bool restored, restore_format(folder));
   PTWOP_CHECK(folder.check_format());
@@ -125,7 +125,7 @@ Result<std::string> set_or_remove_passphrase(const Config& config) {
   PTWOP_CHECK(files::check_permitted(config.data));
   // Not made here where there is none.
   if (!std::filesystem::exists(config.data))
-    return fail(Code::not_found, fmt::format("there is no data folder {}", config.data));
+    return fail(Code::not_found, "there is no data folder {}", config.data);
   PTWOP_TRY(const auto folder, store::DataFolder::lock(config.data));
   SystemEntropy entropy;
   PTWOP_CHECK(change_passphrase(

@@ -1,6 +1,5 @@
 #include "app/daemon.h"
 
-#include <fmt/format.h>
 #include <sys/stat.h>
 
 #include <atomic>
@@ -288,10 +287,9 @@ void Daemon::import_identity(const std::string& from, ImportDone done) {
         channels == 0
             ? keep_for_next_start(folder_, *kept_key)
             : fail(Code::exists,
-                   fmt::format(
-                       "This data folder has {} channels that belong to {}. Nothing was changed. "
-                       "Import into a new folder (ptwopd --data DIR), or leave the channels first.",
-                       channels, backend_.identity));
+                   "This data folder has {} channels that belong to {}. Nothing was changed. "
+                   "Import into a new folder (ptwopd --data DIR), or leave the channels first.",
+                   channels, backend_.identity);
     asio::post(loop_, [answer, kept] { answer(kept); });
   };
   asio::post(loop_, [this, look, done] {

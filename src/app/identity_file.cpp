@@ -49,11 +49,11 @@ Result<access::Identity> open_key(BytesView file, const std::string& name,
   };
   auto identity = open();
   if (!identity && identity.error().code == Code::corrupt)
-    return fail(Code::corrupt,
-                fmt::format("{} is damaged: nothing was changed; restore it from your copy", name));
+    return fail(Code::corrupt, "{} is damaged: nothing was changed; restore it from your copy",
+                name);
   if (!identity)
-    return fail(identity.error().code, fmt::format("cannot unlock {}: {}; nothing was changed",
-                                                   name, identity.error().message));
+    return fail(identity.error().code, "cannot unlock {}: {}; nothing was changed", name,
+                identity.error().message);
   return identity;
 }
 
@@ -61,18 +61,16 @@ Result<access::Identity> open_key(BytesView file, const std::string& name,
 Result<access::Identity> open_stored(const std::string& folder, const AskPassphrase& ask) {
   PTWOP_TRY(const auto stored, read_key(folder + '/' + kFile));
   if (!stored)
-    return fail(Code::not_found,
-                fmt::format("there is no private key in {}: nothing was changed", folder));
+    return fail(Code::not_found, "there is no private key in {}: nothing was changed", folder);
   return open_key(*stored, kStored, ask);
 }
 
 Result<void> check_new_file(const std::string& to, const std::string& folder) {
   if (!files::is_outside(to, folder))
-    return fail(Code::invalid_params,
-                fmt::format("{} is inside the data folder: choose a path outside it", to));
+    return fail(Code::invalid_params, "{} is inside the data folder: choose a path outside it", to);
   struct stat info {};
   if (::lstat(to.c_str(), &info) == 0)
-    return fail(Code::exists, fmt::format("{} already exists: choose a new file name", to));
+    return fail(Code::exists, "{} already exists: choose a new file name", to);
   return {};
 }
 
@@ -106,8 +104,7 @@ Result<void> take_place(const store::DataFolder& folder, BytesView file) {
   std::filesystem::remove_all(folder.in(kReplaced), error);
   std::filesystem::rename(folder.in("rocksdb"), folder.in(kReplaced), error);
   if (error && error != std::errc::no_such_file_or_directory)
-    return fail(Code::internal,
-                fmt::format("cannot move {} away: {}", folder.in("rocksdb"), error.message()));
+    return fail(Code::internal, "cannot move {} away: {}", folder.in("rocksdb"), error.message());
   PTWOP_CHECK(folder.remove("store.key"));
   PTWOP_CHECK(folder.write(kFile, file));
   std::filesystem::remove_all(folder.in(kReplaced), error);
@@ -202,10 +199,9 @@ Result<void> export_identity_under(const std::string& folder, const std::string&
 Result<NewIdentity> read_new_identity(const std::string& from) {
   PTWOP_CHECK(check_no_credential());
   PTWOP_TRY(auto file, read_key(from));
-  if (!file) return fail(Code::not_found, fmt::format("There is no file {}.", from));
+  if (!file) return fail(Code::not_found, "There is no file {}.", from);
   const auto owner = access::owner_of(*file);
-  if (!owner)
-    return fail(Code::invalid_params, fmt::format("{}: {}.", from, owner.error().message));
+  if (!owner) return fail(Code::invalid_params, "{}: {}.", from, owner.error().message);
   return NewIdentity{std::move(*file), access::did_from(*owner)};
 }
 

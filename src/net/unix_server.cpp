@@ -29,7 +29,10 @@ using Protocol = asio::local::stream_protocol;
 
 constexpr auto kAcceptPause = std::chrono::milliseconds(100);
 
-Error configuration(std::string message) { return fail(Code::invalid_params, std::move(message)); }
+template <class... Arguments>
+Error configuration(fmt::format_string<Arguments...> format, Arguments&&... arguments) {
+  return fail(Code::invalid_params, fmt::format(format, std::forward<Arguments>(arguments)...));
+}
 
 std::string folder_of(const std::string& path) {
   const size_t slash = path.rfind('/');
@@ -44,25 +47,23 @@ Result<void> make_folders(const std::string& folder) {
     PTWOP_CHECK(make_folders(folder_of(folder)));
     if (mkdir(folder.c_str(), 0700) == 0 || errno == EEXIST) return {};
   }
-  return configuration(
-      fmt::format("Cannot create the socket's folder {}: {}.", folder, strerror(errno)));
+  return configuration("Cannot create the socket's folder {}: {}.", folder, strerror(errno));
 }
 
 Result<struct stat> checked_folder(const std::string& folder) {
   struct stat info {};
   if (stat(folder.c_str(), &info) != 0)
-    return configuration(
-        fmt::format("The socket's folder {} cannot be read: {}.", folder, strerror(errno)));
-  if (!S_ISDIR(info.st_mode)) return configuration(fmt::format("{} is not a folder.", folder));
+    return configuration("The socket's folder {} cannot be read: {}.", folder, strerror(errno));
+  if (!S_ISDIR(info.st_mode)) return configuration("{} is not a folder.", folder);
   if (info.st_uid != geteuid())
-    return configuration(fmt::format(
+    return configuration(
         "The socket's folder {} belongs to another user (uid {}): choose one of your own.", folder,
-        info.st_uid));
+        info.st_uid);
   if (info.st_mode & 0027)
     return configuration(
-        fmt::format("The socket's folder {} has mode {:04o}: make it 0700 (or 0750 for a group), "
-                    "or choose another.",
-                    folder, info.st_mode & 07777));
+        "The socket's folder {} has mode {:04o}: make it 0700 (or 0750 for a group), or choose "
+        "another.",
+        folder, info.st_mode & 07777);
   return info;
 }
 
@@ -78,43 +79,38 @@ Result<void> clear_stale(const std::string& path) {
   struct stat info {};
   if (lstat(path.c_str(), &info) != 0) {
     if (errno == ENOENT) return {};
-    return configuration(fmt::format("Cannot stat {}: {}.", path, strerror(errno)));
+    return configuration("Cannot stat {}: {}.", path, strerror(errno));
   }
   if (!S_ISSOCK(info.st_mode))
-    return configuration(fmt::format("{} exists and is not a socket. It was not changed.", path));
+    return configuration("{} exists and is not a socket. It was not changed.", path);
   const files::Fd probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   const sockaddr_un address = address_of(path);
   // A full backlog (EAGAIN) is somebody alive, too.
   if (connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
       errno == EAGAIN)
-    return fail(
-        Code::exists,
-        fmt::format("Another daemon is listening on {}: stop it first, or choose another socket.",
-                    path));
+    return fail(Code::exists,
+                "Another daemon is listening on {}: stop it first, or choose another socket.",
+                path);
   if (errno != ECONNREFUSED && errno != ENOENT)
-    return configuration(
-        fmt::format("Cannot check whether {} is in use: {}.", path, strerror(errno)));
+    return configuration("Cannot check whether {} is in use: {}.", path, strerror(errno));
   if (unlink(path.c_str()) != 0 && errno != ENOENT)
-    return configuration(
-        fmt::format("The stale socket {} cannot be removed: {}.", path, strerror(errno)));
+    return configuration("The stale socket {} cannot be removed: {}.", path, strerror(errno));
   return {};
 }
 
 Result<files::Fd> bind_at(const std::string& path) {
   files::Fd made(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  if (!made)
-    return fail(Code::internal, fmt::format("Cannot create a socket: {}.", strerror(errno)));
+  if (!made) return fail(Code::internal, "Cannot create a socket: {}.", strerror(errno));
   const sockaddr_un address = address_of(path);
   const mode_t before = umask(0177);
   const int bound = bind(made.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address);
   const int why = errno;
   umask(before);
   if (bound != 0 && why == EADDRINUSE)
-    return fail(Code::exists, fmt::format("Another daemon has just taken {}.", path));
-  if (bound != 0)
-    return configuration(fmt::format("Cannot create the socket {}: {}.", path, strerror(why)));
+    return fail(Code::exists, "Another daemon has just taken {}.", path);
+  if (bound != 0) return configuration("Cannot create the socket {}: {}.", path, strerror(why));
   if (::listen(made.get(), SOMAXCONN) != 0)
-    return fail(Code::internal, fmt::format("Cannot listen on {}: {}.", path, strerror(errno)));
+    return fail(Code::internal, "Cannot listen on {}: {}.", path, strerror(errno));
   return made;
 }
 
@@ -125,8 +121,8 @@ Result<void> open_to_group(const std::string& path, gid_t group) {
   const bool given = lstat(path.c_str(), &info) == 0 && info.st_gid == group;
   if ((!given && chown(path.c_str(), static_cast<uid_t>(-1), group) != 0) ||
       chmod(path.c_str(), 0660) != 0)
-    return configuration(fmt::format("Cannot assign the socket {} to its folder's group: {}.", path,
-                                     strerror(errno)));
+    return configuration("Cannot assign the socket {} to its folder's group: {}.", path,
+                         strerror(errno));
   return {};
 }
 
@@ -164,8 +160,7 @@ struct UnixServer::Impl : std::enable_shared_from_this<Impl> {
   Result<void> start(files::Fd socket) {
     error_code error;
     acceptor.assign(Protocol(), socket.get(), error);
-    if (error)
-      return fail(Code::internal, fmt::format("The socket cannot be used: {}.", error.message()));
+    if (error) return fail(Code::internal, "The socket cannot be used: {}.", error.message());
     socket.release();
     accept();
     return {};
@@ -221,9 +216,9 @@ void UnixServer::close() { impl_->close(); }
 
 Result<void> UnixServer::listen(const std::string& path) {
   if (path.empty() || path.size() > kSocketPathBytesMax || path.find('\0') != std::string::npos)
-    return configuration(fmt::format(
+    return configuration(
         "A socket path must be 1 to {} bytes long, but {} has {}: choose a shorter one.",
-        kSocketPathBytesMax, path, path.size()));
+        kSocketPathBytesMax, path, path.size());
   PTWOP_CHECK(make_folders(folder_of(path)));
   PTWOP_CHECK(checked_folder(folder_of(path)));
   PTWOP_CHECK(clear_stale(path));
@@ -243,8 +238,7 @@ Result<void> UnixServer::follow_folder() {
     PTWOP_CHECK(open_to_group(path, folder.st_gid));
     group = folder.st_gid;
   } else if (chmod(path.c_str(), 0600) != 0) {
-    return configuration(
-        fmt::format("Cannot restrict access to the socket {}: {}.", path, strerror(errno)));
+    return configuration("Cannot restrict access to the socket {}: {}.", path, strerror(errno));
   }
   impl_->group = group;
   return {};

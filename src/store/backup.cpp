@@ -72,7 +72,7 @@ class Backup {
     for (const Source& source : sources) PTWOP_CHECK(add(source));
     done_.files = sources.size();
     if (const char* name = list_.missing_file())
-      return fail(Code::corrupt, fmt::format("the data folder has lost its file {}", name));
+      return fail(Code::corrupt, "the data folder has lost its file {}", name);
     return {};
   }
 
@@ -180,9 +180,10 @@ class Backup {
     const auto [number, old] = *newest;
     const bool own_key = has_own_key(*old.list);
     if (!own_key && old.list->identity != list_.identity)
-      return fail(Code::exists, fmt::format("{} contains the backup of another data folder "
-                                            "(identity {}): choose another folder",
-                                            to_, old.list->identity));
+      return fail(
+          Code::exists,
+          "{} contains the backup of another data folder (identity {}): choose another folder", to_,
+          old.list->identity);
     done_.previous_ms = old.list->made_ms;
     const Origin origin =
         own_key && !was_passed_over_by_restore(*old.list) ? Origin::own : Origin::other_history;
@@ -216,12 +217,12 @@ class Backup {
         foreign = name;
       }
     }
-    if (error) return fail(Code::internal, fmt::format("cannot read {}: {}", to_, error.message()));
+    if (error) return fail(Code::internal, "cannot read {}: {}", to_, error.message());
     if (!foreign.empty())
       return fail(Code::exists,
-                  fmt::format("{} contains files that are not a PtwopDB backup, such as {}: move "
-                              "them away, or choose an empty or new folder",
-                              to_, valid_utf8(foreign) ? foreign : hex(foreign)));
+                  "{} contains files that are not a PtwopDB backup, such as {}: move them away, or "
+                  "choose an empty or new folder",
+                  to_, valid_utf8(foreign) ? foreign : hex(foreign));
     const auto list = read_backup_list(in(kNewestList));
     if (!list && list.error().code == Code::not_found) return {};
     if (!list && list.error().code != Code::corrupt) return list.error();
@@ -268,9 +269,8 @@ class Backup {
     PTWOP_CHECK(part.finish());
     PTWOP_TRY(const bool intact, matches(in(kPart), file));
     if (!intact)
-      return fail(Code::corrupt,
-                  fmt::format("the copy of {} in {} differs from the original: check both disks",
-                              file.name, to_));
+      return fail(Code::corrupt, "the copy of {} in {} differs from the original: check both disks",
+                  file.name, to_);
     if (::rename(in(kPart).c_str(), path.c_str()) != 0) return files::system_error("write", path);
     return {};
   }
@@ -309,8 +309,7 @@ class Backup {
     Bytes piece(kCopyBytes, '\0');
     for (uint64_t left = size; left > 0;) {
       PTWOP_TRY(const size_t got, from.read(piece.data(), std::min<uint64_t>(left, piece.size())));
-      if (got == 0)
-        return fail(Code::corrupt, fmt::format("{} is shorter than it should be", path));
+      if (got == 0) return fail(Code::corrupt, "{} is shorter than it should be", path);
       PTWOP_CHECK(take(BytesView(piece).substr(0, got)));
       left -= got;
     }
@@ -371,9 +370,10 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
                            const std::string& to, uint64_t wall_ms, const Progress& progress,
                            const BackupOptions& options) {
   if (!files::is_outside(to, folder.path()) || !fs::path(to).is_absolute())
-    return fail(Code::invalid_params, fmt::format("cannot back up to {}: choose a folder outside "
-                                                  "the data folder, preferably on another disk",
-                                                  to));
+    return fail(
+        Code::invalid_params,
+        "cannot back up to {}: choose a folder outside the data folder, preferably on another disk",
+        to);
   Backup backup(folder, store, to, progress);
   const std::string snapshot = folder.in(kSnapshot);
   const auto write = [&]() -> Result<void> {

@@ -62,40 +62,38 @@ Result<DataFolder> DataFolder::lock(std::string path) {
   if (::flock(fd.get(), LOCK_EX | LOCK_NB) == 0) return DataFolder(std::move(path), std::move(fd));
   if (errno != EWOULDBLOCK) return files::system_error("lock", lock);
   return fail(Code::exists,
-              fmt::format("the data folder {} is in use by another ptwopd: stop that one, or "
-                          "name another folder with --data",
-                          path));
+              "the data folder {} is in use by another ptwopd: stop that one, or name another "
+              "folder with --data",
+              path);
 }
 
 Result<void> DataFolder::check_format() const {
   if (has(kRestoring))
-    return fail(
-        Code::corrupt,
-        fmt::format(
-            "the data folder {} contains an interrupted restore: run ptwopctl restore again",
-            path_));
+    return fail(Code::corrupt,
+                "the data folder {} contains an interrupted restore: run ptwopctl restore again",
+                path_);
   PTWOP_TRY(const auto text, read("FORMAT"));
   if (!text) {
     for (const char* name : {"rocksdb", "store.key"})
       if (std::filesystem::exists(in(name)))
-        return fail(Code::corrupt, fmt::format("the data folder {} contains {} but no FORMAT file: "
-                                               "run ptwopd --repair, or restore the "
-                                               "whole folder from a backup; nothing was changed",
-                                               path_, name));
+        return fail(Code::corrupt,
+                    "the data folder {} contains {} but no FORMAT file: run ptwopd --repair, or "
+                    "restore the whole folder from a backup; nothing was changed",
+                    path_, name);
     return write("FORMAT", format_text());
   }
   const auto version = format_from(*text);
   if (!version)
-    return fail(Code::corrupt, fmt::format("{} is damaged: run ptwopd --repair, or restore the "
-                                           "whole folder from a backup; nothing was changed",
-                                           in("FORMAT")));
+    return fail(Code::corrupt,
+                "{} is damaged: run ptwopd --repair, or restore the whole folder from a backup; "
+                "nothing was changed",
+                in("FORMAT"));
   if (*version < kOldestFormatVersion || *version > kFormatVersion)
-    return fail(
-        Code::corrupt,
-        fmt::format("the data folder {} has format {} ({}), and this ptwopd {} reads "
-                    "format {}: run the version that made it, or name another folder with "
-                    "--data; if no such version made it, run ptwopd --repair; nothing was changed",
-                    path_, *version, maker_from(*text), PTWOP_VERSION, kFormatVersion));
+    return fail(Code::corrupt,
+                "the data folder {} has format {} ({}), and this ptwopd {} reads format {}: run "
+                "the version that made it, or name another folder with --data; if no such version "
+                "made it, run ptwopd --repair; nothing was changed",
+                path_, *version, maker_from(*text), PTWOP_VERSION, kFormatVersion);
   if (*version == kFormatVersion) return {};
   // A full disk must not keep the data from being read. The next start tries again.
   const auto raised = write("FORMAT", format_text());
@@ -114,7 +112,7 @@ Result<std::optional<Bytes>> DataFolder::read(std::string_view name) const {
   if (!file) return fail(Code::internal, file.error().message);
   Bytes bytes(std::min<uint64_t>(file->size(), kFileBytesMax) + 1, '\0');
   PTWOP_TRY(const size_t size, file->read(bytes.data(), bytes.size()));
-  if (size > kFileBytesMax) return fail(Code::corrupt, fmt::format("{} is too large", in(name)));
+  if (size > kFileBytesMax) return fail(Code::corrupt, "{} is too large", in(name));
   bytes.resize(size);
   return std::optional<Bytes>(std::move(bytes));
 }

@@ -1,6 +1,5 @@
 #include "store/rocks_options.h"
 
-#include <fmt/format.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
@@ -163,7 +162,7 @@ Error error_from(const rocksdb::Status& status, std::string_view what) {
                     : status.IsCorruption() ? Code::corrupt
                     : passes                ? Code::overloaded
                                             : Code::internal;
-  return fail(code, fmt::format("cannot {}: {}", what, text));
+  return fail(code, "cannot {}: {}", what, text);
 }
 
 Error read_error(const rocksdb::Status& status, std::string_view what) {

@@ -84,8 +84,7 @@ Result<void> RocksStoreImpl::check_logs() const {
   if (used && !is_current_intact(*env_, path_)) damaged.emplace_back("CURRENT");
   if (damaged.empty()) return {};
   if (const auto denied = denied_database_file(path_)) return files::check_permitted(*denied);
-  return fail(Code::corrupt,
-              fmt::format("the file rocksdb/{} is corrupt, truncated or missing", damaged[0]));
+  return fail(Code::corrupt, "the file rocksdb/{} is corrupt, truncated or missing", damaged[0]);
 }
 
 /// True once nothing of a failed write can come back at the next open.
@@ -163,8 +162,8 @@ Result<std::unique_ptr<RocksStore>> open_store(const DataFolder& folder,
   for (const char* name : {"rocksdb", "aside"}) {
     const std::string path = folder.in(name);
     if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST)
-      return fail(errno == ENOSPC ? Code::disk_full : Code::internal,
-                  fmt::format("cannot make {}: {}", path, std::strerror(errno)));
+      return fail(errno == ENOSPC ? Code::disk_full : Code::internal, "cannot make {}: {}", path,
+                  std::strerror(errno));
   }
   if (const auto denied = denied_database_file(folder.in("rocksdb")))
     PTWOP_CHECK(files::check_permitted(*denied));

@@ -1,6 +1,5 @@
 #include "store/store_key.h"
 
-#include <fmt/format.h>
 #include <sodium.h>
 
 #include <filesystem>
@@ -47,9 +46,9 @@ Result<access::Secret> load_store_key(const DataFolder& folder, const access::Id
     auto key = unseal_key(*sealed, identity);
     if (!key)
       return fail(Code::corrupt,
-                  fmt::format("cannot decrypt {} with this folder's identity {}: restore the "
-                              "matching identity and {} files; nothing was changed",
-                              folder.in(kKeyFile), identity.did(), kKeyFile));
+                  "cannot decrypt {} with this folder's identity {}: restore the matching identity "
+                  "and {} files; nothing was changed",
+                  folder.in(kKeyFile), identity.did(), kKeyFile);
     if (sealed->size() > kBoxBytes) {
       PTWOP_TRY(const Bytes own, access::seal(identity.key(), *key));
       PTWOP_CHECK(folder.write(kKeyFile, own));
@@ -59,9 +58,9 @@ Result<access::Secret> load_store_key(const DataFolder& folder, const access::Id
   // A new key beside old files would make them unreadable for good.
   if (std::filesystem::exists(folder.in("rocksdb/CURRENT")))
     return fail(Code::corrupt,
-                fmt::format("{} is missing and the database cannot be read without it: restore it "
-                            "from a backup; nothing was changed",
-                            folder.in(kKeyFile)));
+                "{} is missing and the database cannot be read without it: restore it from a "
+                "backup; nothing was changed",
+                folder.in(kKeyFile));
   access::Secret key = access::Secret::drawn(kStoreKeyBytes, entropy);
   PTWOP_TRY(const Bytes fresh, access::seal(identity.key(), key));
   PTWOP_CHECK(folder.write(kKeyFile, fresh));
