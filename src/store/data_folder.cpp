@@ -44,12 +44,6 @@ std::string_view maker_from(std::string_view text) {
 
 }  // namespace
 
-Result<DataFolder> DataFolder::open(std::string path) {
-  PTWOP_TRY(DataFolder folder, lock(std::move(path)));
-  PTWOP_CHECK(folder.check_format());
-  return folder;
-}
-
 Result<DataFolder> DataFolder::lock(std::string path) {
   std::error_code error;
   const std::filesystem::path parent = std::filesystem::path(path).parent_path();

@@ -37,12 +37,8 @@ inline constexpr const char* kRestoredFrom = "RESTORED-FROM";
 /// Holds the folder's lock until destroyed.
 class DataFolder {
  public:
-  /// Makes the folder (0700) if it is missing, locks it, then checks its format; a fresh folder
-  /// gets `FORMAT`. Errors: `exists`: another process holds it (the daemon exits 73); `corrupt`:
-  /// another format version, or a folder with data and no `FORMAT`: nothing was changed;
-  /// `disk_full`; `internal`.
-  static Result<DataFolder> open(std::string path);
-  /// The same without a look at what is in it.
+  /// Makes the folder (0700) if it is missing, and locks it. Errors: `exists`: another process
+  /// holds it (the daemon exits 73); `disk_full`; `internal`.
   static Result<DataFolder> lock(std::string path);
 
   const std::string& path() const { return path_; }
@@ -58,7 +54,8 @@ class DataFolder {
   Result<void> remove(std::string_view name) const;
   /// True if the folder was deleted or moved since it was locked. Another may be in its place.
   bool is_gone() const;
-  /// What `open` looks at after `lock`.
+  /// Call after `lock`. A fresh folder gets `FORMAT`. Errors: `corrupt`: another format version, or
+  /// a folder with data and no `FORMAT`: nothing was changed; `disk_full`; `internal`.
   Result<void> check_format() const;
 
  private:

@@ -151,14 +151,7 @@ bool RocksStoreImpl::is_own_current(const std::string& path) const {
 }
 
 StoreStats RocksStoreImpl::stats() const {
-  StoreStats out;
-  std::error_code error;
-  for (const auto& entry : fs::directory_iterator(path_, error)) {
-    const uint64_t size = entry.file_size(error);
-    if (!error) out.disk_bytes += size;  // else it was deleted meanwhile
-  }
-  out.free_bytes = free_bytes();
-  out.writable = writable_;
+  StoreStats out{.free_bytes = free_bytes(), .writable = writable_};
   const std::shared_lock lock(database_mutex_);
   if (database_)
     database_->db().GetAggregatedIntProperty(rocksdb::DB::Properties::kSizeAllMemTables,

@@ -30,7 +30,6 @@ struct SnapshotFile {
 };
 
 struct StoreStats {
-  uint64_t disk_bytes = 0;      ///< All files of the database.
   uint64_t free_bytes = 0;      ///< What the disk has left.
   uint64_t memtable_bytes = 0;  ///< Written, not yet in sorted files.
   bool writable = true;         ///< False while commits are refused after a failure.
@@ -64,7 +63,6 @@ class RocksStore : public engine::StateStore {
   virtual bool is_own_current(const std::string& path) const = 0;
   /// A commit or a sync is under way now: whoever waits for it waits for the disk.
   virtual bool writing() const = 0;
-  /// Walks the database's folder: some 100 µs.
   virtual StoreStats stats() const = 0;
 };
 

@@ -37,7 +37,7 @@ struct Opened {
   std::optional<DataFolder> folder;
   std::unique_ptr<RocksStore> store;
   explicit Opened(const std::string& path) {
-    auto opened = DataFolder::open(path);
+    auto opened = open_folder(path);
     REQUIRE_MESSAGE(opened.ok(), (opened.ok() ? "" : opened.error().message));
     folder.emplace(std::move(*opened));
     auto made = open_store(*folder, {test_key()});
@@ -248,7 +248,7 @@ TEST_CASE_FIXTURE(Backed, "only an empty folder is restored into, and one that w
   fs::create_directory(again + "/rocksdb");
   spill(again + "/rocksdb/000001.sst", "half");
   spill(again + "/RESTORING", "");
-  const auto half = DataFolder::open(again);
+  const auto half = open_folder(again);
   REQUIRE_FALSE(half.ok());
   CHECK(half.error().message.find("interrupted restore") != std::string::npos);
   REQUIRE(restore(to, again).ok());
@@ -372,7 +372,7 @@ TEST_CASE_FIXTURE(Backed, "places that are none for a backup") {
   CHECK(refused(temp.path + "/no/such/folder") == Code::invalid_params);
   CHECK(refused(temp.path) == Code::exists);  // other things are in it
   REQUIRE(back_up().ok());
-  auto other_folder = DataFolder::open(again);
+  auto other_folder = open_folder(again);
   REQUIRE(other_folder.ok());
   const auto other_store = open_store(*other_folder, {Bytes(test_key().size(), 'o')});
   REQUIRE(other_store.ok());

@@ -15,7 +15,7 @@ unsigned mode_of(const std::string& path) {
 
 TEST_CASE("a fresh folder is private and says its format") {
   const TempFolder temp;
-  const auto folder = DataFolder::open(temp.path + "/deep/data");
+  const auto folder = open_folder(temp.path + "/deep/data");
   REQUIRE(folder.ok());
   CHECK(mode_of(folder->path()) == 0700);
   CHECK(mode_of(folder->in("FORMAT")) == 0600);
@@ -25,32 +25,32 @@ TEST_CASE("a fresh folder is private and says its format") {
 TEST_CASE("one process at a time") {
   const TempFolder temp;
   {
-    const auto first = DataFolder::open(temp.data());
+    const auto first = open_folder(temp.data());
     REQUIRE(first.ok());
-    const auto second = DataFolder::open(temp.data());
+    const auto second = open_folder(temp.data());
     REQUIRE_FALSE(second.ok());
     CHECK(second.error().code == Code::exists);
   }
-  CHECK(DataFolder::open(temp.data()).ok());
+  CHECK(open_folder(temp.data()).ok());
 }
 
 TEST_CASE("a folder of the released format opens, and older daemons then refuse it") {
   const TempFolder temp;
-  REQUIRE(DataFolder::open(temp.data()).ok());
+  REQUIRE(open_folder(temp.data()).ok());
   spill(temp.data() + "/FORMAT", "ptwopdb data 3\nmade by ptwopd 0.1.0\n");
-  CHECK(DataFolder::open(temp.data()).ok());
+  CHECK(open_folder(temp.data()).ok());
   CHECK(slurp(temp.data() + "/FORMAT").starts_with("ptwopdb data 6\n"));
 }
 
 TEST_CASE("another format, a damaged or a missing one is refused and nothing is changed") {
   const TempFolder temp;
-  REQUIRE(DataFolder::open(temp.data()).ok());
+  REQUIRE(open_folder(temp.data()).ok());
   const std::string format = temp.data() + "/FORMAT";
   for (const std::string text :
        {"ptwopdb data 7\nmade by ptwopd 7.7.7\n", "ptwopdb data 0\n", "ptwopdb data 2", "", "x"}) {
     CAPTURE(text);
     spill(format, text);
-    const auto refused = DataFolder::open(temp.data());
+    const auto refused = open_folder(temp.data());
     REQUIRE_FALSE(refused.ok());
     CHECK(refused.error().code == Code::corrupt);
     CHECK(slurp(format) == text);
@@ -60,10 +60,10 @@ TEST_CASE("another format, a damaged or a missing one is refused and nothing is 
     }
   }
   std::filesystem::remove(format);
-  CHECK(DataFolder::open(temp.data()).ok());
+  CHECK(open_folder(temp.data()).ok());
   std::filesystem::remove(format);
   std::filesystem::create_directory(temp.data() + "/rocksdb");
-  const auto refused = DataFolder::open(temp.data());
+  const auto refused = open_folder(temp.data());
   REQUIRE_FALSE(refused.ok());
   CHECK(refused.error().code == Code::corrupt);
   CHECK_FALSE(std::filesystem::exists(format));
@@ -71,7 +71,7 @@ TEST_CASE("another format, a damaged or a missing one is refused and nothing is 
 
 TEST_CASE("small files are replaced whole") {
   const TempFolder temp;
-  const auto folder = DataFolder::open(temp.data());
+  const auto folder = open_folder(temp.data());
   REQUIRE(folder.ok());
   CHECK_FALSE(folder->read("thing")->has_value());
   spill(folder->in("thing.new"), "left by a crash");

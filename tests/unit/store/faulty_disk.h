@@ -148,6 +148,13 @@ class FaultyDisk final : public rocksdb::FileSystemWrapper {
 
 inline Bytes test_key() { return Bytes(32, 'k'); }
 
+/// Locks the folder and checks its format, as the daemon does.
+inline Result<DataFolder> open_folder(std::string path) {
+  PTWOP_TRY(DataFolder folder, DataFolder::lock(std::move(path)));
+  PTWOP_CHECK(folder.check_format());
+  return folder;
+}
+
 /// A store and what it stands on; `reopen` is a clean restart.
 struct Rig {
   TempFolder temp;
@@ -157,7 +164,7 @@ struct Rig {
 
   Rig() { open(); }
   void open() {
-    auto opened = DataFolder::open(temp.data());
+    auto opened = open_folder(temp.data());
     REQUIRE(opened.ok());
     folder.emplace(std::move(*opened));
     auto made = open_store(*folder, {.key = test_key(), .disk = disk});
@@ -172,6 +179,16 @@ struct Rig {
     close();
     open();
   }
+  /// The size of all files of the database.
+  uint64_t disk_bytes() const {
+    uint64_t bytes = 0;
+    std::error_code error;
+    for (const auto& entry : std::filesystem::directory_iterator(folder->in("rocksdb"), error)) {
+      const uint64_t size = entry.file_size(error);
+      if (!error) bytes += size;  // else it was deleted meanwhile
+    }
+    return bytes;
+  }
 };
 
 /// What a machine that lost its power now would find: the files as they are, nothing closed.
@@ -181,7 +198,7 @@ struct CrashCopy {
   std::unique_ptr<RocksStore> store;
   explicit CrashCopy(const Rig& rig) {
     copy_folder(rig.temp.data(), temp.data());
-    auto opened = DataFolder::open(temp.data());
+    auto opened = open_folder(temp.data());
     REQUIRE(opened.ok());
     folder.emplace(std::move(*opened));
     auto made = open_store(*folder, {test_key()});

@@ -56,7 +56,7 @@ TEST_CASE("what was synced is read again, whatever became of what was not") {
   SUBCASE("a page in its middle is not") { log.replace(damage + 5000, 4096, 4096, '\0'); }
   SUBCASE("it ends in the middle of a page") { log.resize(damage + 5000); }
   spill(path, log);
-  auto folder = DataFolder::open(copy.data());
+  auto folder = open_folder(copy.data());
   REQUIRE(folder.ok());
   auto store = open_store(*folder, {test_key()});
   REQUIRE_MESSAGE(store.ok(), (store.ok() ? "" : store.error().message));
@@ -81,7 +81,7 @@ TEST_CASE("several logs of a daemon that was killed are read to their ends") {
   for (const auto& entry : std::filesystem::directory_iterator(copy.data() + "/rocksdb"))
     logs += entry.path().extension() == ".log";
   CHECK(logs > 1);
-  auto folder = DataFolder::open(copy.data());
+  auto folder = open_folder(copy.data());
   REQUIRE(folder.ok());
   auto store = open_store(*folder, {test_key()});
   REQUIRE_MESSAGE(store.ok(), (store.ok() ? "" : store.error().message));

@@ -205,7 +205,7 @@ TEST_CASE("statistics") {
   Rig rig;
   REQUIRE(rig.store->commit({put(Table::state, "key", Bytes(100000, 'v'))}, true).ok());
   const StoreStats stats = rig.store->stats();
-  CHECK(stats.disk_bytes > 100000);
+  CHECK(rig.disk_bytes() > 100000);
   CHECK(stats.memtable_bytes > 100000);
   CHECK(stats.free_bytes == rig.disk->free_bytes);
   CHECK(stats.writable);
@@ -251,7 +251,7 @@ TEST_CASE("the space of what was erased comes back, also after a restart") {
     for (int i = 0; i < 400; ++i)
       REQUIRE(
           rig.store->commit({put(Table::nodes, "gone" + std::to_string(i), value)}, false).ok());
-    const uint64_t before = rig.store->stats().disk_bytes;
+    const uint64_t before = rig.disk_bytes();
     REQUIRE(before > 400 * value.size());
     if (restart) rig.disk->full_for = ".sst";  // and so it fails at first
     REQUIRE(rig.store->commit({erase_prefix(Table::nodes, "gone")}, true).ok());
@@ -262,9 +262,9 @@ TEST_CASE("the space of what was erased comes back, also after a restart") {
       rig.disk->full_for = nullptr;
       rig.open();
     }
-    for (int i = 0; i < 6000 && rig.store->stats().disk_bytes > before / 10; ++i)
+    for (int i = 0; i < 6000 && rig.disk_bytes() > before / 10; ++i)
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    CHECK(rig.store->stats().disk_bytes < before / 10);
+    CHECK(rig.disk_bytes() < before / 10);
     CHECK(value_of(*rig.store, Table::nodes, "kept") == value);
     CHECK(value_of(*rig.store, Table::nodes, "gone1") == "-");
   }
@@ -282,12 +282,12 @@ TEST_CASE("the space of rows that were erased one by one comes back when that is
     if (i > 0) erasures.push_back({engine::Change::Kind::erase, Table::state, key, {}});
   }
   REQUIRE(rig.store->compact().ok());
-  const uint64_t before = rig.store->stats().disk_bytes;
+  const uint64_t before = rig.disk_bytes();
   REQUIRE(rig.store->commit(erasures, true).ok());
   rig.store->reclaim(Table::state, "row");
-  for (int i = 0; i < 6000 && rig.store->stats().disk_bytes > before / 10; ++i)
+  for (int i = 0; i < 6000 && rig.disk_bytes() > before / 10; ++i)
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  CHECK(rig.store->stats().disk_bytes < before / 10);
+  CHECK(rig.disk_bytes() < before / 10);
   CHECK(value_of(*rig.store, Table::state, "row0").size() == 50'000);
 }
 

@@ -14,7 +14,7 @@ struct Random final : Entropy {
 TEST_CASE("the key is made once, opens with its identity only, and is never guessed anew") {
   REQUIRE(sodium_init() >= 0);
   const TempFolder temp;
-  auto folder = DataFolder::open(temp.data());
+  auto folder = open_folder(temp.data());
   REQUIRE(folder.ok());
   Random random;
   const auto owner = access::Identity::make(random);
