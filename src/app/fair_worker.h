@@ -16,12 +16,37 @@ class FairWorker {
   explicit FairWorker(const char* name) : worker_(name, nullptr) {}
 
   /// From any thread. After stop() the job is destroyed without being run.
-  void run(const std::string& client, Worker::Job job);
+  void run(const std::string& client, Worker::Job job) {
+    const std::lock_guard lock(mutex_);
+    if (stopping_) return;
+    std::deque<Worker::Job>& own = jobs_[client];
+    if (own.empty()) turns_.push_back(client);
+    own.push_back(std::move(job));
+    worker_.run([this] { take_next()(); });
+  }
+
   /// Runs the waiting jobs, then ends the thread.
-  void stop();
+  void stop() {
+    {
+      const std::lock_guard lock(mutex_);
+      stopping_ = true;
+    }
+    worker_.stop();
+  }
 
  private:
-  Worker::Job take_next();
+  Worker::Job take_next() {
+    const std::lock_guard lock(mutex_);
+    const auto own = jobs_.find(turns_.front());
+    turns_.pop_front();
+    Worker::Job job = std::move(own->second.front());
+    own->second.pop_front();
+    if (own->second.empty())
+      jobs_.erase(own);
+    else
+      turns_.push_back(own->first);
+    return job;
+  }
 
   std::mutex mutex_;
   std::unordered_map<std::string, std::deque<Worker::Job>> jobs_;

@@ -1,10 +1,13 @@
 // Divides the process's file descriptor limit into fixed budgets, so that a subsystem that exhausts
 // its own budget cannot starve the others.
 #pragma once
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <cstddef>
 
 #include "base/limits.h"
+#include "base/log.h"
 #include "http/server.h"
 #include "rpc/server.h"
 
@@ -28,6 +31,17 @@ struct OpenFiles {
 };
 
 /// Raises the soft RLIMIT_NOFILE to the hard limit, and returns the limit now in effect.
-OpenFiles raise_open_files();
+inline OpenFiles raise_open_files() {
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return {1024};
+  const rlim_t before = limit.rlim_cur;
+  limit.rlim_cur = limit.rlim_max;
+  if (::setrlimit(RLIMIT_NOFILE, &limit) != 0) limit.rlim_cur = before;
+  const OpenFiles files{static_cast<size_t>(limit.rlim_cur)};
+  if (files.clients() < rpc::kConnectionsMax)
+    log::warn("app", "the open file limit is low (ulimit -n, LimitNOFILE); accepting fewer clients",
+              {{"files", files.all}, {"clients", files.clients()}});
+  return files;
+}
 
 }  // namespace ptwop::app

@@ -1,4 +1,3 @@
 # The daemon's worker threads and queues.
 test('unit app', executable('unit_app', 'fair_worker_test.cpp', 'inbox_test.cpp', 'parallel_loop_test.cpp',
-  files('../../../src/app/fair_worker.cpp', '../../../src/app/parallel_loop.cpp', '../../../src/app/worker.cpp'),
   kwargs: unit_program, dependencies: [base_dep, threads_dep]), suite: 'quick')
