@@ -1,5 +1,7 @@
 // A background thread that reclaims the disk space of erased data while commits and reads continue.
 #pragma once
+#include <algorithm>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -11,16 +13,47 @@ namespace ptwop::store {
 class Reclaimer {
  public:
   explicit Reclaimer(std::function<void()> reclaim) : reclaim_(std::move(reclaim)) {}
+
   /// Waits for the current run, if any, and joins the thread.
-  void stop();
+  void stop() {
+    ask(Request::end);
+    thread_.join();
+  }
+
   /// Requests another run, after the pause that follows the previous one.
   void wake() { ask(Request::due); }
   void wake_at_once() { ask(Request::at_once); }
 
  private:
+  /// After a run, pause this many times as long as the run took. Ranges erased during the pause are
+  /// reclaimed together, which costs little more than reclaiming one of them.
+  static constexpr int kPauseFactor = 10;
+  static constexpr std::chrono::seconds kPauseMax{30};
+
   enum class Request : uint8_t { idle, due, at_once, end };
-  void ask(Request request);
-  void run();
+
+  void ask(Request request) {
+    const std::lock_guard lock(mutex_);
+    request_ = std::max(request_, request);
+    wakes_.notify_one();
+  }
+
+  void run() {
+    using Steady = std::chrono::steady_clock;
+    std::unique_lock lock(mutex_);
+    for (;;) {
+      wakes_.wait(lock, [this] { return request_ != Request::idle; });
+      if (request_ == Request::end) return;
+      request_ = Request::idle;
+      lock.unlock();
+      const auto began = Steady::now();
+      reclaim_();
+      const auto rest =
+          std::min<Steady::duration>(kPauseFactor * (Steady::now() - began), kPauseMax);
+      lock.lock();
+      wakes_.wait_for(lock, rest, [this] { return request_ >= Request::at_once; });
+    }
+  }
 
   const std::function<void()> reclaim_;
   std::mutex mutex_;
