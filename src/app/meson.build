@@ -1,5 +1,5 @@
 app_lib = static_library('app',
-  'commands.cpp', 'config.cpp', 'config_file.cpp', 'daemon.cpp', 'identity_file.cpp', 'kubo_events.cpp', 'notify.cpp',
+  'commands.cpp', 'config.cpp', 'config_file.cpp', 'daemon.cpp', 'identity_file.cpp', 'notify.cpp',
   'passphrase.cpp', 'disk_monitor.cpp', 'repair.cpp', 'scrubber.cpp', 'serve.cpp',
   cpp_args: systemd_dep.found() ? ['-DPTWOP_SYSTEMD'] : [],
   dependencies: [kubo_dep, store_dep, rpc_dep, http_dep, net_dep, boost_dep, cli11_dep, toml_dep, systemd_dep, threads_dep, sodium_dep])

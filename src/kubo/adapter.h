@@ -1,8 +1,12 @@
 // The engine's ports on top of kubo::Client: takes calls on the engine's thread, makes them on the
 // loop's.
 #pragma once
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <utility>
 
 #include "engine/common/ports.h"
 #include "kubo/client.h"
@@ -18,8 +22,9 @@ class Adapter final : public engine::Gossip,
                       public engine::Connections,
                       public engine::LocalBlocks {
  public:
-  Adapter(boost::asio::io_context& loop, Client& client);
-  ~Adapter() override;
+  Adapter(boost::asio::io_context& loop, Client& client)
+      : queue_(std::make_shared<Queue>(loop, client)) {}
+  ~Adapter() override { queue_->client = nullptr; }
 
   void subscribe(const ipld::Cid& channel) override { forward(&Client::subscribe, channel); }
   void unsubscribe(const ipld::Cid& channel) override { forward(&Client::unsubscribe, channel); }
@@ -49,13 +54,47 @@ class Adapter final : public engine::Gossip,
     forward(&Client::send, to, ticket, std::move(message), urgent);
   }
   void drop(const list::PublicKey& peer) override { forward(&Client::drop, peer); }
+
   /// See Client::consumed. It need not be said at once: waking the loop costs more.
-  void consumed(uint64_t link, size_t message_bytes);
+  void consumed(uint64_t link, size_t message_bytes) {
+    enqueue([link, message_bytes](Client& client) { client.consumed(link, message_bytes); },
+            message_bytes > kSmallBytes);
+  }
 
  private:
+  /// Together far less than lane::kWindowBytes.
+  static constexpr size_t kSmallBytes = 4 << 10, kLateMax = 64;
+
   using Call = std::function<void(Client&)>;
-  struct Queue;
-  void enqueue(Call call, bool soon = true);
+  struct Queue {
+    Queue(boost::asio::io_context& io, Client& to) : loop(io), client(&to) {}
+    boost::asio::io_context& loop;
+    Client* client;  ///< Used on the loop's thread only; null once the adapter is gone.
+    std::mutex mutex;
+    std::vector<Call> calls;
+    bool posted = false;
+  };
+
+  void enqueue(Call call, bool soon = true) {
+    {
+      const std::lock_guard lock(queue_->mutex);
+      queue_->calls.push_back(std::move(call));
+      if (queue_->posted || (!soon && queue_->calls.size() < kLateMax)) return;
+      queue_->posted = true;
+    }
+    boost::asio::post(queue_->loop, [queue = queue_] {
+      std::vector<Call> calls;
+      {
+        const std::lock_guard lock(queue->mutex);
+        calls.swap(queue->calls);
+        queue->posted = false;
+      }
+      for (auto& each : calls) {
+        if (queue->client) each(*queue->client);
+      }
+    });
+  }
+
   /// Enqueues a call of the client's `method`, which owns its arguments.
   template <class Method, class... Arguments>
   void forward(Method method, Arguments... arguments) {
