@@ -15,7 +15,6 @@
 #include "base/files.h"
 #include "base/log.h"
 #include "base/parsing.h"
-#include "base/spare_file.h"
 #include "store/database_files.h"
 
 namespace ptwop::store {
@@ -126,10 +125,6 @@ Result<void> DataFolder::remove(std::string_view name) const {
     return files::system_error("remove", in(name));
   if (!files::sync_folder(path_)) return files::system_error("sync", path_);
   return {};
-}
-
-Result<void> DataFolder::write(std::string_view name, BytesView bytes) const {
-  return files::replace(in(name), bytes);
 }
 
 std::optional<std::string> denied_database_file(const std::string& folder) {

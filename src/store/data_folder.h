@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/files.h"
 #include "base/result.h"
+#include "base/spare_file.h"
 
 namespace ptwop::store {
 
@@ -48,7 +49,9 @@ class DataFolder {
   Result<std::optional<Bytes>> read(std::string_view name) const;
   /// Replaces the file durably or not at all: a temporary file (0600), fsync, rename, fsync of the
   /// folder.
-  Result<void> write(std::string_view name, BytesView bytes) const;
+  Result<void> write(std::string_view name, BytesView bytes) const {
+    return files::replace(in(name), bytes);
+  }
   bool has(std::string_view name) const;
   /// Durably; fine if there is none.
   Result<void> remove(std::string_view name) const;

@@ -104,10 +104,6 @@ Result<void> Database::collect(rocksdb::WriteBatch& batch, const engine::Changes
   return {};
 }
 
-Bytes Database::note_of(engine::Table table, BytesView prefix) {
-  return static_cast<char>(table) + Bytes(prefix);
-}
-
 std::vector<Bytes> Database::erased() const {
   std::vector<Bytes> notes;
   const std::unique_ptr<rocksdb::Iterator> at(
@@ -126,10 +122,6 @@ bool Database::reclaim(BytesView note, std::atomic<bool>& cancel) const {
   options.canceled = &cancel;
   return db_->CompactRange(options, family(static_cast<engine::Table>(note[0])), &first, &last)
       .ok();
-}
-
-rocksdb::Status Database::remember(BytesView note) const {
-  return db_->Put(rocksdb::WriteOptions(), families_[0], slice(note), {});
 }
 
 rocksdb::Status Database::forget(const std::vector<Bytes>& notes) const {

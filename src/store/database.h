@@ -43,15 +43,22 @@ class Database {
 
   /// Encodes a table and key prefix as a note. The note is stored, in a column family that the
   /// engine does not use, when the prefix is erased.
-  static Bytes note_of(engine::Table table, BytesView prefix);
+  static Bytes note_of(engine::Table table, BytesView prefix) {
+    return static_cast<char>(table) + Bytes(prefix);
+  }
+
   /// Returns the notes of erased prefixes whose disk space is not reclaimed yet. The notes are
   /// persistent, so they survive a restart.
   std::vector<Bytes> erased() const;
   /// Compacts the key range of `note` to free its disk space. Returns false if the compaction
   /// failed or `cancel` became true.
   bool reclaim(BytesView note, std::atomic<bool>& cancel) const;
+
   /// Stores a note, so that its range is reclaimed even after a restart.
-  rocksdb::Status remember(BytesView note) const;
+  rocksdb::Status remember(BytesView note) const {
+    return db_->Put(rocksdb::WriteOptions(), families_[0], slice(note), {});
+  }
+
   /// Deletes these notes from the database.
   rocksdb::Status forget(const std::vector<Bytes>& notes) const;
 

@@ -4,11 +4,6 @@
 
 namespace ptwop::store {
 
-uint64_t Gaps::epoch() const {
-  const std::lock_guard lock(mutex_);
-  return epoch_;
-}
-
 Gaps::Map::iterator Gaps::first_ending_after(Map& map, BytesView key) {
   const auto next = map.upper_bound(key);
   return next != map.begin() && std::prev(next)->second.until > key ? std::prev(next) : next;
@@ -54,11 +49,6 @@ void Gaps::begin_write(const engine::Changes& changes) {
       cut(of(change.table), change.key, after.assign(change.key) += '\0');
 }
 
-void Gaps::end_write() {
-  const std::lock_guard lock(mutex_);
-  writing_ = nullptr;
-}
-
 void Gaps::track(const engine::Changes& changes) {
   auto& [table, range, written] = *watch_;
   for (const engine::Change& change : changes) {
@@ -91,11 +81,6 @@ void Gaps::add_watched(const std::vector<Gap>& found) {
   watch_.reset();
   const auto last_use = [](const Map::value_type& gap) { return gap.second.used; };
   while (map.size() > kPerTableMax) map.erase(std::ranges::min_element(map, {}, last_use));
-}
-
-void Gaps::clear() {
-  const std::lock_guard lock(mutex_);
-  for (Map& map : tables_) map.clear();
 }
 
 }  // namespace ptwop::store

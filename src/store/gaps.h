@@ -25,14 +25,21 @@ class Gaps {
  public:
   static constexpr size_t kPerTableMax = 1024;
 
-  uint64_t epoch() const;
+  uint64_t epoch() const {
+    const std::lock_guard lock(mutex_);
+    return epoch_;
+  }
+
   /// Returns the first gap (the last if `reverse`) that overlaps `range`, was added by `epoch` and
   /// is gone by `range.gone_ms`.
   std::optional<Gap> find(engine::Table table, const Gap& range, bool reverse, uint64_t epoch);
 
   /// Call these around each write, one write at a time. `changes` must live until `end_write`.
   void begin_write(const engine::Changes& changes);
-  void end_write();
+  void end_write() {
+    const std::lock_guard lock(mutex_);
+    writing_ = nullptr;
+  }
 
   /// Starts to track the writes to `range`. Returns false if another range is being watched.
   bool watch(engine::Table table, const Gap& range);
@@ -40,7 +47,10 @@ class Gaps {
   void add_watched(const std::vector<Gap>& found);
 
   /// Call when the database is closed: it may come back without its last deletions.
-  void clear();
+  void clear() {
+    const std::lock_guard lock(mutex_);
+    for (Map& map : tables_) map.clear();
+  }
 
  private:
   /// The ends that survive a write inside a gap. Only the first write splits a gap in two, so a
