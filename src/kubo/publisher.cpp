@@ -14,10 +14,6 @@ constexpr unsigned kTriesMax = 3;
 constexpr unsigned kRefusedMax = 12;  ///< More in a row than others can overtake.
 constexpr const char* kNobodysTopic = "ptwop/1/try";
 
-// Its number is not above all that were seen: another daemon beside this Kubo spoke at the same
-// time, or Kubo's numbers are behind.
-bool refused(const Result<Bytes>& body) { return error_says(body, "validation ignored"); }
-
 }  // namespace
 
 bool Publisher::add(const ipld::Cid& channel, Bytes message) {
@@ -65,7 +61,9 @@ void Publisher::send() {
 
 void Publisher::on_sent(const Result<Bytes>& body) {
   const ipld::Cid channel = in_flight_.channel;
-  const bool again = refused(body);
+  // Its number is not above all that were seen: another daemon beside this Kubo spoke at the same
+  // time, or Kubo's numbers are behind.
+  const bool again = error_says(body, "validation ignored");
   if (again && ++in_flight_.tries < (channel ? kTriesMax : kRefusedMax)) return send();
   in_flight_ = {};
   to_try_ |= again && channel;

@@ -77,6 +77,42 @@ long status_of(CURL* easy) {
   return status;
 }
 
+void add_headers(Transfer& transfer, const std::string& boundary) {
+  curl_slist* list = nullptr;
+  auto add = [&list](const std::string& line) { list = curl_slist_append(list, line.c_str()); };
+  add("Expect:");  // a round trip before every larger body, for nothing
+  add("Accept:");
+  add(transfer.sent_body.empty() ? "Content-Type:"
+                                 : "Content-Type: multipart/form-data; boundary=" + boundary);
+  for (const auto& line : transfer.request.headers) add(line);
+  transfer.headers.reset(list);
+}
+
+void set_options(Transfer& transfer) {
+  CURL* easy = transfer.easy.get();
+  const auto& request = transfer.request;
+  curl_easy_setopt(easy, CURLOPT_URL, request.url.c_str());
+  if (!request.unix_path.empty())
+    curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, request.unix_path.c_str());
+  curl_easy_setopt(easy, CURLOPT_HTTPHEADER, transfer.headers.get());
+  curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE,
+                   static_cast<curl_off_t>(transfer.sent_body.size()));
+  curl_easy_setopt(easy, CURLOPT_POSTFIELDS, transfer.sent_body.data());
+  curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
+  curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, static_cast<long>(request.total_timeout_ms));
+  curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, transfer.error_text);
+  curl_easy_setopt(easy, CURLOPT_PRIVATE, &transfer);
+  curl_easy_setopt(easy, CURLOPT_USERAGENT, "ptwopd/" PTWOP_VERSION);
+  curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
+  curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
+  curl_easy_setopt(easy, CURLOPT_FOLLOWLOCATION, 0L);
+  curl_easy_setopt(easy, CURLOPT_PROXY, "");
+  curl_easy_setopt(easy, CURLOPT_NOPROXY, "*");
+  curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
+  curl_easy_setopt(easy, CURLOPT_TCP_NODELAY, 1L);
+  curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
+}
+
 }  // namespace
 
 struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
@@ -296,46 +332,6 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
   std::vector<Id> news;  ///< Those with on_open or on_data that have something to tell.
   std::unordered_map<curl_socket_t, std::shared_ptr<Watch>> watches;
 };
-
-namespace {
-
-void add_headers(Transfer& transfer, const std::string& boundary) {
-  curl_slist* list = nullptr;
-  auto add = [&list](const std::string& line) { list = curl_slist_append(list, line.c_str()); };
-  add("Expect:");  // a round trip before every larger body, for nothing
-  add("Accept:");
-  add(transfer.sent_body.empty() ? "Content-Type:"
-                                 : "Content-Type: multipart/form-data; boundary=" + boundary);
-  for (const auto& line : transfer.request.headers) add(line);
-  transfer.headers.reset(list);
-}
-
-void set_options(Transfer& transfer) {
-  CURL* easy = transfer.easy.get();
-  const auto& request = transfer.request;
-  curl_easy_setopt(easy, CURLOPT_URL, request.url.c_str());
-  if (!request.unix_path.empty())
-    curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, request.unix_path.c_str());
-  curl_easy_setopt(easy, CURLOPT_HTTPHEADER, transfer.headers.get());
-  curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE,
-                   static_cast<curl_off_t>(transfer.sent_body.size()));
-  curl_easy_setopt(easy, CURLOPT_POSTFIELDS, transfer.sent_body.data());
-  curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
-  curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, static_cast<long>(request.total_timeout_ms));
-  curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, transfer.error_text);
-  curl_easy_setopt(easy, CURLOPT_PRIVATE, &transfer);
-  curl_easy_setopt(easy, CURLOPT_USERAGENT, "ptwopd/" PTWOP_VERSION);
-  curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
-  curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
-  curl_easy_setopt(easy, CURLOPT_FOLLOWLOCATION, 0L);
-  curl_easy_setopt(easy, CURLOPT_PROXY, "");
-  curl_easy_setopt(easy, CURLOPT_NOPROXY, "*");
-  curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(easy, CURLOPT_TCP_NODELAY, 1L);
-  curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
-}
-
-}  // namespace
 
 HttpClient::HttpClient(asio::io_context& loop) : impl_(std::make_shared<Impl>(loop)) {}
 HttpClient::~HttpClient() = default;
