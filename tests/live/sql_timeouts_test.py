@@ -1,6 +1,6 @@
 """A slow SQL statement ends at its deadline, when its client leaves, and at shutdown.
 
-Run it when you change `sql/sqlite/watchdog`, `sql/sqlite/functions`, `sql/sqlite/json_patch`.
+Run it when you change `sql/sqlite/watchdog`, `sql/sqlite/functions`.
 """
 
 import contextlib
