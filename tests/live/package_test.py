@@ -109,7 +109,9 @@ class Package(fixtures.FolderCase):
         # The second daemon still runs the released program.
         self.machine.run("ptwopctl --sync kv put notes greeting upgraded")
         self.assertEqual(self.machine.run("ptwopctl --socket /two/rpc.sock --raw kv get notes greeting").stdout.strip(), "upgraded")
-        self.machine.run("grep '# edited' /etc/ptwop/ptwopd.toml && systemctl is-active ptwopd-backup.timer && systemctl start ptwopd-backup")
+        self.machine.run(
+            "grep '# edited' /etc/ptwop/ptwopd.toml && systemctl is-active ptwopd-backup.timer && systemctl start ptwopd-backup"
+        )
 
     def units(self):
         """Whether the service and the socket are enabled, and whether they are active."""

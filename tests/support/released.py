@@ -233,12 +233,18 @@ def write_own_schema(daemon, other):
     daemon.call("channel.create", name="stock", type="tables", schema="own")
     daemon.call("channel.grant", channel="stock", id=other.call("identity.show")["id"], role="write")
     migrate(daemon, MIGRATIONS[:1])
-    execute(daemon, "WITH n(i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM n LIMIT 20) INSERT INTO people SELECT i, 'somebody ' || i, i FROM n")
+    execute(
+        daemon, "WITH n(i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM n LIMIT 20) INSERT INTO people SELECT i, 'somebody ' || i, i FROM n"
+    )
     carry(daemon, other, names)
     migrate(other, MIGRATIONS[:1])
     migrate(daemon, MIGRATIONS[1:])
     execute(daemon, "INSERT INTO people VALUES (100, 'twice', x'00ff')", "UPDATE people SET name = 'here', more = NULL WHERE id = 2")
-    execute(other, "INSERT INTO people VALUES (101, 'twice', 0), (102, '日本語', 0)", "UPDATE people SET title = 'there ' || id WHERE id IN (2, 3)")
+    execute(
+        other,
+        "INSERT INTO people VALUES (101, 'twice', 0), (102, '日本語', 0)",
+        "UPDATE people SET title = 'there ' || id WHERE id IN (2, 3)",
+    )
     carry(other, daemon, names)
     assert {conflict["kind"] for conflict in show(daemon, "stock")["conflicts"]} == {"unique", "value"}
     return names
