@@ -223,8 +223,8 @@ def execute(daemon, *statements, **options):
 
 
 def migrate(daemon, versions):
-    for statements in versions:
-        execute(daemon, *statements, migration=True)
+    """Runs all versions as one migration, as tools do."""
+    execute(daemon, *(sql for statements in versions for sql in statements), migration=True)
 
 
 def write_own_schema(daemon, other):
