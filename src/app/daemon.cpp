@@ -221,7 +221,8 @@ class Daemon {
 
   // On the files' thread. While the engine looks whether there are channels nobody may make one,
   // and afterwards the daemon ends: the new identity is for the next start.
-  void import_identity(const std::string& from, std::function<void(Result<rpc::Imported>)> done) {
+  void import_identity(const std::string& from,
+                       const std::function<void(Result<rpc::Imported>)>& done) {
     auto fresh = read_new_identity(from);
     if (!fresh) return done(fresh.error());
     const rpc::Imported imported{fresh->did, fresh->did != backend_.identity,

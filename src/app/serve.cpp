@@ -28,7 +28,7 @@ Result<void> hand_over(const store::DataFolder& folder, BytesView key,
   Result<bool> handed = false;
   engine.hand_over(next, [&](Result<bool> done) { handed = std::move(done); });
   engine.turn();
-  PTWOP_CHECK(handed);
+  if (!handed) return handed.error();
   return {};
 }
 

@@ -135,7 +135,7 @@ Result<void> Roles::evaluate() {
           if (!membership_->apply_again(node, *ops, outer, list->record.grant, world_.me))
             world_.refuse("void");
     }));
-    PTWOP_CHECK(result);
+    if (!result) return result;
   }
   grew_ = true;
   return {};
