@@ -34,10 +34,18 @@ class Client:
     def __init__(self, daemon, channel):
         self.daemon, self.channel = daemon, channel
         self.sent, self.acknowledged = set(), set()
+        self.failure = None
+
+    @contextlib.contextmanager
+    def noting_failure(self):
+        try:
+            yield
+        except (OSError, RpcError) as error:
+            self.failure = error
 
     def run(self, stopping):
         while not stopping.is_set():
-            with contextlib.suppress(OSError, RpcError), self.daemon.connect(validate=False) as connection:
+            with self.noting_failure(), self.daemon.connect(validate=False) as connection:
                 while not stopping.wait(PAUSE_S):
                     key = f"{self.daemon.folder.name}/{len(self.sent)}"
                     self.sent.add(key)
@@ -113,7 +121,14 @@ class FromLastRelease(fixtures.FolderCase):
 
     def wait_for_writes(self, clients):
         before = [len(client.acknowledged) for client in clients]
-        wait_until(lambda: all(len(client.acknowledged) >= count + WRITES_PER_STEP for client, count in zip(clients, before)))
+
+        def behind():
+            return [client for client, count in zip(clients, before) if len(client.acknowledged) < count + WRITES_PER_STEP]
+
+        try:
+            wait_until(lambda: not behind())
+        except AssertionError:
+            self.fail([(client.daemon.folder.name, client.channel, len(client.acknowledged), client.failure) for client in behind()])
 
     def share_new_type(self, upgraded, *released):
         """The released daemons store a channel of a new type, which they can show only after their upgrade."""
