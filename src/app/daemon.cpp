@@ -167,9 +167,9 @@ class Daemon {
     engine_worker_.run([this, jobs = std::move(all)] {
       if (!engine_) return;
       for (const EngineJob& job : jobs) {
-        if (!turn_began_ms_) turn_began_ms_ = app::mono_ms();
+        if (!turn_began_ms_) turn_began_ms_ = steady_ms();
         job(*engine_);
-        if (app::mono_ms() - *turn_began_ms_ >= kTurnMsMax) engine_turn();
+        if (steady_ms() - *turn_began_ms_ >= kTurnMsMax) engine_turn();
       }
     });
   }
@@ -177,8 +177,8 @@ class Daemon {
   uint64_t engine_turn() {
     if (!engine_) return 0;
     turn_began_ms_.reset();
-    if (app::mono_ms() >= tick_at_ms_) engine_->tick();
-    tick_at_ms_ = std::max(engine_->turn(), app::mono_ms() + 1);
+    if (steady_ms() >= tick_at_ms_) engine_->tick();
+    tick_at_ms_ = std::max(engine_->turn(), steady_ms() + 1);
     return tick_at_ms_;
   }
 
@@ -190,7 +190,7 @@ class Daemon {
   }
 
   // On the files' thread.
-  Result<rpc::BackupDone> back_up(const rpc::BackupRequest& wanted) {
+  Result<BackupDone> back_up(const rpc::BackupRequest& wanted) {
     PTWOP_CHECK(disk_.check_accessible());
     store::BackupOptions options{
         .keep = wanted.keep, .check_source = backend_.disk.check, .force = wanted.force};
@@ -207,16 +207,14 @@ class Daemon {
       backend_.progress->tell(done, all);
       return !backend_.ending();
     };
-    PTWOP_TRY(const auto done, store::back_up(folder_, *store_, backend_.identity, wanted.to,
-                                              backend_.clock->wall_ms(), progress, options));
+    PTWOP_TRY(auto done, store::back_up(folder_, *store_, backend_.identity, wanted.to,
+                                        backend_.clock->wall_ms(), progress, options));
     for (const auto& [name, channel] : channels)
       channel->saved_nodes = options.channels.at(store::backup_channel_id(channel->address)).nodes;
     log::info("app", "backed up",
               {{"to", wanted.to}, {"bytes", done.bytes}, {"copied_bytes", done.copied_bytes}});
     note_key_saved();
-    return rpc::BackupDone{done.files,    done.bytes,       done.copied_files, done.copied_bytes,
-                           done.identity, done.keep,        done.older,        done.damaged,
-                           done.aside,    done.previous_ms, done.warning};
+    return done;
   }
 
   // On the files' thread. While the engine looks whether there are channels nobody may make one,

@@ -30,7 +30,7 @@ class SystemClock final : public Clock {
     const uint64_t now_ms = machine_ms();
     return corrected(now_ms) - now_ms;
   }
-  uint64_t mono_ms() const override { return app::mono_ms(); }
+  uint64_t mono_ms() const override { return steady_ms(); }
 
   /// Identifies the monotonic clock (engine::Ports::clock_id) by the kernel's boot id and the
   /// clock's offset in this time namespace. Empty if the boot id is not available.

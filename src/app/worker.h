@@ -9,14 +9,9 @@
 #include <thread>
 #include <vector>
 
-namespace ptwop::app {
+#include "base/steady_clock.h"
 
-/// CLOCK_MONOTONIC in ms.
-inline uint64_t mono_ms() {
-  using namespace std::chrono;
-  return static_cast<uint64_t>(
-      duration_cast<milliseconds>(steady_clock::now().time_since_epoch()).count());
-}
+namespace ptwop::app {
 
 /// Takes all that waits at once, runs it, then calls `after_each_batch`, which says when it wants
 /// to be called again at the latest although nothing came (mono ms; 0: never).
@@ -57,7 +52,7 @@ class Worker {
 
  private:
   void loop() {
-    uint64_t due_ms = after_ ? mono_ms() : 0;
+    uint64_t due_ms = after_ ? steady_ms() : 0;
     std::vector<Job> batch;
     for (;;) {
       {

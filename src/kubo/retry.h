@@ -9,13 +9,9 @@
 #include <random>
 #include <utility>
 
-namespace ptwop::kubo {
+#include "base/steady_clock.h"
 
-inline uint64_t steady_ms() {
-  using namespace std::chrono;
-  return static_cast<uint64_t>(
-      duration_cast<milliseconds>(steady_clock::now().time_since_epoch()).count());
-}
+namespace ptwop::kubo {
 
 /// One thing to do later; on the loop's thread. Nothing runs after it is destroyed.
 class Retry {

@@ -36,7 +36,7 @@ Core::Core(Config start)
       persistent_(start.persistent),
       members_(std::move(start.members)),
       log_(std::move(start.log)),
-      seed_(start.seed),
+      jitter_(start.seed),
       committed_(start.applied),
       lost_log_(start.lost_log) {
   if (start.elected) become_leader();
@@ -79,18 +79,9 @@ void Core::quiesce() {
   election_timeout_ = kElectionTicks + kWakeTimeoutTicks + (random_timeout() - kElectionTicks) / 3;
 }
 
-/// SplitMix64 (G. Steele, D. Lea, C. Flood, 2014).
-uint64_t Core::random() {
-  seed_ += 0x9e3779b97f4a7c15;
-  uint64_t bits = seed_;
-  bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
-  bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
-  return bits ^ bits >> 31;
-}
-
 /// Returns a random election timeout, which breaks ties between candidates.
 unsigned Core::random_timeout() {
-  return kElectionTicks + static_cast<unsigned>(random() % kElectionTicks);
+  return kElectionTicks + static_cast<unsigned>(jitter_.next() % kElectionTicks);
 }
 
 void Core::send(Message message) {
@@ -443,7 +434,7 @@ void Core::promote_learner() {
 /// has nothing to recover for.
 void Core::recover() {
   if (!is_member(me_) || recovery_index_ != 0) return;
-  if (recovery_id_ == 0) recovery_id_ = random() | 1;
+  if (recovery_id_ == 0) recovery_id_ = jitter_.next() | 1;
   send({.kind = Message::Kind::read_index,
         .to = *leader_,
         .lost_log = true,

@@ -21,6 +21,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/jitter.h"
 #include "raft/log.h"
 #include "raft/message.h"
 
@@ -212,14 +213,13 @@ class Core {
   void add_missing_peers();
   void promote_learner();
   void send_timeout_now();
-  uint64_t random();
   unsigned random_timeout();
 
   const Id me_;
   PersistentState persistent_, last_persisted_ = persistent_;
   Members members_;
   Log log_;
-  uint64_t seed_;
+  Jitter jitter_;
   uint64_t committed_, applied_ = committed_;
   bool lost_log_, persisted_lost_log_ = lost_log_;
   /// With `lost_log_`: the id of this process's recovery request, and the index that must be

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "base/backup_done.h"
 #include "base/clock.h"
 #include "engine/common/connectivity.h"
 #include "engine/common/directory.h"
@@ -56,16 +57,6 @@ struct KuboSnapshot {
   std::map<std::string, uint64_t> streams_refused = {};  ///< By cause.
 };
 
-struct BackupDone {
-  uint64_t files = 0, bytes = 0;                ///< Of the whole backup.
-  uint64_t copied_files = 0, copied_bytes = 0;  ///< Now.
-  bool identity = false;                        ///< The private key is in it.
-  uint64_t keep = 1;
-  std::vector<std::string> older, damaged;  ///< Paths of older generations.
-  std::vector<std::string> aside = {};      ///< These three: see store::BackupDone.
-  uint64_t previous_ms = 0;
-  std::string warning = {};
-};
 struct BackupRequest {
   std::string to;
   uint64_t keep = 0;  ///< 0 if the caller gave none.

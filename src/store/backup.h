@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 
+#include "base/backup_done.h"
 #include "store/data_folder.h"
 #include "store/rocks_store.h"
 
@@ -25,18 +26,6 @@ inline constexpr const char* kOpenChannels = "open-channels";
 inline constexpr const char* kMemberNames = "member-names";
 /// The file in the data folder that records the backups. It is not part of them.
 inline constexpr const char* kBackupFolders = "backup-folders";
-
-struct BackupDone {
-  uint64_t files = 0, bytes = 0;                ///< Of the whole backup.
-  uint64_t copied_files = 0, copied_bytes = 0;  ///< Now: the rest was there from last time.
-  bool identity = false;                        ///< The private key is in it.
-  uint64_t keep = 1;                            ///< How many generations the folder keeps.
-  std::vector<std::string> older;               ///< The lists of older generations, oldest first.
-  std::vector<std::string> damaged;             ///< Those of `older` that cannot be restored.
-  std::vector<std::string> aside;               ///< The lists that are kept beyond `keep`.
-  uint64_t previous_ms = 0;  ///< When the folder's previous generation was made; 0 if it had none.
-  std::string warning;       ///< Set if this backup has set that generation aside.
-};
 
 /// A channel, as a generation records it.
 struct BackupChannel {

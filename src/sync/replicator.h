@@ -13,6 +13,7 @@
 #include <set>
 #include <vector>
 
+#include "base/jitter.h"
 #include "sync/message.h"
 #include "sync/release.h"
 
@@ -51,24 +52,6 @@ struct Peer {
   uint64_t same_version = 0;   ///< What we held at its last digest, if that equalled ours.
   uint64_t stuck_ms = 0;       ///< Since when it takes nothing of what it lacks; 0: it does…
   uint64_t deaf_until_ms = 0;  ///< …and so long it does not seem to hear our topic.
-};
-
-/// Small deterministic generator (splitmix64, https://prng.di.unimi.it/splitmix64.c) for jitter:
-/// not for secrets.
-class Jitter {
- public:
-  explicit Jitter(uint64_t seed) : state_(seed) {}
-  uint64_t next() {
-    uint64_t z = (state_ += 0x9e3779b97f4a7c15u);
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return z ^ (z >> 31);
-  }
-  /// Both bounds are inclusive.
-  uint64_t between(uint64_t low, uint64_t high) { return low + next() % (high - low + 1); }
-
- private:
-  uint64_t state_;
 };
 
 /// How a clock has reached this replica.

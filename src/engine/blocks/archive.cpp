@@ -16,9 +16,7 @@ class Archive {
       : store_(store), channel_(channel), of_(of), take_(take) {}
 
   Result<ArchiveDone> read() {
-    PTWOP_TRY(const auto bytes, store_.get(Table::meta, meta_key(Meta::channel, channel_.number)));
-    if (!bytes) return channel_left(channel_.name);
-    PTWOP_TRY(const ChannelRecord record, decode_channel(*bytes));
+    PTWOP_TRY(const auto record, read_channel_record(store_, channel_.number, channel_.name));
     if (record.manifest.empty())
       return fail(Code::no_manifest, "the channel's manifest has not arrived yet: try again");
     PTWOP_TRY(const auto lists, read_lists(store_, channel_.number));

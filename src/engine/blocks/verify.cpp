@@ -16,12 +16,6 @@ constexpr size_t kBlocksAtOnce = 16;
 constexpr size_t kLackingMax = 100;
 constexpr unsigned kDepthMax = list::kLevelsMax + 2;
 
-Result<ChannelRecord> channel_record(const StateStore& store, const ChannelView& channel) {
-  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key(Meta::channel, channel.number)));
-  if (!bytes) return channel_left(channel.name);
-  return decode_channel(*bytes);
-}
-
 /// As far as they can be read; the others are `damaged`.
 Result<std::map<list::ListId, ListRecord>> read_records(const StateStore& store, uint32_t channel,
                                                         std::set<list::ListId>& damaged) {
@@ -45,7 +39,7 @@ class Lookup {
       : store_(store), channel_(channel), looked_(looked) {}
 
   Result<Checked> run() {
-    PTWOP_TRY(const ChannelRecord record, channel_record(store_, channel_));
+    PTWOP_TRY(const auto record, read_channel_record(store_, channel_.number, channel_.name));
     if (record.manifest.empty())
       return fail(Code::no_manifest, "the channel's manifest has not arrived yet: try again");
     if (ipld::Cid::of(record.manifest) != channel_.cid)
@@ -55,7 +49,8 @@ class Lookup {
       for (const auto& [id, list] : lists)
         if (list.name.control == control) PTWOP_CHECK(check(id, list));
     PTWOP_CHECK(find_strangers(lists));
-    PTWOP_CHECK(channel_record(store_, channel_));  // else all that is missing was left
+    // If the channel was left meanwhile, that is why blocks are missing.
+    PTWOP_CHECK(read_channel_record(store_, channel_.number, channel_.name));
     return std::move(out_);
   }
 
@@ -80,11 +75,7 @@ class Lookup {
   }
 
   Result<std::optional<ListRecord>> read_record(const list::ListId& id) const {
-    PTWOP_TRY(const auto bytes,
-              store_.get(Table::meta, meta_key(Meta::list, channel_.number, id.view())));
-    if (!bytes) return std::optional<ListRecord>();
-    PTWOP_TRY(ListRecord record, decode_list(*bytes));
-    return std::optional(std::move(record));
+    return read_list_record(store_, channel_.number, id);
   }
 
   // --- one list ----------------------------------------------------------------------------------

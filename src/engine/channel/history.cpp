@@ -13,8 +13,8 @@ namespace {
 /// Returns an empty record for a list that is unknown here.
 Result<ListRecord> stored_list(const StoreReader& store, uint32_t channel,
                                const list::ListId& list) {
-  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key(Meta::list, channel, list.view())));
-  return bytes ? decode_list(*bytes) : ListRecord{};
+  PTWOP_TRY(const auto record, read_list_record(store, channel, list));
+  return record.value_or(ListRecord{});
 }
 
 }  // namespace

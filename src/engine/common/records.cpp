@@ -98,6 +98,21 @@ Result<ListRecord> decode_list(BytesView bytes) {
   return record;
 }
 
+Result<ChannelRecord> read_channel_record(const StoreReader& store, uint32_t channel,
+                                          const std::string& name) {
+  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key(Meta::channel, channel)));
+  if (!bytes) return channel_left(name);
+  return decode_channel(*bytes);
+}
+
+Result<std::optional<ListRecord>> read_list_record(const StoreReader& store, uint32_t channel,
+                                                   const list::ListId& list) {
+  PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key(Meta::list, channel, list.view())));
+  if (!bytes) return std::optional<ListRecord>();
+  PTWOP_TRY(ListRecord record, decode_list(*bytes));
+  return std::optional(std::move(record));
+}
+
 Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel) {
   std::map<list::ListId, ListRecord> lists;
   const Bytes prefix = meta_key(Meta::list, channel);

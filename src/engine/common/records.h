@@ -61,6 +61,9 @@ struct ChannelRecord {
 };
 Bytes encode(const ChannelRecord& record);
 Result<ChannelRecord> decode_channel(BytesView bytes);
+/// Fails with channel_left(name) if the store has no such channel.
+Result<ChannelRecord> read_channel_record(const StoreReader& store, uint32_t channel,
+                                          const std::string& name);
 
 struct ListRecord {
   list::ListName name;
@@ -94,6 +97,9 @@ struct ListRecord {
 };
 Bytes encode(const ListRecord& record);
 Result<ListRecord> decode_list(BytesView bytes);
+/// Returns no value for a list that is unknown here.
+Result<std::optional<ListRecord>> read_list_record(const StoreReader& store, uint32_t channel,
+                                                   const list::ListId& list);
 /// All lists of a channel.
 Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel);
 

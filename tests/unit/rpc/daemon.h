@@ -150,10 +150,10 @@ struct Backing {
     backend.directory = &engine.directory();
     backend.store = &store;
     backend.ending = [this] { return ending.load(); };
-    backend.files.backup = [](const rpc::BackupRequest& wanted) -> Result<rpc::BackupDone> {
+    backend.files.backup = [](const rpc::BackupRequest& wanted) -> Result<BackupDone> {
       const std::string& to = wanted.to;
       std::filesystem::create_directory(to);
-      return rpc::BackupDone{9, 41822, 9, 41822, true, 1, {}, {}};
+      return BackupDone{9, 41822, 9, 41822, true, 1, {}, {}};
     };
     backend.files.export_identity = [](const std::string& to, bool) -> Result<void> {
       std::ofstream(to) << "a key";
