@@ -86,6 +86,7 @@ CborWriter& CborWriter::integer(int64_t value) {
   if (value >= 0) return item(kUint, static_cast<uint64_t>(value));
   return item(kNint, ~static_cast<uint64_t>(value));  // −1 − value, in two's complement
 }
+// The low 5 bits are the simple value, and item() adds the major type.
 CborWriter& CborWriter::boolean(bool value) { return item(kSimple, (value ? kTrue : kFalse) & 31); }
 CborWriter& CborWriter::null() { return item(kSimple, kNull & 31); }
 CborWriter& CborWriter::real(double finite) {

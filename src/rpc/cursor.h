@@ -27,7 +27,7 @@ struct PageOf {
   }
 };
 
-// The page's mark, the channel's mark, the place.
+/// Returns the base64url of the page's mark, the channel's mark and the place.
 inline std::string cursor_from(const PageOf& page, const ipld::Cid& channel, BytesView place) {
   return base64url(page.mark() + mark_of(channel) + Bytes(place));
 }

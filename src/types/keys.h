@@ -1,5 +1,5 @@
 // Keys and values of the types' state: order-preserving encodings. Local to a replica; never sent
-// or signed.
+// or signed. Also the scans over such keys.
 #pragma once
 #include "types/type.h"
 

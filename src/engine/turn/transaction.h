@@ -1,5 +1,5 @@
 // What one turn changes, not yet committed, laid over the store: reads see it, the commit takes it,
-// a failure drops it.
+// a failure drops it. Also a channel's view of the transaction, and the journal of changed rows.
 #pragma once
 #include <array>
 #include <map>

@@ -51,7 +51,9 @@ struct World {
 
   /// Allocates the number that prefixes the rows of a new channel or partition in the store.
   uint32_t take_number() {
-    turn.txn.put(Table::meta, meta_key(Meta::next_number), channel_prefix(next_number + 1));
+    Bytes next;
+    append_be32(next, next_number + 1);
+    turn.txn.put(Table::meta, meta_key(Meta::next_number), std::move(next));
     turn.sync_with_commit();
     return next_number++;
   }

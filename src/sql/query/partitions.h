@@ -69,6 +69,7 @@ class Partitions {
   std::set<std::string> omitted_;
 };
 
+/// One table from all partitions, as a SQLite virtual table (partition_table.cpp).
 struct PartitionedTable {
   Partitions* partitions;
   std::string table;
