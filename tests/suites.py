@@ -1,6 +1,6 @@
 """The catalogue of suites: which exist, when they run, and what they need. tests/run.py runs them.
 
-A suite is a test of meson, a file tests/KIND/NAME_test.py, or the linters. A Python file may set these to literals:
+A suite is a test of meson, a file tests/KIND/NAME_test.py, or the linters. A Python file may set these to literals, on one line each:
 
     TIME_LIMIT_S = 1800                    the runner kills the suite after this time
     RUNS_ALONE = True                      it runs after the other suites, by itself
@@ -19,6 +19,7 @@ import sys
 
 REPO = pathlib.Path(__file__).resolve().parents[1]
 PYTHON_KINDS = ("live", "kubo", "crash", "sim", "fuzz", "unit")
+SETTING = re.compile(r"^(?:TIME_LIMIT_S|RUNS_ALONE|BUILD_TARGETS|ASAN_TARGETS) = .*", re.MULTILINE)
 SUITE_LIMIT_S = 900
 LINT_LIMIT_S = 1800
 SANITIZED_FACTOR = 5  # how much longer a suite may take under a sanitizer
@@ -89,10 +90,11 @@ def meson_suites(build):
 
 
 def python_suite(path, build):
-    """Reads the suite's settings without importing it."""
+    """Reads the suite's settings without importing it. Parsing all suites whole would take a second."""
     text = path.read_text()
-    module = ast.parse(text)
-    assigned = {ast.unparse(name): line.value for line in module.body if isinstance(line, ast.Assign) for name in line.targets}
+    docstring = re.match(r'(?:#!.*\n)?"""((?s:.*?))"""', text)
+    settings = ast.parse("\n".join(SETTING.findall(text)))
+    assigned = {ast.unparse(name): line.value for line in settings.body for name in line.targets}
 
     def setting(name, default):
         return ast.literal_eval(assigned[name]) if name in assigned else default
@@ -106,7 +108,7 @@ def python_suite(path, build):
         [sys.executable, str(REPO / "tests/support/run_suite.py"), str(path)],
         setting("TIME_LIMIT_S", SUITE_LIMIT_S),
         {},
-        description=" ".join((ast.get_docstring(module) or "").partition("\n\n")[0].split()),
+        description=" ".join((docstring[1] if docstring else "").partition("\n\n")[0].split()),
         levels=levels(name in QUICK or kind == "unit", name in DEEP or "\nfrom slow import" in text),
         targets=tuple(targets),
         alone=setting("RUNS_ALONE", False),
