@@ -16,7 +16,7 @@ import tarfile
 import tempfile
 import time
 
-from daemon import REPO, Daemon, wait_until
+from daemon import PATIENCE_S, REPO, Daemon, wait_until
 
 STATES = REPO / "tests/released"
 OF_A_CHANNEL = ("address", "type", "nodes", "readable", "writable")
@@ -75,7 +75,7 @@ def expected(state):
 
 
 def rows_of(daemon, name, sql, **more):
-    answer = daemon.call("sql.query", channel=name, sql=sql, **more)
+    answer = daemon.call("sql.query", channel=name, sql=sql, timeout_ms=int(PATIENCE_S * 1000), **more)
     return [dict(zip(answer["columns"], row)) for row in answer["rows"]]
 
 
