@@ -29,7 +29,7 @@ def live(names):
     return {f"live {name}" for name in names.split()}
 
 
-# The Python suites of the quick check, besides those in tests/unit.
+# The Python suites of the quick check, besides those in tests/unit that are not in DEEP.
 QUICK = live("""
     advice author backup_monitor backup_quick bulk bulk_tables changes changes_compaction changes_replicas children client_api
     client_outages clients clock_jump clocks ctl ctl_csv cut_off data dbapi disconnect documents findings first_sync gateway gateway_writes
@@ -40,6 +40,7 @@ QUICK = live("""
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).
 DEEP = live("node_adapters older_sql own_schema_tools upgrade") | {"crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
+DEEP |= {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_functions sql_lock streams sync tables")
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.
@@ -109,7 +110,7 @@ def python_suite(path, build):
         setting("TIME_LIMIT_S", SUITE_LIMIT_S),
         {},
         description=" ".join((docstring[1] if docstring else "").partition("\n\n")[0].split()),
-        levels=levels(name in QUICK or kind == "unit", name in DEEP or "\nfrom slow import" in text),
+        levels=levels(name in QUICK or (kind == "unit" and name not in DEEP), name in DEEP or "\nfrom slow import" in text),
         targets=tuple(targets),
         alone=setting("RUNS_ALONE", False),
     )

@@ -178,6 +178,7 @@ class WithReader(fixtures.FolderCase):
         self.one, self.two = self.daemon("one", nodes[0]), self.daemon("two", nodes[1])
         self.backup = self.folder / "backup"
 
+    @slow
     def test_a_damaged_voter_continues_from_the_reader(self):
         one, two = self.one, self.two
         fixtures.share("shop", "sql", one, two, role="read")

@@ -48,6 +48,7 @@ class PublicAddresses(NetworkCase):
         wait_for(c, "notes", b.call("kv.put", channel="notes", key="large", value=LARGE[::-1])["at"])
         self.assertEqual(c.call("kv.get", channel="notes", key="large")["value"], LARGE[::-1])
 
+    @slow
     def test_a_snapshot_arrives_and_only_our_peerings_are_removed(self):
         first, second = self.world.public("a"), self.world.public("b")
         a, b = first.daemon(), second.daemon()

@@ -454,6 +454,7 @@ class Questions(OfflineCase):
         self.assertIn('"shop.people"', self.refused("invalid_params", "query.run", {"sql": "SELECT * FROM shop.people"})["message"])
         self.assertEqual(self.ask("SELECT count(*) FROM main.people"), [[0]])
 
+    @slow
     def test_databases_look_up_rows(self):
         """What is handed down to them finds what SQLite finds where it looks at every row."""
         self.create("sql", "deep")

@@ -121,6 +121,7 @@ class Three(SeatsCase):
         other = next(d for d in self.daemons if d is not leader)
         other.call("raft.put", channel="seats", key="k", value=1, timeout_ms=20_000)
 
+    @slow
     def test_one_who_cannot_read_votes(self):
         a, b, c = self.daemons
         blind = self.daemon("blind", self.nodes[2])

@@ -437,6 +437,7 @@ class Files(fixtures.FolderCase):
         self.one = self.daemon("one", None)
         self.one.call("channel.create", name="shop", type="sql")
 
+    @slow
     def test_there_and_back(self):
         for name, settings in (
             ("small pages", ["page_size=1024"]),
@@ -667,6 +668,7 @@ class Three(ThreeCase):
         connection.connect(str(stalled.socket_path))
         self.check_delayed_attempt(stalled, connection, lambda request: request + "\n")
 
+    @slow
     def test_a_delayed_attempt_over_http_does_not_commit_either(self):
         stalled, port = self.follower(), free_port()
         stalled.extra += ["--http", f"127.0.0.1:{port}"]
@@ -713,6 +715,7 @@ class Three(ThreeCase):
     def partition(self, daemon, name):
         return next((one for one in daemon.call("sql.partitions", channel="shop")["entries"] if one["partition"] == name), {})
 
+    @slow
     def test_a_partition_moves_while_it_is_used(self):
         a, b, c = self.daemons
         guest = self.daemon("guest", self.nodes[0])

@@ -46,6 +46,7 @@ def contents(file):
         return [repr(db.execute(f"SELECT * FROM {name} ORDER BY 1, 2").fetchall()) for name in names]
 
 
+@slow
 class Tutorial(ConsoleCase):
     def test_a_shop_on_two_devices(self):
         text = (MANUAL / "start-shop.md").read_text()

@@ -149,6 +149,7 @@ class Seats(ThreeCase):
         b.call("raft.put", channel="seats", key="k", value=2, **PATIENT)
         wait_until(lambda: c.call("raft.get", channel="seats", key="k", stale=True)["value"] == 2)
 
+    @slow
     def test_removing_a_running_voter_while_another_is_down_needs_force(self):
         a, b, c = self.daemons
         down = identity(c)
