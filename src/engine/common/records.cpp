@@ -109,8 +109,8 @@ Result<std::optional<ListRecord>> read_list_record(const StoreReader& store, uin
                                                    const list::ListId& list) {
   PTWOP_TRY(const auto bytes, store.get(Table::meta, meta_key(Meta::list, channel, list.view())));
   if (!bytes) return std::optional<ListRecord>();
-  PTWOP_TRY(ListRecord record, decode_list(*bytes));
-  return std::optional(std::move(record));
+  PTWOP_TRY(const ListRecord record, decode_list(*bytes));
+  return std::optional(record);
 }
 
 Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel) {
