@@ -14,7 +14,7 @@ import voters
 from daemon import Daemon, RpcError, wait_until
 
 TIME_LIMIT_S = 3600  # The release may have to be built.
-RUNS_ALONE = True  # Its clients saturate the unoptimized released daemons, which then need the whole machine.
+RUNS_ALONE = True  # Its clients write as fast as they can, so the daemons need the whole machine.
 WRITES_PER_STEP = 40  # By each client.
 PAUSE_S = 0.005
 # By channel type, which is also the channel's name: the call that writes a new key.

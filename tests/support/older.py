@@ -27,7 +27,9 @@ def extract(commit, folder, *paths):
 
 def build(commit=RELEASED):
     """The folder of its sources, with its programs in `build`: some minutes, once."""
-    folder = CACHE / commit
+    # The others run in a simulator or under load. Unoptimized, they cannot keep up with what current daemons write.
+    optimization = 0 if commit == RELEASED_WITH_SQL else 1
+    folder = CACHE / f"{commit}-O{optimization}"
     if folder.exists():
         return folder
     CACHE.mkdir(parents=True, exist_ok=True)
@@ -38,8 +40,7 @@ def build(commit=RELEASED):
         new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
         stack.callback(shutil.rmtree, new, ignore_errors=True)
         extract(commit, new)
-        # Only the first release runs in a simulator, and is worth optimizing.
-        options = ["--buildtype=release", f"-Doptimization={int(commit == RELEASED)}", "-Dunity=on", "-Dunity_size=100"]
+        options = ["--buildtype=release", f"-Doptimization={optimization}", "-Dunity=on", "-Dunity_size=100"]
         subprocess.run(["meson", "setup", "build", *options], cwd=new, check=True)
         subprocess.run(["ninja", "-C", "build", "src/app/ptwopd"], cwd=new, check=True)
         new.rename(folder)
