@@ -8,12 +8,12 @@ DecryptingSource::Load load_from(std::shared_ptr<const StoreReader> store, uint3
   return
       [channel, store = std::move(store), carriers = CarrierReader()](
           const Place& place, const Epochs& epochs) mutable -> Result<std::optional<list::Node>> {
-        PTWOP_TRY(const auto list, read_list_record(*store, channel, place.list));
         PTWOP_TRY(const auto block,
                   store->get(Table::nodes, node_key(channel, place.list, place.number)));
-        if (list && block) {
+        if (block) {
+          PTWOP_TRY(const auto list, read_list_record(*store, channel, place.list));
           PTWOP_TRY(list::Node node, list::decode(*block));
-          if (list->applied.number >= place.number && node.time == place.time)
+          if (list && list->applied.number >= place.number && node.time == place.time)
             return std::optional(std::move(node));
         }
         if (PTWOP_MUTANT(readers_miss_again)) return std::optional<list::Node>();
