@@ -11,6 +11,13 @@ namespace {
 /// it is offline, and also if another has reported the same.
 constexpr uint64_t kOthersReportMs = 1'000;
 constexpr uint64_t kFirstBarrierMs = 600'000;
+/// How long an inviter has to redeem a ticket. The holder cannot tell that it is used or revoked.
+constexpr uint64_t kRedemptionMs = 10'000;
+
+bool has_access(const Channel& channel, const World& world) {
+  return channel.view()->readable ||
+         (channel.membership() && channel.membership()->role(world.me.key()) != access::Role::none);
+}
 
 /// Tells whether this replica has what the reachable members hold. For a Raft channel it tells only
 /// whether a read barrier can find that out.
@@ -121,11 +128,18 @@ void Engine::sync(const std::string& name, uint64_t timeout_ms, Done<bool> done,
   if (const auto ok = usable(channel, name); !ok) return e.refuse(done, ok.error());
   e.talks.ask(*channel);
   const uint64_t until_ms = e.world.now_ms() + timeout_ms;
+  const uint64_t grant_due_ms = inviter ? e.world.now_ms() + kRedemptionMs : UINT64_MAX;
+  const auto is_refused = [&e, grant_due_ms](const Channel& now) {
+    return e.world.now_ms() >= grant_due_ms && !has_access(now, e.world);
+  };
+  const auto may_end = [is_refused, check = SyncCheck(e.world, inviter)](
+                           const Channel& now) mutable { return check(now) || is_refused(now); };
   e.waiters.add(
-      *channel, SyncCheck(e.world, inviter), timeout_ms,
-      [&e, view = channel->view(), until_ms, done](const Result<bool>& reached) {
+      *channel, may_end, timeout_ms,
+      [&e, view = channel->view(), until_ms, is_refused, done](const Result<bool>& reached) {
         const Channel* still = e.channels.at(view->number);
-        if (!reached) return done(still ? not_synced(*still) : reached.error());
+        if (!reached || is_refused(*still))
+          return done(still ? not_synced(*still) : reached.error());
         e.finish_sync(view, until_ms - std::min(until_ms, e.world.now_ms()), done);
       },
       std::move(left));
@@ -136,9 +150,7 @@ std::optional<list::PublicKey> Engine::inviter_to_await(const std::string& name,
   const Channel* channel = impl_->channels.find(name);
   if (!channel || !channel->view()->first_sync || !channel->membership() || as_raft(channel))
     return std::nullopt;
-  const bool expects_access = channel->view()->readable || channel->ticket_expires_ms() != 0 ||
-                              channel->membership()->role(identity().key()) != access::Role::none;
-  if (!expects_access) return std::nullopt;
+  if (!has_access(*channel, impl_->world) && channel->ticket_expires_ms() == 0) return std::nullopt;
   for (const list::At& at : tokens)
     if (const ListRecord* list = channel->lists().record(at.list);
         list && list->name.control && list->name.writer != identity().key())

@@ -166,7 +166,10 @@ class Members(TrioCase):
         self.assertEqual(self.a.call("channel.members", channel=self.name, history=True)["invitations"], [])
         # It was good once: whoever comes later is left without a role.
         self.c.call("channel.join", address=made["ticket"], name=self.name)
-        wait_for(self.c, self.name, self.a.call("channel.clock", channel=self.name)["at"])
+        # The wait does not use up its timeout for a grant that never comes.
+        at = self.a.call("channel.clock", channel=self.name)["at"]
+        self.assertEqual(self.c.call("channel.wait", channel=self.name, at=at, timeout_ms=600_000),
+                         {"reached": True, "first_sync": True})
         again = self.a.call("channel.invite", channel=self.name, role="read")
         opened = self.a.call("channel.members", channel=self.name, history=True)["invitations"]
         self.assertEqual([(one["id"], one["role"], one["once"]) for one in opened], [(again["id"], "read", False)])
