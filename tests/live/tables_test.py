@@ -5,6 +5,7 @@ Run it when you change `tables`, `types/doc_conflicts`.
 """
 
 import contextlib
+import json
 import re
 import sqlite3
 import sys
@@ -206,6 +207,19 @@ class TwoDaemons(fixtures.FolderCase):
         ((count, total),) = self.rows(self.till, "SELECT count(*) / 2, sum(n) FROM t")
         self.assertEqual((count - len(acknowledged) in range(4), total), (True, 0))
         self.assertEqual(*(self.rows(one, "SELECT count(*), sum(id % 1000) FROM t") for one in (self.till, self.van)))
+
+    def test_the_daemon_stops_while_requests_wait_for_merged_rows(self):
+        """Under the address sanitizer, a request that is never released fails the stop."""
+        fill = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000) INSERT INTO t SELECT i FROM n"
+        self.write(self.till, "CREATE TABLE t(id INTEGER PRIMARY KEY)", fill)
+        self.carry(self.till, self.van)
+        requests = {"sql.query": {"sql": "SELECT count(*) FROM t"}, "sql.exec": {"statements": [{"sql": "UPDATE t SET id = 1 WHERE id = 1"}]}}
+        for method, params in requests.items():
+            request = {"jsonrpc": "2.0", "id": 1, "method": method, "params": {"channel": "shop", **params}}
+            self.stack.enter_context(self.van.connect()).send(json.dumps(request).encode() + b"\n")
+        self.van.call("channel.info", channel="shop")
+        self.van.restart()
+        self.assertEqual(self.rows(self.van, "SELECT count(*) FROM t"), [[5000]])
 
     def test_conflicts_in_documents(self):
         self.till.call("channel.create", name="orders", type="doc")

@@ -33,6 +33,12 @@ void Deriver::catch_up(uint64_t until_ms, Ready ready) {
   start();
 }
 
+void Deriver::release_snapshots() {
+  step_.reset();
+  const std::scoped_lock lock(mutex_);
+  waiters_.clear();
+}
+
 void Deriver::wake(uint64_t in_ms) {
   const std::scoped_lock lock(mutex_);
   if (!std::exchange(is_woken_, true)) wake_at(ports_.clock.mono_ms() + in_ms);

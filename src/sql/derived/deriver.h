@@ -41,8 +41,8 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   }
 
   bool has_left() const { return has_left_; }
-  /// See Databases::release_snapshots().
-  void release_snapshots() { step_.reset(); }
+  /// See Databases::release_snapshots(). Also drops the waiters, whose callbacks own this object.
+  void release_snapshots();
 
  private:
   struct Waiter {
