@@ -23,9 +23,10 @@ int wait_for_peer(const Options& options, Connection& connection, const json::Va
       connection.client().call("channel.wait", params, in_ms(limit_ms + kSyncGraceMs));
   if (answer && answer->ok) return kDone;
   const std::string_view whom =
-      *options.sync == "any" ? "any other replica" : std::string_view(*options.sync);
-  complain(fmt::format("The write is committed locally, but {} did not confirm it within {} s: {}",
-                       whom, static_cast<double>(limit_ms) / 1000, message_of(answer)));
+      *options.sync == "any" ? "the other replicas" : std::string_view(*options.sync);
+  complain(fmt::format("The write is committed locally, but {} did not confirm it within {} s{}",
+                       whom, static_cast<double>(limit_ms) / 1000,
+                       says(answer, Code::not_reached) ? "." : ": " + message_of(answer)));
   note(
       "It will replicate automatically once the replicas are connected. Run ptwopctl doctor to "
       "check the connection.");

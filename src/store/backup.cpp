@@ -45,7 +45,10 @@ class Backup {
 
   Result<void> open(const std::string& identity, const BackupOptions& options) {
     if (::mkdir(to_.c_str(), 0700) != 0 && errno != EEXIST) {
-      Error error = files::system_error("make", to_);
+      Error error = files::system_error("create", to_);
+      error.message +=
+          ". Nothing was backed up. Check that the parent folder exists, that its disk is mounted, "
+          "and that the daemon can write to it.";
       if (error.code != Code::disk_full) error.code = Code::invalid_params;  // not a place of ours
       return error;
     }

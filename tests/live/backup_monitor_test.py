@@ -90,7 +90,7 @@ class Backups(fixtures.FolderCase):
         self.assertEqual(self.restored_value(self.to), 1)
 
     def test_a_failure_is_a_problem_once_the_folder_has_worked(self):
-        self.one.refusal("system.backup", to=str(self.folder / "no/such"))
+        self.assertIn("Nothing was backed up", self.one.refusal("system.backup", to=str(self.folder / "no/such")).message)
         self.assertEqual(damage.problems(self.one), set())
         advice.run(self.one, advice.commands(advice.note(self.one, "no/such")["advice"])[1])
         self.back_up()

@@ -57,7 +57,8 @@ std::string connection_advice(const Facts& facts, const engine::ChannelView& cha
     return fmt::format(
         "Check that another replica is running, and that both Kubo nodes have pubsub or "
         "Libp2pStreamMounting enabled. To connect them, run ipfs id there, and here: ptwopctl "
-        "channel join {} via=ADDRESS. If neither machine can reach the other, set up a hub.",
+        "channel join {} via=ADDRESS. If that machine accepts no incoming connections, run "
+        "ptwopctl doctor there. If neither machine can reach the other, set up a hub.",
         channel.address);
   const std::string_view start =
       "Kubo is connected to a member's Kubo. Check that ptwopd is running there";
