@@ -213,7 +213,10 @@ class TwoDaemons(fixtures.FolderCase):
         fill = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000) INSERT INTO t SELECT i FROM n"
         self.write(self.till, "CREATE TABLE t(id INTEGER PRIMARY KEY)", fill)
         self.carry(self.till, self.van)
-        requests = {"sql.query": {"sql": "SELECT count(*) FROM t"}, "sql.exec": {"statements": [{"sql": "UPDATE t SET id = 1 WHERE id = 1"}]}}
+        requests = {
+            "sql.query": {"sql": "SELECT count(*) FROM t"},
+            "sql.exec": {"statements": [{"sql": "UPDATE t SET id = 1 WHERE id = 1"}]},
+        }
         for method, params in requests.items():
             request = {"jsonrpc": "2.0", "id": 1, "method": method, "params": {"channel": "shop", **params}}
             self.stack.enter_context(self.van.connect()).send(json.dumps(request).encode() + b"\n")
