@@ -98,7 +98,7 @@ class Package(fixtures.FolderCase):
         self.machine.run("echo '# edited' >>/etc/ptwop/ptwopd.toml && systemctl start ptwopd-backup")
 
         def running_version():
-            return json.loads(self.machine.run("ptwopctl --wait --json system status").stdout)["version"]
+            return json.loads(self.machine.run("ptwopctl --wait --json system info").stdout)["version"]
 
         before = running_version()
         self.machine.run("dpkg -i /ptwopdb.deb")
