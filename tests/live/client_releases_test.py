@@ -24,6 +24,8 @@ LATER_SUITES = ("author", "sql_functions", "cache", "django", "mirror", "bundle"
 NO_OUTCOME = {
     r'(unittest.mock.patch.object\(db._client.sql, )"commit"([^:]*):': r'\1"commit"\2, \1"outcome"\2, unittest.mock.patch.object(db._timeouts, "outcome_s", 1):'
 }
+# The client's README now also has an example of Kysely's `db.transaction`.
+FIRST_EXAMPLE = {'"db.transaction" in block': """'db.transaction("shop"' in block"""}
 # The deliberate differences, as edits of the released tests: {pattern: replacement}.
 EDITS = {
     ("9542e76", "dbapi_test.py"): {
@@ -36,6 +38,9 @@ EDITS = {
         r'pages = db\._ask\n.*?where a = 0"\)': "",
         r'with self.assertRaisesRegex\(dbapi.DataError, "pages"\):': "if True:",
     },
+    ("2e5300a", "node_test.py"): FIRST_EXAMPLE,
+    ("77dcc7f", "node_test.py"): FIRST_EXAMPLE,
+    ("9542e76", "node_test.py"): FIRST_EXAMPLE,
     ("77dcc7f", "dbapi_test.py"): NO_OUTCOME,
     ("77dcc7f", "mirror_test.py"): {
         # `status` has more fields.
