@@ -385,9 +385,14 @@ class InKubo(TrioCase):
         self.a.call("kv.put", channel=self.name, key="k", value=1)
         self.outbox_drains(self.a, self.c)
         root = root_of(self.a, self.name, self.a)
-        wait_until(lambda: root in pinned(self.trio.k1))
+
+        def pins_of_root():
+            pins = json.loads(self.trio.k1.rpc("pin/ls", type="recursive"))["Keys"]
+            return sum({"/": root} in json.loads(self.trio.k1.rpc("dag/get", arg=pin)).get("roots", ()) for pin in pins)
+
+        wait_until(lambda: pins_of_root() == 2)  # Either daemon may be the first to pin it.
         self.c.call("channel.leave", channel=self.name)
-        time.sleep(1)  # nothing tells when a pin that must stay did stay
+        wait_until(lambda: pins_of_root() == 1)
         self.trio.k1.rpc("repo/gc", timeout=PATIENCE_S)
         self.assertLessEqual({address, root}, pinned(self.trio.k1))
         json.loads(self.trio.k1.rpc("dag/get", arg=root, offline="true"))
