@@ -138,7 +138,7 @@ class Repair {
     PTWOP_TRY(const auto fresh, store::open_store(work, {.key = key}));
     PTWOP_TRY(input.damage, store::salvage(folder_.in("rocksdb"), key, work.in("salvage"), *fresh,
                                            input.progress));
-    input.spare_rows = store::SpareRows(folder_, key).rows();
+    input.spare_copies = store::SpareRows(folder_, key).copies();
     input.ends = store::SpareEnds(folder_).read();
     input.check = [&](uint32_t channel, const std::string& partition) -> Result<engine::Integrity> {
       PTWOP_TRY(auto checked,

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/common/records.h"
+#include "engine/common/row_kinds.h"
 #include "engine/impl.h"
 #include "engine/replica/raft_channel.h"
 
@@ -248,9 +249,10 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
     for (const Table table : {Table::nodes, Table::state, Table::index, Table::outbox})
       if (!PTWOP_MUTANT(leave_keeps_nodes) || table != Table::nodes)
         world.turn.txn.erase_prefix(table, channel_prefix(its));
-    for (const Meta kind : kManyRowKinds)
+    for (const Meta kind : meta_kinds(RowOwner::many_per_channel))
       world.turn.txn.erase_prefix(Table::meta, meta_key(kind, its));
-    for (const Meta kind : kSingleRowKinds) world.turn.txn.erase(Table::meta, meta_key(kind, its));
+    for (const Meta kind : meta_kinds(RowOwner::one_per_channel))
+      world.turn.txn.erase(Table::meta, meta_key(kind, its));
   }
   world.turn.sync_with_commit();
   e.left.push_back(number);

@@ -1,9 +1,11 @@
 // Engine::rebuild: derives the state of a salvaged store again (engine/repair/README.md).
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "engine/impl.h"
 #include "engine/repair/row_repair.h"
 #include "engine/replica/raft_channel.h"
+#include "types/doc_conflicts.h"
 
 namespace ptwop::engine {
 namespace {
@@ -25,13 +27,14 @@ class ChannelRebuild {
     std::string text = "repaired";
     if (repaired_.fetched_nodes > 0)
       text += fmt::format(", with {} batches from Kubo", repaired_.fetched_nodes);
+    for (const Meta kind : repaired_.lost_data) recovery().note_lost_state(kind);
     PTWOP_CHECK(settle());
     if (repaired_.has_old_state) PTWOP_CHECK(salvage_values(old, text));
     if (input_.attended) PTWOP_CHECK(resume_groups(text));
     if (channel().quarantine()) return channel().quarantine()->message;
     PTWOP_CHECK(check_databases(text));
     if (const auto problem = recovery().problem()) text += "; " + problem->cause;
-    return text;
+    return text + minor_losses(old);
   }
 
  private:
@@ -59,6 +62,28 @@ class ChannelRebuild {
                         recovery().saved_values());
     recovery().accept_loss();
     return settle();
+  }
+
+  /// Only a compacted list can hide a conflict from the rebuild. The rest return with their nodes.
+  bool has_lost_conflicts(const StoreReader& old) const {
+    const auto is_compacted = [](const auto& list) { return list.second.record.compacted.number; };
+    if (!repaired_.may_lose_conflicts ||
+        std::ranges::none_of(channel().lists().all(), is_compacted))
+      return false;
+    const auto before = types::count_conflicts(StateView(old, repaired_.number));
+    const auto now = types::count_conflicts(StateView(store_, repaired_.number));
+    return !before || !now || *before > *now ||
+           input_.damage.touches(Table::index, state_key(repaired_.number, types::kConflictPrefix));
+  }
+
+  /// Describes the losses that are no problem of the running daemon.
+  std::string minor_losses(const StoreReader& old) const {
+    std::vector<std::string_view> names;
+    for (const Meta kind : repaired_.lost_notes) names.push_back(row_kind(kind)->name);
+    if (has_lost_conflicts(old)) names.emplace_back("conflicts whose writes are compacted");
+    if (repaired_.may_keep_old_pin) names.emplace_back("the record of its pins in Kubo");
+    if (repaired_.lacks_spare_copy) names.emplace_back("local state that had no spare copy");
+    return names.empty() ? "" : fmt::format("; it may have lost {}", fmt::join(names, ", "));
   }
 
   /// A salvaged database may mix pages of different ages.
@@ -127,6 +152,9 @@ Result<std::vector<std::string>> Engine::rebuild(const Rebuild& input) {
               ChannelRebuild(e.channels, world.ports.store, one, input, run_turn).run(*old));
     report.push_back(fmt::format("{}: {}", one.record.name, outcome));
   }
+  for (const Meta kind : meta_kinds(RowOwner::daemon))
+    if (row_kind(kind)->is_reported() && input.damage.touches(Table::meta, meta_key(kind)))
+      report.push_back(fmt::format("The daemon may have lost {}", row_kind(kind)->name));
   PTWOP_CHECK(world.ports.store.sync());
   return report;
 }
@@ -145,8 +173,10 @@ void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
     if (channel->quarantine()) continue;
     ChannelInfo losses;
     if (channel->membership()) channel->add_losses(losses);
-    if (losses.lost.empty() && !channel->recovery().has_loss()) continue;
-    channel->recovery().accept_lost_lists();
+    if (losses.lost.empty() && !channel->recovery().has_loss() &&
+        !channel->recovery().has_lost_state())
+      continue;
+    channel->recovery().accept_lost_lists_and_state();
     impl_->touch(*channel).recovery().accept_loss();
     names.push_back(channel->view()->name);
   }

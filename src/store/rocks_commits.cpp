@@ -40,11 +40,11 @@ Result<void> RocksStoreImpl::commit_to_database(engine::Changes changes, bool sy
 }
 
 Result<void> RocksStoreImpl::commit(engine::Changes changes, bool sync) {
-  const auto channels = engine::channels_with_new_essentials(changes);
+  auto spare_changes = engine::spare_changes(changes);
   const auto ends = SpareEnds::changed_by(changes);
   PTWOP_CHECK(commit_to_database(std::move(changes), sync));
   ends_.update(ends);
-  spares_.update(*this, channels);
+  spares_.update(*this, std::move(spare_changes));
   return {};
 }
 

@@ -116,7 +116,7 @@ class RocksStoreImpl final : public RocksStore {
   const files::Fd opened_folder_{::open(path_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
   const uint64_t free_bytes_min_;
   const size_t open_files_max_;
-  const SpareRows spares_;
+  SpareRows spares_;
   SpareEnds ends_;
   const std::shared_ptr<DamageAlarm> alarm_;
   const std::shared_ptr<SyncLedger> ledger_;

@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "base/parsing.h"
 #include "base/spare_file.h"
-#include "engine/repair/essential_rows.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::store {
@@ -49,10 +48,11 @@ Bytes SpareRows::read(uint32_t channel) const {
   return {};
 }
 
-Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel) const {
-  const std::lock_guard lock(mutex_);
-  PTWOP_TRY(const engine::Changes rows, engine::essential_rows(store, channel));
+Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel) {
+  PTWOP_TRY(const engine::SpareCopy copy, engine::spare_copy(store, channel));
+  const engine::Changes& rows = copy.rows;
   if (rows.empty()) {
+    kinds_in_use_.erase(channel);
     ::unlink(path_of(channel).c_str());
     return {};
   }
@@ -60,7 +60,8 @@ Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel)
   out.array(rows.size());
   for (const engine::Change& row : rows)
     out.array(3).unsigned_integer(static_cast<uint8_t>(row.table)).bytes(row.key).bytes(row.value);
-  const Bytes plain = out.take();
+  kinds_in_use_[channel] = *copy.kinds_in_use;
+  const Bytes plain = out.bytes(*copy.kinds_in_use).take();
   if (plain == read(channel)) return {};
   Bytes file(kBoxOverhead + plain.size(), '\0');
   randombytes_buf(file.data(), kBoxAt);
@@ -69,30 +70,41 @@ Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel)
   return files::write_unsynced(path_of(channel), file);
 }
 
-void SpareRows::update(const engine::StateStore& store, const std::set<uint32_t>& channels) const {
-  for (const uint32_t channel : channels)
+void SpareRows::update(const engine::StateStore& store, engine::SpareChanges changes) {
+  if (changes.channels.empty() && changes.used_kinds.empty()) return;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [channel, kind] : changes.used_kinds)
+    if (Bytes& known = kinds_in_use_[channel]; known.find(static_cast<char>(kind)) == Bytes::npos) {
+      known += static_cast<char>(kind);  // So that a failure is not repeated with each commit.
+      changes.channels.insert(channel);
+    }
+  for (const uint32_t channel : changes.channels)
     if (const auto written = write(store, channel); !written)
       log::warn("store", "cannot update the spare copy of a channel's settings",
                 {{"file", path_of(channel)}, {"why", written.error().message}});
 }
 
-void SpareRows::update_all(const engine::StateStore& store) const {
+void SpareRows::update_all(const engine::StateStore& store) {
   auto all = engine::stored_channels(store);
   if (!all) return;  // The store reports its own damage.
   all->merge(channels());
-  update(store, *all);
+  for (const uint32_t channel : *all) update(store, {.channels = {channel}});
 }
 
-engine::Changes SpareRows::rows() const {
-  engine::Changes out;
+std::map<uint32_t, engine::SpareCopy> SpareRows::copies() const {
+  std::map<uint32_t, engine::SpareCopy> out;
   for (const uint32_t channel : channels()) {
     const Bytes plain = read(channel);
+    if (plain.empty()) continue;
+    engine::SpareCopy& copy = out[channel];
     ipld::CborReader in(plain);
     for (size_t left = in.array(); left > 0 && in.ok(); --left) {
       in.array(3);
-      out.push_back({engine::Change::Kind::put, static_cast<engine::Table>(in.unsigned_integer()),
-                     Bytes(in.bytes()), Bytes(in.bytes())});
+      copy.rows.push_back({engine::Change::Kind::put,
+                           static_cast<engine::Table>(in.unsigned_integer()), Bytes(in.bytes()),
+                           Bytes(in.bytes())});
     }
+    if (!in.at_end()) copy.kinds_in_use = in.bytes();
   }
   return out;
 }

@@ -61,6 +61,8 @@ struct RowCommit {
 };
 
 inline constexpr BytesView kJournalEndRow = "De";
+/// The key of the note that has the SHA-256 of the row Meta::own_schema, once the pages follow it.
+inline constexpr char kSchemaNote = 's';
 Bytes derived_head_key(uint32_t channel);
 Bytes derived_pages_prefix(uint32_t channel);
 Bytes derived_page_key(uint32_t channel, uint32_t number);

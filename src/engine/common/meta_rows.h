@@ -1,7 +1,6 @@
 // The rows of Table::meta. A key begins with the byte of its kind, which is part of the format.
+// row_kinds.h says what becomes of each kind when it is damaged.
 #pragma once
-#include <array>
-
 #include "engine/common/ports.h"
 
 namespace ptwop::engine {
@@ -46,6 +45,7 @@ enum class Meta : char {
   /// channel writer key → when a cut-off write was re-appended automatically
   auto_adopted = 'A',
   loss = 'L',           ///< channel → LossRecord
+  lost_state = 'Z',     ///< channel → a byte for each kind whose rows a repair may have lost
   loss_accepted = 'N',  ///< channel → when the operator last accepted a loss (wall, 8)
   /// channel list number(8) → a detached node (repair/recovery.h). An orphan has the longer key
   /// that it had as a `copy`
@@ -74,25 +74,6 @@ enum class Meta : char {
   peer_address = 'w',      ///< identity → the last known address of its Kubo (talk/lane.cpp)
   unlinked_block = 'x',    ///< CID → when it became unreferenced (blocks/garbage_collector.h)
 };
-
-/// The kinds that are erased with their channel: those with one row, and those with many.
-inline constexpr std::array kSingleRowKinds{Meta::first_sync,      Meta::loss,
-                                            Meta::loss_accepted,   Meta::own_lists_only,
-                                            Meta::resumes,         Meta::channel,
-                                            Meta::partly_erased,   Meta::traceless,
-                                            Meta::group,           Meta::contacts,
-                                            Meta::retention_marks, Meta::stamps,
-                                            Meta::group_clock,     Meta::forgotten_version,
-                                            Meta::own_schema};
-inline constexpr std::array kManyRowKinds{
-    Meta::auto_adopted,  Meta::kept_database, Meta::claim,
-    Meta::detached,      Meta::guessed_date,  Meta::summed_tags,
-    Meta::erased_copies, Meta::salvage,       Meta::corrupt_database,
-    Meta::lost_list,     Meta::cut_off,       Meta::cut_off_end,
-    Meta::copy,          Meta::kept_snapshot, Meta::discarded_write,
-    Meta::list,          Meta::fork,          Meta::restarted_list,
-    Meta::scan,          Meta::request,       Meta::partition,
-    Meta::spare_state};
 
 inline Bytes meta_key(Meta kind, BytesView rest = {}) {
   return static_cast<char>(kind) + Bytes(rest);

@@ -144,8 +144,10 @@ struct LossRecord {
 };
 Bytes encode(const LossRecord& record);
 Result<LossRecord> decode_loss(BytesView bytes);
+/// True if some channel lacks writes or local state after a repair.
 inline Result<bool> has_loss_records(const StoreReader& store) {
-  return has_meta(store, Meta::loss);
+  PTWOP_TRY(const bool lacks_writes, has_meta(store, Meta::loss));
+  return lacks_writes ? true : has_meta(store, Meta::lost_state);
 }
 /// 0 if the operator has never accepted one.
 Result<uint64_t> last_accepted_loss_ms(const StoreReader& store);

@@ -10,6 +10,7 @@
 
 #include "engine/common/databases.h"
 #include "engine/common/records.h"
+#include "engine/repair/essential_rows.h"
 
 namespace ptwop::engine {
 
@@ -57,7 +58,7 @@ struct Rebuild {
   Damage damage;
   /// Channels whose rows are inconsistent although their checksums are right.
   std::set<uint32_t> suspects;
-  Changes spare_rows;            ///< See essential_rows.h.
+  std::map<uint32_t, SpareCopy> spare_copies;  ///< The intact ones, by channel.
   std::optional<ListEnds> ends;  ///< From before the damage, if they are known.
   BlockView* kubo = nullptr;     ///< Null if the daemon runs without Kubo.
   /// An operator has asked for the repair, and reads its report.

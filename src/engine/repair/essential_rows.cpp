@@ -6,12 +6,22 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr std::array kEssentialKinds{Meta::channel, Meta::own_lists_only, Meta::contacts,
-                                     Meta::partition};
-
 bool is_control_record(BytesView value) {
   const auto list = decode_list(value);
   return list && list->name.control;
+}
+
+/// A kind whose rows cannot be read counts as in use.
+Bytes reported_kinds_in_use(const StoreReader& store, uint32_t channel) {
+  Bytes kinds;
+  for (const Meta kind : meta_kinds(
+           [](const RowKind& one) { return one.is_reported() && one.owner != RowOwner::daemon; })) {
+    bool has_row = false;
+    const auto scanned = scan_prefix(store, Table::meta, meta_key(kind, channel),
+                                     [&](BytesView, BytesView) { return !(has_row = true); });
+    if (has_row || !scanned) kinds += static_cast<char>(kind);
+  }
+  return kinds;
 }
 
 }  // namespace
@@ -35,40 +45,43 @@ Result<Changes> index_settings(const StoreReader& store, uint32_t channel) {
   return rows;
 }
 
-Result<Changes> essential_rows(const StateStore& store, uint32_t channel) {
-  Changes rows;
+Result<SpareCopy> spare_copy(const StateStore& store, uint32_t channel) {
+  PTWOP_TRY(const auto record, store.get(Table::meta, meta_key(Meta::channel, channel)));
+  if (!record) return SpareCopy();
+  PTWOP_TRY(Changes rows, index_settings(store, channel));
   const auto add = [&](Table table, const Bytes& prefix) {
     return each_row(store, table, prefix, [&](BytesView key, BytesView value) -> Result<void> {
       rows.push_back({Change::Kind::put, table, Bytes(key), Bytes(value)});
       return {};
     });
   };
-  for (const Meta kind : kEssentialKinds) {
+  for (const Meta kind : meta_kinds(IfLost::spare))
     PTWOP_CHECK(add(Table::meta, meta_key(kind, channel)));
-    if (rows.empty()) return rows;
-  }
-  PTWOP_TRY(const Changes settings, index_settings(store, channel));
-  rows.insert(rows.end(), settings.begin(), settings.end());
   PTWOP_TRY(const auto lists, read_lists(store, channel));
   for (const auto& [id, list] : lists)
     if (list.name.control) PTWOP_CHECK(add(Table::nodes, list_prefix(channel, id)));
-  return rows;
+  return SpareCopy{std::move(rows), reported_kinds_in_use(store, channel)};
 }
 
-std::set<uint32_t> channels_with_new_essentials(const Changes& changes) {
-  std::set<uint32_t> channels;
+SpareChanges spare_changes(const Changes& changes) {
+  SpareChanges out;
   for (const Change& change : changes) {
     const BytesView key = change.key;
     if (key.size() <= kNumberBytes) continue;
     if (change.table == Table::index &&
         std::ranges::count(types::kDocIndexSettings, key.substr(kNumberBytes)) > 0)
-      channels.insert(read_be32(key));
-    if (change.table == Table::meta &&
-        (std::ranges::count(kEssentialKinds, Meta{key[0]}) > 0 ||
-         (is_meta(key, Meta::list) && is_control_record(change.value))))
-      channels.insert(read_be32(key.substr(1)));
+      out.channels.insert(read_be32(key));
+    const auto kind = change.table == Table::meta ? row_kind(Meta{key[0]}) : std::nullopt;
+    if (!kind || kind->owner == RowOwner::daemon) continue;
+    const uint32_t channel = read_be32(key.substr(1));
+    if (kind->is_reported() && change.kind == Change::Kind::put)
+      out.used_kinds.emplace(channel, Meta{key[0]});
+    if (kind->if_lost == IfLost::spare ||
+        (kind->is_reported() && change.kind == Change::Kind::erase_prefix) ||
+        (is_meta(key, Meta::list) && is_control_record(change.value)))
+      out.channels.insert(channel);
   }
-  return channels;
+  return out;
 }
 
 }  // namespace ptwop::engine

@@ -1,8 +1,10 @@
 #include "engine/repair/recovery.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/log.h"
+#include "engine/common/row_kinds.h"
 #include "engine/compaction/node_check.h"
 #include "engine/lists/side_list.h"
 #include "types/past.h"
@@ -19,6 +21,8 @@ constexpr size_t kRowHashBytes = 32;
 Result<void> Recovery::load() {
   PTWOP_TRY(const auto accepted, core_.load_row(Meta::loss_accepted));
   if (accepted && accepted->size() == sizeof accepted_ms_) accepted_ms_ = read_be64(*accepted);
+  PTWOP_TRY(const auto lost_state, core_.load_row(Meta::lost_state));
+  lost_state_ = lost_state.value_or(Bytes());
   PTWOP_TRY(const auto row, core_.load_row(Meta::loss));
   if (!row) return {};
   PTWOP_TRY(loss_, decode_loss(*row));
@@ -60,7 +64,16 @@ void Recovery::accept_loss() {
   turn_.sync_with_commit();
 }
 
-void Recovery::accept_lost_lists() {
+void Recovery::note_lost_state(Meta kind) {
+  if (lost_state_.find(static_cast<char>(kind)) != Bytes::npos) return;
+  lost_state_ += static_cast<char>(kind);
+  turn_.txn.put(Table::meta, meta_key(Meta::lost_state, core_.number), lost_state_);
+  turn_.sync_with_commit();
+}
+
+void Recovery::accept_lost_lists_and_state() {
+  lost_state_.clear();
+  turn_.txn.erase(Table::meta, meta_key(Meta::lost_state, core_.number));
   turn_.txn.put(Table::meta, meta_key(Meta::loss_accepted, core_.number),
                 be64(accepted_ms_ = world_.wall_ms()));
   turn_.sync_with_commit();
@@ -188,6 +201,31 @@ bool Recovery::is_only_replica() const {
 }
 
 std::optional<HealthProblem> Recovery::problem() const {
+  std::optional<HealthProblem> out = missing_writes();
+  if (lost_state_.empty()) return out;
+  std::vector<std::string_view> names;
+  for (const char byte : lost_state_)
+    if (const auto kind = row_kind(Meta{byte})) names.push_back(kind->name);
+  const std::string cause =
+      fmt::format("disk damage may have destroyed state that only this daemon held: {}",
+                  fmt::join(names, ", "));
+  if (out)
+    out->cause += "; " + cause;
+  else
+    out = {.kind = HealthProblem::Kind::data_missing,
+           .channel = record_.name,
+           .cause = cause,
+           .advice =
+               "Restore a backup if you need that state. Otherwise run: ptwopctl system "
+               "repair accept_loss=true."};
+  if (lost_state_.find(static_cast<char>(Meta::own_schema)) != Bytes::npos)
+    out->advice +=
+        " The app's migrations create the schema again. Then check this device's "
+        "latest writes.";
+  return out;
+}
+
+std::optional<HealthProblem> Recovery::missing_writes() const {
   if (!loss_ || loss_->accepted) return std::nullopt;
   const uint64_t missing = missing_nodes();
   HealthProblem out{.kind = HealthProblem::Kind::data_missing, .channel = record_.name};

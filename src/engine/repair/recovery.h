@@ -23,8 +23,11 @@ class Recovery : WritingPart {
   Result<bool> save_lost_values(const types::StateReader& old, Bytes& from);
   /// Stops waiting for the missing nodes, and writes the saved values again.
   void accept_loss();
-  /// Stops reporting the compacted lists that are known to be lost now (LostList).
-  void accept_lost_lists();
+  /// Reports the loss of rows that existed only here, until an operator accepts it.
+  void note_lost_state(Meta kind);
+  bool has_lost_state() const { return !lost_state_.empty(); }
+  /// Stops reporting those, and the compacted lists that are known to be lost now (LostList).
+  void accept_lost_lists_and_state();
   bool is_accepted(const LostList& list) const { return list.seen_ms <= accepted_ms_; }
 
   /// True if values are saved, and a member that may hold their nodes has not sent them yet. If
@@ -44,9 +47,11 @@ class Recovery : WritingPart {
   Result<std::vector<std::pair<Bytes, Bytes>>> first_rows(Meta kind) const;
   Result<Bytes> hash_of_row(BytesView row) const;
   Result<void> step();
+  std::optional<HealthProblem> missing_writes() const;
   void save() { turn_.txn.put(Table::meta, meta_key(Meta::loss, core_.number), encode(*loss_)); }
 
   std::optional<LossRecord> loss_;
+  Bytes lost_state_;  ///< See Meta::lost_state.
   bool has_detached_ = false, busy_ = false;
   uint64_t accepted_ms_ = 0;
 };

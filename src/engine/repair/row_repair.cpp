@@ -24,26 +24,16 @@ Result<std::vector<RepairedChannel>> RowRepair::run() {
     if (touched) repaired.push_back(std::move(channels[i]));
   }
   PTWOP_CHECK(erase_unowned());
-  if (!repaired.empty())
+  if (!repaired.empty() || damage_.touches(Table::meta, meta_key(Meta::restored)))
     PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::restored), be64(world_.wall_ms())));
   PTWOP_CHECK(rows_.flush());
   return repaired;
 }
 
-Result<void> RowRepair::restore_spare_rows() {
-  for (const Change& row : input_.spare_rows) {
-    // After lost commits, a partition's record could name a state that is lost with them.
-    const bool is_partition = row.table == Table::meta && is_meta(row.key, Meta::partition);
-    if (damage_.touches(row.table, row.key) || (damage_.commits_lost && !is_partition))
-      PTWOP_CHECK(rows_.add(row));
-  }
-  return rows_.flush();
-}
-
 /// A folder that was damaged under an earlier release has no spare rows, but nodes name their
 /// channel. The manifest then comes from Kubo or from a member.
 Result<void> RowRepair::recover_channel_records() {
-  if (!input_.spare_rows.empty()) return {};
+  if (!input_.spare_copies.empty()) return {};
   PTWOP_TRY(const auto known, stored_channels(store_));
   PTWOP_TRY(const auto prefixes, parts_after(Table::nodes, {}, kNumberBytes));
   for (const Bytes& prefix : prefixes) {
@@ -93,7 +83,10 @@ Result<bool> RowRepair::repair_channel(RepairedChannel& channel) {
     PTWOP_TRY(const bool groups_touched, repair_groups(channel));
     touched |= groups_touched;
   }
-  if (!touched) return false;
+  PTWOP_TRY(const bool has_lost_state, find_lost_state(channel, type));
+  PTWOP_TRY(const bool has_pins, repair_pins(channel));
+  channel.may_keep_old_pin = !has_pins;
+  if (!touched && !has_lost_state && has_pins) return false;
   // As after a restore: other replicas may hold more of this daemon's lists, so it starts new ones.
   for (list::Incarnation* own : {&channel.record.data, &channel.record.control})
     world_.ports.entropy.fill(own->raw.data(), list::Incarnation::kSize);
@@ -118,10 +111,11 @@ Result<void> RowRepair::erase_unowned() {
     }
     return {};
   };
-  for (const Table table : {Table::nodes, Table::state, Table::index, Table::outbox})
-    PTWOP_CHECK(erase_below(table, {}));
-  for (const Meta kind : kSingleRowKinds) PTWOP_CHECK(erase_below(Table::meta, meta_key(kind)));
-  for (const Meta kind : kManyRowKinds) PTWOP_CHECK(erase_below(Table::meta, meta_key(kind)));
+  for (uint8_t table = 0; table < kTables; ++table)
+    if (if_lost(Table{table})) PTWOP_CHECK(erase_below(Table{table}, {}));
+  for (const Meta kind :
+       meta_kinds([](const RowKind& one) { return one.owner != RowOwner::daemon; }))
+    PTWOP_CHECK(erase_below(Table::meta, meta_key(kind)));
   // These name states that were just erased. An outdated one could name a state that is in use.
   PTWOP_CHECK(rows_.erase_prefix(Table::meta, meta_key(Meta::spare_state)));
   return rows_.put(Table::meta, meta_key(Meta::next_number), channel_prefix(next));

@@ -22,6 +22,13 @@ struct RepairedChannel {
   bool has_old_state = false;
   /// The state of a Raft group lacks rows.
   bool has_partial_state = false;
+  /// The kinds of local state that may be lost: those that hold users' data, and the others.
+  std::set<Meta> lost_data, lost_notes;
+  /// No spare copy tells which kinds of local state the channel had.
+  bool lacks_spare_copy = false;
+  /// The state is derived again, but the writes behind some conflicts may be compacted.
+  bool may_lose_conflicts = false;
+  bool may_keep_old_pin = false;  ///< Kubo could not be asked for the pins that the store has lost.
 };
 
 class RowRepair {
@@ -35,14 +42,13 @@ class RowRepair {
   using Lists = std::map<list::ListId, ListRecord>;
 
   // row_repair.cpp
-  Result<void> restore_spare_rows();
   Result<void> recover_channel_records();
   Result<std::vector<RepairedChannel>> read_channels();
   Result<bool> repair_channel(RepairedChannel& channel);
   Result<void> erase_unowned();
   /// Returns the distinct strings of `size` bytes that follow `prefix` in the keys of a table.
   Result<std::vector<Bytes>> parts_after(Table table, const Bytes& prefix, size_t size) const;
-  bool is_meta_damaged(std::initializer_list<Meta> kinds, uint32_t number) const {
+  bool is_meta_damaged(const std::vector<Meta>& kinds, uint32_t number) const {
     return std::ranges::any_of(
         kinds, [&](Meta kind) { return damage_.touches(Table::meta, meta_key(kind, number)); });
   }
@@ -55,12 +61,19 @@ class RowRepair {
     return rows_.erase_prefix(Table::index, channel_prefix(number));
   }
 
+  // row_repair_local.cpp
+  Result<void> restore_spare_rows();
+  /// Notes the lost state that existed only here. Returns false if there is none.
+  Result<bool> find_lost_state(RepairedChannel& channel, const types::Type* type);
+
   // row_repair_lists.cpp
   /// Returns false if the damage has not touched the lists or what is derived from them.
   Result<bool> repair_lists(RepairedChannel& channel, const types::Type* type);
   /// Returns how far the channel's lists reached before the damage, as far as that is known.
   std::map<list::ListId, uint64_t> known_ends(uint32_t number) const;
   Result<void> fetch_nodes(RepairedChannel& channel, const Lists& lists, bool exact);
+  /// Returns false if Kubo is needed and cannot be asked.
+  Result<bool> repair_pins(const RepairedChannel& channel);
   Result<std::vector<ipld::Cid>> roots_in_kubo(const RepairedChannel& channel);
   Result<ListRecord> keep_chain(const RepairedChannel& channel, const list::ListId& id,
                                 const ListRecord& old, bool exact, uint64_t& last_seen);

@@ -36,9 +36,8 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
   const bool is_crdt = !type || type->is_crdt(), suspect = input_.suspects.contains(number);
   // True if the list records say exactly which nodes there should be.
   const bool exact = !damage_.commits_lost && !suspect &&
-                     !is_meta_damaged({Meta::copy, Meta::channel, Meta::partly_erased, Meta::fork,
-                                       Meta::list, Meta::restarted_list, Meta::stamps},
-                                      number);
+                     !is_meta_damaged({Meta::channel}, number) &&
+                     !is_meta_damaged(meta_kinds(IfLost::relisted), number);
   const bool state_intact = exact && !(is_crdt && is_state_damaged(number));
   const bool lacks_nodes = damage_.commits_lost || damage_.touches(Table::nodes, prefix);
   if (state_intact && !lacks_nodes && !damage_.touches(Table::outbox, prefix)) return false;
@@ -67,6 +66,7 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
 
   channel.loss.uncertain |= lacks_nodes && !exact && !input_.ends;
   channel.has_old_state = is_crdt && state_intact && all_applied;
+  channel.may_lose_conflicts = type && type->lists_conflicts();
   PTWOP_CHECK(erase_derived(number, is_crdt));
   for (auto& [id, list] : now) {
     // The sums that replace a compacted list are not applied yet either.
@@ -91,6 +91,14 @@ std::map<list::ListId, uint64_t> RowRepair::known_ends(uint32_t number) const {
        end != input_.ends->end() && end->first.starts_with(prefix); ++end)
     ends[list::ListId::from(end->first.substr(kNumberBytes))] = end->second;
   return ends;
+}
+
+// A pin that the store has forgotten would keep erased data in Kubo.
+Result<bool> RowRepair::repair_pins(const RepairedChannel& channel) {
+  if (!input_.kubo || !is_meta_damaged({Meta::pins}, channel.number)) return true;
+  const auto roots = roots_in_kubo(channel);
+  if (!roots && roots.error().code != Code::kubo_offline) return roots.error();
+  return roots.ok();
 }
 
 /// The store may have lost the newest roots, but this daemon's pin in Kubo links them.

@@ -20,6 +20,11 @@ class CrdtChannel final : public MemberChannel {
     PTWOP_CHECK(MemberChannel::load());
     compactor_.start();
     PTWOP_CHECK(writer_.redating().load());
+    if (core_.is_derived()) {
+      // After a read error, the store reports its damage.
+      const auto is_lost = derived_.discard_if_schema_is_lost();
+      if (is_lost && *is_lost) recovery().note_lost_state(Meta::own_schema);
+    }
     return indexer_.load();
   }
 

@@ -38,6 +38,29 @@ void DerivedStore::write(DerivedHead head, PageUpdate update) {
   turn_.txn.put(Table::index, derived_head_key(core_.number), encode(head));
 }
 
+void DerivedStore::discard(DerivedHead head) {
+  PageUpdate nothing{
+      .version = world_.random(), .status = {.position = head.status.position}, .replaces = true};
+  write(std::move(head), std::move(nothing));
+  turn_.sync_with_commit();
+  journal_.has_news = true;
+}
+
+// A new record makes the pages partial, so complete pages always follow the stored record.
+Result<bool> DerivedStore::discard_if_schema_is_lost() {
+  const StoreReader& store = world_.ports.store;
+  PTWOP_TRY(const auto note,
+            store.get(Table::index, derived_note_key(core_.number, {&kSchemaNote, 1})));
+  if (!note) return false;
+  PTWOP_TRY(const auto record, core_.load_row(Meta::own_schema));
+  if (*note == BytesView(ipld::sha256(record.value_or(Bytes())))) return false;
+  PTWOP_TRY(const auto row, store.get(Table::index, derived_head_key(core_.number)));
+  PTWOP_TRY(DerivedHead head, decode_derived_head(row));
+  if (record && head.status.stage != DerivedStatus::Stage::complete) return false;
+  discard(std::move(head));
+  return true;
+}
+
 bool DerivedStore::update(PageUpdate update) {
   DerivedHead head = read_head();
   if (head.version != update.base) return false;
@@ -117,9 +140,7 @@ void DerivedStore::purge(uint64_t purged_ms) {
   if (std::exchange(purged_ms_, purged_ms) == purged_ms) return;
   DerivedHead head = read_head();
   if (std::exchange(head.purged_ms, purged_ms) >= purged_ms) return;
-  PageUpdate nothing{
-      .version = world_.random(), .status = {.position = head.status.position}, .replaces = true};
-  write(std::move(head), std::move(nothing));
+  discard(std::move(head));
   const auto drop_rows = [this](BytesView key, BytesView row) -> Result<void> {
     PTWOP_TRY(RequestRecord record, decode_request(row));
     std::optional<std::string>& response = record.written.result.id;
@@ -131,8 +152,6 @@ void DerivedStore::purge(uint64_t purged_ms) {
   const Bytes requests = meta_key(Meta::request, core_.number);
   core_.break_if_failed(each_row(world_.ports.store, Table::meta, requests, drop_rows));
   world_.ports.store.reclaim(Table::meta, requests);
-  turn_.sync_with_commit();
-  journal_.has_news = true;
 }
 
 }  // namespace ptwop::engine

@@ -10,6 +10,9 @@ class DerivedStore : ChannelPart {
   DerivedStore(ChannelCore& core, Writer& writer, Applier& applier)
       : ChannelPart(core), writer_(writer), applier_(applier) {}
 
+  /// Discards pages that were derived from a schema record which is gone, and returns true if it
+  /// did. A repair by 0.5.0 could leave such pages.
+  Result<bool> discard_if_schema_is_lost();
   /// Returns false, and changes nothing, if the update's base is not the current version.
   bool update(PageUpdate update);
   /// Responds with a position token.
@@ -23,6 +26,7 @@ class DerivedStore : ChannelPart {
   /// An error breaks the turn.
   DerivedHead read_head();
   void write(DerivedHead head, PageUpdate update);
+  void discard(DerivedHead head);
   void write_own_schema(DerivedHead head, Bytes schema);
   /// Returns false if the write is refused. It responds in either case.
   bool write_ops(RowCommit& commit, Done<std::string> done);

@@ -176,7 +176,7 @@ class Derivation {
     }
     std::erase_if(notes_, [&](const auto& note) {
       const Definition* const table = schema_.table_of(BytesView(note.first).substr(1));
-      return note.first.front() != kStateNote && !(table && kept.contains(lower(table->name())));
+      return note.first.front() != kSchemaNote && !(table && kept.contains(lower(table->name())));
     });
     for (const auto& [sql, table] : missing) {
       if (!table) continue;
@@ -215,7 +215,7 @@ class Derivation {
         PTWOP_CHECK(create_object(connection_, object));
     if (!schema_.own) return {};
     const Bytes hash = ipld::sha256(schema_.own->record);
-    if (std::exchange(notes_[Bytes(1, kStateNote)], hash) == hash) return {};
+    if (std::exchange(notes_[Bytes(1, kSchemaNote)], hash) == hash) return {};
     for (const std::string& statement : schema_.own->local_state)
       PTWOP_CHECK(execute(connection_, statement));
     return {};

@@ -99,10 +99,25 @@ Result<void> OwnSchemaChange::on_savepoint(sqlite3* connection, std::string_view
   return edit(connection);
 }
 
+bool OwnSchemaChange::has_object(const std::string& name) const {
+  const auto has_name = [&name](const SchemaObject& object) {
+    const std::string its = lower(object.name);
+    return name == its || (object.is_virtual() && name.starts_with(its + '_'));
+  };
+  return named(name) || name == "ptwop_conflicts" ||
+         std::ranges::any_of(names_ ? objects_ : base().objects, has_name);
+}
+
 Result<void> OwnSchemaChange::check_write(const sql::Effects& effects) const {
   if (is_migration_) return {};
   if (std::ranges::any_of(effects.written, is_journal))
     return needs_migration("write to the journal of a migration tool");
+  for (const std::string& table : effects.written)
+    if (!has_object(lower(table)))
+      return fail(Code::corrupt,
+                  "The table {} is missing from this device's schema, so its rows would not "
+                  "replicate. Nothing was written. Restart ptwopd, and run ptwopctl doctor.",
+                  table);
   if (!names_) return {};
   // The transaction cannot see the values that other devices have given to such a column.
   for (const auto& [name, column] : effects.assigned) {

@@ -29,6 +29,8 @@ class OwnSchemaChange final : public SchemaChange {
   const NamedTables& tables() const { return tables_; }
 
  private:
+  /// True for the lower-case name of a table or view of the schema, or a shadow table of FTS5.
+  bool has_object(const std::string& name) const;
   Result<void> check_objects(std::vector<SchemaObject>& objects) const;
 
   const bool is_migration_;

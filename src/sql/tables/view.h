@@ -16,7 +16,7 @@ inline constexpr char kHiddenNote = 'h';
 inline constexpr char kTableNote = 't';  ///< Definition::prefix → a hash of the table's definition
 /// Definition::prefix → an unknown member of a row that also lacks a column
 inline constexpr char kMemberNote = 'm';
-inline constexpr char kStateNote = 's';  ///< nothing → a hash of the schema, once it is applied
+using engine::kSchemaNote;
 
 class View final : public sql::Pages {
  public:

@@ -383,3 +383,23 @@ TEST_CASE("own schema: a large backfill is written in parts") {
   all.upgrade(kTill, {kSlugs[0], "UPDATE note SET slug = zeroblob(100000)"});
   CHECK(sim::must(all.query(kTill, "SELECT sum(length(slug)) FROM note")) == "[[3000000]]");
 }
+
+TEST_CASE("own schema: pages whose record a repair has lost take no writes, and are discarded") {
+  Devices all(kNotes);
+  all.write(kTill, "INSERT INTO note VALUES (1, 'a')");
+  const Bytes key = engine::meta_key(engine::Meta::own_schema, all.channel(kTill)->number);
+  all.restart(kTill);
+  CHECK_FALSE(sim::must(engine::has_loss_records(all.disk(kTill))));
+  const engine::Change loss{engine::Change::Kind::erase, engine::Table::meta, key, {}};
+  REQUIRE(all.disk(kTill).commit({loss}, true).ok());
+  CHECK(all.error_of(kTill, {"UPDATE note SET title = 'b'"})
+            .starts_with("The table note is missing from this device's schema"));
+
+  all.restart(kTill);
+  CHECK(sim::must(engine::has_loss_records(all.disk(kTill))));
+  CHECK(all.on(kTill, "SELECT name FROM sqlite_schema") == "[]");
+  all.upgrade(kTill, kNotes);
+  CHECK(all.on(kTill, "SELECT title FROM note") == R"([["a"]])");
+  all.write(kTill, "UPDATE note SET title = 'c'");
+  CHECK(all.on_both("SELECT title FROM note") == R"([["c"]])");
+}
