@@ -36,7 +36,8 @@ int told(const Result<std::string>& outcome) {
 /// A daemon was started in the folder, as by installing it, and no channel was made or joined.
 bool is_unused(const store::DataFolder& folder) {
   const auto look = [&folder]() -> Result<bool> {
-    for (const char* name : {"FORMAT", "identity", "store.key", "rocksdb"})
+    for (const auto name :
+         std::to_array<store::FileName>({"FORMAT", "identity", "store.key", "rocksdb"}))
       if (!folder.has(name)) return false;
     PTWOP_CHECK(folder.check_format());
     PTWOP_TRY(const auto key_file, folder.read("identity"));
@@ -69,7 +70,7 @@ int restore(const Config& config) {
   if (!done) return told(done.error());
   fmt::print(
       "Restored {} into {}: {} files, {} bytes, all checksums verified. With this folder, ptwopd "
-      "runs as\n{} and starts a new list (write log) in every channel.\n{}{}{}{}",
+      "runs as\n{} and starts a new list (write log) in every channel.\n{}{}{}{}{}",
       config.restore, config.data, done->files, done->bytes, done->identity,
       done->has_key ? ""
                     : "The private key is not in the backup: pass it as the credential "
@@ -81,6 +82,11 @@ int restore(const Config& config) {
       done->has_open_channels
           ? "The open channels are those of the backup: check ptwopctl gateway list.\n"
           : "",
+      done->has_backup_folders
+          ? "The daemon expects backups at the same intervals as before: check that their timer "
+            "runs on this machine.\n"
+          : "The backup has no backup schedule: set up backups again, with ptwopctl backup "
+            "FOLDER --interval 1d.\n",
       done->replaced
           ? fmt::format(
                 "The folder's previous identity, which had no channels, was moved to {}/{}.\n",

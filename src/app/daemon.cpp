@@ -192,8 +192,10 @@ class Daemon {
   // On the files' thread.
   Result<BackupDone> back_up(const rpc::BackupRequest& wanted) {
     PTWOP_CHECK(disk_.check_accessible());
-    store::BackupOptions options{
-        .keep = wanted.keep, .check_source = backend_.disk.check, .force = wanted.force};
+    store::BackupOptions options{.keep = wanted.keep,
+                                 .check_source = backend_.disk.check,
+                                 .force = wanted.force,
+                                 .backup_folders = wanted.backup_folders};
     PTWOP_TRY(options.awaits_lost_writes, engine::has_loss_records(*store_));
     PTWOP_TRY(options.accepted_loss_ms, engine::last_accepted_loss_ms(*store_));
     const auto channels = backend_.directory->all();
@@ -433,7 +435,7 @@ class Daemon {
     backend_.directory = &engine_->directory();
     backend_.store = store_.get();
     std::error_code ignored;
-    std::filesystem::remove_all(config_.data + '/' + sqldb::kImportFolder, ignored);  // by a crash
+    std::filesystem::remove_all(folder_.in(sqldb::kImportFolder), ignored);  // by a crash
     // A transaction need not queue behind the event loop's requests, so it saves that thread
     // switch.
     const auto submit = [this](EngineJob job) {

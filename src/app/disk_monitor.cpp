@@ -4,30 +4,29 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "app/identity_file.h"
 #include "base/files.h"
 #include "base/log.h"
 #include "base/spare_file.h"
-#include "store/backup.h"
 
 namespace ptwop::app {
 namespace {
 
-constexpr std::array kFilesWithSpare = {"FORMAT",
-                                        "store.key",
-                                        store::kHttpTokens,
-                                        store::kOpenChannels,
-                                        store::kMemberNames,
-                                        store::kBackupFolders};
+std::vector<store::StoredFile> files_with_spare() {
+  std::vector files(store::kStoredFiles.begin(), store::kStoredFiles.end());
+  std::erase_if(files,
+                [](const auto& file) { return file.repair != store::StoredFile::Repair::spare; });
+  return files;
+}
+
 /// Exists while the database is known to be damaged.
 constexpr const char* kDamagedMarker = "DAMAGED";
 /// Empty. Its modification time is that of the last check.
 constexpr const char* kCheckedMarker = "CHECKED";
 
-Result<bool> restore_from_spare(const store::DataFolder& folder, const char* name) {
+Result<bool> restore_from_spare(const store::DataFolder& folder, store::FileName name) {
   const auto spare = files::spare_if_damaged(folder.in(name));
   if (spare) PTWOP_CHECK(folder.write(name, *spare));
   return spare.has_value();
@@ -58,7 +57,7 @@ rpc::DiskStatus DiskMonitor::status() const {
 
 std::optional<std::string> DiskMonitor::denied_file() const {
   std::vector paths{folder_.path(), folder_.in("identity")};
-  for (const char* name : kFilesWithSpare) paths.push_back(folder_.in(name));
+  for (const auto& file : files_with_spare()) paths.push_back(folder_.in(file));
   const auto denied = std::ranges::find_if(paths, files::is_denied);
   return denied != paths.end() ? *denied : store::denied_database_file(folder_.in("rocksdb"));
 }
@@ -108,10 +107,10 @@ bool DiskMonitor::is_identity_intact() const {
 
 void DiskMonitor::check_small_files() {
   if (folder_.is_gone()) return;
-  for (const char* name : kFilesWithSpare)
-    set_damage(name,
-               !files::is_denied(folder_.in(name)) && files::spare_if_damaged(folder_.in(name))
-                   ? fmt::format("the file {} is corrupt or missing", name)
+  for (const auto& file : files_with_spare())
+    set_damage(std::string(file.name),
+               !files::is_denied(folder_.in(file)) && files::spare_if_damaged(folder_.in(file))
+                   ? fmt::format("the file {} is corrupt or missing", file.name)
                    : "");
   set_damage("identity", files::is_denied(folder_.in("identity")) || is_identity_intact()
                              ? ""
@@ -146,10 +145,10 @@ Result<std::vector<std::string>> DiskMonitor::restore_small_files() {
     PTWOP_CHECK(folder_.write("identity", *identity_file_));
     report.emplace_back("The file identity was restored from memory");
   }
-  for (const char* name : kFilesWithSpare) {
-    PTWOP_TRY(const bool restored, restore_from_spare(folder_, name));
+  for (const auto& file : files_with_spare()) {
+    PTWOP_TRY(const bool restored, restore_from_spare(folder_, file));
     if (restored)
-      report.push_back(fmt::format("The file {} was restored from its spare copy", name));
+      report.push_back(fmt::format("The file {} was restored from its spare copy", file.name));
   }
   check_small_files();
   return report;

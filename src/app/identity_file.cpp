@@ -87,13 +87,14 @@ Result<void> set_key_aside(const store::DataFolder& folder, BytesView imported) 
   const auto owner = file ? access::owner_of(*file) : fail(Code::not_found, "");
   if (!owner || BytesView(*file) == imported) return {};
   const std::string did = access::did_from(*owner);
-  const std::string aside = fmt::format("{}/{}/", kBeforeImport, did.substr(did.rfind(':') + 1));
+  const std::string aside =
+      fmt::format("{}/{}/", folder.in(kBeforeImport), did.substr(did.rfind(':') + 1));
   std::error_code ignored;  // The write below reports it.
-  std::filesystem::create_directories(folder.in(aside), ignored);
+  std::filesystem::create_directories(aside, ignored);
   PTWOP_TRY(const auto store_key, folder.read("store.key"));
-  if (store_key) PTWOP_CHECK(folder.write(aside + "store.key", *store_key));
-  log::info("app", "keeping the replaced private key", {{"file", folder.in(aside + kFile)}});
-  return folder.write(aside + kFile, *file);
+  if (store_key) PTWOP_CHECK(files::replace(aside + "store.key", *store_key));
+  log::info("app", "keeping the replaced private key", {{"file", aside + kFile}});
+  return files::replace(aside + kFile, *file);
 }
 
 /// What an import left for this start. Every step can be done again after a crash: `identity.next`
@@ -217,13 +218,18 @@ Result<std::string> make_successor(const store::DataFolder& folder,
   const auto fresh = access::Identity::make(entropy);
   PTWOP_TRY(const Bytes sealed, access::seal(identity.key(), fresh.seed()));
   PTWOP_CHECK(folder.write(kSuccessor, sealed));
+  files::spare_if_damaged(folder.in(kSuccessor));  // Creates the spare copy.
   return fresh.did();
 }
 
 Result<std::optional<access::Identity>> read_successor(const store::DataFolder& folder,
                                                        const access::Identity& identity) {
   std::optional<access::Identity> out;
-  PTWOP_TRY(const auto sealed, folder.read(kSuccessor));
+  // The roles may have moved to this key already, so a damaged file must not count as a used one.
+  std::optional<Bytes> sealed = files::spare_if_damaged(folder.in(kSuccessor));
+  if (!sealed) {
+    PTWOP_TRY(sealed, folder.read(kSuccessor));
+  }
   if (!sealed) return out;
   if (const auto seed = identity.open(*sealed)) {
     PTWOP_TRY(out, access::Identity::from_seed(*seed));

@@ -136,8 +136,8 @@ class Repair {
   Result<std::vector<std::string>> build(BytesView key, engine::Rebuild input) {
     PTWOP_TRY(const auto work, store::DataFolder::lock(folder_.in("repair")));
     PTWOP_TRY(const auto fresh, store::open_store(work, {.key = key}));
-    PTWOP_TRY(input.damage, store::salvage(folder_.in("rocksdb"), key, work.in("salvage"), *fresh,
-                                           input.progress));
+    PTWOP_TRY(input.damage, store::salvage(folder_.in("rocksdb"), key, folder_.in("repair/salvage"),
+                                           *fresh, input.progress));
     input.spare_copies = store::SpareRows(folder_, key).copies();
     input.ends = store::SpareEnds(folder_).read();
     input.check = [&](uint32_t channel, const std::string& partition) -> Result<engine::Integrity> {
@@ -156,9 +156,9 @@ class Repair {
   }
 
   /// Renames durably. Does nothing if `from` is gone.
-  Result<void> move(const std::string& from, const std::string& to) const {
+  Result<void> move(store::FileName from, const std::filesystem::path& target) const {
     if (!folder_.has(from)) return {};
-    const std::filesystem::path source = folder_.in(from), target = folder_.in(to);
+    const std::filesystem::path source = folder_.in(from);
     if (::rename(source.c_str(), target.c_str()) != 0 ||
         !files::sync_folder(target.parent_path()) || !files::sync_folder(source.parent_path()))
       return files::system_error("rename", source);
@@ -169,20 +169,20 @@ class Repair {
   Result<void> switch_databases(std::vector<std::string>& report) const {
     PTWOP_TRY(const Bytes text, files::read_all(folder_.in(kRepairReport)));
     if (folder_.has("repair/rocksdb")) {
-      PTWOP_CHECK(move("rocksdb", "repair/old-rocksdb"));
-      PTWOP_CHECK(move("repair/rocksdb", "rocksdb"));
+      PTWOP_CHECK(move("rocksdb", folder_.in("repair/old-rocksdb")));
+      PTWOP_CHECK(move("repair/rocksdb", folder_.in("rocksdb")));
     }
     std::error_code ignored;
-    for (const char* name : {"repair/LOCK", "repair/aside", "repair/spare"})
-      std::filesystem::remove_all(folder_.in(name), ignored);
+    for (const char* name : {"LOCK", "aside", "spare"})
+      std::filesystem::remove_all(folder_.in("repair/") + name, ignored);
     ::mkdir(folder_.in("damaged").c_str(), 0700);
-    std::string aside = fmt::format("damaged/{:%Y%m%dT%H%M%SZ}",
+    std::string aside = fmt::format("{}/{:%Y%m%dT%H%M%SZ}", folder_.in("damaged"),
                                     fmt::gmtime(static_cast<std::time_t>(clock_.wall_ms() / 1000)));
-    while (folder_.has(aside)) aside += '+';
+    while (std::filesystem::exists(aside, ignored)) aside += '+';
     PTWOP_CHECK(move("repair", aside));
     std::istringstream lines(text);
     for (std::string line; std::getline(lines, line);) report.push_back(line);
-    report.push_back("The damaged database is kept in " + folder_.in(aside));
+    report.push_back("The damaged database is kept in " + aside);
     return {};
   }
 

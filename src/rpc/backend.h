@@ -61,6 +61,8 @@ struct BackupRequest {
   std::string to;
   uint64_t keep = 0;  ///< 0 if the caller gave none.
   bool force = false;
+  /// See store::BackupOptions.
+  std::function<std::string(uint64_t previous_ms)> backup_folders = {};
 };
 
 struct Imported {

@@ -33,6 +33,47 @@ BackupFolder folder_from(const json::Value& stored) {
           .vanished_ms = time("vanished_ms")};
 }
 
+using ByPath = std::map<std::string, BackupFolder>;
+
+std::string text_of(const ByPath& folders) {
+  std::string text;
+  json::Writer w(text);
+  w.array();
+  for (const auto& [path, folder] : folders) {
+    write_backup_folder(w.object(), folder);
+    w.key("first_ms").number(folder.first_ms).end_object();
+  }
+  w.end_array();
+  return text;
+}
+
+/// Returns true if the folder's earlier backup has vanished.
+bool add_attempt(ByPath& folders, const BackupFolders::Attempt& attempt) {
+  const std::string path = normal_path(attempt.path);
+  if (!folders.contains(path) && folders.size() >= kBackupFoldersMax)
+    folders.erase(std::ranges::min_element(folders, {}, [](const auto& item) {
+      const BackupFolder& one = item.second;
+      return std::tuple(one.interval_ms > 0, one.has_failed && one.success_ms > 0,
+                        std::max(one.success_ms, one.error_ms));
+    }));
+  // A folder may have worked under an earlier release, or before a restore.
+  const BackupFolder fresh{
+      .path = path, .first_ms = attempt.at_ms, .success_ms = attempt.previous_ms};
+  BackupFolder& folder = folders.try_emplace(path, fresh).first->second;
+  const bool has_vanished = !attempt.error && folder.success_ms > 0 && attempt.previous_ms == 0;
+  folder.interval_ms = attempt.interval_ms.value_or(folder.interval_ms);
+  folder.has_failed = attempt.error.has_value();
+  if (attempt.error) {
+    folder.error = *attempt.error;
+    folder.error_ms = attempt.at_ms;
+  } else {
+    folder.success_ms = attempt.at_ms;
+    if (attempt.previous_ms < folder.vanished_ms) folder.vanished_ms = 0;  // It is back.
+    if (has_vanished) folder.vanished_ms = attempt.at_ms;
+  }
+  return has_vanished;
+}
+
 }  // namespace
 
 void write_backup_folder(json::Writer& w, const BackupFolder& folder) {
@@ -53,45 +94,19 @@ Result<void> BackupFolders::load(std::string path) {
   return {};
 }
 
-Result<void> BackupFolders::save(const ByPath& folders) const {
-  std::string text;
-  json::Writer w(text);
-  w.array();
-  for (const auto& [path, folder] : folders) {
-    write_backup_folder(w.object(), folder);
-    w.key("first_ms").number(folder.first_ms).end_object();
-  }
-  w.end_array();
-  return file_.write(text);
-}
-
 bool BackupFolders::record(const Attempt& attempt) {
   const std::lock_guard lock(mutex_);
-  const std::string path = normal_path(attempt.path);
-  if (!folders_.contains(path) && folders_.size() >= kBackupFoldersMax)
-    folders_.erase(std::ranges::min_element(folders_, {}, [](const auto& item) {
-      const BackupFolder& one = item.second;
-      return std::tuple(one.interval_ms > 0, one.has_failed && one.success_ms > 0,
-                        std::max(one.success_ms, one.error_ms));
-    }));
-  // A folder may have worked under an earlier release, or before a restore.
-  const BackupFolder fresh{
-      .path = path, .first_ms = attempt.at_ms, .success_ms = attempt.previous_ms};
-  BackupFolder& folder = folders_.try_emplace(path, fresh).first->second;
-  const bool has_vanished = !attempt.error && folder.success_ms > 0 && attempt.previous_ms == 0;
-  folder.interval_ms = attempt.interval_ms.value_or(folder.interval_ms);
-  folder.has_failed = attempt.error.has_value();
-  if (attempt.error) {
-    folder.error = *attempt.error;
-    folder.error_ms = attempt.at_ms;
-  } else {
-    folder.success_ms = attempt.at_ms;
-    if (attempt.previous_ms < folder.vanished_ms) folder.vanished_ms = 0;  // It is back.
-    if (has_vanished) folder.vanished_ms = attempt.at_ms;
-  }
-  if (const auto saved = save(folders_); !saved)
+  const bool has_vanished = add_attempt(folders_, attempt);
+  if (const auto saved = file_.write(text_of(folders_)); !saved)
     log::warn("app", "cannot save the outcome of a backup", {{"why", saved.error().message}});
   return has_vanished;
+}
+
+std::string BackupFolders::text_after(const Attempt& attempt) const {
+  const std::lock_guard lock(mutex_);
+  ByPath after = folders_;
+  add_attempt(after, attempt);
+  return text_of(after);
 }
 
 Result<void> BackupFolders::dismiss(const std::string& path) {
@@ -100,7 +115,7 @@ Result<void> BackupFolders::dismiss(const std::string& path) {
   if (rest.erase(normal_path(path)) == 0)
     return fail(Code::not_found, "{} is not a known backup folder. ptwopctl status lists them.",
                 path);
-  PTWOP_CHECK(save(rest));
+  PTWOP_CHECK(file_.write(text_of(rest)));
   folders_ = std::move(rest);
   return {};
 }

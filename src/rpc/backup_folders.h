@@ -45,16 +45,15 @@ class BackupFolders {
   /// Returns true if the folder's earlier backup has vanished. If the file cannot be written, the
   /// attempt is still remembered until the daemon stops.
   bool record(const Attempt& attempt);
+  /// Returns the text that the file would have after `record`.
+  std::string text_after(const Attempt& attempt) const;
   /// Forgets a folder. Errors: not_found, and those of JsonFile::write.
   Result<void> dismiss(const std::string& path);
 
  private:
-  using ByPath = std::map<std::string, BackupFolder>;
-  Result<void> save(const ByPath& folders) const;
-
   mutable std::mutex mutex_;
   JsonFile file_;
-  ByPath folders_;
+  std::map<std::string, BackupFolder> folders_;
 };
 
 /// Writes the members of a folder, as in the file and in the result of system.health.

@@ -70,6 +70,8 @@ class Backup {
     return {};
   }
 
+  uint64_t previous_ms() const { return done_.previous_ms; }
+
   Result<void> copy_all(const std::vector<Source>& sources) {
     for (const Source& source : sources) done_.bytes += source.size;
     for (const Source& source : sources) PTWOP_CHECK(add(source));
@@ -343,26 +345,34 @@ class Backup {
   uint64_t finished_bytes_ = 0;
 };
 
+/// Returns a path whose content stays the same. Nothing is there if the data folder lacks the file.
+Result<std::string> fixed_version(const DataFolder& folder, const StoredFile& file,
+                                  const std::string& backup_folders) {
+  if (file.backup == StoredFile::Backup::copied) return folder.in(file);
+  std::string path = fmt::format("{}/{}", folder.in(kSnapshot), file.name);
+  if (file.name == kBackupFolders && !backup_folders.empty())
+    PTWOP_CHECK(files::write_unsynced(path, backup_folders));
+  else if (::link(folder.in(file).c_str(), path.c_str()) != 0 && errno != ENOENT)
+    return files::system_error("link", path);
+  return path;
+}
+
 Result<std::vector<Source>> sources_of(const DataFolder& folder, RocksStore& store,
-                                       const std::string& snapshot) {
-  std::vector<Source> sources;
-  for (const char* name : kSmallFiles) {
-    struct stat info {};
-    if (::stat(folder.in(name).c_str(), &info) == 0)
-      sources.push_back({name, folder.in(name), static_cast<uint64_t>(info.st_size)});
-  }
+                                       const std::string& backup_folders) {
+  const std::string snapshot = folder.in(kSnapshot);
   if (::mkdir(snapshot.c_str(), 0700) != 0) return files::system_error("make", snapshot);
-  PTWOP_TRY(const auto files, store.snapshot(snapshot));
-  for (const SnapshotFile& file : files)
-    sources.push_back({"rocksdb/" + file.name, snapshot + '/' + file.name, file.size});
-  for (const char* name : kExtraFiles) {
-    // A link keeps one version of the file.
-    const std::string link = snapshot + '/' + name;
-    struct stat info {};
-    if (::link(folder.in(name).c_str(), link.c_str()) == 0 && ::stat(link.c_str(), &info) == 0)
-      sources.push_back({name, link, static_cast<uint64_t>(info.st_size)});
-    else if (errno != ENOENT)
-      return files::system_error("link", link);
+  std::vector<Source> sources;
+  for (const StoredFile& stored : kStoredFiles) {
+    if (stored.backup == StoredFile::Backup::snapshot) {
+      PTWOP_TRY(const auto files, store.snapshot(snapshot));
+      for (const SnapshotFile& file : files)
+        sources.push_back(
+            {fmt::format("{}/{}", stored.name, file.name), snapshot + '/' + file.name, file.size});
+    } else if (stored.is_in_backup()) {
+      PTWOP_TRY(const std::string path, fixed_version(folder, stored, backup_folders));
+      if (struct stat info{}; ::stat(path.c_str(), &info) == 0)
+        sources.push_back({std::string(stored.name), path, static_cast<uint64_t>(info.st_size)});
+    }
   }
   return sources;
 }
@@ -380,7 +390,9 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
   Backup backup(folder, store, to, progress);
   const std::string snapshot = folder.in(kSnapshot);
   const auto write = [&]() -> Result<void> {
-    PTWOP_TRY(const auto sources, sources_of(folder, store, snapshot));
+    const std::string backup_folders =
+        options.backup_folders ? options.backup_folders(backup.previous_ms()) : "";
+    PTWOP_TRY(const auto sources, sources_of(folder, store, backup_folders));
     PTWOP_CHECK(backup.copy_all(sources));
     if (options.check_source) PTWOP_CHECK(options.check_source());
     PTWOP_CHECK(backup.check_older());

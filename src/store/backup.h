@@ -18,15 +18,6 @@
 
 namespace ptwop::store {
 
-/// The file in the data folder that holds the HTTP access tokens.
-inline constexpr const char* kHttpTokens = "http-tokens";
-/// The file in the data folder that lists the channels that are open without a token.
-inline constexpr const char* kOpenChannels = "open-channels";
-/// The file in the data folder that holds the local names of members.
-inline constexpr const char* kMemberNames = "member-names";
-/// The file in the data folder that records the backups. It is not part of them.
-inline constexpr const char* kBackupFolders = "backup-folders";
-
 /// A channel, as a generation records it.
 struct BackupChannel {
   uint64_t nodes = 0;
@@ -47,6 +38,9 @@ struct BackupOptions {
   uint64_t accepted_loss_ms = 0;    ///< A generation from before this time is set aside.
   /// Go on even if the previous generation is the better copy (backup_order.h).
   bool force = false;
+  /// Returns what the backup has in place of the file kBackupFolders, which records a backup only
+  /// once it has ended. Receives BackupDone::previous_ms. May be empty.
+  std::function<std::string(uint64_t previous_ms)> backup_folders = {};
 };
 
 /// Told how far it has come; false: give up.
@@ -73,6 +67,7 @@ struct RestoreDone {
   bool replaced = false;    ///< What was in the folder is in `kReplaced` now.
   bool has_tokens = false;  ///< The HTTP access tokens came with it.
   bool has_open_channels = false;
+  bool has_backup_folders = false;  ///< Releases up to 0.5.0 left that file out.
   std::vector<std::string> aside;  ///< The backup's lists that were set aside, except `from`.
 };
 

@@ -40,7 +40,8 @@ bool is_did(std::string_view text) {
 
 /// True if a backup may contain a file with this name, and so a restore may write it.
 bool is_name(std::string_view name) {
-  if (std::ranges::count(kSmallFiles, name) || std::ranges::count(kExtraFiles, name)) return true;
+  for (const StoredFile& file : kStoredFiles)
+    if (file.name == name) return file.is_in_backup();
   if (!name.starts_with("rocksdb/")) return false;
   name.remove_prefix(8);
   return !name.empty() && name.size() <= 64 && name[0] != '.' &&

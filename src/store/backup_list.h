@@ -1,7 +1,5 @@
 // The files of a backup folder (see backup.h), for the code that writes and restores it.
 #pragma once
-#include <array>
-
 #include "base/files.h"
 #include "store/backup.h"
 
@@ -9,10 +7,6 @@ namespace ptwop::store {
 
 inline constexpr const char* kNewestList = "BACKUP";
 inline constexpr size_t kCopyBytes = 256 << 10;
-/// The data folder's own files. Those of its database are in rocksdb/.
-inline constexpr std::array kSmallFiles = {"FORMAT", "store.key", "identity"};
-/// Files that may be missing, and that the daemon may replace during a backup.
-inline constexpr std::array kExtraFiles = {kHttpTokens, kOpenChannels, kMemberNames};
 
 struct BackupFile {
   std::string name;  ///< Below the data folder.

@@ -67,12 +67,12 @@ Result<void> DataFolder::check_format() const {
                 path_);
   PTWOP_TRY(const auto text, read("FORMAT"));
   if (!text) {
-    for (const char* name : {"rocksdb", "store.key"})
+    for (const FileName name : {FileName("rocksdb"), FileName("store.key")})
       if (std::filesystem::exists(in(name)))
         return fail(Code::corrupt,
                     "the data folder {} contains {} but no FORMAT file: run ptwopd --repair, or "
                     "restore the whole folder from a backup; nothing was changed",
-                    path_, name);
+                    path_, name.text());
     return write("FORMAT", format_text());
   }
   const auto version = format_from(*text);
@@ -99,7 +99,7 @@ Result<void> DataFolder::check_format() const {
   return raised || raised.error().code == Code::disk_full ? Result<void>() : raised;
 }
 
-Result<std::optional<Bytes>> DataFolder::read(std::string_view name) const {
+Result<std::optional<Bytes>> DataFolder::read(FileName name) const {
   auto file = files::Input::open(in(name));
   if (!file && file.error().code == Code::not_found) return std::optional<Bytes>();
   if (!file) return fail(Code::internal, file.error().message);
@@ -110,7 +110,7 @@ Result<std::optional<Bytes>> DataFolder::read(std::string_view name) const {
   return std::optional<Bytes>(std::move(bytes));
 }
 
-bool DataFolder::has(std::string_view name) const {
+bool DataFolder::has(FileName name) const {
   struct stat info {};
   return ::lstat(in(name).c_str(), &info) == 0;
 }
@@ -119,7 +119,7 @@ bool DataFolder::is_gone() const {
   return !files::is_same_file(lock_.get(), in("LOCK")) && (has("LOCK") || !has("FORMAT"));
 }
 
-Result<void> DataFolder::remove(std::string_view name) const {
+Result<void> DataFolder::remove(FileName name) const {
   PTWOP_CHECK(files::remove_spare(in(name)));
   if (::unlink(in(name).c_str()) != 0 && errno != ENOENT)
     return files::system_error("remove", in(name));

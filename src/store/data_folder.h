@@ -1,7 +1,5 @@
 // The daemon's data folder: one process at a time, one format version, small files written whole.
-// `LOCK` (flock), `FORMAT` (text), `store.key`, `rocksdb/`, `aside/`, `snapshot/` (while a backup
-// is made), `RESTORED` (from a backup, not started since); other rooms may keep their own small
-// files in it.
+// stored_files.h lists its content.
 #pragma once
 #include <optional>
 #include <string>
@@ -11,6 +9,7 @@
 #include "base/files.h"
 #include "base/result.h"
 #include "base/spare_file.h"
+#include "store/stored_files.h"
 
 namespace ptwop::store {
 
@@ -22,18 +21,6 @@ inline constexpr int kFormatVersion = 6;
 /// snapshot has replaced (format 4), DocRow::removed_bytes (format 5), and a device's own schema,
 /// an unfinished first sync and kept databases (format 6).
 inline constexpr int kOldestFormatVersion = 3;
-/// A folder with links to the database's files, while a backup is made.
-inline constexpr const char* kSnapshot = "snapshot";
-/// There while a restore is under way, or was when it ended.
-inline constexpr const char* kRestoring = "RESTORING";
-/// What a restore found in the folder: an identity without channels.
-inline constexpr const char* kReplaced = "before-restore";
-/// The folder was made from a backup: at its first start every list of its own must begin anew.
-inline constexpr const char* kRestored = "RESTORED";
-
-/// Two times in milliseconds: when the backup was made that the folder was last restored from, and
-/// when it was restored. A backup from between them may hold writes that the folder lacks.
-inline constexpr const char* kRestoredFrom = "RESTORED-FROM";
 
 /// Holds the folder's lock until destroyed.
 class DataFolder {
@@ -43,18 +30,18 @@ class DataFolder {
   static Result<DataFolder> lock(std::string path);
 
   const std::string& path() const { return path_; }
-  std::string in(std::string_view name) const { return path_ + '/' + std::string(name); }
+  std::string in(FileName name) const { return path_ + '/' + std::string(name.text()); }
 
   /// The whole file; nothing if there is none. Refuses more than 1 MiB.
-  Result<std::optional<Bytes>> read(std::string_view name) const;
+  Result<std::optional<Bytes>> read(FileName name) const;
   /// Replaces the file durably or not at all: a temporary file (0600), fsync, rename, fsync of the
   /// folder.
-  Result<void> write(std::string_view name, BytesView bytes) const {
+  Result<void> write(FileName name, BytesView bytes) const {
     return files::replace(in(name), bytes);
   }
-  bool has(std::string_view name) const;
+  bool has(FileName name) const;
   /// Durably; fine if there is none.
-  Result<void> remove(std::string_view name) const;
+  Result<void> remove(FileName name) const;
   /// True if the folder was deleted or moved since it was locked. Another may be in its place.
   bool is_gone() const;
   /// Call after `lock`. A fresh folder gets `FORMAT`. Errors: `corrupt`: another format version, or

@@ -27,12 +27,9 @@ bool is_content(std::string_view name) {
 void take_back(const DataFolder& folder) {
   std::error_code ignored;
   fs::remove_all(folder.in("rocksdb"), ignored);
-  for (const std::string name : kSmallFiles)
-    for (const std::string& file : {name, name + ".new"}) fs::remove(folder.in(file), ignored);
-  for (const char* name : kExtraFiles)
-    for (const char* suffix : {"", ".new"}) fs::remove(folder.in(name) + suffix, ignored);
-  for (const char* name : {kRestored, kRestoredFrom, kRestoring})
-    fs::remove(folder.in(name), ignored);
+  for (const StoredFile& file : kStoredFiles)
+    if (file.is_in_backup() || file.backup == StoredFile::Backup::by_restore)
+      for (const char* suffix : {".new", ""}) fs::remove(folder.in(file) + suffix, ignored);
 }
 
 /// Moves a data folder's content into `kReplaced`, or back. `FORMAT` leaves first and returns last,
@@ -117,7 +114,7 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
   RestoreDone done{.files = list.files.size(), .made_ms = list.made_ms, .identity = list.identity};
   for (const BackupFile& file : list.files) {
     // `FORMAT` marks a valid data folder, so it gets its name last.
-    const std::string to = folder.in(file.name == "FORMAT" ? "FORMAT.new" : file.name);
+    const std::string to = folder.path() + '/' + file.name + (file.name == "FORMAT" ? ".new" : "");
     PTWOP_TRY(const std::string why, restore_file(from, file, to));
     if (!why.empty())
       wrong.push_back(fmt::format("{} ({}/files/{}): {}", file.name, from, file.hash, why));
@@ -125,6 +122,7 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
     done.has_key |= file.name == "identity";
     done.has_tokens |= file.name == kHttpTokens;
     done.has_open_channels |= file.name == kOpenChannels;
+    done.has_backup_folders |= file.name == kBackupFolders;
   }
   const size_t count = wrong.size();
   if (count > kNamedMax) wrong.resize(kNamedMax);
@@ -136,8 +134,9 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
   const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::chrono::system_clock::now().time_since_epoch());
   PTWOP_CHECK(folder.write(kRestoredFrom, fmt::format("{} {}\n", list.made_ms, now.count())));
-  if (::rename(folder.in("FORMAT.new").c_str(), folder.in("FORMAT").c_str()) != 0)
-    return files::system_error("rename", folder.in("FORMAT.new"));
+  const std::string format = folder.in("FORMAT");
+  if (::rename((format + ".new").c_str(), format.c_str()) != 0)
+    return files::system_error("rename", format + ".new");
   PTWOP_CHECK(folder.remove(kRestoring));
   return done;
 }

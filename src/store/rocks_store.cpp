@@ -159,8 +159,7 @@ Result<std::unique_ptr<RocksStore>> open_store(const DataFolder& folder,
                                                const StoreOptions& options) {
   if (options.key.size() != kStoreKeyBytes)
     return fail(Code::internal, "the store's key is 32 bytes");
-  for (const char* name : {"rocksdb", "aside"}) {
-    const std::string path = folder.in(name);
+  for (const std::string& path : {folder.in("rocksdb"), folder.in("aside")}) {
     if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST)
       return fail(errno == ENOSPC ? Code::disk_full : Code::internal, "cannot make {}: {}", path,
                   std::strerror(errno));

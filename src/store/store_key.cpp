@@ -10,7 +10,7 @@
 
 namespace ptwop::store {
 namespace {
-constexpr std::string_view kKeyFile = "store.key";
+constexpr const char* kKeyFile = "store.key";
 constexpr size_t kBoxBytes = kStoreKeyBytes + crypto_box_SEALBYTES;
 
 std::optional<access::Secret> unseal_key(BytesView sealed, const access::Identity& identity) {

@@ -80,6 +80,8 @@ class Backups(fixtures.FolderCase):
         self.put(2)
         self.assertEqual({"warning", "aside"} & self.back_up().keys(), set())
         self.assertEqual(self.restored_value(self.to), 2)
+        mishaps.restore(self.one, self.to)
+        self.assertIsNone(self.one.call("system.health")["backups"][0]["vanished_ms"])
 
     def test_files_of_operating_systems_are_ignored(self):
         for folder in (self.to, self.folder / "restored/data"):
@@ -115,6 +117,16 @@ class Backups(fixtures.FolderCase):
         advice.run(self.one, dismiss)
         self.assertNotIn("backups", self.one.restart().call("system.health"))
         self.assertEqual(self.restored_value(self.to), 1)
+
+    def test_a_restored_daemon_expects_backups_like_the_original(self):
+        self.back_up(interval_ms=86_400_000)
+        mishaps.restore(self.one, self.to)
+        (folder,) = self.one.call("system.health")["backups"]
+        self.assertEqual((folder["interval_ms"], damage.problems(self.one)), (86_400_000, set()))
+        self.assertIsNotNone(folder["success_ms"])
+        self.back_up(interval_ms=1)
+        mishaps.restore(self.one, self.to)
+        self.assertIn(str(self.to), advice.problem(self.one, "backup_overdue")["message"])
 
     def test_a_vanished_backup_is_reported_until_it_is_back(self):
         self.back_up(interval_ms=86_400_000)

@@ -15,6 +15,7 @@ import urllib.request
 import damage
 import fixtures
 import health
+import mishaps
 import released
 import voters
 from daemon import PATIENCE_S, wait_until
@@ -188,7 +189,9 @@ class Alone(fixtures.FolderCase):
         one = self.one
         one.call("member.name", did=fixtures.identity(one), name="me")
         one.call("gateway.open", channel="kv", allow_private=True)
-        for name in ("identity", "store.key", "FORMAT", "http-tokens", "open-channels", "member-names"):
+        one.call("system.backup", to=str(self.folder / "backup"), interval_ms=86_400_000)
+        mishaps.restore(one, self.folder / "backup")
+        for name in ("identity", "store.key", "FORMAT", "http-tokens", "open-channels", "member-names", "backup-folders", "RESTORED-FROM"):
             with self.subTest(name):
                 before = (one.data / name).read_bytes()
                 damage.flip(one.data / name, 0.5)
@@ -198,6 +201,44 @@ class Alone(fixtures.FolderCase):
                 self.assertEqual(one.ctl("repair").returncode, 0)
                 self.assertEqual((one.data / name).read_bytes(), before)
         self.assertIn('ptwop_problems{kind="damaged"} 0', self.metrics())
+
+    def test_the_key_of_an_unfinished_rotation_has_a_spare_copy(self):
+        successor = self.one.call("identity.rotate")["id"]
+        self.one.process.wait()
+        self.one.kill()
+        damage.flip(self.one.data / "identity.successor", 0.5)
+        self.assertEqual(fixtures.identity(self.one.start()), successor)
+
+    def test_local_rows_outlast_damage_to_any_table_file_and_a_restore(self):
+        one, sound = self.one, self.folder / "sound"
+        one.call("channel.create", name="app", type="tables", schema="own")
+        script = ("CREATE TABLE note(id INTEGER PRIMARY KEY)", "PRAGMA user_version = 3")
+        one.call("sql.exec", channel="app", statements=[{"sql": sql} for sql in script], migration=True)
+        one.call("channel.create", name="visits", type="count")
+
+        def state():
+            one.call("count.add", channel="visits", key="k", by=1, request="once")
+            rows = one.call("sql.query", channel="app", sql="SELECT count(*), user_version FROM note, pragma_user_version")["rows"]
+            return one.call("count.get", channel="visits", key="k")["value"], rows
+
+        one.call("sql.exec", channel="app", statements=[{"sql": "INSERT INTO note VALUES (1)"}])
+        self.assertEqual(state(), (1, [[1, 3]]))
+        one.call("system.backup", to=str(self.folder / "backup"))
+        mishaps.restore(one, self.folder / "backup")
+        self.assertEqual(state(), (1, [[1, 3]]))
+        one.stop()
+        shutil.copytree(one.data, sound)
+        outcomes = set()
+        for file in damage.by_size(one, "*.sst"):
+            shutil.rmtree(one.data)
+            shutil.copytree(sound, one.data)
+            damage.flip(file, 0.01)
+            is_reported = "visits: repaired; it may have lost idempotency keys" in damage.repair_stopped(one)
+            one.start()
+            self.assertIn(state(), [(1, [[1, 3]]), (1 + is_reported, [[1, 3]])], file.name)
+            outcomes.add(is_reported)
+            one.stop()
+        self.assertEqual(outcomes, {True, False})
 
     def test_the_store_key_has_a_spare_copy_from_the_first_start(self):
         self.one.kill()

@@ -22,10 +22,14 @@ void render_backup(json::Writer& w, const BackupDone& done) {
   w.end_array();
 }
 
-Result<BackupDone> back_up_and_record(Backend& backend, const BackupRequest& wanted,
+Result<BackupDone> back_up_and_record(Backend& backend, BackupRequest wanted,
                                       std::optional<uint64_t> interval_ms) {
   const Shown shown(backend, "system.backup");
   BackupFolders::Attempt attempt{wanted.to, backend.clock->wall_ms(), interval_ms};
+  wanted.backup_folders = [&](uint64_t previous_ms) {
+    attempt.previous_ms = previous_ms;
+    return backend.backup_folders.text_after(attempt);
+  };
   auto done = backend.files.backup(wanted);
   if (!done && done.error().code == Code::shutting_down) return done;
   attempt.previous_ms = done ? done->previous_ms : backend.files.last_backup_ms(wanted.to);

@@ -73,16 +73,16 @@ TEST_CASE("small files are replaced whole") {
   const TempFolder temp;
   const auto folder = open_folder(temp.data());
   REQUIRE(folder.ok());
-  CHECK_FALSE(folder->read("thing")->has_value());
-  spill(folder->in("thing.new"), "left by a crash");
-  REQUIRE(folder->write("thing", "one").ok());
-  REQUIRE(folder->write("thing", Bytes("t\0o", 3)).ok());
-  CHECK(**folder->read("thing") == Bytes("t\0o", 3));
-  CHECK(mode_of(folder->in("thing")) == 0600);
-  CHECK_FALSE(std::filesystem::exists(folder->in("thing.new")));
-  CHECK_FALSE(folder->write("no/such/folder", "x").ok());
-  spill(folder->in("large"), std::string((1 << 20) + 1, 'x'));
-  CHECK_FALSE(folder->read("large").ok());
+  CHECK_FALSE(folder->read("identity")->has_value());
+  spill(folder->in("identity") + ".new", "left by a crash");
+  REQUIRE(folder->write("identity", "one").ok());
+  REQUIRE(folder->write("identity", Bytes("t\0o", 3)).ok());
+  CHECK(**folder->read("identity") == Bytes("t\0o", 3));
+  CHECK(mode_of(folder->in("identity")) == 0600);
+  CHECK_FALSE(std::filesystem::exists(folder->in("identity") + ".new"));
+  CHECK_FALSE(folder->write("damaged/no/such/folder", "x").ok());
+  spill(folder->in("store.key"), std::string((1 << 20) + 1, 'x'));
+  CHECK_FALSE(folder->read("store.key").ok());
 }
 
 }  // namespace
