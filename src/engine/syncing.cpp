@@ -30,6 +30,7 @@ class SyncCheck {
   bool operator()(const Channel& channel) {
     const access::Membership* membership = channel.membership();
     const list::PublicKey& me = world_->me.key();
+    has_all_reported_data_ = false;
     if (!membership || channel.quarantine() || !(membership->readable() || membership->sends(me)))
       return false;
     if (as_raft(&channel) && membership->readable()) return true;
@@ -50,16 +51,20 @@ class SyncCheck {
              !channel.view()->first_sync;
     if (!first_report_ms_) first_report_ms_ = world_->now_ms();
     const auto is_void = [&](const list::ListId& id) { return channel.will_never_arrive(id); };
-    return (all_reported || (inviter_ && reported_.contains(*inviter_)) ||
-            world_->now_ms() >= *first_report_ms_ + kOthersReportMs) &&
-           replicator.missing(is_void) == 0 && !channel.has_local_work();
+    has_all_reported_data_ = replicator.missing(is_void) == 0 && !channel.has_local_work();
+    return has_all_reported_data_ && (all_reported || (inviter_ && reported_.contains(*inviter_)) ||
+                                      world_->now_ms() >= *first_report_ms_ + kOthersReportMs);
   }
+
+  /// Whether the last check lacked nothing but the reports of silent members.
+  bool has_all_reported_data() const { return has_all_reported_data_; }
 
  private:
   const World* world_;
   std::optional<list::PublicKey> inviter_;
   std::set<list::PublicKey> reported_;
   std::optional<uint64_t> first_report_ms_;
+  bool has_all_reported_data_ = false;
 };
 
 Error not_synced(const Channel& channel) {
@@ -76,14 +81,30 @@ Error not_synced(const Channel& channel) {
               why);
 }
 
+/// Stores whether a restart continues the channel's first sync.
+void store_first_sync(World& world, uint32_t channel, bool continues) {
+  if (continues)
+    world.turn.txn.put(Table::meta, meta_key(Meta::first_sync, channel), {});
+  else
+    world.turn.txn.erase(Table::meta, meta_key(Meta::first_sync, channel));
+  // Waiters are checked after the commit. A pending reply starts the next turn at once.
+  world.turn.replies.emplace_back([](const Error*) {});
+}
+
 }  // namespace
 
 void Engine::Impl::begin_first_sync(const Channel& channel) {
   const ChannelRef& view = channel.view();
   view->first_sync = true;
-  const auto may_end = [check = SyncCheck(world)](const Channel& now) mutable {
+  const auto may_end = [this, check = SyncCheck(world), stored = true](const Channel& now) mutable {
+    if (!now.view()->first_sync) return true;
+    const bool synced = check(now);
+    // A stop ends the wait for silent members: after it, no member may be there to report again.
+    const bool continues = !check.has_all_reported_data();
+    if (std::exchange(stored, continues) != continues)
+      store_first_sync(world, now.view()->number, continues);
     const RaftChannel* raft = as_raft(&now);
-    return !now.view()->first_sync || (check(now) && (!raft || raft->group().leader()));
+    return synced && (!raft || raft->group().leader());
   };
   const auto should_ask = [](const Channel& now) {
     const sync::Replicator& replicator = now.talk().replicator();

@@ -56,6 +56,21 @@ class FirstSync(unittest.TestCase):
         self.b.call("channel.sync", channel="later", **PATIENT)
         self.assertEqual(len(self.b.call("kv.list", channel="later")["entries"]), 10)
 
+    def test_a_replica_that_stops_with_all_data_is_dumped_offline(self):
+        """The member `c` never joins, so the first sync is still waiting for its report."""
+        address = self.a.call("channel.create", name="prices", type="kv")["address"]
+        for member in (self.c, self.b):
+            self.a.call("channel.grant", channel="prices", id=member.call("identity.show")["id"], role="read")
+        at = self.a.call("kv.put", channel="prices", key="tea", value=450)["at"]
+        self.b.call("channel.join", address=address, name="prices")
+        fixtures.wait_for(self.b, "prices", at)
+        self.b.stop()
+        self.a.stop()
+        self.addCleanup(self.a.start)
+        self.b.start()
+        dump = self.b.ctl("dump", "prices", "--timeout", "0.5")
+        self.assertEqual((dump.returncode, dump.stdout), (0, '{"key":"tea","value":450}\n'), dump.stderr)
+
     def test_a_raft_channel_is_synced_once_it_has_the_leaders_log(self):
         self.a.call("channel.create", name="seats", type="raft")
         self.a.call("raft.put", channel="seats", key="k", value=1)
