@@ -288,6 +288,8 @@ constexpr std::array kExtras = {
         "row, and a counter grows by the field `value`. The output of `dump` is recognized.\n\n"
         "A CSV column holds numbers, booleans or JSON if all its cells convert without loss, and\n"
         "otherwise text. --text makes all columns text. An empty cell leaves its field out.\n\n"
+        "A cell is stored as the file means it, or a warning or an error names its line and\n"
+        "column. --type cannot change the type of a column in an existing table.\n\n"
         "The whole file is checked first. A bad row is named by its line, nothing is written, and\n"
         "the exit code is 3. If the writing is interrupted, repeat the command. A log or count\n"
         "channel does not add the same file's rows twice within a day, unless --label differs.\n\n"
@@ -299,7 +301,8 @@ constexpr std::array kExtras = {
     Extra{"dump", run_dump, Operands::channel, "dump CHANNEL [table=NAME] [--csv] [--stale]",
           "Print a table, or a kv, owned, doc, log or count channel, as JSON Lines or CSV",
           "JSON Lines is the default, and `load` restores it exactly, with expiry times. Log\n"
-          "entries get new IDs. In CSV, each field of the values is a column.\n\n"
+          "entries get new IDs. In CSV, each field of the values is a column, and a warning\n"
+          "names a value that `load` would change.\n\n"
           "A dump is not a snapshot: it may include writes that are made while it runs. If it is\n"
           "incomplete, the exit code is not 0. After a join, it waits for the first sync;\n"
           "--stale prints what has arrived so far. See manual/load.md."},

@@ -730,7 +730,7 @@ class CsvDump(Bulk):
 
     def test_other_values_have_one_column(self):
         self.assertEqual(
-            self.rows(self.filled("kv", [{"key": "a", "value": {"n": 1}}, {"key": "b", "value": "x"}])),
+            self.rows(self.filled("kv", [{"key": "a", "value": {"n": 1}}, {"key": "b", "value": "x"}]), warning="row 1, column"),
             [["key", "value"], ["a", '{"n":1}'], ["b", "x"]],
         )
         self.assertEqual(self.rows(self.filled("kv", [{"key": "a", "value": BYTES}]))[0], ["key", "value"])

@@ -29,8 +29,14 @@ Result<LoadInput> LoadInput::check(const LoadOptions& options, ChannelKind kind,
   input.columns_.assign(columns.begin(), columns.end());
   StatusLine status;
   if (options.csv) {
-    PTWOP_TRY(CsvTable csv, CsvTable::survey(options, kind, columns, status));
-    if (columns.empty()) input.columns_ = csv.columns();
+    PTWOP_TRY(CsvTable csv, CsvTable::survey(options, kind, columns, status, input.report_));
+    for (const ImportColumn& column : csv.columns()) {
+      const auto existing = std::ranges::find(input.columns_, column.name, &ImportColumn::name);
+      if (existing == input.columns_.end())
+        input.columns_.push_back(column);
+      else
+        existing->asked = column.asked;
+    }
     input.table_.emplace(std::move(csv));
   } else if (!options.jsonl) {
     input.shape_ = detect_json_shape(options.file.source);
@@ -44,12 +50,12 @@ Result<LoadInput> LoadInput::check(const LoadOptions& options, ChannelKind kind,
     status.show(fmt::format("checking: {} rows", rows));
     return Result<void>();
   };
-  PTWOP_TRY(input.totals_, input.pass(true, count));
+  PTWOP_TRY(input.totals_, input.pass(&input.report_, count));
   return input;
 }
 
 Result<void> LoadInput::read(const BatchVisitor& visit) const {
-  PTWOP_TRY(const LoadTotals again, pass(false, visit));
+  PTWOP_TRY(const LoadTotals again, pass(nullptr, visit));
   if (again.digest != totals_.digest) return wrong("Its rows differ from those that were checked.");
   return {};
 }
@@ -60,7 +66,7 @@ Error LoadInput::row_error(size_t line, uint64_t number, std::string_view what) 
   return wrong("{}, line {}, row {}: {}", path, line, number, what);
 }
 
-Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) const {
+Result<LoadTotals> LoadInput::pass(CellReport* report, const BatchVisitor& visit) const {
   LoadTotals totals;
   LoadBatch batch;
   const auto end_batch = [&] {
@@ -72,8 +78,8 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
   std::optional<RowForm>& form = totals.form;
   if (table_) form = table_->form();
   std::optional<DuplicateFinder> keys;
-  if (checking && options_.replace && !adds_rows(kind_)) keys.emplace();
-  RowInserter inserter(options_, columns_);
+  if (report && options_.replace && !adds_rows(kind_)) keys.emplace();
+  RowInserter inserter(options_, columns_, report);
   uint64_t seen = 0, position = 0;
   // Returns "" for a row that is left out.
   const auto operation_of = [&](size_t line, json::Value row) -> Result<std::string> {
@@ -82,8 +88,8 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
     }
     if (seen <= options_.skip) return std::string();
     if (kind_ == ChannelKind::table) {
-      auto statement = inserter.statement(row);
-      if (statement && keys && !inserter.key().empty()) keys->add(inserter.key(), line);
+      auto statement = inserter.statement(row, line);
+      if (statement && keys && inserter.key()) keys->add(*inserter.key(), line);
       return statement;
     }
     PTWOP_TRY(const RowEntry entry, entry_of_row(std::move(row), *form));
@@ -91,7 +97,10 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
       ++totals.expired;
       return std::string();
     }
-    if (checking) PTWOP_CHECK(check_entry(entry, kind_, options_.csv));
+    if (report) {
+      PTWOP_CHECK(check_entry(entry, kind_, options_.csv));
+      report_rounded(entry, line, *report);
+    }
     if (keys) keys->add(entry.key, line);
     return operation_text(entry, kind_);
   };
@@ -109,7 +118,8 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
   };
 
   const auto read_json = shape_ == JsonShape::lines ? read_json_lines : read_json_array;
-  PTWOP_CHECK(table_ ? table_->read(add_row, position) : read_json(options_.file.source, add_row));
+  PTWOP_CHECK(table_ ? table_->read(add_row, position, report)
+                     : read_json(options_.file.source, add_row));
   if (keys) {
     PTWOP_TRY(totals.duplicates, keys->find());
   }
@@ -120,14 +130,18 @@ Result<LoadTotals> LoadInput::pass(bool checking, const BatchVisitor& visit) con
 std::vector<std::string> LoadInput::notes() const {
   std::vector<std::string> out = table_ ? table_->notes() : std::vector<std::string>();
   const std::string& path = options_.file.source.path;
+  for (std::string& warning : report_.warnings(path)) out.push_back(std::move(warning));
   if (totals_.form && !totals_.form->warning.empty())
     out.push_back(fmt::format("{}: {}", path, totals_.form->warning));
   if (const Duplicates& found = totals_.duplicates; found.rows > 0)
     out.push_back(fmt::format(
         "{}, line {}: the key {} already occurred on line {}. A row replaces an earlier row "
-        "with the same key, which leaves {} of {} rows. {}",
-        path, found.line, shown_cell(found.key), found.earlier_line, totals_.rows - found.rows,
-        totals_.rows,
+        "with the same key in {}, which leaves {} of {} rows. {}",
+        path, found.line,
+        shown_cell(kind_ == ChannelKind::table ? shown_key(found.key) : found.key),
+        found.earlier_line,
+        kind_ == ChannelKind::table ? clean(key_list(columns_)) : shown_cell(*totals_.form->key),
+        totals_.rows - found.rows, totals_.rows,
         kind_ == ChannelKind::table
             ? "--no-replace stops at such a row."
             : "To keep all, choose a unique field with --key, or use a log channel."));

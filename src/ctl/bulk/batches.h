@@ -48,7 +48,8 @@ class LoadInput {
 
  private:
   LoadInput(const LoadOptions& options, ChannelKind kind);
-  Result<LoadTotals> pass(bool checking, const BatchVisitor& visit) const;
+  /// The pass that checks the rows has a `report`.
+  Result<LoadTotals> pass(CellReport* report, const BatchVisitor& visit) const;
 
   const LoadOptions& options_;
   ChannelKind kind_;
@@ -57,6 +58,7 @@ class LoadInput {
   std::vector<ImportColumn> columns_;   ///< Of a SQL table.
   JsonShape shape_ = JsonShape::lines;  ///< `either` is read as an array.
   LoadTotals totals_;
+  CellReport report_;
 };
 
 }  // namespace ptwop::ctl

@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "ctl/bulk/channel_kind.h"
 #include "ctl/bulk/row_form.h"
+#include "ctl/csv/reload_check.h"
 #include "ctl/entry_points.h"
 #include "ctl/progress.h"
 #include "ctl/sql/shell.h"
@@ -82,6 +83,35 @@ class DumpColumns {
     return out;
   }
 
+  /// Returns a check for the columns of the value, which `check` fills.
+  ReloadCheck reload_check() const {
+    if (!spreads_fields()) return {ReloadCheck::Target::value, {"value"}};
+    return {ReloadCheck::Target::fields, {fields_.begin(), fields_.end()}};
+  }
+
+  void check(const json::Value& entry, uint64_t row, ReloadCheck& reload) const {
+    const json::Value& value = member(entry, "value");
+    if (!spreads_fields()) return reload.add(row, 0, value);
+    size_t column = 0;
+    for (const std::string& field : fields_) {
+      if (const json::Value* cell = value.find(field)) reload.add(row, column, *cell);
+      ++column;
+    }
+  }
+
+  /// Returns a heading that `load` would not read as the same field, or as the whole value.
+  std::optional<std::string> misread_heading(ChannelKind kind) const {
+    const json::Value all = headings();
+    FieldNames names;
+    for (const json::Value& heading : all.items) {
+      if (heading.text.empty() || trimmed_cell(heading.text) != heading.text) return heading.text;
+      names.emplace_back(heading.text);
+    }
+    const auto form = choose_row_form(names, {}, kind, kind != ChannelKind::doc);
+    if (form && form->value.has_value() == spreads_fields()) return "value";
+    return std::nullopt;
+  }
+
  private:
   bool spreads_fields() const { return all_objects_ && !too_wide_ && !fields_.empty(); }
 
@@ -127,16 +157,24 @@ class ChannelDump {
     if (expiring > 0)
       warn(
           fmt::format("CSV leaves out expiry times ({} in all). JSON Lines keeps them.", expiring));
+    if (const auto heading = columns.misread_heading(channel_.kind);
+        heading && rows > 0 && !columns.too_wide())
+      warn(fmt::format(
+          "`load` would misread the heading {}, and change the values. JSON Lines keeps them.",
+          shown_cell(*heading)));
 
+    ReloadCheck reload = columns.reload_check();
     CsvWriter csv(out_.terminal());
     out_.write(csv.format_row(columns.headings(), style));
-    return each_entry([&](const json::Value& entry) {
+    const int written = each_entry([&](const json::Value& entry) {
       const auto cells = columns.cells(entry);
       if (!cells) return false;
       out_.write(csv.format_row(*cells, style));
-      ++written_;
+      columns.check(entry, ++written_, reload);
       return true;
     });
+    if (const auto warning = reload.warning(); warning && written == kDone) warn(*warning);
+    return written;
   }
 
  private:

@@ -220,6 +220,14 @@ class Follower {
       warn(fmt::format("line {}: {}", line.number, form.warning));
     PTWOP_TRY(RowEntry entry, entry_of_row(std::move(row), form));
     PTWOP_CHECK(check_entry(entry, kind_, false));
+    if (!warned_of_rounding_) {
+      CellReport report;
+      report_rounded(entry, line.number, report);
+      for (const std::string& warning : report.warnings("standard input")) {
+        warn(warning + " Later lines are not checked for this.");
+        warned_of_rounding_ = true;
+      }
+    }
     return entry;
   }
 
@@ -264,7 +272,7 @@ class Follower {
   std::vector<Row> batch_;
   size_t batch_bytes_ = 0;
   Time due_ = Time::max();  ///< When `batch_` must be sent.
-  bool warned_of_key_ = false;
+  bool warned_of_key_ = false, warned_of_rounding_ = false;
   FollowResult result_;
 };
 

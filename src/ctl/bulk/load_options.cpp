@@ -68,7 +68,7 @@ constexpr std::string_view kImportHelp =
 Adds the rows of a CSV file to a table. A new table gets one TEXT column per heading, and --key
 names its primary key. For an existing table, headings are matched to columns by name; without
 headings, cells go by position. Empty rows are left out. In a numeric column, an empty cell becomes
-NULL and 1.234,5 or 1,234.5 becomes a number; other text stays text, with a warning.
+NULL and 1.234,5 or 1,234.5 becomes a number. A cell that does not fit its column causes a warning.
 
 The whole file is checked before anything is written, and an ambiguous file is refused. Rows are
 then written in several transactions. If one fails, the error shows the command that continues.
@@ -184,7 +184,7 @@ Result<LoadOptions> with_flags(LoadOptions load, const Options& options) {
   if (!load.csv && !csv_only.empty())
     return wrong("{} applies only to CSV. If the input is CSV, add --csv.", csv_only);
   if (load.value && load.whole_row) return wrong("--value and --whole-row cannot be combined.");
-  load.apostrophes = options.csv == CsvStyle::spreadsheet;
+  file.apostrophes = options.csv == CsvStyle::spreadsheet;
   if (to_table && load.csv) file.skip = std::exchange(load.skip, 0);
   if (file.typed) file.source.row_mib = 4;  // A row of 1 MiB grows if it has blobs or escapes.
   return load;

@@ -24,7 +24,6 @@ enum class CellType : uint8_t {
 struct LoadOptions {
   ImportOptions file;               ///< The source, and for CSV how to read it.
   bool csv = false, jsonl = false;  ///< With neither, the input is JSON Lines or a JSON array.
-  bool apostrophes = false;         ///< The file was written with --spreadsheet.
   bool all_text = false;
   std::map<std::string, CellType> types;  ///< By column name.
   std::optional<std::string> missing;     ///< A cell that stands for an empty one.

@@ -68,6 +68,8 @@ Result<RowEntry> entry_of_row(json::Value row, const RowForm& form) {
   }
   auto value = take_field(row, *form.value);
   if (!value) return wrong("it has no field {}.", shown_cell(*form.value));
+  if (form.adds && !value->is(json::Kind::integer))
+    return wrong("the amount to add in {} must be a 64-bit integer.", shown_cell(*form.value));
   entry.value = std::move(*value);
   return entry;
 }
@@ -75,8 +77,6 @@ Result<RowEntry> entry_of_row(json::Value row, const RowForm& form) {
 Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv) {
   if (entry.key.size() > limits::kKeyBytesMax)
     return wrong("the key is longer than the limit of 1 KiB.");
-  if (kind == ChannelKind::count && !entry.value.is(json::Kind::integer))
-    return wrong("the amount to add must be a 64-bit integer.");
   PTWOP_CHECK(check_depth(entry.value));
   const auto encoded = ipld::cbor_from_json(entry.value);
   if (!encoded)
@@ -87,6 +87,14 @@ Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv)
   if (encoded->size() > limits::kValueBytesMax)
     return wrong("the value is larger than the limit of 900 KiB.");
   return {};
+}
+
+void report_rounded(const RowEntry& entry, size_t line, CellReport& report) {
+  const auto check = [&](const std::string& name, const json::Value& value) {
+    if (const auto number = find_rounded(value)) report.add(Doubt::rounded, line, name, *number);
+  };
+  if (!entry.value.is(json::Kind::object)) return check("value", entry.value);
+  for (const json::Member& field : json::Members(entry.value)) check(field.name, field.value);
 }
 
 Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind) {

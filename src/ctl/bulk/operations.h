@@ -4,6 +4,7 @@
 #include <string>
 
 #include "ctl/bulk/row_form.h"
+#include "ctl/csv/cell_rule.h"
 
 namespace ptwop::ctl {
 
@@ -19,6 +20,8 @@ struct RowEntry {
 Result<RowEntry> entry_of_row(json::Value row, const RowForm& form);
 /// Fails if the daemon would refuse the entry whatever the channel holds.
 Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv);
+/// Reports each field with a number that has more digits than are stored.
+void report_rounded(const RowEntry& entry, size_t line, CellReport& report);
 /// The operation as JSON text. Fails if it is too large for a request.
 Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind);
 /// Returns `op`, unless it is too large for a request.

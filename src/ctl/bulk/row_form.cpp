@@ -70,7 +70,7 @@ std::string key_choice_warning(FieldNames names, std::string_view chosen) {
 /// `row` is the first row of a JSON file, and null for CSV.
 Result<RowForm> form_of_fields(const FieldNames& names, const json::Value& row,
                                const LoadOptions& options, ChannelKind kind, bool may_be_dump) {
-  RowForm form{options.key, options.value};
+  RowForm form{.key = options.key, .value = options.value, .adds = kind == ChannelKind::count};
   for (const auto& name : {form.key, form.value})
     if (name && !has_field(names, *name) && !find_field(row, *name))
       return no_such_field(*name, names);

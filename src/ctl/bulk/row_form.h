@@ -24,6 +24,7 @@ struct RowForm {
   std::optional<std::string> key;    ///< The field with the key; none for a log.
   std::optional<std::string> value;  ///< The field with the value; none: all fields but the key.
   bool dumped = false;               ///< Rows are entries as `dump` and the listings print them.
+  bool adds = false;                 ///< The value is the amount to add to a counter.
   std::string warning;               ///< Set if the key was chosen among several fields.
 };
 

@@ -15,8 +15,8 @@ namespace {
 
 class TableLoader {
  public:
-  TableLoader(SqlSession& session, const LoadOptions& options)
-      : session_(session), options_(options), table_(options.file.table) {}
+  TableLoader(SqlSession& session, LoadOptions options)
+      : session_(session), options_(std::move(options)), table_(options_.file.table) {}
 
   TableLoadResult run() {
     const json::Value& state = session_.state();
@@ -49,6 +49,10 @@ class TableLoader {
     const auto described = session_.query(kTableColumnsSql, &name);
     if (!described || !described->ok) return stop(described);
     const std::vector<ImportColumn> columns = table_columns(described->body);
+    const auto generated = session_.query(kGeneratedColumnsSql, &name);
+    if (!generated || !generated->ok) return stop(generated);
+    for (const json::Value& row : member(generated->body, "rows").items)
+      options_.file.generated.push_back(row.items[0].text);
     const auto input = LoadInput::check(options_, ChannelKind::table, columns);
     if (!input) return stop(input.error().message, kUsage);
     if (columns.empty() && !create(input->csv()->columns())) return false;
@@ -147,7 +151,7 @@ class TableLoader {
   }
 
   SqlSession& session_;
-  const LoadOptions& options_;
+  LoadOptions options_;
   const std::string& table_;
   TableLoadResult result_;
   StatusLine status_;

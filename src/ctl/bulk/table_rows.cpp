@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <cmath>
 #include <map>
 
 #include "ctl/bulk/operations.h"
@@ -31,13 +32,44 @@ Result<void> check_argument(const json::Value& value) {
   return {};
 }
 
+std::string cell_text(const json::Value& value) {
+  return value.is(json::Kind::string) ? value.text : to_json(value);
+}
+
+/// One column of a primary key, in a form that is the same for all values that SQLite finds equal.
+json::Value key_part(json::Value stored, const ImportColumn& column) {
+  if (stored.is(json::Kind::real)) {
+    const bool is_whole = std::trunc(stored.real) == stored.real && std::abs(stored.real) < 0x1p63;
+    if (is_whole && column.affinity != ImportColumn::Affinity::text)
+      return integer_value(static_cast<int64_t>(stored.real));
+    stored.text.clear();
+    json::append_real(stored.text, stored.real);
+    if (column.affinity == ImportColumn::Affinity::text) stored.kind = json::Kind::string;
+  }
+  if (!stored.is(json::Kind::string)) return stored;
+  if (column.collation == ImportColumn::Collation::nocase) stored.text = lower(stored.text);
+  if (column.collation == ImportColumn::Collation::rtrim)
+    stored.text.erase(stored.text.find_last_not_of(' ') + 1);
+  return stored;
+}
+
 }  // namespace
 
 std::vector<ImportColumn> table_columns(const json::Value& description) {
+  using Collation = ImportColumn::Collation;
   std::vector<ImportColumn> columns;
-  for (const json::Value& row : member(description, "rows").items)
-    columns.push_back({row.items[0].text, import_type(row.items[1].text), row.items[2].integer != 0,
-                       row.items[3].integer != 0, row.items[4].integer});
+  for (const json::Value& row : member(description, "rows").items) {
+    const std::string &declared = row.items[1].text, &collation = row.items[6].text;
+    columns.push_back({.name = row.items[0].text,
+                       .type = import_type(declared),
+                       .affinity = import_affinity(declared, row.items[5].integer != 0),
+                       .required = row.items[2].integer != 0,
+                       .strict = row.items[3].integer != 0,
+                       .key = row.items[4].integer,
+                       .collation = collation == "nocase"  ? Collation::nocase
+                                    : collation == "rtrim" ? Collation::rtrim
+                                                           : Collation::binary});
+  }
   return columns;
 }
 
@@ -57,7 +89,8 @@ Result<void> RowInserter::match(const json::Value& row) {
   std::vector<std::string> names, updates;
   for (size_t i = 0; i < names_.cells.size(); ++i) {
     const ImportColumn* const column = match_.columns[i];
-    if (!column && options_.file.ignore_extra) continue;
+    if (!column && (options_.file.ignore_extra || options_.file.is_generated(names_.cells[i])))
+      continue;
     if (!column)
       return wrong(
           "{} has no column for the field {}. Rename the field, or add --ignore-extra to leave it "
@@ -79,35 +112,64 @@ Result<void> RowInserter::match(const json::Value& row) {
   return {};
 }
 
-Result<std::string> RowInserter::statement(const json::Value& row) {
+Result<json::Value> RowInserter::fit(const json::Value& value, const ImportColumn& column,
+                                     bool is_tagged, size_t line) const {
+  if (const auto valid = check_argument(value); !valid)
+    return wrong("column {}: {}", shown_cell(column.name), valid.error().message);
+  auto cell = fit_cell(value, column, is_tagged || options_.file.as_is);
+  if (!cell)
+    return wrong("{} {}", cell_in_column(cell_text(value), column.name), cell.error().message);
+  if (report_ && cell->doubt) report_->add(*cell->doubt, line, column.name, cell_text(value));
+  return std::move(cell->value);
+}
+
+Result<std::string> RowInserter::statement(const json::Value& row, size_t line) {
   if (!row.is(json::Kind::object))
     return wrong("each row must be a JSON object. Convert lines of arrays with `jq -c '.[]'`.");
   if (before_.empty() || !std::ranges::equal(row.members, names_.cells, {}, &json::Member::name))
     PTWOP_CHECK(match(row));
   std::string sql = before_, args;
-  std::map<int64_t, std::string> key;
+  const auto in_key = [](const ImportColumn& column) { return column.key > 0; };
+  json::Value key{.kind = json::Kind::array};
+  key.items.resize(static_cast<size_t>(std::ranges::count_if(columns_, in_key)));
+  const ImportColumn* key_column = nullptr;
   for (size_t i = 0; i < row.members.size(); ++i) {
     const ImportColumn* const column = match_.columns[i];
     if (!column) continue;
     const json::Value& given = row.members[i].value;
     const json::Value& tags = member(given, "/");
     const json::Value *const text = tags.find("text"), *const exact = tags.find("value");
-    const json::Value& value = text ? *text : exact ? *exact : given;
-    if (const auto valid = check_argument(value); !valid)
-      return wrong("column {}: {}", shown_cell(column->name), valid.error().message);
+    PTWOP_TRY(json::Value value, fit(text    ? *text
+                                     : exact ? *exact
+                                             : given,
+                                     *column, tags.is(json::Kind::object), line));
     sql.append(args.empty() ? "" : ",").append(text ? "CAST(? AS TEXT)" : "?");
     json::append(args.append(args.empty() ? "" : ","), value);
-    if (column->key > 0 && !value.is(json::Kind::null))
-      key[column->key] = value.is(json::Kind::string) ? value.text : to_json(value);
+    if (!report_ || column->key <= 0 || column->key > std::ssize(key.items)) continue;
+    key.items[static_cast<size_t>(column->key - 1)] = key_part(std::move(value), *column);
+    key_column = column;
   }
-  key_.clear();
-  const auto in_key = [](const ImportColumn& column) { return column.key > 0; };
-  if (options_.replace && std::ssize(key) == std::ranges::count_if(columns_, in_key))
-    for (const auto& [position, part] : key) key_ += (position > 1 ? ", " : "") + part;
+  const auto is_null = [](const json::Value& part) { return part.is(json::Kind::null); };
+  const auto is_blank = [](const json::Value& part) {
+    return part.is(json::Kind::string) && trimmed_cell(part.text).empty();
+  };
+  if (key_column && std::ranges::all_of(key.items, is_blank))
+    report_->add(Doubt::empty_key, line, key_column->name, "");
+  key_.reset();
+  if (key_column && options_.replace && std::ranges::none_of(key.items, is_null))
+    key_ = to_json(key);
   std::string out;
   json::Writer writer(out);
   writer.object().members("sql", sql + after_).key("args").raw('[' + args + ']').end_object();
   return within_request(std::move(out));
+}
+
+std::string shown_key(const std::string& key) {
+  const auto parts = json::parse(key, kDepthMax);
+  if (!parts) return key;
+  std::vector<std::string> texts;
+  for (const json::Value& part : parts->items) texts.push_back(cell_text(part));
+  return fmt::format("{}", fmt::join(texts, ", "));
 }
 
 json::Value dumped_value(const json::Value& selected) {

@@ -41,6 +41,25 @@ bool is_lossless(const json::Value& value, const std::string& cell, NumberStyle 
   return value.is(json::Kind::array) || value.is(json::Kind::object);
 }
 
+/// Removes the signs, brackets and spaces that may stand between a number and its symbol.
+std::string without_signs(std::string_view text) {
+  std::string out(text);
+  for (const std::string_view sign : {" ", "\u00a0", "\u202f", "+", "-", "\u2212", "(", ")", "."})
+    for (size_t at = out.find(sign); at != out.npos; at = out.find(sign, at))
+      out.erase(at, sign.size());
+  return out;
+}
+
+/// A percent sign, or a currency sign with at most two letters, such as US$.
+bool is_symbol(std::string_view text) {
+  constexpr std::array<std::string_view, 7> kSigns = {"%", "$", "£", "¥", "¢", "°", "円"};
+  // U+20A0 to U+20BF are currency signs, such as the euro's.
+  const bool is_currency = text.size() == 3 && text >= "\u20a0" && text <= "\u20bf";
+  return is_currency || std::ranges::any_of(kSigns, [&](std::string_view sign) {
+           return text.find(sign) != text.npos && text.size() <= sign.size() + 2;
+         });
+}
+
 }  // namespace
 
 std::optional<std::string> plain_number(std::string_view text, char decimal) {
@@ -124,6 +143,34 @@ bool resembles_number(std::string_view cell) {
   cell = trimmed_cell(cell);
   if (cell.empty() || cell.back() < '0' || cell.back() > '9') return false;
   return plain_number(cell, '.') || plain_number(cell, ',');
+}
+
+bool resembles_amount(std::string_view cell) {
+  constexpr std::string_view kDigits = "0123456789";
+  constexpr size_t kAmountBytesMax = 48, kUnitBytesMax = 3;
+  if (cell.size() > kAmountBytesMax) return false;
+  cell = trimmed_cell(cell);
+  const size_t first = cell.find_first_of(kDigits), end = cell.find_last_of(kDigits) + 1;
+  if (first == cell.npos || resembles_number(cell)) return false;
+  const std::string_view number = cell.substr(first, end - first), rest = cell.substr(end);
+  if (!resembles_number(number)) return false;
+  const std::string before = without_signs(cell.substr(0, first)), after = without_signs(rest);
+  if (!before.empty() && !after.empty()) return false;
+  if (before.empty() && after.empty()) return rest != ".";
+  if (is_symbol(before + after)) return true;
+  // Letters need a space, unlike those of a name such as A4 or 3rd.
+  if (before.empty()) return after.size() <= kUnitBytesMax && trimmed_cell(rest) != rest;
+  constexpr auto kCurrencies =
+      std::to_array<std::string_view>({"AUD", "BRL", "CAD", "CHF", "CNY", "DKK", "EUR", "GBP",
+                                       "INR", "JPY", "NOK", "PLN", "SEK", "USD", "Fr", "Rs", "kr"});
+  return std::ranges::count(kCurrencies, before) > 0;
+}
+
+bool has_digit(std::string_view text) {
+  if (text.find_first_of("0123456789") != text.npos) return true;
+  for (char last = '\x90'; last <= '\x99'; ++last)
+    if (text.find(std::string("\xef\xbc") + last) != text.npos) return true;
+  return false;
 }
 
 }  // namespace ptwop::ctl

@@ -34,5 +34,10 @@ inline bool is_tagged(std::string_view cell) { return cell.starts_with(R"({"/":{
 
 /// Whether the cell is a number with either decimal mark.
 bool resembles_number(std::string_view cell);
+/// Whether the cell is a number with a currency, a percent sign, a short unit or an accountant's
+/// minus: $4.55, 4,55 EUR, 12%, 5 kg, (3.00).
+bool resembles_amount(std::string_view cell);
+/// Includes the full-width digits U+FF10 to U+FF19 that East Asian keyboards produce.
+bool has_digit(std::string_view text);
 
 }  // namespace ptwop::ctl

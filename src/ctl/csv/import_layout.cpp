@@ -182,6 +182,10 @@ class LayoutDetector {
 
   Result<ImportLayout> run() {
     PTWOP_TRY(sample_, detect_separator(options_, columns_, layout_.notes));
+    // Any of these rows may be the headings. The data is read again later.
+    for (CsvRow& row : sample_.rows)
+      for (std::string& cell : row.cells)
+        if (options_.apostrophes && cell.starts_with('\'')) cell.erase(0, 1);
     if (sample_.rows.empty())
       return sample_.error.value_or(wrong("{} has no rows.", options_.source.path));
     const CsvRow& first = sample_.rows[0];
@@ -230,8 +234,9 @@ class LayoutDetector {
 
   Result<void> check_duplicates() const {
     std::set<std::string> names;
+    // Only the names of a table's columns ignore case.
     for (const ImportColumn& column : layout_.stored_columns())
-      if (!names.insert(lower(column.name)).second)
+      if (!names.insert(options_.table.empty() ? column.name : lower(column.name)).second)
         return refuse(*layout_.header,
                       fmt::format("the heading {} appears twice. Rename one, or add --no-header if "
                                   "the line is data, or --header-line N if it is a title.",
@@ -345,7 +350,9 @@ class LayoutDetector {
         layout_.fields.push_back({Use::stored, *match.columns[i]});
         continue;
       }
-      layout_.fields.push_back({options_.ignore_extra ? Use::ignored : Use::unnamed, {}});
+      const bool ignored = options_.ignore_extra || options_.is_generated(header.cells[i]);
+      layout_.fields.push_back({ignored ? Use::ignored : Use::unnamed, {}});
+      if (options_.is_generated(header.cells[i])) continue;
       if (!trimmed_cell(header.cells[i]).empty() && unknown.size() < 10)
         unknown.push_back(shown_cell(header.cells[i]));
     }

@@ -1,9 +1,11 @@
 // How `load` and the SQL shell's `.import` read a CSV file.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "ctl/csv/file.h"
 
@@ -18,7 +20,14 @@ struct ImportOptions {
   size_t header_line = 0;  ///< From 1; 0 if unset.
   uint64_t skip = 0;
   bool ignore_extra = false, as_is = false;
-  bool typed = false;  ///< Cells have types, as in the dump of a table (ImportValues).
+  bool apostrophes = false;  ///< The file was written with --spreadsheet.
+  bool typed = false;        ///< Cells have types, as in the dump of a table (ImportValues).
+  /// The table's generated columns. A file may have them, but SQLite computes their values.
+  std::vector<std::string> generated;
+
+  bool is_generated(std::string_view heading) const {
+    return std::ranges::count(generated, trimmed_cell(heading)) > 0;
+  }
 
   /// The start of the advice to repeat an import that misread the file.
   std::string_view redo() const {

@@ -55,6 +55,7 @@ Result<std::optional<CsvRow>> ImportRows::next() {
                                          "to leave such cells out"
                                        : "column"));
     }
+    row->in_quotes.resize(stored.size());
     row->cells = std::move(stored);
     return row;
   }

@@ -26,14 +26,25 @@ std::string heading_key(std::string_view name, int level) {
 }  // namespace
 
 ImportColumn::Type import_type(std::string_view declared) {
+  if (import_affinity(declared, false) == ImportColumn::Affinity::text)
+    return ImportColumn::Type::text;
   std::string word = lower(std::string(declared));
-  const auto has = [&](const char* part) { return word.find(part) != word.npos; };
-  if (!has("int") && (has("char") || has("clob") || has("text"))) return ImportColumn::Type::text;
   word.erase(std::min(word.find_first_not_of("abcdefghijklmnopqrstuvwxyz"), word.size()));
   if (std::ranges::find(kNumberTypes, word) != kNumberTypes.end())
     return ImportColumn::Type::number;
+  if (word == "bool" || word == "boolean") return ImportColumn::Type::boolean;
   return word == "date" || word == "datetime" || word == "timestamp" ? ImportColumn::Type::date
                                                                      : ImportColumn::Type::other;
+}
+
+ImportColumn::Affinity import_affinity(std::string_view declared, bool strict) {
+  using Affinity = ImportColumn::Affinity;
+  const std::string name = lower(std::string(declared));
+  const auto has = [&](const char* part) { return name.find(part) != name.npos; };
+  if (has("int")) return Affinity::integer;
+  if (has("char") || has("clob") || has("text")) return Affinity::text;
+  if (has("blob") || name.empty() || (strict && name == "any")) return Affinity::none;
+  return has("real") || has("floa") || has("doub") ? Affinity::real : Affinity::numeric;
 }
 
 HeadingMatch match_headings(const CsvRow& row, ImportColumns columns) {

@@ -1,4 +1,4 @@
-// Converts CSV cells to the values of a table's columns.
+// Reads CSV cells for a table's columns. fit_cell() then decides how they are stored.
 #pragma once
 #include <optional>
 #include <string>
@@ -10,7 +10,7 @@
 namespace ptwop::ctl {
 
 /// Cells stay unchanged, except in numeric columns. There an empty cell becomes NULL, and a
-/// formatted number such as 1.234,5 becomes a number. A file has one decimal mark, which any cell
+/// formatted number such as 1.234,5 becomes 1234.5. A file has one decimal mark, which any cell
 /// may reveal: call `inspect` for every row, then `settle`, then `convert`.
 ///
 /// With `typed`, a cell can also be a tagged value. Without quotes, an empty cell is NULL in any
@@ -18,21 +18,22 @@ namespace ptwop::ctl {
 class ImportValues {
  public:
   /// `options` must outlive the object.
-  ImportValues(const ImportOptions& options, const ImportLayout& layout, bool new_table);
+  ImportValues(const ImportOptions& options, const ImportLayout& layout);
 
-  /// Fails on a cell that SQLite would misread. Errors name the line, the value and the remedy.
+  /// Fails on a cell that contradicts the options. Errors name the line, the value and the remedy.
   Result<void> inspect(const CsvRow& row);
   /// Chooses the decimal mark. Fails if a number such as 1,234 remains ambiguous.
   Result<void> settle();
-  /// Takes the value of one cell out of the row.
-  json::Value convert(CsvRow& row, size_t index) const;
+  /// Takes the value of one cell out of the row. With `quotes_all`, quotes do not make text of a
+  /// cell for a boolean or a date.
+  json::Value convert(CsvRow& row, size_t index, bool quotes_all) const;
 
   /// The decimal mark, if the result depended on the choice.
   std::optional<char> decimal() const {
     return options_.decimal || needs_comma_ || ambiguous_ ? std::optional(decimal_) : std::nullopt;
   }
-  /// Warnings, one for the first cell of each kind that is stored as text.
-  std::vector<std::string> notes() const;
+  /// Names the cell that revealed a decimal comma, if one did.
+  std::optional<std::string> warning() const;
 
  private:
   struct Cell {
@@ -47,12 +48,10 @@ class ImportValues {
   const ImportOptions& options_;
   std::vector<ImportColumn> columns_;
   char separator_;
-  bool new_table_;
   bool may_be_header_;  ///< The next row is the first of the file, and may be unknown headings.
   char decimal_ = '.';
   // The first cell of each kind:
-  std::optional<Cell> needs_point_, needs_comma_, ambiguous_, word_, mixed_, empty_, odd_date_,
-      number_as_text_;
+  std::optional<Cell> needs_point_, needs_comma_, ambiguous_, word_;
 };
 
 }  // namespace ptwop::ctl

@@ -79,9 +79,7 @@ bool looks_like_typed_value(std::string_view text) {
 bool needs_apostrophe(const json::Value& cell, std::string_view text) {
   if (cell.is(json::Kind::integer)) return !is_plain_number(text);
   if (cell.is(json::Kind::real)) return std::isinf(cell.real);
-  if (!cell.is(json::Kind::string)) return cell.is(json::Kind::out_of_range);
-  return !is_plain_number(text) &&
-         (text.starts_with('\'') || looks_like_formula(text) || looks_like_typed_value(text));
+  return cell.is(json::Kind::string) ? is_marked_as_text(text) : cell.is(json::Kind::out_of_range);
 }
 
 void append_quoted_cell(std::string& out, std::string_view text) {
@@ -91,6 +89,11 @@ void append_quoted_cell(std::string& out, std::string_view text) {
 }
 
 }  // namespace
+
+bool is_marked_as_text(std::string_view text) {
+  return !is_plain_number(text) &&
+         (text.starts_with('\'') || looks_like_formula(text) || looks_like_typed_value(text));
+}
 
 std::string CsvWriter::format(const json::Value& result, CsvStyle style, bool headings) {
   std::string out;

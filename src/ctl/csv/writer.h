@@ -16,6 +16,9 @@ enum class CsvStyle : uint8_t {
   spreadsheet,
 };
 
+/// Whether the spreadsheet style puts an apostrophe before this text.
+bool is_marked_as_text(std::string_view text);
+
 /// One output, which may consist of several results or of the pages of one result.
 class CsvWriter {
  public:

@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/json.h"
 #include "ctl/bulk/table_rows.h"
+#include "ctl/csv/reload_check.h"
 #include "ctl/render.h"
 #include "ctl/sql/characters.h"
 #include "ctl/sql/shell.h"
@@ -372,15 +373,20 @@ int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> sty
                        clean(table), shell_quoted(session_.channel())));
   json::Value headings{.kind = json::Kind::array};
   std::vector<bool> padded;
-  std::vector<std::string> selected;
+  std::vector<std::string> names, selected;
   for (const ImportColumn& column : columns) {
+    names.push_back(column.name);
     headings.items.push_back(text_value(column.name));
     padded.push_back(trimmed_cell(column.name) != column.name);
     selected.push_back(sql_select_marked(sql_quoted_name(column.name)));
   }
   if (style) out_.write(csv_.format_row(headings, *style, padded));
+  ReloadCheck reload(ReloadCheck::Target::new_table, std::move(names));
+  uint64_t rows = 0;
   const auto print = [&](json::Value row) {
     for (json::Value& cell : row.items) cell = dumped_value(cell);
+    ++rows;
+    for (size_t i = 0; style && i < columns.size(); ++i) reload.add(rows, i, row.items[i]);
     if (style) return out_.write(dumped_csv_row(std::move(row), columns, csv_, *style));
     json::Value object = object_value();
     for (size_t i = 0; i < columns.size(); ++i)
@@ -393,6 +399,7 @@ int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> sty
       each_row(fmt::format("select {} from {}{}{}", fmt::join(selected, ","),
                            sql_quoted_name(table), key.empty() ? "" : " order by ", key),
                "", progress, print);
+  if (const auto warning = reload.warning(); warning && code == kDone) warn(*warning);
   return code != kDone || progress.problem.empty() ? code : report_error(0, progress.problem);
 }
 

@@ -1,0 +1,307 @@
+"""`load` stores a cell as the file means it, or names its row and column. Whatever `dump` writes loads again.
+
+Run it when you change `ctl/bulk`, `ctl/csv`.
+"""
+
+import contextlib
+import csv
+import io
+import itertools
+import json
+import random
+import re
+import subprocess
+import unittest
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+import fixtures
+import random_values
+from daemon import PATIENCE_S, PTWOPCTL, Daemon
+from slow import slow
+
+DONE, USAGE = 0, 3
+SILENT = r"\A\Z"
+
+
+def csv_of(rows: Iterable[Sequence[Any]], quote_all: bool = False) -> str:
+    text = io.StringIO()
+    csv.writer(text, quoting=csv.QUOTE_ALL if quote_all else csv.QUOTE_MINIMAL).writerows(rows)
+    return text.getvalue()
+
+
+class Case(unittest.TestCase):
+    """All tests of a class share one daemon. Each has channels of its own."""
+
+    numbers = itertools.count()
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.folder = fixtures.temporary_folder(stack)
+        cls.daemon = stack.enter_context(Daemon(cls.folder / "one"))
+
+    def channel(self, kind: str, definition: str = "") -> str:
+        name = self.daemon.call("channel.create", name=f"c{next(self.numbers)}", type=kind)["name"]
+        if definition:
+            self.daemon.call("sql.exec", channel=name, statements=[{"sql": f"CREATE TABLE t{definition}"}])
+        return name
+
+    def ctl(self, *arguments: str, stdin: str = "", code: int = DONE) -> tuple[str, str]:
+        command = [PTWOPCTL, "--socket", self.daemon.socket_path, *arguments]
+        done = subprocess.run(command, input=stdin.encode(), capture_output=True, timeout=PATIENCE_S)
+        self.assertEqual(done.returncode, code, (arguments, stdin[:300], done.stderr))
+        return done.stdout.decode(), done.stderr.decode()
+
+    def load(self, channel: str, content: str, *flags: str, code: int = DONE) -> str:
+        """Returns the messages."""
+        return self.ctl("load", channel, "-", *flags, stdin=content, code=code)[1]
+
+    def rows(self, channel: str, sql: str = "SELECT * FROM t") -> list[Any]:
+        return self.daemon.call("sql.query", channel=channel, sql=sql)["rows"]
+
+    def assert_same(self, stored: Any, expected: Any) -> None:
+        """Tells 1, 1.0 and True apart."""
+        self.assertEqual(json.dumps(stored, sort_keys=True), json.dumps(expected, sort_keys=True))
+
+
+class ExistingColumns(Case):
+    def check(self, cases: Sequence[tuple[str, Any, Any, str | None]], content: str, *flags: str) -> None:
+        """Loads one row with a column for each case: its type, its cell, what is stored, and the warning."""
+        name = self.channel("sql", f"({', '.join(f'c{i} {case[0]}' for i, case in enumerate(cases))})")
+        messages = self.load(name, content, "table=t", *flags)
+        for i, (case, stored) in enumerate(zip(cases, self.rows(name)[0], strict=True)):
+            with self.subTest(case=case, content=content[:10]):
+                self.assert_same(stored, case[2])
+                warnings = "".join(re.findall(rf'line \d: .* in column "c{i}" .*', messages))
+                self.assertRegex(warnings, case[3] or SILENT)
+
+    def test_csv_cells_are_judged_alike_with_and_without_quotes(self) -> None:
+        cases: list[tuple[str, Any, Any, str | None]] = [
+            ("INT", "12", 12, None),
+            ("INT", "+5", 5, None),
+            ("INT", "0", 0, None),
+            ("INT", "", None, None),
+            ("INT", "12.0", 12, None),
+            ("REAL", "19.90", 19.9, None),
+            ("REAL", "0.10000000000000001", 0.1, None),
+            ("TEXT", "02134", "02134", None),
+            ("STRING", "12", 12, None),
+            ("BOOLEAN", "TRUE", 1, None),
+            ("BOOLEAN", "0", 0, None),
+            ("BOOLEAN", "", None, None),
+            ("DATE", "", None, None),
+            ("DATETIME", "2024-01-31T10:00:00.5+01:00", "2024-01-31T10:00:00.5+01:00", None),
+            ("INT", "02134", 2134, "leading zeros"),
+            ("NUMERIC", "+4930123456", 4930123456, "plus sign"),
+            ("STRING", "007", 7, "leading zeros"),
+            ("UUID", "12e3", 12000, "as a number"),
+            ("JSON", "1.10", 1.1, "as a number"),
+            ("INT", "1.5", 1.5, "not an integer"),
+            ("INT", "89014103211118510720", 8.901410321111851e19, "rounded"),
+            ("REAL", "9007199254740993", 9007199254740992.0, "rounded"),
+            ("DECIMAL(30,2)", "12345678901234567.89", 12345678901234568, "rounded"),
+            ("REAL", "1e-999", 0.0, "rounded"),
+            ("REAL", "$4.55", "$4.55", "not a number"),
+            ("BOOLEAN", "yes", "yes", "neither TRUE nor FALSE"),
+            ("BOOLEAN", "2", 2, "neither TRUE nor FALSE"),
+            ("DATE", "2024-31-01", "2024-31-01", "not a date"),
+            ("DATE", "20240131", 20240131, "not a date"),
+            ("DATETIME", "2024-01-31 3:04 PM", "2024-01-31 3:04 PM", "not a date"),
+            ("DATE NOT NULL", "", "", "is empty"),
+            ("TEXT", "'007", "'007", "--spreadsheet"),
+            ("TEXT", '="007"', '="007"', "spreadsheet shows"),
+        ]
+        for quote_all in (False, True):
+            self.check(cases, csv_of([[f"c{i}" for i in range(len(cases))], [case[1] for case in cases]], quote_all), "--csv")
+
+    def test_quotes_that_keep_text_are_reported(self) -> None:
+        self.check([("BOOLEAN", "", "true", "neither"), ("DATE", "", "", "is empty"), ("", "", "1", None)], 'c0,c1,c2\n"true","","1"', "--csv")
+        self.check([("", "", "12", "in quotes.*--type c0=number")], '"c0"\n"12"', "--csv")
+
+    def test_json_values(self) -> None:
+        cases: list[tuple[str, Any, Any, str | None]] = [
+            ("INT", "12", 12, None),
+            ("", "007", "007", None),
+            ("TEXT", 0.1 + 0.2, "0.30000000000000004", None),
+            ("INT", "02134", 2134, "leading zeros"),
+            ("INT", "n/a", "n/a", "not a number"),
+            ("INT", [1], "[1]", "not a number"),
+            ("REAL", 2**53 + 1, float(2**53), "rounded"),
+            ("TEXT", True, "1", "text 1 or 0"),
+            ("DATE", "1/2/2024", "1/2/2024", "not a date"),
+        ]
+        self.check(cases, json.dumps({f"c{i}": case[1] for i, case in enumerate(cases)}))
+
+    def test_type_takes_effect_or_is_reported(self) -> None:
+        cases: list[tuple[str, Any, Any, str | None]] = [
+            ("TEXT", "number", "19.90", "--type cannot change"),
+            ("", "number", 19.9, None),
+            ("NUMERIC", "text", 19.9, "cannot change"),
+            ("", "text", "19.90", None),
+        ]
+        self.check(cases, "c0,c1,c2,c3\n" + ",".join(["19.90"] * 4), "--csv", *(f"--type=c{i}={case[1]}" for i, case in enumerate(cases)))
+        self.check([("INT", "", 5, "--text cannot"), ("", "", "5", None)], "c0,c1\n5,5", "--csv", "--text")
+        self.check([("INT", "", 7, None)], "c0\n007", "--csv", "--type=c0=number")
+
+    def test_a_column_that_cannot_store_the_cell_refuses_the_file(self) -> None:
+        for definition in ("(n INTEGER PRIMARY KEY)", "(n INT) STRICT"):
+            name = self.channel("sql", definition)
+            for content, flags in (("n\n1\n1.5", ["--csv"]), ('\n{"n": 1}\n{"n": "x"}', [])):
+                self.assertRegex(self.load(name, content, "table=t", *flags, code=USAGE), 'line 3: .* in column "n"')
+            self.assertEqual(self.rows(name), [])
+
+    def test_values_are_converted_as_sqlite_converts_them(self) -> None:
+        chance = random.Random(2)
+        cells: list[Any] = ["".join(chance.choices("0112..e+- \t", k=chance.randint(1, 4))) for _ in range(400)]
+        cells += ["0x10", "1e999", "Inf", "1,5", "1 000", "\u22121", "9223372036854775807", "9223372036854775808", "-9223372036854775808"]
+        cells += [1, 1.0, 1.5, 1e18, 1e19, 2**63 - 1, True]
+        types = ("", "TEXT", "VARCHAR(9)", "INT", "POINT", "CHARINT", "DOUBLE", "FLOATING POINT", "NUMERIC", "STRING", "BLOB", "ANY")
+        for used, suffix in ((types, ""), (("ANY", "TEXT"), " STRICT")):
+            names = [f"c{i}" for i in range(len(used))]
+            definition = f"({', '.join(map(' '.join, zip(names, used)))}){suffix}"
+            ours, theirs = self.channel("sql", definition), self.channel("sql", definition)
+            self.load(ours, "\n".join(json.dumps(dict.fromkeys(names, cell)) for cell in cells), "table=t")
+            insert = f"INSERT INTO t VALUES ({', '.join(['?1'] * len(used))})"
+            self.daemon.call("sql.exec", channel=theirs, statements=[{"sql": insert, "args": [cell]} for cell in cells])
+            for row, expected in zip(self.rows(ours), self.rows(theirs), strict=True):
+                self.assert_same(row, expected)
+
+    def test_generated_columns_are_left_to_sqlite(self) -> None:
+        name = self.channel("sql", "(n INT, twice AS (2 * n))")
+        self.assertEqual(self.load(name, "n,twice\n1,2", "table=t", "--csv") + self.load(name, '{"n": 2, "twice": 4}', "table=t"), "")
+        self.assertEqual(self.rows(name), [[1, 2], [2, 4]])
+
+
+class Keys(Case):
+    def test_empty_keys(self) -> None:
+        for kind in ("tables", "sql"):
+            messages = self.load(self.channel(kind), "mail,name\na,Ann\n,Bo\n,Cy\n", "table=t", "--csv", "--key", "mail")
+            self.assertRegex(messages, '(?s)line 3: "" in column "mail" is an empty primary key.*line 4: .*"mail".* 2 of 3 rows')
+
+    def test_keys_are_compared_as_sqlite_compares_them(self) -> None:
+        for definition, keys, kept in (
+            ("(k INT PRIMARY KEY)", "k\n7\n07\n7.0", 1),
+            ("(k REAL PRIMARY KEY)", "k\n1.5\n1.50", 1),
+            ("(k TEXT PRIMARY KEY)", "k\n7\n07\na\nA", 4),
+            ("(k TEXT PRIMARY KEY COLLATE NOCASE)", "k\nann\nAnn", 1),
+            ("(k TEXT, PRIMARY KEY (k COLLATE RTRIM))", "k\na\na ", 1),
+            ("(k PRIMARY KEY)", 'k\n1\n"1"\n1.0', 2),
+            ("(a TEXT, b TEXT, PRIMARY KEY (b, a))", 'a,b\n"z","x, y"\n"y, z",x', 2),
+        ):
+            with self.subTest(definition):
+                name = self.channel("sql", definition)
+                result = json.loads(self.ctl("load", name, "-", "table=t", "--csv", stdin=keys)[0])
+                self.assertEqual((len(self.rows(name)), result["written"] - result.get("replaced", 0)), (kept, kept))
+
+    def test_missing_does_not_empty_a_key(self) -> None:
+        name = self.channel("tables")
+        for _ in range(2):
+            self.load(name, "code,n\nNA,NA\nNO,1\n", "table=t", "--csv", "--key", "code", "--missing", "NA")
+            self.assertEqual(self.rows(name, "SELECT * FROM t ORDER BY 1"), [["NA", None], ["NO", 1]])
+
+    def test_type_on_a_key_is_reported(self) -> None:
+        self.assertRegex(self.load(self.channel("kv"), "id,n\n1,2", "--csv", "--type", "id=number"), 'line 2: "1" in column "id".*text')
+
+
+class DetectedColumns(Case):
+    def test_numbers_that_become_text_are_reported_for_every_target(self) -> None:
+        amounts = ("$4.55", "4,55 €", "-£3", "USD 5", "12%", "5 kg", "(3.00)", "3.00-", "19.90", "007")
+        doubtful = [*([amount] * 3 for amount in amounts), ["n/a", "NULL", "4"], ["x", "4", ""]]
+        plain = [["3rd", "A4", "B2"], ["12 Main Street", "a", "b"], ["2024-01-31"] * 3, ["a", "b", "1"], ["10.0.0.1"] * 3]
+        columns = doubtful + plain
+        content = csv_of([["id", *(f"c{i}" for i in range(len(columns)))], *zip("abc", *columns)])
+        for kind in ("kv", "doc", "log", "sql", "tables"):
+            flags = ["table=t", "--key", "id"] if kind in ("sql", "tables") else []
+            named = re.findall(r'line 2: .* in column "c(\d+)" .*stored as text', self.load(self.channel(kind), content, "--csv", *flags))
+            self.assertEqual(sorted(map(int, named)), list(range(len(doubtful))), kind)
+
+    def test_null_among_numbers_makes_a_text_column_of_a_table(self) -> None:
+        self.assertRegex(self.load(self.channel("sql"), "n\n1\nnull", "--csv", "table=t"), 'line 3: "null" in column "n"')
+
+    def test_text_in_quotes_that_becomes_a_number_is_reported(self) -> None:
+        for kind, flags in (("doc", []), ("sql", ["table=t"])):
+            self.assertRegex(self.load(self.channel(kind), '"id","zip"\n1,"90210"', "--csv", *flags), 'line 2: "90210" in column "zip"')
+            self.assertEqual(self.load(self.channel(kind), '"id","zip"\n"1","90210"', "--csv", *flags), "")
+
+    def test_day_numbers_are_reported_under_a_heading_for_dates(self) -> None:
+        for kind, flags in (("log", []), ("sql", ["table=t"])):
+            messages = self.load(self.channel(kind), "Due date,salary,day\n45322,45322,31", "--csv", *flags)
+            self.assertEqual(re.findall(r'line 2: .* in column "(.*)" .*count of days', messages), ["Due date"])
+
+    def test_a_counter_names_the_column_of_a_bad_amount(self) -> None:
+        self.assertRegex(self.load(self.channel("count"), "id,n\na,1.5", "--csv", "--value=n", code=USAGE), 'line 2: .*"n".*integer')
+
+    def test_rounded_numbers_are_reported(self) -> None:
+        long = "0.12345678901234567890123"
+        row = f'\n{{"id": "a", "n": [{long}]}}\n'
+        for content, flags in ((f"id,n\na,{long}", ["--csv", "--type", "n=number"]), (row, []), (row, ["--follow"])):
+            self.assertRegex(self.load(self.channel("doc"), content, *flags), f'line 2: "{long}" in column "n" was rounded')
+
+
+class RoundTrips(Case):
+    def entries(self, kind: str, channel: str) -> str:
+        entries = self.daemon.call(f"{kind}.list", channel=channel)["entries"]
+        return json.dumps([[kind != "log" and one.get("key", one.get("id")), one["value"]] for one in entries], sort_keys=True)
+
+    def check_entries(self, seed: int) -> int:
+        """Returns the number of CSV dumps that loaded without a warning."""
+        chance, silent = random.Random(seed), 0
+        for kind in ("kv", "doc", "log", "count"):
+            source = self.channel(kind)
+            self.daemon.call(f"{kind}.batch", channel=source, ops=random_values.operations(chance, kind))
+            for flags in ([], ["--csv"], ["--spreadsheet"]):
+                dump, warned = self.ctl("dump", source, *flags)
+                if "`load` would" in warned:
+                    self.assertTrue(flags)
+                    continue
+                copy = self.channel(kind)
+                messages = self.load(copy, dump, *flags)
+                self.assertEqual(self.entries(kind, copy), self.entries(kind, source), (seed, kind, dump, messages))
+                self.assertTrue(flags or not messages, (seed, messages))
+                silent += bool(flags)
+        return silent
+
+    def check_table(self, seed: int) -> None:
+        chance = random.Random(seed)
+        kind = chance.choice(("sql", "tables"))
+        definition, statements = random_values.table(chance)
+        source = self.channel(kind, definition)
+        self.daemon.call("sql.exec", channel=source, statements=statements)
+        exact, _ = self.ctl("dump", source, "table=t")
+        for flags in ([], ["--csv"], ["--spreadsheet"]):
+            copy = self.channel(kind, definition)
+            self.load(copy, self.ctl("dump", source, "table=t", *flags)[0], "table=t", *flags)
+            self.assertEqual(self.ctl("dump", copy, "table=t")[0], exact, (seed, definition, flags))
+
+    def test_random_values(self) -> None:
+        self.assertGreater(sum(map(self.check_entries, range(2))), 4)
+        self.check_table(1)
+
+    @slow
+    def test_many_random_values(self) -> None:
+        for seed in range(2, 40):
+            self.check_entries(seed)
+            self.check_table(seed)
+
+    def test_a_csv_dump_names_a_value_that_would_change(self) -> None:
+        for values, warning in (
+            ([{"n": 1}, {"n": "2"}], 'value "2" in row 2, column "n"'),
+            ([{"n": "a"}, {"n": 2}], 'value 2 in row 2, column "n"'),
+            ([{"n": None}], 'value null in row 1, column "n"'),
+            ([{"n": ""}], 'value "" in row 1, column "n"'),
+            ([{"value": 1}], 'heading "value"'),
+            ([{" n": 1}], 'heading " n"'),
+            ([{"n": "a", "m": 1}, {"n": "1"}], SILENT),
+        ):
+            name = self.channel("kv")
+            self.daemon.call("kv.batch", channel=name, ops=[{"put": {"key": str(i), "value": one}} for i, one in enumerate(values)])
+            self.assertRegex(self.ctl("dump", name, "--csv")[1], warning)
+        name = self.channel("sql", "(zip TEXT)")
+        self.load(name, "zip\n90210", "--csv", "table=t")
+        self.assertRegex(self.ctl("dump", name, "table=t", "--csv")[1], '"90210" in row 1, column "zip", if it creates the table')
+
+
+if __name__ == "__main__":
+    unittest.main()
