@@ -7,10 +7,12 @@ import base64
 import csv
 import io
 import json
+import random
 import subprocess
 import unittest
 
 import fixtures
+import random_values
 from daemon import PTWOPCTL, wait_until
 from page_case import PageCase
 
@@ -174,6 +176,56 @@ class Tables(PageCase):
         self.page.type("#sql", query)
         self.page.click("Run")
         self.assertEqual(self.export("CSV", "query.csv"), expected)
+
+    def load(self, content, channel, *flags):
+        """Returns the warnings."""
+        command = [PTWOPCTL, "--socket", self.daemon.socket_path, "load", channel, "-", *flags]
+        done = subprocess.run(command, input=content, capture_output=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stderr.decode()
+
+    def test_exported_entries_load_again(self):
+        def entries(kind, channel):
+            listed = self.daemon.call(f"{kind}.list", channel=channel, limit=1000)["entries"]
+            kept = ("value",) if kind == "log" else ("key", "id", "value", "expires_ms")
+            return json.dumps([[one.get(name) for name in kept] for one in listed], sort_keys=True)
+
+        chance = random.Random(1)
+        self.daemon.call("kv.put", channel="my kv", key="expiring", value=1, ttl_ms=HOUR_MS)
+        for kind in ("kv", "doc", "log", "count"):
+            for _ in range(1 if kind == "count" else 20):
+                self.daemon.call(f"{kind}.batch", channel=f"my {kind}", ops=random_values.operations(chance, kind))
+            self.daemon.call("channel.create", name=kind, type=kind)
+            self.visit(f"my {kind}")
+            self.page.wait("!!document.querySelector('main tbody tr')")
+            self.assertEqual(self.load(self.export("JSON Lines", f"my {kind}.jsonl"), kind), "")
+            self.assertEqual(entries(kind, kind), entries(kind, f"my {kind}"))
+
+    def test_documents_exported_as_csv_load_again(self):
+        value = {"id": "007", "writer": "=Ann", "n": 1}
+        self.daemon.call("doc.put", channel="my doc", id="a", value=value)
+        self.daemon.call("channel.create", name="copy", type="doc")
+        self.choose("doc")
+        self.has("1 document")
+        content = self.export("CSV", "my doc.csv")
+        self.assertRegex(self.load(content, "copy", "--csv"), 'line 2: "\'007" in column "id".*--spreadsheet')
+        self.assertIn("CSV has no types", self.load(content, "copy", "--spreadsheet"))
+        self.assertEqual(self.daemon.call("doc.get", channel="copy", id="a")["value"], value)
+
+    def test_an_exported_table_loads_again(self):
+        definition, statements = random_values.table(random.Random(1))
+        create = {"sql": f"create table t{definition[:-1]}, twice as (2 * n))"}
+        self.daemon.call("channel.create", name="copy", type="sql")
+        self.daemon.call("sql.exec", channel="copy", statements=[create])
+        odd = {"sql": "insert into t values (40, cast(x'ff' as text), 9e999, x'', '', x'747474')"}
+        self.daemon.call("sql.exec", channel="my sql", statements=[create, *statements, odd])
+        self.choose("sql")
+        self.has("41 rows")
+        self.load(self.export("JSON Lines", "t.jsonl"), "copy", "table=t")
+        self.assertEqual(*(self.daemon.ctl("dump", name, "table=t").stdout for name in ("copy", "my sql")))
+        self.page.click("Export")
+        self.page.click("CSV")
+        self.has("CSV has no types, so row")
 
     def test_dates_are_exported_without_an_apostrophe(self):
         dates = ["2026-12-31", "2026-01-02 03:04:05", "2026-01-02T03:04:05.678+01:00"]

@@ -111,15 +111,36 @@ export function fieldsOf(values) {
 
 export const fieldOf = (value, name) => (value && Object.hasOwn(value, name) ? value[name] : undefined);
 
+/** Resolves to a Map from key to expiry time. Queries do not return those. */
+async function readExpiries({address: channel, noun, has}, signal) {
+  const expiries = new Map();
+  if (has.sequence || has.consensus) return expiries;
+  let after;
+  do {
+    const page = await call(`${noun}.list`, {channel, after, limit: 1000}, signal);
+    for (const entry of page.entries) if (entry.expires_ms) expiries.set(entry.key ?? entry.id, entry.expires_ms);
+    after = page.next;
+  } while (after);
+  return expiries;
+}
+
+/** Like `ptwopctl dump`, gives an entry's own column more underscores than any field of that name has. */
+const ownHeading = (name, fields) => "_".repeat(Math.max(0, ...fields
+  .filter((field) => field.replace(/^_+/, "").toLowerCase() === name).map((field) => field.length - name.length + 1))) + name;
+
 /** Prepares `readAllEntries`' rows for a file. In CSV, each field of a document is a column. */
-export function shapeForExport({has}, {columns, rows}, format) {
-  if (has.sums) return {columns, rows};
-  const values = rows.map((row) => parse(row[1]));
-  const fields = format === "csv" && has.ids && fieldsOf(values);
-  const spread = fields && fields.length > 0 && fields.length <= 1000;
+export async function shapeForExport(channel, {columns, rows}, format, signal) {
+  if (channel.has.sums) return {columns, rows};
+  const entries = rows.map(([key, value, ...rest]) => [key, parse(value), ...rest]);
+  if (format !== "csv") {
+    const expiries = await readExpiries(channel, signal);
+    return {columns: [...columns, "expires_ms"], rows: entries.map((entry) => [...entry, expiries.get(entry[0])])};
+  }
+  const fields = channel.has.ids && fieldsOf(entries.map((entry) => entry[1]));
+  if (!fields || fields.length === 0 || fields.length > 1000) return {columns, rows: entries};
+  const [id, , ...others] = columns.map((name) => ownHeading(name, fields));
   return {
-    columns: spread ? [columns[0], ...fields, ...columns.slice(2)] : columns,
-    rows: rows.map(([key, , ...rest], i) =>
-      [key, ...(spread ? fields.map((name) => fieldOf(values[i], name)) : [values[i]]), ...rest]),
+    columns: [id, ...fields, ...others],
+    rows: entries.map(([key, value, ...rest]) => [key, ...fields.map((name) => fieldOf(value, name)), ...rest]),
   };
 }

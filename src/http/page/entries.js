@@ -88,6 +88,8 @@ export function entries(channel, signal) {
   const {has, name, address} = channel;
   let changed = new Set(), changedAt = 0, fields = [];
   const isNew = (key) => changed.has(key) && performance.now() - changedAt < HIGHLIGHT_MS;
+  // A load appends rows in the order of the file, so a log is exported from its start.
+  const isInLogOrder = (view) => has.sequence && view.sort === "time";
   const {element, refresh} = grid({
     id: address, name, noun: viewOf(has).noun,
     order: has.sequence ? {sort: "time", descending: true} : {sort: "key", descending: false},
@@ -103,8 +105,9 @@ export function entries(channel, signal) {
     open: ({key}) => open(channel, key, fields),
     panel: has.sequence ? (change) => logPanel(channel, change) : undefined,
     count: (view, loading) => countEntries(channel, view, loading),
-    all: (view, closed) => readAllEntries(channel, view, closed),
-    shape: (table, format) => shapeForExport(channel, table, format),
+    all: (view, closed) => readAllEntries(channel, isInLogOrder(view) ? {...view, descending: false} : view, closed),
+    exportOrder: (view) => (isInLogOrder(view) ? "oldest first" : undefined),
+    shape: (table, format, closed) => shapeForExport(channel, table, format, closed),
   }, signal, mayWrite(channel) && addForm(channel, (key) => open(channel, key, fields)));
   follow(address, signal, ({changes}) => {
     [changed, changedAt] = [new Set(changes.map((one) => one.key ?? one.id)), performance.now()];

@@ -43,8 +43,21 @@ function csvCell(value) {
 // Readers skip an empty line, so a row's only cell is quoted if it is empty.
 const csvLine = (row) => `${row.map(csvCell).join(",") || '""'}\r\n`;
 const csv = ({columns, rows}) => ["\ufeff", csvLine(columns), ...rows.map(csvLine)];
-const jsonLines = ({columns, rows}) => rows.map((row) =>
-  `{${columns.map((name, i) => `${stringify(name)}:${stringify(row[i])}`).join(",")}}\n`);
+const jsonLines = ({columns, rows}) => rows.map((row) => `{${columns
+  .flatMap((name, i) => (row[i] === undefined ? [] : `${stringify(name)}:${stringify(row[i])}`)).join(",")}}\n`);
+
+/** True if the CSV cell for `value` could also stand for NULL, a number, bytes or other JSON. */
+function isAmbiguous(value) {
+  if (isNumber(value)) return !Number.isFinite(Number(value));
+  return typeof value === "string" && /^([+\-−]?[\d\s.,'’]*([eE][+-]?\d+)?|null|\[.*\]|\{.*\})$/s.test(value);
+}
+
+/** Names the first cell whose type the CSV does not keep. Returns "" if there is none. */
+function csvWarning({columns, rows}) {
+  const row = rows.findIndex((cells) => cells.some(isAmbiguous));
+  return row < 0 ? "" : ` CSV has no types, so row ${row + 1}, column ${columns[rows[row].findIndex(isAmbiguous)]} `
+    + "and cells like it may change if you load the file. JSON Lines keeps them.";
+}
 
 /** Reads the remaining pages of a query's `result`. Throws unless it gets every row. */
 async function readAll(result, signal, progress) {
@@ -68,7 +81,7 @@ function save(name, parts) {
 /**
  * A button that exports a query. `describe()` returns {name, scope, start, shape}: the file's name,
  * a sentence about its rows, `start(signal)`, which runs the query with CURSOR, and optionally
- * `shape(table, format)`, which rearranges the {columns, rows} before they are written.
+ * `shape(table, format, signal)`, which resolves to the {columns, rows} that are written.
  */
 export const exportButton = (describe) => h("button", {onclick: () => {
   const {name, scope, start, shape = (table) => table} = describe();
@@ -78,8 +91,9 @@ export const exportButton = (describe) => h("button", {onclick: () => {
     try {
       const table = await readAll(await start(closed.signal), closed.signal,
         (count) => { state.textContent = `Reading… ${plural(count, "row")}`; });
-      save(`${name}.${format}`, write(shape(table, format)));
-      state.textContent = `Exported ${plural(table.rows.length, "row")}.`;
+      const shaped = await shape(table, format, closed.signal);
+      save(`${name}.${format}`, write(shaped));
+      state.textContent = `Exported ${plural(table.rows.length, "row")}.${format === "csv" ? csvWarning(shaped) : ""}`;
     } catch (error) {
       state.textContent = "";
       throw new Error(`Nothing was exported: ${error.message}`, {cause: error});
@@ -87,7 +101,8 @@ export const exportButton = (describe) => h("button", {onclick: () => {
   });
   dialog("Export", h("div", {class: "flow"}, h("p", {}, scope),
     h("p", {class: "hint"}, "JSON Lines keeps values exactly. CSV is for spreadsheets: text that "
-      + "one would run as a formula or convert gets a leading apostrophe, except for dates such as 2026-12-31."),
+      + "one would run as a formula or convert gets a leading apostrophe, except for dates such as 2026-12-31. "
+      + "ptwopctl load --spreadsheet removes it again."),
     h("div", {class: "row"}, choice("CSV", "csv", csv), choice("JSON Lines", "jsonl", jsonLines)), state))
     .addEventListener("close", () => closed.abort());
 }}, icon("download"), "Export");

@@ -43,6 +43,7 @@ async function checkFilter(source, {filter}, signal) {
  *                   sort, number, show(row)}; see also `columnLayout`.
  *   count(view, signal)                Resolves to the number of rows that the view selects.
  *   all(view, signal), shape           See `exportButton`.
+ *   exportOrder(view)                  Optional. Words for the order of `all`, if it is not the view's.
  *   opener(row), open(row)             A button of class "open" for the row, and what a click does.
  *   panel(change)   Optional. Returns {element, load(view, columns, signal), clear()} to show above the table.
  * Returns {element, refresh}.
@@ -130,8 +131,8 @@ export function grid(source, signal, tools) {
     }});
   const exporter = exportButton(() => ({
     name: source.name, shape: source.shape, start: (closed) => source.all(view, closed),
-    scope: `Saves all ${source.noun[1]}${selection(view) ? " that match the filter" : ""}, in the order shown `
-      + "and with all columns.",
+    scope: `Saves all ${source.noun[1]}${selection(view) ? " that match the filter" : ""}, `
+      + `${source.exportOrder?.(view) ?? "in the order shown"} and with all columns.`,
   }));
   body.addEventListener("click", ({target}) => {
     const row = target.closest("tbody tr");

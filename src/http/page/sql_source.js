@@ -10,6 +10,22 @@ const COLUMNS_MAX = 2000;
 
 export const quoted = (name) => `"${name.replaceAll('"', '""')}"`;
 
+/**
+ * A query returns text that is not UTF-8 as bytes, like a blob. So an export selects both with a mark
+ * of three bytes, which are four characters of base64.
+ */
+const marked = ({name}) => `CASE typeof(t.${quoted(name)}) WHEN 'text' THEN 'ttt' || t.${quoted(name)}
+  WHEN 'blob' THEN CAST('bbb' || t.${quoted(name)} AS BLOB) ELSE t.${quoted(name)} END AS ${quoted(name)}`;
+
+/** Returns a value that was selected with `marked`, in the form of `ptwopctl dump`. */
+function unmarked(value) {
+  if (typeof value === "string") return value.slice(3);
+  const base64 = value?.["/"]?.bytes;
+  if (base64 === undefined) return value;
+  const bytes = {"/": {bytes: base64.slice(4)}};
+  return base64.startsWith(btoa("bbb")) ? bytes : {"/": {text: bytes}};
+}
+
 /** Returns a warning for each way in which the result of a query is incomplete or doubtful. */
 export function partitionNotes({differs = [], omitted, warning}) {
   const notes = differs.map(({table, columns, partitions, count}) =>
@@ -102,8 +118,11 @@ export function tableSource({channel, partition}, name, run, open) {
     },
     count: async (view, signal) =>
       (await select(table, view, ({from}) => `SELECT count(*) ${from}`, {}, signal)).rows[0][0],
-    all: async (view, signal) =>
-      select(await described(signal), view, ({from, order}) => `SELECT * ${from} ${order}`, CURSOR, signal),
+    async all(view, signal) {
+      const now = await described(signal);
+      return select(now, view, ({from, order}) => `SELECT ${now.columns.map(marked)} ${from} ${order}`, CURSOR, signal);
+    },
+    shape: ({columns, rows}) => ({columns, rows: rows.map((row) => row.map(unmarked))}),
     opener: ({number}) =>
       h("button", {class: "open", "data-key": `open ${number}`, "aria-label": `Open row ${number}`}, icon("open")),
     open: (row) => open(row.columns, row),
