@@ -117,7 +117,9 @@ class ExistingColumns(Case):
             self.check(cases, csv_of([[f"c{i}" for i in range(len(cases))], [case[1] for case in cases]], quote_all), "--csv")
 
     def test_quotes_that_keep_text_are_reported(self) -> None:
-        self.check([("BOOLEAN", "", "true", "neither"), ("DATE", "", "", "is empty"), ("", "", "1", None)], 'c0,c1,c2\n"true","","1"', "--csv")
+        self.check(
+            [("BOOLEAN", "", "true", "neither"), ("DATE", "", "", "is empty"), ("", "", "1", None)], 'c0,c1,c2\n"true","","1"', "--csv"
+        )
         self.check([("", "", "12", "in quotes.*--type c0=number")], '"c0"\n"12"', "--csv")
 
     def test_json_values(self) -> None:

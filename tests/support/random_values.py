@@ -7,7 +7,26 @@ from collections.abc import Callable
 from typing import Any
 
 PIECES = (*"ab019.,;|-+='\" \t\r\n\\é😀\ufeff\u00a0\0", "e5", "007", "true", "TRUE", "null", "[1]", '{"a":1}', "2026-12-31", "$4.55")
-FIELDS = ("a", "b", "A", "a b", "x;y", "=a", "'a", "7", "id", "_id", "key", "value", "writer", "time_ms", "expires_ms", "conflicts", " a", "")
+FIELDS = (
+    "a",
+    "b",
+    "A",
+    "a b",
+    "x;y",
+    "=a",
+    "'a",
+    "7",
+    "id",
+    "_id",
+    "key",
+    "value",
+    "writer",
+    "time_ms",
+    "expires_ms",
+    "conflicts",
+    " a",
+    "",
+)
 COLUMN_TYPES = ("", "TEXT", "INT", "REAL", "NUMERIC", "BLOB", "BOOLEAN", "DATE", "UUID")
 LINK = {"/": "bafyreidykglsfhoixmivffc5uwhcgshx4j465xwqntbmu43nb2dzqwfvae"}
 

@@ -125,8 +125,10 @@ async function readExpiries({address: channel, noun, has}, signal) {
 }
 
 /** Like `ptwopctl dump`, gives an entry's own column more underscores than any field of that name has. */
-const ownHeading = (name, fields) => "_".repeat(Math.max(0, ...fields
-  .filter((field) => field.replace(/^_+/, "").toLowerCase() === name).map((field) => field.length - name.length + 1))) + name;
+function ownHeading(name, fields) {
+  const rivals = fields.filter((field) => field.replace(/^_+/, "").toLowerCase() === name);
+  return name.padStart(Math.max(0, ...rivals.map((field) => field.length + 1)), "_");
+}
 
 /** Prepares `readAllEntries`' rows for a file. In CSV, each field of a document is a column. */
 export async function shapeForExport(channel, {columns, rows}, format, signal) {
