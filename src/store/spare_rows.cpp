@@ -17,6 +17,19 @@ namespace {
 constexpr size_t kBoxAt = crypto_secretbox_NONCEBYTES;
 constexpr size_t kBoxOverhead = kBoxAt + crypto_secretbox_MACBYTES;
 
+engine::SpareCopy decode_copy(BytesView plain) {
+  engine::SpareCopy copy;
+  ipld::CborReader in(plain);
+  for (size_t left = in.array(); left > 0 && in.ok(); --left) {
+    in.array(3);
+    copy.rows.push_back({engine::Change::Kind::put,
+                         static_cast<engine::Table>(in.unsigned_integer()), Bytes(in.bytes()),
+                         Bytes(in.bytes())});
+  }
+  if (in.ok() && !in.at_end()) copy.kinds_in_use = in.bytes();
+  return copy;
+}
+
 }  // namespace
 
 SpareRows::SpareRows(const DataFolder& folder, BytesView store_key)
@@ -49,7 +62,8 @@ Bytes SpareRows::read(uint32_t channel) const {
 }
 
 Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel) {
-  PTWOP_TRY(const engine::SpareCopy copy, engine::spare_copy(store, channel));
+  const Bytes earlier = read(channel);
+  PTWOP_TRY(const engine::SpareCopy copy, engine::spare_copy(store, channel, decode_copy(earlier)));
   const engine::Changes& rows = copy.rows;
   if (rows.empty()) {
     kinds_in_use_.erase(channel);
@@ -62,7 +76,7 @@ Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel)
     out.array(3).unsigned_integer(static_cast<uint8_t>(row.table)).bytes(row.key).bytes(row.value);
   kinds_in_use_[channel] = *copy.kinds_in_use;
   const Bytes plain = out.bytes(*copy.kinds_in_use).take();
-  if (plain == read(channel)) return {};
+  if (plain == earlier) return {};
   Bytes file(kBoxOverhead + plain.size(), '\0');
   randombytes_buf(file.data(), kBoxAt);
   crypto_secretbox_easy(u8(file) + kBoxAt, u8(plain), plain.size(), u8(file), key_.data());
@@ -93,19 +107,8 @@ void SpareRows::update_all(const engine::StateStore& store) {
 
 std::map<uint32_t, engine::SpareCopy> SpareRows::copies() const {
   std::map<uint32_t, engine::SpareCopy> out;
-  for (const uint32_t channel : channels()) {
-    const Bytes plain = read(channel);
-    if (plain.empty()) continue;
-    engine::SpareCopy& copy = out[channel];
-    ipld::CborReader in(plain);
-    for (size_t left = in.array(); left > 0 && in.ok(); --left) {
-      in.array(3);
-      copy.rows.push_back({engine::Change::Kind::put,
-                           static_cast<engine::Table>(in.unsigned_integer()), Bytes(in.bytes()),
-                           Bytes(in.bytes())});
-    }
-    if (!in.at_end()) copy.kinds_in_use = in.bytes();
-  }
+  for (const uint32_t channel : channels())
+    if (const Bytes plain = read(channel); !plain.empty()) out[channel] = decode_copy(plain);
   return out;
 }
 

@@ -70,8 +70,8 @@ inline constexpr auto kStoredFiles = [] {
       {kMemberNames, spare, linked},
       {kBackupFolders, spare, linked},
       {kRestoredFrom, spare, by_restore},
-      {kRestored, derived, by_restore},  // Only its presence matters.
-      {kRestoring, derived, by_restore},
+      {kRestored, derived, by_restore},   // Only its presence matters.
+      {kRestoring, derived, by_restore},  // After the others, which a failed restore removes first.
       // The next key of a rotation. A backup without it restores a daemon that has not rotated.
       {"identity.successor", spare, omitted},
       {"identity.next", derived, omitted},  // The operator has the imported file.

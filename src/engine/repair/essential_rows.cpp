@@ -11,15 +11,47 @@ bool is_control_record(BytesView value) {
   return list && list->name.control;
 }
 
-/// A kind whose rows cannot be read counts as in use.
-Bytes reported_kinds_in_use(const StoreReader& store, uint32_t channel) {
+Result<void> append_rows(const StoreReader& store, Table table, const Bytes& prefix,
+                         Changes& rows) {
+  return each_row(store, table, prefix, [&](BytesView key, BytesView value) -> Result<void> {
+    rows.push_back({Change::Kind::put, table, Bytes(key), Bytes(value)});
+    return {};
+  });
+}
+
+// Unlike a scan, a point read finds a new row although an older file is damaged at its key.
+Result<Changes> rows_of(const StoreReader& store, Meta kind, uint32_t channel) {
+  Changes rows;
+  const Bytes key = meta_key(kind, channel);
+  if (row_kind(kind)->owner == RowOwner::many_per_channel) {
+    PTWOP_CHECK(append_rows(store, Table::meta, key, rows));
+  } else {
+    PTWOP_TRY(auto value, store.get(Table::meta, key));
+    if (value) rows.push_back({Change::Kind::put, Table::meta, key, std::move(*value)});
+  }
+  return rows;
+}
+
+Result<Changes> control_nodes(const StateStore& store, uint32_t channel) {
+  Changes rows;
+  PTWOP_TRY(const auto lists, read_lists(store, channel));
+  for (const auto& [id, list] : lists)
+    if (list.name.control)
+      PTWOP_CHECK(append_rows(store, Table::nodes, list_prefix(channel, id), rows));
+  return rows;
+}
+
+Result<Bytes> reported_kinds_in_use(const StoreReader& store, uint32_t channel,
+                                    const SpareCopy& earlier) {
   Bytes kinds;
   for (const Meta kind : meta_kinds(
            [](const RowKind& one) { return one.is_reported() && one.owner != RowOwner::daemon; })) {
     bool has_row = false;
     const auto scanned = scan_prefix(store, Table::meta, meta_key(kind, channel),
                                      [&](BytesView, BytesView) { return !(has_row = true); });
-    if (has_row || !scanned) kinds += static_cast<char>(kind);
+    if (!scanned && !earlier.kinds_in_use) return scanned.error();
+    if (!scanned) has_row = earlier.kinds_in_use->find(static_cast<char>(kind)) != Bytes::npos;
+    if (has_row) kinds += static_cast<char>(kind);
   }
   return kinds;
 }
@@ -45,22 +77,29 @@ Result<Changes> index_settings(const StoreReader& store, uint32_t channel) {
   return rows;
 }
 
-Result<SpareCopy> spare_copy(const StateStore& store, uint32_t channel) {
-  PTWOP_TRY(const auto record, store.get(Table::meta, meta_key(Meta::channel, channel)));
-  if (!record) return SpareCopy();
-  PTWOP_TRY(Changes rows, index_settings(store, channel));
-  const auto add = [&](Table table, const Bytes& prefix) {
-    return each_row(store, table, prefix, [&](BytesView key, BytesView value) -> Result<void> {
-      rows.push_back({Change::Kind::put, table, Bytes(key), Bytes(value)});
+Result<SpareCopy> spare_copy(const StateStore& store, uint32_t channel, const SpareCopy& earlier) {
+  if (const auto record = store.get(Table::meta, meta_key(Meta::channel, channel));
+      record && !*record)
+    return SpareCopy();
+  SpareCopy copy;
+  PTWOP_TRY(copy.kinds_in_use, reported_kinds_in_use(store, channel, earlier));
+  const auto add = [&](Table table, const Bytes& prefix, Result<Changes> rows) -> Result<void> {
+    if (rows) {
+      std::ranges::move(*rows, std::back_inserter(copy.rows));
       return {};
+    }
+    if (!earlier.kinds_in_use) return rows.error();
+    std::ranges::copy_if(earlier.rows, std::back_inserter(copy.rows), [&](const Change& row) {
+      return row.table == table && row.key.starts_with(prefix);
     });
+    return {};
   };
+  const Bytes prefix = channel_prefix(channel);
   for (const Meta kind : meta_kinds(IfLost::spare))
-    PTWOP_CHECK(add(Table::meta, meta_key(kind, channel)));
-  PTWOP_TRY(const auto lists, read_lists(store, channel));
-  for (const auto& [id, list] : lists)
-    if (list.name.control) PTWOP_CHECK(add(Table::nodes, list_prefix(channel, id)));
-  return SpareCopy{std::move(rows), reported_kinds_in_use(store, channel)};
+    PTWOP_CHECK(add(Table::meta, meta_key(kind, channel), rows_of(store, kind, channel)));
+  PTWOP_CHECK(add(Table::index, prefix, index_settings(store, channel)));
+  PTWOP_CHECK(add(Table::nodes, prefix, control_nodes(store, channel)));
+  return copy;
 }
 
 SpareChanges spare_changes(const Changes& changes) {

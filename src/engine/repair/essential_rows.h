@@ -21,8 +21,10 @@ struct SpareCopy {
 Result<std::set<uint32_t>> stored_channels(const StoreReader& store);
 /// Returns the rows that say which fields of a `doc` channel are indexed.
 Result<Changes> index_settings(const StoreReader& store, uint32_t channel);
-/// Returns a copy without rows if there is no such channel.
-Result<SpareCopy> spare_copy(const StateStore& store, uint32_t channel);
+/// Returns a copy without rows if there is no such channel. What a damaged store cannot read comes
+/// from `earlier`, so that the copy still follows the other rows. Fails if that is incomplete.
+Result<SpareCopy> spare_copy(const StateStore& store, uint32_t channel,
+                             const SpareCopy& earlier = {});
 
 /// What a commit may change of the spare copies.
 struct SpareChanges {

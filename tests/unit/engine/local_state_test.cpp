@@ -1,6 +1,7 @@
 // Each kind of row that exists only on one device, after damage and after a restore.
 #include <fmt/ranges.h>
 
+#include "alone.h"
 #include "app/no_kubo.h"
 #include "engine/repair/damage.h"
 #include "erasure_fixture.h"
@@ -105,6 +106,26 @@ TEST_CASE("local state: a repair restores each kind that has a spare copy") {
     net.lose(Table::meta, row.first);
     CHECK(net.repaired.seen.contains(row));
   }
+}
+
+TEST_CASE("local state: the spare copy follows the rows that a damaged store can still read") {
+  DamagedReplica net("own_tables");
+  const uint32_t number = net.channel->number;
+  const auto contacts = net.put_sample(Meta::contacts);
+  const engine::SpareCopy earlier = *spare_copy(net.replica().store(), number);
+  const auto schema = net.put_sample(Meta::own_schema);
+  std::vector<std::string> log;
+  test::Disk disk(log);
+  disk.copy_from(net.replica().store());
+  disk.fail_reads_of = contacts.first;
+  CHECK_FALSE(spare_copy(disk, number).ok());
+  const auto copy = spare_copy(disk, number, earlier);
+  REQUIRE(copy.ok());
+  CHECK(copy->rows.size() == earlier.rows.size() + 1);
+  for (const Bytes& key : {contacts.first, schema.first})
+    CHECK(std::ranges::count(copy->rows, key, &engine::Change::key) == 1);
+  disk.fail_reads_of = engine::meta_key(Meta::cut_off);
+  CHECK(spare_copy(disk, number, earlier)->kinds_in_use == "");
 }
 
 TEST_CASE("local state: a repair reports each other kind, if the channel had such rows") {
