@@ -3,6 +3,7 @@
 Run it when you change `rpc-schema/`.
 """
 
+import json
 import os
 import re
 import subprocess
@@ -12,10 +13,16 @@ import unittest
 import fixtures
 import older
 from daemon import REPO
+from python_names import importable_names
 
 # Released facts that a wider type now covers.
 WIDENED = {
     "ptwop.dbapi.Connection.cursor(factory) accepts type[Cursor]": "ptwop.dbapi.Connection.cursor(factory) accepts Callable[[Any], Any]",
+}
+# Helpers of 9542e76, whose `__all__` left them out.
+PRIVATE = {
+    f"ptwop.dbapi.{name}"
+    for name in "Answer CONSTRAINTS KINDS NOTHING SETTINGS TOGETHER_CHARACTERS TOGETHER_MAX as_text named together".split()
 }
 JAVASCRIPT_API = """
 import * as ptwop from "./index.js";
@@ -52,10 +59,24 @@ def javascript_facts(root):
     return facts | {f"{name} is declared" for name in names}
 
 
+def entry_point_facts(root):
+    """Reads the source, because the adapters import their libraries."""
+    package = root / "rpc-schema/typescript"
+    facts = set()
+    for entry, files in json.loads((package / "package.json").read_text())["exports"].items():
+        for condition, file in files.items():
+            text = (package / file).read_text()
+            names = re.findall(r"^export (?:async )?\w+\*? (\w+)", text, re.MULTILINE)
+            for listed in re.findall(r"^export (?:type )?\{(.*?)\}", text, re.MULTILINE | re.DOTALL):
+                names += re.findall(r"(\w+)\s*(?:,|$)", listed)
+            facts |= {f"{entry} exports {name} ({condition})" for name in names}
+    return facts
+
+
 class ClientApi(fixtures.FolderCase):
-    def compare(self, facts_of, example):
-        current = facts_of(REPO)
-        for commit in older.RELEASES_WITH_CLIENTS:
+    def compare(self, facts_of, example, current=None):
+        current = current or facts_of(REPO)
+        for commit in (*older.RELEASES_WITH_CLIENTS, older.RELEASED_WITH_GO):
             with self.subTest(commit):
                 released = facts_of(older.extract(commit, self.folder / commit, "rpc-schema"))
                 self.assertIn(example, released)
@@ -65,6 +86,13 @@ class ClientApi(fixtures.FolderCase):
 
     def test_python(self):
         self.compare(python_facts, "ptwop.methods.Kv.put(ttl_ms) accepts int")
+
+    def test_python_modules_and_names(self):
+        current = importable_names(REPO, with_imports=True)
+        self.compare(lambda root: importable_names(root, with_imports=False) - PRIVATE, "ptwop.sqlalchemy", current)
+
+    def test_javascript_entry_points(self):
+        self.compare(entry_point_facts, ". exports Client (default)")
 
     def test_javascript(self):
         self.compare(javascript_facts, "kv.put(channel,key,value) is a function")

@@ -13,6 +13,7 @@ from daemon import REPO, Daemon, Schemas
 
 RELEASED, RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_LAST = "34ecff3", "9542e76", "77dcc7f", "2e5300a"
 RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_LAST)
+RELEASED_WITH_GO = "71d24cb"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
 
 

@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Iterator
 from types import TracebackType
 from typing import Any, Self
 
+from ptwop.changes import WAIT_S as WAIT_S  # For released programs.
 from ptwop.changes import Change, Follower, Position
 from ptwop.http_wire import Http
 from ptwop.methods import AsyncMethods, Methods

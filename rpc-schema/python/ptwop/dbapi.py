@@ -47,7 +47,7 @@ from typing import TYPE_CHECKING, Any, Literal, NoReturn, Self, TypeVar, cast
 
 from ptwop import errors
 from ptwop.client import Client
-from ptwop.cursor import CursorCore
+from ptwop.cursor_core import CursorCore
 from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.migration import NOTHING_WRITTEN, Migration
