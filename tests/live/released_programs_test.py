@@ -4,9 +4,11 @@ Every file in tests/released/programs/COMMIT/ is one test. It may use only what 
 passes if it exits with 0. Add programs freely, but change one only for a deliberate correction that
 src/manual/upgrade.md and src/COMPATIBILITY.md list.
 
-  *.py   can import `ptwop`.
-  *.mts  can import "ptwop". It is compiled with `tsc --strict`, and then run by Node.
-  *.sh   has `ptwopctl` on its PATH.
+  *.py            can import `ptwop`.
+  *.mts           can import "ptwop". It is compiled with `tsc --strict`, and then run by Node.
+  adapters/*.mts  can also import the adapters and their libraries. The short form leaves these out.
+  *.go            can import "ptwopdb/ptwop" and its driver.
+  *.sh            has `ptwopctl` on its PATH.
 
 Each program gets an empty folder and a new daemon without Kubo, at PTWOP_SOCKET and on 127.0.0.1 at
 HTTP_PORT. It runs on a terminal that answers "no" to any question.
@@ -15,6 +17,7 @@ HTTP_PORT. It runs on a terminal that answers "no" to any question.
 import contextlib
 import fcntl
 import functools
+import hashlib
 import os
 import pty
 import select
@@ -28,38 +31,64 @@ import fixtures
 import older
 from bundle_test import TYPESCRIPT
 from daemon import PATIENCE_S, PTWOPCTL, REPO
+from go_client_test import ENVIRONMENT as GO_ENVIRONMENT
+from go_client_test import go
 from kubo_nodes import free_port
+from slow import slow
 
 PROGRAMS = REPO / "tests/released/programs"
+# The versions that the adapters of 0.5.0 were released for.
+LIBRARIES = (
+    "@types/express-session@1.19.0",
+    "@types/node@20.19.43",
+    "drizzle-orm@0.45.4",
+    "express-session@1.19.0",
+    "keyv@5.6.0",
+    "kysely@0.29.10",
+)
 
 
-def installed_tsc():
+def installed(name, *packages):
+    """Returns a `node_modules` folder in the cache."""
     if not shutil.which("npm"):
         raise unittest.SkipTest("needs npm")
-    folder = older.CACHE.parent / TYPESCRIPT
+    folder = older.CACHE.parent / name
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (folder / "ready").exists():
-            install = ["npm", "install", "--no-audit", "--ignore-scripts", "--prefix=.", TYPESCRIPT]
+            install = ["npm", "install", "--no-audit", "--ignore-scripts", "--prefix=.", *packages]
             if subprocess.run(install, cwd=folder, capture_output=True).returncode:
-                raise unittest.SkipTest(f"no {TYPESCRIPT} from npm")
+                raise unittest.SkipTest(f"no {name} from npm")
             (folder / "ready").touch()
-    return folder / "node_modules/.bin/tsc"
+    return folder / "node_modules"
 
 
-def compile_programs(folder, programs, package):
+def installed_tsc():
+    return installed(TYPESCRIPT, TYPESCRIPT) / ".bin/tsc"
+
+
+def compile_programs(folder, programs, package, libraries=()):
     """Compiles `programs` against the client in `package`, to `folder`/COMMIT/NAME.mjs. Returns the lines of tsc's errors."""
     shutil.copytree(package, folder / "node_modules/ptwop")
     names = [program.relative_to(PROGRAMS) for program in programs]
     for name in names:
-        (folder / name.parent).mkdir(exist_ok=True)
+        (folder / name.parent).mkdir(parents=True, exist_ok=True)
         shutil.copy(PROGRAMS / name, folder / name)
     options = "--strict --skipDefaultLibCheck --target es2022 --module nodenext".split()
+    if libraries:
+        options.append("--skipLibCheck")  # Drizzle's own types need it.
+        version = hashlib.sha256(" ".join(libraries).encode()).hexdigest()[:16]
+        for library in installed(f"libraries-{version}", *libraries).iterdir():
+            (folder / "node_modules" / library.name).symlink_to(library)
     done = subprocess.run([installed_tsc(), *options, *names], cwd=folder, capture_output=True, text=True)
     errors = (done.stdout + done.stderr).splitlines()
     assert errors or done.returncode == 0, f"tsc ended with {done.returncode}"
     return errors
+
+
+def uses_adapters(program):
+    return program.parent.name == "adapters"
 
 
 def run_on_terminal(command, **options):
@@ -81,17 +110,30 @@ def run_on_terminal(command, **options):
 class Programs(fixtures.FolderCase):
     @classmethod
     @functools.cache
-    def compiled(cls):
+    def compiled(cls, pattern, libraries):
         """One run of tsc serves all programs, because its start takes most of the time."""
         folder = fixtures.temporary_folder(cls.enterClassContext(contextlib.ExitStack()))
-        return folder, compile_programs(folder, PROGRAMS.glob("*/*.mts"), REPO / "rpc-schema/typescript")
+        return folder, compile_programs(folder, PROGRAMS.glob(pattern), REPO / "rpc-schema/typescript", libraries)
+
+    def built_with_go(self, program):
+        module = self.folder / "module"
+        module.mkdir()
+        shutil.copy(program, module / "main.go")
+        requirement = f'require ptwopdb/ptwop v0.0.0\nreplace ptwopdb/ptwop => "{REPO}/rpc-schema/go"'
+        (module / "go.mod").write_text(f"module program\ngo 1.23\n{requirement}\n")
+        done = subprocess.run([go(), "build", "-buildvcs=false"], cwd=module, env=GO_ENVIRONMENT, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return module / "program"
 
     def command_for(self, program):
+        if program.suffix == ".go":
+            return [self.built_with_go(program)]
         if program.suffix != ".mts":
             return {".py": [sys.executable, "-B"], ".sh": ["sh", "-x"]}[program.suffix] + [program]
-        folder, errors = self.compiled()
+        pattern, libraries = ("*/adapters/*.mts", LIBRARIES) if uses_adapters(program) else ("*/*.mts", ())
+        folder, errors = self.compiled(pattern, libraries)
         name = program.relative_to(PROGRAMS)
-        others = tuple(f"{other.relative_to(PROGRAMS)}(" for other in PROGRAMS.glob("*/*.mts") if other != program)
+        others = tuple(f"{other.relative_to(PROGRAMS)}(" for other in PROGRAMS.glob(pattern) if other != program)
         if any(not line.startswith((" ", *others)) for line in errors):
             self.fail("\n".join(errors))
         return ["node", folder / name.with_suffix(".mjs")]
@@ -110,8 +152,16 @@ class Programs(fixtures.FolderCase):
         self.assertEqual(code, 0, screen[-4000:])
 
 
-for path in PROGRAMS.glob("*/*.*"):
-    setattr(Programs, f"test_{path.parent.name}_{path.name.replace('.', '_')}", lambda self, path=path: self.run_program(path))
+def add_test(program):
+    def test(self):
+        self.run_program(program)
+
+    name = "_".join(program.relative_to(PROGRAMS).parts).replace(".", "_")
+    setattr(Programs, f"test_{name}", slow(test) if uses_adapters(program) else test)
+
+
+for path in (*PROGRAMS.glob("*/*.*"), *PROGRAMS.glob("*/adapters/*.mts")):
+    add_test(path)
 
 
 if __name__ == "__main__":
