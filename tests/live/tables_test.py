@@ -262,6 +262,86 @@ class TwoDaemons(fixtures.FolderCase):
             self.assertEqual(values, [{"n": 3, "s": "paid"}, {"n": 2, "s": "paid"}])
             self.assertNotIn("conflicts", one.call("channel.info", channel="orders"))
 
+    def contest_documents(self, keys):
+        """Gives each document conflicts in /s, which is "late", and in /line/n, which is 3."""
+
+        def batch(daemon, verb, **change):
+            daemon.call("doc.batch", channel="orders", ops=[{verb: {"id": key, **change}} for key in keys])
+
+        self.till.call("channel.create", name="orders", type="doc")
+        self.till.call("channel.grant", channel="orders", id=self.van.call("identity.show")["id"], role="write")
+        batch(self.till, "put", value={"s": "open", "line": {"n": 1}})
+        self.carry(self.till, self.van, "orders")
+        batch(self.till, "patch", patch={"s": "paid", "line": {"n": 2}})
+        batch(self.van, "patch", patch={"s": "late", "line": {"n": 3}})
+        self.carry(self.van, self.till, "orders")
+
+    def test_a_write_of_only_the_fields_in_conflict_ends_them(self):
+        choice = {"s": "late", "line": {"n": 2}}
+        writes = {
+            "patch": ([{"patch": {"patch": choice}}], []),
+            "nested": ([{"patch": {"patch": {"s": None, "line": {"n": 3}}}}], []),
+            "put": ([{"put": {"value": choice}}], []),
+            "second": ([{"patch": {"patch": {"note": 1}}}, {"patch": {"patch": choice}}], []),
+            "deleted": ([{"patch": {"patch": choice}}, {"del": {}}], []),
+            "one field": ([{"patch": {"patch": {"line": {"n": 2}}}}], ["/s"]),
+            "other field": ([{"patch": {"patch": choice | {"note": 1}}}], ["/s"]),
+            "other nested field": ([{"patch": {"patch": {"s": "late", "line": {"n": 2, "note": 1}}}}], ["/s"]),
+            "put removes": ([{"patch": {"patch": {"note": 1}}}, {"put": {"value": choice}}], ["/s"]),
+        }
+        self.contest_documents(writes)
+        for key, (ops, _) in writes.items():
+            self.till.call("doc.batch", channel="orders", ops=[{verb: {"id": key, **op[verb]} for verb in op} for op in ops])
+        self.carry(self.till, self.van, "orders")
+        for one in (self.till, self.van):
+            listed = {doc["id"]: [lost["path"] for lost in doc["conflicts"]] for doc in one.entries("doc.conflicts", channel="orders")}
+            self.assertEqual(listed, {key: paths for key, (_, paths) in writes.items() if paths})
+            self.assertEqual(one.call("doc.get", channel="orders", id="patch")["value"], choice)
+            self.assertEqual(one.refusal("doc.get", channel="orders", id="deleted").data["kind"], "not_found")
+
+    @slow
+    def test_repeated_winners_do_not_make_a_batch_too_large(self):
+        keys = [f"{n:01000}" for n in range(600)]
+        self.contest_documents(keys)
+        self.till.call(
+            "doc.batch", channel="orders", ops=[{"patch": {"id": key, "patch": {"s": "late", "line": {"n": 2}}}} for key in keys]
+        )
+        self.assertLess(self.till.call("channel.info", channel="orders")["conflicts"], len(keys))
+
+    def contest_rows(self, keys):
+        """Gives each row conflicts in `a` and `b`, which are both 2."""
+        self.write(self.till, "CREATE TABLE t(k PRIMARY KEY, a, b, c)")
+        insert = {"sql": "INSERT INTO t SELECT value, 0, 0, 0 FROM json_each(?)", "args": [json.dumps(list(keys))]}
+        self.till.call("sql.exec", channel="shop", statements=[insert], split=True)
+        self.carry(self.till, self.van)
+        self.write(self.till, "UPDATE t SET a = 1, b = 1")
+        self.write(self.van, "UPDATE t SET a = 2, b = 2")
+        self.carry(self.van, self.till)
+
+    def test_an_update_of_only_the_columns_in_conflict_ends_them(self):
+        updates = {
+            "same": (["a = a, b = 1"], []),
+            "literal": (["a = 2, b = b + 1"], []),
+            "second": (["c = 1", "a = 2, b = 1"], []),
+            "one column": (["b = 1"], ["a"]),
+            "other column": (["a = 2, b = 1, c = 0"], ["a"]),
+            "changed back": (["a = 5, b = 1", "a = 2"], ["a"]),
+        }
+        self.contest_rows(updates)
+        self.write(self.till, *(f"UPDATE t SET {one} WHERE k = '{key}'" for key, (sets, _) in updates.items() for one in sets))
+        self.carry(self.till, self.van)
+        for one in (self.till, self.van):
+            listed = self.rows(one, "SELECT row_key, column_name FROM ptwop_conflicts")
+            self.assertCountEqual(listed, [[key, column] for key, (_, columns) in updates.items() for column in columns])
+
+    @slow
+    def test_repeated_winners_do_not_make_a_transaction_too_large(self):
+        self.contest_rows(f"{n:0900}" for n in range(700))
+        self.write(self.till, "UPDATE t SET a = a, b = 1")
+        self.carry(self.till, self.van)
+        for one in (self.till, self.van):
+            self.assertEqual(self.rows(one, "SELECT a, b, (SELECT count(*) FROM ptwop_conflicts) FROM t GROUP BY 1, 2"), [[2, 1, 0]])
+
     def test_a_conflict_is_announced(self):
         self.write(self.till, "CREATE TABLE item(id INTEGER PRIMARY KEY, cents)", "INSERT INTO item VALUES (1, 400)")
         self.carry(self.till, self.van)

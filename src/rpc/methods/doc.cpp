@@ -11,6 +11,7 @@
 #include "rpc/methods/reads.h"
 #include "rpc/reply.h"
 #include "types/doc_conflicts.h"
+#include "types/repeated_winners.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -202,8 +203,9 @@ Result<Write> doc_write(const Request& request, std::optional<std::string_view> 
   PTWOP_TRY(Write write, new_write(request, types::doc_type(), request_id));
   write.admit = [&clock = *request.backend.clock](const types::StateReader& state,
                                                   std::vector<Bytes>& ops) -> Result<void> {
-    PTWOP_TRY(ops, types::doc_ops_upon(state, ops, clock.wall_ms()));
-    return {};
+    const uint64_t now_ms = clock.wall_ms();
+    PTWOP_TRY(ops, types::doc_ops_upon(state, ops, now_ms));
+    return types::keep_repeated_winners(state, ops, now_ms);
   };
   return write;
 }

@@ -50,4 +50,15 @@ Result<void> OpBatch::add(Ops ops) {
   return {};
 }
 
+void OpBatch::add_uncounted(Bytes op) {
+  const Size size{op.size() + types::kStampBytesMax, std::exchange(row_size_, {}).key_bytes};
+  node_size_ = {node_size_.bytes + size.bytes, node_size_.key_bytes + size.key_bytes};
+  if (node_size_.bytes > limits::kBatchBytesMax ||
+      node_size_.key_bytes > types::kPatchKeyBytesMax) {
+    commit.splits.push_back(commit.ops.size());
+    node_size_ = size;
+  }
+  commit.ops.push_back(std::move(op));
+}
+
 }  // namespace ptwop::tables

@@ -14,6 +14,9 @@ class OpBatch {
   Bytes patch_op(std::string_view id, BytesView patch, uint64_t upon);
   /// Adds operations that must share a node. Fails with too_large if they exceed a limit.
   Result<void> add(Ops ops);
+  /// Adds a small operation that counts against no limit, and may reach other replicas later than
+  /// the rest. No add() may follow.
+  void add_uncounted(Bytes op);
 
   bool splits() const { return splits_; }
   size_t bytes() const { return all_bytes_; }

@@ -132,6 +132,35 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
   return done;
 }
 
+bool RowChanges::repeats_winner(const Row& row, size_t column,
+                                const std::vector<bool>& in_conflict) {
+  const Touch* writer = nullptr;
+  // Of two such statements, one may have changed the value, and the other changed it back.
+  for (const Touch& touch : row.touches)
+    if (touch.changes_value && touch.sets(*row.table, column) && std::exchange(writer, &touch))
+      return false;
+  if (!writer || !writer->assigned) return false;
+  for (size_t i = 0; i < in_conflict.size(); ++i)
+    if (!in_conflict[i] && writer->sets(*row.table, i)) return false;
+  return true;
+}
+
+void RowChanges::keep_repeated_winners(const Row& row, const Cells& before,
+                                       const types::DocConflicts& conflicts) {
+  const std::vector<Column>& columns = row.table->columns;
+  std::vector<bool> in_conflict(columns.size());
+  std::vector<std::pair<size_t, const types::DocConflict*>> unchanged;
+  for (const types::DocConflict& lost : conflicts.lost) {
+    const auto column = std::ranges::find(columns, member_at(lost.path), &Column::member);
+    if (column == columns.end()) continue;
+    const auto i = static_cast<size_t>(column - columns.begin());
+    in_conflict[i] = true;
+    if (before[i] == (*row.now)[i]) unchanged.emplace_back(i, &lost);
+  }
+  for (const auto& [column, lost] : unchanged)
+    if (repeats_winner(row, column, in_conflict)) kept_.emplace_back(row.id, lost->marker());
+}
+
 // A column that no statement has set can differ from the document, for example in its type.
 RowChanges::Ops RowChanges::update_ops(const Row& row, const types::DocConflicts& conflicts) {
   enum class Use : uint8_t { none, changed, incremented, confirmed };
@@ -149,12 +178,13 @@ RowChanges::Ops RowChanges::update_ops(const Row& row, const types::DocConflicts
       uses[i] = std::max(uses[i], adds ? Use::incremented : Use::changed);
       if (is_own_) changed.insert(table.columns[i].member);
     }
-    // Only a statement that changes nothing in the row confirms the columns that it sets.
+    // A statement that changes nothing in the row confirms the columns that it sets.
     for (const types::DocConflict& lost : conflicts.lost)
       for (size_t i = 0; !changes_row && i < now.size(); ++i)
         if (table.columns[i].member == member_at(lost.path) && touch.sets(table, i))
           uses[i] = Use::confirmed;
   }
+  if (!conflicts.lost.empty()) keep_repeated_winners(row, before, conflicts);
   Ops ops;
   for (const Use use : {Use::changed, Use::incremented, Use::confirmed}) {
     if (std::ranges::count(uses, use) == 0) continue;
@@ -272,6 +302,8 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
     PTWOP_TRY(Ops ops, row_ops(row));
     PTWOP_CHECK(batch_.add(std::move(ops)));
   }
+  for (const auto& [id, marker] : kept_)
+    batch_.add_uncounted(batch_.patch_op(id, types::keeping_patch(marker), 0));
   return {};
 }
 

@@ -81,6 +81,12 @@ class RowChanges {
   Ops insert_ops(const Row& row) const;
   Ops seed_ops(const Row& row);
   Ops update_ops(const Row& row, const types::DocConflicts& conflicts);
+  /// Whether a statement has set only columns that are in conflict, and has left `column`, which is
+  /// one of them, as it was before the transaction.
+  static bool repeats_winner(const Row& row, size_t column, const std::vector<bool>& in_conflict);
+  /// Fills `kept_` for an updated row, whose cells were `before`.
+  void keep_repeated_winners(const Row& row, const Cells& before,
+                             const types::DocConflicts& conflicts);
 
   const View& view_;
   const SchemaChange& schema_;
@@ -88,6 +94,7 @@ class RowChanges {
   const std::string weak_name_;
   const bool is_own_ = schema_.base().own.has_value();
   std::vector<Touch> touches_;
+  std::vector<std::pair<std::string, std::string>> kept_;  ///< Rows' ids and conflicts' markers.
   size_t statement_start_ = 0;  ///< In `touches_`.
   size_t id_bytes_ = 0;
   sql::Savepoints savepoints_;
