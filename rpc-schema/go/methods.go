@@ -3143,6 +3143,9 @@ type SQLImportResult struct {
 	// The size of the database.
 	Bytes int64  `json:"bytes"`
 	At    string `json:"at"`
+	// With `schema=own`: names the file's triggers, indexes, views and empty tables that the device's
+	// schema lacks. They were not created.
+	Warning string `json:"warning,omitzero"`
 }
 
 type SQLMigrateResult struct {

@@ -1012,6 +1012,7 @@ export interface SqlExportResult {
 export interface SqlImportResult {
   bytes: number;
   at: string;
+  warning?: string;
 }
 
 export interface SqlMigrateStatements<V = Value> {

@@ -12,7 +12,7 @@ sql_dep = declare_dependency(link_with: sql_lib, dependencies: [ipld_dep, sql_te
 
 tables_lib = static_library('tables',
   'tables/cell.cpp', 'tables/conflicts.cpp', 'tables/conflicts_table.cpp', 'tables/ddl.cpp', 'tables/definition.cpp',
-  'tables/derivation.cpp', 'tables/feed.cpp', 'tables/generated_keys.cpp',
+  'tables/derivation.cpp', 'tables/feed.cpp', 'tables/generated_keys.cpp', 'tables/import_plan.cpp', 'tables/table_import.cpp',
   'tables/row.cpp', 'tables/row_changes.cpp', 'tables/schema.cpp', 'tables/sqlite.cpp',
   'tables/transaction.cpp', 'tables/op_batch.cpp', 'tables/shared_schema_change.cpp',
   'tables/backfill.cpp', 'tables/migration.cpp', 'tables/migration_statements.cpp',

@@ -1018,6 +1018,7 @@ class SqlExportResult(TypedDict):
 class SqlImportResult(TypedDict):
     bytes: int
     at: str
+    warning: NotRequired[str]
 
 
 class SqlMigrateStatements(TypedDict):

@@ -10,7 +10,7 @@ namespace ptwop::rpc {
 
 /// Creates the schema of the database `file` in one transaction, and then inserts its rows in
 /// batches. With `replace`, existing definitions stay, and rows replace those with the same key.
-/// Blocks until it is done, and returns the response.
+/// See tables::plan_import(). Blocks until it is done, and returns the response.
 Result<std::string> import_rows(
     Backend& backend, const engine::ChannelRef& channel,
     const std::shared_ptr<const sql::Pages>& file, bool replace,

@@ -73,6 +73,7 @@ struct SqlTask {
   bool yields_when_idle = false;
   bool splits = false;        ///< In a `tables` channel, the transaction may take several nodes.
   bool is_migration = false;  ///< See tables::Migration.
+  bool skips_triggers = false;  ///< In a `tables` channel, for rows that include their effects.
   std::string client = {};    ///< For `begin`: the sender, such as "process 1234".
   /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
   engine::ClosedFlag client_closed = nullptr;

@@ -109,8 +109,8 @@ class TablesWriter final : public DatabaseWriter {
       const auto earlier = recorded(ports_.store, task, task.request);
       if (!earlier || *earlier) return finish(earlier ? replay(task, **earlier) : earlier.error());
     }
-    if (const auto begun =
-            transaction_.begin(view, {task.splits, task.is_migration}, bounds_of(task));
+    if (const auto begun = transaction_.begin(
+            view, {task.splits, task.is_migration, task.skips_triggers}, bounds_of(task));
         !begun)
       return finish(begun.error());
     {

@@ -107,6 +107,7 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, Options option
   open_.emplace(std::move(view), std::move(change), true, name);
   if (!options.is_migration && schema->own->triggers.empty()) return {};
   auto begun = connection_.use(bounds, [&](sqlite3* handle) {
+    if (options.skips_triggers) return use_triggers(handle, {});
     if (!options.is_migration) return use_triggers(handle, schema->own->triggers);
     const WithoutForeignKeys unchecked(connection_);
     keys_.repeats.emplace();

@@ -16,6 +16,7 @@ class Transaction {
   struct Options {
     bool splits = false;        ///< Other replicas may see the transaction in parts.
     bool is_migration = false;  ///< Only with `schema=own`.
+    bool skips_triggers = false;  ///< Only for a transaction that changes no schema.
   };
   /// `view` must be current.
   Result<void> begin(std::shared_ptr<const View> view, Options options, const sql::Bounds& bounds);
