@@ -2,6 +2,8 @@
 //
 // base     The fingerprint of that value, or null for any value.
 // version  The key's version, stored before the write is sent. From then on it may have arrived.
+//
+// A patch is sent whatever the key holds. Its `version` is 0, and only marks it as possibly arrived.
 import { toBase64 } from "./bases.js";
 import { encode } from "./cbor.js";
 import { invalidRequest } from "./errors.js";
@@ -12,26 +14,34 @@ const SENT = { state: "sent" }, CONFLICT = { state: "conflict" };
 /** Equal values have equal fingerprints; "" stands for no value. */
 export const fingerprint = (json) => (json === undefined ? "" : toBase64(encode(json)));
 
-/** Resolves with the outcome for `settle`, or with nothing if the write has left the queue. */
+const callOn = (gateway, key, verb, params) =>
+  gateway.call(`${gateway.channel.type}.${verb}`, { [gateway.channel.type === "doc" ? "id" : "key"]: key, ...params });
+
+/** Resolves with the result of `get`. A missing key has the version 0. */
+export const readValue = (gateway, key) =>
+  callOn(gateway, key, "get").catch((error) => (error.kind === "not_found" ? { version: 0 } : Promise.reject(error)));
+
+/** Resolves with the outcome for `settle` and `keepReceipt`, or with nothing if the write has left the queue. */
 export async function sendConditional(store, gateway, write) {
-  const { type } = gateway.channel, { key, json, ttl_ms, request } = write, repeated = write.version !== undefined;
+  const { type } = gateway.channel, { key, json, patch, ttl_ms, request } = write, repeated = write.version !== undefined;
   if (type !== "kv" && type !== "doc") throw invalidRequest(`This mirror of a channel of type ${type} is read-only: nothing was sent.`);
-  const call = (verb, params) => gateway.call(`${type}.${verb}`, { [type === "doc" ? "id" : "key"]: key, ...params });
-  const read = () => call("get").catch((error) => (error.kind === "not_found" ? { version: 0 } : Promise.reject(error)));
+  if (patch && type !== "doc") throw invalidRequest("Only a doc channel takes patches: nothing was sent. Use put().");
+  const accepted = ({ at } = {}) => ({ ...SENT, at, accepted_ms: gateway.now() });
+  const send = (verb, params) => callOn(gateway, key, verb, params).then(accepted);
   if (!repeated) {
-    const { value, version } = await read();
+    const { value, version } = patch ? { version: 0 } : await readValue(gateway, key);
     if (!version && json === undefined) return SENT;
-    if (write.base !== null && fingerprint(value) !== write.base) return CONFLICT;
+    if (!patch && write.base !== null && fingerprint(value) !== write.base) return CONFLICT;
     write = await store.write((stores) => amend(stores, write, (stored) => ({ version: stored.version ?? version })), "strict");
     if (!write) return undefined;
   }
+  if (patch) return send("patch", { patch, request });
   try {
     const if_version = write.version;
-    await (json === undefined ? call("del", { if_version }) : call("put", { value: json, ttl_ms, request, if_version }));
-    return SENT;
+    return await (json === undefined ? send("del", { if_version }) : send("put", { value: json, ttl_ms, request, if_version }));
   } catch (error) {
     if (error.kind !== "other_version") throw error;
     // A deletion has no idempotency key, and a put's is remembered only for a day.
-    return (repeated || json === undefined) && fingerprint((await read()).value) === fingerprint(json) ? SENT : CONFLICT;
+    return (repeated || json === undefined) && fingerprint((await readValue(gateway, key)).value) === fingerprint(json) ? accepted() : CONFLICT;
   }
 }

@@ -13,7 +13,8 @@
 // loaded                 The copy has been complete once.
 // synced                 The rows reflect the settled writes up to this id.
 // ahead                  See spare.js.
-// stale, audit           A reload is due; a check of the author's own records is due.
+// stale, audit           A reload is due; a check of the mirror's own writes is due.
+// scoped                 See unnamed.js.
 import { randomId } from "./caller.js";
 import { Stopwatch } from "./clock.js";
 import { resultOf } from "./storage.js";
@@ -25,13 +26,15 @@ export const UNUSED_MS = 30 * 86_400_000;
 
 const batchesAfter = (name, batch = 0) => IDBKeyRange.bound([name, batch], [name, Infinity], true);
 
+export function deleteCopy({ log, copies }, name) {
+  copies.delete(name);
+  log.delete(batchesAfter(name));
+}
+
 /** Deletes the copies that have not been synced for a long time before `now_ms`. A tab that has one open loads it again. */
-export async function deleteUnused({ log, copies }, now_ms) {
-  const [names, metas] = await Promise.all([copies.getAllKeys(), copies.getAll()].map(resultOf));
-  for (const name of names.filter((_, i) => (metas[i].time_ms ?? metas[i].created_ms) < now_ms - UNUSED_MS)) {
-    copies.delete(name);
-    log.delete(batchesAfter(name));
-  }
+export async function deleteUnused(stores, now_ms) {
+  const [names, metas] = await Promise.all([stores.copies.getAllKeys(), stores.copies.getAll()].map(resultOf));
+  for (const name of names.filter((_, i) => (metas[i].time_ms ?? metas[i].created_ms) < now_ms - UNUSED_MS)) deleteCopy(stores, name);
 }
 
 export const countLive = (rows) => [...rows].filter(({ json }) => json !== undefined).length;

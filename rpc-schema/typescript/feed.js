@@ -3,6 +3,7 @@ import { countLive } from "./copy.js";
 import { plainError } from "./errors.js";
 import { isQueued, prune } from "./outbox.js";
 import { compareOwn, keepOwn } from "./own.js";
+import { compareReceipts } from "./receipts.js";
 import { readChange } from "./rows.js";
 import { covers } from "./selection.js";
 import { afterSwitch, isHeld, isProgress } from "./spare.js";
@@ -107,7 +108,7 @@ export class Feed {
       const listed_ms = !limit && (reset || gateway.has("behind")) ? meta.ahead[0].time_ms : 0;
       rows = rows.filter((row) => isProgress(row, copy.rows.get(row.key), isOwn(row) ? 0 : listed_ms));
     }
-    Object.assign(meta, { address, type, gateway: gateway.url, time_ms: gateway.now(), audit: meta.audit || reset });
+    Object.assign(meta, { address, type, gateway: gateway.url, time_ms: gateway.now(), audit: meta.audit || reset, scoped: true });
     meta.stale = reset ? held : meta.stale || rows.length < items.length;
     meta.forged = this.forged || (meta.forged && !reset);
     if (!gateway.jumped()) meta.offset_ms = gateway.now() - Date.now();
@@ -123,6 +124,11 @@ export class Feed {
         if (!author || reset || write.id <= checked || !covers(meta, write.key) || row?.time_ms >= write.time_ms) continue;
         await compareOwn(stores, gateway, write.key, row);
         this.withheld ||= copy.meta.loaded && write.gateway === gateway.url && write.json !== undefined && !write.expires_ms && !limit;
+      }
+      if (!meta.audit && (type === "kv" || type === "doc")) {
+        const changed = new Map(rows.map((row) => [row.key, row]));
+        const keys = new Set([...changed.keys(), ...sent.filter(({ id, key }) => id > checked && covers(meta, key)).map(({ key }) => key)]);
+        await Promise.all(Array.from(keys, (key) => compareReceipts(stores, gateway, key, changed.get(key) ?? copy.rows.get(key), checked)));
       }
       await prune(stores, sent, meta);
       return true;

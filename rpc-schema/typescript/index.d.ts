@@ -68,7 +68,9 @@ export function verifyRecord(address: string, record: string, options?: { writer
   Promise<{ key: string; author: string; time_ms: number; expires_ms?: number; value?: Value; deleted?: true }>;
 
 export interface MirrorOptions {
-  /** Copies only the keys that start with it. */
+  /** Names the queue and the copy, so that people who share a browser do not share them. Give the id of the signed-in user. */
+  user?: string;
+  /** Copies only the keys that start with it. Without a `user`, it also selects the writes that the mirror lists and sends. */
   prefix?: string;
   /** In an `owned` channel, copies only the keys whose part after `~DID/` starts with it, and sorts by that part. */
   path?: string;
@@ -99,15 +101,17 @@ export interface MirrorEntry {
   private?: true;
 }
 
-/** A write that no gateway is known to have accepted. */
+/** A write that no gateway is known to have. */
 export interface MirrorWrite {
   id: string;
   state: "queued" | "rejected" | "conflict";
   key: string;
+  /** For a patch: the whole document, as the mirror showed it. */
   value?: Value;
+  patch?: { [name: string]: Value };
   deleted?: true;
   private?: true;
-  /** Why it was rejected. */
+  /** Why it was rejected. The kind is "write_lost" if the daemon accepted the write, and then lost it. */
   error?: PtwopError;
 }
 
@@ -134,14 +138,14 @@ export interface MirrorStatus {
 }
 
 /**
- * In "conflict" and "rejected", `value` or `deleted` is the write that was not applied.
+ * In "conflict" and "rejected", `value`, `patch` or `deleted` is the write that was not applied, or was lost.
  * `replaced` is a record that this device had not seen, and that one of its writes overwrites.
  */
 export type MirrorEvent =
   | { type: "change"; keys: string[]; replaced?: MirrorEntry }
   | { type: "status"; status: Mirror["status"] }
-  | { type: "conflict"; key: string; value?: Value; deleted?: true; private?: true }
-  | { type: "rejected"; key: string; value?: Value; deleted?: true; private?: true; error: PtwopError }
+  | { type: "conflict"; key: string; value?: Value; patch?: MirrorWrite["patch"]; deleted?: true; private?: true }
+  | { type: "rejected"; key: string; value?: Value; patch?: MirrorWrite["patch"]; deleted?: true; private?: true; error: PtwopError }
   | { type: "invalid"; key: string; gateway: string; error: PtwopError };
 
 export interface Mirror {
@@ -159,10 +163,12 @@ export interface Mirror {
   count(paths: string[], options?: { exact?: boolean; limit?: number }): Promise<Array<{ path: string; count: number; capped: boolean }>>;
   /** The write is visible at once. Resolves when it is stored in the queue. */
   put(key: string, value: Value, options?: { ttl_ms?: number; private?: boolean }): Promise<void>;
+  /** Changes fields of a document as `doc.patch` does: objects are merged, and null removes a field. Otherwise like `put`. */
+  patch(key: string, patch: { [name: string]: Value | undefined }): Promise<void>;
   delete(key: string): Promise<void>;
-  /** Returns the queued and failed writes of all mirrors of this channel and author. */
+  /** Returns the queued and failed writes of this channel, author and `user`. Without a `user`, only those under the `prefix`. */
   writes(): MirrorWrite[];
-  /** Queues a failed write again, over the present value. Resolves with false if there is none, or its key has a queued write. */
+  /** Queues a failed write again, over the present value. Resolves with false if there is none, it has expired, or its key has a queued write. */
   retry(id: string): Promise<boolean>;
   /** Forgets a queued or failed write. Resolves with false if there is none. One that is on its way may still arrive. */
   discard(id: string): Promise<boolean>;

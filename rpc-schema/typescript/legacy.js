@@ -45,6 +45,9 @@ async function moveWrites(store, database) {
 /** The databases of this origin, if the browser can list them. */
 export const listDatabases = () => globalThis.indexedDB?.databases?.().catch(() => undefined);
 
+/** Whether `name` may be a database of version 0.3. */
+export const isLegacy = (name) => name.startsWith(HEAD);
+
 /** Resolves once the databases that no old tab uses are taken over. One that fails is in the map `errors` until a retry succeeds. */
 export async function importLegacy(store, databases, [url, channel, did], { prefix, path, type }, signal, errors) {
   const exact = path === undefined && HEAD + JSON.stringify([url, channel, prefix, did, type]);

@@ -7,36 +7,39 @@ import { fingerprint } from "./conditional.js";
 import { countLive } from "./copy.js";
 import { mirrorError, PtwopError } from "./errors.js";
 import { Gateway, WRITABLE } from "./gateway.js";
-import { importLegacy, listDatabases } from "./legacy.js";
+import { importLegacy, isLegacy, listDatabases } from "./legacy.js";
 import { TabLink } from "./link.js";
 import { Listeners } from "./listeners.js";
 import { discard, isFailed, isQueued, requeue } from "./outbox.js";
+import { applyPatch, isObject } from "./patch.js";
 import { ADDRESS, isKey, isTime, subtle } from "./record.js";
 import { toEntry } from "./rows.js";
-import { covers } from "./selection.js";
+import { covers, inScope } from "./selection.js";
 import { Store } from "./store.js";
 import { Sync } from "./sync.js";
+import { importUnnamed } from "./unnamed.js";
 import { fromJson, toJson, toJsonAt } from "./values.js";
 import { View } from "./view.js";
 
 const COUNTS_PER_CALL = 100;
 
-const contentOf = ({ json, private: encrypted, error }) => ({
+const contentOf = ({ json, patch, private: encrypted, error }) => ({
   ...(json === undefined ? { deleted: true } : { value: fromJson(json) }),
-  ...(encrypted && { private: true }), ...(error && { error: new PtwopError(error) }),
+  ...(patch && { patch: fromJson(patch) }), ...(encrypted && { private: true }), ...(error && { error: new PtwopError(error) }),
 });
 const toWrite = (write) => ({ id: write.request, state: write.state, key: write.key, ...contentOf(write) });
 
-function checkOptions(endpoints, { prefix = "", path, reverse, limit, author, type }) {
+function checkOptions(endpoints, { prefix = "", path, reverse, limit, author, type, user }) {
   // These options imply `owned`, so that a gateway cannot turn verification off by naming another type.
   const signed = author || endpoints.length > 1 || path !== undefined;
   type ??= signed || prefix.startsWith("~") ? "owned" : undefined;
   if (signed && type !== "owned") throw new TypeError("`author`, `gateways` and `path` need a channel of type owned.");
   if (path !== undefined && typeof path !== "string") throw new TypeError("`path` must be a string.");
   if (limit !== undefined && (path === undefined || !isTime(limit))) throw new TypeError("`limit` must be a positive integer, and needs a `path`.");
+  if (user !== undefined && (typeof user !== "string" || !user)) throw new TypeError("`user` must be a string that is not empty.");
   subtle();
   if (!globalThis.navigator?.locks) throw new TypeError("A mirror needs a browser with IndexedDB and Web Locks.");
-  return { prefix, path, reverse, limit, author, type };
+  return { prefix, path, reverse, limit, author, type, user };
 }
 
 export class Mirror {
@@ -138,6 +141,14 @@ export class Mirror {
     await this.#enqueue({ key: this.#checkKey(key), json, ttl_ms, private: Boolean(encrypted) });
   }
 
+  async patch(key, fields) {
+    const { type = this.#store.copy.meta.type ?? "doc" } = this.#options, patch = toJsonAt(fields, ["patch"], {});
+    if (type !== "doc") throw new TypeError("Nothing was queued: only a doc channel takes patches. Use put().");
+    if (!isObject(patch)) throw new TypeError("Nothing was queued: a patch must be an object.");
+    fingerprint(patch);
+    await this.#enqueue({ key: this.#checkKey(key), json: applyPatch(this.#view.row(key)?.json, patch), patch });
+  }
+
   async delete(key) { await this.#enqueue({ key: this.#checkKey(key) }); }
 
   writes() { return this.#writes().filter(({ state }) => state !== "sent").map(toWrite); }
@@ -145,7 +156,10 @@ export class Mirror {
   async retry(id) {
     const failed = this.#writes().find((write) => write.request === id && isFailed(write));
     if (!failed || this.#view.latest(failed.key)?.pending) return false;
-    return this.#enqueue({ key: failed.key, json: failed.json, ttl_ms: failed.ttl_ms, private: failed.private }, failed);
+    const { key, patch, until_ms } = failed, ttl_ms = until_ms ? until_ms - this.now() : failed.ttl_ms;
+    if (ttl_ms <= 0) return this.discard(id).then(() => false);
+    const json = patch && covers(this.#options, key) ? applyPatch(this.#view.row(key)?.json, patch) : failed.json;
+    return this.#enqueue({ key, json, patch, ttl_ms: patch ? undefined : ttl_ms, private: failed.private }, failed);
   }
 
   async discard(id) {
@@ -160,7 +174,7 @@ export class Mirror {
     };
     await Promise.allSettled(this.#unsaved.values());
     await this.#listeners.until(() => !store.error);
-    await untilNone((write, last) => isQueued(write) && (write.first ?? write.id) <= last);
+    await untilNone((write, last) => isQueued(write) && (write.id <= last || write.first <= last));
     // The copy then shows the outcomes. Only a conflict has to wait for the first sync.
     await untilNone(({ id, state }, last) => id <= last && !(id <= store.copy.meta.synced)
       && (state === "conflict" || (state === "sent" && store.copy.meta.loaded)));
@@ -172,7 +186,8 @@ export class Mirror {
 
   async #open(channel, endpoints, options) {
     const isAddress = ADDRESS.test(channel), identity = [isAddress ? "" : endpoints[0].url, channel, options.author?.did];
-    const name = `ptwop mirrors ${JSON.stringify(identity)}`, { signal } = this.#closed;
+    const unnamed = `ptwop mirrors ${JSON.stringify(identity)}`, { signal } = this.#closed;
+    const name = options.user ? `${unnamed} ${JSON.stringify(options.user)}` : unnamed;
     const store = this.#store = new Store(name, options, {
       refresh: (keys) => this.#update(keys),
       commit: () => this.#link?.post(),
@@ -183,7 +198,10 @@ export class Mirror {
     const access = subtle().digest("SHA-256", utf8(JSON.stringify(endpoints.map(({ url, token }) => [url, token]))));
     const [, databases] = await Promise.all([store.refresh(), listDatabases()]);
     if (store.error) throw store.error;
-    await importLegacy(store, databases, identity, options, signal, this.#importErrors);
+    const fill = (target) => importLegacy(target, databases, identity, options, signal, this.#importErrors);
+    if (!options.user) await fill(store);
+    else if (databases?.some((one) => one.name === unnamed || isLegacy(one.name)) ?? true)
+      await importUnnamed(store, unnamed, options, signal, this.#importErrors, fill);
     const { meta } = store.copy, described = { name: channel, address: isAddress ? channel : meta.address, type: options.type ?? meta.type };
     const gateways = (until) => endpoints.map((endpoint) => new Gateway(endpoint, described, until));
     this.#gateways = gateways(signal);
@@ -208,7 +226,8 @@ export class Mirror {
   #rows() { return this.#view.rows().slice(0, this.#wanted); }
 
   #writes() {
-    const { writes } = this.#store, saved = new Set(this.#unsaved.size ? writes.map(({ request }) => request) : []);
+    const writes = this.#store.writes.filter((write) => inScope(this.#options, write));
+    const saved = new Set(this.#unsaved.size ? writes.map(({ request }) => request) : []);
     return [...writes, ...[...this.#unsaved.keys()].filter(({ request }) => !saved.has(request))];
   }
 
@@ -226,7 +245,8 @@ export class Mirror {
   async #enqueue(write, failed) {
     this.#closed.signal.throwIfAborted();
     const { copy } = this.#store, { key } = write, shown = this.#view.latest(key);
-    Object.assign(write, copy.stamp(), { state: "queued", request: randomId(), after: shown?.write?.request });
+    Object.assign(write, copy.stamp(), { state: "queued", request: randomId(), scoped: !failed || failed.scoped });
+    if (!write.patch) write.after = shown?.write?.request;
     if (this.#options.author) {
       write.seen_ms = shown?.write?.seen_ms ?? shown?.time_ms ?? 0;
       write.floor_ms = Math.max(copy.rows.get(key)?.time_ms ?? 0, failed?.floor_ms ?? 0);

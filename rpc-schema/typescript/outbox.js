@@ -1,16 +1,18 @@
 // The life of a write. Each function runs inside one transaction, so any number of tabs can call them at once.
 //
-// A write is {id, request, state, key, json, ttl_ms, private} and a `Copy.stamp`; a deletion has no `json`.
+// A write is {id, request, state, key, json, patch, ttl_ms, private, scoped} and a `Copy.stamp`; a deletion has no `json`.
+// With a `patch`, `json` is the document as the tab then showed it. A tab of version 0.5 or earlier sends that as a conditional put.
 // `request` names it for good. It gets a new `id` with each `state`:
 //
 // queued    To be sent, unless it is still `unmerged`. `first` is the oldest id of it and the queued writes that it has replaced.
 // sent      Accepted by `gateway`, and shown until the copies have caught up.
-// rejected  Refused with `error`. Kept until the app discards it or writes the key again.
+// rejected  Refused or lost, with `error`. Kept until the app discards it, or puts or deletes the key. A lost one expires at `until_ms`.
 // conflict  Lost to another write. Kept until the app discards it.
 //
-// `after` is the write that the tab showed for the key. relay.js and conditional.js describe their own fields.
+// `after` is the write that the tab showed for the key; a patch has none. relay.js and conditional.js describe their own fields.
 import { randomId } from "./caller.js";
 import { plainError } from "./errors.js";
+import { combine } from "./patch.js";
 import { covers } from "./selection.js";
 import { resultOf } from "./storage.js";
 
@@ -21,7 +23,7 @@ export const isQueued = ({ state }) => state === "queued";
 export const isUnmerged = (write) => isQueued(write) && write.unmerged;
 export const isFailed = ({ state }) => state === "rejected" || state === "conflict";
 
-const ofKey = ({ writes }, key) => resultOf(writes.index("key").getAll(key));
+export const ofKey = ({ writes }, key) => resultOf(writes.index("key").getAll(key));
 const add = (store, { id: _id, ...item }) => resultOf(store.add(item));
 
 export const report = ({ reports }, event) => add(reports, { request: randomId(), ...event });
@@ -37,11 +39,20 @@ export async function amend(stores, write, change) {
   return stored;
 }
 
+/** Queues a patch. It absorbs the key's last queued write, if that is a patch that cannot have arrived. */
+async function enqueuePatch(stores, write) {
+  const last = (await ofKey(stores, write.key)).findLast(isQueued);
+  const patch = last?.patch && last.version === undefined && write.version === undefined && combine(last.patch, write.patch);
+  if (patch) stores.writes.delete(last.id);
+  await add(stores.writes, patch ? { ...write, patch, base: last.base, first: last.first ?? last.id } : write);
+}
+
 /**
  * Queues a write in place of the key's queued ones. Only a new write, which is `unmerged`, also replaces the rejected ones.
  * An `adopted` write may be older than the author's latest record.
  */
 async function enqueue(stores, { unmerged, ...write }, { adopted } = {}) {
+  if (write.patch) return enqueuePatch(stores, write);
   const signed = write.base === undefined;
   if (signed) {
     const own = await resultOf(stores.own.get(write.key));
@@ -50,8 +61,9 @@ async function enqueue(stores, { unmerged, ...write }, { adopted } = {}) {
   }
   for (const earlier of (await ofKey(stores, write.key)).reverse()) {
     const follows = write.after === earlier.request;
-    // A conditional write that may have arrived must be resolved, because the next one depends on it.
-    const replaces = isQueued(earlier) ? signed || (follows && earlier.version === undefined) : unmerged && earlier.state === "rejected";
+    // A conditional write that may have arrived must be resolved, because the next one depends on it. So must a patch.
+    const replaces = isQueued(earlier) ? signed || (follows && earlier.version === undefined && !earlier.patch)
+      : unmerged && earlier.state === "rejected";
     if (signed) {
       write.floor_ms = Math.max(write.floor_ms, earlier.floor_ms);
       if (follows) write.seen_ms = Math.max(write.seen_ms, earlier.seen_ms);
@@ -80,28 +92,38 @@ async function bypass(stores, gone) {
     if (next.after === gone.request) stores.writes.put({ ...next, base: gone.base, after: gone.after });
 }
 
-/** Keeps a write that is not queued, and reports it if it has failed. */
+/** Keeps a write that is not queued, and reports it if it has failed. Resolves with its id. */
 export async function addSettled(stores, write) {
-  const { state, key, json, error } = write, id = await add(stores.writes, write);
+  const { state, request, key, json, patch, error, scoped } = write, id = await add(stores.writes, write);
   // A conflict is reported once the copy shows the winner.
-  if (isFailed(write)) await report(stores, { type: state, key, json, private: write.private, error, synced: state === "conflict" ? id : 0 });
+  const synced = state === "conflict" ? id : 0;
+  if (isFailed(write)) await report(stores, { type: state, about: request, key, json, patch, private: write.private, error, scoped, synced });
+  return id;
 }
 
-/** Gives a queued write the `state` and the other fields of `outcome`. */
+/** Deletes a failed write, and its report if no subscriber has received that. */
+export async function withdraw({ writes, reports }, write) {
+  writes.delete(write.id);
+  for (const { id, about } of await resultOf(reports.getAll())) if (about === write.request) reports.delete(id);
+}
+
+/** Gives a queued write the `state` and the other fields of `outcome`. Resolves with its new id, if it was still queued. */
 export async function settle(stores, write, outcome) {
   const stored = await find(stores, write), sent = outcome.state === "sent";
+  let moved = false;
   for (const other of sent ? await ofKey(stores, write.key) : []) {
-    if (stored && other.state === "sent") stores.writes.delete(other.id);
+    if (stored && !stored.patch && other.state === "sent") stores.writes.delete(other.id);
     // The write was replaced on its way. A `flush` that waits for it need not wait for its successor.
-    if (!stored && isQueued(other) && other.first <= write.id) {
+    // The writes after the successor move too, to keep their order.
+    if (!stored && isQueued(other) && (moved ||= other.first <= write.id)) {
       stores.writes.delete(other.id);
-      await add(stores.writes, { ...other, first: write.id + 1 });
+      await add(stores.writes, { ...other, first: Math.max(other.first ?? other.id, write.id + 1) });
     }
   }
-  if (!stored) return;
+  if (!stored) return undefined;
   stores.writes.delete(stored.id);
   if (outcome.state === "rejected") await bypass(stores, stored);
-  await addSettled(stores, { ...stored, record: undefined, ...outcome });
+  return addSettled(stores, { ...stored, record: undefined, ...outcome });
 }
 
 /** Resolves with whether the write was still queued or failed. */

@@ -3,6 +3,7 @@
 import { randomId } from "./caller.js";
 import { plainError } from "./errors.js";
 import { addSettled } from "./outbox.js";
+import { compareReceipts } from "./receipts.js";
 import { readChange } from "./rows.js";
 import { covers } from "./selection.js";
 import { resultOf } from "./storage.js";
@@ -34,15 +35,15 @@ export async function settleOwn(store, gateway, author, { key, record }, refusal
     stores.own.put({ ...kept, due: undefined, reported: kept.reported || Boolean(row) });
     if (!row || kept.reported) return;
     const ttl_ms = row.expires_ms && Math.max(row.expires_ms - row.time_ms, 1);
-    await addSettled(stores, { ...row, request: randomId(), state: "rejected", error: plainError(refusal), floor_ms: row.time_ms, ttl_ms });
+    await addSettled(stores, { ...row, request: randomId(), state: "rejected", error: plainError(refusal), floor_ms: row.time_ms, ttl_ms, scoped: true });
   });
 }
 
-/** Compares all the author's records in the copy's selection. With `ask`, the copy cannot tell what `gateway` shows. */
+/** Compares all the author's records, or all receipts, in the copy's selection. With `ask`, the copy cannot tell what `gateway` shows. */
 export async function auditOwn(store, gateway, author, ask) {
   const { copy } = store, { meta } = copy, rows = ask ? new Map() : copy.rows;
   const keys = (await store.read(({ own }) => resultOf(own.getAllKeys()))).filter((key) => covers(meta, key));
-  const mine = author.prefix + (meta.path ?? ""), prefix = meta.prefix.startsWith(mine) ? meta.prefix : mine;
+  const mine = ask ? author.prefix + (meta.path ?? "") : "", prefix = meta.prefix.startsWith(mine) ? meta.prefix : mine;
   // A record that is not found is sent again, which takes one request. So more pages than keys would save nothing.
   for (let page = { more: ask }, left = keys.length; page.more && left--;) {
     page = await gateway.call("channel.changes", { prefix, since: page.at, limit: 1000 });
@@ -51,6 +52,6 @@ export async function auditOwn(store, gateway, author, ask) {
   }
   await store.publish(async (stores) => {
     if (await copy.commit(stores, { ...meta, audit: false }))
-      await Promise.all(keys.map((key) => compareOwn(stores, gateway, key, rows.get(key))));
+      await Promise.all(keys.map((key) => (author ? compareOwn : compareReceipts)(stores, gateway, key, rows.get(key))));
   });
 }

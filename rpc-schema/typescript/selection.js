@@ -1,4 +1,4 @@
-// Which keys a mirror holds, and in which order it lists them.
+// Which keys and writes a mirror holds, and in which order it lists them.
 import { fromBase64Url } from "./bases.js";
 import { utf8 } from "./cbor.js";
 
@@ -9,6 +9,12 @@ const pathOf = (key) => (key[0] === "~" ? key.slice(key.indexOf("/") + 1) : unde
 
 export const covers = ({ prefix = "", path }, key) =>
   key.startsWith(prefix) && (path === undefined || Boolean(pathOf(key)?.startsWith(path)));
+
+/**
+ * Whether a mirror lists and sends a write. An author's writes from version 0.5 or earlier are not `scoped`,
+ * and any of that author's mirrors sends them.
+ */
+export const inScope = ({ prefix, author, user }, { key, scoped }) => Boolean(user || key.startsWith(prefix) || (author && !scoped));
 
 const pathRank = (key) => `${asText(utf8(pathOf(key)))}\0\0${key}`;
 const logRank = (id) => (/^([\w-]{4})+$/.test(id) ? asText(fromBase64Url(id)) : id);

@@ -1,11 +1,14 @@
 // Offers the queued writes, and the author's records that a gateway has lost, to the gateways until one takes them.
+// Without an author, it asks the gateway about the accepted writes that may be lost.
 import { pause } from "./caller.js";
 import { sendConditional } from "./conditional.js";
 import { Disconnected, isRefusal, plainError } from "./errors.js";
 import { backoff } from "./gateway.js";
 import { find, isQueued, isUnmerged, merge, settle } from "./outbox.js";
 import { keepOwn, settleOwn } from "./own.js";
+import { checkReceipts, keepReceipt } from "./receipts.js";
 import { sendSigned } from "./relay.js";
+import { inScope } from "./selection.js";
 import { resultOf } from "./storage.js";
 import { takeTurn } from "./tabs.js";
 
@@ -22,6 +25,7 @@ export class Sender {
   /** Why writes are waiting. */
   error;
   #store;
+  #options;
   #author;
   #signal;
   #sync;
@@ -34,7 +38,9 @@ export class Sender {
   #cause;
 
   /** `sync.gateways()` lists the current gateway first. Calls `sync.accepted(gateway)`, and `sync.changed()` for `error`. */
-  constructor(store, author, signal, sync) { [this.#store, this.#author, this.#signal, this.#sync] = [store, author, signal, sync]; }
+  constructor(store, options, signal, sync) {
+    [this.#store, this.#options, this.#author, this.#signal, this.#sync] = [store, options, options.author, signal, sync];
+  }
 
   /** Looks for work. With `network`, unreachable gateways are tried again at once. */
   wake(network) {
@@ -48,6 +54,7 @@ export class Sender {
       try {
         await this.#sendQueued();
         if (this.#author) await this.#resendOwn();
+        else await this.#checkReceipts();
       } catch (error) {
         this.#postpone(error, performance.now() + STORAGE_RETRY_MS);
       }
@@ -72,7 +79,8 @@ export class Sender {
     const store = this.#store, keys = new Set(), send = this.#author ? sendSigned : sendConditional;
     const unmerged = store.writes.filter(isUnmerged);
     if (unmerged.length) await store.publish((stores) => merge(stores, unmerged));
-    const oldest = store.writes.filter((write) => isQueued(write) && !write.unmerged && !keys.has(write.key) && keys.add(write.key));
+    const oldest = store.writes.filter((write) =>
+      isQueued(write) && !write.unmerged && inScope(this.#options, write) && !keys.has(write.key) && keys.add(write.key));
     for (const queued of this.#fairly(oldest, "request")) {
       const { refusal } = await this.#offer(queued.request, (gateway) => takeTurn(`ptwop send ${queued.request}`, async () => {
         const write = await store.read((stores) => find(stores, queued));
@@ -81,16 +89,30 @@ export class Sender {
         this.#sync.accepted(gateway);
         await store.publish(async (stores) => {
           if (this.#author && outcome.state === "sent") await keepOwn(stores, write);
-          await settle(stores, write, { ...outcome, gateway: gateway.url });
+          const id = await settle(stores, write, { ...outcome, gateway: gateway.url });
+          if (!this.#author && outcome.state === "sent") await keepReceipt(stores, gateway, write, { ...outcome, id });
         });
       }));
       if (refusal) await store.publish((stores) => settle(stores, queued, { state: "rejected", error: plainError(refusal) }));
     }
   }
 
+  /** The entries of the store `own` that wait for `gateway`. */
+  async #due(gateway) {
+    const due = await this.#store.read(({ own }) => resultOf(own.index("due").getAll(gateway.url)));
+    return due.filter(({ key }) => inScope(this.#options, { key, scoped: true }));
+  }
+
+  async #checkReceipts() {
+    for (const kept of this.#fairly(await this.#due(this.#sync.gateways()[0]), "key")) {
+      await this.#offer(kept.key, (gateway) => checkReceipts(this.#store, gateway, kept));
+      if (this.#woken.signal.aborted) return;  // New writes come first.
+    }
+  }
+
   /** A record is never signed again, so it cannot undo an admin's deletion. */
   async #resendOwn() {
-    const [current] = this.#sync.gateways(), due = await this.#store.read(({ own }) => resultOf(own.index("due").getAll(current.url)));
+    const [current] = this.#sync.gateways(), due = await this.#due(current);
     for (const [name, until] of this.#resent) if (until <= performance.now()) this.#resent.delete(name);
     for (const { key, record } of this.#fairly(due, "record")) {
       const name = current.url + record;

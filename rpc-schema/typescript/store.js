@@ -1,8 +1,8 @@
-// The database that all mirrors of one channel and author share, and this tab's view of it in memory.
+// The database that all mirrors of one channel, author and user share, and this tab's view of it in memory.
 //
 // log, copies  One copy for each selection: see copy.js.
 // writes       See outbox.js.
-// own          See own.js.
+// own          See own.js, or without an author receipts.js.
 // reports      Events that no subscriber has received.
 // marks        The database's `epoch`, and the writes that were adopted from each other database.
 import { randomId } from "./caller.js";

@@ -34,7 +34,7 @@ export class Sync {
     [this.#store, this.#gateways, this.#options, this.#signal, this.#notify] = [store, gateways, options, signal, notify];
     this.#current = gateways.find(({ url }) => url === store.copy.meta.gateway) ?? gateways[0];
     this.#wanted = options.limit;
-    this.#sender = new Sender(store, options.author, signal, {
+    this.#sender = new Sender(store, options, signal, {
       gateways: () => this.#inTurn(), accepted: (gateway) => this.#liars.has(gateway) || this.#moveTo(gateway), changed: notify,
     });
     signal.addEventListener("abort", () => this.wake());
@@ -127,7 +127,7 @@ export class Sync {
         return false;
       }
     } else if (copy.meta.stale) return false;
-    if (author && copy.meta.audit) await auditOwn(store, gateway, author, limit || isHeld(copy.meta));
+    if (copy.meta.audit) await auditOwn(store, gateway, author, author && (limit || isHeld(copy.meta)));
     return true;
   }
 

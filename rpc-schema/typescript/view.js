@@ -1,5 +1,6 @@
 // What a mirror's readers see: the copy, overlaid with the writes that it does not reflect yet, less what has expired.
 import { isQueued } from "./outbox.js";
+import { applyPatch } from "./patch.js";
 import { covers, sorted } from "./selection.js";
 
 const EXPIRY_CHECK_MAX_MS = 60_000;
@@ -9,6 +10,7 @@ export class View {
   #options;
   #onExpiry;
   #overlay = new Map();
+  #rowOf = new Map();  // By `request`.
   #sorted;
   #expiring = new Map();  // Whether each key with an expiry time was visible at the last check.
   #checked_ms = 0;
@@ -37,12 +39,15 @@ export class View {
 
   /** Takes over `writes`. `keys` are those whose rows changed; adds those that changed for another reason. */
   update(writes, keys) {
-    const before = this.#overlay, { synced = 0 } = this.#copy.meta;
+    const before = this.#overlay, known = this.#rowOf, { synced = 0 } = this.#copy.meta;
     const shown = [...writes.filter(({ state, id }) => state === "sent" && id > synced), ...writes.filter(isQueued)];
-    this.#overlay = new Map(shown.filter(({ key }) => covers(this.#options, key)).map((write) => {
-      const row = before.get(write.key), same = row?.write.request === write.request && row.write.state === write.state;
-      return [write.key, same ? row : this.#toRow(write)];
-    }));
+    [this.#overlay, this.#rowOf] = [new Map(), new Map()];
+    for (const write of shown.filter(({ key }) => covers(this.#options, key))) {
+      const under = write.patch && this.row(write.key), old = known.get(write.request);
+      const row = old?.write.state === write.state && old.under === under ? old : this.#toRow(write, under);
+      this.#overlay.set(write.key, row);
+      this.#rowOf.set(write.request, row);
+    }
     for (const key of [...before.keys(), ...this.#overlay.keys()]) if (before.get(key) !== this.#overlay.get(key)) keys.add(key);
     if (keys.size) this.#sorted = null;
     this.#watchExpiry(keys);
@@ -50,10 +55,12 @@ export class View {
 
   close() { clearTimeout(this.#timer); }
 
-  #toRow(write) {
-    const { key, json, ttl_ms, made_ms, offset_ms = 0, time_ms = made_ms + offset_ms } = write, author = this.#options.author?.did;
-    const expires_ms = write.expires_ms ?? (author && ttl_ms && time_ms + ttl_ms);
-    return { key, json, private: write.private, author, time_ms, expires_ms, pending: isQueued(write), write };
+  /** A patch applies to the row `under`, and keeps its expiry. */
+  #toRow(write, under) {
+    const { key, patch, ttl_ms, made_ms, offset_ms = 0, time_ms = made_ms + offset_ms } = write, author = this.#options.author?.did;
+    const json = patch ? applyPatch(under?.json, patch) : write.json;
+    const expires_ms = under?.expires_ms ?? write.expires_ms ?? (author && ttl_ms && time_ms + ttl_ms);
+    return { key, json, private: write.private, author, time_ms, expires_ms, pending: isQueued(write), write, under };
   }
 
   #watchExpiry(keys) {

@@ -50,7 +50,8 @@ EDITS = {
         r'"a": 2\}, 2\]': '"a": 2}, 1]',
         r'length === 4(.*?)\["changed", \{"n": 1\}\], ': r"length === 3\1",
     },
-    ("77dcc7f", "bundle_test.py"): {"20_000": "25_000"},  # The mirror has grown.
+    ("77dcc7f", "bundle_test.py"): {"20_000": "28_000"},  # The mirror has grown.
+    ("2e5300a", "bundle_test.py"): {"25_000": "28_000"},
     # This release refused input that 9542e76 accepted, and that is accepted again.
     ("77dcc7f", "typed_test.py"): {
         r'\(\{1: "a"\}.*?has the key None"\), ': "",

@@ -104,11 +104,11 @@ class Writes(mirror_test.Case):
 
     def test_failed_writes_can_be_retried_and_discarded_under_a_new_prefix(self):
         self.call("gateway.open", write=True, record_bytes=300)
-        self.open("prefix: p + 'old/'")
+        self.open("user: 'ada', prefix: p + 'old/'")
         self.do("for (const name of 'ab') await m.put(p + 'old/' + name, name.repeat(400)); await m.flush()")
         self.a.down = True
         self.do("await m.put(p + 'old/c', 1)")
-        self.open("prefix: p + 'new/'")
+        self.open("user: 'ada', prefix: p + 'new/'")
         self.assertEqual(self.do("return m.writes().map(({ state, error }) => error?.kind ?? state)"), ["too_large", "too_large", "queued"])
         self.call("gateway.open", write=True)
         done = self.do("const [a, b] = m.writes(); return Promise.all([m.retry(a.id), m.retry(a.id), m.discard(b.id), m.discard('none')])")

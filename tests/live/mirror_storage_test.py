@@ -1,4 +1,4 @@
-"""What a real browser does to a mirror: full and cleared storage, frozen tabs, few connections, and data of version 0.3.
+"""What a real browser does to a mirror: full and cleared storage, frozen tabs, few connections, and data of earlier versions.
 
 Run it when you change `rpc-schema/typescript`.
 """
@@ -93,10 +93,12 @@ class Browsers(mirror_test.Case):
 class Upgrade(mirror_test.Case):
     """The page's origin serves both versions of the client."""
 
+    RELEASE = "77dcc7f"
+
     def setUp(self):
         super().setUp()
         site = shutil.copytree(REPO / "rpc-schema/typescript", self.folder / self.name)
-        self.origin = mirror_test.serve_client(self.stack, older.extract("77dcc7f", site, "rpc-schema/typescript"))
+        self.origin = mirror_test.serve_client(self.stack, older.extract(self.RELEASE, site, "rpc-schema/typescript"))
 
 
 class UpgradeOwned(Upgrade):
@@ -152,6 +154,75 @@ class UpgradeKv(Upgrade):
         self.shows({"a": 3})
         self.come_back()
         self.assertEqual((self.stored(), self.reports("conflict")), ({"a": 3}, []))
+
+
+class UsersKv(Upgrade):
+    """An app starts to give the option `user`."""
+
+    TYPE = "kv"
+
+    def test_each_user_takes_over_the_writes_under_their_prefix(self):
+        self.call("kv.put", key="ada/old", value=0)
+        self.open("prefix: 'ada/'", before=OLD)
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.do("await m.put('ada/a', 1); await m.put('ada/a', 2)")
+        self.open("prefix: 'bob/'", before=OLD)
+        self.do("await m.put('bob/b', 3)")
+        for user, prefix, shown in (("bob", "bob/", {"b": 3}), ("ada", "ada/", {"a": 2, "old": 0}), ("eve", "", {})):
+            self.open(f"user: '{user}', prefix: '{prefix}'")
+            self.assertEqual(self.do("return [shown(), m.writes().length]"), [shown, min(len(shown), 1)])
+        for user, stored in (("eve", {"old": 0}), ("ada", {"old": 0, "a": 2}), ("bob", {"old": 0, "a": 2, "b": 3})):
+            self.open(f"user: '{user}'")
+            self.come_back()
+            self.wait("m.status.synced")
+            self.assertEqual((self.stored(), self.do("return m.writes()")), (stored, []))
+
+    def test_new_data_without_a_user_is_not_taken_over(self):
+        self.call("kv.put", key="old", value=0)
+        self.open()
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.do("await m.put('a', 1)")
+        for options, shown in (("user: 'ada'", {}), ("", {"a": 1, "old": 0})):
+            self.open(options)
+            self.assertEqual(self.do("return shown()"), shown)
+
+
+class UsersKv04(UsersKv):
+    RELEASE = "2e5300a"
+
+
+class UsersOwned(Upgrade):
+    def test_an_authors_writes_are_sent_under_any_prefix(self):
+        expected = {}
+        for name, options in (("a", ""), ("b", "user: 'ada'")):
+            self.a.down = True
+            self.open("prefix: p + 'old/'", before=OLD)
+            self.do(f"await m.put(p + 'old/{name}', 1)")
+            self.open(f"prefix: p + 'new/', {options}")
+            self.come_back()
+            self.wait("m.status.synced")
+            expected[name] = 1
+            self.assertEqual(self.stored(), expected)
+
+
+class UsersOwned04(UsersOwned):
+    RELEASE = "2e5300a"
+
+
+class PatchBesideOldTab(Upgrade):
+    TYPE, RELEASE = "doc", "2e5300a"
+
+    def test_an_old_tab_sends_a_patch_as_the_whole_document(self):
+        self.call("doc.put", id="a", value={"title": "milk"})
+        self.open()
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.do("await m.patch('a', { done: true })")
+        self.open(before=OLD)
+        self.come_back()
+        self.assertEqual(self.call("doc.get", id="a")["value"], {"title": "milk", "done": True})
 
 
 if __name__ == "__main__":

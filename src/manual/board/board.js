@@ -11,7 +11,7 @@ if (!isSecureContext) throw new Error("Browsers sign only on HTTPS or localhost.
 const { channel, gateways } = document.documentElement.dataset;
 const [first, ...others] = gateways.split(" ");
 const me = await Author.load();
-const open = (selection) => new Client(first).mirror(channel, { author: me, gateways: others, ...selection });
+const open = (selection) => new Client(first).mirror(channel, { author: me, user: me.did, gateways: others, ...selection });
 const timeline = await open({ path: "posts/", reverse: true, limit: PAGE_SIZE });
 const mine = await open({ prefix: me.prefix });
 const notices = await open({ prefix: "notice" });

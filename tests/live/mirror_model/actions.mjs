@@ -97,10 +97,9 @@ export const FAULTS = {
   clock: ({ time, browser }) => browser.skew_ms = time.pick([0, 0, 5, -5, -1, 9000]) * HOUR_MS,
   quota: ({ time, browser }) => browser.full = !browser.full && time.chance(0.5),
 
-  image({ time, gateways, last, rules, type, mine }) {
+  image({ time, gateways, last }) {
     const gateway = time.pick(gateways);
     last.image = time.now;
-    if (type === "kv") for (const name of NAMES) rules.contested.add(mine + name);
     gateway.goBack(time.pick([1, 2, 5]));
     return gateway.url;
   },

@@ -1,4 +1,4 @@
-// A model of a gateway. Its replica is a set of operations {key, value, time_ms, expires_ms, record, request}.
+// A model of a gateway. Its replica is a set of operations {key, value, time_ms, expires_ms, record, request, at}.
 import { ARRAY, Reader, UINT } from "../../../rpc-schema/typescript/cbor.js";
 
 export const ADDRESS = "/ptwop/bafymodel";
@@ -69,7 +69,11 @@ export class Gateway {
     if (method === "gateway.describe")
       return { address: ADDRESS, type, now_ms: Math.floor(time.now), features: this.released ? undefined : ["behind", "path", "seen_ms"] };
     if (method === "channel.changes") return this.#poll(params);
-    if (method === "kv.get") return { value: (this.live(params.key) ?? refuse("not_found")).value, version: this.live(params.key).time_ms };
+    if (method === "kv.get") {
+      const { value, time_ms, expires_ms } = this.live(params.key) ?? refuse("not_found");
+      return { value, time_ms, expires_ms, version: time_ms };
+    }
+    if (method === "channel.wait") return [...this.ops].some(({ at }) => at === params.at) ? { reached: true } : refuse("not_reached");
     const op = method === "owned.relay" ? decode(params.record) : params;
     if (token === "read" || this.mode === "read-only") refuse("not_permitted");
     if (this.mode === "busy") refuse("rate_limited", { retry_ms: 2000 });
@@ -88,13 +92,14 @@ export class Gateway {
     return { status: "stored", time_ms: op.time_ms };
   }
 
-  #write({ key, value, request, if_version }) {
-    if (request && [...this.ops].some((op) => op.request === request)) return {};
+  #write({ key, value, request, if_version, ttl_ms }) {
+    const earlier = request && [...this.ops].find((op) => op.request === request);
+    if (earlier) return { at: earlier.at };
     if ((this.live(key)?.time_ms ?? 0) !== if_version) refuse("other_version");
-    const op = { key, value, request, time_ms: this.#world.nextTime() };
+    const time_ms = this.#world.nextTime(), op = { key, value, request, time_ms, expires_ms: ttl_ms && time_ms + ttl_ms, at: String(time_ms) };
     this.#world.rules.delivered(op, this.live(key), this);
     this.add(op);
-    return {};
+    return { at: op.at };
   }
 
   async #poll(params) {
@@ -122,8 +127,8 @@ export class Gateway {
       edge = rest.length > size ? rest[size - 1] : undefined;
     }
     const changes = [...new Set(keys)].map((key) => {
-      const { value, record, time_ms } = this.rows.get(key);
-      return { key, time_ms, deleted: value === undefined, ...(params.records ? { record } : { value }) };
+      const { value, record, time_ms, expires_ms } = this.rows.get(key);
+      return { key, time_ms, deleted: value === undefined, ...(params.records ? { record } : { value, expires_ms }) };
     });
     return {
       changes, anew, at: String(cursors.push({ issuer: this, ops: new Set(this.ops), edge }) - 1), more: Boolean(edge) && !params.paused,

@@ -1,7 +1,7 @@
 // Faults that the model must find: the file, the right code, the wrong code, and the start of the complaint.
 export const MUTANTS = {
   read_only_is_final: ["errors.js", '"too_large", ', '"too_large", "not_permitted", ', "needless refusal"],
-  failed_write_dropped: ["outbox.js", "await addSettled(stores, { ...stored,", "if (sent) await addSettled(stores, { ...stored,", "lost write"],
+  failed_write_dropped: ["outbox.js", "return addSettled(stores, { ...stored,", "if (sent) return addSettled(stores, { ...stored,", "lost write"],
   queue_per_prefix: ["mirror.js", "${JSON.stringify(identity)}", "${options.prefix}", "lost write"],
   cleared_queue_dropped: ["store.js", "await this.#restore(stores)", "", "lost write"],
   every_draft_sent: ["outbox.js", "if (!replaces) continue", "continue", "outdated draft"],
@@ -14,6 +14,7 @@ export const MUTANTS = {
   spare_turns_back: ["spare.js", "ahead: [...others, left], stale:", "stale: true ||", "went back"],
   behind_untold: ["sync.js", "if (!isHeld(meta) ||", "if (true ||", "false status"],
   lost_records_not_resent: ["sender.js", "await this.#resendOwn()", "", "undone write"],
+  lost_writes_untold: ["sender.js", "await this.#checkReceipts()", ";", "undone write"],
   replacement_untold: ["relay.js", "if (isNew)", "if (false)", "replaced unseen"],
   snapshot_kept: ["mirror.js", "this.#entries = null", "", "outdated snapshot"],
 };

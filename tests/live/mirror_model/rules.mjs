@@ -39,11 +39,12 @@ export class Rules {
   }
 
   told(tab, event) {
-    const { type, key, keys, error, value, replaced } = event, { last } = this.#world;
+    const { type, key, keys, error, value, replaced } = event, { last } = this.#world, wentBack = last.image && this.#world.type === "kv";
     if (type === "change") for (const one of keys) this.#known.add(tab.mirror.get(one)?.value);
     if (replaced) this.#known.add(replaced.value);
-    if (type === "rejected") this.#expect(value?.startsWith(TOO_LARGE) || error.kind === "storage_cleared", `needless refusal: ${error.kind}`);
-    if (type === "conflict") this.#expect(this.contested.has(key) || last.clear, `needless conflict: ${value}`);
+    const excused = error?.kind === "storage_cleared" || (error?.kind === "write_lost" && wentBack);
+    if (type === "rejected") this.#expect(value?.startsWith(TOO_LARGE) || excused, `needless refusal: ${error.kind}`);
+    if (type === "conflict") this.#expect(this.contested.has(key) || last.clear || wentBack, `needless conflict: ${value}`);
     this.#expect(type !== "invalid", "a valid record was dropped");
   }
 
@@ -54,7 +55,7 @@ export class Rules {
       const safe = candidates.some(({ key, value, made_ms }) =>
         [...listed, ...this.#delivered].some((one) => one.key === key && one.value === value && !(one.at < made_ms))
         // Deleting a missing `kv` key sends nothing.
-        || (!value && this.#world.type === "kv" && (this.contested.has(key) || !gateways[0].live(key))));
+        || (!value && this.#world.type === "kv" && (this.contested.has(key) || this.#world.last.image || !gateways[0].live(key))));
       assert(safe, `lost write: ${textOf(candidates)}`);
     }
   }
@@ -80,9 +81,9 @@ export class Rules {
 
   /** What the mirror of the whole channel and the gateways must have reached once all faults have ended. */
   checkEnd(mirror) {
-    const { gateways, last, type } = this.#world, failed = new Set(mirror.writes().map(({ key }) => key));
+    const { gateways, last } = this.#world, failed = new Set(mirror.writes().map(({ key }) => key));
     this.checkKept(mirror);
-    if (last.clear || (last.image && type === "kv")) return;
+    if (last.clear) return;
     for (const value of this.#replaced) assert(this.#known.has(value), `replaced unseen: ${value}`);
     for (const candidates of this.#lastWrites()) {
       const [{ key }] = candidates, stored = gateways[0].live(key)?.value;

@@ -1,4 +1,4 @@
-// Fixed situations that the random steps do not reach. Each gets a world whose channel is `owned`.
+// Fixed situations that the random steps do not reach. Each gets a world whose channel is `owned`, unless it changes that.
 import assert from "node:assert/strict";
 
 import { Tab } from "./browser.mjs";
@@ -25,7 +25,121 @@ async function start({ browser, gateways: [gateway], time }) {
   return { author, gateway, time, store, open };
 }
 
+/** A mirror of a `kv` channel. `save` waits until a write is accepted, and `lose` makes the gateway lose its last writes. */
+async function startKv(world) {
+  world.type = "kv";
+  const { gateway, time, open } = await start(world), first = await open({ author: undefined });
+  const save = async (key, value, options) => {
+    if (value) first.mirror.put(key, value, options);
+    else first.mirror.delete(key);
+    await time.advance(2000);
+  };
+  const other = async (key, value) => {
+    gateway.add({ key, value, time_ms: world.nextTime() });
+    await time.advance(2000);
+  };
+  const lose = async (count) => {
+    const lost = [...gateway.ops].slice(-count);
+    gateway.goBack(count);
+    await time.advance(5000);
+    return lost;
+  };
+  return { ...first, gateway, time, save, other, lose, open: (options) => open({ author: undefined, ...options }) };
+}
+
+const listed = (mirror) => mirror.writes().map(({ key, value, state, error }) => `${key}=${value} ${error?.kind ?? state}`);
+
 export const SCENES = {
+  async a_lost_write_is_reported_once_and_withdrawn_when_it_returns(world) {
+    const { mirror, events, gateway, time, save, other, lose, open } = await startKv(world);
+    await open({ prefix: "a" });
+    await save("a", "mine");
+    const lost = await lose(1);
+    await other("b", "later");
+    await lose(1);
+    assert.deepEqual([listed(mirror), gateway.live("a")], [["a=mine write_lost"], undefined]);
+    assert.equal(events.filter(({ type }) => type === "rejected").length, 1);
+    lost.forEach((op) => gateway.add(op));
+    await time.advance(5000);
+    assert.deepEqual([listed(mirror), mirror.get("a").value], [[], "mine"]);
+  },
+
+  async a_write_is_lost_before_the_copy_has_it(world) {
+    const { tab, gateway, time, save, open } = await startKv(world), call = gateway.call.bind(gateway);
+    gateway.call = async (method, ...given) => {
+      const result = await call(method, ...given);
+      return method === "channel.changes" ? new Promise(() => {}) : result;
+    };
+    gateway.wake = () => {};
+    await save("a", "mine");
+    tab.kill();
+    gateway.goBack(1);
+    delete gateway.call;
+    delete gateway.wake;
+    const { mirror } = await open();
+    await time.advance(5000);
+    assert.deepEqual(listed(mirror), ["a=mine write_lost"]);
+  },
+
+  async a_replaced_write_is_not_reported_as_lost(world) {
+    const { mirror, time, gateway, save, other, lose } = await startKv(world);
+    for (const key of ["changed", "deleted", "edited offline"]) await save(key, "mine");
+    await other("changed", "theirs");
+    await other("deleted");
+    gateway.mode = "down";
+    await save("edited offline", "later");
+    await lose(5);
+    gateway.mode = "up";
+    await time.advance(30_000);
+    assert.deepEqual([listed(mirror), gateway.ops.size], [["edited offline=later conflict"], 0]);
+  },
+
+  async a_lost_write_keeps_its_expiry(world) {
+    const { mirror, gateway, time, save, lose } = await startKv(world);
+    for (const [key, ttl_ms] of [["gone", 1000], ["short", 60_000], ["long", 600_000]]) await save(key, "mine", { ttl_ms });
+    const { expires_ms } = gateway.live("long");
+    await lose(3);
+    assert.deepEqual(listed(mirror).sort(), ["long=mine write_lost", "short=mine write_lost"]);
+    await time.advance(60_000);
+    for (const { id } of mirror.writes()) mirror.retry(id);
+    await time.advance(2000);
+    assert.deepEqual([listed(mirror), [...gateway.rows.keys()]], [[], ["long"]]);
+    assert(Math.abs(gateway.live("long").expires_ms - expires_ms) < 2000);
+  },
+
+  async a_discarded_loss_is_not_reported_again(world) {
+    const { mirror, time, save, other, lose } = await startKv(world);
+    await other("a", "old");
+    await save("a");
+    await lose(1);
+    assert.deepEqual(listed(mirror), ["a=undefined write_lost"]);
+    mirror.discard(mirror.writes()[0].id);
+    await other("a", "new");
+    await lose(1);
+    await time.advance(30_000);
+    assert.deepEqual([listed(mirror), mirror.get("a").value], [[], "old"]);
+  },
+
+  async users_and_prefixes_keep_their_queues_apart(world) {
+    const { tab, gateway, time, open } = await startKv(world), owners = [{ user: "ada" }, { user: "bob" }, { prefix: "a" }, { prefix: "b" }];
+    const keyOf = ({ user, prefix }) => (prefix ?? "a") + (user ?? "");
+    tab.kill();
+    gateway.mode = "down";
+    for (const owner of owners) {
+      const opened = await open(owner);
+      opened.mirror.put(keyOf(owner), "unsent");
+      await time.advance(100);
+      assert.deepEqual([listed(opened.mirror), opened.mirror.list().length], [[`${keyOf(owner)}=unsent queued`], 1]);
+      opened.tab.kill();
+    }
+    gateway.mode = "up";
+    for (const [at, owner] of owners.entries()) {
+      const { mirror } = await open(owner);
+      await time.advance(5000);
+      assert.deepEqual([[...gateway.rows.keys()], mirror.status.synced], [owners.slice(0, at + 1).map(keyOf), true]);
+    }
+  },
+
   async private_writes_are_marked(world) {
     const { author, gateway, time, store, open } = await start(world);
     author.encrypt = async (_address, _key, value) => value;  // The model has no cipher.
@@ -149,7 +263,7 @@ export const SCENES = {
     const { author, gateway, time, store, open } = await start(world);
     gateway.mode = "down";
     const { key } = await store("1", "rival", { time_ms: time.now + 100_000 });
-    const { mirror } = await open(), outsider = (await open({ prefix: author.prefix + "2" })).mirror, results = [];
+    const { mirror } = await open({ user: "ada" }), outsider = (await open({ user: "ada", prefix: author.prefix + "2" })).mirror, results = [];
     const step = async (mode, act) => {
       gateway.mode = mode;
       act();
@@ -171,10 +285,10 @@ export const SCENES = {
 
   async a_kv_conflict_can_be_retried_under_a_new_prefix(world) {
     world.type = "kv";
-    const { gateway, time, open } = await start(world), { mirror } = await open({ author: undefined });
+    const { gateway, time, open } = await start(world), { mirror } = await open({ author: undefined, user: "ada" });
     mirror.put("a", "mine");
     gateway.add({ key: "a", value: "rival", time_ms: world.nextTime() });
-    const updated = (await open({ author: undefined, prefix: "b" })).mirror, [{ id, state }] = updated.writes();
+    const updated = (await open({ author: undefined, user: "ada", prefix: "b" })).mirror, [{ id, state }] = updated.writes();
     updated.retry(id);
     await time.advance(3000);
     assert.deepEqual([state, gateway.live("a").value], ["conflict", "mine"]);

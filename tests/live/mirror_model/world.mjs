@@ -26,6 +26,7 @@ export class World {
     const time = this.time = new Scheduler(seed), start = time.now;
     this.#trace = trace && ((text) => trace(`${((time.now - start) / 1000).toFixed(3)} ${text}`));
     this.type = seed % 4 ? "owned" : "kv";
+    this.user = seed % 3 ? undefined : "ada";
     const urls = this.type === "kv" || time.chance(0.3) ? ["http://a"] : ["http://a", "http://b"];
     this.gateways = urls.map((url) => new Gateway(this, url, urls.length === 1 && time.chance(0.4)));
     this.browser = new Browser(time, load, (...given) => this.#fetch(...given));
@@ -67,7 +68,7 @@ export class World {
     const token = whole || time.chance(0.75) ? "write" : time.pick(["read", "revoked"]);
     browser.tabs.push(Object.assign(tab, { name: ++this.#opened, options, token, size: options.limit, times: new Map(), waiting: 0 }));
     const [first, ...gateways] = this.gateways.map(({ url }) => new Client(url, { token }));
-    Author.import(KEYS[0]).then((author) => first.mirror(ADDRESS, { ...options, type: this.type, ...(owned && { author, gateways }) })).then((mirror) => {
+    Author.import(KEYS[0]).then((author) => first.mirror(ADDRESS, { ...options, user: this.user, type: this.type, ...(owned && { author, gateways }) })).then((mirror) => {
       tab.mirror = mirror;
       rules.told(tab, { type: "change", keys: mirror.list().map(({ key }) => key) });
       mirror.subscribe((event) => {
