@@ -112,14 +112,14 @@ Result<std::string> repair(const Config& config) {
   SystemEntropy entropy;
   PTWOP_TRY(const auto identity,
             load_identity(folder, entropy, ask_passphrase(config.passphrase_fd)));
-  PTWOP_CHECK(store::restore_store_key(folder, identity));
+  PTWOP_TRY(const bool restored_key, store::restore_store_key(folder, identity));
   DiskMonitor monitor(folder);
   PTWOP_CHECK(request_repair(folder, true, {}));
   const rpc::RepairStatus status =
       run_repair(config, folder, identity, monitor, [] { return false; });
   for (const std::string& line : status.report) fmt::print("{}\n", line);
   if (!status.error.empty()) return fail(Code::internal, "the repair failed: " + status.error);
-  return restored || !status.report.empty()
+  return restored || restored_key || !status.report.empty()
              ? fmt::format(
                    "{} is repaired. Start ptwopd, so that it catches up with the other members, "
                    "and run ptwopctl doctor.",

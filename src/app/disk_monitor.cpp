@@ -8,6 +8,7 @@
 
 #include "app/identity_file.h"
 #include "base/files.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/spare_file.h"
 
@@ -16,8 +17,7 @@ namespace {
 
 std::vector<store::StoredFile> files_with_spare() {
   std::vector files(store::kStoredFiles.begin(), store::kStoredFiles.end());
-  std::erase_if(files,
-                [](const auto& file) { return file.repair != store::StoredFile::Repair::spare; });
+  std::erase_if(files, [](const auto& file) { return !file.has_spare(); });
   return files;
 }
 
@@ -30,6 +30,27 @@ Result<bool> restore_from_spare(const store::DataFolder& folder, store::FileName
   const auto spare = files::spare_if_damaged(folder.in(name));
   if (spare) PTWOP_CHECK(folder.write(name, *spare));
   return spare.has_value();
+}
+
+bool has_bad_syntax(const store::DataFolder& folder, const store::StoredFile& file) {
+  if (file.repair != store::StoredFile::Repair::json) return false;
+  const auto text = files::read_all(folder.in(file));
+  return text && !json::parse(*text);
+}
+
+/// Moves a file that cannot be restored into a folder in damaged/, and returns the report.
+Result<std::string> set_file_aside(const store::DataFolder& folder, const store::StoredFile& file) {
+  const std::string aside = fmt::format("{}/{}", folder.in("damaged"), file.name);
+  for (const std::string& path : {folder.in("damaged"), aside}) ::mkdir(path.c_str(), 0700);
+  std::string report = fmt::format(
+      "The settings in the file {} are lost, because its spare copy was damaged too. Set them "
+      "again, or restore a backup. The damaged file is kept in {}",
+      file.name, aside);
+  PTWOP_TRY(const Bytes text, files::read_all(folder.in(file)));
+  PTWOP_CHECK(files::replace(fmt::format("{}/{}", aside, file.name), text));
+  PTWOP_CHECK(files::replace(aside + "/REPORT", report + '\n'));
+  PTWOP_CHECK(folder.remove(file));
+  return report;
 }
 
 }  // namespace
@@ -109,7 +130,8 @@ void DiskMonitor::check_small_files() {
   if (folder_.is_gone()) return;
   for (const auto& file : files_with_spare())
     set_damage(std::string(file.name),
-               !files::is_denied(folder_.in(file)) && files::spare_if_damaged(folder_.in(file))
+               !files::is_denied(folder_.in(file)) &&
+                       (files::spare_if_damaged(folder_.in(file)) || has_bad_syntax(folder_, file))
                    ? fmt::format("the file {} is corrupt or missing", file.name)
                    : "");
   set_damage("identity", files::is_denied(folder_.in("identity")) || is_identity_intact()
@@ -149,6 +171,9 @@ Result<std::vector<std::string>> DiskMonitor::restore_small_files() {
     PTWOP_TRY(const bool restored, restore_from_spare(folder_, file));
     if (restored)
       report.push_back(fmt::format("The file {} was restored from its spare copy", file.name));
+    if (!has_bad_syntax(folder_, file)) continue;
+    PTWOP_TRY(std::string loss, set_file_aside(folder_, file));
+    report.push_back(std::move(loss));
   }
   check_small_files();
   return report;

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/phrases.h"
 #include "engine/impl.h"
 #include "engine/repair/row_repair.h"
 #include "engine/replica/raft_channel.h"
@@ -57,9 +58,10 @@ class ChannelRebuild {
       PTWOP_TRY(more, recovery().save_lost_values(StateView(old, repaired_.number), from));
       PTWOP_CHECK(turn_());
     }
-    if (!recovery().is_only_replica() || repaired_.loss.uncertain) return {};
-    text += fmt::format("; part of its history is lost, and {} values were written again",
-                        recovery().saved_values());
+    if (!recovery().is_only_replica() || !recovery().can_write() || repaired_.loss.uncertain)
+      return {};
+    text += fmt::format("; part of its history is lost, so the repair wrote {} again",
+                        counted(recovery().saved_values(), "value"));
     recovery().accept_loss();
     return settle();
   }

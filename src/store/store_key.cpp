@@ -23,20 +23,23 @@ std::optional<access::Secret> unseal_key(BytesView sealed, const access::Identit
 
 }  // namespace
 
-Result<void> restore_store_key(const DataFolder& folder, const access::Identity& identity) {
+Result<bool> restore_store_key(const DataFolder& folder, const access::Identity& identity) {
   const auto spare = files::spare_if_damaged(folder.in(kKeyFile));
-  if (!spare) return {};
+  if (!spare) return false;
   // A release without spare copies has changed the identity.
   if (const auto sealed = files::read_all(folder.in(kKeyFile));
-      sealed && unseal_key(*sealed, identity))
-    return files::remove_spare(folder.in(kKeyFile));
-  if (!unseal_key(*spare, identity)) return {};
+      sealed && unseal_key(*sealed, identity)) {
+    PTWOP_CHECK(files::remove_spare(folder.in(kKeyFile)));
+    return false;
+  }
+  if (!unseal_key(*spare, identity)) return false;
   log::error("store",
              files::is_denied(folder.in(kKeyFile))
                  ? "permission denied for a file: replacing it with its spare copy"
                  : "restoring a damaged file from its spare copy",
              {{"file", folder.in(kKeyFile)}});
-  return folder.write(kKeyFile, *spare);
+  PTWOP_CHECK(folder.write(kKeyFile, *spare));
+  return true;
 }
 
 Result<access::Secret> load_store_key(const DataFolder& folder, const access::Identity& identity,

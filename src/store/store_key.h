@@ -9,7 +9,8 @@ namespace ptwop::store {
 inline constexpr size_t kStoreKeyBytes = 32;
 
 /// Replaces a damaged `store.key` with its spare copy, if that opens with `identity`.
-Result<void> restore_store_key(const DataFolder& folder, const access::Identity& identity);
+/// Returns true if it did.
+Result<bool> restore_store_key(const DataFolder& folder, const access::Identity& identity);
 
 /// Reads and opens the folder's key; makes one in a folder that has no database yet.
 /// Errors: `corrupt`: the file does not open with this identity, or it is missing beside a database

@@ -31,6 +31,7 @@ struct StoredFile {
   /// Where the content comes from if the file is damaged.
   enum class Repair : uint8_t {
     spare,    ///< It exists only here, and has a spare copy (base/spare_file.h).
+    json,     ///< The same. If both copies are damaged, its syntax shows that, and it is set aside.
     memory,   ///< It exists only here. A daemon that runs still has it, and no other starts.
     salvage,  ///< The database.
     derived,  ///< The daemon makes it again, or needs it only until some work has ended.
@@ -51,6 +52,7 @@ struct StoredFile {
   Repair repair;
   Backup backup;
 
+  constexpr bool has_spare() const { return repair == Repair::spare || repair == Repair::json; }
   /// True for a single file that a backup has under its own name.
   constexpr bool is_in_backup() const {
     return backup == Backup::copied || backup == Backup::linked;
@@ -65,10 +67,10 @@ inline constexpr auto kStoredFiles = [] {
       {"store.key", spare, copied},
       {"identity", memory, copied},
       {"rocksdb", salvage, snapshot},
-      {kHttpTokens, spare, linked},
-      {kOpenChannels, spare, linked},
-      {kMemberNames, spare, linked},
-      {kBackupFolders, spare, linked},
+      {kHttpTokens, json, linked},
+      {kOpenChannels, json, linked},
+      {kMemberNames, json, linked},
+      {kBackupFolders, json, linked},
       {kRestoredFrom, spare, by_restore},
       {kRestored, derived, by_restore},   // Only its presence matters.
       {kRestoring, derived, by_restore},  // After the others, which a failed restore removes first.

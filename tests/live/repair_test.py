@@ -202,6 +202,18 @@ class Alone(fixtures.FolderCase):
                 self.assertEqual((one.data / name).read_bytes(), before)
         self.assertIn('ptwop_problems{kind="damaged"} 0', self.metrics())
 
+    def test_settings_are_reported_lost_if_their_spare_copy_is_damaged_too(self):
+        one = self.one
+        one.stop()
+        for name in ("http-tokens", "http-tokens.spare"):
+            (one.data / name).write_bytes(b"\xff" + (one.data / name).read_bytes()[1:])
+        self.assertEqual(damage.problems(one.start()), {"damaged"})
+        self.assertIn("http-tokens", one.refusal("system.backup", to=str(self.folder / "backup")).message)
+        self.assertIn("The settings in the file http-tokens are lost", one.ctl("repair").stderr)
+        self.assertIn(str(one.data / "damaged/http-tokens"), one.ctl("doctor").stdout)
+        self.assertEqual(damage.problems(one), set())
+        one.call("token.add", name="monitor", role="read")
+
     def test_the_key_of_an_unfinished_rotation_has_a_spare_copy(self):
         successor = self.one.call("identity.rotate")["id"]
         self.one.process.wait()
@@ -244,6 +256,9 @@ class Alone(fixtures.FolderCase):
         self.one.kill()
         (self.one.data / "store.key").unlink()
         self.assertEqual(contents(self.one.start()), KEYS)
+        self.one.stop()
+        damage.flip(self.one.data / "store.key", 0.5)
+        self.assertIn("is repaired", damage.repair_stopped(self.one))
 
     def lose_a_lock(self):
         """Returns the lost fencing token, and a feed position after it."""

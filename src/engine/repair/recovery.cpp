@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "base/log.h"
+#include "base/phrases.h"
 #include "engine/common/row_kinds.h"
 #include "engine/compaction/node_check.h"
 #include "engine/lists/side_list.h"
@@ -146,10 +147,16 @@ Result<bool> Recovery::save_lost_values(const types::StateReader& old, Bytes& fr
   return more;
 }
 
+bool Recovery::can_write() const {
+  const list::PublicKey& me = world_.me.key();
+  return core_.type() && membership_->may_write(me) &&
+         (membership_->readable() || membership_->sends(me));
+}
+
 // A row that has changed since has its node back, or a later write. A later addition does not
 // replace a sum, so a sum is corrected anyway unless nodes have come back.
 Result<bool> Recovery::write_saved_values() {
-  if (!core_.type() || !membership_->may_write(world_.me.key())) return false;
+  if (!can_write()) return false;
   const bool always = core_.type()->is_sum() && missing_nodes() == loss_->missing_when_saved;
   const auto on_written = [name = record_.name](const Result<Written>& written) {
     if (!written)
@@ -238,8 +245,9 @@ std::optional<HealthProblem> Recovery::missing_writes() const {
                    ? "No other member has this channel. Restore a backup, or check the data and"
                    : "Connect the other members, which send what they have. If this problem stays,";
   out.advice += " run: ptwopctl system repair accept_loss=true.";
-  if (loss_->saved_values > 0)
-    out.advice += fmt::format(" That also writes {} salvaged values again.", loss_->saved_values);
+  if (loss_->saved_values > 0 && can_write())
+    out.advice +=
+        fmt::format(" That also writes {} again.", counted(loss_->saved_values, "salvaged value"));
   if (awaits_members())
     out.advice +=
         " While a member is away it needs force=true: if that member returns, counts and log "

@@ -33,6 +33,8 @@ class Recovery : WritingPart {
   /// True if values are saved, and a member that may hold their nodes has not sent them yet. If
   /// those nodes arrived after `accept_loss`, their writes would apply twice.
   bool awaits_members() const;
+  /// False without the role, or if the damage has destroyed the channel's key.
+  bool can_write() const;
   /// True if no other daemon can hold data of this channel.
   bool is_only_replica() const;
   uint64_t saved_values() const { return loss_ ? loss_->saved_values : 0; }

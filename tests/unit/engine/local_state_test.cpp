@@ -197,6 +197,21 @@ TEST_CASE("local state: without a spare copy, a lost schema is a problem") {
   CHECK(net.stops_backups());
 }
 
+TEST_CASE("local state: without a spare copy, a lost key is a problem") {
+  DamagedReplica net;
+  net.write(0, 1, "a");
+  const uint32_t number = net.channel->number;
+  const auto lists = engine::read_lists(net.replica().store(), number);
+  const auto control =
+      std::ranges::find_if(*lists, [](auto& one) { return one.second.name.control; });
+  net.lose(Table::nodes, engine::list_prefix(number, control->first), false);
+  CHECK(mentions(net.problems(), "Restore a backup"));
+  CHECK(net.stops_backups());
+  net.replica()->accept_losses(false, [](const auto& names) { CHECK(names.ok()); });
+  net.run_ms(1'000);
+  CHECK_FALSE(net.stops_backups());
+}
+
 TEST_CASE("local state: a conflict is found again, or its loss is reported") {
   DamagedReplica net("doc", 2);
   const auto conflicts = [&] {
