@@ -220,7 +220,7 @@ TEST_CASE("keeping a winner changes no data, and ends only the chosen conflict")
     shop.write(kVan, "UPDATE t SET x = 2, y = 2");
     shop.sync();
     shop.separate();
-    shop.write(kTill, "UPDATE t SET x = 3, y = y");
+    shop.write(kTill, "UPDATE t SET id = id, x = 3, y = y");
     shop.write(kVan, "DELETE FROM ptwop_conflicts WHERE column_name = 'x'");
     CHECK(shop.merged("SELECT x FROM t") == "[[3]]");
   }
