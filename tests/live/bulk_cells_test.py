@@ -109,6 +109,14 @@ class ExistingColumns(Case):
             ("DATE", "2024-31-01", "2024-31-01", "not a date"),
             ("DATE", "20240131", 20240131, "not a date"),
             ("DATETIME", "2024-01-31 3:04 PM", "2024-01-31 3:04 PM", "not a date"),
+            ("DATE", "2024-02-29", "2024-02-29", None),
+            ("DATE", "2026-02-30", "2026-02-30", "no such day"),
+            ("DATE", "20260230", 20260230, "not a date"),
+            ("DATETIME", "2100-02-29 10:00", "2100-02-29 10:00", "no such day"),
+            *(("TIME", cell, cell, None) for cell in ("21:30", "24:00", "09:30:00.5Z", "2024-01-31 09:30")),
+            ("TIME", "", None, None),
+            ("TIME", "0.5", 0.5, "not a time"),
+            *(("TIME", cell, cell, "not a time") for cell in ("9:30 PM", "09:30 PM", "24:30", "2024-01-31")),
             ("DATE NOT NULL", "", "", "is empty"),
             ("TEXT", "'007", "'007", "--spreadsheet"),
             ("TEXT", '="007"', '="007"', "spreadsheet shows"),
@@ -121,6 +129,24 @@ class ExistingColumns(Case):
             [("BOOLEAN", "", "true", "neither"), ("DATE", "", "", "is empty"), ("", "", "1", None)], 'c0,c1,c2\n"true","","1"', "--csv"
         )
         self.check([("", "", "12", "in quotes.*--type c0=number")], '"c0"\n"12"', "--csv")
+
+    def test_a_word_that_becomes_a_number_is_reported(self) -> None:
+        cases: list[tuple[str, Any, Any, str | None]] = [
+            ("", "true", 1, "1 or 0.*--type c0=text"),
+            ("STRING", "FALSE", 0, "1 or 0"),
+            ("", '"true"', "true", None),
+            ("", "007", "007", None),
+            ("", "hello", "hello", None),
+        ]
+        self.check(cases, "c0,c1,c2,c3,c4\n" + ",".join(case[1] for case in cases), "--csv")
+        self.check([("", "", "true", None)], "c0\ntrue", "--csv", "--type=c0=text")
+        self.check([("", "", 1, None)], '{"c0": true}')
+
+    def test_a_number_is_reported_if_its_text_changes(self) -> None:
+        changed = {"1.10": "1.1", "1e3": "1000.0", "0.00001": "1.0e-05", "9e999": "Inf"}
+        cases: list[tuple[str, Any, Any, str | None]] = [("TEXT", cell, stored, "as a string") for cell, stored in changed.items()]
+        cases += [("TEXT", cell, cell, None) for cell in ("12", "21.5", "-3.0", "0.0", "0.0001", "1.5e-07")]
+        self.check(cases, "{" + ",".join(f'"c{i}": {case[1]}' for i, case in enumerate(cases)) + "}")
 
     def test_json_values(self) -> None:
         cases: list[tuple[str, Any, Any, str | None]] = [
@@ -205,6 +231,33 @@ class Keys(Case):
 
     def test_type_on_a_key_is_reported(self) -> None:
         self.assertRegex(self.load(self.channel("kv"), "id,n\n1,2", "--csv", "--type", "id=number"), 'line 2: "1" in column "id".*text')
+
+
+class RowsLikeDumps(Case):
+    ROW = {"id": 1, "value": 21.5, "time_ms": 1700000000000, "writer": "Ann"}
+    DID = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
+
+    def check(self, kind: str, content: str, flags: Sequence[str], stored: Any, left_out: Sequence[str]) -> None:
+        with self.subTest(kind=kind, content=content, flags=flags):
+            name = self.channel(kind)
+            messages = self.load(name, content, *flags)
+            self.assertEqual(self.daemon.call(f"{kind}.list", channel=name)["entries"][-1]["value"], stored)
+            self.assertEqual(re.findall(r'line 2: .* in column "(\w+)" was left out.*--whole-row', messages), left_out)
+            self.assertEqual(bool(messages), bool(left_out), messages)
+
+    def test_fields_that_are_left_out_are_reported(self) -> None:
+        line, table = f"\n{json.dumps(self.ROW)}\n", csv_of([list(self.ROW), list(self.ROW.values())])
+        for content, flags in ((line, []), (line, ["--follow"]), (table, ["--csv"])):
+            self.check("log", content, flags, 21.5, ["id", "time_ms", "writer"])
+            self.check("kv", content, flags, 21.5, ["time_ms", "writer"])
+        self.check("doc", "\n" + json.dumps(self.ROW | {"value": {}}), [], {}, ["time_ms", "writer"])
+        self.check("log", line, ["--whole-row"], self.ROW, [])
+        self.check("log", line, ["--value", "value"], 21.5, [])
+
+    def test_each_row_is_judged_by_its_id_and_writer(self) -> None:
+        dumped = json.dumps(self.ROW | {"id": "a", "writer": self.DID})
+        self.check("log", dumped, [], 21.5, [])
+        self.check("log", f"{dumped}\n{json.dumps(self.ROW | {'writer': self.DID})}", [], 21.5, ["id", "time_ms", "writer"])
 
 
 class DetectedColumns(Case):

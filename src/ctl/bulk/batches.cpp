@@ -100,6 +100,7 @@ Result<LoadTotals> LoadInput::pass(CellReport* report, const BatchVisitor& visit
     if (report) {
       PTWOP_CHECK(check_entry(entry, kind_, options_.csv));
       report_rounded(entry, line, *report);
+      report_left_out(entry, line, *report);
     }
     if (keys) keys->add(entry.key, line);
     return operation_text(entry, kind_);

@@ -202,7 +202,7 @@ Result<void> CsvTable::find_export_columns(ChannelKind kind) {
   if (columns_[writer].is_key || columns_[time].is_key) return {};
   PTWOP_TRY(ImportRows rows, ImportRows::open(options_.file, layout_));
   PTWOP_TRY(const auto first, rows.next());
-  if (!first || !first->cells[writer].starts_with("did:key:")) return {};
+  if (!first || !is_dumped_writer(first->cells[writer])) return {};
   for (const size_t index : {size_t{0}, writer, time})
     if (Column& column = columns_[index]; index != 0 || kind == ChannelKind::log)
       column.left_out = column.declared = true;
@@ -254,6 +254,10 @@ std::optional<Doubt> CsvTable::doubt_about(const CsvRow& row, size_t index, bool
     if (options_.file.typed && quotes_all &&
         column.stored.affinity == ImportColumn::Affinity::none && sqlite_number(cell))
       return Doubt::quoted_to_text;
+    if (options_.file.typed && !row.in_quotes[index] && column.stored.type == Type::other) {
+      const auto value = lossless_value(cell, style_);
+      if (value && value->is(json::Kind::boolean)) return Doubt::word_to_number;
+    }
   }
   return std::nullopt;
 }

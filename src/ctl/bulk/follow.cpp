@@ -220,14 +220,17 @@ class Follower {
       warn(fmt::format("line {}: {}", line.number, form.warning));
     PTWOP_TRY(RowEntry entry, entry_of_row(std::move(row), form));
     PTWOP_CHECK(check_entry(entry, kind_, false));
-    if (!warned_of_rounding_) {
+    const auto warn_once = [&](bool& warned, const auto& check) {
+      if (warned) return;
       CellReport report;
-      report_rounded(entry, line.number, report);
+      check(entry, line.number, report);
       for (const std::string& warning : report.warnings("standard input")) {
         warn(warning + " Later lines are not checked for this.");
-        warned_of_rounding_ = true;
+        warned = true;
       }
-    }
+    };
+    warn_once(warned_of_rounding_, report_rounded);
+    warn_once(warned_of_left_out_, report_left_out);
     return entry;
   }
 
@@ -272,7 +275,7 @@ class Follower {
   std::vector<Row> batch_;
   size_t batch_bytes_ = 0;
   Time due_ = Time::max();  ///< When `batch_` must be sent.
-  bool warned_of_key_ = false, warned_of_rounding_ = false;
+  bool warned_of_key_ = false, warned_of_rounding_ = false, warned_of_left_out_ = false;
   FollowResult result_;
 };
 

@@ -40,6 +40,20 @@ Result<std::string> key_of_row(const json::Value& row, const std::string& field)
   return wrong("the key in {} is not a string or a 64-bit integer.", shown_cell(field));
 }
 
+/// `row` has the field names of a dump. Returns those of its fields that are the user's data, and
+/// that an entry has no place for.
+std::vector<json::Member> fields_left_out(const json::Value& row, const RowForm& form) {
+  if (is_dumped_writer(member_text(row, "writer")) &&
+      (form.key || member(row, "id").is(json::Kind::string)))
+    return {};
+  std::vector<json::Member> fields;
+  for (const json::Member& field : row.members)
+    if (field.name != form.key && field.name != "value" && field.name != "expires_ms" &&
+        !field.value.is(json::Kind::null))
+      fields.push_back(field);
+  return fields;
+}
+
 }  // namespace
 
 Result<RowEntry> entry_of_row(json::Value row, const RowForm& form) {
@@ -60,6 +74,7 @@ Result<RowEntry> entry_of_row(json::Value row, const RowForm& form) {
     if (!expiry.is(json::Kind::null) && !is_time)
       return wrong("expires_ms must be a Unix time in milliseconds.");
     entry.expires_ms = expiry.integer;
+    entry.left_out = fields_left_out(row, form);
   }
   if (!form.value) {
     if (form.key) take_field(row, *form.key);
@@ -95,6 +110,12 @@ void report_rounded(const RowEntry& entry, size_t line, CellReport& report) {
   };
   if (!entry.value.is(json::Kind::object)) return check("value", entry.value);
   for (const json::Member& field : json::Members(entry.value)) check(field.name, field.value);
+}
+
+void report_left_out(const RowEntry& entry, size_t line, CellReport& report) {
+  for (const json::Member& field : entry.left_out)
+    report.add(Doubt::left_out, line, field.name,
+               field.value.is(json::Kind::string) ? field.value.text : to_json(field.value));
 }
 
 Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind) {

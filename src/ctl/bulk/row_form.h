@@ -37,6 +37,8 @@ Result<RowForm> choose_row_form(const json::Value& row, const LoadOptions& optio
                                 ChannelKind kind);
 /// Whether the row has the fields of a dumped entry, and no others.
 bool is_dumped_row(const json::Value& row, const RowForm& form);
+/// Whether a dump can have this text as an entry's `writer`.
+inline bool is_dumped_writer(std::string_view writer) { return writer.starts_with("did:key:"); }
 
 /// Returns N if `field` is `name` after N underscores, in any case. A CSV dump gives its own
 /// columns more underscores than any field of the data has.

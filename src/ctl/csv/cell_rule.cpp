@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <chrono>
 #include <cmath>
 #include <cstdlib>
 
@@ -38,6 +39,15 @@ std::string_view explanation(Doubt doubt) {
              "keep the text, load it into a TEXT column.";
     case Doubt::boolean_to_text:
       return "was stored as the text 1 or 0. To keep the word, write it as a string.";
+    case Doubt::word_to_number:
+      return "was stored as the number 1 or 0. --type {1} keeps the word. If it is a boolean, "
+             "write 1 or 0, or use a BOOLEAN column.";
+    case Doubt::real_to_text:
+      return "was stored as text in SQLite's own notation, as 1.10 becomes 1.1. To keep it as it "
+             "is written, write it as a string.";
+    case Doubt::left_out:
+      return "was left out: the row has the field names of a dump, so only its value was stored. "
+             "--whole-row keeps all fields, and --value value confirms the value alone.";
     case Doubt::quoted_to_value:
       return "is in quotes, but was not stored as text. --type {1} keeps the column as text.";
     case Doubt::quoted_to_text:
@@ -70,7 +80,10 @@ std::string_view explanation(Doubt doubt) {
     case Doubt::not_a_boolean:
       return "was not stored as 1 or 0, so it equals neither TRUE nor FALSE. Write 1 or 0.";
     case Doubt::not_a_date:
-      return "is not a date of the form YYYY-MM-DD, with an optional HH:MM:SS. It was not "
+      return "is not a date of the form YYYY-MM-DD, with an optional HH:MM:SS, or there is no such "
+             "day. It was not converted, so SQLite's date functions will not read it correctly.";
+    case Doubt::not_a_time:
+      return "is not a time of the form HH:MM or HH:MM:SS, on a 24-hour clock. It was not "
              "converted, so SQLite's date functions will not read it correctly.";
     case Doubt::empty:
       return "is empty. It was stored as empty text, which is neither NULL nor of the column's "
@@ -153,14 +166,11 @@ bool take_field(std::string_view& text, std::string_view before, int low, int hi
   return true;
 }
 
-/// Whether SQLite's date functions read the text as a date, with or without a time.
-bool is_iso_date(std::string_view text) {
-  if (!take_field(text, "", 0, 99) || !take_field(text, "", 0, 99) ||
-      !take_field(text, "-", 1, 12) || !take_field(text, "-", 1, 31))
-    return false;
-  text.remove_prefix(std::min(text.find_first_not_of(" T"), text.size()));
-  if (text.empty()) return true;
-  if (!take_field(text, "", 0, 24) || !take_field(text, ":", 0, 59)) return false;
+/// Whether SQLite's date functions read the text as a time of day, with or without a time zone.
+bool is_iso_time(std::string_view text) {
+  const bool ends_day = take_field(text, "", 24, 24);
+  if (!ends_day && !take_field(text, "", 0, 23)) return false;
+  if (!take_field(text, ":", 0, ends_day ? 0 : 59)) return false;
   if (take_field(text, ":", 0, 59) && text.size() > 1 && text[0] == '.' && is_digit(text[1]))
     text.remove_prefix(std::min(text.find_first_not_of("0123456789", 1), text.size()));
   text = without_spaces(text);
@@ -169,15 +179,43 @@ bool is_iso_date(std::string_view text) {
   return text.empty() || text == "Z" || text == "z";
 }
 
+/// Removes YYYY-MM-DD from the start of `text`. The month may be too short for the day.
+bool take_date(std::string_view& text) {
+  return take_field(text, "", 0, 99) && take_field(text, "", 0, 99) &&
+         take_field(text, "-", 1, 12) && take_field(text, "-", 1, 31);
+}
+
+/// Whether the text is a day of the calendar as SQLite reads it, with or without a time.
+bool is_iso_date(std::string_view text) {
+  std::string_view rest = text;
+  if (!take_date(rest)) return false;
+  const auto field = [&](size_t at, size_t size) {
+    int number = 0;
+    std::from_chars(text.data() + at, text.data() + at + size, number);
+    return number;
+  };
+  if (!(std::chrono::year(field(0, 4)) / field(5, 2) / field(8, 2)).ok()) return false;
+  rest.remove_prefix(std::min(rest.find_first_not_of(" T"), rest.size()));
+  return rest.empty() || is_iso_time(rest);
+}
+
+/// A date may come before the time.
+bool is_time_of_day(const json::Value& stored) {
+  return stored.is(json::Kind::string) && stored.text.find(':') != stored.text.npos &&
+         (is_iso_time(stored.text) || is_iso_date(stored.text));
+}
+
 /// A number is a Julian day or a Unix time. One of up to five digits is neither in practice: it is
 /// how a spreadsheet counts days. One such as 20240131 is a date without its hyphens.
 bool is_date(const json::Value& stored) {
   if (stored.is(json::Kind::string)) return is_iso_date(stored.text);
   if (!is_number(stored)) return false;
   const std::string whole = stored.text.substr(0, stored.text.find('.'));
-  return whole.size() > 5 &&
-         !(whole.size() == 8 && is_iso_date(fmt::format("{}-{}-{}", whole.substr(0, 4),
-                                                        whole.substr(4, 2), whole.substr(6))));
+  if (whole.size() != 8) return whole.size() > 5;
+  const std::string with_hyphens =
+      fmt::format("{}-{}-{}", whole.substr(0, 4), whole.substr(4, 2), whole.substr(6));
+  std::string_view text = with_hyphens;
+  return !take_date(text);
 }
 
 /// Compares a stored value with the column's declared type.
@@ -186,6 +224,8 @@ std::optional<Doubt> misfit(const json::Value& stored, const ImportColumn& colum
   if (type == Type::other || type == Type::text || stored.is(json::Kind::null)) return {};
   if (stored.is(json::Kind::string) && trimmed_cell(stored.text).empty()) return Doubt::empty;
   if (type == Type::date) return is_date(stored) ? std::nullopt : std::optional(Doubt::not_a_date);
+  if (type == Type::time)
+    return is_time_of_day(stored) ? std::nullopt : std::optional(Doubt::not_a_time);
   if (type == Type::boolean) {
     const bool fits = stored.is(json::Kind::integer) && stored.integer >= 0 && stored.integer <= 1;
     return fits ? std::nullopt : std::optional(Doubt::not_a_boolean);
@@ -197,6 +237,13 @@ std::optional<Doubt> misfit(const json::Value& stored, const ImportColumn& colum
   return {};
 }
 
+/// The text that SQLite makes of a real with at most `kSafeDigits` digits.
+std::string sqlite_real_text(double real) {
+  std::string text = fmt::format("{:.{}g}", real == 0 ? 0.0 : real, kSafeDigits);
+  if (text.find('.') == text.npos) text.insert(std::min(text.find('e'), text.size()), ".0");
+  return text;
+}
+
 FittedCell in_text_column(json::Value value, const ImportColumn& column) {
   std::optional<Doubt> doubt;
   if (column.asked == Type::number && !value.is(json::Kind::null)) doubt = Doubt::column_is_text;
@@ -206,6 +253,9 @@ FittedCell in_text_column(json::Value value, const ImportColumn& column) {
   if (value.is(json::Kind::integer) ||
       (value.is(json::Kind::real) && significant_digits(value.text).size() > kSafeDigits))
     value = text_value(std::move(value.text));
+  else if (value.is(json::Kind::out_of_range) ||
+           (value.is(json::Kind::real) && value.text != sqlite_real_text(value.real)))
+    doubt = Doubt::real_to_text;
   return {std::move(value), doubt};
 }
 

@@ -21,6 +21,9 @@ enum class Doubt : uint8_t {
   loses_zeros,       ///< 02134 or +4930123456 becomes a number.
   text_to_number,    ///< Text such as 1.10 or 12e3, in a column whose type is not for numbers.
   boolean_to_text,   ///< true becomes "1".
+  word_to_number,    ///< The CSV cell true becomes 1, in a column that is not for booleans.
+  real_to_text,      ///< The JSON number 1.10 becomes "1.1".
+  left_out,          ///< A field is dropped, because its row only resembles a row of a dump.
   quoted_to_value,   ///< A cell in quotes becomes a number, boolean or null.
   quoted_to_text,    ///< A number stays text, in a file that quotes every cell.
   numbers_to_text,   ///< The cell makes a column of numbers a text column.
@@ -35,6 +38,7 @@ enum class Doubt : uint8_t {
   not_an_integer,
   not_a_boolean,
   not_a_date,
+  not_a_time,
   empty,
   empty_key,
   // --type cannot take effect:

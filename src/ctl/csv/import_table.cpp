@@ -33,6 +33,7 @@ ImportColumn::Type import_type(std::string_view declared) {
   if (std::ranges::find(kNumberTypes, word) != kNumberTypes.end())
     return ImportColumn::Type::number;
   if (word == "bool" || word == "boolean") return ImportColumn::Type::boolean;
+  if (word == "time") return ImportColumn::Type::time;
   return word == "date" || word == "datetime" || word == "timestamp" ? ImportColumn::Type::date
                                                                      : ImportColumn::Type::other;
 }

@@ -12,7 +12,7 @@
 namespace ptwop::ctl {
 
 struct ImportColumn {
-  enum class Type : uint8_t { other, number, boolean, date, text };
+  enum class Type : uint8_t { other, number, boolean, date, time, text };
   /// Decides how SQLite converts a value that is stored in the column.
   enum class Affinity : uint8_t { none, text, numeric, integer, real };
   /// Decides which texts are the same key.

@@ -107,7 +107,7 @@ json::Value ImportValues::convert(CsvRow& row, size_t index, bool quotes_all) co
     if (number && text.starts_with('+')) number->insert(0, 1, '+');
     return text_value(number ? std::move(*number) : std::move(cell));
   }
-  const bool has_type = type == Type::boolean || type == Type::date;
+  const bool has_type = type == Type::boolean || type == Type::date || type == Type::time;
   const bool is_bare = options_.typed && (!row.in_quotes[index] || (quotes_all && has_type));
   if (is_bare && cell.empty() && !column.required) return {};
   if (is_bare && type != Type::text) {

@@ -25,7 +25,7 @@ class ImportValues {
   /// Chooses the decimal mark. Fails if a number such as 1,234 remains ambiguous.
   Result<void> settle();
   /// Takes the value of one cell out of the row. With `quotes_all`, quotes do not make text of a
-  /// cell for a boolean or a date.
+  /// cell for a boolean, a date or a time.
   json::Value convert(CsvRow& row, size_t index, bool quotes_all) const;
 
   /// The decimal mark, if the result depended on the choice.
