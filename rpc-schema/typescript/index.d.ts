@@ -129,7 +129,7 @@ export interface MirrorStatus {
   queued: number;
   /** The number of rejected and conflicting writes that are kept. */
   failed?: number;
-  /** The mirror is online and has caught up, nothing is queued, and there is no `error`. */
+  /** The mirror is online and has caught up, nothing is queued, any lost writes are in `writes()`, and there is no `error`. */
   synced?: boolean;
   /** With a `limit`: further entries may follow. */
   more?: boolean;

@@ -77,9 +77,10 @@ export class Mirror {
     const online = link.online && !broken, loaded = Boolean(meta.loaded), queued = writes.filter(isQueued).length;
     // A tab with another token may have filled the copy from another gateway.
     const current = link.current && link.gateway === meta.gateway;
+    const checking = !this.#options.author && (meta.audit || this.#store.due.some((key) => inScope(this.#options, { key })));
     return {
       online, gateway: link.gateway ?? null, loaded, queued, failed: writes.filter(isFailed).length,
-      synced: Boolean(online && current && loaded && !queued && !error), error: error && new PtwopError(error),
+      synced: Boolean(online && current && loaded && !queued && !checking && !error), error: error && new PtwopError(error),
       ...(this.#wanted && { more: Boolean(meta.unlisted) || this.#view.rows().length > this.#wanted }),
     };
   }

@@ -8,6 +8,7 @@
 //                   `patch`, and the `fields` of a document's put, shrink to what nobody has overwritten.
 // failed            The `request` of the rejected write that stands for the `lost` receipts.
 // due               The URL of a gateway that must be asked whether it has the writes.
+import { fromBase64Url } from "./bases.js";
 import { randomId } from "./caller.js";
 import { fingerprint, readValue } from "./conditional.js";
 import { mirrorError, plainError } from "./errors.js";
@@ -60,11 +61,29 @@ export async function compareReceipts(stores, gateway, key, row = {}, passed = 0
   save(stores, certain ? follow(kept, row) : { ...kept, due: gateway.url });
 }
 
-/** Whether the daemon has applied a write. If its position is not known, only a later value counts as proof. */
-async function hasWrite(gateway, { at, accepted_ms }, shown) {
+/** Returns `[list, number]` of a position token: 16 bytes of list, a varint, and 8 bytes of tag. Any other text is a list of its own. */
+function readPosition(at) {
+  try {
+    const bytes = fromBase64Url(at);
+    if (bytes.length > 24) return [bytes.slice(0, 16).join(), bytes.slice(16, -8).reduceRight((sum, byte) => sum * 128 + byte % 128, 0)];
+  } catch { /* The gateway judges it. */ }
+  return [at, 0];
+}
+
+/**
+ * Whether the daemon has applied a write. If its position is not known, only a later value counts as proof.
+ * `unreached` has the lowest number of each list that the daemon has not reached. It lacks the higher ones too, and
+ * would take a quarter of a second to confirm each.
+ */
+async function hasWrite(gateway, { at, accepted_ms }, shown, unreached) {
   if (!at) return shown.time_ms >= accepted_ms;
-  return gateway.call("channel.wait", { at, timeout_ms: 0 })
-    .then(() => true, (error) => (["not_reached", "unreachable"].includes(error.kind) ? false : Promise.reject(error)));
+  const [list, number] = readPosition(at);
+  if (number >= unreached.get(list)) return false;
+  return gateway.call("channel.wait", { at, timeout_ms: 0 }).then(() => true, (error) => {
+    if (error.kind === "not_reached") unreached.set(list, number);
+    else if (error.kind !== "unreachable") throw error;
+    return false;
+  });
 }
 
 /** Keeps one rejected write that has the effect of all `lost` receipts. Resolves with its `request`. */
@@ -76,13 +95,16 @@ async function reportLoss(stores, { key, json, expires_ms }, lost) {
   return request;
 }
 
-/** Asks `gateway` about the `due` entry `kept`. Reports the writes that it has lost, and withdraws the report if they come back. */
-export async function checkReceipts(store, gateway, kept) {
+/**
+ * Asks `gateway` about the `due` entry `kept`. Reports the writes that it has lost, and withdraws the report if they come back.
+ * Entries that were read together share the map `unreached`, which starts empty.
+ */
+export async function checkReceipts(store, gateway, kept, unreached) {
   const replaces = (write) => write.key === kept.key && isQueued(write) && !write.patch;
   if (store.writes.some(replaces)) return;  // Its outcome decides whether the receipts still matter.
   // The value is read first, so that a restore between the requests cannot look like an overwrite.
   const shown = await readValue(gateway, kept.key), missing = [];
-  for (const one of kept.receipts) if (!await hasWrite(gateway, one, shown)) missing.push(one);
+  for (const one of kept.receipts) if (!await hasWrite(gateway, one, shown, unreached)) missing.push(one);
   await store.publish(async (stores) => {
     const writes = await ofKey(stores, kept.key), listed = writes.find(({ request }) => request === kept.failed);
     if ((await resultOf(stores.own.get(kept.key)))?.revision !== kept.revision || writes.some(replaces)) return;

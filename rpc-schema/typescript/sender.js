@@ -14,6 +14,7 @@ import { takeTurn } from "./tabs.js";
 
 const IDLE_MS = 30_000, STORAGE_RETRY_MS = 5000;
 const RESEND_PAUSE_MS = 10_000;  // Between two deliveries of one record to one gateway.
+const CHECKS_IN_A_ROW = 50;  // New writes wait for the receipts of at most this many keys.
 const RATE_PATIENCE_MS = 10_000;  // A shorter wait is not worth moving to another gateway.
 
 const isBriefLimit = (error) => error.kind === "rate_limited" && backoff(error, 0) < RATE_PATIENCE_MS;
@@ -104,9 +105,12 @@ export class Sender {
   }
 
   async #checkReceipts() {
-    for (const kept of this.#fairly(await this.#due(this.#sync.gateways()[0]), "key")) {
-      await this.#offer(kept.key, (gateway) => checkReceipts(this.#store, gateway, kept));
-      if (this.#woken.signal.aborted) return;  // New writes come first.
+    const due = await this.#due(this.#sync.gateways()[0]), unreached = new Map();
+    // The oldest come first, because the loss of one write implies the loss of the later ones in its list.
+    due.sort((a, b) => a.receipts.at(-1).id - b.receipts.at(-1).id);
+    for (const [index, kept] of this.#fairly(due, "key").entries()) {
+      if (index >= CHECKS_IN_A_ROW && this.#woken.signal.aborted) return;
+      await this.#offer(kept.key, (gateway) => checkReceipts(this.#store, gateway, kept, unreached));
     }
   }
 

@@ -28,6 +28,8 @@ async function readNumbered(store, known) {
 export class Store {
   writes = [];
   reports = [];
+  /** The keys in `own` that wait for the copy's gateway. */
+  due = [];
   /** Why the last refresh failed. */
   error;
   /** Set when the browser has cleared the database. */
@@ -82,11 +84,15 @@ export class Store {
     const appended = this.#appended.length;
     this.#next = null;
     try {
-      const started = new Stopwatch(), [rows, writes, reports] = await this.read((stores) => Promise.all([
-        this.copy.read(stores), ...["writes", "reports"].map((name) => readNumbered(stores[name], this.#wiped ? [] : this[name]))]));
+      const started = new Stopwatch(), [rows, writes, reports, due] = await this.read(async (stores) => {
+        const parts = await Promise.all([
+          this.copy.read(stores), ...["writes", "reports"].map((name) => readNumbered(stores[name], this.#wiped ? [] : this[name]))]);
+        const [[{ gateway = "" }]] = parts;
+        return [...parts, await resultOf(stores.own.index("due").getAllKeys(gateway))];
+      });
       keys = this.copy.replay(rows);
       this.#appended.splice(0, appended);
-      [this.writes, this.reports, this.error, this.#wiped, this.#sinceRefresh] = [writes, reports, undefined, false, started];
+      [this.writes, this.reports, this.due, this.error, this.#wiped, this.#sinceRefresh] = [writes, reports, due, undefined, false, started];
     } catch (error) {
       this.error = error;
     }

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 import mirror_test
-from daemon import PTWOPCTL, wait_until
+from daemon import PTWOPCTL
 
 LOST = "m.writes().filter(({ error }) => error?.kind === 'write_lost')"
 
@@ -41,12 +41,7 @@ class Restores(mirror_test.Case):
         self.write("put", "end", value={})
         self.wait("m.get('end') && m.status.synced")
         self.write("del", "end")
-        self.wait("!m.get('end')")
-        due = """const { resultOf } = await import("./storage.js");
-            const { name } = (await indexedDB.databases()).find(({ name }) => name.includes("mirrors"));
-            const database = await resultOf(indexedDB.open(name));
-            return resultOf(database.transaction("own").objectStore("own").index("due").count()).finally(() => database.close())"""
-        wait_until(lambda: self.do(due) == 0)
+        self.wait("!m.get('end') && m.status.synced")
         self.open()
         return dict(self.do(f"return {LOST}.map(({{ key, value, patch }}) => [key, patch ? {{ patch }} : value ?? null])"))
 
@@ -145,6 +140,34 @@ class Doc(Kv):
         self.wait("m.get('a').value.title === 'theirs'")
         self.restore()
         self.assertEqual(self.lost(), {"a": {"title": "theirs", "size": 1, "done": True}})
+
+
+class ManyWrites(Restores):
+    TYPE = "kv"
+
+    def test_synced_means_that_all_lost_writes_are_listed(self) -> None:
+        count = 60
+        self.open()
+        self.do("await m.put('kept', 0); await m.flush()")
+        self.back_up()
+        # The order of the keys is the reverse of the order of the positions.
+        self.do(f"for (let n = 0; n < {count}; n++) await m.put(`k${{999 - n}}`, n); await m.flush()")
+        self.restore()
+        self.write("put", "kept", value=1)
+        self.new_tab()
+        for tab in self.tabs:  # One tab syncs, and the other follows it.
+            self.browser.session = tab
+            self.open()
+            self.do(f"m.subscribe(({{ status }}) => {{ if (status?.synced) globalThis.listed ??= {LOST}.length; }})")
+        self.a.calls.clear()
+        self.come_back()
+        for tab in self.tabs:
+            self.browser.session = tab
+            self.wait("'listed' in globalThis")
+            self.assertEqual(self.do("return listed"), count)
+        # The daemon delays each response about a position that it lacks.
+        self.assertLess(len(self.a.sent("channel.wait")), count / 4)
+        self.assertCountEqual(self.do(f"return {LOST}.map(({{ value }}) => value)"), range(count))
 
 
 class DiskImage(Restores):
