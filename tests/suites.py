@@ -39,7 +39,13 @@ QUICK = live("""
     go_client tables tables_import typed voters waiting
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).
-DEEP = live("node_adapters older_sql own_schema_tools upgrade") | {"crash kill", "crash order", "sim beside", "sim compilers", "sim older"}
+DEEP = live("mirror_patch mirror_restore node_adapters older_sql own_schema_tools upgrade") | {
+    "crash kill",
+    "crash order",
+    "sim beside",
+    "sim compilers",
+    "sim older",
+}
 DEEP |= {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_functions sql_lock streams sync tables")
