@@ -68,7 +68,7 @@ struct RestoreDone {
   bool has_tokens = false;  ///< The HTTP access tokens came with it.
   bool has_open_channels = false;
   bool has_backup_folders = false;  ///< Releases up to 0.5.0 left that file out.
-  std::vector<std::string> aside;  ///< The backup's lists that were set aside, except `from`.
+  std::vector<std::string> aside;   ///< The backup's lists that were set aside, except `from`.
 };
 
 /// Whether what is in a data folder may make room.

@@ -59,8 +59,8 @@ struct Rebuild {
   /// Channels whose rows are inconsistent although their checksums are right.
   std::set<uint32_t> suspects;
   std::map<uint32_t, SpareCopy> spare_copies;  ///< The intact ones, by channel.
-  std::optional<ListEnds> ends;  ///< From before the damage, if they are known.
-  BlockView* kubo = nullptr;     ///< Null if the daemon runs without Kubo.
+  std::optional<ListEnds> ends;                ///< From before the damage, if they are known.
+  BlockView* kubo = nullptr;                   ///< Null if the daemon runs without Kubo.
   /// An operator has asked for the repair, and reads its report.
   bool attended = false;
   RepairProgress progress;

@@ -71,10 +71,10 @@ struct SqlTask {
   bool is_immediate = false;  ///< The transaction holds the write lease from its beginning.
   /// An immediate transaction expires like any other if it is idle while others wait.
   bool yields_when_idle = false;
-  bool splits = false;        ///< In a `tables` channel, the transaction may take several nodes.
-  bool is_migration = false;  ///< See tables::Migration.
+  bool splits = false;          ///< In a `tables` channel, the transaction may take several nodes.
+  bool is_migration = false;    ///< See tables::Migration.
   bool skips_triggers = false;  ///< In a `tables` channel, for rows that include their effects.
-  std::string client = {};    ///< For `begin`: the sender, such as "process 1234".
+  std::string client = {};      ///< For `begin`: the sender, such as "process 1234".
   /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
   engine::ClosedFlag client_closed = nullptr;
   /// Returns true once nobody reads the response. Null unless a client of this daemon sent the

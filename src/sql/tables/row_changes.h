@@ -95,7 +95,7 @@ class RowChanges {
   const bool is_own_ = schema_.base().own.has_value();
   std::vector<Touch> touches_;
   std::vector<std::pair<std::string, std::string>> kept_;  ///< Rows' ids and conflicts' markers.
-  size_t statement_start_ = 0;  ///< In `touches_`.
+  size_t statement_start_ = 0;                             ///< In `touches_`.
   size_t id_bytes_ = 0;
   sql::Savepoints savepoints_;
   std::optional<Error> failed_;

@@ -14,8 +14,8 @@ class Transaction {
   Transaction(const Clock& clock, Entropy& entropy, sql::Capacity capacity);
 
   struct Options {
-    bool splits = false;        ///< Other replicas may see the transaction in parts.
-    bool is_migration = false;  ///< Only with `schema=own`.
+    bool splits = false;          ///< Other replicas may see the transaction in parts.
+    bool is_migration = false;    ///< Only with `schema=own`.
     bool skips_triggers = false;  ///< Only for a transaction that changes no schema.
   };
   /// `view` must be current.
