@@ -184,7 +184,6 @@ json::Value dumped_value(const json::Value& selected) {
 }
 
 std::string dumped_csv_row(json::Value row, ImportColumns columns, CsvWriter& csv, CsvStyle style) {
-  using Type = ImportColumn::Type;
   // `load` skips an empty row, and refuses one that repeats the headings.
   const bool is_unusual =
       std::ranges::all_of(row.items, [](const auto& cell) { return cell.is(json::Kind::null); }) ||
@@ -200,13 +199,14 @@ std::string dumped_csv_row(json::Value row, ImportColumns columns, CsvWriter& cs
     if (cell.is(json::Kind::null))
       is_plain &= !column.required;
     else if (is_text)
-      is_plain &= column.type != Type::number && !is_tagged(cell.text) &&
+      is_plain &= column.type != ImportColumn::Type::number && !is_tagged(cell.text) &&
                   cell.text.find('\0') == cell.text.npos;
     else if (!cell.is(json::Kind::object))
       is_plain &= lossless_value(cell.text, {}).has_value();
     if (!is_plain && !cell.is(json::Kind::object)) cell = tagged("value", std::move(cell));
-    quoted.push_back(is_text && (cell.text.empty() || trimmed_cell(cell.text) != cell.text ||
-                                 (column.type != Type::text && lossless_value(cell.text, {}))));
+    quoted.push_back(is_text &&
+                     (cell.text.empty() || trimmed_cell(cell.text) != cell.text ||
+                      (column.type != ImportColumn::Type::text && lossless_value(cell.text, {}))));
   }
   return csv.format_row(row, style, quoted);
 }

@@ -39,13 +39,13 @@ ImportColumn::Type import_type(std::string_view declared) {
 }
 
 ImportColumn::Affinity import_affinity(std::string_view declared, bool strict) {
-  using Affinity = ImportColumn::Affinity;
   const std::string name = lower(std::string(declared));
   const auto has = [&](const char* part) { return name.find(part) != name.npos; };
-  if (has("int")) return Affinity::integer;
-  if (has("char") || has("clob") || has("text")) return Affinity::text;
-  if (has("blob") || name.empty() || (strict && name == "any")) return Affinity::none;
-  return has("real") || has("floa") || has("doub") ? Affinity::real : Affinity::numeric;
+  if (has("int")) return ImportColumn::Affinity::integer;
+  if (has("char") || has("clob") || has("text")) return ImportColumn::Affinity::text;
+  if (has("blob") || name.empty() || (strict && name == "any")) return ImportColumn::Affinity::none;
+  return has("real") || has("floa") || has("doub") ? ImportColumn::Affinity::real
+                                                   : ImportColumn::Affinity::numeric;
 }
 
 HeadingMatch match_headings(const CsvRow& row, ImportColumns columns) {
