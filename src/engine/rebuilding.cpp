@@ -81,6 +81,7 @@ class ChannelRebuild {
   /// Describes the losses that are no problem of the running daemon.
   std::string minor_losses(const StoreReader& old) const {
     std::vector<std::string_view> names;
+    names.reserve(repaired_.lost_notes.size());
     for (const Meta kind : repaired_.lost_notes) names.push_back(row_kind(kind)->name);
     if (has_lost_conflicts(old)) names.emplace_back("conflicts whose writes are compacted");
     if (repaired_.may_keep_old_pin) names.emplace_back("the record of its pins in Kubo");

@@ -31,6 +31,7 @@ class BackupFolders {
   std::vector<BackupFolder> all() const {
     const std::lock_guard lock(mutex_);
     std::vector<BackupFolder> out;
+    out.reserve(folders_.size());
     for (const auto& [path, folder] : folders_) out.push_back(folder);
     return out;
   }

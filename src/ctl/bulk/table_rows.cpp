@@ -32,7 +32,7 @@ Result<void> check_argument(const json::Value& value) {
   return {};
 }
 
-std::string cell_text(const json::Value& value) {
+std::string written_text(const json::Value& value) {
   return value.is(json::Kind::string) ? value.text : to_json(value);
 }
 
@@ -118,8 +118,8 @@ Result<json::Value> RowInserter::fit(const json::Value& value, const ImportColum
     return wrong("column {}: {}", shown_cell(column.name), valid.error().message);
   auto cell = fit_cell(value, column, is_tagged || options_.file.as_is);
   if (!cell)
-    return wrong("{} {}", cell_in_column(cell_text(value), column.name), cell.error().message);
-  if (report_ && cell->doubt) report_->add(*cell->doubt, line, column.name, cell_text(value));
+    return wrong("{} {}", cell_in_column(written_text(value), column.name), cell.error().message);
+  if (report_ && cell->doubt) report_->add(*cell->doubt, line, column.name, written_text(value));
   return std::move(cell->value);
 }
 
@@ -168,7 +168,7 @@ std::string shown_key(const std::string& key) {
   const auto parts = json::parse(key, kDepthMax);
   if (!parts) return key;
   std::vector<std::string> texts;
-  for (const json::Value& part : parts->items) texts.push_back(cell_text(part));
+  for (const json::Value& part : parts->items) texts.push_back(written_text(part));
   return fmt::format("{}", fmt::join(texts, ", "));
 }
 

@@ -32,6 +32,7 @@ TableImport::TableImport(Definition source, uint64_t rows, const Definition* tar
     }
     if (!key_list_.empty() && std::ranges::any_of(target->columns, is_missing)) {
       std::vector<std::string> assignments;
+      assignments.reserve(source_.columns.size());
       for (const Column& column : source_.columns)
         assignments.push_back(fmt::format("{0} = excluded.{0}", sql::quote_name(column.name)));
       after_values_ = fmt::format(" ON CONFLICT ({}) DO UPDATE SET {}", key_list_,
