@@ -163,6 +163,8 @@ class ManyWrites(Restores):
         self.come_back()
         for tab in self.tabs:
             self.browser.session = tab
+            for found in range(1, count + 1):  # Each write takes a request, so each gets the usual patience.
+                self.wait(f"'listed' in globalThis || {LOST}.length >= {found}")
             self.wait("'listed' in globalThis")
             self.assertEqual(self.do("return listed"), count)
         # The daemon delays each response about a position that it lacks.
