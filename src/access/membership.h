@@ -142,6 +142,10 @@ class Membership {
   bool may_write(const PublicKey& id) const { return is_creator(id) || write_grant(id); }
   /// May `id` write here though it cannot read?
   bool sends(const PublicKey& id) const { return current_epoch() && find_grant(id, Role::send); }
+  /// True if `me`, this replica, has the key that its writes need. A sender needs no read key.
+  bool has_key_to_write(const PublicKey& me) const { return readable() || sends(me); }
+  /// True if `me`, this replica, has both the role and the key for a write.
+  bool can_write(const PublicKey& me) const { return may_write(me) && has_key_to_write(me); }
   /// Null: there is none of that key, it was revoked, or whoever made it is no admin any more.
   const Invite* invite(const PublicKey& ticket) const;
   std::vector<const Invite*> invites() const;  ///< All of these.

@@ -285,7 +285,7 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
             ? "this replica's role in the channel was revoked: it cannot write until an admin "
               "grants it the role write again"
             : "this replica may not write to the channel: an admin must grant it the role write");
-  if (!membership->readable() && !membership->sends(world.me.key()))
+  if (!membership->has_key_to_write(world.me.key()))
     return fail(Code::no_read_key,
                 "the channel's key has not arrived yet: it comes with the grant; try again");
   return channel;

@@ -63,7 +63,9 @@ Bytes SpareRows::read(uint32_t channel) const {
 
 Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel) {
   const Bytes earlier = read(channel);
-  PTWOP_TRY(const engine::SpareCopy copy, engine::spare_copy(store, channel, decode_copy(earlier)));
+  auto current = engine::spare_copy(store, channel);
+  if (!current) current = engine::spare_copy(store, channel, decode_copy(earlier));
+  PTWOP_TRY(const engine::SpareCopy copy, std::move(current));
   const engine::Changes& rows = copy.rows;
   if (rows.empty()) {
     kinds_in_use_.erase(channel);

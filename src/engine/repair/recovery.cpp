@@ -95,7 +95,7 @@ Result<std::vector<std::pair<Bytes, Bytes>>> Recovery::first_rows(Meta kind) con
 // A copy applies only while its original does not, so it is harmless if a member fills the gap.
 Result<bool> Recovery::adopt_detached() {
   const list::PublicKey& me = world_.me.key();
-  if (!membership_->readable() && !membership_->sends(me)) return false;
+  if (!membership_->has_key_to_write(me)) return false;
   PTWOP_TRY(auto rows, first_rows(Meta::detached));
   std::vector<access::Repeated> own;
   for (auto& [key, block] : rows) {
@@ -147,11 +147,7 @@ Result<bool> Recovery::save_lost_values(const types::StateReader& old, Bytes& fr
   return more;
 }
 
-bool Recovery::can_write() const {
-  const list::PublicKey& me = world_.me.key();
-  return core_.type() && membership_->may_write(me) &&
-         (membership_->readable() || membership_->sends(me));
-}
+bool Recovery::can_write() const { return core_.type() && membership_->can_write(world_.me.key()); }
 
 // A row that has changed since has its node back, or a later write. A later addition does not
 // replace a sum, so a sum is corrected anyway unless nodes have come back.

@@ -190,8 +190,7 @@ void MemberChannel::show() {
     const access::PublicKey& me = core_.world.me.key();
     core_.view->is_public = core_.membership->manifest().is_public;
     core_.view->readable = readable;
-    core_.view->writable = !core_.quarantine && (readable ? core_.membership->may_write(me)
-                                                          : core_.membership->sends(me));
+    core_.view->writable = !core_.quarantine && core_.membership->can_write(me);
     core_.view->revoked =
         !(core_.view->readable && core_.view->writable) && core_.membership->revoked(me);
     const std::string& type = core_.membership->manifest().type;

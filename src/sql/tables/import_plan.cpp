@@ -130,7 +130,7 @@ class ImportPlanner {
   Result<void> add_table(const SchemaObject& object) {
     PTWOP_TRY(Definition source,
               describe_table(object.sql, schema_.own ? SchemaKind::own : SchemaKind::shared));
-    PTWOP_TRY(const uint64_t rows, count_rows_of(file_, object.name));
+    PTWOP_TRY(const uint64_t rows, count_rows(file_, object.name));
     const auto found = tables_.find(lower(object.name));
     const Definition* const target = found == tables_.end() ? nullptr : found->second;
     if (rows == 0) return {};

@@ -12,16 +12,6 @@
 namespace ptwop::tables {
 namespace {
 
-Result<int64_t> count_rows(sqlite3* connection, const Definition& table) {
-  int64_t count = 0;
-  PTWOP_CHECK(execute(connection, "SELECT count(*) FROM " + sql::quote_name(table.name()),
-                      [&](sqlite3_stmt* row) {
-                        count = sqlite3_column_int64(row, 0);
-                        return false;
-                      }));
-  return count;
-}
-
 /// Whether a plain copy of rows from `old` has the values that `now` derives from their documents.
 bool shows_same_values(const Definition& old, const Definition& now) {
   return std::ranges::all_of(now.columns, [&](const Column& column) {
@@ -40,7 +30,7 @@ Result<void> Migration::begin(sqlite3* connection) {
   PTWOP_CHECK(remove_violations(connection));
   PTWOP_CHECK(restore_not_null(connection));
   for (const auto& [prefix, table] : schema_.base().tables) {
-    PTWOP_TRY(rows_[prefix], count_rows(connection, table));
+    PTWOP_TRY(rows_[prefix], count_rows(connection, table.name()));
   }
   written_.clear();
   plainly_copied_.emplace();
@@ -123,7 +113,7 @@ Result<bool> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
   const bool applies = copy_ ? !copy_->whole_table.empty() : sql::take_verb(rest).is({"create"});
   PTWOP_TRY(const bool is_merged, table&& applies ? has_several_writers(*table) : false);
   if (!is_merged) return false;
-  PTWOP_TRY(const int64_t before, count_rows(connection, *table));
+  PTWOP_TRY(const int64_t before, count_rows(connection, table->name()));
   constexpr const char* kSkip = " WHERE 1 ON CONFLICT DO NOTHING";
   int64_t kept = 0;
   if (copy_) {
@@ -144,7 +134,7 @@ Result<bool> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
       if (done) done = execute(connection, step);
     is_muted_ = false;
     if (!done) return done.error();
-    PTWOP_TRY(kept, count_rows(connection, *table));
+    PTWOP_TRY(kept, count_rows(connection, table->name()));
   }
   rows_[table->prefix] -= before - kept;
   return true;
@@ -201,7 +191,7 @@ Result<void> Migration::check(sqlite3* connection) {
                   table.name());
     if (is_old && plainly_copied_ && plainly_copied_->contains(table.prefix) &&
         shows_same_values(found->second, table)) {
-      PTWOP_TRY(const int64_t rows, count_rows(connection, table));
+      PTWOP_TRY(const int64_t rows, count_rows(connection, table.name()));
       if (rows == rows_[table.prefix]) continue;
     }
     if (!is_old)

@@ -18,6 +18,12 @@ Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql
   return rows;
 }
 
+Result<int64_t> count_rows(sqlite3* connection, std::string_view name) {
+  PTWOP_TRY(const auto rows,
+            read_rows(connection, "SELECT count(*) FROM " + sql::quote_name(name)));
+  return int64_t{std::stoll(rows.at(0).at(0))};
+}
+
 Result<std::vector<SchemaObject>> read_objects(sqlite3* connection) {
   std::vector<SchemaObject> objects;
   PTWOP_CHECK(execute(

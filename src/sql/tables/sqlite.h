@@ -15,6 +15,8 @@ using sql::text_at;
 using TextRow = std::vector<std::string>;
 Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql,
                                        std::string_view argument = {});
+/// Counts the rows of a table or view.
+Result<int64_t> count_rows(sqlite3* connection, std::string_view name);
 /// Selects the columns of the table that its argument names.
 inline constexpr std::string_view kColumnNames = "SELECT name FROM pragma_table_info(?)";
 

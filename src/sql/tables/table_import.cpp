@@ -7,12 +7,6 @@
 
 namespace ptwop::tables {
 
-Result<uint64_t> count_rows_of(sqlite3* connection, const std::string& name) {
-  PTWOP_TRY(const auto rows,
-            read_rows(connection, "SELECT count(*) FROM " + sql::quote_name(name)));
-  return uint64_t{std::stoull(rows.at(0).at(0))};
-}
-
 TableImport::TableImport(Definition source, uint64_t rows, const Definition* target)
     : source_(std::move(source)), rows_(rows) {
   std::string columns = source_.column_list();
@@ -82,7 +76,7 @@ Result<uint64_t> TableImport::count_existing(sqlite3* file, sqlite3* pages) cons
 
 Result<void> TableImport::try_rows(sqlite3* file, sqlite3* pages) const {
   PTWOP_CHECK(use_triggers(pages, {}));
-  PTWOP_TRY(const uint64_t before, count_rows_of(pages, name()));
+  PTWOP_TRY(const uint64_t before, count_rows(pages, name()));
   PTWOP_TRY(const uint64_t existing, count_existing(file, pages));
   const std::string places(source_.columns.size() + constants_.size(), '?');
   PTWOP_TRY(const auto write,
@@ -93,7 +87,7 @@ Result<void> TableImport::try_rows(sqlite3* file, sqlite3* pages) const {
   if (!written)
     return fail(written.error().code, "A row does not fit the channel's table: {}",
                 written.error().message);
-  PTWOP_TRY(const uint64_t after, count_rows_of(pages, name()));
+  PTWOP_TRY(const uint64_t after, count_rows(pages, name()));
   const uint64_t expected = before + rows_ - existing;
   if (after >= expected) return {};
   return fail(Code::invalid_params,

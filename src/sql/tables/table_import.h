@@ -38,7 +38,4 @@ class TableImport {
   bool needs_trial_ = false;
 };
 
-/// Counts the rows of a table or view.
-Result<uint64_t> count_rows_of(sqlite3* connection, const std::string& name);
-
 }  // namespace ptwop::tables
