@@ -105,6 +105,19 @@ def steady_writes(daemons, **params):
     assert ask(daemons[0], "select count(*) from ticks", **params) == [[before + len(written)]]
 
 
+class TablesChannel(fixtures.FolderCase):
+    def test_a_huge_insert_is_refused_with_the_limit_of_the_channel(self):
+        daemon = self.daemon("one", None)
+        daemon.call("channel.create", name="shop", type="tables")
+        change(daemon, "create table t(id integer primary key, a)")
+        fill = "with n(i) as (select 1 union all select i + 1 from n limit 1000) insert into t select i, zeroblob(500000) from n"
+        for split, limit in ((False, "940 KiB"), (True, "64 MiB")):
+            with self.assertRaisesRegex(RpcError, f"may write {limit}.*split=true") as refusal:
+                change(daemon, fill, split=split)
+            self.assertNotIn("320", str(refusal.exception))
+        self.assertEqual(ask(daemon, "select count(*) from t"), [[0]])
+
+
 class Alone(fixtures.FolderCase):
     def setUp(self):
         super().setUp()

@@ -43,7 +43,7 @@ class TablesWriter final : public DatabaseWriter {
   TablesWriter(const SqlPorts& ports, Cursors& cursors, std::shared_ptr<Deriver> deriver)
       : DatabaseWriter(ports, cursors),
         deriver_(std::move(deriver)),
-        transaction_(ports.clock, ports.entropy, transaction_capacity(ports, 0)) {}
+        transaction_(ports.clock, ports.entropy, capacity()) {}
 
   void release_snapshots() override {
     const std::scoped_lock lock(mutex_);
@@ -54,6 +54,23 @@ class TablesWriter final : public DatabaseWriter {
  private:
   std::shared_ptr<TablesWriter> shared() {
     return std::static_pointer_cast<TablesWriter>(shared_from_this());
+  }
+
+  /// The size of a transaction's rows is known only at its commit, so a very large one runs out of
+  /// pages first. Its error names the lower limit, which a migration does not have.
+  sql::Capacity capacity() {
+    sql::Capacity capacity = transaction_capacity(ports_, 0);
+    const size_t mib = capacity.written_pages * sql::kPageBytes >> 20;
+    capacity.too_many_pages = [this, mib]() -> std::optional<Error> {
+      if (is_migration_) return std::nullopt;
+      const tables::OpBatch batch(splits_);
+      const sql::Effects& statement = transaction_.connection().last_statement();
+      if (statement.inserts && !statement.defines) return batch.too_large(batch.byte_limit());
+      // Small operations, such as deletions, can change many pages.
+      return batch.too_large(
+          fmt::format("change {} MiB of the database and {}", mib, batch.byte_limit()));
+    };
+    return capacity;
   }
 
   void start() override {
@@ -109,6 +126,8 @@ class TablesWriter final : public DatabaseWriter {
       const auto earlier = recorded(ports_.store, task, task.request);
       if (!earlier || *earlier) return finish(earlier ? replay(task, **earlier) : earlier.error());
     }
+    splits_ = task.splits || task.channel->has(types::Feature::own_schema);
+    is_migration_ = task.is_migration;
     if (const auto begun = transaction_.begin(
             view, {task.splits, task.is_migration, task.skips_triggers}, bounds_of(task));
         !begun)
@@ -202,6 +221,7 @@ class TablesWriter final : public DatabaseWriter {
   SharedView view_;              ///< Of the transaction that is open or being committed.
 
   tables::Transaction transaction_;  ///< Belongs to the thread that runs `task_`.
+  bool splits_ = false, is_migration_ = false;  ///< Of `transaction_`.
 };
 
 }  // namespace

@@ -58,11 +58,14 @@ Result<Bytes> Overlay::page(uint32_t number) const {
 }
 
 Result<void> Overlay::write(uint32_t number, BytesView page) {
-  if (written_.size() >= capacity.written_pages && !written_.contains(number))
+  if (written_.size() >= capacity.written_pages && !written_.contains(number)) {
+    if (auto error = capacity.too_many_pages ? capacity.too_many_pages() : std::nullopt)
+      return *error;
     return fail(Code::too_large,
                 "A transaction may change at most {} MiB of the database, so this one was rolled "
                 "back. Split it into smaller transactions. {}",
                 capacity.written_pages * kPageBytes >> 20, kLargerSchemaChange);
+  }
   PTWOP_CHECK(written_.write(number, 0, page, capacity.overflow_at(written_.size())));
   count_ = std::max(count_, number);
   return {};

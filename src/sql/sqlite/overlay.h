@@ -26,6 +26,8 @@ struct Capacity {
   std::string folder = {};
   /// If set, counts the temporary pages of several users, and the limits above apply to their sum.
   std::atomic<size_t>* shared_temp = nullptr;
+  /// If set, it may supply the error for exceeding `written_pages`.
+  std::function<std::optional<Error>()> too_many_pages = nullptr;
 
   /// The capacity of a query with a cursor. All cursors share 1 GiB of temporary space.
   static Capacity for_cursors(std::string folder);

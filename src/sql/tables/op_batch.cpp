@@ -21,6 +21,11 @@ Error OpBatch::too_large(std::string_view limit) const {
                         "Other replicas may then see it in parts");
 }
 
+std::string_view OpBatch::byte_limit() const {
+  return splits_ ? "write 64 MiB, even with split=true or schema=own"
+                 : "write 940 KiB, which is about 5,000 small rows";
+}
+
 Bytes OpBatch::patch_op(std::string_view id, BytesView patch, uint64_t upon) {
   row_size_.key_bytes += types::patch_key_bytes(id, patch);
   return types::doc_patch_op(id, patch, upon);
@@ -39,13 +44,13 @@ Result<void> OpBatch::add(Ops ops) {
   const bool is_full = node_size_.bytes > limits::kBatchBytesMax;
   if (is_full || node_size_.key_bytes > types::kPatchKeyBytesMax) {
     if (!splits_)
-      return too_large(is_full ? "write 940 KiB, which is about 5,000 small rows"
+      return too_large(is_full ? byte_limit()
                                : "update 16 MiB of cells, each counted with its key and its name");
     commit.splits.push_back(commit.ops.size());
     node_size_ = size;
   }
   all_bytes_ += size.bytes;
-  if (all_bytes_ > kSplitBytesMax) return too_large("write 64 MiB");
+  if (all_bytes_ > kSplitBytesMax) return too_large(byte_limit());
   std::ranges::move(ops, std::back_inserter(commit.ops));
   return {};
 }

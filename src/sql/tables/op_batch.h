@@ -21,6 +21,8 @@ class OpBatch {
   bool splits() const { return splits_; }
   size_t bytes() const { return all_bytes_; }
   Error too_large(std::string_view limit) const;
+  /// The limit on bytes, as an argument for too_large().
+  std::string_view byte_limit() const;
 
   engine::RowCommit commit;
 
