@@ -1783,7 +1783,7 @@ type SQLExecParams struct {
 	Tx string `json:"tx,omitzero"`
 	// Timeout in milliseconds.
 	TimeoutMs int64 `json:"timeout_ms,omitzero"`
-	// Continue a connection: its foreign_keys setting, last_insert_rowid() and changes().
+	// Continue a connection: its PRAGMA flags, last_insert_rowid() and changes().
 	Session *Session `json:"session,omitzero"`
 	// With `tx`: keep the last statement's remaining rows for query.next.
 	Cursor bool `json:"cursor,omitzero"`
@@ -1814,6 +1814,9 @@ type Session struct {
 	LegacyAlterTable *bool `json:"legacy_alter_table,omitzero"`
 	// As SQLite's PRAGMA; in a result only if true.
 	RecursiveTriggers *bool `json:"recursive_triggers,omitzero"`
+	// As SQLite's PRAGMA; in a result only if true. Statements are refused while it is on and a table
+	// or index uses LIKE with letters.
+	CaseSensitiveLike *bool `json:"case_sensitive_like,omitzero"`
 	// Add `declared_types` to each result that has columns.
 	DeclaredTypes *bool `json:"declared_types,omitzero"`
 }
@@ -1922,7 +1925,7 @@ type SQLQueryParams struct {
 	Limit int64 `json:"limit,omitzero"`
 	// Timeout in milliseconds.
 	TimeoutMs int64 `json:"timeout_ms,omitzero"`
-	// Continue a connection: its foreign_keys setting, last_insert_rowid() and changes().
+	// Continue a connection: its PRAGMA flags, last_insert_rowid() and changes().
 	Session *Session `json:"session,omitzero"`
 	// Keep the query open for query.next if rows remain.
 	Cursor bool `json:"cursor,omitzero"`

@@ -976,6 +976,7 @@ export interface Session {
   total_changes?: number;
   legacy_alter_table?: boolean;
   recursive_triggers?: boolean;
+  case_sensitive_like?: boolean;
   declared_types?: boolean;
 }
 

@@ -304,7 +304,7 @@ class DbApi(fixtures.FolderCase):
         self.assertEqual(db.execute("pragma journal_mode=wal").fetchall(), [("delete",)])
         db.execute("pragma synchronous=off")
         self.assertEqual(db.execute("pragma synchronous").fetchall(), [(2,)])
-        for name in ("case_sensitive_like", "ignore_check_constraints", "query_only", "writable_schema"):
+        for name in ("ignore_check_constraints", "query_only", "writable_schema"):
             self.assertRaisesRegex(dbapi.OperationalError, "not available", db.execute, f"pragma {name}=on")
         for name in ("legacy_alter_table", "recursive_triggers"):  # All clients share the daemon's connections.
             db.execute(f"pragma {name}=on")

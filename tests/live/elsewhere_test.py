@@ -178,6 +178,15 @@ class Elsewhere(ThreeCase):
         result = execute("select count(*), (select * from pragma_foreign_keys) from stock", {"foreign_keys": False})
         self.assertEqual(result["results"][0]["rows"], [[1000, 0]])
 
+    def test_a_case_sensitive_query_is_not_forwarded(self):
+        count = "select count(*) from stock where name like 'ITEM%'"
+        self.assertEqual(self.ask(self.guest, count, session={"recursive_triggers": True}), [[1000]])
+        self.assertFalse(self.entry(self.guest)["here"])
+        session = {"case_sensitive_like": True}  # An older holder would ignore it.
+        self.assertEqual(self.ask(self.guest, "select 'a' like 'A'", session=session, stale=True), [[0]])
+        self.assertEqual(self.ask(self.guest, count, session=session), [[0]])
+        self.assertTrue(self.entry(self.guest)["here"])
+
     def test_all_partitions_are_asked_as_one(self):
         call = self.one.call
         for name, first in (("rome", 5000), ("oslo", 7000)):

@@ -1,6 +1,6 @@
 """A slow SQL statement ends at its deadline, when its client leaves, and at shutdown.
 
-Run it when you change `sql/sqlite/watchdog`, `sql/sqlite/functions`.
+Run it when you change `sql/sqlite/watchdog`, `sql/sqlite/functions`, `sql/sqlite/patterns`.
 """
 
 import contextlib
@@ -164,6 +164,17 @@ class SameResults(fixtures.FolderCase):
             formats = ["'%s|%d|%.3c'", "'%*.*c%%%n%q'", "'%5-c%.9999999c'", "'%.*s%'", "'%!8.2f'", "null", "''"]
             self.compare(encoding, ["printf()"] + [f"printf({one}, {value}, 9, {value})" for one in formats for value in values])
         self.compare("UTF-8", ["printf('%%%n%*d%.*c', 3, 9999999, 4, 'x')", "length(printf('%.*c', 1000000, 'x'))"])
+
+    def test_like_and_glob(self):
+        for encoding, values in (("UTF-8", self.VALUES + self.BROKEN_TEXT), ("UTF-16le", self.VALUES)):
+            self.compare(encoding, [f"{name}({a}, {b})" for name in ("like", "glob") for a in values for b in values])
+        text = "ab" * 200_000 + "Cä"
+        for name, any_text in (("like", "%"), ("glob", "*")):
+            for end in ("Cä", "cä", "CÄ"):
+                args = [any_text + "ba" * 100 + any_text + "b" + end, text]
+                self.compare("UTF-8", [f"{name}(?1, ?2)"], args)
+                found = self.one.call("query.run", sql=f"select {name}(?1, ?2)", args=args)["rows"]
+                self.assertEqual(found, [[int(end == "Cä" or (name, end) == ("like", "cä"))]])
 
     def test_json_patch(self):
         chance = random.Random(1)

@@ -982,6 +982,7 @@ class Session(TypedDict):
     total_changes: NotRequired[int]
     legacy_alter_table: NotRequired[bool]
     recursive_triggers: NotRequired[bool]
+    case_sensitive_like: NotRequired[bool]
     declared_types: NotRequired[bool]
 
 

@@ -13,6 +13,7 @@
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
 #include "sql/query/query.h"
+#include "sql/sqlite/flags.h"
 #include "sql/sqlite/regexp.h"
 #include "types/sql.h"
 
@@ -40,13 +41,23 @@ Result<void> check_session(const json::Value* session) {
   if (!session) return {};
   PTWOP_TRY(const auto given,
             members(*session, {"last_insert_rowid", "changes", "total_changes", "foreign_keys",
-                               "legacy_alter_table", "recursive_triggers", "declared_types"}));
+                               "legacy_alter_table", "recursive_triggers", "case_sensitive_like",
+                               "declared_types"}));
   for (size_t i = 0; i < given.size(); ++i)
     if (given[i] && !given[i]->is(i < 3 ? json::Kind::integer : json::Kind::boolean))
       return fail(Code::invalid_params,
                   "In \"session\", \"last_insert_rowid\", \"changes\" and \"total_changes\" must "
                   "be integers, and the other members must be booleans.");
   return {};
+}
+
+/// Whether a task must not be forwarded, because an older daemon would ignore one of its flags.
+bool depends_on_flags(SqlTask::Kind kind, const json::Value* session) {
+  return session && std::ranges::any_of(sql::kConnectionFlags, [&](const auto& flag) {
+           const json::Value* const on = session->find(flag.name);
+           return on && on->boolean != flag.initially &&
+                  (flag.affects_queries || kind != SqlTask::Kind::query);
+         });
 }
 
 /// Validates the statements and returns them as JSON text, which takes less memory than the parsed
@@ -252,13 +263,7 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
   task.tx = params.tx.value_or("");
   if (!task.tx.empty() && !params.partition) task.partition.clear();
   task.statements = std::move(statements);
-  // Not forwarded: an older daemon would run it with the default flags.
-  const auto has_flag = [&](std::string_view name, bool value) {
-    const json::Value* const flag = params.session ? params.session->find(name) : nullptr;
-    return flag && flag->boolean == value;
-  };
-  task.local = has_flag("foreign_keys", false) || has_flag("legacy_alter_table", true) ||
-               has_flag("recursive_triggers", true);
+  task.local = depends_on_flags(task.kind, params.session);
   task.request = params.request.value_or("");
   task.splits = params.split;
   task.is_migration = params.migration && database.channel->has(types::Feature::own_schema);
@@ -394,6 +399,7 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
                          params.busy_timeout_ms);
   task.rows = static_cast<size_t>(params.limit);
   task.stale = params.stale;
+  task.local = depends_on_flags(task.kind, params.session);
   task.dispatch = [&backend, guest = !request.on_socket()](std::function<void()> job) {
     return backend.ask(std::move(job), guest);
   };

@@ -9,6 +9,7 @@
 #include "sql/query/partitions.h"
 #include "sql/query/path_columns.h"
 #include "sql/sqlite/django_functions.h"
+#include "sql/sqlite/patterns.h"
 #include "sql/sqlite/regexp.h"
 #include "sql/sqlite/statement.h"
 #include "sql/sqlite/watchdog.h"
@@ -282,6 +283,7 @@ class Query final : public OpenQuery {
     // named argument, which this second pass reports last, stays NULL in query.run.
     if (!all_partitions_ && !reads_channels_ && !partitions_.empty())
       (void)sql::bind(statement_.get(), args, true);
+    sql::replace_glob_if_slow(statement_.get());
     if (paths_.needed()) paths_.watch_comparisons(statement_.get());
     return {};
   }

@@ -128,6 +128,13 @@ Result<void> ClientFunctions::declare(sqlite3* connection, const FunctionSpec& s
   StandIn& stand_in = stand_ins_[name][name.collation ? 2 : spec.arity];
   stand_in.owner = this;
   if (stand_in.spec != spec) {
+    // The daemon's LIKE and GLOB have exact arities, which SQLite prefers (patterns.h).
+    if (!name.collation && spec.arity < 0 && (name.name == "like" || name.name == "glob"))
+      for (FunctionSpec exact = spec; const int arity : {2, 3}) {
+        exact.arity = arity;
+        if (!stand_ins_[name].contains(arity))
+          PTWOP_CHECK(checked(connection, register_with(connection, exact, &stand_in)));
+      }
     PTWOP_CHECK(checked(connection, register_with(connection, spec, &stand_in)));
     stand_in.spec = spec;
   }

@@ -60,6 +60,7 @@ class ClientFunctions {
   Result<void> begin_statement(sqlite3* connection, FunctionHost* host, std::string_view sql);
   void end_statement();
   bool empty() const { return stand_ins_.empty(); }
+  bool overrides(const std::string& function) const { return stand_ins_.contains({function}); }
   /// Call after the connection has closed.
   void clear() { stand_ins_.clear(); }
 

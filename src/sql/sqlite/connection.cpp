@@ -8,9 +8,13 @@
 
 #include "base/json_value.h"
 #include "sql/sqlite/django_functions.h"
+#include "sql/sqlite/flags.h"
 #include "sql/sqlite/free_pages.h"
+#include "sql/sqlite/patterns.h"
 #include "sql/sqlite/regexp.h"
 #include "sql/sqlite/statement.h"
+#include "sql/sqlite/stored_like.h"
+#include "sql/sqlite/tokens.h"
 #include "sql/sqlite/watchdog.h"
 
 namespace ptwop::sql {
@@ -139,7 +143,8 @@ void Connection::close() {
   cached_write_.reset();
   open_query_.reset();
   handle_.reset();
-  legacy_alter_table_ = recursive_triggers_ = false;
+  flags_.clear();
+  like_is_exact_ = replaced_glob_ = false;
   functions_.clear();
 }
 
@@ -155,7 +160,7 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   rollback();
   overlay_.begin(std::move(pages));
   // Functions belong to the previous client.
-  if (!functions_.empty() || (!same && !follows_change())) close();
+  if (!functions_.empty() || replaced_glob_ || (!same && !follows_change())) close();
   Result<void> begun = handle_ ? Result<void>() : open();
   const char* const sql = writes_ ? "BEGIN IMMEDIATE" : "BEGIN";
   if (begun) begun = checked(handle_.get(), run_script(handle_.get(), sql));
@@ -167,9 +172,7 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   }
   sqlite3_set_last_insert_rowid(handle_.get(), 0);
   counters_ = {.mark = sqlite3_total_changes64(handle_.get())};
-  set_foreign_keys(true);
-  set_flag("legacy_alter_table", false);
-  set_flag("recursive_triggers", false);
+  for (const ConnectionFlag& flag : kConnectionFlags) set_flag(flag.name, flag.initially);
   declared_types_ = false;
   dangling_ = {};
   changed_.begin();
@@ -194,12 +197,40 @@ void Connection::set_foreign_keys(bool on) {
 /// statement.
 void Connection::set_flag(std::string_view name, bool on) {
   if (name == "foreign_keys") return set_foreign_keys(on);
-  bool& flag = name == "recursive_triggers" ? recursive_triggers_ : legacy_alter_table_;
-  if (std::exchange(flag, on) == on) return;
+  name = find_connection_flag(name)->name;  // It outlives the argument.
+  if (on ? !flags_.insert(name).second : flags_.erase(name) == 0) return;
   rights_.trust();
+  if (name == "case_sensitive_like") return ignore_like_case();  // See apply_like_flag().
   const std::string pragma = fmt::format("PRAGMA {}={}", name, on);
   if (const int code = run_script(handle_.get(), pragma.c_str()))
     overlay_.failed = sqlite_error(handle_.get(), code);
+}
+
+/// Puts case_sensitive_like into effect for the client's statement `sql`, if the flag is on. A
+/// PRAGMA needs no check, so the client can always turn the flag off.
+Result<void> Connection::apply_like_flag(std::string_view sql) {
+  if (!flags_.contains("case_sensitive_like")) return {};
+  PTWOP_CHECK(check_definition_ignores_like_case(sql));
+  if (like_is_exact_ || take_verb(sql).is({"pragma"})) return {};
+  rights_.trust();
+  PTWOP_CHECK(check_schema_ignores_like_case(handle_.get()));
+  like_is_exact_ = true;
+  if (const auto done = replace_like(handle_.get(), true); !done) overlay_.failed = done.error();
+  rights_.distrust();
+  return overlay_.failed ? *overlay_.failed : Result<void>();
+}
+
+/// A failure ends the transaction. The authorizer must be off.
+void Connection::ignore_like_case() {
+  if (!std::exchange(like_is_exact_, false)) return;
+  if (const auto done = replace_like(handle_.get(), false); !done) overlay_.failed = done.error();
+}
+
+/// Makes a slow GLOB in the bound statement interruptible. The next transaction gets a new SQLite
+/// connection, which uses indexes for GLOB again.
+void Connection::bound_glob(sqlite3_stmt* statement) {
+  if (!replaced_glob_ && !functions_.overrides("glob"))
+    replaced_glob_ = replace_glob_if_slow(statement);
 }
 
 int64_t Connection::changes() const {
@@ -215,8 +246,8 @@ int64_t Connection::total_changes() const {
 void Connection::resume(const json::Value& session) {
   sqlite3* const made = handle_.get();
   cached_write_.reset();  // The flags decide which tables it writes.
-  for (const char* const flag : {"foreign_keys", "legacy_alter_table", "recursive_triggers"})
-    if (const json::Value* const on = session.find(flag)) set_flag(flag, on->boolean);
+  for (const ConnectionFlag& flag : kConnectionFlags)
+    if (const json::Value* const on = session.find(flag.name)) set_flag(flag.name, on->boolean);
   if (const json::Value* const on = session.find("declared_types")) declared_types_ = on->boolean;
   sqlite3_set_last_insert_rowid(
       made, json::member_integer(session, "last_insert_rowid", sqlite3_last_insert_rowid(made)));
@@ -230,8 +261,7 @@ std::string Connection::session() const {
       R"({{"foreign_keys":{},"last_insert_rowid":{},"changes":{},"total_changes":{})",
       foreign_keys(), sqlite3_last_insert_rowid(handle_.get()), changes(), total_changes());
   // Only if set: the client may pass the session to an older daemon, which refuses these members.
-  if (legacy_alter_table_) out += R"(,"legacy_alter_table":true)";
-  if (recursive_triggers_) out += R"(,"recursive_triggers":true)";
+  for (const std::string_view flag : flags_) out += fmt::format(R"(,"{}":true)", flag);
   if (declared_types_) out += R"(,"declared_types":true)";
   return out += '}';
 }
@@ -303,6 +333,7 @@ Result<Statement> Connection::prepare_to_run(std::string_view sql, const Bounds&
   Statement statement = std::exchange(cached_write_, {});
   if (statement && !bounds.functions && sqlite3_sql(statement.get()) == sql) return statement;
   statement.reset();
+  PTWOP_CHECK(apply_like_flag(sql));
   PTWOP_CHECK(functions_.begin_statement(handle_.get(), bounds.functions, sql));
   PTWOP_CHECK(check_no_stored_django_function(sql));
   PTWOP_TRY(statement, prepare(handle_.get(), sql));
@@ -337,6 +368,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     if (prepared_.defines) bulk_ = true;
     dangling_.touch(prepared_.written);
     PTWOP_CHECK(bind(statement.get(), args, true));
+    bound_glob(statement.get());
     const int64_t before = sqlite3_total_changes64(made);
     std::string rows;
     // True for EXPLAIN DROP TABLE.
@@ -347,6 +379,10 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     if (changes && writes) counters_.changes = 0;  // for a statement that changed no row
     if (!done) return done.error();
     if (flag) set_flag(flag->first, flag->second);
+    if (like_is_exact_ && prepared_.savepoint.first == "ROLLBACK") {  // It can undo a DROP.
+      rights_.trust();
+      if (!check_schema_ignores_like_case(made)) ignore_like_case();
+    }
     const int64_t changed =
         changes && sqlite3_total_changes64(made) != before ? sqlite3_changes64(made) : 0;
     its = R"({"changed":)" + std::to_string(changed) + R"(,"last_id":)" +
@@ -368,6 +404,7 @@ Result<void> Connection::run_query(std::string_view sql, const json::Value* args
                                    const Bounds& bounds, std::string& out, bool keep_open) {
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
     if (bounds.functions) cached_query_.reset();  // it may call an overridden function
+    PTWOP_CHECK(apply_like_flag(sql));
     PTWOP_CHECK(functions_.begin_statement(handle_.get(), bounds.functions, sql));
     Statement statement = std::exchange(cached_query_, {});
     if (!statement || sqlite3_sql(statement.get()) != sql) {
@@ -377,6 +414,7 @@ Result<void> Connection::run_query(std::string_view sql, const json::Value* args
     // read.
     PTWOP_CHECK(check_query(statement.get()));
     PTWOP_CHECK(bind(statement.get(), args, true));
+    bound_glob(statement.get());
     its += '{';
     PTWOP_CHECK(append_rows(its, statement.get(), bounds));
     if (declared_types_) append_declared_types(its, statement.get());

@@ -3,6 +3,7 @@
 #pragma once
 #include <atomic>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "base/clock.h"
@@ -104,6 +105,9 @@ class Connection {
   Result<Statement> prepare_to_run(std::string_view sql, const Bounds& bounds);
   Result<Changes> take_changes();
   void set_flag(std::string_view name, bool on);
+  Result<void> apply_like_flag(std::string_view sql);
+  void ignore_like_case();
+  void bound_glob(sqlite3_stmt* statement);
   int64_t changes() const;
   int64_t total_changes() const;
   Result<void> drop_table(sqlite3_stmt* statement, const std::string& table, const Bounds& bounds);
@@ -135,7 +139,11 @@ class Connection {
   struct Counters {
     int64_t changes = 0, total_changes = 0, mark = 0;
   } counters_;
-  bool legacy_alter_table_ = false, recursive_triggers_ = false;  ///< As set on `handle_`.
+  std::set<std::string_view> flags_;  ///< Those of flags.h that are on, except foreign_keys.
+  /// Whether case_sensitive_like is in effect on `handle_`. If so, the schema has passed the check
+  /// of stored_like.h.
+  bool like_is_exact_ = false;
+  bool replaced_glob_ = false;
   bool declared_types_ = false;  ///< Whether results include the columns' declared types.
   bool in_transaction_ = false;
   std::atomic<bool> bulk_ = false;

@@ -2,7 +2,7 @@
 // 1 MiB: instr, replace, trim, ltrim, rtrim, printf, format and json_patch. They return the same
 // results, but take linear time or stop when their Watch is interrupted.
 //
-// LIKE and GLOB stay, because SQLite uses an index only for its own versions of them.
+// LIKE and GLOB are in patterns.h.
 #pragma once
 #include "base/result.h"
 

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "sql/sqlite/flags.h"
 
 namespace ptwop::sql {
 namespace {
@@ -23,9 +24,6 @@ constexpr std::string_view kReadPragmasWithArgument[] = {
 /// transaction.
 constexpr std::string_view kWritePragmas[] = {"application_id", "defer_foreign_keys",
                                               "incremental_vacuum", "optimize", "user_version"};
-/// Flags of a client's connection, which travel in its `session`.
-constexpr std::string_view kFlagPragmas[] = {"foreign_keys", "legacy_alter_table",
-                                             "recursive_triggers"};
 constexpr std::string_view kOn[] = {"1", "on", "true", "yes"}, kOff[] = {"0", "off", "false", "no"};
 constexpr std::string_view kModules[] = {"fts5", "fts5vocab", "rtree", "rtree_i32"};
 /// The first three are not built in, but some programs add them to SQLite.
@@ -49,7 +47,7 @@ void Rights::attach(sqlite3* connection) {
         const bool allowed = rights.allows(action, first, second, trigger);
         // SQLite would set a flag while it prepares the statement, even one that is then refused.
         if (allowed && action == SQLITE_PRAGMA && second && !rights.trusted_ &&
-            among(kFlagPragmas, named(first)))
+            find_connection_flag(named(first)))
           return SQLITE_IGNORE;
         // SQLITE_IGNORE allows the DELETE but disables the truncate optimization, so that every row
         // that a trigger deletes is recorded (changed_rows.h).
@@ -79,7 +77,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_PRAGMA: {
       const std::string name = named(first);
       if (among(kWritePragmas, name)) return true;
-      if (among(kFlagPragmas, name)) {
+      if (find_connection_flag(name)) {
         if (!second) return true;
         effects_.flag = {name, among(kOn, named(second))};
         return effects_.flag->second || among(kOff, named(second)) ||

@@ -10,6 +10,7 @@
 #include "ipld/dag_cbor.h"
 #include "ipld/dag_json.h"
 #include "sql/sqlite/functions.h"
+#include "sql/sqlite/patterns.h"
 #include "sql/sqlite/spool.h"
 
 namespace ptwop::sql {
@@ -93,7 +94,8 @@ Result<void> apply_limits(sqlite3* connection) {
   // Otherwise a view or trigger could not search an FTS5 table or read pragma_table_info. SQLite
   // still bars the functions and tables that it marks as dangerous from every schema.
   sqlite3_db_config(connection, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, nullptr);
-  return replace_slow_functions(connection);
+  PTWOP_CHECK(replace_slow_functions(connection));
+  return replace_like(connection, false);
 }
 
 Result<void> check_query_memory() {

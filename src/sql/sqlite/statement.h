@@ -15,7 +15,7 @@ inline constexpr int kTextBytesMax = 1 << 20, kPatternBytesMax = 1000;
 inline constexpr int kProgressInterval = 10'000;
 
 /// Sets the limits for a connection that runs untrusted statements, and replaces its slow functions
-/// (functions.h). The first call also sets the process-wide limit on SQLite's heap.
+/// (functions.h) and LIKE. The first call also sets the process-wide limit on SQLite's heap.
 Result<void> apply_limits(sqlite3* connection);
 
 /// Fails with too_large if SQLite's heap is so full that transactions may soon run out of memory. A
