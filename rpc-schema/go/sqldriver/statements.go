@@ -19,6 +19,9 @@ const (
 
 var tokenPattern = regexp.MustCompile(`(?s)` + commentPattern + `|` + quotedPattern + `|\?\d*|[:@]?` + wordPattern + `|\S`)
 
+// The pragmas whose values travel in a connection's session.
+var sessionFlags = []string{"case_sensitive_like", "foreign_keys", "legacy_alter_table", "recursive_triggers"}
+
 // A statement is one statement of a script. The daemon takes them one by one.
 type statement struct {
 	text   string
@@ -68,8 +71,8 @@ func (s statement) isReadOnly() bool {
 			name = 3
 		}
 		// Only pragmas that inspect the database take an argument without being set by it.
-		isSet := s.is(name+1, "=") || s.is(name+1, "(") && s.is(name, "application_id", "defer_foreign_keys",
-			"foreign_keys", "legacy_alter_table", "recursive_triggers", "user_version")
+		isSet := s.is(name+1, "=") || s.is(name+1, "(") &&
+			(s.is(name, sessionFlags...) || s.is(name, "application_id", "defer_foreign_keys", "user_version"))
 		return !isSet && !s.is(name, "optimize", "incremental_vacuum")
 	case s.is(0, "with"): // The main verb follows the parenthesis that closes the last definition.
 		depth := 0

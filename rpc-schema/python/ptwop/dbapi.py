@@ -52,7 +52,7 @@ from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.migration import NOTHING_WRITTEN, Migration
 from ptwop.paging import all_rows
-from ptwop.pragmas import Settings
+from ptwop.pragmas import SESSION_FLAGS, Settings
 from ptwop.request import new_key
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
 from ptwop.statements import PLACES_MAX, Statement
@@ -112,7 +112,6 @@ CURSOR_ATTEMPTS = 3  # How often a query runs if the daemon closes its cursor ea
 REQUEST_BYTES_MAX = 4 << 20
 LOCKING_MODES = ("immediate", "exclusive")
 SAVEPOINT = "ptwop_transaction"  # Stands for the program's transaction within a migration.
-SESSION_FLAGS = ("legacy_alter_table", "recursive_triggers")  # Off by default, and unknown to older daemons.
 # The limits in which the daemon differs from SQLite's defaults. The number of parameters is the oldest supported SQLite's.
 LIMITS = {
     sqlite3.SQLITE_LIMIT_LENGTH: 1 << 20,
@@ -631,12 +630,16 @@ class Connection(BaseConnection):
             return EMPTY_RESULT if value else {**EMPTY_RESULT, "columns": [name], "rows": [[0]]}
         if not self._tx and (name, value) == ("foreign_keys", None) and statement.last == name:
             return {**EMPTY_RESULT, "columns": [name], "rows": [[int(self._session.get("foreign_keys", True))]]}
-        if self._daemon_tx or on is None or name not in ("foreign_keys", *SESSION_FLAGS):
+        if (name, value) == ("case_sensitive_like", None) and statement.last == name:
+            return EMPTY_RESULT  # SQLite does not report this flag.
+        if self._daemon_tx or on is None or name not in SESSION_FLAGS:
             return None
         session: dict[str, Any] = {**self._session, name: on}
-        if name in SESSION_FLAGS and not on:
+        is_optional = not SESSION_FLAGS[name]  # Older daemons do not know the flags that are initially off.
+        if is_optional and not on:
             del session[name]
-        elif name in SESSION_FLAGS and self._partition != "*":  # An older daemon refuses this query, and not every later statement.
+        elif is_optional and (self._partition != "*" or name == "case_sensitive_like"):  # The others do not affect a query.
+            # If the daemon cannot apply the flag, it refuses this query, and not every later statement.
             self._client.sql.query(self._channel, "SELECT 1", partition=self._partition, stale=True, session=cast(Session, session))
         self._session = cast(Session, session)
         return EMPTY_RESULT

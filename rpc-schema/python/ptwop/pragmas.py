@@ -22,6 +22,8 @@ ROWS: dict[str, dict[str, int | str]] = {
     "database_list": {"seq": 0, "name": "main", "file": ""},
     "wal_checkpoint": {"busy": 0, "log": -1, "checkpointed": -1},
 }
+# The flags that travel in a connection's `session`, with their initial values.
+SESSION_FLAGS = {"case_sensitive_like": False, "foreign_keys": True, "legacy_alter_table": False, "recursive_triggers": False}
 FLAGS = dict.fromkeys(("1", "on", "true", "yes"), True) | dict.fromkeys(("0", "off", "false", "no"), False)
 
 

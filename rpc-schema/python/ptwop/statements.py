@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ptwop.methods import SqlExecStatements
-from ptwop.pragmas import FLAGS
+from ptwop.pragmas import FLAGS, SESSION_FLAGS
 
 TOKEN = re.compile(
     r"""(?P<nothing> \s+ | --[^\n]* | /\*.*?(?:\*/|\Z) )
@@ -21,7 +21,7 @@ TOKEN = re.compile(
 )
 CHANGES = ("insert", "update", "delete", "replace")
 WRITING_PRAGMAS = ("incremental_vacuum", "optimize")
-SETTABLE_PRAGMAS = ("application_id", "defer_foreign_keys", "foreign_keys", "legacy_alter_table", "recursive_triggers", "user_version")
+SETTABLE_PRAGMAS = ("application_id", "defer_foreign_keys", "user_version", *SESSION_FLAGS)
 PLACES_MAX = 32766  # SQLite's default limit on parameters.
 
 

@@ -3,12 +3,14 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 
 import { PtwopError } from "../index.js";
+import { withChanges } from "./flags.js";
 import { Transaction } from "./replay.js";
 import { joinPages, pagesFrom, ROWS_MAX } from "./results.js";
-import { isQuery, setsForeignKeys } from "./statements.js";
+import { isQuery } from "./statements.js";
 
 /**
  * @import { Client } from "../index.js"
+ * @import { Flags } from "./flags.js"
  * @import { SqlOptions } from "./options.js"
  * @import { Call, Result } from "./results.js"
  */
@@ -22,7 +24,10 @@ export class Database {
   #client;
   #channel;
   #options;
-  #foreignKeys = true;
+  /** @type {Flags} */
+  #flags = {};
+  /** @param {Flags} before @param {Record<string, unknown> | undefined} session */
+  #keepFlags = (before, session) => { this.#flags = withChanges(this.#flags, before, session); };
   /** @type {Call} */
   #call = (method, params) => this.#client.call(method, params);
 
@@ -52,14 +57,16 @@ export class Database {
   async * stream(sql, args, rows) {
     if (!isQuery(sql)) return yield await this.#write(sql, args);
     const { partition, timeoutMs } = this.#options, paging = { limit: Math.min(rows, ROWS_MAX), timeout_ms: timeoutMs };
-    const first = await this.#call("sql.query", { channel: this.#channel, partition, sql, args, cursor: true, ...paging });
+    const session = Object.keys(this.#flags).length ? this.#flags : undefined;  // The partition "*" takes none.
+    const first = await this.#call("sql.query", { channel: this.#channel, partition, sql, args, session, cursor: true, ...paging });
     yield* pagesFrom(this.#call, first, paging);
   }
 
   /** A migration has foreign keys off and a longer timeout. On a channel with `schema=own`, it may change the schema freely. */
   begin(migration = false) {
-    const settings = migration ? { migration, timeoutMs: MIGRATION_MS, foreignKeys: false } : { foreignKeys: this.#foreignKeys };
-    return new Transaction(this.#client, this.#channel, { ...this.#options, ...settings });
+    const flags = this.#flags;
+    const settings = migration ? { migration, timeoutMs: MIGRATION_MS, flags: { ...flags, foreign_keys: false } } : { flags };
+    return new Transaction(this.#client, this.#channel, { ...this.#options, ...settings, keepFlags: this.#keepFlags });
   }
 
   /**
@@ -79,9 +86,9 @@ export class Database {
 
   /** @param {string} sql @param {readonly unknown[]} args @returns {Promise<Result>} */
   async #write(sql, args) {
-    const { partition, split, timeoutMs: timeout_ms } = this.#options, session = { foreign_keys: this.#foreignKeys };
+    const { partition, split, timeoutMs: timeout_ms } = this.#options, session = this.#flags;
     const response = await this.#execOnce({ channel: this.#channel, partition, statements: [{ sql, args }], split, timeout_ms, session });
-    if (setsForeignKeys(sql)) this.#foreignKeys = response.session.foreign_keys;
+    this.#keepFlags(session, response.session);
     const [result] = response.results;
     if (result.more) throw new RangeError("The statement was committed, but its result is too large. Use a transaction for such results.");
     return { columns: [], rows: [], ...result };

@@ -5,15 +5,18 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { PtwopError } from "../index.js";
+import { withChanges } from "./flags.js";
 import { joinPages, pagesFrom, ROWS_MAX } from "./results.js";
 import { setsForeignKeys } from "./statements.js";
 
 /**
  * @import { Client } from "../index.js"
+ * @import { Flags } from "./flags.js"
  * @import { Call, Result } from "./results.js"
  * @typedef {{ sql: string, args: unknown[] }} Statement
  * @typedef {{ tx: string, call: Call }} Attempt
- * @typedef {{ partition?: string, split?: boolean, migration?: boolean, timeoutMs: number, foreignKeys: boolean }} Settings
+ * @typedef {(before: Flags, session: Record<string, unknown>) => void} KeepFlags
+ * @typedef {{ partition?: string, split?: boolean, migration?: boolean, timeoutMs: number, flags: Flags, keepFlags: KeepFlags }} Settings
  */
 
 const OTHER_VERSION = 603;
@@ -38,6 +41,8 @@ export class Transaction {
   #client;
   #channel;
   #settings;
+  /** @type {Flags} those of the current attempt */
+  #flags = {};
   /** @type {Array<{ statement: Statement, outcome: Result | string }>} */
   #recorded = [];
   /** @type {Array<{ statement: Statement, resolve: (result: Result) => void, reject: (error: unknown) => void }>} */
@@ -100,6 +105,7 @@ export class Transaction {
 
   /** The client's callback. A statement stays pending until it has a result, so the next attempt takes it over. @param {Attempt} attempt */
   async #serve(attempt) {
+    this.#flags = this.#settings.flags;
     for (const { statement, outcome } of this.#recorded) {
       if (!isDeepStrictEqual(comparable(await this.#execute(attempt, statement)), outcome)) throw conflict();
     }
@@ -123,10 +129,12 @@ export class Transaction {
    * @returns {Promise<Result | Error>}
    */
   async #execute({ tx, call }, statement) {
-    const { timeoutMs: timeout_ms, foreignKeys } = this.#settings, session = { foreign_keys: foreignKeys };
+    const { timeoutMs: timeout_ms, keepFlags } = this.#settings, session = this.#flags;
     const params = { channel: this.#channel, statements: [statement], tx, timeout_ms, session, cursor: true };
     const response = await call("sql.exec", params).catch((error) => (isStatementError(error) ? error : Promise.reject(error)));
     if (response instanceof Error) return response;
+    this.#flags = withChanges(session, session, response.session);
+    keepFlags(session, response.session);  // As in SQLite, a flag outlasts its transaction, even after a rollback.
     const first = { columns: [], rows: [], ...response.results[0], cursor: response.cursor };
     return joinPages(pagesFrom(call, first, { limit: ROWS_MAX, timeout_ms }));
   }

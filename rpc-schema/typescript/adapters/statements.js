@@ -12,4 +12,7 @@ export function isQuery(sql) {
 }
 
 /** @param {string} sql */
-export const setsForeignKeys = (sql) => /^pragma\s+(main\.)?foreign_keys\s*[=(]/.test(keywordsOf(sql));
+export function setsForeignKeys(sql) {
+  const unquoted = sql.replace(/["'`[](main|foreign_keys)["'`\]]/gi, " $1 ");
+  return /^pragma\s+(main\s*\.\s*)?foreign_keys\s*[=(]/.test(keywordsOf(unquoted));
+}

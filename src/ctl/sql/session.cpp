@@ -11,6 +11,7 @@
 #include "ctl/sql/transaction.h"
 #include "ctl/sync.h"
 #include "ctl/text.h"
+#include "sql/sqlite/flags.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -157,6 +158,25 @@ Result<Answer> SqlSession::query_stale(std::string_view sql) {
   set(params, "limit", integer_value(kQueryRowsMax));
   set(params, "timeout_ms", integer_value(kStaleQueryTimeoutMs));
   return call("sql.query", params);
+}
+
+Result<Answer> SqlSession::set_flag(const std::string& name, bool on) {
+  json::Value state = state_;
+  // An older daemon refuses members that it does not know, even if they are false.
+  const bool is_usual = sql::find_connection_flag(name)->initially;
+  std::erase_if(state.members, [&](const auto& one) { return one.name == name; });
+  if (on || is_usual) set(state, name, boolean_value(on));
+  Result<Answer> answer = Answer{.ok = true, .body = object_value()};
+  if (on && !is_usual) {  // A refusal should hit this statement, and not every later one.
+    json::Value params = database();
+    set(params, "sql", text_value("SELECT 1"));
+    set(params, "stale", boolean_value(true));
+    set(params, "session", state);
+    add_timeout(params);
+    answer = call("sql.query", params);
+  }
+  if (answer && answer->ok) state_ = std::move(state);
+  return answer;
 }
 
 Result<Answer> SqlSession::write(const std::vector<SqlStatement>& statements) {

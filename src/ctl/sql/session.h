@@ -56,6 +56,8 @@ class SqlSession {
     if (const json::Value* const state = result.find("session")) state_ = *state;
   }
   void set_foreign_keys(bool on) { set(state_, "foreign_keys", boolean_value(on)); }
+  /// Sets a flag of sql/sqlite/flags.h in state(), unless the daemon refuses it.
+  Result<Answer> set_flag(const std::string& name, bool on);
   /// Whether query() skips the quorum.
   void set_stale(bool on) { options_.stale = on; }
   /// Whether the transactions that begin from now on have the parameter `split`.

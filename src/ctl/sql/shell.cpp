@@ -227,8 +227,8 @@ int SqlShell::run(const SqlPiece& piece) {
     case SqlKind::release:
     case SqlKind::rollback_to:
       return savepoint(kind, piece);
-    case SqlKind::foreign_keys:
-      return set_foreign_keys(piece);
+    case SqlKind::flag:
+      return set_flag(piece);
     case SqlKind::writable_schema:
     case SqlKind::edits_schema:
       return edit_schema(kind, piece);
@@ -296,10 +296,15 @@ int SqlShell::write_all(std::span<const SqlStatement> statements) {
   return code == kDone ? write_all(statements.subspan(good)) : code;
 }
 
-int SqlShell::set_foreign_keys(const SqlPiece& piece) {
+/// As in SQLite, the flag outlasts a rollback, and setting it needs no write access.
+int SqlShell::set_flag(const SqlPiece& piece) {
+  const std::string name = sql_pragma_name(piece.text);
   const std::optional<bool> on = sql_pragma_flag(piece.text);
-  if (!on) return report_error(piece.line, "PRAGMA foreign_keys takes ON or OFF.");
-  session_.set_foreign_keys(*on);
+  if (!on) return report_error(piece.line, fmt::format("PRAGMA {} takes ON or OFF.", name));
+  if (const auto answer = session_.set_flag(name, *on); !answer || !answer->ok) {
+    const SqlStatement statement{piece.text, {}, piece.line};
+    return failed(answer, {&statement, 1}, "");
+  }
   return open_ ? add(piece) : kDone;
 }
 

@@ -72,7 +72,7 @@ class SqlShell {
   int write(const SqlPiece& piece);
   int flush_batch();
   int write_all(std::span<const SqlStatement> statements);
-  int set_foreign_keys(const SqlPiece& piece);
+  int set_flag(const SqlPiece& piece);
   int vacuum(const SqlPiece& piece);
 
   // shell_transaction.cpp

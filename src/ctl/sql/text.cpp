@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "ctl/text.h"
+#include "sql/sqlite/flags.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -85,10 +86,17 @@ SqlKind kind_after_with(std::string_view rest) {
   return SqlKind::write;
 }
 
+/// Removes and returns the name of a PRAGMA, which `rest` must begin with.
+std::string take_pragma_name(std::string_view& rest) {
+  sql::Token name = sql::take_token(rest);
+  if (std::string_view after = rest; sql::take_token(after).is({"."}))
+    name = sql::take_token(rest = after);
+  return lower(sql::name_of(name));
+}
+
 SqlKind kind_of_pragma(std::string_view rest) {
-  std::string name = take_word(rest), then = take_word(rest);
-  if (then == ".") name = take_word(rest), then = take_word(rest);
-  if (name == "foreign_keys" && (then == "=" || then == "(")) return SqlKind::foreign_keys;
+  const std::string name = take_pragma_name(rest), then = take_word(rest);
+  if (sql::find_connection_flag(name) && (then == "=" || then == "(")) return SqlKind::flag;
   if (name == "writable_schema" && then == "=") return SqlKind::writable_schema;
   if (name == "incremental_vacuum" || name == "optimize") return SqlKind::write;
   const bool writes =
@@ -253,6 +261,11 @@ std::vector<std::string_view> sql_tokens(std::string_view statement) {
 std::string sql_unquoted(std::string_view token) {
   if (token.size() < 2 || sql::is_word_byte(token[0])) return std::string(token);
   return sql::Token{.source = token}.unquoted();
+}
+
+std::string sql_pragma_name(std::string_view pragma) {
+  sql::take_token(pragma);
+  return take_pragma_name(pragma);
 }
 
 std::optional<bool> sql_pragma_flag(std::string_view pragma) {

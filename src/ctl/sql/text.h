@@ -77,7 +77,7 @@ enum class SqlKind : uint8_t {
   savepoint,
   release,
   rollback_to,
-  foreign_keys,     ///< PRAGMA foreign_keys=…
+  flag,             ///< Sets a flag of the connection, as PRAGMA foreign_keys=… does.
   writable_schema,  ///< PRAGMA writable_schema=…
   edits_schema,     ///< Inserts into sqlite_schema, or creates sqlite_sequence.
 };
@@ -93,6 +93,8 @@ bool sql_can_be_batched(std::string_view statement);
 std::vector<std::string_view> sql_tokens(std::string_view statement);
 /// Removes a token's quotes and escapes. An unquoted word is returned unchanged.
 std::string sql_unquoted(std::string_view token);
+/// The name of a PRAGMA, in lower case and without quotes or a schema.
+std::string sql_pragma_name(std::string_view pragma);
 /// The value that a PRAGMA sets, if it is ON or OFF in one of SQLite's spellings.
 std::optional<bool> sql_pragma_flag(std::string_view pragma);
 /// The module of a CREATE VIRTUAL TABLE in lower case; "" for any other statement.

@@ -169,6 +169,22 @@ test("foreign keys follow the pragma", async () => {
   assert.deepEqual(await rowsOf(a, channel, "select count(*) from child"), [[2]]);
 });
 
+for (const [name, kind] of Object.entries(KINDS)) test(`the flags of a connection persist: ${name}`, async () => {
+  const { db, channel } = await shop(kind);
+  const query = sql`select 'a' not like 'A' as exact, * from pragma_recursive_triggers, pragma_legacy_alter_table`;
+  const flags = async (one) => Object.values((await query.execute(one)).rows[0]);
+  await step("pragma case_sensitive_like = on", 'pragma "recursive_triggers"(1)').up(db);
+  assert.deepEqual([await flags(db), await flags(open(channel))], [[1, 1, 0], [0, 0, 0]]);
+  await assert.rejects(db.transaction().execute(async (tx) => {
+    assert.deepEqual(await flags(tx), [1, 1, 0]);
+    await step("pragma case_sensitive_like = off", "pragma legacy_alter_table = on", 'pragma "foreign_keys" = off').up(tx);
+    assert.deepEqual(await flags(tx), [0, 1, 1]);
+    throw new Error("undone");
+  }), /undone/);
+  assert.deepEqual(await flags(db), [0, 1, 1]);
+  assert.deepEqual((await sql`pragma foreign_keys`.execute(db)).rows, [{ foreign_keys: 1 }]);
+});
+
 test("the options partition and split", async () => {
   const channel = await create("sql");
   await step(ITEM, "insert into item(name) values ('tea')").up(open(channel, a, { partition: "p" }));

@@ -104,7 +104,10 @@ TEST_CASE("what a statement does") {
   CHECK(sql_kind("pragma table_info(t)") == SqlKind::query);
   CHECK(sql_kind("pragma user_version") == SqlKind::query);
   CHECK(sql_kind("pragma user_version = 3") == SqlKind::write);
-  CHECK(sql_kind("PRAGMA foreign_keys=OFF") == SqlKind::foreign_keys);
+  CHECK(sql_kind("PRAGMA foreign_keys=OFF") == SqlKind::flag);
+  CHECK(sql_kind("pragma main.'Recursive_Triggers'(1)") == SqlKind::flag);
+  CHECK(sql_pragma_name("pragma main.'Recursive_Triggers'(1)") == "recursive_triggers");
+  CHECK(sql_kind("pragma recursive_triggers") == SqlKind::query);
   CHECK(sql_kind("pragma incremental_vacuum") == SqlKind::write);
   CHECK(sql_kind("begin immediate") == SqlKind::begin);
   CHECK(sql_kind("end transaction") == SqlKind::commit);

@@ -132,6 +132,11 @@ func TestSQLParametersAndScripts(t *testing.T) {
 	Must(db.Exec("PRAGMA foreign_keys = OFF"))
 	Must(db.Exec("PRAGMA main.user_version(3)"))
 	expect(t, db, "PRAGMA foreign_keys", "[0]")
+	Must(db.Exec("PRAGMA case_sensitive_like(1)"))
+	Must(db.Exec("PRAGMA recursive_triggers = ON"))
+	expect(t, db, "SELECT 'a' LIKE 'A', * FROM pragma_recursive_triggers", "[0 1]")
+	Must(db.Exec("PRAGMA case_sensitive_like = OFF"))
+	expect(t, db, "SELECT 'a' LIKE 'A', * FROM pragma_recursive_triggers", "[1 1]")
 	expect(t, db, "PRAGMA user_version", "[3]")
 	expect(t, db, "PRAGMA table_info(log)", "[0 v  0 <nil> 0]")
 }
