@@ -5,6 +5,7 @@ import sys
 from sqlite3 import OperationalError
 
 from ptwop import errors
+from ptwop.exchange import Disconnected
 from ptwop.sqlite_errors import locked
 from ptwop.transactions import Transactions, UnknownOutcome
 
@@ -65,4 +66,5 @@ class Migration:
             self.abort()
             raise
         if why:
-            raise OperationalError(f"{NOTHING_WRITTEN}. Run it again. The reason: {why}") from why
+            reason = why.reason if isinstance(why, Disconnected) else why  # Its own text doubts the outcome.
+            raise OperationalError(f"{NOTHING_WRITTEN}. Run it again. The reason: {reason}") from why
