@@ -220,7 +220,7 @@ class TablesWriter final : public DatabaseWriter {
   std::optional<SqlTask> task_;  ///< The running one. It changes only while `mutex_` is held.
   SharedView view_;              ///< Of the transaction that is open or being committed.
 
-  tables::Transaction transaction_;  ///< Belongs to the thread that runs `task_`.
+  tables::Transaction transaction_;             ///< Belongs to the thread that runs `task_`.
   bool splits_ = false, is_migration_ = false;  ///< Of `transaction_`.
 };
 

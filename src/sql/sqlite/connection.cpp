@@ -55,13 +55,21 @@ Bytes change_counter(const Overlay& pages) {
 }
 
 /// Returns the definitions and root pages of all objects, or nothing if they cannot be read.
+/// It includes the counter of each FTS5 table's settings: after another connection has changed
+/// them, SQLite 3.40 runs one more query with the old rank function, whose name it has freed.
 std::optional<std::string> stored_schema(sqlite3* handle) {
   std::string all;
-  const auto add = [&all](sqlite3_stmt* row) {
-    all += text_at(row, 0) + ' ' + text_at(row, 1) + '\0';
+  std::vector<std::string> queries{"SELECT rootpage, sql, name FROM sqlite_schema"};
+  const auto add = [&](sqlite3_stmt* row) {
+    const std::string sql = text_at(row, 1);
+    all += text_at(row, 0) + ' ' + sql + '\0';
+    if (sql.ends_with("_data'(id INTEGER PRIMARY KEY, block BLOB)"))
+      queries.push_back(fmt::format("SELECT hex(substr(block, 1, 4)), '' FROM {} WHERE id = 10",
+                                    quote_name(text_at(row, 2))));
     return true;
   };
-  if (!execute(handle, "SELECT rootpage, sql FROM sqlite_schema", add)) return std::nullopt;
+  for (size_t i = 0; i < queries.size(); ++i)
+    if (!execute(handle, std::string(queries[i]), add)) return std::nullopt;
   return all;
 }
 

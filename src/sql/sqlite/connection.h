@@ -53,6 +53,11 @@ class Connection {
   /// These require an open transaction.
   bool foreign_keys() const;
   void set_foreign_keys(bool on);
+  /// The same for any flag of flags.h.
+  bool has_flag(std::string_view name) const {
+    return name == "foreign_keys" ? foreign_keys() : flags_.contains(name);
+  }
+  void set_flag(std::string_view name, bool on);
 
   /// Runs one statement and appends `{"changed":n,"last_id":id|null}`. If the statement returns
   /// rows, the object also has `"columns":[…],"rows":[[…],…],"more":…`.
@@ -104,7 +109,6 @@ class Connection {
   void suspend(Statement query);
   Result<Statement> prepare_to_run(std::string_view sql, const Bounds& bounds);
   Result<Changes> take_changes();
-  void set_flag(std::string_view name, bool on);
   Result<void> apply_like_flag(std::string_view sql);
   void ignore_like_case();
   void bound_glob(sqlite3_stmt* statement);
