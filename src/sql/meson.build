@@ -17,6 +17,7 @@ tables_lib = static_library('tables',
   'tables/transaction.cpp', 'tables/op_batch.cpp', 'tables/shared_schema_change.cpp',
   'tables/backfill.cpp', 'tables/migration.cpp', 'tables/migration_statements.cpp',
   'tables/own_schema.cpp', 'tables/own_schema_change.cpp', 'tables/storage_names.cpp', 'tables/triggers.cpp',
+  'tables/full_text.cpp', 'tables/full_text_rule.cpp', 'tables/full_text_writes.cpp', 'tables/key_generator.cpp', 'tables/seed_references.cpp',
   cpp_args: '-DSQLITE_ENABLE_PREUPDATE_HOOK',  # sqlite3.h declares its functions only with this.
   dependencies: [engine_dep, sql_dep, sqlite_dep])
 tables_dep = declare_dependency(link_with: tables_lib, dependencies: [engine_dep, sql_dep])

@@ -38,6 +38,9 @@ CREATE TRIGGER added AFTER INSERT ON note BEGIN
   INSERT INTO search(rowid, body) VALUES (new.id, new.body);
   INSERT INTO event VALUES ('added');
 END;
+CREATE VIRTUAL TABLE events USING fts5(what);
+CREATE TRIGGER logged AFTER INSERT ON event BEGIN INSERT INTO events(rowid, what) VALUES (new.rowid, new.what); END;
+INSERT INTO events(events, rank) VALUES ('rank', 'bm25(2.0)');
 """
 
 
@@ -149,6 +152,7 @@ class Migrations(DevicesCase):
             "SELECT * FROM alembic_version",
             "PRAGMA user_version",
             "SELECT rowid, body FROM search('tea')",
+            "SELECT event.what, rank != bm25(events) FROM events('added') JOIN event ON event.rowid = events.rowid",
             "SELECT name FROM sqlite_schema WHERE name NOT LIKE 'sqlite%' ORDER BY name",
         ):
             expected = self.rows(self.till, sql)
@@ -164,8 +168,16 @@ class Migrations(DevicesCase):
         self.till.call("channel.create", name="copy", type="tables", schema="own")
         for replace in (False, True):
             self.till.call("sql.import", channel="copy", file=file, replace=replace)
-            for sql in ("SELECT * FROM event", "SELECT * FROM alembic_version", "PRAGMA user_version", "SELECT body FROM search('tea')"):
+            searches = ("SELECT body FROM search('tea')", "SELECT what, rank FROM events('added')")
+            for sql in ("SELECT * FROM event", "SELECT * FROM alembic_version", "PRAGMA user_version", *searches):
                 self.assertEqual(self.rows(self.till, sql, "copy"), self.rows(self.till, sql), sql)
+
+    def test_an_import_refuses_text_that_only_an_index_has(self) -> None:
+        file = self.folder / "notes.db"
+        with contextlib.closing(sqlite3.connect(file)) as plain:
+            plain.executescript(NOTES + "INSERT INTO events VALUES ('only here');")
+        self.assertIn("do not replicate", self.till.ctl("sql", "import", "shop", str(file)).stderr)
+        self.assertEqual(self.rows(self.till, "SELECT name FROM sqlite_schema"), [["item"]])
 
     def test_a_purge_erases_a_backfill_that_lost_to_an_edit(self) -> None:
         self.till.call("channel.leave", channel="shop", force=True)

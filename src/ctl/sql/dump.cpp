@@ -119,6 +119,10 @@ bool is_external_content(std::span<const json::Value> schema, const std::string&
   });
 }
 
+bool is_fts5_with_text(std::string_view sql) {
+  return sql_module(sql) == "fts5" && !sql_fts5_content(sql);
+}
+
 /// New names for the tables that lost a conflict, because a `tables` channel reserves theirs.
 std::map<std::string, std::string> names_for_displaced(std::span<const json::Value> schema,
                                                        const std::string& only) {
@@ -198,6 +202,10 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
                       [&](const json::Value& row) { schema.push_back(row); });
   if (code != kDone) return code;
   if (progress.is_crdt) progress.renamed = names_for_displaced(schema, only);
+  // Hidden rowids differ between the replicas of a `tables` channel, but FTS5 may refer to them.
+  const bool omits_rowids = progress.is_crdt && std::ranges::none_of(schema, [](const auto& row) {
+                              return is_fts5_with_text(row.items[3].text);
+                            });
   std::vector<DumpedTable> tables;
   std::map<std::string, std::vector<std::string>> indexes;
   std::vector<std::string> last;  // views and triggers
@@ -221,10 +229,10 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
     if (code != kDone) return code;
     if (progress.is_crdt && sql_fts5_content(sql))  // Its rowids may change, like the hidden ones.
       last.push_back(fmt::format("INSERT INTO {0}({0}) VALUES('rebuild');", sql_quoted_name(name)));
-    if (type == "table")  // Hidden rowids differ between the replicas of a `tables` channel.
+    if (type == "table")
       tables.push_back({name,
                         sql,
-                        progress.is_crdt && cells[6].integer == 0 ? "" : cells[5].text,
+                        omits_rowids && cells[6].integer == 0 ? "" : cells[5].text,
                         cells[6].integer != 0,
                         {}});
     else
@@ -323,7 +331,19 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
       print_sql(fmt::format("INSERT INTO {0}({0},rank) VALUES({1},{2});", name, row.items[0].text,
                             row.items[1].text));
   }
-  return progress.is_crdt && !module.empty() ? kDone : dump_rows(table, progress);
+  if (const auto content = sql_fts5_content(table.sql); content && progress.is_crdt) {
+    // It fails with columnsize=0, which hides what the index holds.
+    const auto partial = session_.query(
+        fmt::format("select 1 where (select count(*) from {}) < (select count(*) from {})",
+                    sql_quoted_name(table.name + "_docsize"), sql_quoted_name(*content)));
+    if (partial && partial->ok && !member(partial->body, "rows").items.empty())
+      warn(fmt::format(
+          "{} leaves out some rows of {}, but in plain SQLite this dump indexes them all. For an "
+          "exact copy, use `ptwopctl sql export`.",
+          table.name, *content));
+  }
+  const bool is_rebuilt = progress.is_crdt && !module.empty() && !is_fts5_with_text(table.sql);
+  return is_rebuilt ? kDone : dump_rows(table, progress);
 }
 
 /// A page comes from the cursor of the one before, or else from a new query. There is no cursor

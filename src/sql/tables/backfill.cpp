@@ -18,12 +18,14 @@ enum class Verdict : uint8_t { fill, keep_stored, refuse };
 
 /// Decides on a value that differs from the one that the document would show. `was_shown` is false
 /// for a new column, in which the migration could not see what other devices have written.
-Verdict judge_value(const Column& column, const StoredCell& stored, BytesView value,
-                    bool was_shown) {
+Verdict judge_value(const Column& column, const StoredCell& stored, BytesView value, bool was_shown,
+                    const MigrationHistory& history) {
   const bool is_null = stored.strong == kNullCell || stored.strong == kUnsetCell;
   const bool is_gap = stored.strong.empty() || (is_null && column.not_null) ||
                       (stored.strong == kUnsetCell && was_shown);
   if (is_gap && (stored.weak.empty() || stored.weak == kNullCell)) return Verdict::fill;
+  // Another device's weak value may stem from this very migration, but not one of this device's.
+  if (is_gap && was_shown && history.runs.contains(stored.weak_name)) return Verdict::refuse;
   const bool repeats_backfill = stored.weak == value || stored.erased_weak == erased_cell(value);
   return !was_shown || is_null || repeats_backfill ? Verdict::keep_stored : Verdict::refuse;
 }
@@ -64,13 +66,15 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
   PTWOP_TRY(const auto object, types::row_object(state_, change.id, *stored, true));
   change.upon = stored->upon();
   // A seed that was deleted stays deleted.
-  if (!object && change.upon == 0)
+  if (!object && change.upon == 0) {
     change.patch =
         weak_patch(weak_name_,
                    object_of(table, row, [&](size_t i) { return !table.columns[i].in_key; }), true);
+    change.written = row;
+  }
   if (!object || !its.old) return change;
 
-  change.is_old = !inserted_.contains(change.id);
+  change.is_old = !seeds_.has_seed(change.id);
   const std::vector<StoredCell> cells = stored_cells(table, *object);
   std::set<size_t> filled;
   for (size_t i = 0; i < row.size(); ++i) {
@@ -84,11 +88,13 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
     }
     const bool was_shown =
         change.is_old && std::ranges::count(its.old->columns, column.member, &Column::member) > 0;
-    const Verdict verdict = judge_value(column, cells[i], row[i], was_shown);
+    const Verdict verdict = judge_value(column, cells[i], row[i], was_shown, history_);
     if (verdict == Verdict::refuse) return value_refusal(table, column, change.key);
     if (verdict == Verdict::fill || PTWOP_MUTANT(backfill_overwrites)) filled.insert(i);
   }
   if (filled.empty()) return change;
+  change.written.resize(row.size());
+  for (const size_t i : filled) change.written[i] = row[i];
   change.patch = object_of(table, row, [&](size_t i) { return filled.contains(i); });
   if (!PTWOP_MUTANT(backfill_overwrites))
     change.patch = weak_patch(weak_name_, change.patch, false);
@@ -118,11 +124,14 @@ Result<void> Backfill::scan(sqlite3* connection, const Table& table, const Cells
 Result<void> Backfill::check(sqlite3* connection, const Table& table) {
   int64_t missing = table.rows;
   bool has_ops = false;
-  PTWOP_CHECK(scan(connection, table, {}, [&](const Change& change) -> Result<bool> {
+  const auto visit = [&](const Change& change) -> Result<bool> {
     missing -= change.is_old;
     has_ops |= !change.patch.empty();
+    for (size_t i = 0; i < change.written.size(); ++i)
+      PTWOP_CHECK(references_.check(connection, table.now->columns[i], change.written[i]));
     return true;
-  }));
+  };
+  PTWOP_CHECK(scan(connection, table, {}, visit));
   if (missing > 0)
     return fail(Code::invalid_params,
                 "A migration may only fill gaps, because every device repeats it. This one deletes "

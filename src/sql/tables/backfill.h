@@ -5,24 +5,30 @@
 #include <deque>
 
 #include "sql/tables/op_batch.h"
-#include "sql/tables/view.h"
+#include "sql/tables/seed_log.h"
+#include "sql/tables/seed_references.h"
 
 namespace ptwop::tables {
 
 class Backfill {
  public:
-  Backfill(const View& view, std::string weak_name)
-      : state_(view.state()), weak_name_(std::move(weak_name)) {}
+  /// All must outlive this object. The values of a row in `seeds` may differ from its document's.
+  Backfill(const View& view, const std::string& weak_name, const MigrationHistory& history,
+           const SeedLog& seeds, SeedReferences& references)
+      : state_(view.state()),
+        weak_name_(weak_name),
+        history_(history),
+        seeds_(seeds),
+        references_(references) {}
 
   struct Table {
     const Definition* now;
     const Definition* old = nullptr;  ///< Null if the table is new on this device.
     int64_t rows = 0;                 ///< How many of its old rows must remain.
   };
-  /// The row is a seed, so its values may differ from those of its document.
-  void note_insert(std::string id) { inserted_.insert(std::move(id)); }
-  /// Fails if the migration has deleted a row of the table, or changed a value.
+  /// Fails if the migration has deleted a row of the table, changed a value, or assumed a key.
   Result<void> check(sqlite3* connection, const Table& table);
+  bool has_ops() const { return !pending_.empty(); }
   /// Adds some operations for the tables that have passed. Returns false once there are no more.
   Result<bool> add_ops(sqlite3* connection, OpBatch& batch);
 
@@ -33,6 +39,7 @@ class Backfill {
     bool is_old = false;  ///< The table had the row before the migration.
     Bytes patch = {};     ///< Empty if there is nothing to write.
     uint64_t upon = 0;
+    Cells written = {};  ///< The row, with empty cells where the patch leaves it as it is.
   };
   /// Visits the rows after the key `after`, until `visit` returns false.
   Result<void> scan(sqlite3* connection, const Table& table, const Cells& after,
@@ -40,8 +47,10 @@ class Backfill {
   Result<Change> compare(sqlite3* connection, const Table& table, const Cells& row) const;
 
   const engine::StateView state_;
-  const std::string weak_name_;
-  std::set<std::string> inserted_;
+  const std::string& weak_name_;
+  const MigrationHistory& history_;
+  const SeedLog& seeds_;
+  SeedReferences& references_;
   std::deque<Table> pending_;  ///< The tables that need operations...
   Cells written_key_;          ///< ...and the last row of the first one that has them.
 };

@@ -21,6 +21,25 @@ const Column* column_at(const Definition& table, BytesView path) {
   return column == table.columns.end() ? nullptr : &*column;
 }
 
+/// Returns a document's cells as a JSON object, for a row whose definition is unknown.
+std::string members_json(BytesView object) {
+  std::map<std::string_view, Value> values;
+  const auto add = [&values](std::string_view member, BytesView cell) {
+    if (const auto value = decode_cell(cell); value && !is_weak(member))
+      values.emplace(member, *value);
+  };
+  each_member(object, add);
+  each_member(object, [&](std::string_view member, BytesView cells) {
+    if (is_weak(member)) each_member(cells, add);
+  });
+  std::string out = "{";
+  for (const auto& [member, value] : values) {
+    json::append_string(out += out.size() > 1 ? "," : "", member);
+    value.append_json(out += ':');
+  }
+  return out + '}';
+}
+
 }  // namespace
 
 bool is_moot(const Definition& table, const std::optional<Bytes>& object,
@@ -46,8 +65,11 @@ Result<std::vector<Conflict>> ConflictSearch::next() {
       PTWOP_TRY(const bool more, orphans.empty() ? false : find_lost_values(orphans));
       if (!more) orphans_ = orphans;
       if (orphans.empty()) stage_ = schema_->own ? Stage::hidden : Stage::constraints;
+    } else if (stage_ == Stage::former) {
+      PTWOP_TRY(const bool more, wants("rejected") ? find_former_rows() : false);
+      if (!more) stage_ = Stage::constraints;
     } else if (table_ == schema_->tables.end()) {
-      stage_ = stage_ == Stage::values ? Stage::orphans : Stage::constraints;
+      stage_ = stage_ == Stage::values ? Stage::orphans : Stage::former;
       table_ = schema_->tables.begin();
     } else {
       const Definition& table = table_->second;
@@ -160,6 +182,27 @@ Result<bool> ConflictSearch::find_hidden_rows(const Definition& table) {
   return !hidden_.empty();
 }
 
+Result<bool> ConflictSearch::find_former_rows() {
+  PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
+  const std::string from = after_ ? *std::exchange(after_, {}) + '\0' : "";
+  for (const std::string& prefix : schema_->own->history.former_keys) {
+    const std::string stored = prefix.substr(0, prefix.find(kSeparator) + 1);
+    const auto table = schema_->tables.lower_bound(stored);
+    if (table == schema_->tables.end() || !table->first.starts_with(stored)) continue;
+    const auto add = [&](BytesView id, const types::DocRow& row, BytesView object) {
+      found_.push_back({"rejected", table->second.name(), key_in_id(id), "",
+                        encode_cell(Value::of_text(members_json(object))),
+                        "An older version wrote it, with the table's former primary key.",
+                        row.shown_writer, row.shown.id.time >> 16, std::string(id)});
+      if (found_.size() >= kRowsPerConflictPage) after_ = id;
+      return !after_;
+    };
+    PTWOP_CHECK(each_stored_row(state_, prefix, from, add));
+    if (after_) return true;
+  }
+  return false;
+}
+
 Result<void> ConflictSearch::find_in_schema() {
   PTWOP_TRY(const Notes unknown, view_.notes({&kMemberNote, 1}));
   for (const auto& [key, member] : unknown)
@@ -169,6 +212,11 @@ Result<void> ConflictSearch::find_in_schema() {
                         .column = member,
                         .detail = "Other devices write this column, and omit one of this device's. "
                                   "Run the same migrations on all devices."});
+  for (const FullText& index : schema_->own ? schema_->own->full_texts : std::vector<FullText>())
+    if (!index.problem.empty())
+      found_.push_back({.kind = "schema",
+                        .table = index.object.name,
+                        .detail = index.problem + ". Until it does, all rows are indexed."});
   for (const SchemaConflict& one : schema_->conflicts)
     found_.push_back({"schema",
                       one.table,
@@ -306,7 +354,9 @@ Result<std::vector<Conflict>> find_waiting_rows(const types::StateReader& state,
         prefix = prefix_of(id);
         name = id.substr(0, id.find(kSeparator));
         from = types::after_prefix(prefix);
-        if (schema.table_of(id) || schema.has_dropped(name)) return false;
+        if (schema.table_of(id) || schema.has_dropped(name) ||
+            (schema.own && schema.own->history.former_keys.contains(prefix)))
+          return false;
       }
       if (!id.starts_with(prefix)) return false;
       const auto row = types::doc_row_from(stored);
@@ -338,7 +388,13 @@ Result<size_t> count_derived_conflicts(const View& view) {
   }
   PTWOP_TRY(const Notes hidden, view.notes({&kHiddenNote, 1}));
   PTWOP_TRY(const Notes unknown, view.notes({&kMemberNote, 1}));
-  return hidden.size() + unknown.size();
+  size_t count = hidden.size() + unknown.size();
+  for (const FullText& index : schema->own->full_texts) count += index.problem.empty() ? 0 : 1;
+  for (const std::string& prefix : schema->own->history.former_keys)
+    if (!schema->has_dropped(prefix.substr(0, prefix.find(kSeparator))))
+      PTWOP_CHECK(
+          each_stored_row(view.state(), prefix, {}, [&count](auto&&...) { return ++count > 0; }));
+  return count;
 }
 
 }  // namespace ptwop::tables

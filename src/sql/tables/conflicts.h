@@ -44,7 +44,7 @@ class ConflictSearch {
   Result<std::vector<Conflict>> next();
 
  private:
-  enum class Stage : uint8_t { schema, values, orphans, hidden, constraints, done };
+  enum class Stage : uint8_t { schema, values, orphans, hidden, former, constraints, done };
   bool wants(std::string_view kind) const { return !filter_.kind || kind == *filter_.kind; }
   bool wants(const Definition& table) const {
     return !filter_.table || table.name() == *filter_.table;
@@ -61,6 +61,8 @@ class ConflictSearch {
   Result<void> add_lost_values(const std::string& id, const types::DocConflicts& conflicts);
   /// The same for hidden rows.
   Result<bool> find_hidden_rows(const Definition& table);
+  /// The same for the rows that have a table's former primary key.
+  Result<bool> find_former_rows();
   Result<void> find_broken_constraints();
   Result<void> find_failed_checks(const Definition& table);
   Result<void> find_dangling_rows(const Definition& table);

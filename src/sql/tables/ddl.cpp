@@ -41,6 +41,12 @@ bool has_term(std::string_view text, std::initializer_list<std::string_view> wor
   return std::ranges::any_of(terms_of(text), [&](const auto& term) { return term.is(words); });
 }
 
+bool has_token(std::string_view text, std::initializer_list<std::string_view> words) {
+  while (const sql::Token token = sql::take_token(text))
+    if (token.is(words)) return true;
+  return false;
+}
+
 std::string normalized(std::string_view text) {
   std::string out;
   for (; const sql::Token token = sql::take_token(text); out += ' ')
@@ -100,6 +106,15 @@ std::optional<TableText> split_table(std::string_view sql) {
   return text;
 }
 
+bool sets_header(std::string_view sql) {
+  if (!sql::take_verb(sql).is({"pragma"})) return false;
+  const auto terms = terms_of(sql);
+  const auto name = std::ranges::find_if(terms, [](const sql::Token& term) {
+    return lower(name_of(term)) == "user_version" || lower(name_of(term)) == "application_id";
+  });
+  return terms.end() - name > 1 && !name[1].is({";"});
+}
+
 std::string table_of_index(std::string_view sql) {
   const auto terms = terms_of(sql);
   const auto on = std::ranges::find_if(terms, [](const sql::Token& one) { return one.is({"on"}); });
@@ -112,6 +127,74 @@ std::string as_insert(std::string_view sql) {
   const auto as = std::ranges::find_if(terms, [](const sql::Token& one) { return one.is({"as"}); });
   if (as == terms.begin() || as == terms.end()) return {};
   return fmt::format("INSERT INTO {} {}", as[-1].source, text_of({as + 1, terms.end()}));
+}
+
+std::string column_of_new(std::string_view expression) {
+  const auto terms = terms_of(expression);
+  const bool is_column =
+      terms.size() == 3 && lower(name_of(terms[0])) == "new" && terms[1].is({"."});
+  return is_column ? name_of(terms[2]) : "";
+}
+
+bool is_plain_value(std::string_view expression) {
+  return expression == "1" || lower(std::string(expression)) == "null" ||
+         !column_of_new(expression).empty();
+}
+
+std::string replace_new(std::string_view text,
+                        const std::function<std::string(const std::string&)>& replace) {
+  std::string out;
+  auto copied = text.begin();
+  for (std::string_view rest = text; const sql::Token token = sql::take_token(rest);) {
+    std::string_view after = rest;
+    if (lower(name_of(token)) != "new" || !sql::take_token(after).is({"."})) continue;
+    const sql::Token column = sql::take_token(after);
+    if (column.is({"*"})) continue;
+    out.append(copied, token.source.begin()) += replace(name_of(column));
+    copied = (rest = after).begin();
+  }
+  return out.append(copied, text.end());
+}
+
+std::vector<std::string_view> fts5_arguments(std::string_view sql) {
+  const auto terms = terms_of(sql);
+  if (terms.size() < 2 || !is_group(terms.back()) || lower(name_of(terms.end()[-2])) != "fts5")
+    return {};
+  return items_of(terms.back());
+}
+
+std::optional<std::string> fts5_option(std::string_view sql, std::string_view name) {
+  for (const std::string_view item : fts5_arguments(sql))
+    if (const auto parts = terms_of(item);
+        parts.size() > 1 && parts[0].is({name}) && parts[1].is({"="}))
+      return parts.size() > 2 ? name_of(parts[2]) : "";
+  return std::nullopt;
+}
+
+TriggerText split_trigger(std::string_view sql) {
+  const auto terms = terms_of(sql);
+  const auto end = terms.end();
+  const auto find = [end](auto from, std::initializer_list<std::string_view> words) {
+    return std::find_if(from, end, [&](const sql::Token& term) { return term.is(words); });
+  };
+  const auto head = terms.begin() + std::min(std::ssize(terms), ptrdiff_t{3});
+  const auto event = find(head, {"insert", "update", "delete"}), on = find(event, {"on"});
+  if (end - on < 4) return {};
+  const auto table = on + (on[2].is({"."}) ? 3 : 1);
+  // BEGIN can also be a name.
+  const auto begin = std::adjacent_find(table + 1, end, [](const auto& one, const auto& next) {
+    return one.is({"begin"}) &&
+           next.is({"insert", "replace", "update", "delete", "select", "values", "with"});
+  });
+  if (begin == end) return {};
+  TriggerText text{head == event ? "before" : lower(name_of(*head)), lower(name_of(*event)),
+                   name_of(*table), text_of({head, begin})};
+  if (const auto when = find(table + 1, {"when"}); when < begin)
+    text.condition = text_of({when + 1, begin});
+  for (auto from = begin + 1, until = find(from, {";"}); until != end;
+       from = until + 1, until = find(from, {";"}))
+    text.statements.push_back(text_of({from, until}));
+  return text;
 }
 
 std::string join_table(const TableText& text) {

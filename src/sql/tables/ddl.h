@@ -1,6 +1,8 @@
 // Takes SQL text apart at its parentheses and commas. It accepts any text, so callers let SQLite
 // check the syntax.
 #pragma once
+#include <functional>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -22,6 +24,8 @@ std::string_view text_of(Terms terms);
 std::vector<std::string_view> items_of(const sql::Token& group);
 /// Whether one of the terms of `text` is one of these lower-case keywords.
 bool has_term(std::string_view text, std::initializer_list<std::string_view> words);
+/// The same for its tokens, which include those in parentheses.
+bool has_token(std::string_view text, std::initializer_list<std::string_view> words);
 /// Returns a form of `text` that ignores whitespace, comments, the quoting of names, and case.
 std::string normalized(std::string_view text);
 
@@ -30,11 +34,38 @@ size_t count_tokens(std::string_view text);
 /// Returns the columns, in lower case, that a statement sets from their old value with +, - or ||.
 std::set<std::string> incremented_columns(std::string_view sql);
 
+/// Whether it is a PRAGMA that writes to the database's header, which is not replicated.
+bool sets_header(std::string_view sql);
+
 /// Returns the name after ON in a CREATE INDEX statement, or an empty string.
 std::string table_of_index(std::string_view sql);
 
 /// Returns the INSERT that fills the table of a `CREATE TABLE … AS`, or an empty string.
 std::string as_insert(std::string_view sql);
+
+/// Returns the column of `new.column`, or an empty string for any other expression.
+std::string column_of_new(std::string_view expression);
+/// Whether it is that, 1 or NULL.
+bool is_plain_value(std::string_view expression);
+/// Replaces each `new.column` with the result of `replace`, which takes the column's name.
+std::string replace_new(std::string_view text,
+                        const std::function<std::string(const std::string&)>& replace);
+
+/// Returns the arguments of `CREATE VIRTUAL TABLE … USING fts5(…)`, or none for other statements.
+std::vector<std::string_view> fts5_arguments(std::string_view sql);
+/// Returns the value of its argument `name = value`.
+std::optional<std::string> fts5_option(std::string_view sql, std::string_view name);
+
+/// The parts of a CREATE TRIGGER statement.
+struct TriggerText {
+  std::string timing, event;  ///< before, after or instead, and insert, update or delete.
+  std::string table;
+  std::string_view head;       ///< All between its name and BEGIN.
+  std::string_view condition;  ///< Empty if it has no WHEN.
+  std::vector<std::string_view> statements;
+};
+/// Takes the statement as sqlite_schema stores it.
+TriggerText split_trigger(std::string_view sql);
 
 /// The parts of a CREATE TABLE statement.
 struct TableText {

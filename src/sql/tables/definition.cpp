@@ -191,6 +191,16 @@ const Column* Definition::column_named(std::string_view wanted) const {
   return found == columns.end() ? nullptr : &*found;
 }
 
+bool Definition::is_rowid(std::string_view wanted) const {
+  if (const Column* const column = column_named(wanted)) return column->in_key && is_keyed_by_rowid;
+  return sql::Token{.source = wanted}.is({"rowid", "oid", "_rowid_"});
+}
+
+int64_t Definition::start() const {
+  const Value value = value_of(columns[key.front()].constant);
+  return is_autoincrement && value.is_integer() ? std::max<int64_t>(value.integer, 0) : 0;
+}
+
 std::string Definition::displaced_name() const {
   return std::string(prefix).replace(prefix.find(kSeparator), 1, kDisplaced);
 }
@@ -232,6 +242,9 @@ Result<Definition> describe_table(std::string_view sql, SchemaKind kind) {
     return not_a_definition();
   PTWOP_CHECK(read_columns(scratch.get(), table));
   PTWOP_CHECK(read_key(scratch.get(), table));
+  PTWOP_TRY(
+      table.is_autoincrement,
+      sql::finds_row(scratch.get(), "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'"));
   return table;
 }
 

@@ -20,7 +20,7 @@ struct Column {
   bool in_key = false;
   Bytes fallback{kNullCell};  ///< Its value in a row that lacks it: its default, if constant.
   size_t position = 0;        ///< In TableText::columns.
-  Bytes constant = {};        ///< See StoredColumn.
+  Bytes constant = {};        ///< See StoredColumn, and Definition::start().
 };
 
 /// Whether the members of a channel share their schema, or each has its own.
@@ -42,13 +42,19 @@ struct Definition {
   // Only with `schema=own`:
   bool is_own = false, has_hidden_key = false;
   bool has_unique = false;  ///< Beyond the primary key.
+  bool is_autoincrement = false;
   bool has_full_text = false;
+  std::string full_text_rules = {};  ///< Of the FTS5 tables that are no plain mirror of its rows.
   /// The CREATE INDEX statements whose index can refuse a row.
   std::vector<std::string> strict_indexes = {};
   std::set<std::string, std::less<>> known_members = {};  ///< Including those of dropped columns.
 
   /// Returns null if there is no such column.
   const Column* column_named(std::string_view name) const;
+  /// Whether this name, as in `new.name`, stands for the rowid.
+  bool is_rowid(std::string_view name) const;
+  /// Returns the value that the app has written to sqlite_sequence, or 0.
+  int64_t start() const;
   const std::string& name() const { return text.name; }
   /// The table's name while another table has taken its original one.
   std::string displaced_name() const;

@@ -11,7 +11,6 @@
 #include "sql/tables/conflicts.h"
 #include "sql/tables/hidden_rows.h"
 #include "sql/tables/row.h"
-#include "sql/tables/triggers.h"
 #include "types/keys.h"
 
 namespace ptwop::tables {
@@ -63,12 +62,15 @@ std::string without_not_null(const std::string& text, const Column& column) {
                      sql::quote_name(column.name));
 }
 
+// `excluded` would not do: SQLite 3.40 turns its integers into reals, in the wrong column, if the
+// table has a virtual one.
 std::string upsert_of(const Definition& table) {
   std::string updates;
-  for (const Column& column : table.columns) {
+  for (size_t i = 0; i < table.columns.size(); ++i) {
+    const Column& column = table.columns[i];
     if (column.in_key && table.is_keyed_by_rowid) continue;
-    updates += fmt::format("{0}{1} = excluded.{1}", updates.empty() ? "UPDATE SET " : ", ",
-                           sql::quote_name(column.name));
+    updates += fmt::format("{}{} = ?{}", updates.empty() ? "UPDATE SET " : ", ",
+                           sql::quote_name(column.name), i + 1);
   }
   return fmt::format("INSERT OR ABORT {} ON CONFLICT {} DO {}", table.into_values(),
                      table.is_own ? '(' + table.key_list() + ')' : "",
@@ -79,8 +81,10 @@ std::string upsert_of(const Definition& table) {
 Bytes signature_of(const Definition& table) {
   ipld::CborWriter out;
   out.bytes(table.sql);
-  for (const Column& column : table.columns) out.bytes(column.member).bytes(column.constant);
+  for (const Column& column : table.columns)
+    out.bytes(column.member).bytes(column.in_key ? BytesView() : column.constant);
   for (const std::string& index : table.strict_indexes) out.bytes(index);
+  if (!table.full_text_rules.empty()) out.bytes(table.full_text_rules);
   return ipld::sha256(out.out());
 }
 
@@ -97,7 +101,7 @@ Result<void> set_up_derivation(sqlite3* connection) {
   for (const char* const pragma :
        {"PRAGMA journal_mode=OFF", "PRAGMA secure_delete=ON", "PRAGMA ignore_check_constraints=ON"})
     PTWOP_CHECK(execute(connection, pragma));
-  return {};
+  return add_full_text_function(connection);
 }
 
 class Derivation {
@@ -169,11 +173,7 @@ class Derivation {
         if (object.type == "table") kept.insert(lower(object.name));
       }
     }
-    for (const SchemaObject& object : objects) {
-      if (!object.is_virtual()) continue;
-      PTWOP_TRY(const std::string content, content_table_of(object));
-      if (!kept.contains(lower(content))) PTWOP_CHECK(drop(object));
-    }
+    if (schema_.own) PTWOP_CHECK(drop_outdated_full_texts(kept));
     std::erase_if(notes_, [&](const auto& note) {
       const Definition* const table = schema_.table_of(BytesView(note.first).substr(1));
       return note.first.front() != kSchemaNote && !(table && kept.contains(lower(table->name())));
@@ -200,22 +200,44 @@ class Derivation {
                    fmt::format("DROP {} IF EXISTS {}", object.type, sql::quote_name(object.name)));
   }
 
+  /// `kept` has the lower-case names of the tables that keep their rows.
+  Result<void> drop_outdated_full_texts(const std::set<std::string>& kept) {
+    for (const FullText& index : schema_.own->full_texts) {
+      if (!kept.contains(lower(index.object.name))) continue;
+      PTWOP_TRY(
+          const bool is_stale,
+          index.source.empty()
+              ? sql::finds_row(connection_, "SELECT 1 FROM " + sql::quote_name(index.object.name))
+              : !kept.contains(lower(index.source)));
+      if (is_stale) PTWOP_CHECK(drop(index.object));
+    }
+    return {};
+  }
+
   Result<void> prepare_own() {
     hidden_.emplace(state_, notes_);
     PTWOP_TRY(const auto objects, read_objects(connection_));
-    for (const SchemaObject& object : objects)
-      if (object.is_virtual()) PTWOP_CHECK(maintain_full_text(connection_, object));
+    for (const FullText& index : schema_.own->full_texts)
+      if (std::ranges::count(objects, index.object) > 0)
+        PTWOP_CHECK(maintain_full_text(connection_, index));
     return {};
   }
 
   Result<void> create_objects() {
     PTWOP_TRY(const auto objects, read_objects(connection_));
     for (const SchemaObject& object : schema_.objects)
-      if (std::ranges::find(objects, object) == objects.end())
-        PTWOP_CHECK(create_object(connection_, object));
+      if (std::ranges::count(objects, object) == 0) PTWOP_CHECK(execute(connection_, object.sql));
     if (!schema_.own) return {};
     const Bytes hash = ipld::sha256(schema_.own->record);
-    if (std::exchange(notes_[Bytes(1, kSchemaNote)], hash) == hash) return {};
+    bool has_state = std::exchange(notes_[Bytes(1, kSchemaNote)], hash) == hash;
+    for (const FullText& index : schema_.own->full_texts) {
+      if (std::ranges::count(objects, index.object) > 0) continue;
+      PTWOP_CHECK(fill_full_text(connection_, index));
+      has_state = false;
+    }
+    if (has_state) return {};
+    for (const FullText& index : schema_.own->full_texts)
+      PTWOP_CHECK(reset_rank(connection_, index));
     for (const std::string& statement : schema_.own->local_state)
       PTWOP_CHECK(execute(connection_, statement));
     return {};

@@ -2,82 +2,48 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <sqlite3.h>
 
 #include "ipld/cid.h"
 
 namespace ptwop::tables {
 namespace {
 
-int64_t key_from(BytesView text) {
-  constexpr uint64_t kKeyMax = (uint64_t{1} << 53) - 1;
-  return static_cast<int64_t>(1 + read_be64(ipld::sha256(text)) % kKeyMax);
+/// Returns the argument that names the table for a KeyGenerator.
+std::string name_argument(const Definition& table) {
+  return fmt::format("CAST(x'{}' AS TEXT)", hex(table.name()));
 }
 
-void generate_key(sqlite3_context* to, int, sqlite3_value** given) {
-  if (sqlite3_value_type(*given) != SQLITE_NULL) return sqlite3_result_value(to, *given);
-  KeySequence& keys = *static_cast<KeySequence*>(sqlite3_user_data(to));
-  sqlite3_result_int64(to, key_from(keys.seed + std::to_string(keys.taken++)));
-}
+/// A call that generates a key.
+struct KeyCall {
+  const char* function;
+  std::string arguments;  ///< Those after the given key.
+};
 
-/// Its arguments are the given key, the table's name, and the row's values.
-void hash_key(sqlite3_context* to, int count, sqlite3_value** arguments) {
-  if (count < 2) return sqlite3_result_error(to, "ptwop_hashed_key needs a table", -1);
-  if (sqlite3_value_type(*arguments) != SQLITE_NULL) return sqlite3_result_value(to, *arguments);
-  const std::string table(Value::of(arguments[1]).bytes);
-  Bytes values;
-  for (int i = 2; i < count; ++i) values += encode_cell(Value::of(arguments[i]));
-  if (auto& repeats = static_cast<KeySequence*>(sqlite3_user_data(to))->repeats) {
-    const uint32_t earlier = (*repeats)[read_be64(ipld::sha256(table + values))]++;
-    return sqlite3_result_int64(to, key_from(earlier ? values + std::to_string(earlier) : values));
-  }
-  // The row with that key may have other values by now.
-  const int64_t key = key_from(values);
-  const auto is_taken = sql::finds_row(
-      sqlite3_context_db_handle(to),
-      fmt::format("SELECT 1 FROM {} WHERE {} = {}", sql::quote_name(table), kHiddenKey, key));
-  if (!is_taken) return sqlite3_result_error(to, is_taken.error().message.c_str(), -1);
-  *is_taken ? generate_key(to, 1, arguments) : sqlite3_result_int64(to, key);
-}
-
-/// Whether `item` of a column list names the key.
-bool names_key(const Definition& table, std::string_view item) {
-  const std::string name = lower(name_of(sql::take_token(item)));
-  if (const Column* const column = table.column_named(name)) return column->in_key;
-  return name == "rowid" || name == "oid" || name == "_rowid_";
-}
-
-/// Returns `items` as a list, with the one at `key` passed through a function. `key` may be the
-/// position after the last item. `hashed` is empty, or the other arguments of hash_key().
+/// Returns `items` as a list, with the one at `key` passed through `call`. `key` may be the
+/// position after the last item.
 template <class Text>
-std::string with_key(const std::vector<Text>& items, size_t key, std::string_view hashed = {}) {
+std::string with_key(const std::vector<Text>& items, size_t key, const KeyCall& call) {
   std::string out;
   for (size_t i = 0; i < std::max(items.size(), key + 1); ++i) {
     const std::string_view item = i < items.size() ? std::string_view(items[i]) : "NULL";
     if (i > 0) out += ", ";
-    if (i == key) out += hashed.empty() ? "ptwop_key(" : "ptwop_hashed_key(";
-    out += item;
-    if (i == key) out.append(hashed) += ')';
+    out += i == key ? fmt::format("{}({}, {})", call.function, item, call.arguments) : item;
   }
   return out;
 }
 
-/// `count` is the number of values in each row of `source`. Keys are hashed if `table` is set.
-std::optional<std::string> source_with_key(Terms source, size_t key, size_t count,
-                                           const Definition* table) {
+/// `count` is the number of values in each row of `source`.
+std::optional<std::string> source_with_key(Terms source, size_t key, size_t count, KeyCall call) {
   constexpr size_t kHashedValuesMax = 100;  // SQLite limits the arguments of a function.
-  bool is_list = !table && source.front().is({"values"}) && source.size() % 2 == 0;
+  const bool hashes = call.function == kHashedKeyFunction;
+  bool is_list = !hashes && source.front().is({"values"}) && source.size() % 2 == 0;
   for (size_t i = 1; is_list && i < source.size(); ++i)
     is_list = i % 2 == 1 ? is_group(source[i]) : source[i].is({","});
   if (!is_list) {
     std::vector<std::string> names;
     for (size_t i = 0; i < count; ++i) names.push_back(fmt::format("c{}", i));
-    std::string hashed;
-    if (table) {
-      hashed = fmt::format(", CAST(x'{}' AS TEXT)", hex(table->name()));
-      for (size_t i = 0; i < std::min(count, kHashedValuesMax); ++i)
-        if (i != key) hashed += ", " + names[i];
-    }
+    for (size_t i = 0; hashes && i < std::min(count, kHashedValuesMax); ++i)
+      if (i != key) call.arguments += ", " + names[i];
     // As a subquery, a compound would convert all values to the affinities of its first arm
     // that has any. BLOB converts nothing.
     const auto arm = std::ranges::find_if(source, [](auto& one) {
@@ -90,24 +56,18 @@ std::optional<std::string> source_with_key(Terms source, size_t key, size_t coun
             : "";
     return fmt::format("WITH ptwop_rows({}) AS ({} {} {}) SELECT {} FROM ptwop_rows WHERE 1",
                        fmt::join(names, ", "), text_of({source.begin(), arm}), neutral,
-                       text_of({arm, source.end()}), with_key(names, key, hashed));
+                       text_of({arm, source.end()}), with_key(names, key, call));
   }
   std::string out = "VALUES";
   for (size_t i = 1; i < source.size(); i += 2) {
     const auto items = items_of(source[i]);
     if (items.size() != count) return std::nullopt;  // SQLite refuses the original.
-    out.append(i > 1 ? ", (" : " (").append(with_key(items, key)).append(")");
+    out.append(i > 1 ? ", (" : " (").append(with_key(items, key, call)).append(")");
   }
   return out;
 }
 
 }  // namespace
-
-Result<void> add_key_functions(sqlite3* connection, KeySequence& keys) {
-  PTWOP_CHECK(
-      sql::add_function(connection, "ptwop_key", 1, SQLITE_DIRECTONLY, &keys, generate_key));
-  return sql::add_function(connection, "ptwop_hashed_key", -1, SQLITE_DIRECTONLY, &keys, hash_key);
-}
 
 Insert parse_insert(Terms terms, const FindTable& find) {
   const auto is = [&](size_t at, std::initializer_list<std::string_view> words) {
@@ -121,6 +81,7 @@ Insert parse_insert(Terms terms, const FindTable& find) {
   at += is(at + 2, {"."}) ? 3 : 1;
   if (at >= terms.size()) return {};
   Insert insert{find(lower(name_of(terms[at]))), &terms[into]};
+  insert.name = name_of(terms[at]);
   at += is(at + 1, {"as"}) ? 3 : 1;
   if (at < terms.size() && is_group(terms[at])) insert.columns = &terms[at++];
   const auto is_upsert = [&](size_t on) {
@@ -136,9 +97,9 @@ Insert parse_insert(Terms terms, const FindTable& find) {
   return insert;
 }
 
-std::string with_generated_keys(std::string_view sql, const FindTable& find, bool is_seed) {
+std::string with_generated_keys(std::string_view sql, const FindTable& find, InsertKind kind) {
   const auto terms = terms_of(sql);
-  const auto [table, into, columns, source, ignores] = parse_insert(terms, find);
+  const auto [table, into, columns, source, ignores, name] = parse_insert(terms, find);
   if (!table || !table->is_keyed_by_rowid) return std::string(sql);
 
   const std::string_view old = text_of(source);
@@ -146,8 +107,9 @@ std::string with_generated_keys(std::string_view sql, const FindTable& find, boo
   size_t key = table->key.front(), count = table->columns.size();
   if (columns) {
     const auto names = items_of(*columns);
-    const auto named = std::find_if(names.rbegin(), names.rend(),
-                                    [of = table](auto name) { return names_key(*of, name); });
+    const auto named = std::find_if(names.rbegin(), names.rend(), [of = table](auto item) {
+      return of->is_rowid(name_of(sql::take_token(item)));
+    });
     count = names.size();
     key = named == names.rend() ? count : static_cast<size_t>(names.rend() - named) - 1;
     if (key == count)
@@ -159,12 +121,41 @@ std::string with_generated_keys(std::string_view sql, const FindTable& find, boo
     before += fmt::format(" ({})", table->column_list());
     --count;
   }
-  const bool hashes = is_seed || (ignores && table->has_unique);
-  const auto rewritten = is_default
-                             ? fmt::format("({}) VALUES (ptwop_key(NULL))", table->key_list())
-                             : source_with_key(source, key, count, hashes ? table : nullptr);
+  const bool hashes = kind != InsertKind::ordinary || (ignores && table->has_unique);
+  const KeyCall call{hashes ? kHashedKeyFunction : kKeyFunction, name_argument(*table)};
+  const auto rewritten = is_default ? fmt::format("({}) VALUES ({})", table->key_list(),
+                                                  with_key(std::vector<std::string>(), 0, call))
+                                    : source_with_key(source, key, count, call);
   if (!rewritten) return std::string(sql);
-  return fmt::format("{} {} {}", before, *rewritten, std::string_view(old.end(), sql.end()));
+  const std::string_view after(old.end(), sql.end());
+  // If REPLACE covers the key, SQLite 3.40 may skip the check of a foreign key with SET NULL.
+  const bool may_skip_check =
+      kind == InsertKind::ordinary && into[-1].is({"replace"}) && has_token(table->sql, {"set"});
+  const bool skips_existing = (kind == InsertKind::quiet_seed || may_skip_check) && key == count &&
+                              !has_term(after, {"conflict"});
+  return fmt::format("{} {} {} {}", before, *rewritten,
+                     skips_existing ? "ON CONFLICT (" + table->key_list() + ") DO NOTHING" : "",
+                     after);
+}
+
+std::string with_given_key(std::string_view trigger, const Definition& table) {
+  if (!table.is_keyed_by_rowid) return std::string(trigger);
+  return replace_new(trigger, [&table](const std::string& column) {
+    const std::string value = "new." + sql::quote_name(column);
+    return table.is_rowid(column) ? fmt::format("CAST({}({}, {}) AS INTEGER)", kGivenKeyFunction,
+                                                value, name_argument(table))
+                                  : value;
+  });
+}
+
+std::optional<std::string> or_replace(std::string_view sql) {
+  const auto terms = terms_of(sql);
+  const sql::Token* const into =
+      parse_insert(terms, [](const std::string&) { return nullptr; }).into;
+  if (!into || !into[-1].is({"insert", "abort", "fail"})) return std::nullopt;
+  return fmt::format("{}{} {}", std::string_view(sql.begin(), into[-1].source.begin()),
+                     into[-1].is({"insert"}) ? "INSERT OR REPLACE" : "REPLACE",
+                     std::string_view(into->source.begin(), sql.end()));
 }
 
 }  // namespace ptwop::tables

@@ -1,24 +1,14 @@
-// Random values for an INTEGER PRIMARY KEY. SQLite would pick the highest key plus one, which is
-// the same on two devices. It has no setting for this, so INSERT statements are rewritten.
+// SQLite gives a new row the highest key plus one, which is the same on two devices. It has no
+// setting for this, so INSERT statements are rewritten to call a KeyGenerator.
 #pragma once
 #include <functional>
-#include <unordered_map>
 
 #include "sql/tables/definition.h"
 
 namespace ptwop::tables {
 
-/// A sequence of random keys from 1 to 2^53 - 1, which `seed` determines.
-struct KeySequence {
-  static constexpr size_t kSeedBytes = 16;
-  Bytes seed;
-  uint64_t taken = 0;
-  /// Set in a migration: how often it has inserted each row, by the hash of its values.
-  std::optional<std::unordered_map<uint64_t, uint32_t>> repeats;
-};
-
-/// Registers the functions that rewritten statements call. `keys` must outlive the connection.
-Result<void> add_key_functions(sqlite3* connection, KeySequence& keys);
+inline constexpr const char *kKeyFunction = "ptwop_key", *kHashedKeyFunction = "ptwop_hashed_key",
+                            *kGivenKeyFunction = "ptwop_given_key";
 
 /// Takes a table's name in lower case. Returns null if there is no such table.
 using FindTable = std::function<const Definition*(const std::string&)>;
@@ -30,14 +20,26 @@ struct Insert {
   const sql::Token* columns = nullptr;  ///< Null if they are not named.
   Terms source = {};                    ///< Up to an upsert clause, RETURNING or the end.
   bool ignores = false;                 ///< It leaves an existing row as it is.
+  std::string name = {};                ///< Of the table, even if that is unknown.
 };
 Insert parse_insert(Terms terms, const FindTable& find);
+
+/// A migration's rows are seeds. A `quiet_seed` that exists already is skipped, so nothing may
+/// depend on its insertion.
+enum class InsertKind : uint8_t { ordinary, seed, quiet_seed };
 
 /// Returns an equivalent of `sql` that replaces a missing or NULL key with a generated one.
 /// Returns `sql` itself if it is not an INSERT into a table with such a key.
 ///
 /// The key is a hash of the inserted values for a seed, and for a row that UNIQUE may make the
 /// statement ignore. Devices that insert the same row then agree on its key.
-std::string with_generated_keys(std::string_view sql, const FindTable& find, bool is_seed = false);
+std::string with_generated_keys(std::string_view sql, const FindTable& find,
+                                InsertKind kind = InsertKind::ordinary);
+
+/// Returns the text of a BEFORE INSERT trigger in which a generated key reads as -1, as in SQLite.
+std::string with_given_key(std::string_view trigger, const Definition& table);
+
+/// Returns the statement with OR REPLACE, if it is an INSERT that would fail on a duplicate.
+std::optional<std::string> or_replace(std::string_view sql);
 
 }  // namespace ptwop::tables

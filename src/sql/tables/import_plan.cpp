@@ -57,6 +57,7 @@ class ImportPlanner {
       else
         plan_.omitted.push_back(subject);
     }
+    if (schema_.own) PTWOP_CHECK(add_full_texts());
     if (takes_version_)
       for (std::string& sql : state) plan_.steps.push_back({"journal", std::move(sql)});
     return std::move(plan_);
@@ -133,6 +134,7 @@ class ImportPlanner {
     PTWOP_TRY(const uint64_t rows, count_rows(file_, object.name));
     const auto found = tables_.find(lower(object.name));
     const Definition* const target = found == tables_.end() ? nullptr : found->second;
+    sources_[lower(object.name)] = source;
     if (rows == 0) return {};
     if (target)
       PTWOP_CHECK(check_names(source, *target));
@@ -142,11 +144,29 @@ class ImportPlanner {
     return {};
   }
 
+  /// Derivation fills the indexes, so the file's must hold nothing else.
+  Result<void> add_full_texts() {
+    const auto indexes = describe_full_texts(objects_, sources_);
+    if (!indexes) return refuse_import("virtual table", indexes.error());
+    for (const FullText& index : *indexes) {
+      const std::string subject = "table " + index.object.name;
+      const auto checked = index.has_content && !index.problem.empty()
+                               ? check_trigger(index, nullptr)
+                               : check_texts(file_, index, nullptr, true);
+      if (!checked) return refuse_import(subject, checked.error());
+      if (!creates_ || present_.contains(name_key(index.object))) continue;
+      PTWOP_TRY(auto settings, read_full_text_settings(file_, index.object.name));
+      for (std::string& sql : settings) plan_.steps.push_back({subject, std::move(sql)});
+    }
+    return {};
+  }
+
   sqlite3* const file_;
   const Schema& schema_;
   std::vector<SchemaObject> objects_;                ///< The file's.
   std::map<NameKey, std::string> present_;           ///< The channel's definitions.
   std::map<std::string, const Definition*> tables_;  ///< The channel's, by name in lower case.
+  NamedTables sources_;                              ///< The file's.
   bool creates_ = true;         ///< The channel gets the file's objects that it lacks...
   bool takes_version_ = false;  ///< ...and its journals, `user_version` and `application_id`.
   bool is_other_version_ = false;

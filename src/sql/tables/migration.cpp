@@ -7,6 +7,7 @@
 #include "sql/tables/own_schema.h"
 #include "sql/tables/row_changes.h"
 #include "sql/tables/triggers.h"
+#include "sql/tables/weak_values.h"
 #include "types/keys.h"
 
 namespace ptwop::tables {
@@ -82,14 +83,41 @@ std::string Migration::rewrite(sqlite3* connection, std::string_view sql) {
   is_muted_ = copy_ && schema_.names().has_copy(lower(copy_->source->name())) &&
               dropped_.contains(copy_->target->prefix);
   replaces_ = !is_muted_ && insert.table && schema_.base().table_of(insert.table->prefix);
-  std::string out(sql);
   if (copy_ && !copy_->with_hidden_key.empty() && !replaces_ &&
       !schema_.names().has_copy(lower(copy_->target->name())))
     return copy_->with_hidden_key;
-  // A device that has upgraded first may have sent this seed already.
-  if (replaces_ && insert.into[-1].is({"insert"}))
-    out.insert(static_cast<size_t>(insert.into->source.begin() - sql.begin()), "OR REPLACE ");
-  return with_generated_keys(out, find, !copy_ || !copy_->has_key);
+  statement_.may_replace =
+      replaces_ && insert.table->has_unique && insert.table->is_keyed_by_rowid &&
+      (insert.into[-1].is({"replace"}) || has_token(insert.table->sql, {"replace"}));
+  std::string out = with_generated_keys(sql, find, InsertKind::seed);
+  // A first attempt that fails could not be repeated. See begin_replacing().
+  if (replaces_ && has_token(insert.table->sql, {"rollback", "fail"}))
+    return or_replace(out).value_or(out);
+  return out;
+}
+
+void Migration::begin_statement(std::string_view sql, const json::Value* args) {
+  references_.note_statement(sql, args);
+  statement_ = {seeds_.size()};
+}
+
+std::optional<std::string> Migration::begin_replacing(sqlite3* connection, std::string_view sql,
+                                                      const sql::Effects& effects) {
+  const int code = sqlite3_extended_errcode(connection);
+  // FTS5 reports a duplicate rowid without an extended code.
+  const bool is_duplicate = code == SQLITE_CONSTRAINT || code == SQLITE_CONSTRAINT_UNIQUE ||
+                            code == SQLITE_CONSTRAINT_PRIMARYKEY || code == SQLITE_CONSTRAINT_ROWID;
+  const auto is_old = [this](const std::string& name) {
+    const Definition* const table = schema_.named(lower(name));
+    return table && schema_.base().table_of(table->prefix);
+  };
+  if (!is_duplicate || is_muted_ || std::ranges::none_of(effects.written, is_old))
+    return std::nullopt;
+  auto replacing = or_replace(sql);
+  if (!replacing) return std::nullopt;
+  seeds_.truncate(statement_.seeds_before);
+  statement_ = {.seeds_before = seeds_.size(), .is_repeated = true};
+  return replacing;
 }
 
 Result<bool> Migration::has_several_writers(const Definition& table) const {
@@ -140,14 +168,39 @@ Result<bool> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
   return true;
 }
 
-void Migration::note(sqlite3* connection, int action, const char* name, int64_t new_rowid) {
-  const Definition* const table = schema_.named(lower(name));
-  if (table && (!copy_ || !copy_->is_plain || replaces_)) plainly_copied_.reset();
-  if (is_muted_ || !table || !schema_.base().table_of(table->prefix)) return;
-  written_.insert(table->prefix);
-  if (action == SQLITE_DELETE && replaces_) --rows_[table->prefix];
-  if (action != SQLITE_INSERT) return;
-  if (auto id = hooked_row_id(connection, *table, true, new_rowid)) backfill_.note_insert(*id);
+/// Whether this migration or an earlier one of this device has inserted the row. If the store
+/// cannot be read, check() fails.
+bool Migration::is_own_row(const std::string& id) const {
+  const Schema& base = schema_.base();
+  if (!base.table_of(id) || seeds_.has_seed(id)) return true;
+  const auto is_own = is_own_seed(view_.state(), *base.own, id);
+  return is_own && *is_own;
+}
+
+// A seed gives way to the rows that it displaces, unless they are this device's own seeds. To
+// replace one of those is to change or delete it.
+void Migration::note(sqlite3* connection, int action, const Definition& table, int64_t rowid) {
+  if (!copy_ || !copy_->is_plain || replaces_) plainly_copied_.reset();
+  if (action != SQLITE_INSERT && table.has_full_text)
+    schema_.full_text_writes().note_stale_row(schema_.full_texts(), table, rowid);
+  const bool is_old = schema_.base().table_of(table.prefix) != nullptr;
+  if (is_muted_ || (!is_old && !statement_.is_repeated)) return;
+  written_.insert(table.prefix);
+  if (action == SQLITE_UPDATE) return;
+  const auto id = hooked_row_id(connection, table, action == SQLITE_INSERT, rowid);
+  if (!id) return;
+  const int depth = sqlite3_preupdate_depth(connection);
+  std::vector<std::string>& deleted = statement_.deleted[depth];
+  if (action == SQLITE_DELETE) return deleted.push_back(*id);
+  for (const std::string& other : std::exchange(deleted, {})) {
+    // A trigger can also delete a row with a statement of its own.
+    const bool is_displaced = depth == 0 || statement_.is_repeated || other == *id;
+    if (!is_displaced || !other.starts_with(table.prefix)) continue;
+    const bool is_own = is_own_row(other);
+    (is_own ? statement_.has_displaced_own_row : statement_.has_displaced_other_row) = true;
+    if (!is_own) seeds_.add_displaced(other);
+  }
+  if (!is_own_row(*id)) seeds_.add_seed(*id);
 }
 
 Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql) {
@@ -160,7 +213,12 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
                                       const json::Value* args, const sql::Effects* effects) {
   replaces_ = is_muted_ = false;
   auto copy = std::exchange(copy_, std::nullopt);
-  if (!effects) return {};
+  if (!effects) {
+    seeds_.truncate(statement_.seeds_before);
+    return {};
+  }
+  if (sqlite3_changes64(connection) == 0)
+    PTWOP_CHECK(references_.check_lookup(connection, sql, args, schema_.finder()));
   if (std::ranges::any_of(effects->written, is_journal)) return end_step(connection);
   if (copy) {
     written_.insert(copy->source->prefix);
@@ -178,27 +236,65 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
   });
 }
 
+// Rows that an older version writes later are listed as conflicts.
+Result<void> Migration::check_key_change(const Definition& old) {
+  bool has_rows = false;
+  PTWOP_CHECK(each_stored_row(
+      view_.state(), old.prefix, {},
+      [&](BytesView, const types::DocRow&, BytesView) { return !(has_rows = true); }));
+  if (has_rows)
+    return fail(
+        Code::invalid_params,
+        "A migration cannot change the primary key of {} while it has rows, because devices "
+        "identify the rows by it. Nothing was written. Copy the rows into a table with "
+        "another name. If another device has upgraded already, end the conflicts of the "
+        "kind rejected there, sync, and migrate again.",
+        old.name());
+  schema_.history().former_keys.insert(old.prefix);
+  return {};
+}
+
+/// The old rows get the default of a new column without being written.
+Result<void> Migration::check_defaults(sqlite3* connection, const Definition& table,
+                                       const Definition& old) {
+  for (const Column& column : table.columns) {
+    if (column.fallback == kNullCell ||
+        std::ranges::count(old.columns, column.member, &Column::member))
+      continue;
+    bool is_used = false;
+    PTWOP_CHECK(run_with(connection,
+                         fmt::format("SELECT 1 FROM {} WHERE {} = ?", sql::quote_name(table.name()),
+                                     sql::quote_name(column.name)),
+                         {column.fallback}, [&](sqlite3_stmt*) { return !(is_used = true); }));
+    if (is_used) PTWOP_CHECK(references_.check(connection, column, column.fallback));
+  }
+  return {};
+}
+
 Result<void> Migration::check(sqlite3* connection) {
   for (const auto& [name, table] : schema_.tables()) {
     const std::string stored = schema_.names().names().at(name).name + kSeparator;
     const auto found = schema_.base().tables.lower_bound(stored);
-    const bool is_old = found != schema_.base().tables.end() && found->first.starts_with(stored) &&
-                        !schema_.names().was_dropped(name);
-    if (is_old && found->first != table.prefix)
-      return fail(Code::invalid_params,
-                  "A migration cannot change the primary key of {}, because devices identify its "
-                  "rows by it. Nothing was written. Copy the rows into a table with another name.",
-                  table.name());
-    if (is_old && plainly_copied_ && plainly_copied_->contains(table.prefix) &&
-        shows_same_values(found->second, table)) {
+    const bool has_old = found != schema_.base().tables.end() && found->first.starts_with(stored) &&
+                         !schema_.names().was_dropped(name);
+    const Definition* const old =
+        has_old && found->first == table.prefix ? &found->second : nullptr;
+    if (has_old && !old) PTWOP_CHECK(check_key_change(found->second));
+    schema_.history().former_keys.erase(table.prefix);
+    const bool is_written = written_.contains(table.prefix) || dropped_.contains(table.prefix);
+    if (old && !is_written && old->sql == table.sql) continue;
+
+    PTWOP_CHECK(references_.read_foreign_keys(connection, table, schema_.finder()));
+    if (old) PTWOP_CHECK(check_defaults(connection, table, *old));
+    const int64_t old_rows = old ? rows_[table.prefix] - seeds_.count_displaced(table.prefix) : 0;
+    if (old && plainly_copied_ && plainly_copied_->contains(table.prefix) &&
+        shows_same_values(*old, table)) {
       PTWOP_TRY(const int64_t rows, count_rows(connection, table.name()));
-      if (rows == rows_[table.prefix]) continue;
+      if (rows == old_rows) continue;
     }
-    if (!is_old)
-      PTWOP_CHECK(backfill_.check(connection, {&table}));
-    else if (written_.contains(table.prefix) || dropped_.contains(table.prefix))
-      PTWOP_CHECK(backfill_.check(connection, {&table, &found->second, rows_[table.prefix]}));
+    if (!old || is_written) PTWOP_CHECK(backfill_.check(connection, {&table, old, old_rows}));
   }
+  if (backfill_.has_ops() && view_.channel()->writable) schema_.history().runs.insert(weak_name_);
   return {};
 }
 

@@ -11,16 +11,35 @@ class Migration {
  public:
   /// Both must outlive this object.
   Migration(const View& view, OwnSchemaChange& schema, std::string weak_name)
-      : view_(view), schema_(schema), backfill_(view, std::move(weak_name)) {}
+      : view_(view),
+        schema_(schema),
+        weak_name_(std::move(weak_name)),
+        references_(view),
+        backfill_(view, weak_name_, schema.base().own->history, seeds_, references_) {}
 
   /// Removes the rows that break NOT NULL or CHECK, because a rebuild would fail on them.
   Result<void> begin(sqlite3* connection);
 
+  /// Call before each of the app's statements.
+  void begin_statement(std::string_view sql, const json::Value* args);
   /// Call these before and after each statement other than CREATE, ALTER and DROP. The first
   /// returns the statement to run instead. `effects` is null if the statement has failed.
   std::string rewrite(sqlite3* connection, std::string_view sql);
   Result<void> end_statement(sqlite3* connection, std::string_view sql, const json::Value* args,
                              const sql::Effects* effects);
+  /// Call if a rewritten statement has failed. A device that has upgraded first may have sent its
+  /// seeds already. If that can be the cause, this returns a statement that replaces them. The
+  /// caller must undo that statement if has_displaced_own_row(), because SQLite would fail too.
+  std::optional<std::string> begin_replacing(sqlite3* connection, std::string_view sql,
+                                             const sql::Effects& effects);
+  /// Whether the rewritten statement can replace a row of an old table by way of UNIQUE.
+  bool may_replace_own_seed() const { return statement_.may_replace; }
+  /// False for a repeated statement that has met other rows too, because it has succeeded
+  /// elsewhere.
+  bool has_displaced_own_row() const {
+    return statement_.has_displaced_own_row &&
+           !(statement_.is_repeated && statement_.has_displaced_other_row);
+  }
   /// Call if a statement has failed. If it adds UNIQUE to merged rows, this runs it without the
   /// duplicates, which derivation then hides. Otherwise it returns false.
   Result<bool> skip_duplicates(sqlite3* connection, std::string_view sql, const json::Value* args);
@@ -35,7 +54,11 @@ class Migration {
     if (const Definition* const table = schema_.named(lower(name))) dropped_.insert(table->prefix);
   }
   /// The body of SQLite's pre-update hook.
-  void note(sqlite3* connection, int action, const char* table, int64_t new_rowid);
+  void note(sqlite3* connection, int action, const Definition& table, int64_t rowid);
+  /// See sql::Savepoints::apply().
+  void on_savepoint(std::string_view action, const std::string& name) {
+    seeds_.truncate(savepoints_.apply(action, name, seeds_.size()));
+  }
 
   /// Fails if the migration has done anything but fill gaps.
   Result<void> check(sqlite3* connection);
@@ -49,9 +72,16 @@ class Migration {
   Result<void> remove_violations(sqlite3* connection);
   Result<void> restore_not_null(sqlite3* connection);
   Result<bool> has_several_writers(const Definition& table) const;
+  bool is_own_row(const std::string& id) const;
+  Result<void> check_key_change(const Definition& old);
+  Result<void> check_defaults(sqlite3* connection, const Definition& table, const Definition& old);
 
   const View& view_;
   OwnSchemaChange& schema_;
+  const std::string weak_name_;
+  SeedLog seeds_;
+  sql::Savepoints savepoints_;
+  SeedReferences references_;
   Backfill backfill_;
   /// By prefix: how many of a table's rows must remain, and whether it may have changed.
   std::map<std::string, int64_t> rows_;
@@ -61,6 +91,13 @@ class Migration {
   bool is_muted_ = false;              ///< The running statement only moves old rows.
   std::optional<CopyStatement> copy_;  ///< Of the running statement.
   bool replaces_ = false;              ///< The running statement inserts into an old table.
+  struct Statement {
+    size_t seeds_before = 0;
+    bool is_repeated = false;  ///< See begin_replacing().
+    bool may_replace = false, has_displaced_own_row = false, has_displaced_other_row = false;
+    /// The rows that it has deleted since it last inserted one, by the depth of triggers.
+    std::map<int, std::vector<std::string>> deleted = {};
+  } statement_;
 };
 
 }  // namespace ptwop::tables

@@ -71,6 +71,15 @@ std::vector<std::string> declared_columns(const Definition& table) {
   return names;
 }
 
+/// Unlike an INSERT without a list of columns, `SELECT *` includes the generated ones.
+std::vector<std::string> selected_columns(const Definition& table) {
+  std::vector<std::string> names;
+  names.reserve(table.text.columns.size());
+  for (std::string_view text : table.text.columns)
+    names.push_back(sql::quote_name(name_of(sql::take_token(text))));
+  return names;
+}
+
 }  // namespace
 
 std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sql,
@@ -93,7 +102,7 @@ std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sq
   const std::string list = fmt::format("({})", text_of({insert.source.begin() + 1, from}));
   for (const std::string_view item : items_of({.source = list}))
     if (item.ends_with('*'))
-      std::ranges::move(declared_columns(*source), std::back_inserter(items));
+      std::ranges::move(selected_columns(*source), std::back_inserter(items));
     else
       items.emplace_back(item);
 

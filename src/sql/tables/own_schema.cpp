@@ -11,12 +11,25 @@ namespace {
 
 constexpr size_t kRecordBytesMax = 2 * kSchemaBytesMax;
 
+constexpr const char *kRunMember = "run", *kKeyMember = "key";
+
+Result<void> try_full_text(sqlite3* scratch, const FullText& index) {
+  if (!index.has_content)  // FTS5 reads its columns from the content table.
+    PTWOP_CHECK(execute(scratch, fmt::format("INSERT INTO {0} ({0}) VALUES ('rebuild')",
+                                             sql::quote_name(index.object.name))));
+  PTWOP_CHECK(fill_full_text(scratch, index));
+  return maintain_full_text(scratch, index);
+}
+
 /// Does in an empty database what derivation will do.
-Result<void> try_objects(const std::vector<SchemaObject>& objects) {
+Result<void> try_objects(const std::vector<SchemaObject>& objects,
+                         const std::vector<FullText>& full_texts) {
   PTWOP_TRY(const sql::Handle scratch, open_scratch());
+  PTWOP_CHECK(add_full_text_function(scratch.get()));
   for (const SchemaObject& object : objects) {
-    Result<void> done = create_object(scratch.get(), object);
-    if (done && object.is_virtual()) done = maintain_full_text(scratch.get(), object);
+    const auto index = std::ranges::find(full_texts, object, &FullText::object);
+    Result<void> done = execute(scratch.get(), object.sql);
+    if (done && index != full_texts.end()) done = try_full_text(scratch.get(), *index);
     if (!done)
       return fail(done.error().code, "The {} {} must {}. Nothing was written. {}", object.type,
                   object.name,
@@ -59,13 +72,20 @@ Result<std::vector<std::string>> read_local_state(sqlite3* connection,
 }
 
 Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> objects,
-                                const StorageNames& names) {
+                                const std::vector<FullText>& full_texts, StorageNames names,
+                                const MigrationHistory& history) {
   // After a rebuild, a table can follow the objects that depend on it.
   std::ranges::stable_sort(objects, {}, [](const SchemaObject& one) {
     return std::tuple(one.type == "trigger", one.type != "table", one.is_virtual());
   });
-  PTWOP_CHECK(try_objects(objects));
-  PTWOP_TRY(const auto state, read_local_state(connection, objects));
+  PTWOP_CHECK(try_objects(objects, full_texts));
+  PTWOP_TRY(auto state, read_local_state(connection, objects));
+  for (const FullText& index : full_texts) {
+    PTWOP_TRY(auto settings, read_full_text_settings(connection, index.object.name));
+    std::ranges::move(settings, std::back_inserter(state));
+  }
+  for (const std::string& run : history.runs) names[""].columns[run].member = kRunMember;
+  for (const std::string& key : history.former_keys) names[""].columns[key].member = kKeyMember;
   ipld::CborWriter out;
   size_t tokens = 0;
   out.array(3 * objects.size());
@@ -104,8 +124,13 @@ Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried) {
   for (size_t left = in.array(); left > 0; --left) own.local_state.push_back(text());
   PTWOP_CHECK(in.finish("the replica's schema", Code::corrupt));
 
+  if (const auto history = own.names.extract(""))
+    for (const auto& [name, entry] : history.mapped().columns)
+      (entry.member == kRunMember ? own.history.runs : own.history.former_keys).insert(name);
+
   NameTracker names(own.names);
-  PTWOP_TRY(const auto tables, describe_own_tables(schema.objects, names, tried));
+  PTWOP_TRY(auto tables, describe_own_tables(schema.objects, names, tried));
+  PTWOP_TRY(own.full_texts, describe_full_texts(schema.objects, tables));
   for (const auto& [name, table] : tables) schema.tables.emplace(table.prefix, table);
   std::erase_if(schema.objects, is_replicated);
   own.triggers = copy_triggers(schema.objects, tables, false);
@@ -129,13 +154,9 @@ Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects
     apply_names(table, names.declare(lower(object.name), columns));
   }
   for (const SchemaObject& object : objects) {
-    if (object.type != "index" && !object.is_virtual()) continue;
-    PTWOP_TRY(const std::string name,
-              object.is_virtual() ? content_table_of(object) : table_of_index(object.sql));
-    const auto table = out.find(lower(name));
-    if (table == out.end()) continue;
-    if (object.is_virtual()) PTWOP_CHECK(add_full_text(table->second, object));
-    if (!object.is_virtual()) add_index(table->second, object.sql);
+    const auto table =
+        object.type == "index" ? out.find(lower(table_of_index(object.sql))) : out.end();
+    if (table != out.end()) add_index(table->second, object.sql);
   }
   return out;
 }

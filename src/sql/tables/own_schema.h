@@ -3,6 +3,8 @@
 //
 // The record is a sequence of DAG-CBOR arrays:
 //   [type, name, sql]…   [name, stored name, [column, member, constant]…]…   [statement]…
+// A MigrationHistory is an entry of the second array with empty names, so that 0.5.0 can read it.
+// Each of its names is a `column`, whose `member` is "run" or "key".
 #pragma once
 #include "sql/tables/schema.h"
 
@@ -15,6 +17,7 @@ inline bool is_replicated(const SchemaObject& object) {
   return object.type == "table" && !object.is_virtual() && !is_journal(object.name);
 }
 /// Returns statements that reproduce the rows of the journals, `user_version` and `application_id`.
+/// The record's statements are these, followed by those for the settings of FTS5 tables.
 Result<std::vector<std::string>> read_local_state(sqlite3* connection,
                                                   const std::vector<SchemaObject>& objects);
 
@@ -24,7 +27,8 @@ Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects
 
 /// Returns the record for the database of `connection`. Fails if derivation could not create it.
 Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> objects,
-                                const StorageNames& names);
+                                const std::vector<FullText>& full_texts, StorageNames names,
+                                const MigrationHistory& history);
 Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried);
 
 }  // namespace ptwop::tables

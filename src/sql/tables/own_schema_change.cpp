@@ -1,5 +1,7 @@
 #include "sql/tables/own_schema_change.h"
 
+#include <fmt/format.h>
+
 #include "sql/tables/derivation.h"
 #include "sql/tables/own_schema.h"
 #include "sql/tables/triggers.h"
@@ -75,19 +77,17 @@ Result<void> OwnSchemaChange::edit(sqlite3* connection,
   PTWOP_TRY(auto objects, read_objects(connection));
   PTWOP_CHECK(check_objects(objects));
   PTWOP_TRY(NamedTables tables, describe_own_tables(objects, names, tried_));
+  PTWOP_TRY(auto indexes, describe_full_texts(objects, tables));
   PTWOP_CHECK(use_triggers(connection, copy_triggers(objects, tables, is_migration_)));
   names_ = std::make_shared<NameTracker>(std::move(names));
   objects_ = std::move(objects);
   tables_ = std::move(tables);
+  full_texts_ = std::move(indexes);
   Changed changed;
   for (const auto& [prefix, table] : base().tables) changed[prefix] = nullptr;
   for (const auto& [name, table] : tables_) changed[table.prefix] = &table;
   use(std::move(changed));
   return {};
-}
-
-Result<void> OwnSchemaChange::check_header_write() const {
-  return is_migration_ ? Result<void>() : needs_migration("set user_version or application_id");
 }
 
 Result<void> OwnSchemaChange::on_savepoint(sqlite3* connection, std::string_view action,
@@ -108,10 +108,50 @@ bool OwnSchemaChange::has_object(const std::string& name) const {
          std::ranges::any_of(names_ ? objects_ : base().objects, has_name);
 }
 
-Result<void> OwnSchemaChange::check_write(const sql::Effects& effects) const {
-  if (is_migration_) return {};
-  if (std::ranges::any_of(effects.written, is_journal))
-    return needs_migration("write to the journal of a migration tool");
+Result<bool> OwnSchemaChange::note_write(std::string_view sql, const sql::Effects& effects,
+                                         bool changes_rows, bool is_like_exact) {
+  const bool writes_version = sets_header(sql) || std::ranges::any_of(effects.written, is_journal);
+  has_written_version_ |= writes_version;
+  if (!is_migration_) {
+    // Such a transaction is the step of a migration tool that runs without migration=true.
+    if (has_written_version_ && changes_rows)
+      return needs_migration(
+          "both change rows and write user_version or the journal of a migration tool");
+    PTWOP_CHECK(check_ordinary_write(effects));
+  }
+  // Effects::written omits SQLite's own tables.
+  has_written_sequence_ = effects.writes_data && effects.written.empty() &&
+                          lower(std::string(sql)).find("sqlite_sequence") != std::string::npos;
+  PTWOP_TRY(const bool changes_setting,
+            full_text_writes_.note_statement(full_texts(), sql, effects, is_like_exact));
+  return has_written_sequence_ || changes_setting || (writes_version && !is_migration_);
+}
+
+Result<void> OwnSchemaChange::read_settings(sqlite3* connection) {
+  PTWOP_CHECK(edit(connection));
+  if (!has_written_sequence_) return {};
+  std::vector<std::tuple<std::string, std::string, Bytes>> starts;
+  for (const auto& [name, table] : tables_) {
+    if (!table.is_autoincrement) continue;
+    const auto add = [&, &lower_name = name,
+                      &key = table.columns[table.key[0]]](sqlite3_stmt* row) {
+      starts.emplace_back(lower_name, lower(key.name), cells_of(row).front());
+      return false;
+    };
+    // Any other value is that of a generated key, or has no effect.
+    PTWOP_CHECK(
+        execute(connection,
+                fmt::format("SELECT CAST(seq AS INTEGER) AS start FROM sqlite_sequence WHERE "
+                            "name = ? AND start > (SELECT ifnull(max({}), 0) FROM {})",
+                            kHiddenKey, sql::quote_name(table.name())),
+                add, table.name()));
+  }
+  return edit(connection, [&starts](NameTracker& names) {
+    for (const auto& [table, column, start] : starts) names.set_constant(table, column, start);
+  });
+}
+
+Result<void> OwnSchemaChange::check_ordinary_write(const sql::Effects& effects) const {
   for (const std::string& table : effects.written)
     if (!has_object(lower(table)))
       return fail(Code::corrupt,
@@ -130,8 +170,11 @@ Result<void> OwnSchemaChange::check_write(const sql::Effects& effects) const {
 }
 
 Result<void> OwnSchemaChange::finish(sqlite3* connection, OpBatch& batch) {
+  PTWOP_CHECK(
+      full_text_writes_.check(connection, full_texts(), base().own->full_texts, is_migration_));
   if (!names_) return {};
-  PTWOP_TRY(Bytes record, encode_own_schema(connection, objects_, names_->names()));
+  PTWOP_TRY(Bytes record,
+            encode_own_schema(connection, objects_, full_texts_, names_->names(), history_));
   if (record != base().own->record) batch.commit.own_schema = std::move(record);
   return {};
 }

@@ -10,6 +10,7 @@
 #include "base/parsing.h"
 #include "ipld/dag_cbor.h"
 #include "types/document.h"
+#include "types/keys.h"
 
 namespace ptwop::tables {
 namespace {
@@ -98,6 +99,10 @@ Result<std::string> row_id(const Definition& table, const Cells& key) {
               table.name(), id.size(), limits::kKeyBytesMax);
 }
 
+std::string row_id(const Definition& table, int64_t rowid) {
+  return table.prefix + key_part(encode_cell(Value::of_integer(rowid)));
+}
+
 std::string_view prefix_of(std::string_view id) {
   return id.substr(0, std::min(id.find(kSeparator), id.size()) + 1 + kKeyHashDigits);
 }
@@ -149,15 +154,17 @@ BytesView StoredCell::shown(const Column& column) const {
 std::vector<StoredCell> stored_cells(const Definition& table, BytesView object,
                                      std::string_view* unknown) {
   std::vector<StoredCell> out(table.columns.size());
+  std::string_view name;
   const auto take_weak = [&](std::string_view, BytesView cell, std::optional<size_t> index) {
     if (!index) return;
     StoredCell& its = out[*index];
     if (!decode_cell(cell))
       its.erased_weak = its.erased_weak.empty() ? cell : its.erased_weak;
     else if (its.weak.empty() || its.weak == kNullCell)
-      its.weak = cell;
+      std::tie(its.weak, its.weak_name) = std::pair(cell, name);
   };
   each_cell(table, object, [&](auto member, BytesView cell, std::optional<size_t> index) {
+    name = member;
     if (index && (decode_cell(cell) || (table.is_own && cell == kUnsetCell)))
       out[*index].strong = cell;
     else if (table.is_own && is_weak(member))
@@ -213,6 +220,18 @@ Result<std::optional<Bytes>> document_at(const types::StateReader& state, std::s
                                          bool has_seeds) {
   PTWOP_TRY(const auto stored, state.get(types::Space::state, id));
   return document_of(state, id, stored, has_seeds);
+}
+
+Result<void> each_stored_row(
+    const types::StateReader& state, std::string_view prefix, std::string_view from,
+    const std::function<bool(BytesView, const types::DocRow&, BytesView)>& visit) {
+  const auto step = [&](BytesView id, BytesView stored) -> Result<bool> {
+    PTWOP_TRY(const types::DocRow row, types::doc_row_from(stored));
+    PTWOP_TRY(const auto object, types::row_object(state, id, row, true));
+    return !object || visit(id, row, *object);
+  };
+  return types::try_scan(state, types::Space::state,
+                         {Bytes(std::max(prefix, from)), types::after_prefix(prefix)}, false, step);
 }
 
 }  // namespace ptwop::tables

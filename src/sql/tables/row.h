@@ -14,6 +14,8 @@ namespace ptwop::tables {
 
 /// Fails if a part of the key is NULL, or if the id would be too long.
 Result<std::string> row_id(const Definition& table, const Cells& key);
+/// The same for a table that is keyed by its rowid.
+std::string row_id(const Definition& table, int64_t rowid);
 /// Returns Definition::prefix of the table that `id` belongs to.
 std::string_view prefix_of(std::string_view id);
 /// Returns nullopt unless SQLite could have stored a row with this id in `table`.
@@ -59,6 +61,7 @@ inline constexpr BytesView kUnsetCell = "\x81\x80";
 struct StoredCell {
   BytesView strong;       ///< May be kUnsetCell.
   BytesView weak;         ///< The oldest, and NULL only if all are.
+  BytesView weak_name;    ///< The member that holds `weak`.
   BytesView erased_weak;  ///< See erased_cell().
   /// Returns the cell that the column shows, without Column::constant.
   BytesView shown(const Column& column) const;
@@ -85,5 +88,10 @@ Result<std::optional<Bytes>> document_of(const types::StateReader& state, std::s
 /// The same, but reads that row.
 Result<std::optional<Bytes>> document_at(const types::StateReader& state, std::string_view id,
                                          bool has_seeds);
+/// With `schema=own`, visits the rows whose id begins with `prefix` and is not below `from`, until
+/// `visit` returns false. It takes the id, the stored row and its document.
+Result<void> each_stored_row(
+    const types::StateReader& state, std::string_view prefix, std::string_view from,
+    const std::function<bool(BytesView, const types::DocRow&, BytesView)>& visit);
 
 }  // namespace ptwop::tables

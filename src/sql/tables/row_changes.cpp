@@ -42,7 +42,7 @@ Error is_not_shown(std::string_view id) {
 
 Result<std::string> hooked_row_id(sqlite3* connection, const Definition& table, bool is_new,
                                   int64_t rowid) {
-  if (table.is_keyed_by_rowid) return row_id(table, {encode_cell(Value::of_integer(rowid))});
+  if (table.is_keyed_by_rowid) return row_id(table, rowid);
   const auto read = is_new ? sqlite3_preupdate_new : sqlite3_preupdate_old;
   Cells key;
   for (const size_t column : table.key) {
@@ -54,12 +54,11 @@ Result<std::string> hooked_row_id(sqlite3* connection, const Definition& table, 
   return row_id(table, key);
 }
 
-void RowChanges::note(sqlite3* connection, int action, const char* name, int64_t old_rowid,
+void RowChanges::note(sqlite3* connection, int action, const Definition& table, int64_t old_rowid,
                       int64_t new_rowid) {
-  const Definition* const table = schema_.named(lower(name));
-  if (!table || failed_) return;  // One of SQLite's own.
+  if (failed_) return;
   const auto add = [&](bool inserts, int64_t rowid) {
-    Result<std::string> id = hooked_row_id(connection, *table, inserts, rowid);
+    Result<std::string> id = hooked_row_id(connection, table, inserts, rowid);
     if (id) id_bytes_ += kTouchBytes + id->size();
     if (id && id_bytes_ > (batch_.splits() ? kSplitTouchesBytesMax : kTouchesBytesMax))
       id = batch_.too_large(batch_.splits()
@@ -253,7 +252,10 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
   if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
   if (row.now) return update_ops(row, conflicts);
-  return is_inserted && !conflicts.lost.empty() ? Ops{types::doc_over_op(row.id)} : Ops();
+  // Without a tombstone, a hashed key would be used again.
+  const bool reserves_key = row.table && row.table->is_autoincrement && row.table->has_unique;
+  return is_inserted && (reserves_key || !conflicts.lost.empty()) ? Ops{types::doc_over_op(row.id)}
+                                                                  : Ops();
 }
 
 // With a base stamp of 0, a patch to an inserted row is void, so that it leaves nothing behind.

@@ -28,7 +28,7 @@ class RowChanges {
   };
 
   /// The body of SQLite's pre-update hook.
-  void note(sqlite3* connection, int action, const char* table, int64_t old_rowid,
+  void note(sqlite3* connection, int action, const Definition& table, int64_t old_rowid,
             int64_t new_rowid);
   /// Call after each statement. `assigned` is null if it has failed. An error means that a changed
   /// row cannot be replicated, so the transaction must be rolled back.
@@ -44,6 +44,7 @@ class RowChanges {
     statement_start_ = std::min(statement_start_, touches_.size());
   }
 
+  bool is_empty() const { return touches_.empty(); }
   /// Adds the operations for keep().
   Result<void> add_keeping_ops();
   /// Compares the touched rows of `connection` with their documents, and adds the operations.

@@ -11,7 +11,7 @@
 #include <mutex>
 #include <set>
 
-#include "sql/tables/definition.h"
+#include "sql/tables/full_text.h"
 #include "types/type.h"
 
 namespace ptwop::tables {
@@ -45,6 +45,13 @@ struct SchemaConflict {
   std::string dismissal() const { return dismissal_id(entry.id + table + kSeparator + column); }
 };
 
+/// What a device remembers of its migrations, with `schema=own`.
+struct MigrationHistory {
+  using Names = std::set<std::string, std::less<>>;
+  Names runs;         ///< The names of the weak values that they have written.
+  Names former_keys;  ///< The Definition::prefix that a table had before it got another key.
+};
+
 struct Schema {
   std::map<std::string, Definition, std::less<>> tables;   ///< By Definition::prefix.
   std::vector<SchemaObject> objects;                       ///< The indexes and views.
@@ -59,6 +66,8 @@ struct Schema {
     StorageNames names;
     std::vector<std::string> local_state;  ///< See read_local_state().
     std::vector<std::string> triggers;     ///< See copy_triggers().
+    std::vector<FullText> full_texts;
+    MigrationHistory history;
   };
   std::optional<Own> own;
 

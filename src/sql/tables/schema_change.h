@@ -1,6 +1,5 @@
 // The schema that a local transaction sees, and its changes to it.
 #pragma once
-#include "sql/sqlite/rights.h"
 #include "sql/tables/generated_keys.h"
 #include "sql/tables/op_batch.h"
 #include "sql/tables/row.h"
@@ -21,12 +20,11 @@ class SchemaChange {
   virtual Result<void> update(sqlite3* connection, std::string_view sql,
                               const std::string& dropped) = 0;
   /// Call before a PRAGMA that writes to the database's header.
-  virtual Result<void> check_header_write() const = 0;
-  /// Call one of these after any other statement. If it fails, the caller must roll the transaction
-  /// back. See sql::Savepoints::apply().
+  virtual Result<void> check_header_write() const { return {}; }
+  /// Call after SAVEPOINT, RELEASE and ROLLBACK TO. If it fails, the caller must roll the
+  /// transaction back. See sql::Savepoints::apply().
   virtual Result<void> on_savepoint(sqlite3* connection, std::string_view action,
                                     const std::string& name) = 0;
-  virtual Result<void> check_write(const sql::Effects& /*effects*/) const { return {}; }
   /// Adds the changes to the commit.
   virtual Result<void> finish(sqlite3* connection, OpBatch& batch) = 0;
 

@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "sql/tables/ddl.h"
+
 namespace ptwop::tables {
 
 Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql,
@@ -34,10 +36,12 @@ Result<std::vector<SchemaObject>> read_objects(sqlite3* connection) {
         return true;
       }));
   std::set<std::string> shadows;
-  for (const SchemaObject& object : objects)
-    if (object.is_virtual())
-      for (const char* const end : {"_data", "_idx", "_docsize", "_config"})
-        shadows.insert(object.name + end);
+  for (const SchemaObject& object : objects) {
+    if (!object.is_virtual()) continue;
+    for (const char* const end : {"_data", "_idx", "_docsize", "_config"})
+      shadows.insert(object.name + end);
+    if (!fts5_option(object.sql, "content")) shadows.insert(object.name + "_content");
+  }
   std::erase_if(objects, [&](const SchemaObject& one) {
     return one.type == "table" && shadows.contains(one.name);
   });

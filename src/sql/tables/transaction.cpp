@@ -38,28 +38,21 @@ Result<void> check_unchanged(const View& view, const types::StateReader& now,
 
 sql::Token first_word(std::string_view sql) { return sql::take_verb(sql); }
 
-/// These pragmas write to the database's header, which is not replicated.
-bool sets_header(std::string_view sql) {
-  const auto terms = terms_of(sql);
-  const auto name = std::ranges::find_if(terms, [](const sql::Token& term) {
-    return lower(name_of(term)) == "user_version" || lower(name_of(term)) == "application_id";
-  });
-  return terms.end() - name > 1 && !name[1].is({";"});
-}
-
-/// Turns foreign keys off for its lifetime, without changing the client's setting.
-class WithoutForeignKeys {
+/// Turns a flag of the connection off for its lifetime, without changing the client's setting.
+class FlagOff {
  public:
-  explicit WithoutForeignKeys(sql::Connection& connection) : connection_(connection) {
-    connection_.set_foreign_keys(false);
+  FlagOff(sql::Connection& connection, std::string_view name)
+      : connection_(connection), name_(name) {
+    connection_.set_flag(name_, false);
   }
-  ~WithoutForeignKeys() {
-    if (connection_.in_transaction()) connection_.set_foreign_keys(were_on_);
+  ~FlagOff() {
+    if (connection_.in_transaction()) connection_.set_flag(name_, was_on_);
   }
 
  private:
   sql::Connection& connection_;
-  const bool were_on_ = connection_.foreign_keys();
+  const std::string_view name_;
+  const bool was_on_ = connection_.has_flag(name_);
 };
 
 }  // namespace
@@ -76,16 +69,33 @@ Result<void> Transaction::set_up(sqlite3* handle) {
       handle,
       [](void* self, sqlite3* its, int action, const char*, const char* table, sqlite3_int64 before,
          sqlite3_int64 after) {
-        auto& open = static_cast<Transaction*>(self)->open_;
-        if (open && open->migration)
-          open->migration->note(its, action, table, after);
-        else if (open)
-          open->rows.note(its, action, table, before, after);
+        static_cast<Transaction*>(self)->note_row(its, action, table, before, after);
       },
       this);
   PTWOP_CHECK(execute(handle, "PRAGMA secure_delete=ON"));
   add_conflicts_table(handle, connection_, &choices_);
-  return add_key_functions(handle, keys_);
+  return keys_.add_functions(handle);
+}
+
+void Transaction::note_row(sqlite3* handle, int action, const char* name, int64_t old_rowid,
+                           int64_t new_rowid) {
+  if (!open_) return;
+  const Definition* const table = open_->schema->named(lower(name));
+  if (!table) {
+    if (open_->own)
+      open_->own->full_text_writes().note_row(name, new_rowid, action == SQLITE_DELETE);
+    return;
+  }
+  if (action == SQLITE_UPDATE) keys_.note_row(*table, new_rowid);
+  if (open_->migration)
+    open_->migration->note(handle, action, *table, new_rowid);
+  else
+    open_->rows.note(handle, action, *table, old_rowid, new_rowid);
+}
+
+void Transaction::on_savepoint(std::string_view action, const std::string& name) {
+  open_->rows.on_savepoint(action, name);
+  if (open_->migration) open_->migration->on_savepoint(action, name);
 }
 
 Result<void> Transaction::begin(std::shared_ptr<const View> view, Options options,
@@ -95,22 +105,21 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, Options option
   // A migration edits sqlite_schema, which a rollback does not tell SQLite's cache.
   const uint64_t cached = std::exchange(cached_version_, options.is_migration ? 0 : version);
   PTWOP_CHECK(connection_.begin(view, cached == version));
-  if (!std::exchange(repeats_keys_, false)) keys_.seed = entropy_.bytes(KeySequence::kSeedBytes);
-  keys_.taken = 0;
   if (!schema->own) {
     open_.emplace(std::move(view), shared_schema_change(schema), options.splits, "");
+    keys_.begin(*open_->view, *open_->schema, entropy_, false);
     return {};
   }
   auto change = std::make_unique<OwnSchemaChange>(schema, options.is_migration);
   OwnSchemaChange& own = *change;
   const std::string name = weak_name(clock_, entropy_);
-  open_.emplace(std::move(view), std::move(change), true, name);
+  open_.emplace(std::move(view), std::move(change), true, name).own = &own;
+  keys_.begin(*open_->view, own, entropy_, options.is_migration);
   if (!options.is_migration && schema->own->triggers.empty()) return {};
   auto begun = connection_.use(bounds, [&](sqlite3* handle) {
     if (options.skips_triggers) return use_triggers(handle, {});
     if (!options.is_migration) return use_triggers(handle, schema->own->triggers);
-    const WithoutForeignKeys unchecked(connection_);
-    keys_.repeats.emplace();
+    const FlagOff unchecked(connection_, "foreign_keys");
     return open_->migration.emplace(*open_->view, own, name).begin(handle);
   });
   if (!begun) rollback();
@@ -120,19 +129,21 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, Options option
 void Transaction::rollback() {
   connection_.rollback();
   open_.reset();
-  keys_.repeats.reset();
 }
 
 Result<void> Transaction::run(std::string_view sql, const json::Value* args,
                               const sql::Bounds& bounds, std::string& out) {
   if (!connection_.in_transaction()) return connection_.run(sql, args, bounds, out);  // It fails.
   const sql::Token first = first_word(sql);
-  if (first.is({"pragma"}) && sets_header(sql)) {
+  if (sets_header(sql)) {
     PTWOP_CHECK(open_->schema->check_header_write());
-    PTWOP_CHECK(connection_.use(bounds, std::bind_front(&Migration::end_step, &*open_->migration)));
+    if (open_->migration)
+      PTWOP_CHECK(
+          connection_.use(bounds, std::bind_front(&Migration::end_step, &*open_->migration)));
   }
-  std::optional<WithoutForeignKeys> unchecked;
-  if (open_->migration && !first.is({"pragma"})) unchecked.emplace(connection_);
+  if (open_->migration) open_->migration->begin_statement(sql, args);
+  std::optional<FlagOff> unchecked;
+  if (open_->migration && !first.is({"pragma"})) unchecked.emplace(connection_, "foreign_keys");
   Result<void> done = first.is({"create", "alter", "drop"}) ? define(sql, args, bounds, out)
                       : open_->migration                    ? migrate(sql, args, bounds, out)
                                                             : manipulate(sql, args, bounds, out);
@@ -144,7 +155,7 @@ Result<void> Transaction::run(std::string_view sql, const json::Value* args,
 Result<void> Transaction::atomically(const sql::Bounds& bounds,
                                      const std::function<Result<void>()>& work) {
   const auto run = [&](const char* action, const char* sql) {
-    open_->rows.on_savepoint(action, "ptwop_step");
+    on_savepoint(action, "ptwop_step");
     auto done = connection_.use(bounds, [&](sqlite3* handle) { return execute(handle, sql); });
     if (!done) connection_.rollback();
     return done;
@@ -250,23 +261,63 @@ Result<void> Transaction::migrate(std::string_view sql, const json::Value* args,
 Result<void> Transaction::run_tolerantly(std::string_view sql, std::string_view rewritten,
                                          const json::Value* args, const sql::Bounds& bounds,
                                          std::string& out) {
+  if (!open_->migration) return connection_.run(rewritten, args, bounds, out);
+  Migration& migration = *open_->migration;
+  keys_.mark();
+  if (migration.may_replace_own_seed()) {
+    // A new key would delete an equal seed, where the old key changes nothing.
+    const auto done = run_sparing_own_rows(rewritten, args, bounds, {}, out);
+    if (!migration.has_displaced_own_row() || !connection_.in_transaction()) return done;
+    keys_.rewind(true);
+  }
   Result<void> done = connection_.run(rewritten, args, bounds, out);
-  if (done || !open_->migration || !connection_.in_transaction()) return done;
-  return connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
-    PTWOP_TRY(const bool has_run, open_->migration->skip_duplicates(handle, sql, args));
-    if (!has_run) return done;
-    out += R"({"changed":0,"last_id":null})";
+  if (done || !connection_.in_transaction()) return done;
+  bool has_run = false;
+  std::optional<std::string> replacing;
+  const auto prepare_again = [&](sqlite3* handle) -> Result<void> {
+    replacing = migration.begin_replacing(handle, rewritten, connection_.last_statement());
+    if (replacing) return {};
+    PTWOP_TRY(has_run, migration.skip_duplicates(handle, sql, args));
     return {};
-  });
+  };
+  PTWOP_CHECK(connection_.use(bounds, prepare_again));
+  if (replacing) {
+    const FlagOff single(connection_, "recursive_triggers");  // It would fire DELETE triggers.
+    keys_.rewind(false);
+    return run_sparing_own_rows(*replacing, args, bounds, done.error(), out);
+  }
+  if (!has_run) return done;
+  out += R"({"changed":0,"last_id":null})";
+  return {};
+}
+
+Result<void> Transaction::run_sparing_own_rows(std::string_view sql, const json::Value* args,
+                                               const sql::Bounds& bounds, const Error& otherwise,
+                                               std::string& out) {
+  std::string result;
+  PTWOP_CHECK(atomically(bounds, [&]() -> Result<void> {
+    const Result<void> done = connection_.run(sql, args, bounds, result);
+    return done && open_->migration->has_displaced_own_row() ? otherwise : done;
+  }));
+  out += result;
+  return {};
 }
 
 Result<void> Transaction::end_statement(std::string_view sql, const sql::Bounds& bounds) {
   if (first_word(sql).is({"explain"})) return {};  // It prepares a statement without running it.
   const sql::Effects& statement = connection_.last_statement();
   const auto& [change, name] = statement.savepoint;
-  if (!change.empty()) open_->rows.on_savepoint(change, name);
+  if (change.empty()) {
+    if (!open_->own) return {};
+    PTWOP_TRY(const bool writes_settings,
+              open_->own->note_write(sql, statement, !open_->rows.is_empty(),
+                                     connection_.has_flag("case_sensitive_like")));
+    if (!writes_settings) return {};
+    keys_.note_sequence_write();
+    return connection_.use(bounds, std::bind_front(&OwnSchemaChange::read_settings, open_->own));
+  }
+  on_savepoint(change, name);
   if (change == "ROLLBACK") open_->last_sql.clear();
-  if (change.empty()) return open_->schema->check_write(statement);
   return connection_.use(bounds, [&](sqlite3* handle) {
     return open_->schema->on_savepoint(handle, statement.savepoint.first,
                                        statement.savepoint.second);
@@ -277,7 +328,9 @@ Result<void> Transaction::end_statement(std::string_view sql, const sql::Bounds&
 Result<std::optional<engine::PageUpdate>> Transaction::update_from(const sql::Changes& changes) {
   const engine::DerivedHead& head = open_->view->head();
   if (changes.written.empty() || changes.written.size() > kCommitPagesMax ||
-      !open_->rows.is_exact() || !head.status.progress.empty())
+      !open_->rows.is_exact() ||
+      (open_->own && open_->own->full_text_writes().has_changed_index()) ||
+      !head.status.progress.empty())
     return std::optional<engine::PageUpdate>();
   engine::PageUpdate update{head.version, read_be64(entropy_.bytes(8)), head.status};
   update.status.count = changes.count;
@@ -320,8 +373,8 @@ Result<engine::RowCommit> Transaction::commit_migration(const sql::Bounds& bound
   bool has_more = false;
   const auto fill = [&](sqlite3* handle) -> Result<void> {
     if (!std::exchange(open_->is_checked, true)) {
-      PTWOP_CHECK(open_->schema->finish(handle, open_->batch));
       PTWOP_CHECK(open_->migration->check(handle));
+      PTWOP_CHECK(open_->schema->finish(handle, open_->batch));
     }
     PTWOP_TRY(has_more, open_->migration->add_ops(handle, part));
     return {};

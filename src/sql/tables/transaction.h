@@ -2,6 +2,7 @@
 #pragma once
 #include "sql/sqlite/connection.h"
 #include "sql/tables/conflicts_table.h"
+#include "sql/tables/key_generator.h"
 #include "sql/tables/migration.h"
 #include "sql/tables/row_changes.h"
 
@@ -32,7 +33,7 @@ class Transaction {
   void rollback();
   /// Makes the next transaction generate the keys of the last one, which the engine has refused.
   /// A client that replays it may already have used them in later statements.
-  void repeat_keys() { repeats_keys_ = true; }
+  void repeat_keys() { keys_.repeat(); }
 
   /// For the client's session. Statements must go through run().
   sql::Connection& connection() { return connection_; }
@@ -48,6 +49,7 @@ class Transaction {
           rows(*view, *schema, batch, weak_name) {}
     const std::shared_ptr<const View> view;
     const std::unique_ptr<SchemaChange> schema;
+    OwnSchemaChange* own = nullptr;  ///< `schema`, with `schema=own`.
     OpBatch batch;
     RowChanges rows;  ///< Unused in a migration.
     std::optional<Migration> migration;
@@ -57,6 +59,10 @@ class Transaction {
   };
 
   Result<void> set_up(sqlite3* handle);
+  /// The body of SQLite's pre-update hook.
+  void note_row(sqlite3* handle, int action, const char* name, int64_t old_rowid,
+                int64_t new_rowid);
+  void on_savepoint(std::string_view action, const std::string& name);
   /// Undoes `work` if it fails.
   Result<void> atomically(const sql::Bounds& bounds, const std::function<Result<void>()>& work);
   Result<void> resolve(const sql::Bounds& bounds);
@@ -66,9 +72,14 @@ class Transaction {
                           std::string& out);
   Result<void> migrate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                        std::string& out);
-  /// Runs `rewritten` for the client's `sql`. See Migration::skip_duplicates().
+  /// Runs `rewritten` for the client's `sql`. See Migration::skip_duplicates() and
+  /// Migration::begin_replacing().
   Result<void> run_tolerantly(std::string_view sql, std::string_view rewritten,
                               const json::Value* args, const sql::Bounds& bounds, std::string& out);
+  /// Undoes the statement, and fails with `otherwise`, if Migration::has_displaced_own_row().
+  Result<void> run_sparing_own_rows(std::string_view sql, const json::Value* args,
+                                    const sql::Bounds& bounds, const Error& otherwise,
+                                    std::string& out);
   /// Call after each statement of manipulate() and migrate() that has succeeded.
   Result<void> end_statement(std::string_view sql, const sql::Bounds& bounds);
   Result<engine::RowCommit> commit_rows(const sql::Bounds& bounds);
@@ -77,8 +88,7 @@ class Transaction {
 
   const Clock& clock_;
   Entropy& entropy_;
-  KeySequence keys_;
-  bool repeats_keys_ = false;
+  KeyGenerator keys_;
   std::optional<Open> open_;
   ConflictChoices choices_;
   sql::Connection connection_;

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "ipld/cid.h"
 #include "sql/tables/row.h"
+#include "sql/tables/schema.h"
 #include "types/merge_patch.h"
 
 namespace ptwop::tables {
@@ -18,6 +19,14 @@ namespace ptwop::tables {
 /// Returns a name for weak values that are written now.
 inline std::string weak_name(const Clock& clock, Entropy& entropy) {
   return fmt::format("{}{:012x}{}", types::kWeakPrefix, clock.wall_ms(), hex(entropy.bytes(2)));
+}
+
+/// Whether the row is a seed that this device has written in a migration which has committed.
+inline Result<bool> is_own_seed(const types::StateReader& state, const Schema::Own& own,
+                                std::string_view id) {
+  if (own.history.runs.empty()) return false;
+  PTWOP_TRY(const auto object, document_at(state, id, true));
+  return object && own.history.runs.contains(types::first_seed(*object));
 }
 
 /// Returns a patch that adds the cells of `object` as weak values. A seed also creates the row.

@@ -1,63 +1,8 @@
 // Channels with schema=own, in which each device migrates by itself.
-#include "shop.h"
+#include "devices.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
-
-namespace {
-
-using Script = std::vector<std::string>;
-
-struct Devices : sim::TablesReplicas {
-  /// Runs `schema` as a migration on the till and the van. The third device has no schema.
-  explicit Devices(const Script& schema = {}) : TablesReplicas(3, 1, {}, true, "own_tables") {
-    if (schema.empty()) return;
-    for (const size_t i : {kTill, kVan}) upgrade(i, schema);
-    sync();
-  }
-
-  void upgrade(size_t i, const Script& script) { REQUIRE(refusal_of(i, script) == ""); }
-  std::string refusal_of(size_t i, const Script& script) {
-    const auto response = migrate(i, script);
-    run_ms(10);
-    return response ? "" : response.error().message;
-  }
-  void write(size_t i, const std::string& sql) { CHECK(error_of(i, {sql}) == ""); }
-  std::string error_of(size_t i, const Script& script) {
-    const auto response = exec(i, script);
-    run_ms(10);
-    return response ? "" : response.error().message;
-  }
-  /// Syncs, and returns the query's rows on one device, which a rebuild must not change.
-  std::string on(size_t i, const std::string& sql) {
-    sync();
-    const std::string rows = sim::must(query(i, sql));
-    discard_pages(i);
-    CHECK(sim::must(query(i, sql)) == rows);
-    return rows;
-  }
-  std::string on_both(const std::string& sql) {
-    const std::string rows = on(kTill, sql);
-    CHECK(on(kVan, sql) == rows);
-    return rows;
-  }
-  uint64_t nodes() {
-    sync();
-    return channel(kTill)->nodes;
-  }
-};
-
-constexpr size_t kPhone = 2;
-const Script kNotes = {"CREATE TABLE note(id INTEGER PRIMARY KEY, title TEXT)"};
-const Script kSlugs = {"ALTER TABLE note ADD slug", "UPDATE note SET slug = lower(title)"};
-const std::string kConflicts = "SELECT kind, row_key, lost_value FROM ptwop_conflicts";
-
-Script rebuild(const std::string& table, const std::string& columns, const std::string& copy) {
-  return {"CREATE TABLE interim(" + columns + ")", "INSERT INTO interim" + copy + " FROM " + table,
-          "DROP TABLE " + table, "ALTER TABLE interim RENAME TO " + table};
-}
-
-}  // namespace
 
 TEST_CASE("own schema: versions exchange rows across renames, which replicate nothing") {
   Devices all(kNotes);
@@ -304,7 +249,9 @@ TEST_CASE("own schema: a full-text index follows local and merged rows") {
       all.refusal_of(kTill,
                      {"CREATE VIRTUAL TABLE f USING fts5(id, content=note, content_rowid=title)"}),
       "content_rowid"));
-  CHECK(mentions(all.refusal_of(kTill, {"CREATE VIRTUAL TABLE f USING fts5(a)"}), "content=TABLE"));
+  for (const std::string module : {"fts5(a, content='')", "rtree(id, a, b)"})
+    CHECK(mentions(all.refusal_of(kTill, {"CREATE VIRTUAL TABLE f USING " + module}),
+                   "content=TABLE"));
   const std::string refusal = all.refusal_of(kTill, {"DROP TABLE note"});
   CHECK_MESSAGE(mentions(refusal, "FTS5"), refusal);
 }
@@ -366,9 +313,9 @@ TEST_CASE("own schema: what cannot merge is refused, and nothing is written") {
                  "primary key"));
   for (const Script& script : {Script{"DROP TABLE note"},
                                {"ALTER TABLE note DROP title"},
-                               {"PRAGMA user_version = 1"},
+                               {"PRAGMA user_version = 1", "DELETE FROM note"},
                                {"ALTER TABLE note RENAME TO x"},
-                               {"INSERT INTO schema_migrations VALUES (1)"},
+                               {"DELETE FROM note", "INSERT INTO schema_migrations VALUES (1)"},
                                kSlugs})
     CHECK(mentions(all.error_of(kTill, script), "migration=true"));
   CHECK(all.dump(kTill) == before);
@@ -402,4 +349,67 @@ TEST_CASE("own schema: pages whose record a repair has lost take no writes, and 
   CHECK(all.on(kTill, "SELECT title FROM note") == R"([["a"]])");
   all.write(kTill, "UPDATE note SET title = 'c'");
   CHECK(all.on_both("SELECT title FROM note") == R"([["c"]])");
+}
+
+TEST_CASE("own schema: a transaction that changes no row may record a version") {
+  Devices all;
+  CHECK(all.error_of(kTill, {kNotes[0], "CREATE TABLE alembic_version(version_num)",
+                             "INSERT INTO alembic_version VALUES ('v1')"}) == "");
+  all.write(kTill, "UPDATE alembic_version SET version_num = 'v2'");
+  all.write(kTill, "PRAGMA user_version = 2");
+  all.restart(kTill, false);
+  CHECK(all.on(kTill, "SELECT * FROM alembic_version, pragma_user_version") == R"([["v2",2]])");
+  CHECK(all.on(kVan, "SELECT * FROM sqlite_schema") == "[]");
+}
+
+TEST_CASE("own schema: a rebuild with SELECT * counts the generated columns") {
+  Devices all({"CREATE TABLE t(id INTEGER PRIMARY KEY, a, twice AS (a * 2), b)"});
+  all.write(kTill, "INSERT INTO t(id, a, b) VALUES (1, 2, 'x')");
+  all.upgrade(kTill, rebuild("t", "id INTEGER PRIMARY KEY, a, twice, b", " SELECT *"));
+  CHECK(all.on(kTill, "SELECT * FROM t") == R"([[1,2,4,"x"]])");
+}
+
+TEST_CASE("own schema: a merged update keeps an integer that follows a virtual REAL column") {
+  Devices all({"CREATE TABLE t(id INTEGER PRIMARY KEY, half REAL AS (id / 2.0), n)"});
+  all.write(kTill, "INSERT INTO t(id) VALUES (1)");
+  CHECK(all.on(kVan, "SELECT n FROM t") == "[[null]]");
+  all.write(kTill, "UPDATE t SET n = 9007199254740993");
+  CHECK(all.on(kVan, "SELECT quote(n) FROM t") == R"([["9007199254740993"]])");
+}
+
+TEST_CASE("own schema: a migration cannot silently overwrite this device's earlier defaults") {
+  Devices all(kNotes);
+  all.write(kTill, "INSERT INTO note VALUES (1, 'A')");
+  all.upgrade(kTill, {kSlugs[0]});
+  all.write(kTill, "INSERT INTO note VALUES (2, 'B', NULL)");
+  all.write(kTill, "DELETE FROM note WHERE id = 1");
+  all.upgrade(kTill, {kSlugs[1], "INSERT INTO note VALUES (3, 'C', 'c')"});
+  CHECK(mentions(all.refusal_of(kTill, {"UPDATE note SET slug = 'x' WHERE id = 2"}), "changes"));
+  CHECK(mentions(all.refusal_of(kTill, {"REPLACE INTO note VALUES (3, 'D', 'c')"}), "changes"));
+  CHECK(mentions(all.refusal_of(kTill, {"INSERT INTO note VALUES (3, 'C', 'c')"}), "UNIQUE"));
+  CHECK(all.on(kTill, "SELECT * FROM note") == R"([[2,"B","b"],[3,"C","c"]])");
+}
+
+TEST_CASE("own schema: an empty table can get another key, and late rows are listed") {
+  Devices all({"CREATE TABLE metric(name TEXT PRIMARY KEY, value)"});
+  const Script new_key =
+      rebuild("metric", "name TEXT, step DEFAULT 0, value, PRIMARY KEY (name, step)",
+              "(name, value) SELECT *");
+  all.upgrade(kTill, new_key);
+  all.write(kTill, "INSERT INTO metric VALUES ('loss', 1, 5), ('loss', 2, 4)");
+  all.write(kVan,
+            "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 150) "
+            "INSERT INTO metric SELECT 'm' || i, i FROM n");
+  CHECK(all.on(kTill, "SELECT count(*) FROM ptwop_conflicts") == "[[150]]");
+  CHECK(all.on(kTill, kConflicts + " WHERE row_key = 'm7'") ==
+        R"([["rejected","m7","{\"value\":7}"]])");
+  CHECK(all.channel(kTill)->conflicts() == 150);
+  CHECK(mentions(all.refusal_of(kVan, new_key), "while it has rows"));
+
+  all.write(kTill, "DELETE FROM ptwop_conflicts");
+  CHECK(all.on(kVan, "SELECT * FROM metric") == "[]");
+  CHECK(all.channel(kTill)->conflicts() == 0);
+  all.upgrade(kVan, new_key);
+  CHECK(all.on_both("SELECT step FROM metric") == "[[1],[2]]");
+  CHECK(all.on_both(kConflicts) == "[]");
 }
