@@ -35,7 +35,7 @@ QUICK = live("""
     client_outages clients clock_jump clocks ctl ctl_csv cut_off data dbapi disconnect documents findings first_sync gateway gateway_writes
     http http_headers keep kv_cache last_copy limits lock long_work manual members mirror_model_quick mirror_quick names networks node
     own_schema owned page_quick past paths query query_random raft raft_snapshot raft_wait released released_programs repair restore
-    retention rpc sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_scripts sql_shell sql_split sql_timeouts start streams sync
+    retention rpc sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_scripts sql_shell sql_split sql_timeouts sqlite_oracle start streams sync
     go_client tables tables_import typed voters waiting
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).

@@ -67,5 +67,9 @@ class OlderOwnedDaemon(OlderDaemon):
     COMMIT = RELEASED_WITH_OWNED
 
 
+class OlderGoDaemon(OlderDaemon):
+    COMMIT = RELEASED_WITH_GO
+
+
 class LastDaemon(OlderDaemon):
     COMMIT = RELEASED_LAST
