@@ -10,7 +10,7 @@ import os
 import fixtures
 from daemon import Daemon, RpcError
 from older import OlderGoDaemon
-from oracle.run import KINDS, Device, Difference, Run, assert_same
+from oracle.run import KINDS, Device, Difference, Run, assert_same, with_daemons
 
 FIRST_SEED = int(os.environ.get("PTWOP_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("PTWOP_SEEDS", "200")))
@@ -52,10 +52,8 @@ def outcome(device, earlier, refused):
 
 class Refusals(fixtures.FolderCase):
     def test_the_release_refuses_them_too_or_is_wrong(self):
-        daemons = [Daemon(self.folder / "first"), Daemon(self.folder / "second"), OlderGoDaemon(self.folder / "old")]
-        *current, old = (self.stack.enter_context(self.stack.enter_context(daemon).connect(validate=False)) for daemon in daemons)
         counts = collections.Counter()
-        for seed in SEEDS:
+        for seed, (*current, old) in with_daemons(SEEDS, self.folder, (Daemon, Daemon, OlderGoDaemon)):
             run = Run(seed, "own", current, self.folder / "nodes.car")
             run.run()
             for at, transaction in enumerate(run.transactions):

@@ -9,8 +9,7 @@ import collections
 import os
 
 import fixtures
-from daemon import Daemon
-from oracle.run import KINDS, Difference, Run
+from oracle.run import KINDS, Difference, Run, with_daemons
 from slow import SHORT
 
 FIRST_SEED = int(os.environ.get("PTWOP_SEED", "1"))
@@ -27,10 +26,8 @@ REASONS = {
 
 class Oracle(fixtures.FolderCase):
     def compare(self, kind):
-        daemons = [self.stack.enter_context(Daemon(self.folder / name)) for name in ("first", "second")]
-        connections = [self.stack.enter_context(daemon.connect(validate=False)) for daemon in daemons]
         counts = collections.Counter()
-        for seed in SEEDS:
+        for seed, connections in with_daemons(SEEDS, self.folder):
             with self.subTest(seed=seed):
                 run = Run(seed, kind, connections, self.folder / "nodes.car")
                 try:

@@ -7,14 +7,15 @@ import dataclasses
 import random
 import re
 import sqlite3
+import tempfile
 
-from daemon import RpcError
+from daemon import Daemon, RpcError
 
 from .migrations import Migrations
 from .model import KEY_STEP, description
 
 KINDS = {"own": {"type": "tables", "schema": "own"}, "shared": {"type": "tables"}, "sql": {"type": "sql"}}
-TRANSACTIONS = 16
+TRANSACTIONS, SEEDS_PER_DAEMON = 16, 20
 WAIT = {"timeout_ms": 120_000}
 
 
@@ -74,6 +75,17 @@ class Device:
         other.call("channel.export", to=str(file))
         self.connection.call("channel.import", name=self.channel, **{"from": str(file)})
         self.call("channel.wait", at=other.call("channel.clock")["at"], **WAIT)
+
+
+def with_daemons(seeds, folder, classes=(Daemon, Daemon)):
+    """Yields each seed with connections to daemons. They are replaced at times, because hundreds of left channels slow them down."""
+    for first in range(0, len(seeds), SEEDS_PER_DAEMON):
+        with contextlib.ExitStack() as stack:
+            folders = [stack.enter_context(tempfile.TemporaryDirectory(dir=folder)) for _ in classes]
+            daemons = [stack.enter_context(start(its)) for start, its in zip(classes, folders, strict=True)]
+            connections = [stack.enter_context(daemon.connect(validate=False)) for daemon in daemons]
+            for seed in seeds[first : first + SEEDS_PER_DAEMON]:
+                yield seed, connections
 
 
 def decoded(value):
@@ -181,7 +193,9 @@ class Run:
     def repeat_upgrade(self, transaction, session):
         """The second device has all earlier rows, and at times the results of this migration too."""
         # A late migration also gives defaults to the newer rows that it finds, as the manual says.
-        finds_rows = re.search(r" SELECT n \+ | IS NULL|;(UPDATE|DROP TABLE) .*;INSERT OR IGNORE", ";" + ";".join(transaction.statements))
+        finds_rows = re.search(
+            r" SELECT n \+ | IS NULL|;UPDATE .*;INSERT|;DROP TABLE .*;INSERT OR IGNORE", ";" + ";".join(transaction.statements)
+        )
         if (self.app.chance(60) and not finds_rows) or not transaction.is_migration:
             self.second.receive(self.first, self.file)
         statements = [{"sql": sql} for sql in transaction.statements]
