@@ -81,7 +81,8 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
     const Column& column = table.columns[i];
     const BytesView shown = cells[i].shown(column);
     if (column.in_key || shown == row[i]) continue;
-    if (shown != kNullCell && row[i] != kNullCell &&
+    // Without an affinity nothing is converted, although 1 = 1.0.
+    if (shown != kNullCell && row[i] != kNullCell && column.affinity != Affinity::blob &&
         value_of(shown).kind != value_of(row[i]).kind) {
       PTWOP_TRY(const bool is_equal, holds_converted(connection, table, change.key, column, shown));
       if (is_equal) continue;

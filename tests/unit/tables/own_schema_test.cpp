@@ -369,6 +369,15 @@ TEST_CASE("own schema: a rebuild with SELECT * counts the generated columns") {
   CHECK(all.on(kTill, "SELECT * FROM t") == R"([[1,2,4,"x"]])");
 }
 
+TEST_CASE("own schema: a rebuild cannot bring back a value's earlier type") {
+  Devices all({"CREATE TABLE t(id INTEGER PRIMARY KEY, n REAL)"});
+  all.write(kTill, "INSERT INTO t VALUES (1, 2)");
+  all.upgrade(kTill, rebuild("t", "id INTEGER PRIMARY KEY, n INT", " SELECT *"));
+  CHECK(mentions(all.refusal_of(kTill, rebuild("t", "id INTEGER PRIMARY KEY, n", " SELECT *")),
+                 "changes t.n"));
+  CHECK(all.on(kTill, "SELECT typeof(n) FROM t") == R"([["integer"]])");
+}
+
 TEST_CASE("own schema: a merged update keeps an integer that follows a virtual REAL column") {
   Devices all({"CREATE TABLE t(id INTEGER PRIMARY KEY, half REAL AS (id / 2.0), n)"});
   all.write(kTill, "INSERT INTO t(id) VALUES (1)");
