@@ -14,14 +14,22 @@ namespace ptwop::tables {
 namespace {
 
 /// Whether a plain copy of rows from `old` has the values that `now` derives from their documents.
-bool shows_same_values(const Definition& old, const Definition& now) {
-  return std::ranges::all_of(now.columns, [&](const Column& column) {
-    const auto before = std::ranges::find(old.columns, column.member, &Column::member);
-    if (before != old.columns.end())
-      return before->affinity == column.affinity && before->fallback == column.fallback;
-    return column.fallback != kNullCell ||
-           !has_term(now.text.columns[column.position], {"default"});
-  });
+Result<bool> shows_same_values(sqlite3* connection, const Definition& old, const Definition& now) {
+  bool is_same = true;
+  for (auto column = now.columns.begin(); is_same && column != now.columns.end(); ++column) {
+    const auto before = std::ranges::find(old.columns, column->member, &Column::member);
+    if (before != old.columns.end()) {
+      is_same = before->affinity == column->affinity && before->fallback == column->fallback;
+      continue;
+    }
+    // A new column may have had another default, or one that is not constant.
+    PTWOP_CHECK(run_with(connection,
+                         fmt::format("SELECT 1 FROM {0} WHERE {1} IS NOT ?1 COLLATE BINARY OR "
+                                     "typeof({1}) != typeof(?1)",
+                                     sql::quote_name(now.name()), sql::quote_name(column->name)),
+                         {column->fallback}, [&](sqlite3_stmt*) { return is_same = false; }));
+  }
+  return is_same;
 }
 
 }  // namespace
@@ -287,10 +295,10 @@ Result<void> Migration::check(sqlite3* connection) {
     PTWOP_CHECK(references_.read_foreign_keys(connection, table, schema_.finder()));
     if (old) PTWOP_CHECK(check_defaults(connection, table, *old));
     const int64_t old_rows = old ? rows_[table.prefix] - seeds_.count_displaced(table.prefix) : 0;
-    if (old && plainly_copied_ && plainly_copied_->contains(table.prefix) &&
-        shows_same_values(*old, table)) {
+    if (old && plainly_copied_ && plainly_copied_->contains(table.prefix)) {
+      PTWOP_TRY(const bool is_same, shows_same_values(connection, *old, table));
       PTWOP_TRY(const int64_t rows, count_rows(connection, table.name()));
-      if (rows == old_rows) continue;
+      if (is_same && rows == old_rows) continue;
     }
     if (!old || is_written) PTWOP_CHECK(backfill_.check(connection, {&table, old, old_rows}));
   }

@@ -115,8 +115,8 @@ std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sq
     out.has_key |= !target || target->in_key;
     if (!target) continue;
     const auto [column, constant] = origin_of(connection, items[i], *source);
-    out.is_plain &=
-        column && column->in_key == target->in_key && items[i].find('(') == std::string::npos;
+    out.is_plain &= column && column->in_key == target->in_key &&
+                    column->affinity == target->affinity && items[i].find('(') == std::string::npos;
     if (!constant.empty()) out.copy.constants[lower(target->name)] = constant;
     if (column) out.copy.renamed[lower(target->name)] = lower(column->name);
   }

@@ -378,6 +378,21 @@ TEST_CASE("own schema: a rebuild cannot bring back a value's earlier type") {
   CHECK(all.on(kTill, "SELECT typeof(n) FROM t") == R"([["integer"]])");
 }
 
+TEST_CASE("own schema: a rebuild keeps what earlier steps of its migration have done") {
+  Devices all(kNotes);
+  all.write(kTill, "INSERT INTO note VALUES (1, '007')");
+  const auto copy = [](const std::string& columns) {
+    return rebuild("note", "id INTEGER PRIMARY KEY, " + columns, " SELECT *");
+  };
+  Script script = copy("title TEXT, n DEFAULT 5");
+  script.insert(script.begin(), "ALTER TABLE note ADD n");
+  all.upgrade(kTill, script);
+  CHECK(all.on(kTill, "SELECT * FROM note") == R"([[1,"007",null]])");
+  script = copy("title INT, n DEFAULT 5");
+  std::ranges::copy(copy("title TEXT, n DEFAULT 5"), std::back_inserter(script));
+  CHECK(mentions(all.refusal_of(kTill, script), "changes note.title"));
+}
+
 TEST_CASE("own schema: a merged update keeps an integer that follows a virtual REAL column") {
   Devices all({"CREATE TABLE t(id INTEGER PRIMARY KEY, half REAL AS (id / 2.0), n)"});
   all.write(kTill, "INSERT INTO t(id) VALUES (1)");
