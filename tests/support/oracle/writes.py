@@ -166,3 +166,5 @@ class Writes:
         kinds += [self.insert_with_child, self.insert_with_child, self.change_key, self.delete, self.delete, self.add_again, self.select]
         for _ in range(self.random.randint(1, 7)):
             yield from self.random.choice(kinds)(self.random.choice(self.tables))
+            if self.kind != "sql" and self.read("PRAGMA foreign_key_check"):
+                return  # SQLite may give the missing parent's key to the next row.
