@@ -266,8 +266,8 @@ Result<void> Transaction::run_tolerantly(std::string_view sql, std::string_view 
   keys_.mark();
   if (migration.may_replace_own_seed()) {
     // A new key would delete an equal seed, where the old key changes nothing.
-    const auto done = run_sparing_own_rows(rewritten, args, bounds, {}, out);
-    if (!migration.has_displaced_own_row() || !connection_.in_transaction()) return done;
+    Result<void> spared = run_sparing_own_rows(rewritten, args, bounds, {}, out);
+    if (!migration.has_displaced_own_row() || !connection_.in_transaction()) return spared;
     keys_.rewind(true);
   }
   Result<void> done = connection_.run(rewritten, args, bounds, out);
