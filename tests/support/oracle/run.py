@@ -152,16 +152,21 @@ class Run:
                 return False
         transaction.query = description(self.app.tables, self.kind)
         transaction.expected = self.read(transaction.query)
+        failure = None
         try:
             self.first.commit(tx)
         except RpcError as error:
-            if "FOREIGN KEY" in error.message and self.read("PRAGMA foreign_key_check"):
-                return False
-            raise Refusal(error.message) from error
+            if "FOREIGN KEY" not in error.message:
+                raise Refusal(error.message) from error
+            failure = error
         try:
             self.plain.execute("COMMIT")
         except sqlite3.Error as error:
+            if failure:
+                return False
             raise Difference(f"the commit fails only in SQLite: {error}") from error
+        if failure:
+            raise Difference(f"the commit fails only in the channel: {failure.message}")
         return True
 
     def transact(self, is_upgrade, is_migration):
