@@ -185,6 +185,7 @@ struct SqlShell::DumpedTable {
 
 struct SqlShell::DumpProgress {
   bool is_crdt = false;                        ///< The channel has the type `tables`.
+  bool may_split = true;                       ///< Into several transactions.
   std::map<std::string, std::string> renamed;  ///< By lower-case name.
   std::optional<std::string> at;               ///< The position that the last query read.
   std::string problem;                         ///< Why the output is unusable, if it is.
@@ -259,6 +260,15 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   if (code == kDone && only.empty()) code = dump_header_fields();
   if (code != kDone) return code;
   for (const std::string& sql : last) print_dumped(sql, kDefinitionBytes, progress);
+  // A `tables` channel accepts an index's text only after its trigger, and fills the index by
+  // itself at each commit from then on.
+  progress.may_split = false;
+  for (const DumpedTable& table : tables) {
+    if (!progress.is_crdt || !is_fts5_with_text(table.sql)) continue;
+    print_sql(fmt::format("DELETE FROM {};", sql_quoted_name(table.name)));
+    code = dump_rows(table, progress);
+    if (code != kDone) return code;
+  }
   print_sql("COMMIT;");
   return progress.problem.empty() ? kDone : report_error(piece.line, progress.problem);
 }
@@ -308,7 +318,8 @@ int SqlShell::undo_merge_effects(std::string& sql, const std::string& table,
 
 /// Prints a statement that counts `more` bytes beyond its text, in a new transaction if necessary.
 void SqlShell::print_dumped(const std::string& sql, size_t more, DumpProgress& progress) {
-  if (progress.bytes > 0 && progress.bytes + sql.size() + more > kDumpTransactionBytes) {
+  if (progress.may_split && progress.bytes > 0 &&
+      progress.bytes + sql.size() + more > kDumpTransactionBytes) {
     print_sql("COMMIT;\nBEGIN TRANSACTION;");
     progress.bytes = 0;
   }
@@ -342,8 +353,7 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
           "exact copy, use `ptwopctl sql export`.",
           table.name, *content));
   }
-  const bool is_rebuilt = progress.is_crdt && !module.empty() && !is_fts5_with_text(table.sql);
-  return is_rebuilt ? kDone : dump_rows(table, progress);
+  return progress.is_crdt && !module.empty() ? kDone : dump_rows(table, progress);
 }
 
 /// A page comes from the cursor of the one before, or else from a new query. There is no cursor
@@ -443,9 +453,10 @@ int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {
   int64_t previous = 0;
   const auto print = [&](const json::Value& row) {
     const int64_t id = row.items.back().integer;
-    // SQLite assigns the next rowid by itself. Any other has to be named.
-    const bool named =
-        hidden_rowid && (!module.empty() || previous == INT64_MAX || id != previous + 1);
+    // SQLite assigns the next rowid by itself, unlike a `tables` channel. Any other has to be
+    // named.
+    const bool named = hidden_rowid && (progress.is_crdt || !module.empty() ||
+                                        previous == INT64_MAX || id != previous + 1);
     previous = id;
     std::vector<std::string> values;
     for (size_t i = 0; i < columns.size(); ++i) values.push_back(sql_literal(row.items[i]));

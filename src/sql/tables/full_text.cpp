@@ -92,7 +92,7 @@ Result<bool> finds_any(sqlite3* connection, std::string_view query,
 /// anywhere.
 std::string difference_query(const FullText& index, bool covers_all, bool may_lack_rows) {
   const char* const relation = covers_all ? ">=" : "=";
-  const std::string stored =
+  std::string stored =
       fmt::format("SELECT * FROM {} WHERE id {} ?1", sql::quote_name(index.row_table()), relation);
   if (index.source.empty()) return stored;
   const std::string derived =
