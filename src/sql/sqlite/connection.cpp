@@ -13,7 +13,6 @@
 #include "sql/sqlite/patterns.h"
 #include "sql/sqlite/regexp.h"
 #include "sql/sqlite/statement.h"
-#include "sql/sqlite/stored_like.h"
 #include "sql/sqlite/tokens.h"
 #include "sql/sqlite/watchdog.h"
 
@@ -152,7 +151,7 @@ void Connection::close() {
   open_query_.reset();
   handle_.reset();
   flags_.clear();
-  like_is_exact_ = replaced_glob_ = false;
+  replaced_glob_ = false;
   functions_.clear();
 }
 
@@ -190,50 +189,6 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   return {};
 }
 
-bool Connection::foreign_keys() const {
-  int on = 0;
-  sqlite3_db_config(handle_.get(), SQLITE_DBCONFIG_ENABLE_FKEY, -1, &on);
-  return on != 0;
-}
-
-/// Unlike the PRAGMA, this works inside a transaction. SQLite then recompiles prepared statements.
-void Connection::set_foreign_keys(bool on) {
-  sqlite3_db_config(handle_.get(), SQLITE_DBCONFIG_ENABLE_FKEY, on ? 1 : 0, nullptr);
-}
-
-/// Sets one of the flags that Effects::flag reports. A failure ends the transaction at its next
-/// statement.
-void Connection::set_flag(std::string_view name, bool on) {
-  if (name == "foreign_keys") return set_foreign_keys(on);
-  name = find_connection_flag(name)->name;  // It outlives the argument.
-  if (on ? !flags_.insert(name).second : flags_.erase(name) == 0) return;
-  rights_.trust();
-  if (name == "case_sensitive_like") return ignore_like_case();  // See apply_like_flag().
-  const std::string pragma = fmt::format("PRAGMA {}={}", name, on);
-  if (const int code = run_script(handle_.get(), pragma.c_str()))
-    overlay_.failed = sqlite_error(handle_.get(), code);
-}
-
-/// Puts case_sensitive_like into effect for the client's statement `sql`, if the flag is on. A
-/// PRAGMA needs no check, so the client can always turn the flag off.
-Result<void> Connection::apply_like_flag(std::string_view sql) {
-  if (!flags_.contains("case_sensitive_like")) return {};
-  PTWOP_CHECK(check_definition_ignores_like_case(sql));
-  if (like_is_exact_ || take_verb(sql).is({"pragma"})) return {};
-  rights_.trust();
-  PTWOP_CHECK(check_schema_ignores_like_case(handle_.get()));
-  like_is_exact_ = true;
-  if (const auto done = replace_like(handle_.get(), true); !done) overlay_.failed = done.error();
-  rights_.distrust();
-  return overlay_.failed ? *overlay_.failed : Result<void>();
-}
-
-/// A failure ends the transaction. The authorizer must be off.
-void Connection::ignore_like_case() {
-  if (!std::exchange(like_is_exact_, false)) return;
-  if (const auto done = replace_like(handle_.get(), false); !done) overlay_.failed = done.error();
-}
-
 /// Makes a slow GLOB in the bound statement interruptible. The next transaction gets a new SQLite
 /// connection, which uses indexes for GLOB again.
 void Connection::bound_glob(sqlite3_stmt* statement) {
@@ -269,7 +224,7 @@ std::string Connection::session() const {
       R"({{"foreign_keys":{},"last_insert_rowid":{},"changes":{},"total_changes":{})",
       foreign_keys(), sqlite3_last_insert_rowid(handle_.get()), changes(), total_changes());
   // Only if set: the client may pass the session to an older daemon, which refuses these members.
-  for (const std::string_view flag : flags_) out += fmt::format(R"(,"{}":true)", flag);
+  for (const std::string_view flag : flags_.on()) out += fmt::format(R"(,"{}":true)", flag);
   if (declared_types_) out += R"(,"declared_types":true)";
   return out += '}';
 }
@@ -341,7 +296,7 @@ Result<Statement> Connection::prepare_to_run(std::string_view sql, const Bounds&
   Statement statement = std::exchange(cached_write_, {});
   if (statement && !bounds.functions && sqlite3_sql(statement.get()) == sql) return statement;
   statement.reset();
-  PTWOP_CHECK(apply_like_flag(sql));
+  PTWOP_CHECK(flags_.begin_statement(handle_.get(), sql));
   PTWOP_CHECK(functions_.begin_statement(handle_.get(), bounds.functions, sql));
   PTWOP_CHECK(check_no_stored_django_function(sql));
   PTWOP_TRY(statement, prepare(handle_.get(), sql));
@@ -387,10 +342,7 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
     if (changes && writes) counters_.changes = 0;  // for a statement that changed no row
     if (!done) return done.error();
     if (flag) set_flag(flag->first, flag->second);
-    if (like_is_exact_ && prepared_.savepoint.first == "ROLLBACK") {  // It can undo a DROP.
-      rights_.trust();
-      if (!check_schema_ignores_like_case(made)) ignore_like_case();
-    }
+    if (prepared_.savepoint.first == "ROLLBACK") flags_.note_rollback(made);
     const int64_t changed =
         changes && sqlite3_total_changes64(made) != before ? sqlite3_changes64(made) : 0;
     its = R"({"changed":)" + std::to_string(changed) + R"(,"last_id":)" +
@@ -412,7 +364,7 @@ Result<void> Connection::run_query(std::string_view sql, const json::Value* args
                                    const Bounds& bounds, std::string& out, bool keep_open) {
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
     if (bounds.functions) cached_query_.reset();  // it may call an overridden function
-    PTWOP_CHECK(apply_like_flag(sql));
+    PTWOP_CHECK(flags_.begin_statement(handle_.get(), sql));
     PTWOP_CHECK(functions_.begin_statement(handle_.get(), bounds.functions, sql));
     Statement statement = std::exchange(cached_query_, {});
     if (!statement || sqlite3_sql(statement.get()) != sql) {

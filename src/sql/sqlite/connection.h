@@ -3,7 +3,6 @@
 #pragma once
 #include <atomic>
 #include <memory>
-#include <set>
 #include <string>
 
 #include "base/clock.h"
@@ -13,7 +12,7 @@
 #include "sql/sqlite/client_functions.h"
 #include "sql/sqlite/dangling_rows.h"
 #include "sql/sqlite/files.h"
-#include "sql/sqlite/rights.h"
+#include "sql/sqlite/flag_state.h"
 
 namespace ptwop::sql {
 
@@ -51,13 +50,11 @@ class Connection {
   /// Returns the current `session` object as JSON.
   std::string session() const;
   /// These require an open transaction.
-  bool foreign_keys() const;
-  void set_foreign_keys(bool on);
-  /// The same for any flag of flags.h.
-  bool has_flag(std::string_view name) const {
-    return name == "foreign_keys" ? foreign_keys() : flags_.contains(name);
-  }
-  void set_flag(std::string_view name, bool on);
+  bool foreign_keys() const { return has_flag("foreign_keys"); }
+  void set_foreign_keys(bool on) { set_flag("foreign_keys", on); }
+  /// The same for any flag of flags.h. A failure ends the transaction at its next statement.
+  bool has_flag(std::string_view name) const { return flags_.has(handle_.get(), name); }
+  void set_flag(std::string_view name, bool on) { flags_.set(handle_.get(), name, on); }
 
   /// Runs one statement and appends `{"changed":n,"last_id":id|null}`. If the statement returns
   /// rows, the object also has `"columns":[…],"rows":[[…],…],"more":…`.
@@ -109,8 +106,6 @@ class Connection {
   void suspend(Statement query);
   Result<Statement> prepare_to_run(std::string_view sql, const Bounds& bounds);
   Result<Changes> take_changes();
-  Result<void> apply_like_flag(std::string_view sql);
-  void ignore_like_case();
   void bound_glob(sqlite3_stmt* statement);
   int64_t changes() const;
   int64_t total_changes() const;
@@ -143,10 +138,7 @@ class Connection {
   struct Counters {
     int64_t changes = 0, total_changes = 0, mark = 0;
   } counters_;
-  std::set<std::string_view> flags_;  ///< Those of flags.h that are on, except foreign_keys.
-  /// Whether case_sensitive_like is in effect on `handle_`. If so, the schema has passed the check
-  /// of stored_like.h.
-  bool like_is_exact_ = false;
+  FlagState flags_{rights_, overlay_.failed};
   bool replaced_glob_ = false;
   bool declared_types_ = false;  ///< Whether results include the columns' declared types.
   bool in_transaction_ = false;

@@ -147,7 +147,7 @@ Result<void> ConflictSearch::add_lost_values(const std::string& id,
     }
     // A row that has only its key is listed without a column.
     if (column ? is_moot(*table, object, lost) : lost.path.empty() && object) continue;
-    found_.push_back({"value", table ? table->name() : id.substr(0, id.find(kSeparator)), *key,
+    found_.push_back({"value", table ? table->name() : stored_name(id), *key,
                       column ? column->name : member_at(lost.path),
                       lost.path.empty() ? Bytes(kNullCell) : lost.value,
                       object ? "overwritten" : "row deleted", lost.writer, lost.time_ms(), id,
@@ -186,11 +186,10 @@ Result<bool> ConflictSearch::find_former_rows() {
   PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
   const std::string from = after_ ? *std::exchange(after_, {}) + '\0' : "";
   for (const std::string& prefix : schema_->own->history.former_keys) {
-    const std::string stored = prefix.substr(0, prefix.find(kSeparator) + 1);
-    const auto table = schema_->tables.lower_bound(stored);
-    if (table == schema_->tables.end() || !table->first.starts_with(stored)) continue;
+    const Definition* const table = schema_->stored_as(stored_name(prefix));
+    if (!table) continue;
     const auto add = [&](BytesView id, const types::DocRow& row, BytesView object) {
-      found_.push_back({"rejected", table->second.name(), key_in_id(id), "",
+      found_.push_back({"rejected", table->name(), key_in_id(id), "",
                         encode_cell(Value::of_text(members_json(object))),
                         "An older version wrote it, with the table's former primary key.",
                         row.shown_writer, row.shown.id.time >> 16, std::string(id)});
@@ -212,11 +211,12 @@ Result<void> ConflictSearch::find_in_schema() {
                         .column = member,
                         .detail = "Other devices write this column, and omit one of this device's. "
                                   "Run the same migrations on all devices."});
-  for (const FullText& index : schema_->own ? schema_->own->full_texts : std::vector<FullText>())
-    if (!index.problem.empty())
-      found_.push_back({.kind = "schema",
-                        .table = index.object.name,
-                        .detail = index.problem + ". Until it does, all rows are indexed."});
+  if (schema_->own)
+    for (const FullText& index : schema_->own->full_texts)
+      if (!index.problem.empty())
+        found_.push_back({.kind = "schema",
+                          .table = index.object.name,
+                          .detail = index.problem + ". Until it does, all rows are indexed."});
   for (const SchemaConflict& one : schema_->conflicts)
     found_.push_back({"schema",
                       one.table,
@@ -352,7 +352,7 @@ Result<std::vector<Conflict>> find_waiting_rows(const types::StateReader& state,
     const auto visit = [&](BytesView id, BytesView stored) {
       if (prefix.empty()) {
         prefix = prefix_of(id);
-        name = id.substr(0, id.find(kSeparator));
+        name = stored_name(id);
         from = types::after_prefix(prefix);
         if (schema.table_of(id) || schema.has_dropped(name) ||
             (schema.own && schema.own->history.former_keys.contains(prefix)))
@@ -391,7 +391,7 @@ Result<size_t> count_derived_conflicts(const View& view) {
   size_t count = hidden.size() + unknown.size();
   for (const FullText& index : schema->own->full_texts) count += index.problem.empty() ? 0 : 1;
   for (const std::string& prefix : schema->own->history.former_keys)
-    if (!schema->has_dropped(prefix.substr(0, prefix.find(kSeparator))))
+    if (schema->stored_as(stored_name(prefix)))
       PTWOP_CHECK(
           each_stored_row(view.state(), prefix, {}, [&count](auto&&...) { return ++count > 0; }));
   return count;

@@ -47,7 +47,7 @@ std::string try_for_row(const FullText& index, std::string_view expression, std:
         return collation == "BINARY" ? parameter
                                      : fmt::format("({} COLLATE {})", parameter, collation);
       });
-  std::string call = fmt::format("{}(CAST(x'{}' AS TEXT)", kTryFunction, hex(query));
+  std::string call = fmt::format("{}({}", kTryFunction, text_literal(query));
   for (const std::string& column : columns)
     call += fmt::format(", {}.{}", row, sql::quote_name(column));
   return call + ')';

@@ -167,7 +167,7 @@ void each_filler(const FullText& index, const std::vector<SchemaObject>& objects
     const TriggerText trigger = split_trigger(object.sql);
     for (const std::string_view statement : trigger.statements) {
       const auto terms = terms_of(statement);
-      const Insert insert = parse_insert(terms, [](const std::string&) { return nullptr; });
+      const Insert insert = parse_insert(terms);
       if (lower(insert.name) == lower(index.object.name) && !is_full_text_command(insert, index))
         visit(object.name, trigger, insert);
     }

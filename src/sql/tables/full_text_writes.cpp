@@ -16,7 +16,7 @@ Result<bool> FullTextWrites::note_statement(Indexes indexes, std::string_view sq
     has_written_directly_ |= std::ranges::any_of(terms, [&index](const sql::Token& term) {
       return lower(name_of(term)) == lower(index.object.name);
     });
-    const Insert insert = parse_insert(terms, [](const std::string&) { return nullptr; });
+    const Insert insert = parse_insert(terms);
     const bool is_command = is_full_text_command(insert, index);
     changes_setting |= is_command && has_token(normalized(insert.columns->source), {"rank"});
     has_changed_index_ |= !is_command || !has_token(sql, {"'optimize'", "'merge'"});

@@ -3,15 +3,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "ipld/cid.h"
-
 namespace ptwop::tables {
 namespace {
-
-/// Returns the argument that names the table for a KeyGenerator.
-std::string name_argument(const Definition& table) {
-  return fmt::format("CAST(x'{}' AS TEXT)", hex(table.name()));
-}
 
 /// A call that generates a key.
 struct KeyCall {
@@ -80,7 +73,7 @@ Insert parse_insert(Terms terms, const FindTable& find) {
   const size_t into = at;
   at += is(at + 2, {"."}) ? 3 : 1;
   if (at >= terms.size()) return {};
-  Insert insert{find(lower(name_of(terms[at]))), &terms[into]};
+  Insert insert{find ? find(lower(name_of(terms[at]))) : nullptr, &terms[into]};
   insert.name = name_of(terms[at]);
   at += is(at + 1, {"as"}) ? 3 : 1;
   if (at < terms.size() && is_group(terms[at])) insert.columns = &terms[at++];
@@ -122,7 +115,7 @@ std::string with_generated_keys(std::string_view sql, const FindTable& find, Ins
     --count;
   }
   const bool hashes = kind != InsertKind::ordinary || (ignores && table->has_unique);
-  const KeyCall call{hashes ? kHashedKeyFunction : kKeyFunction, name_argument(*table)};
+  const KeyCall call{hashes ? kHashedKeyFunction : kKeyFunction, text_literal(table->name())};
   const auto rewritten = is_default ? fmt::format("({}) VALUES ({})", table->key_list(),
                                                   with_key(std::vector<std::string>(), 0, call))
                                     : source_with_key(source, key, count, call);
@@ -143,15 +136,14 @@ std::string with_given_key(std::string_view trigger, const Definition& table) {
   return replace_new(trigger, [&table](const std::string& column) {
     const std::string value = "new." + sql::quote_name(column);
     return table.is_rowid(column) ? fmt::format("CAST({}({}, {}) AS INTEGER)", kGivenKeyFunction,
-                                                value, name_argument(table))
+                                                value, text_literal(table.name()))
                                   : value;
   });
 }
 
 std::optional<std::string> or_replace(std::string_view sql) {
   const auto terms = terms_of(sql);
-  const sql::Token* const into =
-      parse_insert(terms, [](const std::string&) { return nullptr; }).into;
+  const sql::Token* const into = parse_insert(terms).into;
   if (!into || !into[-1].is({"insert", "abort", "fail"})) return std::nullopt;
   return fmt::format("{}{} {}", std::string_view(sql.begin(), into[-1].source.begin()),
                      into[-1].is({"insert"}) ? "INSERT OR REPLACE" : "REPLACE",

@@ -22,7 +22,8 @@ struct Insert {
   bool ignores = false;                 ///< It leaves an existing row as it is.
   std::string name = {};                ///< Of the table, even if that is unknown.
 };
-Insert parse_insert(Terms terms, const FindTable& find);
+/// Without `find`, Insert::table stays null.
+Insert parse_insert(Terms terms, const FindTable& find = nullptr);
 
 /// A migration's rows are seeds. A `quiet_seed` that exists already is skipped, so nothing may
 /// depend on its insertion.

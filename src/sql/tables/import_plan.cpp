@@ -134,7 +134,7 @@ class ImportPlanner {
     PTWOP_TRY(const uint64_t rows, count_rows(file_, object.name));
     const auto found = tables_.find(lower(object.name));
     const Definition* const target = found == tables_.end() ? nullptr : found->second;
-    sources_[lower(object.name)] = source;
+    if (schema_.own) sources_[lower(object.name)] = source;
     if (rows == 0) return {};
     if (target)
       PTWOP_CHECK(check_names(source, *target));
@@ -166,7 +166,7 @@ class ImportPlanner {
   std::vector<SchemaObject> objects_;                ///< The file's.
   std::map<NameKey, std::string> present_;           ///< The channel's definitions.
   std::map<std::string, const Definition*> tables_;  ///< The channel's, by name in lower case.
-  NamedTables sources_;                              ///< The file's.
+  NamedTables sources_;                              ///< The file's, with `schema=own`.
   bool creates_ = true;         ///< The channel gets the file's objects that it lacks...
   bool takes_version_ = false;  ///< ...and its journals, `user_version` and `application_id`.
   bool is_other_version_ = false;

@@ -281,13 +281,11 @@ Result<void> Migration::check_defaults(sqlite3* connection, const Definition& ta
 
 Result<void> Migration::check(sqlite3* connection) {
   for (const auto& [name, table] : schema_.tables()) {
-    const std::string stored = schema_.names().names().at(name).name + kSeparator;
-    const auto found = schema_.base().tables.lower_bound(stored);
-    const bool has_old = found != schema_.base().tables.end() && found->first.starts_with(stored) &&
-                         !schema_.names().was_dropped(name);
-    const Definition* const old =
-        has_old && found->first == table.prefix ? &found->second : nullptr;
-    if (has_old && !old) PTWOP_CHECK(check_key_change(found->second));
+    const Definition* const former = schema_.names().was_dropped(name)
+                                         ? nullptr
+                                         : schema_.base().stored_as(stored_name(table.prefix));
+    const Definition* const old = former && former->prefix == table.prefix ? former : nullptr;
+    if (former && !old) PTWOP_CHECK(check_key_change(*former));
     schema_.history().former_keys.erase(table.prefix);
     const bool is_written = written_.contains(table.prefix) || dropped_.contains(table.prefix);
     if (old && !is_written && old->sql == table.sql) continue;

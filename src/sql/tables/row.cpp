@@ -130,7 +130,7 @@ Cells key_in_id(std::string_view id) {
 }
 
 std::string describe_row(std::string_view id) {
-  std::string out = std::string(id.substr(0, id.find(kSeparator))) + ' ';
+  std::string out = stored_name(id) + ' ';
   append_key_json(out, key_in_id(id));
   return out;
 }

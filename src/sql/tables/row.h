@@ -18,6 +18,10 @@ Result<std::string> row_id(const Definition& table, const Cells& key);
 std::string row_id(const Definition& table, int64_t rowid);
 /// Returns Definition::prefix of the table that `id` belongs to.
 std::string_view prefix_of(std::string_view id);
+/// Returns that table's name in storage.
+inline std::string stored_name(std::string_view id) {
+  return std::string(id.substr(0, id.find(kSeparator)));
+}
 /// Returns nullopt unless SQLite could have stored a row with this id in `table`.
 std::optional<Cells> key_of(const Definition& table, std::string_view id);
 

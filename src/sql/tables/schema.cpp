@@ -251,12 +251,15 @@ const Definition* Schema::table_of(std::string_view id) const {
   return found == tables.end() ? nullptr : &found->second;
 }
 
-bool Schema::has_dropped(const std::string& stored_name) const {
-  const auto present = tables.lower_bound(stored_name + kSeparator);
-  return own &&
-         (present == tables.end() || !present->first.starts_with(stored_name + kSeparator)) &&
-         (own->names.contains(replaced_key(stored_name)) ||
-          std::ranges::count(own->names | std::views::values, stored_name, &StoredTable::name) > 0);
+const Definition* Schema::stored_as(std::string_view name) const {
+  const auto found = tables.lower_bound(std::string(name) + kSeparator);
+  return found != tables.end() && stored_name(found->first) == name ? &found->second : nullptr;
+}
+
+bool Schema::has_dropped(const std::string& name) const {
+  return own && !stored_as(name) &&
+         (own->names.contains(replaced_key(name)) ||
+          std::ranges::count(own->names | std::views::values, name, &StoredTable::name) > 0);
 }
 
 Result<std::shared_ptr<const Schema>> SchemaCache::get(const types::StateReader& state) {

@@ -73,8 +73,10 @@ struct Schema {
 
   /// Returns the table that a row's id belongs to, or null.
   const Definition* table_of(std::string_view id) const;
+  /// The same for a table's name in storage, whatever its key.
+  const Definition* stored_as(std::string_view name) const;
   /// Whether the replica's own schema once had a table with this name in storage, and now has none.
-  bool has_dropped(const std::string& stored_name) const;
+  bool has_dropped(const std::string& name) const;
 };
 
 /// What SQLite has made of single definitions, by their text.

@@ -8,6 +8,8 @@
 
 namespace ptwop::tables {
 
+std::string text_literal(std::string_view text) { return "CAST(x'" + hex(text) + "' AS TEXT)"; }
+
 Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql,
                                        std::string_view argument) {
   std::vector<TextRow> rows;

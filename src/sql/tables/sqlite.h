@@ -11,6 +11,9 @@ using sql::execute;
 using sql::run_statement;
 using sql::text_at;
 
+/// Returns an SQL expression whose value is `text`.
+std::string text_literal(std::string_view text);
+
 /// Runs a query with a small result, as execute() does, and returns each value as text_at() does.
 using TextRow = std::vector<std::string>;
 Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql,
