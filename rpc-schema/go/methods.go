@@ -1858,6 +1858,9 @@ type SQLImportParams struct {
 	Schema int64 `json:"schema,omitzero"`
 	// Replace the partition's tables and data; fails if it is written during the import.
 	Replace bool `json:"replace,omitzero"`
+	// With `schema=own`: devices that have no schema yet start from this one; needs the channel's role
+	// admin.
+	ShareSchema bool `json:"share_schema,omitzero"`
 }
 
 type SQLMigrateParams struct {
@@ -3149,6 +3152,9 @@ type SQLImportResult struct {
 	// With `schema=own`: names the file's triggers, indexes, views and empty tables that the device's
 	// schema lacks. They were not created.
 	Warning string `json:"warning,omitzero"`
+	// With `schema=own`: says that other devices need `share_schema`, if the import has given this
+	// device its first schema without it.
+	Hint string `json:"hint,omitzero"`
 }
 
 type SQLMigrateResult struct {

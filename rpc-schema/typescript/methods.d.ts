@@ -1014,6 +1014,7 @@ export interface SqlImportResult {
   bytes: number;
   at: string;
   warning?: string;
+  hint?: string;
 }
 
 export interface SqlMigrateStatements<V = Value> {
@@ -1454,7 +1455,7 @@ export interface Methods<Long = bigint> {
     /** Export a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */
-    import(channel: string, file: string, more?: { partition?: string; schema?: number; replace?: boolean }): Promise<SqlImportResult>;
+    import(channel: string, file: string, more?: { partition?: string; schema?: number; replace?: boolean; share_schema?: boolean }): Promise<SqlImportResult>;
     /** Apply a schema migration to all databases of a channel. */
     migrate(channel: string, version: number, statements: Array<SqlMigrateStatements<Value>>, more?: { timeout_ms?: number }): Promise<SqlMigrateResult>;
     /** Find out whether a transaction has committed. */

@@ -153,6 +153,7 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
   if (const json::Value* omitted = result.find("omitted"))
     return fmt::format("The result is incomplete: these partitions are unreachable: {}.",
                        clean_json(to_json(*omitted)));
+  if (call.method == "sql.import" && result.find("hint")) return clean(member_text(result, "hint"));
   if (call.method.starts_with("query.") || call.method == "sql.import")
     return clean(member_text(result, "warning"));
   if (call.method == "channel.import") return about_import(result);

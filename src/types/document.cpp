@@ -136,6 +136,16 @@ Result<void> Document::operations_after(const StateReader& state, std::string_vi
   return {};
 }
 
+Result<Document::PatchRanks> Document::patch_ranks(const StateReader& state, std::string_view id,
+                                                   const Row& row) {
+  PatchRanks ranks;
+  if (row.places == 0) return ranks;
+  PTWOP_CHECK(each_patched(state, id, {}, [&](BytesView path, const Rank& rank, BytesView) {
+    ranks.emplace_hint(ranks.end(), path, rank);
+  }));
+  return ranks;
+}
+
 Result<Cover> DocumentType::cover(const StateReader& state, const OpId&, const Operation& op,
                                   uint64_t floor, BytesView rest) const {
   PTWOP_TRY(const auto stored, Document::row(state, op.key));

@@ -1020,6 +1020,7 @@ class SqlImportResult(TypedDict):
     bytes: int
     at: str
     warning: NotRequired[str]
+    hint: NotRequired[str]
 
 
 class SqlMigrateStatements(TypedDict):
@@ -1679,9 +1680,9 @@ class Sql:
         """Export a database to a plain SQLite file."""
         return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force}))
 
-    def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None) -> SqlImportResult:
+    def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None, share_schema: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
-        return cast("SqlImportResult", self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace}))
+        return cast("SqlImportResult", self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace, "share_schema": share_schema}))
 
     def migrate(self, channel: str, version: int, statements: List[SqlMigrateStatements], *, timeout_ms: int | None = None) -> SqlMigrateResult:
         """Apply a schema migration to all databases of a channel."""
@@ -2217,9 +2218,9 @@ class AsyncSql:
         """Export a database to a plain SQLite file."""
         return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force}))
 
-    async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None) -> SqlImportResult:
+    async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None, share_schema: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
-        return cast("SqlImportResult", await self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace}))
+        return cast("SqlImportResult", await self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace, "share_schema": share_schema}))
 
     async def migrate(self, channel: str, version: int, statements: List[SqlMigrateStatements], *, timeout_ms: int | None = None) -> SqlMigrateResult:
         """Apply a schema migration to all databases of a channel."""

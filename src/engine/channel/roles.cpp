@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/common/roster.h"
 
 namespace ptwop::engine {
 namespace {
@@ -144,6 +145,7 @@ Result<void> Roles::evaluate() {
 Result<void> Roles::set_limits() {
   grew_ = false;
   membership_->evaluate();
+  has_new_roster_ = true;
   talk_.aliases().on_members();
   const access::PublicKey& me = world_.me.key();
   bool needs_repair = false;
@@ -173,6 +175,22 @@ bool Roles::refresh() {
   if (turn_.broken || !membership_) return false;
   core_.break_if_failed(set_limits());
   return true;
+}
+
+std::shared_ptr<const Roster> Roles::take_roster() {
+  if (!membership_ || !std::exchange(has_new_roster_, false)) return nullptr;
+  Roster roster{.me = world_.me.key(), .epochs = membership_->epochs()};
+  for (const access::Member& member : membership_->members()) {
+    if (membership_->may_write(member.id)) roster.writers.insert(member.id);
+    if (membership_->is_admin(member.id)) roster.admins.insert(member.id);
+  }
+  const auto add_former = [&roster](const list::PublicKey& id) {
+    if (!roster.writers.contains(id)) roster.admins.insert(id);
+  };
+  add_former(membership_->manifest().creator);
+  for (const access::MemberEvent& event : membership_->history())
+    if (event.role == access::Role::admin) add_former(event.id);
+  return std::make_shared<const Roster>(std::move(roster));
 }
 
 // Returns the partly revoked members that this daemon is allowed to revoke.

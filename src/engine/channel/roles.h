@@ -31,6 +31,8 @@ class Roles : ChannelPart {
   bool refresh();
   /// Returns whether a control node was applied since the last call.
   bool changed() { return std::exchange(changed_, false); }
+  /// Returns null if the membership is the same as at the last call.
+  std::shared_ptr<const Roster> take_roster();
 
   /// Concurrent changes by admins can leave the channel with a key that a revoked member holds or
   /// that a reader lacks. Returns the control operations that repair this, or none if no repair is
@@ -61,7 +63,7 @@ class Roles : ChannelPart {
   /// Only this class changes the membership, once the channel is loaded.
   std::optional<access::Membership>& membership_ = core_.membership;
   std::vector<access::Identity> previous_keys_;
-  bool changed_ = false;
+  bool changed_ = false, has_new_roster_ = true;
   bool stale_ = false;  ///< The membership must be rebuilt from all control nodes.
   bool grew_ = false;   ///< Control nodes were added, so the limits must be updated.
   uint64_t repair_at_ms_ = UINT64_MAX;  ///< Monotonic time of the next key repair.

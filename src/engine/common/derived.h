@@ -55,9 +55,10 @@ struct RowCommit {
   Admit admit;
   /// The effect of `ops` on the pages. If it is missing or does not apply, the rows are journaled.
   std::optional<PageUpdate> update;
-  Bytes own_schema;          ///< Unless it is empty, it replaces the row Meta::own_schema.
-  std::string request;       ///< An idempotency key, or empty.
-  types::OpResult response;  ///< Recorded under that key (request_key()).
+  Bytes own_schema;              ///< Unless it is empty, it replaces the row Meta::own_schema.
+  bool is_first_schema = false;  ///< `own_schema` applies only if that row is missing.
+  std::string request;           ///< An idempotency key, or empty.
+  types::OpResult response;      ///< Recorded under that key (request_key()).
 };
 
 inline constexpr BytesView kJournalEndRow = "De";

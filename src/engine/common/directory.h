@@ -12,6 +12,8 @@
 
 namespace ptwop::engine {
 
+struct Roster;
+
 /// One channel of this replica. Immutable but for the atomics, which the engine's thread sets.
 struct ChannelView {
   uint32_t number = 0;  ///< Prefix of all its keys in the store; never used again after `leave`.
@@ -48,6 +50,19 @@ struct ChannelView {
     const types::Type* known = type;
     return known && known->is_derived();
   }
+  /// Null unless it is a `tables` channel whose manifest is here.
+  std::shared_ptr<const Roster> roster() const {
+    const std::scoped_lock lock(mutex_);
+    return roster_;
+  }
+  void set_roster(std::shared_ptr<const Roster> roster) {
+    const std::scoped_lock lock(mutex_);
+    roster_ = std::move(roster);
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::shared_ptr<const Roster> roster_;
 };
 using ChannelRef = std::shared_ptr<ChannelView>;
 

@@ -127,7 +127,9 @@ void DerivedStore::commit(RowCommit commit, Done<std::string> done) {
   if (has_pages) {
     write(std::move(head), std::move(*commit.update));
   } else if (!commit.own_schema.empty()) {
-    write_own_schema(std::move(head), std::move(commit.own_schema));
+    const auto present = turn_.txn.get(Table::meta, meta_key(Meta::own_schema, core_.number));
+    if (core_.ok_or_break(present) && !(commit.is_first_schema && *present))
+      write_own_schema(std::move(head), std::move(commit.own_schema));
   }
   if (commit.request.empty()) return;
   turn_.txn.put(Table::meta, request_key(core_.number, commit.request),

@@ -270,8 +270,11 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
     report.ok("");
   if (const uint64_t open = info.channel->conflicts())
     report.note(
-        fmt::format("{} open conflict{}: a write has lost to a concurrent one", open,
-                    open == 1 ? "" : "s"),
+        fmt::format("{} open conflict{}: a write has lost to a concurrent one{}", open,
+                    open == 1 ? "" : "s",
+                    info.channel->derived_conflicts > 0
+                        ? ", or merged rows break a constraint or have missed a migration"
+                        : ""),
         fmt::format(
             fmt::runtime(info.channel->is_derived()
                              ? "To list them, run: ptwopctl sql {} 'SELECT * FROM ptwop_conflicts'"

@@ -197,14 +197,14 @@ Result<std::shared_ptr<const sql::Pages>> checked_copy(const Backend& backend,
 }
 
 Result<std::string> import_into_tables(Backend& backend, const engine::ChannelRef& channel,
-                                       const std::string& from, bool replace) {
+                                       const std::string& from, ImportOptions options) {
   const auto file = files::Input::open(from);
   if (!file) return path_error(file.error());
   const uint64_t bytes = file->size();
   Shown shown(backend, "sql.import");
   TempFolder temp(backend);
   PTWOP_TRY(const auto pages, checked_copy(backend, from, bytes, temp, shown));
-  return import_rows(backend, channel, pages, replace, [&](uint64_t rows, uint64_t all) {
+  return import_rows(backend, channel, pages, options, [&](uint64_t rows, uint64_t all) {
     shown.tell(bytes / 2 + bytes / 2 * rows / all, bytes);
   });
 }
@@ -403,9 +403,12 @@ Result<void> sql_import(Request& request, const SqlImportParams& params) {
   PTWOP_TRY(const Database database, database_of(request, params.partition));
   if (params.schema < 0 || (params.schema > 0 && database.channel->is_derived()))
     return fail(Code::invalid_params, "\"schema\" must be a version from sql.migrate, or 0.");
+  if (params.share_schema && !database.channel->is_derived())
+    return fail(Code::invalid_params, "\"share_schema\" is only for tables channels.");
   const std::string from(params.file);
   if (database.channel->is_derived())
-    return run_job(request, import_into_tables, database.channel, from, params.replace);
+    return run_job(request, import_into_tables, database.channel, from,
+                   ImportOptions{params.replace, params.share_schema});
   return run_job(request, [=, schema = static_cast<uint64_t>(params.schema),
                            replace = params.replace](Backend& backend) {
     return DatabaseImport(backend, database, from, schema, replace).run();

@@ -9,6 +9,7 @@
 #include "sql/databases/databases.h"
 #include "sql/tables/backfill.h"
 #include "sql/tables/import_plan.h"
+#include "sql/tables/starting_schema.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -25,17 +26,20 @@ std::string statement_json(std::string_view sql, std::string_view args = {}) {
 
 class RowImport {
  public:
-  RowImport(Backend& backend, engine::ChannelRef channel, bool replace,
+  RowImport(Backend& backend, engine::ChannelRef channel, ImportOptions options,
             std::function<void(uint64_t, uint64_t)> on_progress)
       : backend_(backend),
         channel_(std::move(channel)),
-        replace_(replace),
+        options_(options),
         on_progress_(std::move(on_progress)) {}
 
   /// Returns the last members of the response, and its closing brace.
   Result<std::string> run(sqlite3* file) {
+    const bool shares = is_own_ && options_.share_schema;
+    if (shares) PTWOP_CHECK(tables::check_may_share_schema(*channel_));
     PTWOP_TRY(const tables::ImportPlan plan, checked_plan(file));
     PTWOP_CHECK(create_schema(plan));
+    if (shares) PTWOP_CHECK(share_schema());
     for (const tables::TableImport& table : plan.tables) all_rows_ += table.rows();
     for (const tables::TableImport& table : plan.tables)
       if (const auto copied = copy_rows(file, table); !copied)
@@ -43,6 +47,12 @@ class RowImport {
                     "The import stopped, and its schema and {} of its rows stay in the channel. "
                     "Remove the cause, and run it again with replace=true. {}",
                     rows_, copied.error().message);
+    if (plan.is_first_schema && !shares)
+      return R"("hint":"Other devices will run all of the app's migrations, which can hide values )"
+             R"(and double default rows. To let them start from this file's schema, import it )"
+             R"(with share_schema=true: add replace=true to repeat this import, before the app )"
+             R"(writes.",)" +
+             at_;
     if (plan.omitted.empty()) return at_;
     std::string out = R"("warning":)";
     json::append_string(out, fmt::format("The rows were imported into this device's schema, which "
@@ -77,7 +87,7 @@ class RowImport {
     PTWOP_TRY(const auto view,
               backend_.databases->current_view(channel_, UINT64_MAX, backend_.ending));
     PTWOP_TRY(const auto schema, view->schema());
-    PTWOP_TRY(tables::ImportPlan plan, tables::plan_import(file, *schema, replace_));
+    PTWOP_TRY(tables::ImportPlan plan, tables::plan_import(file, *schema, options_.replace));
     sql::Connection trial(*backend_.clock, true);
     trial.set_capacity({.written_pages = UINT32_MAX,
                         .range_pages = 0,
@@ -97,14 +107,24 @@ class RowImport {
   Result<void> create_schema(const tables::ImportPlan& plan) {
     std::vector<std::string> statements{statement_json("SELECT 1")};
     for (const auto& step : plan.steps) statements.push_back(statement_json(step.sql));
-    const auto created =
-        write(statements, channel_->has(types::Feature::own_schema) && !plan.steps.empty());
+    const auto created = write(statements, is_own_ && !plan.steps.empty());
     if (created) return {};
     const auto data = json::parse('{' + created.error().data + '}');
     const int64_t failed = data ? json::member_integer(*data, "statement", 1) : 1;
     return tables::refuse_import(
         failed < 2 ? "schema" : plan.steps[static_cast<size_t>(failed) - 2].subject,
         created.error());
+  }
+
+  Result<void> share_schema() {
+    PTWOP_TRY(const auto view,
+              backend_.databases->current_view(channel_, UINT64_MAX, backend_.ending));
+    PTWOP_TRY(Bytes op, tables::starting_schema_op(*view));
+    PTWOP_TRY(const std::string at,
+              ask_engine<std::string>(backend_, &engine::Engine::commit_rows, channel_,
+                                      engine::RowCommit{.ops = {std::move(op)}}));
+    at_ = fmt::format(R"("at":"{}"}})", at);
+    return {};
   }
 
   Result<void> copy_rows(sqlite3* file, const tables::TableImport& table) {
@@ -140,7 +160,8 @@ class RowImport {
 
   Backend& backend_;
   const engine::ChannelRef channel_;
-  const bool replace_;
+  const ImportOptions options_;
+  const bool is_own_ = channel_->has(types::Feature::own_schema);
   const std::function<void(uint64_t, uint64_t)> on_progress_;
   uint64_t rows_ = 0, all_rows_ = 0;
   std::string at_;  ///< The last response's `at` member, and a closing brace.
@@ -149,14 +170,15 @@ class RowImport {
 }  // namespace
 
 Result<std::string> import_rows(Backend& backend, const engine::ChannelRef& channel,
-                                const std::shared_ptr<const sql::Pages>& file, bool replace,
+                                const std::shared_ptr<const sql::Pages>& file,
+                                ImportOptions options,
                                 const std::function<void(uint64_t, uint64_t)>& on_progress) {
   sql::Connection connection(*backend.clock, false);
   PTWOP_CHECK(connection.begin(file, false));
   std::string end;
   PTWOP_CHECK(connection.use(
       {.until_ms = UINT64_MAX, .ending = backend.ending}, [&](sqlite3* handle) -> Result<void> {
-        PTWOP_TRY(end, RowImport(backend, channel, replace, on_progress).run(handle));
+        PTWOP_TRY(end, RowImport(backend, channel, options, on_progress).run(handle));
         return {};
       }));
   return fmt::format(R"({{"bytes":{},{})", uint64_t{file->count()} * sql::kPageBytes, end);

@@ -8,12 +8,16 @@
 
 namespace ptwop::rpc {
 
+struct ImportOptions {
+  /// Existing definitions stay, and rows replace those with the same key.
+  bool replace = false;
+  bool share_schema = false;  ///< See sql/tables/starting_schema.h.
+};
 /// Creates the schema of the database `file` in one transaction, and then inserts its rows in
-/// batches. With `replace`, existing definitions stay, and rows replace those with the same key.
-/// See tables::plan_import(). Blocks until it is done, and returns the response.
+/// batches. See tables::plan_import(). Blocks until it is done, and returns the response.
 Result<std::string> import_rows(
     Backend& backend, const engine::ChannelRef& channel,
-    const std::shared_ptr<const sql::Pages>& file, bool replace,
+    const std::shared_ptr<const sql::Pages>& file, ImportOptions options,
     const std::function<void(uint64_t rows, uint64_t all)>& on_progress);
 
 /// See tables::replace_lost_weak_values(). Blocks until it is done.

@@ -4,17 +4,22 @@
 #include "base/mutant.h"
 #include "engine/engine.h"
 #include "sql/tables/conflicts.h"
+#include "sql/tables/upkeep.h"
 
 namespace ptwop::sqldb {
 namespace {
 
-constexpr uint64_t kWaiterPollMs = 50, kDeriveRetryMs = 10'000;
+constexpr uint64_t kWaiterPollMs = 50, kDeriveRetryMs = 10'000, kUpkeepRetryMs = 500;
+/// Clients wait for this many writes of upkeep in a row.
+constexpr int kUpkeepRoundsMax = 6;
+/// Upkeep waits for missing nodes, unless they have made no progress for this long.
+constexpr uint64_t kUpkeepPatienceMs = 10'000;
 
 }  // namespace
 
 SharedView Deriver::current() const {
   auto view = view_of(ports_.store.as_now());
-  if (!view || !view->is_current() || is_damaged_) return nullptr;
+  if (!view || !view->is_current() || is_damaged_ || is_unsettled_) return nullptr;
   return std::make_shared<tables::View>(std::move(*view));
 }
 
@@ -35,6 +40,7 @@ void Deriver::catch_up(uint64_t until_ms, Ready ready) {
 
 void Deriver::release_snapshots() {
   step_.reset();
+  settling_.reset();
   const std::scoped_lock lock(mutex_);
   waiters_.clear();
 }
@@ -94,10 +100,8 @@ Result<void> Deriver::derive() {
   }
   PTWOP_TRY(tables::View view, view_of(ports_.store.as_now()));
   if (is_damaged_) view.discard_pages();
-  if (view.is_current()) {
-    finish(SharedView(std::make_shared<tables::View>(std::move(view))));
-    return {};
-  }
+  if (view.is_current()) return settle(std::move(view));
+  is_unsettled_ = channel_->has(types::Feature::own_schema);
   indexes_first_ |= is_damaged_;
   auto result = tables::derive_step(
       view, {ports_.derived_rows_per_step, indexes_first_, ports_.temp_folder}, ports_.clock);
@@ -147,18 +151,62 @@ Result<void> Deriver::end_step() {
   PTWOP_TRY(tables::View view, view_of(ports_.store.as_now()));
   view.use_documents_of(step.view);
   if (view.head().version == step.version && step.result.replaces) is_damaged_ = false;
-  if (view.head().version == step.version && view.is_current())
-    finish(SharedView(std::make_shared<tables::View>(std::move(view))));
-  else
-    later([this] { return derive(); });
+  if (view.head().version == step.version && view.is_current()) return settle(std::move(view));
+  later([this] { return derive(); });
   return {};
+}
+
+// A duplicate may be one no longer once the missing nodes have arrived.
+Result<void> Deriver::settle(tables::View view) {
+  settling_ = std::make_shared<tables::View>(std::move(view));
+  auto planned = tables::plan_upkeep(settling_, ports_.clock, ports_.entropy);
+  if (!planned || !*planned || ++upkeep_rounds_ > kUpkeepRoundsMax) {
+    if (!planned || *planned) wake(planned ? kUpkeepRetryMs : kDeriveRetryMs);
+    if (!planned) log_upkeep_failure(planned.error());
+    finish(std::exchange(settling_, nullptr));
+    return {};
+  }
+  is_unsettled_ = true;
+  const auto commit = std::make_shared<engine::RowCommit>(std::move(**planned));
+  const auto on_stored = [self = shared_from_this()](const Result<std::string>& stored) {
+    self->ports_.run([self, stored] { self->end_upkeep(stored); });
+  };
+  ports_.submit([self = shared_from_this(), commit, on_stored](engine::Engine& engine) {
+    engine.info(self->channel_->address, [=](const Result<engine::ChannelInfo>& info) {
+      if (!commit->ops.empty() && info && info->missing > 0 &&
+          info->missing_for_ms < kUpkeepPatienceMs)
+        return on_stored(fail(Code::overloaded, "nodes are missing"));
+      self->ports_.submit([=](engine::Engine& again) {
+        again.commit_rows(self->channel_, std::move(*commit), on_stored);
+      });
+    });
+  });
+  return {};
+}
+
+void Deriver::end_upkeep(const Result<std::string>& stored) {
+  const SharedView view = std::exchange(settling_, nullptr);
+  if (stored || stored.error().code == Code::other_version)
+    return later([this] { return derive(); });
+  if (stored.error().code == Code::no_channel) return finish(stored.error());
+  const bool waits = stored.error().code == Code::overloaded;
+  if (!waits) log_upkeep_failure(stored.error());
+  wake(waits ? kUpkeepRetryMs : kDeriveRetryMs);
+  finish(view);
+}
+
+void Deriver::log_upkeep_failure(const Error& error) const {
+  log::warn("sqldb", "cannot merge duplicates or publish the schema version; retrying",
+            {{"channel", channel_->address}, {"why", error.message}});
 }
 
 void Deriver::finish(const Result<SharedView>& outcome) {
   step_.reset();
+  upkeep_rounds_ = 0;
   if (outcome)
     if (const auto count = tables::count_derived_conflicts(**outcome))
       channel_->derived_conflicts = *count;
+  is_unsettled_ = false;
   has_left_ = !outcome && outcome.error().code == Code::no_channel;
   const bool has_failed = !outcome && !has_left_;
   if (has_failed) wake(kDeriveRetryMs);

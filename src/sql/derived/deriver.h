@@ -64,6 +64,10 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   Result<void> derive();
   Result<void> store_part();
   Result<void> end_step();
+  /// Makes the writes of upkeep.h, and then finishes with a view that includes them.
+  Result<void> settle(tables::View view);
+  void end_upkeep(const Result<std::string>& stored);
+  void log_upkeep_failure(const Error& error) const;
   void finish(const Result<SharedView>& outcome);
   void expire_waiters();
 
@@ -71,6 +75,8 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   const engine::ChannelRef channel_;
   const std::shared_ptr<tables::SchemaCache> schemas_ = std::make_shared<tables::SchemaCache>();
   std::atomic<bool> has_left_ = false, is_damaged_ = false;
+  /// Clients wait while the pages may need upkeep, so that they do not see its parts.
+  std::atomic<bool> is_unsettled_ = false;
 
   std::mutex mutex_;
   std::vector<Waiter> waiters_;
@@ -81,6 +87,8 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   // These belong to the thread that runs the step.
   std::optional<Step> step_;
   bool indexes_first_ = false;
+  SharedView settling_;  ///< The view from which the upkeep in progress was planned.
+  int upkeep_rounds_ = 0;
 };
 
 }  // namespace ptwop::sqldb

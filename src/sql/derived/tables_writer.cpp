@@ -165,7 +165,8 @@ class TablesWriter final : public DatabaseWriter {
       self->ports_.run([self, response, stored] {
         if (stored) return self->commit(response);
         self->transaction_.rollback();
-        self->finish(stored);
+        const bool repeats = stored.error().code == Code::other_version && self->task_->tx.empty();
+        repeats ? self->catch_up() : self->finish(stored);
       });
     };
     ports_.submit(

@@ -5,7 +5,7 @@
 
 #include "base/mutant.h"
 #include "sql/tables/weak_values.h"
-#include "types/document.h"
+#include "types/doc.h"
 #include "types/keys.h"
 #include "types/tables.h"
 
@@ -14,10 +14,9 @@ namespace {
 
 constexpr size_t kPartBytes = 2 << 20;
 
-enum class Verdict : uint8_t { fill, keep_stored, refuse };
-
-/// Decides on a value that differs from the one that the document would show. `was_shown` is false
-/// for a new column, in which the migration could not see what other devices have written.
+/// Decides, without versions, on a value that differs from the one that the document would show.
+/// `was_shown` is false for a new column, in which the migration could not see what other devices
+/// have written.
 Verdict judge_value(const Column& column, const StoredCell& stored, BytesView value, bool was_shown,
                     const MigrationHistory& history) {
   const bool is_null = stored.strong == kNullCell || stored.strong == kUnsetCell;
@@ -43,40 +42,38 @@ Result<bool> holds_converted(sqlite3* connection, const Definition& table, Cells
   return is_equal;
 }
 
-Error value_refusal(const Definition& table, const Column& column, const Cells& key) {
-  std::string row;
-  append_key_json(row, key);
-  return fail(Code::invalid_params,
-              "A migration may only fill gaps, because every device repeats it. This one changes "
-              "{}.{} in the row {}, so nothing was written. Fill a new column, or only those "
-              "values that are NULL, or make the change once, as an ordinary write.",
-              table.name(), column.name, row);
-}
-
 }  // namespace
 
 Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its,
-                                           const Cells& row) const {
+                                           const Cells& row) {
   const Definition& table = *its.now;
-  Change change;
-  for (const size_t index : table.key) change.key.push_back(row[index]);
+  Change change{.key = key_in_row(table, row)};
   PTWOP_TRY(change.id, row_id(table, change.key));
   PTWOP_TRY(auto stored, types::Document::row(state_, change.id));
   if (!stored) stored.emplace();
-  PTWOP_TRY(const auto object, types::row_object(state_, change.id, *stored, true));
+  PTWOP_TRY(auto object, types::row_object(state_, change.id, *stored, true));
   change.upon = stored->upon();
   // A seed that was deleted stays deleted.
   if (!object && change.upon == 0) {
-    change.patch =
-        weak_patch(weak_name_,
-                   object_of(table, row, [&](size_t i) { return !table.columns[i].in_key; }), true);
+    change.patches = {weak_patch(
+        weak_name_, object_of(table, row, [&](size_t i) { return !table.columns[i].in_key; }),
+        true)};
     change.written = row;
   }
-  if (!object || !its.old) return change;
+  if (!object || !(its.old || conversions_.has_revived(table))) return change;
+  change.is_old = its.old && (!seeds_.has_seed(change.id) || seeds_.has_deleted(change.id));
+  RowWrites writes{change.id, std::move(*stored), std::move(*object), {}};
+  PTWOP_CHECK(compare_cells(connection, its, row, writes, change));
+  return change;
+}
 
-  change.is_old = !seeds_.has_seed(change.id);
-  const std::vector<StoredCell> cells = stored_cells(table, *object);
-  std::set<size_t> filled;
+/// Reads the patches of `stored` only if a value differs.
+Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, const Cells& row,
+                                     RowWrites& stored, Change& change) {
+  const Definition& table = *its.now;
+  const std::vector<StoredCell> cells = stored_cells(table, stored.object);
+  std::vector<Verdict> verdicts(row.size(), Verdict::keep_stored);
+  std::set<std::string_view> changed;
   for (size_t i = 0; i < row.size(); ++i) {
     const Column& column = table.columns[i];
     const BytesView shown = cells[i].shown(column);
@@ -89,21 +86,33 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
     }
     const bool was_shown =
         change.is_old && std::ranges::count(its.old->columns, column.member, &Column::member) > 0;
-    const Verdict verdict = judge_value(column, cells[i], row[i], was_shown, history_);
-    if (verdict == Verdict::refuse) return value_refusal(table, column, change.key);
-    if (verdict == Verdict::fill || PTWOP_MUTANT(backfill_overwrites)) filled.insert(i);
+    if (stored.patches.empty()) {
+      PTWOP_TRY(stored.patches, types::Document::patch_ranks(state_, change.id, stored.stored));
+    }
+    PTWOP_TRY(verdicts[i],
+              conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old},
+                                 judge_value(column, cells[i], row[i], was_shown, history_)));
+    if (PTWOP_MUTANT(backfill_overwrites)) verdicts[i] = Verdict::change;
+    if (verdicts[i] == Verdict::keep_stored) continue;
+    if (verdicts[i] == Verdict::change) changed.insert(column.member);
+    change.written.resize(row.size());
+    change.written[i] = row[i];
   }
-  if (filled.empty()) return change;
-  change.written.resize(row.size());
-  for (const size_t i : filled) change.written[i] = row[i];
-  change.patch = object_of(table, row, [&](size_t i) { return filled.contains(i); });
-  if (!PTWOP_MUTANT(backfill_overwrites))
-    change.patch = weak_patch(weak_name_, change.patch, false);
-  return change;
+  const auto cells_with = [&](Verdict verdict) {
+    return object_of(table, row, [&](size_t i) { return verdicts[i] == verdict; });
+  };
+  if (std::ranges::count(verdicts, Verdict::fill) > 0)
+    change.patches.push_back(weak_patch(weak_name_, cells_with(Verdict::fill), false));
+  if (changed.empty()) return {};
+  change.overwrites = true;
+  change.patches.push_back(cells_with(Verdict::change));
+  if (Bytes patch = erasing_patch(stored.object, changed); !patch.empty())
+    change.patches.push_back(std::move(patch));
+  return {};
 }
 
 Result<void> Backfill::scan(sqlite3* connection, const Table& table, const Cells& after,
-                            const std::function<Result<bool>(Change&)>& visit) const {
+                            const std::function<Result<bool>(Change&)>& visit) {
   const std::string key = table.now->key_list();
   const std::string condition =
       after.empty()
@@ -122,31 +131,66 @@ Result<void> Backfill::scan(sqlite3* connection, const Table& table, const Cells
   return more ? Result<void>() : more.error();
 }
 
+Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition& table) {
+  int64_t deleted = 0;
+  if (!conversions_.affects(table) && !seeds_.has_deleted_in(table.prefix)) return deleted;
+  PTWOP_TRY(const auto find, sql::prepare(connection, fmt::format("SELECT 1 FROM {} WHERE {}",
+                                                                  sql::quote_name(table.name()),
+                                                                  table.key_condition())));
+  const auto visit = [&](const RowWrites& row) -> Result<bool> {
+    const auto key = key_of(table, row.id);
+    if (!key) return true;
+    bool is_present = false;
+    PTWOP_CHECK(run_with(find.get(), *key, [&](sqlite3_stmt*) { return !(is_present = true); }));
+    if (!is_present && seeds_.has_deleted(row.id)) {
+      ++deleted;
+      PTWOP_TRY(const bool is_due, conversions_.judge_deletion(table, row));
+      if (is_due) deleted_.push_back(row.id);
+      if (is_due) return true;
+    }
+    PTWOP_CHECK(conversions_.examine(table, row, is_present));
+    return true;
+  };
+  PTWOP_CHECK(each_row_writes(state_, table.prefix, {}, visit));
+  return deleted;
+}
+
 Result<void> Backfill::check(sqlite3* connection, const Table& table) {
   int64_t missing = table.rows;
   bool has_ops = false;
   const auto visit = [&](const Change& change) -> Result<bool> {
     missing -= change.is_old;
-    has_ops |= !change.patch.empty();
+    has_ops |= !change.patches.empty();
     for (size_t i = 0; i < change.written.size(); ++i)
       PTWOP_CHECK(references_.check(connection, table.now->columns[i], change.written[i]));
     return true;
   };
   PTWOP_CHECK(scan(connection, table, {}, visit));
+  if (table.old || conversions_.has_revived(*table.now)) {
+    PTWOP_TRY(const int64_t deleted, check_documents(connection, *table.now));
+    missing -= deleted;
+  }
   if (missing > 0)
     return fail(Code::invalid_params,
-                "A migration may only fill gaps, because every device repeats it. This one deletes "
-                "{} rows of {}, or changes their keys, so nothing was written. Do that before or "
-                "afterwards, as an ordinary write.",
+                "This migration deletes {} rows of {} without a DELETE statement, or changes their "
+                "keys, so nothing was written. Devices identify a row by its key. Keep the keys, "
+                "and remove rows with DELETE before a rebuild.",
                 missing, table.now->name());
   if (has_ops) pending_.push_back(table);
   return {};
 }
 
-Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch) {
+Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
+                               std::vector<std::string>& overwritten) {
+  for (; !deleted_.empty(); deleted_.pop_back()) {
+    if (batch.bytes() >= kPartBytes) return true;
+    PTWOP_CHECK(batch.add({types::doc_over_op(overwritten.emplace_back(deleted_.back()))}));
+  }
   const auto add = [&](Change& change) -> Result<bool> {
-    if (change.patch.empty()) return true;
-    PTWOP_CHECK(batch.add({batch.patch_op(change.id, change.patch, change.upon)}));
+    if (change.patches.empty()) return true;
+    for (Bytes& patch : change.patches) patch = batch.patch_op(change.id, patch, change.upon);
+    PTWOP_CHECK(batch.add(std::move(change.patches)));
+    if (change.overwrites) overwritten.push_back(change.id);
     if (batch.bytes() >= kPartBytes) written_key_ = std::move(change.key);
     return written_key_.empty();
   };

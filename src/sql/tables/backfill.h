@@ -1,9 +1,11 @@
 // Compares the tables that a migration has left with their documents. A new row becomes a seed, and
 // a value in a gap a backfill. Both are weak (weak_values.h), so they may be written in parts,
-// late, and by every device.
+// late, and by every device. Other changes and deletions are ordinary writes, if Conversions allows
+// them.
 #pragma once
 #include <deque>
 
+#include "sql/tables/conversions.h"
 #include "sql/tables/op_batch.h"
 #include "sql/tables/seed_log.h"
 #include "sql/tables/seed_references.h"
@@ -14,43 +16,52 @@ class Backfill {
  public:
   /// All must outlive this object. The values of a row in `seeds` may differ from its document's.
   Backfill(const View& view, const std::string& weak_name, const MigrationHistory& history,
-           const SeedLog& seeds, SeedReferences& references)
+           const SeedLog& seeds, SeedReferences& references, Conversions& conversions)
       : state_(view.state()),
         weak_name_(weak_name),
         history_(history),
         seeds_(seeds),
-        references_(references) {}
+        references_(references),
+        conversions_(conversions) {}
 
   struct Table {
     const Definition* now;
     const Definition* old = nullptr;  ///< Null if the table is new on this device.
     int64_t rows = 0;                 ///< How many of its old rows must remain.
   };
-  /// Fails if the migration has deleted a row of the table, changed a value, or assumed a key.
+  /// Fails if the migration has assumed a key, or has changed or removed what it may not.
   Result<void> check(sqlite3* connection, const Table& table);
-  bool has_ops() const { return !pending_.empty(); }
-  /// Adds some operations for the tables that have passed. Returns false once there are no more.
-  Result<bool> add_ops(sqlite3* connection, OpBatch& batch);
+  bool has_ops() const { return !pending_.empty() || !deleted_.empty(); }
+  /// Adds some operations for the tables that have passed, and the ids of the rows that get
+  /// ordinary writes to `overwritten`. Returns false once there are no more.
+  Result<bool> add_ops(sqlite3* connection, OpBatch& batch, std::vector<std::string>& overwritten);
 
  private:
   struct Change {
     std::string id;
     Cells key;
     bool is_old = false;  ///< The table had the row before the migration.
-    Bytes patch = {};     ///< Empty if there is nothing to write.
+    bool overwrites = false;
+    std::vector<Bytes> patches = {};
     uint64_t upon = 0;
-    Cells written = {};  ///< The row, with empty cells where the patch leaves it as it is.
+    Cells written = {};  ///< The row, with empty cells where the patches leave it as it is.
   };
   /// Visits the rows after the key `after`, until `visit` returns false.
   Result<void> scan(sqlite3* connection, const Table& table, const Cells& after,
-                    const std::function<Result<bool>(Change&)>& visit) const;
-  Result<Change> compare(sqlite3* connection, const Table& table, const Cells& row) const;
+                    const std::function<Result<bool>(Change&)>& visit);
+  Result<Change> compare(sqlite3* connection, const Table& table, const Cells& row);
+  Result<void> compare_cells(sqlite3* connection, const Table& table, const Cells& row,
+                             RowWrites& stored, Change& change);
+  /// Visits the table's documents. Returns how many of them the migration has deleted.
+  Result<int64_t> check_documents(sqlite3* connection, const Definition& table);
 
   const engine::StateView state_;
   const std::string& weak_name_;
   const MigrationHistory& history_;
   const SeedLog& seeds_;
   SeedReferences& references_;
+  Conversions& conversions_;
+  std::vector<std::string> deleted_;
   std::deque<Table> pending_;  ///< The tables that need operations...
   Cells written_key_;          ///< ...and the last row of the first one that has them.
 };

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/parsing.h"
 #include "ipld/json_pointer.h"
-#include "sql/tables/derivation.h"
+#include "sql/tables/cell_versions.h"
+#include "sql/tables/flagged_rows.h"
 #include "sql/tables/own_schema.h"
 #include "sql/tables/row.h"
 #include "types/document.h"
@@ -67,22 +67,24 @@ Result<std::vector<Conflict>> ConflictSearch::next() {
       if (orphans.empty()) stage_ = schema_->own ? Stage::hidden : Stage::constraints;
     } else if (stage_ == Stage::former) {
       PTWOP_TRY(const bool more, wants("rejected") ? find_former_rows() : false);
-      if (!more) stage_ = Stage::constraints;
+      if (!more) stage_ = Stage::unconverted;
     } else if (table_ == schema_->tables.end()) {
-      stage_ = stage_ == Stage::values ? Stage::orphans : Stage::former;
+      stage_ = stage_ == Stage::values   ? Stage::orphans
+               : stage_ == Stage::hidden ? Stage::former
+                                         : Stage::constraints;
       table_ = schema_->tables.begin();
     } else {
-      const Definition& table = table_->second;
-      const bool is_wanted =
-          wants(table) &&
-          (stage_ == Stage::values ? wants("value") : wants("unique") || wants("rejected"));
-      PTWOP_TRY(const bool more, !is_wanted                ? false
-                                 : stage_ == Stage::values ? find_lost_values(table)
-                                                           : find_hidden_rows(table));
+      PTWOP_TRY(const bool more, wants(table_->second) ? find_in_table(table_->second) : false);
       if (!more) ++table_;
     }
   }
   return std::exchange(found_, {});
+}
+
+Result<bool> ConflictSearch::find_in_table(const Definition& table) {
+  if (stage_ == Stage::values) return wants("value") ? find_lost_values(table) : false;
+  if (stage_ == Stage::unconverted) return wants("unconverted") ? find_unconverted(table) : false;
+  return wants("unique") || wants("rejected") ? find_hidden_rows(table) : false;
 }
 
 std::optional<Cells> ConflictSearch::key_in(const Definition& table) const {
@@ -177,7 +179,7 @@ Result<bool> ConflictSearch::find_hidden_rows(const Definition& table) {
     append_row_json(values, table, row_from(table, *key, *object));
     found_.push_back({is_duplicate ? "unique" : "rejected", table.name(), *key, "",
                       encode_cell(Value::of_text(values)), std::move(detail), row->shown_writer,
-                      row->shown.id.time >> 16, id});
+                      row->shown.id.time >> 16, id, "", is_duplicate ? note.mapped() : ""});
   }
   return !hidden_.empty();
 }
@@ -200,6 +202,43 @@ Result<bool> ConflictSearch::find_former_rows() {
     if (after_) return true;
   }
   return false;
+}
+
+Result<bool> ConflictSearch::find_unconverted(const Definition& table) {
+  PTWOP_TRY(const Bytes note, view_.note(flagged_key(table.prefix, Flag::unconverted)));
+  if (note.empty()) return false;
+  PTWOP_TRY(const auto log, versions_of(view_));
+  CellVersions cells(view_, *log, {schema_->own->steps, log->links()});
+  const std::string from = after_ ? *std::exchange(after_, {}) + '\0' : "";
+  size_t visited = 0;
+  const auto add = [&](const RowWrites& row) -> Result<bool> {
+    if (++visited % kRowsPerConflictPage == 1)
+      PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
+    const auto key = key_of(table, row.id);
+    if (!key) return true;
+    PTWOP_TRY(const auto values, cells.unconverted(table, row));
+    for (const auto& [column, origin, value] : values)
+      found_.push_back({"unconverted", table.name(), *key, table.columns[column].name, value,
+                        origin.is_mixed
+                            ? "It was computed from a value of another version of the app."
+                            : "An older version of the app wrote it, and no migration has "
+                              "converted it yet.",
+                        origin.writer, origin.op.time >> 16, row.id});
+    if (found_.size() >= kRowsPerConflictPage) after_ = row.id;
+    return !after_;
+  };
+  FlaggedRows listed = decode_flagged(note);
+  if (const auto key = key_in(table)) {
+    const auto id = row_id(table, *key);
+    listed = id ? FlaggedRows{{*id, 1}} : FlaggedRows();
+  }
+  if (listed.size() >= kFlaggedMax) PTWOP_CHECK(each_row_writes(state_, table.prefix, from, add));
+  for (auto at = listed.lower_bound(from);
+       listed.size() < kFlaggedMax && at != listed.end() && !after_; ++at) {
+    PTWOP_TRY(const auto row, RowWrites::read(state_, at->first));
+    if (row) PTWOP_CHECK(add(*row));
+  }
+  return after_.has_value();
 }
 
 Result<void> ConflictSearch::find_in_schema() {
@@ -250,32 +289,38 @@ Result<void> ConflictSearch::find_broken_constraints() {
   if (!wants("check") && !wants("not_null") && !wants("foreign_key")) return {};
   std::map<std::string_view, const Definition*> known;
   for (const auto& [prefix, table] : schema_->tables) known[table.sql] = &table;
+  // The transaction may have changed the schema.
   PTWOP_TRY(const auto objects, read_objects(connection_));
+  NamedTables tables;
   for (const SchemaObject& object : objects) {
     if (!(schema_->own ? is_replicated(object) : object.type == "table")) continue;
-    if (filter_.table && object.name != *filter_.table) continue;
     const auto same = known.find(object.sql);
-    PTWOP_TRY(const Definition table,
+    PTWOP_TRY(tables[lower(object.name)],
               same != known.end() ? *same->second
                                   : describe_table(object.sql, schema_->own ? SchemaKind::own
                                                                             : SchemaKind::shared));
-    PTWOP_CHECK(find_failed_checks(table));
-    if (wants("foreign_key")) PTWOP_CHECK(find_dangling_rows(table));
   }
+  for (const auto& [name, table] : tables)
+    if (wants(table))
+      for (const Constraint& constraint : constraints_of(table, table.text, finder_in(tables)))
+        PTWOP_CHECK(add_broken_rows(table, constraint));
   if (is_full())
     found_.push_back(
         {.kind = "more", .detail = "The list ends here. Correct some rows, or select one kind."});
   return {};
 }
 
-Result<void> ConflictSearch::add_rows(const Definition& table, std::string_view condition,
-                                      Conflict conflict) {
-  if (!wants(conflict.kind) || is_full()) return {};
-  conflict.table = table.name();
+Result<void> ConflictSearch::add_broken_rows(const Definition& table,
+                                             const Constraint& constraint) {
+  if (!wants(constraint.kind) || is_full()) return {};
+  Conflict conflict{.kind = constraint.kind,
+                    .table = table.name(),
+                    .column = constraint.column,
+                    .detail = constraint.detail};
   const auto key = key_in(table);
-  const std::string select =
-      fmt::format("SELECT {} FROM {} WHERE {} AND {}", table.key_list(),
-                  sql::quote_name(table.name()), key ? table.key_condition() : "1", condition);
+  const std::string select = fmt::format("SELECT {} FROM {} WHERE {} AND {}", table.key_list(),
+                                         sql::quote_name(table.name()),
+                                         key ? table.key_condition() : "1", constraint.is_broken);
   auto found = run_with(connection_, select, key.value_or(Cells()), [&](sqlite3_stmt* row) {
     conflict.key = cells_of(row);
     bytes_ += sizeof conflict + conflict.detail.size();
@@ -287,58 +332,6 @@ Result<void> ConflictSearch::add_rows(const Definition& table, std::string_view 
   conflict.key.clear();
   conflict.detail += " cannot be evaluated. " + found.error().message;
   found_.push_back(std::move(conflict));
-  return {};
-}
-
-Result<void> ConflictSearch::find_failed_checks(const Definition& table) {
-  const auto& [name, columns, constraints, options] = table.text;
-  for (size_t part = 0; part < columns.size() + constraints.size(); ++part) {
-    const bool is_column = part < columns.size();
-    const auto terms = terms_of(is_column ? columns[part] : constraints[part - columns.size()]);
-    for (size_t i = 0; i + 1 < terms.size(); ++i) {
-      if (!terms[i].is({"check"})) continue;
-      const bool is_relaxed = i > 0 && name_of(terms[i - 1]).starts_with(kRelaxedName);
-      PTWOP_CHECK(add_rows(
-          table, fmt::format("NOT {}", terms[i + 1].source),
-          {.kind = is_relaxed ? "not_null" : "check",
-           .column = is_column ? name_of(terms.front()) : "",
-           .detail = is_relaxed ? "NOT NULL" : std::string(text_of(Terms(terms).subspan(i, 2)))}));
-    }
-  }
-  return {};
-}
-
-// PRAGMA foreign_key_check names rows only by rowid, which not every table has.
-Result<void> ConflictSearch::find_dangling_rows(const Definition& table) {
-  struct ForeignKey {
-    std::string parent, columns, has_values, matches;
-    bool has_parent = true;
-  };
-  constexpr const char* kKeyColumns =
-      "SELECT f.id, f.\"table\", f.\"from\", p.name FROM pragma_foreign_key_list(?) f"
-      " LEFT JOIN sqlite_schema t ON t.type = 'table' AND t.name = f.\"table\" COLLATE NOCASE"
-      " LEFT JOIN pragma_table_info(t.name) p"
-      " ON iif(f.\"to\" IS NULL, p.pk = f.seq + 1, p.name = f.\"to\" COLLATE NOCASE)";
-  PTWOP_TRY(const auto rows, read_rows(connection_, kKeyColumns, table.name()));
-  std::map<int, ForeignKey> keys;
-  for (const TextRow& row : rows) {
-    const std::string &from = row[2], &to = row[3];
-    ForeignKey& key = keys[parse_integer<int>(row[0]).value_or(0)];
-    const std::string child = sql::quote_name(table.name()) + '.' + sql::quote_name(from);
-    key.parent = row[1];
-    key.columns += (key.columns.empty() ? "" : ", ") + from;
-    key.has_values += fmt::format(" AND {} IS NOT NULL", child);
-    key.matches += fmt::format(" AND ptwop_parent.{} = +{}", sql::quote_name(to), child);
-    key.has_parent &= !to.empty();
-  }
-  for (const auto& [id, key] : keys) {
-    const std::string lacks_parent =
-        fmt::format("NOT EXISTS (SELECT 1 FROM {} ptwop_parent WHERE 1{})",
-                    sql::quote_name(key.parent), key.matches);
-    PTWOP_CHECK(add_rows(
-        table, (key.has_parent ? lacks_parent : "1") + key.has_values,
-        {.kind = "foreign_key", .column = key.columns, .detail = "REFERENCES " + key.parent}));
-  }
   return {};
 }
 
@@ -382,13 +375,17 @@ Result<std::vector<Conflict>> find_waiting_rows(const types::StateReader& state,
 // With `schema=own`, rows for a table of a later version are normal.
 Result<size_t> count_derived_conflicts(const View& view) {
   PTWOP_TRY(const auto schema, view.schema());
+  size_t count = 0;
+  PTWOP_TRY(const Notes flagged, view.notes({&kFlaggedNote, 1}));
+  for (const auto& [key, note] : flagged)
+    for (const auto& [id, conflicts] : decode_flagged(note)) count += conflicts;
   if (!schema->own) {
     PTWOP_TRY(const auto waiting, find_waiting_rows(view.state(), *schema, true));
-    return schema->conflicts.size() + waiting.size();
+    return count + schema->conflicts.size() + waiting.size();
   }
   PTWOP_TRY(const Notes hidden, view.notes({&kHiddenNote, 1}));
   PTWOP_TRY(const Notes unknown, view.notes({&kMemberNote, 1}));
-  size_t count = hidden.size() + unknown.size();
+  count += hidden.size() + unknown.size();
   for (const FullText& index : schema->own->full_texts) count += index.problem.empty() ? 0 : 1;
   for (const std::string& prefix : schema->own->history.former_keys)
     if (schema->stored_as(stored_name(prefix)))

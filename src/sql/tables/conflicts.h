@@ -1,6 +1,7 @@
 // Finds what merging has done to a `tables` channel: lost values, broken constraints, and
 // definitions that have not taken effect.
 #pragma once
+#include "sql/tables/constraints.h"
 #include "sql/tables/view.h"
 #include "types/doc_conflicts.h"
 
@@ -17,6 +18,7 @@ struct Conflict {
   uint64_t time_ms = 0;
   std::string id = {};      ///< The document to write in order to end it. Empty if there is none.
   std::string marker = {};  ///< Of a lost value: types::DocConflict::marker().
+  std::string rival = {};   ///< Of a duplicate: the id of the row that hides it.
 };
 
 /// Narrows a search. It may still return other conflicts.
@@ -44,7 +46,16 @@ class ConflictSearch {
   Result<std::vector<Conflict>> next();
 
  private:
-  enum class Stage : uint8_t { schema, values, orphans, hidden, former, constraints, done };
+  enum class Stage : uint8_t {
+    schema,
+    values,
+    orphans,
+    hidden,
+    former,
+    unconverted,
+    constraints,
+    done
+  };
   bool wants(std::string_view kind) const { return !filter_.kind || kind == *filter_.kind; }
   bool wants(const Definition& table) const {
     return !filter_.table || table.name() == *filter_.table;
@@ -63,11 +74,12 @@ class ConflictSearch {
   Result<bool> find_hidden_rows(const Definition& table);
   /// The same for the rows that have a table's former primary key.
   Result<bool> find_former_rows();
+  /// The same for the values that have missed a conversion.
+  Result<bool> find_unconverted(const Definition& table);
+  /// Calls the one of these that belongs to the present stage.
+  Result<bool> find_in_table(const Definition& table);
   Result<void> find_broken_constraints();
-  Result<void> find_failed_checks(const Definition& table);
-  Result<void> find_dangling_rows(const Definition& table);
-  /// Adds a copy of `conflict` for each row that meets `condition`.
-  Result<void> add_rows(const Definition& table, std::string_view condition, Conflict conflict);
+  Result<void> add_broken_rows(const Definition& table, const Constraint& constraint);
   bool is_full() const { return bytes_ >= 16 << 20; }
 
   const View& view_;

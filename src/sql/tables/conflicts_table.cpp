@@ -4,14 +4,20 @@
 
 #include "access/identity.h"
 #include "sql/sqlite/virtual_table.h"
+#include "sql/tables/conflict_context.h"
+#include "sql/tables/row.h"
 
 namespace ptwop::tables {
 namespace {
 
 constexpr const char* kConflictColumns =
     "CREATE TABLE x(kind TEXT, table_name TEXT, row_key, column_name TEXT, lost_value, "
-    "detail TEXT, writer TEXT, time_ms INTEGER, restore INTEGER HIDDEN)";
-constexpr int kFilteredColumns = 3, kDetailColumn = 5, kRestoreColumn = 8;
+    "detail TEXT, writer TEXT, time_ms INTEGER, restore INTEGER HIDDEN, merge INTEGER HIDDEN, "
+    "shown_key HIDDEN, row_json TEXT HIDDEN, shown_writer TEXT HIDDEN, "
+    "shown_time_ms INTEGER HIDDEN)";
+constexpr int kFilteredColumns = 3, kValueColumn = 4, kDetailColumn = 5, kRestoreColumn = 8,
+              kMergeColumn = 9, kShownKeyColumn = 10, kRowColumn = 11, kShownWriterColumn = 12,
+              kShownTimeColumn = 13;
 /// A join reads the table many times, so a cursor keeps up to this many rows.
 constexpr size_t kCachedConflictsMax = 10'000;
 
@@ -47,13 +53,22 @@ struct ConflictsTable : sqlite3_vtab {
       if (choices) choices->refusal = why;
       return report(fail(Code::invalid_params, why));
     };
-    const bool restores = values.size() > 1;
-    if (!choices || Value::of(values[0]).is_null() ||
-        (restores && Value::of(values[2 + kRestoreColumn]) != Value::of_integer(1)))
-      return refuse(
-          "To keep the winners, DELETE from ptwop_conflicts. To restore the lost values, UPDATE it "
-          "with SET restore = 1.");
+    constexpr const char* kUsage =
+        "To keep the winners, DELETE from ptwop_conflicts. To restore the lost values, UPDATE it "
+        "with SET restore = 1. To merge duplicates, SET merge = 1. To show a hidden row with other "
+        "values, change them in its lost_value.";
+    if (!choices || Value::of(values[0]).is_null()) return refuse(kUsage);
     const Conflict& conflict = choices->by_rowid.at(sqlite3_value_int64(values[0]));
+    const bool updates = values.size() > 1;
+    const auto is_set = [&](size_t column) {
+      return updates && Value::of(values[2 + column]) == Value::of_integer(1);
+    };
+    const bool restores = is_set(kRestoreColumn), merges = is_set(kMergeColumn);
+    const bool corrects = updates && (conflict.kind == "unique" || conflict.kind == "rejected") &&
+                          Value::of(values[2 + kValueColumn]) != value_of(conflict.value);
+    if (updates && !restores && !merges && !corrects) return refuse(kUsage);
+    if (merges && conflict.kind != "unique")
+      return refuse("Only duplicates can be merged. Select them with WHERE kind = 'unique'.");
     if (conflict.id.empty() && conflict.kind == "schema")
       return refuse(
           "A conflict of this device's schema ends only when you migrate it. Select other "
@@ -64,9 +79,13 @@ struct ConflictsTable : sqlite3_vtab {
           "conflicts with WHERE kind = 'value' or 'schema'.");
     if (restores && conflict.kind != "value" && conflict.kind != "unique")
       return refuse(
-          "A definition or a rejected row cannot be restored: write it again. Select the lost "
-          "values with WHERE kind = 'value'.");
-    (restores ? choices->restored : choices->kept).push_back(conflict);
+          "A definition, a rejected row or an unconverted value cannot be restored: write it "
+          "again. "
+          "Select the lost values with WHERE kind = 'value'.");
+    if (corrects)
+      choices->corrected.emplace_back(conflict, Value::of(values[2 + kValueColumn]).bytes);
+    else
+      (restores ? choices->restored : merges ? choices->merged : choices->kept).push_back(conflict);
     return SQLITE_OK;
   }
 
@@ -90,10 +109,9 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
     }
     at_ = 0;
     if (search_ && search_->filter() == wanted && has_first_) return SQLITE_OK;
-    const View& view = static_cast<const View&>(*table().connection->pages());
-    const auto schema = schema_ ? Result<std::shared_ptr<const Schema>>(schema_) : view.schema();
+    const auto schema = schema_ ? Result<std::shared_ptr<const Schema>>(schema_) : view().schema();
     if (!schema) return table().report(schema.error());
-    search_.emplace(view, schema_ = *schema, table().handle, std::move(wanted));
+    search_.emplace(view(), schema_ = *schema, table().handle, std::move(wanted));
     rows_.clear();
     has_first_ = true;
     return read();
@@ -101,23 +119,33 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
   int next() { return ++at_ < rows_.size() ? SQLITE_OK : read(); }
   bool at_end() const { return at_ >= rows_.size(); }
 
-  int column(sqlite3_context* to, int column) const {
+  int column(sqlite3_context* to, int column) {
     const Conflict& row = rows_[at_];
     const auto text = [to](std::string_view value) {
       if (!value.empty()) Value::of_text(value).set_result(to);
     };
+    const auto key = [&](const Cells& cells) {
+      std::string json;
+      if (cells.size() == 1) return value_of(cells.front()).set_result(to);
+      if (!cells.empty()) append_key_json(json, cells);
+      text(json);
+    };
     if (column == 0) text(row.kind);
     if (column == 1) text(row.table);
-    if (column == 2 && row.key.size() == 1) value_of(row.key.front()).set_result(to);
-    if (std::string key; column == 2 && row.key.size() > 1) {
-      append_key_json(key, row.key);
-      text(key);
-    }
+    if (column == 2) key(row.key);
     if (column == 3) text(row.column);
-    if (column == 4) value_of(row.value).set_result(to);
-    if (column == 5) text(row.detail);
+    if (column == kValueColumn) value_of(row.value).set_result(to);
+    if (column == kDetailColumn) text(row.detail);
     if (column == 6 && row.writer) text(access::did_from(*row.writer));
     if (column == 7 && row.writer) sqlite3_result_int64(to, static_cast<int64_t>(row.time_ms));
+    if (column == kShownKeyColumn && !row.rival.empty()) key(key_in_id(row.rival));
+    if (column < kRowColumn || sqlite3_vtab_nochange(to)) return SQLITE_OK;
+    const auto context = context_of(view(), *schema_, row);
+    if (!context) return table().report(context.error());
+    if (column == kRowColumn) text(context->row);
+    if (column == kShownWriterColumn && context->writer) text(access::did_from(*context->writer));
+    if (column == kShownTimeColumn && context->time_ms > 0)
+      sqlite3_result_int64(to, static_cast<int64_t>(context->time_ms));
     return SQLITE_OK;
   }
 
@@ -135,6 +163,7 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
 
  private:
   ConflictsTable& table() { return *static_cast<ConflictsTable*>(pVtab); }
+  const View& view() { return static_cast<const View&>(*table().connection->pages()); }
 
   int read() {
     auto more = search_->next();

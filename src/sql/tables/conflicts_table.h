@@ -1,5 +1,5 @@
-// The virtual table `ptwop_conflicts`. DELETE keeps the winners, and `UPDATE … SET restore = 1`
-// chooses the lost values. The table only records these choices; the transaction carries them out.
+// The virtual table `ptwop_conflicts`. DELETE keeps the winners, and UPDATE makes one of the other
+// choices. The table only records these choices; the transaction carries them out.
 #pragma once
 #include "sql/sqlite/connection.h"
 #include "sql/tables/conflicts.h"
@@ -9,7 +9,12 @@ namespace ptwop::tables {
 /// Of one statement.
 struct ConflictChoices {
   std::map<int64_t, Conflict> by_rowid;  ///< Those whose rowid SQLite has read.
-  std::vector<Conflict> kept, restored;
+  std::vector<Conflict> kept, restored, merged;
+  /// Hidden rows, each with the JSON object that has its new values.
+  std::vector<std::pair<Conflict, std::string>> corrected;
+  bool empty() const {
+    return kept.empty() && restored.empty() && merged.empty() && corrected.empty();
+  }
   std::string refusal;  ///< Why the statement has failed, if the table has refused it.
 };
 

@@ -37,6 +37,14 @@ std::vector<std::string_view> items_of(const sql::Token& group) {
   }
 }
 
+std::vector<std::string> names_in(const sql::Token& group) {
+  const auto items = items_of(group);
+  std::vector<std::string> names;
+  names.reserve(items.size());
+  for (std::string_view item : items) names.push_back(lower(name_of(sql::take_token(item))));
+  return names;
+}
+
 bool has_term(std::string_view text, std::initializer_list<std::string_view> words) {
   return std::ranges::any_of(terms_of(text), [&](const auto& term) { return term.is(words); });
 }

@@ -22,6 +22,8 @@ inline bool is_group(const sql::Token& term) {
 std::string_view text_of(Terms terms);
 /// Returns the comma-separated items in a group, without the whitespace and comments around them.
 std::vector<std::string_view> items_of(const sql::Token& group);
+/// Returns the name that begins each of them, in lower case.
+std::vector<std::string> names_in(const sql::Token& group);
 /// Whether one of the terms of `text` is one of these lower-case keywords.
 bool has_term(std::string_view text, std::initializer_list<std::string_view> words);
 /// The same for its tokens, which include those in parentheses.

@@ -153,6 +153,26 @@ Result<void> read_key(sqlite3* scratch, Definition& table) {
   return {};
 }
 
+void add_unique_names(Definition& table, std::string_view text) {
+  while (const sql::Token token = sql::take_token(text))
+    table.unique_names.insert(lower(name_of(token)));
+}
+
+/// Takes a column's definition, or a constraint. SQLite has checked its syntax.
+void read_constraints(Definition& table, std::string_view text, bool is_column) {
+  const auto terms = terms_of(text);
+  for (size_t i = 0; i < terms.size(); ++i) {
+    if (terms[i].is({"unique"})) add_unique_names(table, terms[is_column ? 0 : i + 1].source);
+    if (!terms[i].is({"references"})) continue;
+    ForeignKey key{name_of(terms[i + 1]),
+                   is_column ? std::vector{name_of(terms[0])} : names_in(terms[i - 1])};
+    if (i + 2 < terms.size() && is_group(terms[i + 2])) key.to = names_in(terms[i + 2]);
+    for (std::string& name : key.from)
+      if (const Column* const column = table.column_named(name)) name = column->name;
+    table.foreign_keys.push_back(std::move(key));
+  }
+}
+
 /// Whether evaluating `condition` can fail or take long. Comparisons and arithmetic cannot.
 bool has_calls(std::string_view condition) {
   for (sql::Token before; const sql::Token token = sql::take_token(condition); before = token) {
@@ -242,6 +262,8 @@ Result<Definition> describe_table(std::string_view sql, SchemaKind kind) {
     return not_a_definition();
   PTWOP_CHECK(read_columns(scratch.get(), table));
   PTWOP_CHECK(read_key(scratch.get(), table));
+  for (const std::string& column : table.text.columns) read_constraints(table, column, true);
+  for (const std::string& part : table.text.constraints) read_constraints(table, part, false);
   PTWOP_TRY(
       table.is_autoincrement,
       sql::finds_row(scratch.get(), "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'"));
@@ -273,6 +295,7 @@ void add_index(Definition& table, const std::string& sql) {
   const auto terms = terms_of(sql);
   const auto columns = std::ranges::find_if(terms, is_group);
   table.has_unique |= is_unique;
+  if (is_unique && columns != terms.end()) add_unique_names(table, columns->source);
   if (is_unique || has_calls(text_of({columns, terms.end()}))) table.strict_indexes.push_back(sql);
 }
 

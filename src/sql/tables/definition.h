@@ -23,6 +23,11 @@ struct Column {
   Bytes constant = {};        ///< See StoredColumn, and Definition::start().
 };
 
+struct ForeignKey {
+  std::string parent;
+  std::vector<std::string> from, to;  ///< `to` is empty if it names no columns.
+};
+
 /// Whether the members of a channel share their schema, or each has its own.
 enum class SchemaKind : uint8_t { shared, own };
 /// With `schema=own`, this is the key, and the last column, of a table that declares no key.
@@ -38,10 +43,12 @@ struct Definition {
   std::vector<size_t> key;           ///< Indexes of `columns`, in the order of the primary key.
   std::vector<size_t> member_order;  ///< The same for all columns, in DAG-CBOR's order of names.
   bool is_keyed_by_rowid = false;    ///< It has an INTEGER PRIMARY KEY, or kHiddenKey.
+  std::vector<ForeignKey> foreign_keys = {};
 
   // Only with `schema=own`:
   bool is_own = false, has_hidden_key = false;
-  bool has_unique = false;  ///< Beyond the primary key.
+  bool has_unique = false;                  ///< Beyond the primary key.
+  std::set<std::string> unique_names = {};  ///< The words under UNIQUE, in lower case.
   bool is_autoincrement = false;
   bool has_full_text = false;
   std::string full_text_rules = {};  ///< Of the FTS5 tables that are no plain mirror of its rows.
@@ -51,6 +58,9 @@ struct Definition {
 
   /// Returns null if there is no such column.
   const Column* column_named(std::string_view name) const;
+  size_t index_of(const Column& column) const {
+    return static_cast<size_t>(&column - columns.data());
+  }
   /// Whether this name, as in `new.name`, stands for the rowid.
   bool is_rowid(std::string_view name) const;
   /// Returns the value that the app has written to sqlite_sequence, or 0.

@@ -8,9 +8,12 @@
 #include "base/mutant.h"
 #include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
+#include "sql/tables/broken_rows.h"
 #include "sql/tables/conflicts.h"
 #include "sql/tables/hidden_rows.h"
+#include "sql/tables/moved_references.h"
 #include "sql/tables/row.h"
+#include "sql/tables/unconverted_rows.h"
 #include "types/keys.h"
 
 namespace ptwop::tables {
@@ -129,6 +132,11 @@ class Derivation {
     };
     if (is_complete()) PTWOP_CHECK(tighten());
     if (is_complete()) PTWOP_CHECK(create_objects());
+    if (is_complete())
+      PTWOP_CHECK(broken_.finish(std::bind_front(&Derivation::relaxed_text, this)));
+    else
+      broken_.postpone();
+    if (schema_.own) PTWOP_CHECK(unconverted_.finish(is_complete()));
     status.stage = is_complete() || PTWOP_MUTANT(half_is_shown) ? Stage::complete : Stage::partial;
     status.progress = progress_.encode();
     for (const auto& [key, note] : stored_notes)
@@ -140,11 +148,16 @@ class Derivation {
  private:
   bool has_budget() const { return rows_left_ > 0 && bytes_ < kStepBytesMax; }
 
-  std::string sql_of(const Definition& table) const {
+  TableText relaxed_text(const Definition& table) const {
     TableText text = table.text;
     for (const Column& column : table.columns)
       if (progress_.relaxed.contains({table.prefix, column.member}))
         text.columns[column.position] = without_not_null(text.columns[column.position], column);
+    return text;
+  }
+
+  std::string sql_of(const Definition& table) const {
+    const TableText text = relaxed_text(table);
     return text == table.text ? table.sql : join_table(text);
   }
 
@@ -176,7 +189,7 @@ class Derivation {
     if (schema_.own) PTWOP_CHECK(drop_outdated_full_texts(kept));
     std::erase_if(notes_, [&](const auto& note) {
       const Definition* const table = schema_.table_of(BytesView(note.first).substr(1));
-      return note.first.front() != kSchemaNote && !(table && kept.contains(lower(table->name())));
+      return note.first.size() > 1 && !(table && kept.contains(lower(table->name())));
     });
     for (const auto& [sql, table] : missing) {
       if (!table) continue;
@@ -184,6 +197,7 @@ class Derivation {
       for (const std::string& index : table->strict_indexes)
         PTWOP_CHECK(execute(connection_, index));
       if (table->is_own) notes_[kTableNote + table->prefix] = signature_of(*table);
+      broken_.note_created(*table);
       if (!PTWOP_MUTANT(early_rows_lost)) progress_.filling[table->prefix] = table->prefix;
     }
     return {};
@@ -252,6 +266,7 @@ class Derivation {
       for (Bytes& id : more) bytes += ids.insert(std::move(id)).first->size();
     }
     for (const Bytes& id : ids) {
+      if (schema_.own) unconverted_.note_document(id);
       const Definition* const table = schema_.table_of(id);
       if (!table) continue;
       const auto filling = progress_.filling.find(table->prefix);
@@ -303,11 +318,10 @@ class Derivation {
     }
     if (hidden_) PTWOP_CHECK(hidden_->release(id));
     PTWOP_TRY(const auto object, document_of(state_, id, stored, table.is_own));
-    if (conflicts_ > 0) {
-      PTWOP_TRY(auto conflicts, types::doc_conflicts(state_, id));
-      for (types::DocConflict& lost : conflicts.lost)
-        if (is_moot(table, object, lost)) step_.moot_conflicts.emplace_back(id, std::move(lost));
-    }
+    PTWOP_CHECK(review_conflicts(table, id, object));
+    // A table that is being filled is tested as a whole.
+    const bool is_tested = !progress_.filling.contains(table.prefix);
+    if (is_tested) PTWOP_CHECK(broken_.note_row(table, id, *key, !object));
     if (!object) return run_with(delete_.get(), *key);
     bytes_ += object->size();
     std::string_view unknown;
@@ -322,8 +336,26 @@ class Derivation {
     if (outdated_.contains(&table)) return {};
     Result<void> written = run_with(upsert_.get(), row);
     if (written || !hidden_ || !is_refusal(connection_, written.error())) return written;
+    const auto note_removal = [&](const std::string& its_id, const Cells& its_key) {
+      return is_tested ? broken_.note_row(table, its_id, its_key, true) : Result<void>();
+    };
+    PTWOP_CHECK(note_removal(id, *key));
     PTWOP_CHECK(run_with(delete_.get(), *key));
-    return hidden_->place(connection_, table, id, row);
+    return hidden_->place(connection_, table, id, row, note_removal);
+  }
+
+  Result<void> review_conflicts(const Definition& table, const Bytes& id,
+                                const std::optional<Bytes>& object) {
+    if (table.is_own) notes_.erase(kRepairNote + id);
+    if (conflicts_ == 0) return {};
+    PTWOP_TRY(auto conflicts, types::doc_conflicts(state_, id));
+    if (table.is_own && !table.foreign_keys.empty()) {
+      PTWOP_TRY(const MoveRepairs repairs, find_move_repairs(state_, id, conflicts));
+      if (!repairs.empty()) notes_[kRepairNote + id] = "1";
+    }
+    for (types::DocConflict& lost : conflicts.lost)
+      if (is_moot(table, object, lost)) step_.moot_conflicts.emplace_back(id, std::move(lost));
+    return {};
   }
 
   /// Restores NOT NULL where no row violates it any more, so that the schema follows from the
@@ -355,6 +387,8 @@ class Derivation {
   uint64_t conflicts_ = 0;
   Progress progress_;
   Notes notes_;
+  BrokenRows broken_{schema_, notes_, connection_};
+  UnconvertedRows unconverted_{view_, schema_, notes_};
   std::optional<HiddenRows> hidden_;  ///< Set with `schema=own`.
   /// Tables in which this step has relaxed a column. The next step creates and fills them again.
   std::set<const Definition*> outdated_;

@@ -5,9 +5,6 @@
 
 namespace ptwop::tables {
 
-/// Names the CHECK that replaces a column's NOT NULL while merged rows have NULL there.
-inline constexpr std::string_view kRelaxedName = "ptwop_not_null";
-
 struct DerivationStep {
   engine::DerivedStatus status;
   bool replaces = false;  ///< The step began with an empty database.

@@ -38,7 +38,8 @@ Result<std::vector<engine::PlaceChange>> as_row_changes(
     const Definition* const table = schema->table_of(change.place);
     if (const auto key = table ? key_of(*table, change.place) : std::nullopt)
       row.part = members_of(*table, *key, change.shown);
-    else if (change.place.starts_with(kSchemaId) && !std::exchange(has_partition, true))
+    else if (!schema->own && change.place.starts_with(kSchemaId) &&
+             !std::exchange(has_partition, true))
       row.shown = {.value = size};
     else
       continue;

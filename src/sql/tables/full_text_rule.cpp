@@ -7,14 +7,6 @@
 namespace ptwop::tables {
 namespace {
 
-std::vector<std::string> names_in(const sql::Token& group) {
-  const auto items = items_of(group);
-  std::vector<std::string> names;
-  names.reserve(items.size());
-  for (std::string_view item : items) names.push_back(lower(name_of(sql::take_token(item))));
-  return names;
-}
-
 std::map<std::string, std::string> collations_of(const Definition& table) {
   std::map<std::string, std::string> collations{
       {"rowid", "BINARY"}, {"oid", "BINARY"}, {kHiddenKey, "BINARY"}};

@@ -12,6 +12,13 @@ inline constexpr const char *kKeyFunction = "ptwop_key", *kHashedKeyFunction = "
 
 /// Takes a table's name in lower case. Returns null if there is no such table.
 using FindTable = std::function<const Definition*(const std::string&)>;
+/// `tables` must outlive the result.
+inline FindTable finder_in(const NamedTables& tables) {
+  return [&tables](const std::string& name) {
+    const auto found = tables.find(name);
+    return found == tables.end() ? nullptr : &found->second;
+  };
+}
 
 /// The parts of `INSERT … INTO table (columns) source …`.
 struct Insert {

@@ -17,11 +17,6 @@
 
 namespace ptwop::tables {
 
-/// Whether the last statement has failed because of its row, and would do so on every replica.
-inline bool is_refusal(sqlite3* connection, const Error& error) {
-  return error.code == Code::invalid_params || sqlite3_errcode(connection) == SQLITE_TOOBIG;
-}
-
 class HiddenRows {
  public:
   /// Both must outlive this object.
@@ -44,8 +39,10 @@ class HiddenRows {
   }
 
   /// Inserts or hides a row that the table has refused. The table must not have a row with its key.
+  /// Calls `on_displace` with the id and the key of another row, before it removes that.
+  template <class OnDisplace>
   Result<void> place(sqlite3* connection, const Definition& table, const std::string& id,
-                     const Cells& row) {
+                     const Cells& row, OnDisplace on_displace) {
     const auto hide = [&](const std::string& note) -> Result<void> {
       hidden_by_[notes_[kHiddenNote + id] = note].insert(id);
       return {};
@@ -69,6 +66,7 @@ class HiddenRows {
       PTWOP_TRY(Age its_age, age_of(rival));
       if (its_age < age) return hide(rival);
       PTWOP_CHECK(release(rival));
+      PTWOP_CHECK(on_displace(rival, key));
       PTWOP_CHECK(run_with(connection, table.delete_by_key(), key));
       retries_.insert(std::move(its_age));
     }

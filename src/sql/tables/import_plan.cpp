@@ -60,6 +60,7 @@ class ImportPlanner {
     if (schema_.own) PTWOP_CHECK(add_full_texts());
     if (takes_version_)
       for (std::string& sql : state) plan_.steps.push_back({"journal", std::move(sql)});
+    plan_.is_first_schema = schema_.own && schema_.own->record.empty() && !plan_.steps.empty();
     return std::move(plan_);
   }
 

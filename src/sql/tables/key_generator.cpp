@@ -63,11 +63,12 @@ Result<void> KeyGenerator::add_functions(sqlite3* connection) {
                            return_given_key);
 }
 
-void KeyGenerator::begin(const View& view, const SchemaChange& schema, Entropy& entropy,
-                         bool is_migration) {
+void KeyGenerator::begin(const View& view, const SchemaChange& schema, const Clock& clock,
+                         Entropy& entropy, bool is_migration) {
   view_ = &view;
   schema_ = &schema;
-  is_migration_ = is_migration;
+  present_.reset();
+  if (is_migration) present_.emplace(view, clock);
   random_seed_ = entropy.bytes(16);
   repeated_ = std::exchange(tables_, {});
   if (!std::exchange(repeats_, false)) repeated_.clear();
@@ -159,8 +160,11 @@ Result<int64_t> KeyGenerator::rising_key(sqlite3* connection, const Definition& 
 Result<int64_t> KeyGenerator::hashed_key(sqlite3* connection, const Definition& table,
                                          Arguments values) {
   Bytes cells;
-  for (sqlite3_value* const value : values) cells += encode_cell(Value::of(value));
-  if (is_migration_) return seed_key(table, cells);
+  for (sqlite3_value* const value : values) {
+    PTWOP_TRY(const bool is_present, present_ ? present_->is_present(Value::of(value)) : false);
+    cells += is_present ? "\xf6" : encode_cell(Value::of(value));  // No cell has that form.
+  }
+  if (present_) return seed_key(table, cells);
   for (uint32_t earlier = 0; earlier < kHashAttempts; ++earlier) {
     const int64_t key = key_from(cells, earlier);
     // The row with that key may have other values by now.

@@ -6,6 +6,7 @@
 #include <unordered_set>
 
 #include "base/clock.h"
+#include "sql/tables/present_time.h"
 #include "sql/tables/schema_change.h"
 #include "sql/tables/view.h"
 
@@ -22,7 +23,8 @@ class KeyGenerator {
   Result<void> add_functions(sqlite3* connection);
 
   /// `view` and `schema` must stay valid while the transaction runs statements.
-  void begin(const View& view, const SchemaChange& schema, Entropy& entropy, bool is_migration);
+  void begin(const View& view, const SchemaChange& schema, const Clock& clock, Entropy& entropy,
+             bool is_migration);
   /// Makes the next transaction generate the keys of the last one, except the hashed ones, which
   /// repeat anyway.
   void repeat() { repeats_ = true; }
@@ -64,7 +66,8 @@ class KeyGenerator {
 
   const View* view_ = nullptr;
   const SchemaChange* schema_ = nullptr;
-  bool is_migration_ = false, repeats_ = false, reuses_seeds_ = false;
+  std::optional<PresentTime> present_;  ///< Set in a migration.
+  bool repeats_ = false, reuses_seeds_ = false;
   Bytes random_seed_;
   uint64_t drawn_ = 0;
   /// These three are by Definition::prefix. `last_` lasts until the daemon restarts.

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "sql/tables/derivation.h"
 #include "sql/tables/own_schema.h"
 #include "sql/tables/row_changes.h"
 #include "sql/tables/triggers.h"
@@ -203,15 +202,28 @@ void Migration::note(sqlite3* connection, int action, const Definition& table, i
   for (const std::string& other : std::exchange(deleted, {})) {
     // A trigger can also delete a row with a statement of its own.
     const bool is_displaced = depth == 0 || statement_.is_repeated || other == *id;
-    if (!is_displaced || !other.starts_with(table.prefix)) continue;
+    if (!is_displaced || !other.starts_with(table.prefix)) {
+      seeds_.add_deleted(other);
+      continue;
+    }
     const bool is_own = is_own_row(other);
     (is_own ? statement_.has_displaced_own_row : statement_.has_displaced_other_row) = true;
-    if (!is_own) seeds_.add_displaced(other);
+    is_own ? seeds_.add_deleted(other) : seeds_.add_displaced(other);
   }
   if (!is_own_row(*id)) seeds_.add_seed(*id);
 }
 
+// A column that is dropped and added again loses its values without a write.
+void Migration::note_dropped_columns() {
+  for (const auto& [prefix, old] : schema_.base().tables)
+    if (const Definition* const now = schema_.table_of(prefix); now && now->sql != old.sql)
+      for (const Column& column : old.columns)
+        if (std::ranges::count(now->columns, column.member, &Column::member) == 0)
+          absent_.emplace(prefix, column.member);
+}
+
 Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql) {
+  note_dropped_columns();
   copy_ = parse_copy(connection, as_insert(sql), schema_.finder());
   const sql::Effects none;
   return end_statement(connection, {}, nullptr, &none);
@@ -225,11 +237,15 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
     seeds_.truncate(statement_.seeds_before);
     return {};
   }
+  for (const auto& [depth, ids] : std::exchange(statement_.deleted, {}))
+    for (const std::string& id : ids) seeds_.add_deleted(id);
+  conversions_.note_statement(sql, *effects);
   if (sqlite3_changes64(connection) == 0)
     PTWOP_CHECK(references_.check_lookup(connection, sql, args, schema_.finder()));
   if (std::ranges::any_of(effects->written, is_journal)) return end_step(connection);
   if (copy) {
     written_.insert(copy->source->prefix);
+    if (!copy->is_plain) conversions_.note_copy(*copy->source);
     if (plainly_copied_ && copy->is_plain) plainly_copied_->insert(copy->source->prefix);
     return schema_.edit(connection, [&](NameTracker& names) {
       names.note_copy(lower(copy->target->name()), std::move(copy->copy));
@@ -280,6 +296,7 @@ Result<void> Migration::check_defaults(sqlite3* connection, const Definition& ta
 }
 
 Result<void> Migration::check(sqlite3* connection) {
+  conversions_.finish();
   for (const auto& [name, table] : schema_.tables()) {
     const Definition* const former = schema_.names().was_dropped(name)
                                          ? nullptr
@@ -287,13 +304,19 @@ Result<void> Migration::check(sqlite3* connection) {
     const Definition* const old = former && former->prefix == table.prefix ? former : nullptr;
     if (former && !old) PTWOP_CHECK(check_key_change(*former));
     schema_.history().former_keys.erase(table.prefix);
-    const bool is_written = written_.contains(table.prefix) || dropped_.contains(table.prefix);
+    const bool is_converted =
+        conversions_.affects(table) ||
+        std::ranges::any_of(table.columns, [&, &prefix = table.prefix](const Column& column) {
+          return absent_.contains({prefix, column.member});
+        });
+    const bool is_written =
+        is_converted || written_.contains(table.prefix) || dropped_.contains(table.prefix);
     if (old && !is_written && old->sql == table.sql) continue;
 
     PTWOP_CHECK(references_.read_foreign_keys(connection, table, schema_.finder()));
     if (old) PTWOP_CHECK(check_defaults(connection, table, *old));
     const int64_t old_rows = old ? rows_[table.prefix] - seeds_.count_displaced(table.prefix) : 0;
-    if (old && plainly_copied_ && plainly_copied_->contains(table.prefix)) {
+    if (old && !is_converted && plainly_copied_ && plainly_copied_->contains(table.prefix)) {
       PTWOP_TRY(const bool is_same, shows_same_values(connection, *old, table));
       PTWOP_TRY(const int64_t rows, count_rows(connection, table.name()));
       if (is_same && rows == old_rows) continue;
@@ -302,6 +325,19 @@ Result<void> Migration::check(sqlite3* connection) {
   }
   if (backfill_.has_ops() && view_.channel()->writable) schema_.history().runs.insert(weak_name_);
   return {};
+}
+
+// The version comes first, so that it covers the operations. The upgrade comes last, because an
+// interrupted migration has not converted all that it has examined.
+Result<bool> Migration::add_ops(sqlite3* connection, OpBatch& batch,
+                                std::vector<std::string>& overwritten) {
+  if (!view_.channel()->writable) return false;
+  if (backfill_.has_ops()) PTWOP_CHECK(version_.publish(batch));
+  PTWOP_TRY(const bool has_more, backfill_.add_ops(connection, batch, overwritten));
+  if (has_more) return true;
+  PTWOP_TRY(auto upgrade, conversions_.take_upgrade());
+  PTWOP_CHECK(version_.publish(batch, std::move(upgrade)));
+  return false;
 }
 
 }  // namespace ptwop::tables

@@ -1,5 +1,5 @@
 // A transaction that upgrades the replica's own schema. The app's statements run on pages that are
-// then discarded. Only the new schema, and the seeds and backfills (backfill.h), are committed.
+// then discarded. Only the new schema, and the changes that backfill.h finds, are committed.
 #pragma once
 #include "sql/tables/backfill.h"
 #include "sql/tables/migration_statements.h"
@@ -9,13 +9,17 @@ namespace ptwop::tables {
 
 class Migration {
  public:
-  /// Both must outlive this object.
-  Migration(const View& view, OwnSchemaChange& schema, std::string weak_name)
+  /// All must outlive this object.
+  Migration(const View& view, OwnSchemaChange& schema, VersionChange& version,
+            std::string weak_name)
       : view_(view),
         schema_(schema),
+        version_(version),
         weak_name_(std::move(weak_name)),
         references_(view),
-        backfill_(view, weak_name_, schema.base().own->history, seeds_, references_) {}
+        conversions_(view, schema, version),
+        backfill_(view, weak_name_, schema.base().own->history, seeds_, references_, conversions_) {
+  }
 
   /// Removes the rows that break NOT NULL or CHECK, because a rebuild would fail on them.
   Result<void> begin(sqlite3* connection);
@@ -47,6 +51,8 @@ class Migration {
   Result<void> end_step(sqlite3* connection) {
     return schema_.edit(connection, &NameTracker::end_step);
   }
+  /// Call with the result of VersionChange::observe().
+  void note_steps(const Steps& added) { conversions_.end_step(added); }
   /// Call after CREATE, ALTER and DROP.
   Result<void> end_definition(sqlite3* connection, std::string_view sql);
   /// Call before a table is dropped.
@@ -60,32 +66,34 @@ class Migration {
     seeds_.truncate(savepoints_.apply(action, name, seeds_.size()));
   }
 
-  /// Fails if the migration has done anything but fill gaps.
+  /// Fails if the migration has done what other devices could not repeat.
   Result<void> check(sqlite3* connection);
-  /// After check(), adds some operations. Returns false once there are no more.
-  /// A reader gets the seeds and backfills from the first writer that upgrades.
-  Result<bool> add_ops(sqlite3* connection, OpBatch& batch) {
-    return view_.channel()->writable ? backfill_.add_ops(connection, batch) : false;
-  }
+  /// After check(), adds some operations, as Backfill::add_ops() does. A reader adds none, and gets
+  /// them from the first writer that upgrades.
+  Result<bool> add_ops(sqlite3* connection, OpBatch& batch, std::vector<std::string>& overwritten);
 
  private:
   Result<void> remove_violations(sqlite3* connection);
   Result<void> restore_not_null(sqlite3* connection);
   Result<bool> has_several_writers(const Definition& table) const;
+  void note_dropped_columns();
   bool is_own_row(const std::string& id) const;
   Result<void> check_key_change(const Definition& old);
   Result<void> check_defaults(sqlite3* connection, const Definition& table, const Definition& old);
 
   const View& view_;
   OwnSchemaChange& schema_;
+  VersionChange& version_;
   const std::string weak_name_;
   SeedLog seeds_;
   sql::Savepoints savepoints_;
   SeedReferences references_;
+  Conversions conversions_;
   Backfill backfill_;
   /// By prefix: how many of a table's rows must remain, and whether it may have changed.
   std::map<std::string, int64_t> rows_;
   std::set<std::string> written_, dropped_;
+  std::set<std::pair<std::string, std::string>> absent_;  ///< Old columns that it has lacked.
   /// The sources of plain copies. Unset once the migration has written rows in another way.
   std::optional<std::set<std::string>> plainly_copied_{std::in_place};
   bool is_muted_ = false;              ///< The running statement only moves old rows.

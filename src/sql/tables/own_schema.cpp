@@ -1,7 +1,9 @@
 #include "sql/tables/own_schema.h"
 
 #include <fmt/format.h>
+#include <sqlite3.h>
 
+#include "base/parsing.h"
 #include "ipld/dag_cbor.h"
 #include "sql/sqlite/journals.h"
 #include "sql/tables/triggers.h"
@@ -11,7 +13,7 @@ namespace {
 
 constexpr size_t kRecordBytesMax = 2 * kSchemaBytesMax;
 
-constexpr const char *kRunMember = "run", *kKeyMember = "key";
+constexpr const char *kRunMember = "run", *kKeyMember = "key", *kDropMember = "drop";
 
 Result<void> try_full_text(sqlite3* scratch, const FullText& index) {
   if (!index.has_content)  // FTS5 reads its columns from the content table.
@@ -22,9 +24,9 @@ Result<void> try_full_text(sqlite3* scratch, const FullText& index) {
 }
 
 /// Does in an empty database what derivation will do.
-Result<void> try_objects(const std::vector<SchemaObject>& objects,
-                         const std::vector<FullText>& full_texts) {
-  PTWOP_TRY(const sql::Handle scratch, open_scratch());
+Result<sql::Handle> try_objects(const std::vector<SchemaObject>& objects,
+                                const std::vector<FullText>& full_texts) {
+  PTWOP_TRY(sql::Handle scratch, open_scratch());
   PTWOP_CHECK(add_full_text_function(scratch.get()));
   for (const SchemaObject& object : objects) {
     const auto index = std::ranges::find(full_texts, object, &FullText::object);
@@ -38,7 +40,40 @@ Result<void> try_objects(const std::vector<SchemaObject>& objects,
                       : "work without your program's functions and collations",
                   done.error().message);
   }
-  return {};
+  return scratch;
+}
+
+/// Whether the statement has one of the forms in the record's last array, with literals only.
+bool is_local_state(std::string_view sql, const std::vector<FullText>& full_texts) {
+  for (const std::string_view pragma : {"PRAGMA user_version = ", "PRAGMA application_id = "})
+    if (sql.starts_with(pragma))
+      return parse_integer<int32_t>(sql.substr(pragma.size())).has_value();
+  const auto terms = terms_of(sql);
+  if (terms.size() < 3 || has_token(sql, {"select", "with", ";"})) return false;
+  if (sql.starts_with("DELETE FROM ")) return terms.size() == 3 && is_journal(name_of(terms[2]));
+  const std::string table = parse_insert(terms).name;
+  return is_journal(table) || std::ranges::any_of(full_texts, [&table](const FullText& index) {
+           return table == index.object.name;
+         });
+}
+
+/// Whether each table and column has a name of its own in storage, which an operation can carry.
+bool has_valid_names(const StorageNames& names) {
+  std::set<std::string_view> tables;
+  const auto is_new = [](std::set<std::string_view>& known, const std::string& name) {
+    return check_name(name) && known.insert(name).second;
+  };
+  for (const auto& [name, table] : names) {
+    std::set<std::string_view> members;
+    if (name.starts_with(replaced_key("")) && table.columns.empty()) continue;
+    if (!is_new(tables, table.name)) return false;
+    for (const auto& [column, stored] : table.columns)
+      if (!is_new(members, stored.member) ||
+          !(stored.constant.empty() ||
+            (decode_cell(stored.constant) && ipld::check_dag_cbor(stored.constant))))
+        return false;
+  }
+  return true;
 }
 
 }  // namespace
@@ -86,6 +121,7 @@ Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> o
   }
   for (const std::string& run : history.runs) names[""].columns[run].member = kRunMember;
   for (const std::string& key : history.former_keys) names[""].columns[key].member = kKeyMember;
+  for (const std::string& column : history.dropped) names[""].columns[column].member = kDropMember;
   ipld::CborWriter out;
   size_t tokens = 0;
   out.array(3 * objects.size());
@@ -126,7 +162,11 @@ Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried) {
 
   if (const auto history = own.names.extract(""))
     for (const auto& [name, entry] : history.mapped().columns)
-      (entry.member == kRunMember ? own.history.runs : own.history.former_keys).insert(name);
+      (entry.member == kRunMember   ? own.history.runs
+       : entry.member == kKeyMember ? own.history.former_keys
+                                    : own.history.dropped)
+          .insert(name);
+  own.steps = steps_in(schema.objects, own.local_state);
 
   NameTracker names(own.names);
   PTWOP_TRY(auto tables, describe_own_tables(schema.objects, names, tried));
@@ -135,6 +175,33 @@ Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried) {
   std::erase_if(schema.objects, is_replicated);
   own.triggers = copy_triggers(schema.objects, tables, false);
   return schema;
+}
+
+Result<void> check_foreign_record(const Bytes& record) {
+  const Error malformed = fail(Code::invalid_params, "The shared schema is malformed.");
+  TriedDefinitions tried;
+  PTWOP_TRY(const Schema schema, decode_own_schema(record, tried));
+  std::vector<SchemaObject> objects;
+  objects.reserve(schema.tables.size() + schema.objects.size());
+  for (const auto& [prefix, table] : schema.tables)
+    objects.push_back({"table", table.name(), table.sql});
+  for (const SchemaObject& object : schema.objects) {
+    const bool is_plain_table = object.type == "table" && !object.is_virtual();
+    if (!lower(object.sql).starts_with("create ") ||
+        (is_plain_table ? !split_table(object.sql) : !as_insert(object.sql).empty()))
+      return malformed;
+    objects.push_back(object);
+  }
+  if (record.empty() || !has_valid_names(schema.own->names)) return malformed;
+  PTWOP_TRY(const sql::Handle scratch, try_objects(objects, schema.own->full_texts));
+  PTWOP_TRY(const auto created, read_objects(scratch.get()));
+  if (!std::ranges::is_permutation(created, objects)) return malformed;
+  sqlite3_db_config(scratch.get(), SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
+  for (const std::string& sql : schema.own->local_state) {
+    if (!is_local_state(sql, schema.own->full_texts)) return malformed;
+    if (!sql.starts_with("PRAGMA")) PTWOP_CHECK(execute(scratch.get(), sql));
+  }
+  return {};
 }
 
 Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects,

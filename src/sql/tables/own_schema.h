@@ -4,7 +4,7 @@
 // The record is a sequence of DAG-CBOR arrays:
 //   [type, name, sql]…   [name, stored name, [column, member, constant]…]…   [statement]…
 // A MigrationHistory is an entry of the second array with empty names, so that 0.5.0 can read it.
-// Each of its names is a `column`, whose `member` is "run" or "key".
+// Each of its names is a `column`, whose `member` is "run", "key" or "drop".
 #pragma once
 #include "sql/tables/schema.h"
 
@@ -30,5 +30,7 @@ Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> o
                                 const std::vector<FullText>& full_texts, StorageNames names,
                                 const MigrationHistory& history);
 Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried);
+/// Fails unless derivation can follow a record that another device has made.
+Result<void> check_foreign_record(const Bytes& record);
 
 }  // namespace ptwop::tables

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "sql/tables/derivation.h"
+#include "sql/tables/constraints.h"
 #include "sql/tables/own_schema.h"
 #include "sql/tables/triggers.h"
 

@@ -122,6 +122,13 @@ std::optional<Cells> key_of(const Definition& table, std::string_view id) {
   return at > id.size() ? std::optional(std::move(key)) : std::nullopt;
 }
 
+Cells key_in_row(const Definition& table, const Cells& row) {
+  Cells key;
+  key.reserve(table.key.size());
+  for (const size_t index : table.key) key.push_back(row[index]);
+  return key;
+}
+
 Cells key_in_id(std::string_view id) {
   Cells key;
   for (id.remove_prefix(prefix_of(id).size()); !id.empty();)

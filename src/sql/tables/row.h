@@ -25,6 +25,9 @@ inline std::string stored_name(std::string_view id) {
 /// Returns nullopt unless SQLite could have stored a row with this id in `table`.
 std::optional<Cells> key_of(const Definition& table, std::string_view id);
 
+/// Returns the key among the cells of all columns.
+Cells key_in_row(const Definition& table, const Cells& row);
+
 /// These need no definition. The second returns the table's name and the key as JSON, for people.
 Cells key_in_id(std::string_view id);
 std::string describe_row(std::string_view id);
@@ -69,6 +72,9 @@ struct StoredCell {
   BytesView erased_weak;  ///< See erased_cell().
   /// Returns the cell that the column shows, without Column::constant.
   BytesView shown(const Column& column) const;
+  bool shows_weak(const Column& column) const {
+    return !weak.empty() && shown(column).data() == weak.data();
+  }
 };
 /// Returns one for each column. `unknown` receives a member that the table has never had, if any.
 std::vector<StoredCell> stored_cells(const Definition& table, BytesView object,

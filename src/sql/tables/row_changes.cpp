@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include "base/json_value.h"
 #include "base/mutant.h"
+#include "sql/tables/broken_rows.h"
 #include "sql/tables/weak_values.h"
 #include "types/doc.h"
 
@@ -131,6 +133,57 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
   return done;
 }
 
+Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
+                                 std::string_view values) {
+  const Definition* const table = schema_.table_of(conflict.id);
+  const auto before = json::parse(value_of(conflict.value).bytes), after = json::parse(values);
+  const Error refusal =
+      fail(Code::invalid_params,
+           "The new lost_value of {} must be a JSON object with SQL values for columns of this "
+           "device's table, and the same key. The statement has changed nothing.",
+           describe_row(conflict.id));
+  if (!table || !before || !after || after->kind != json::Kind::object) return refusal;
+  PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, true));
+  Cells row = row_from(*table, conflict.key, object.value_or(""));
+  for (const json::Member& member : after->members) {
+    const json::Value* const old = before->find(member.name);
+    if (old && json::to_json(*old) == json::to_json(member.value)) continue;
+    const Column* const column = table->column_named(member.name);
+    const auto value = Value::from_json(member.value);
+    if (!column || column->in_key || !value) return refusal;
+    row[table->index_of(*column)] = encode_cell(*value);
+  }
+  touches_.push_back({conflict.id});
+  Result<void> done = run_with(connection, "INSERT OR ABORT " + table->into_values(), row);
+  const Assigned nothing;
+  PTWOP_CHECK(end_statement(&nothing));
+  return done;
+}
+
+Result<std::set<std::string>> RowChanges::foreign_members(const Row& row) {
+  std::set<std::string> members;
+  const TableConversions* const converted =
+      version_ && row.object ? version_->log().conversions(row.table->prefix) : nullptr;
+  if (!converted) return members;
+  PTWOP_TRY(auto patches, types::Document::patch_ranks(view_.state(), row.id, row.stored));
+  const RowWrites writes{row.id, row.stored, *row.object, std::move(patches)};
+  const std::vector<StoredCell> cells = stored_cells(*row.table, writes.object);
+  for (const auto& [member, steps] : *converted) {
+    const auto column = std::ranges::find(row.table->columns, member, &Column::member);
+    // For a column that this version lacks, any write of the row may be the one.
+    std::set<types::Rank> ranks{writes.stored.shown};
+    if (column == row.table->columns.end())
+      ranks.merge(writes.edits());
+    else
+      ranks = {writes.of_cell(*column, cells[row.table->index_of(*column)])};
+    for (const types::Rank& rank : ranks) {
+      PTWOP_TRY(const bool is_foreign, version_->cells().is_foreign(writes, member, rank));
+      if (is_foreign) members.insert(member);
+    }
+  }
+  return members;
+}
+
 bool RowChanges::repeats_winner(const Row& row, size_t column,
                                 const std::vector<bool>& in_conflict) {
   const Touch* writer = nullptr;
@@ -161,7 +214,8 @@ void RowChanges::keep_repeated_winners(const Row& row, const Cells& before,
 }
 
 // A column that no statement has set can differ from the document, for example in its type.
-RowChanges::Ops RowChanges::update_ops(const Row& row, const types::DocConflicts& conflicts) {
+Result<RowChanges::Ops> RowChanges::update_ops(const Row& row,
+                                               const types::DocConflicts& conflicts) {
   enum class Use : uint8_t { none, changed, incremented, confirmed };
   const Definition& table = *row.table;
   const Cells before = row_from(table, row.key, *row.object), &now = *row.now;
@@ -188,8 +242,15 @@ RowChanges::Ops RowChanges::update_ops(const Row& row, const types::DocConflicts
   for (const Use use : {Use::changed, Use::incremented, Use::confirmed}) {
     if (std::ranges::count(uses, use) == 0) continue;
     Bytes patch = object_of(table, now, [&](size_t i) { return uses[i] == use; });
-    if (use == Use::incremented)
+    if (use == Use::incremented) {
       patch = types::apply_paths(patch, {{types::member_path({}, types::kAddsMember), "\xf6"}});
+      PTWOP_TRY(const auto foreign, foreign_members(row));
+      for (size_t i = 0; i < now.size(); ++i)
+        if (uses[i] == use && before[i] != kNullCell && foreign.contains(table.columns[i].member)) {
+          patch = with_mark(patch, Mark::mixed, table.columns[i].member);
+          is_exact_ = false;
+        }
+    }
     ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
   }
   if (const Bytes patch = changed.empty() ? "" : erasing_patch(*row.object, changed);
@@ -210,6 +271,14 @@ RowChanges::Ops RowChanges::insert_ops(const Row& row) const {
   if (!PTWOP_MUTANT(insert_without_over)) ops.push_back(types::doc_over_op(row.id));
   ops.push_back(types::doc_put_op(row.id, object, {}));
   return ops;
+}
+
+RowChanges::Ops RowChanges::replacing_update_ops(const Row& row) {
+  const Definition& table = *row.table;
+  const Cells before = row_from(table, row.key, *row.object);
+  const Bytes patch =
+      object_of(table, *row.now, [&](size_t i) { return before[i] != (*row.now)[i]; });
+  return patch == kEmptyRow ? Ops() : Ops{batch_.patch_op(row.id, patch, row.stored.upon())};
 }
 
 // Later statements of the transaction are ordinary updates.
@@ -248,7 +317,11 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
   if (row.now && is_inserted && is_seed) return seed_ops(row);
   if (is_own_ && row.object && row.touches.front().inserts)
     return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
-  if (row.now && (is_inserted || !row.object)) return insert_ops(row);
+  if (row.now && (is_inserted || !row.object)) {
+    // An insert would date all values that it repeats with this device's version.
+    PTWOP_TRY(const auto foreign, foreign_members(row));
+    return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);
+  }
   if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
   if (row.now) return update_ops(row, conflicts);
@@ -291,7 +364,8 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
                              fmt::format("SELECT {} FROM {} WHERE {}", table->column_list(),
                                          sql::quote_name(table->name()), table->key_condition())));
       // Any change can reveal a hidden row, and the app's triggers may not maintain an FTS5 table.
-      PTWOP_TRY(const Notes hidden, view_.notes(kHiddenNote + table->prefix, 1));
+      PTWOP_TRY(const Notes hidden,
+                is_own_ ? view_.notes(kHiddenNote + table->prefix, 1) : Notes());
       is_exact_ &= hidden.empty() && !table->has_full_text;
     }
     Row row{from->id, table, {from, until}, std::move(*key)};
@@ -303,6 +377,14 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
     }
     PTWOP_TRY(Ops ops, row_ops(row));
     PTWOP_CHECK(batch_.add(std::move(ops)));
+  }
+  is_exact_ &= !schema_.has_changed();
+  if (is_exact_ && !touches_.empty()) {
+    const auto has_touched = [this](std::string_view prefix) {
+      const auto found = std::ranges::lower_bound(touches_, prefix, {}, &Touch::id);
+      return found != touches_.end() && found->id.starts_with(prefix);
+    };
+    PTWOP_TRY(is_exact_, keeps_flagged_rows(view_, schema_.base(), connection, has_touched));
   }
   for (const auto& [id, marker] : kept_)
     batch_.add_uncounted(batch_.patch_op(id, types::keeping_patch(marker), 0));

@@ -5,7 +5,7 @@
 #include "sql/tables/conflicts.h"
 #include "sql/tables/op_batch.h"
 #include "sql/tables/schema_change.h"
-#include "sql/tables/view.h"
+#include "sql/tables/version_change.h"
 
 namespace ptwop::tables {
 
@@ -15,9 +15,15 @@ Result<std::string> hooked_row_id(sqlite3* connection, const Definition& table, 
 
 class RowChanges {
  public:
-  /// All must outlive this object. `weak_name` is for the transaction's seeds.
-  RowChanges(const View& view, const SchemaChange& schema, OpBatch& batch, std::string weak_name)
-      : view_(view), schema_(schema), batch_(batch), weak_name_(std::move(weak_name)) {}
+  /// All must outlive this object. `version` is null unless the channel has `schema=own`.
+  /// `weak_name` is for the transaction's seeds.
+  RowChanges(const View& view, const SchemaChange& schema, OpBatch& batch, VersionChange* version,
+             std::string weak_name)
+      : view_(view),
+        schema_(schema),
+        batch_(batch),
+        version_(version),
+        weak_name_(std::move(weak_name)) {}
 
   /// What a statement that has succeeded did with the columns of the rows that it updated.
   struct Assigned {
@@ -37,6 +43,8 @@ class RowChanges {
   Result<void> keep(const Conflict& conflict);
   /// Writes the lost value of a conflict, and its row if that was deleted.
   Result<void> restore(sqlite3* connection, const Conflict& conflict);
+  /// Inserts a hidden row, with the values that differ in the JSON object `values`.
+  Result<void> correct(sqlite3* connection, const Conflict& conflict, std::string_view values);
 
   /// See sql::Savepoints::apply().
   void on_savepoint(std::string_view action, const std::string& name) {
@@ -80,8 +88,11 @@ class RowChanges {
   /// These return the operations for one document.
   Result<Ops> row_ops(Row& row);
   Ops insert_ops(const Row& row) const;
+  Ops replacing_update_ops(const Row& row);
   Ops seed_ops(const Row& row);
-  Ops update_ops(const Row& row, const types::DocConflicts& conflicts);
+  Result<Ops> update_ops(const Row& row, const types::DocConflicts& conflicts);
+  /// Returns the members whose values belong to another version of the app (cell_versions.h).
+  Result<std::set<std::string>> foreign_members(const Row& row);
   /// Whether a statement has set only columns that are in conflict, and has left `column`, which is
   /// one of them, as it was before the transaction.
   static bool repeats_winner(const Row& row, size_t column, const std::vector<bool>& in_conflict);
@@ -92,6 +103,7 @@ class RowChanges {
   const View& view_;
   const SchemaChange& schema_;
   OpBatch& batch_;
+  VersionChange* const version_;
   const std::string weak_name_;
   const bool is_own_ = schema_.base().own.has_value();
   std::vector<Touch> touches_;

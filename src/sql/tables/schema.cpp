@@ -256,6 +256,25 @@ const Definition* Schema::stored_as(std::string_view name) const {
   return found != tables.end() && stored_name(found->first) == name ? &found->second : nullptr;
 }
 
+FindTable Schema::finder() const {
+  return [this](const std::string& name) -> const Definition* {
+    for (const auto& [prefix, table] : tables)
+      if (sql::Token{.source = table.name()}.is({name})) return &table;
+    return nullptr;
+  };
+}
+
+std::vector<const Definition*> Schema::children_of(const Definition& parent) const {
+  const std::string name = lower(parent.name());
+  std::vector<const Definition*> children;
+  for (const auto& [prefix, table] : tables)
+    if (std::ranges::any_of(table.foreign_keys, [&name](const ForeignKey& key) {
+          return sql::Token{.source = key.parent}.is({name});
+        }))
+      children.push_back(&table);
+  return children;
+}
+
 bool Schema::has_dropped(const std::string& name) const {
   return own && !stored_as(name) &&
          (own->names.contains(replaced_key(name)) ||
@@ -276,6 +295,15 @@ Result<std::shared_ptr<const Schema>> SchemaCache::get_own(Bytes record) {
   if (schema_ && schema_->own->record == record) return schema_;
   PTWOP_TRY(Schema schema, decode_own_schema(std::move(record), tried_));
   return schema_ = std::make_shared<const Schema>(std::move(schema));
+}
+
+SchemaCache::Versions SchemaCache::get_versions(const Bytes& key,
+                                                const std::function<Versions()>& load) {
+  const std::scoped_lock lock(mutex_);
+  if (!key.empty() && key == versions_key_) return versions_;
+  PTWOP_TRY(versions_, load());
+  versions_key_ = key;
+  return versions_;
 }
 
 }  // namespace ptwop::tables

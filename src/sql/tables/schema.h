@@ -12,6 +12,8 @@
 #include <set>
 
 #include "sql/tables/full_text.h"
+#include "sql/tables/generated_keys.h"
+#include "sql/tables/schema_version.h"
 #include "types/type.h"
 
 namespace ptwop::tables {
@@ -50,6 +52,7 @@ struct MigrationHistory {
   using Names = std::set<std::string, std::less<>>;
   Names runs;         ///< The names of the weak values that they have written.
   Names former_keys;  ///< The Definition::prefix that a table had before it got another key.
+  Names dropped;      ///< The columns that upgrades have dropped, each as its prefix and member.
 };
 
 struct Schema {
@@ -68,6 +71,7 @@ struct Schema {
     std::vector<std::string> triggers;     ///< See copy_triggers().
     std::vector<FullText> full_texts;
     MigrationHistory history;
+    Steps steps;  ///< Those in `local_state`.
   };
   std::optional<Own> own;
 
@@ -75,6 +79,10 @@ struct Schema {
   const Definition* table_of(std::string_view id) const;
   /// The same for a table's name in storage, whatever its key.
   const Definition* stored_as(std::string_view name) const;
+  /// The result must not outlive this object.
+  FindTable finder() const;
+  /// Returns the tables that have a foreign key to this one.
+  std::vector<const Definition*> children_of(const Definition& parent) const;
   /// Whether the replica's own schema once had a table with this name in storage, and now has none.
   bool has_dropped(const std::string& name) const;
 };
@@ -85,6 +93,8 @@ struct TriedDefinitions {
   std::map<std::string, Result<SchemaObject>> objects;  ///< With the tables that they refer to.
 };
 
+class VersionLog;
+
 /// Keeps the last result and its parts, because trying a definition takes a millisecond.
 /// Thread-safe.
 class SchemaCache {
@@ -92,12 +102,17 @@ class SchemaCache {
   Result<std::shared_ptr<const Schema>> get(const types::StateReader& state);
   /// The same for `schema=own`. `record` is empty if the replica has no schema yet.
   Result<std::shared_ptr<const Schema>> get_own(Bytes record);
+  /// Returns the result of `load`, or the last one if that had the same `key`, which is not empty.
+  using Versions = Result<std::shared_ptr<const VersionLog>>;
+  Versions get_versions(const Bytes& key, const std::function<Versions()>& load);
 
  private:
   std::mutex mutex_;
   std::vector<SchemaEntry> entries_;
   std::shared_ptr<const Schema> schema_;
   TriedDefinitions tried_;
+  Bytes versions_key_;
+  std::shared_ptr<const VersionLog> versions_;
 };
 
 }  // namespace ptwop::tables

@@ -29,6 +29,8 @@ class SchemaChange {
   virtual Result<void> finish(sqlite3* connection, OpBatch& batch) = 0;
 
   const Schema& base() const { return *base_; }
+  /// May also be true if the tables are as they were.
+  bool has_changed() const { return !changed_.empty(); }
   /// These return null if there is no such table.
   const Definition* named(const std::string& lower_case_name) const {
     const auto found = by_name_.find(lower_case_name);

@@ -1,5 +1,5 @@
-// The rows that a migration has inserted into tables which the device had before, and the rows
-// that those have displaced.
+// The rows that a migration has inserted into tables which the device had before, the rows that
+// those have displaced, and the old rows that it has deleted.
 #pragma once
 #include <set>
 #include <string>
@@ -11,8 +11,16 @@ class SeedLog {
  public:
   void add_seed(const std::string& id) { add(seeds_, id); }
   void add_displaced(const std::string& id) { add(displaced_, id); }
+  void add_deleted(const std::string& id) {
+    if (!has_seed(id)) add(deleted_, id);
+  }
 
   bool has_seed(const std::string& id) const { return seeds_.contains(id); }
+  bool has_deleted(const std::string& id) const { return deleted_.contains(id); }
+  bool has_deleted_in(const std::string& prefix) const {
+    const auto found = deleted_.lower_bound(prefix);
+    return found != deleted_.end() && found->starts_with(prefix);
+  }
   /// Counts the displaced rows whose id begins with `prefix`.
   int64_t count_displaced(const std::string& prefix) const {
     return std::distance(displaced_.lower_bound(prefix), displaced_.lower_bound(prefix + '\xff'));
@@ -31,7 +39,7 @@ class SeedLog {
     if (const auto [at, is_new] = ids.insert(id); is_new) added_.emplace_back(&ids, at);
   }
 
-  Ids seeds_, displaced_;
+  Ids seeds_, displaced_, deleted_;
   std::vector<std::pair<Ids*, Ids::iterator>> added_;
 };
 

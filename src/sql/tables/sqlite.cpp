@@ -22,6 +22,10 @@ Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql
   return rows;
 }
 
+bool is_refusal(sqlite3* connection, const Error& error) {
+  return error.code == Code::invalid_params || sqlite3_errcode(connection) == SQLITE_TOOBIG;
+}
+
 Result<int64_t> count_rows(sqlite3* connection, std::string_view name) {
   PTWOP_TRY(const auto rows,
             read_rows(connection, "SELECT count(*) FROM " + sql::quote_name(name)));

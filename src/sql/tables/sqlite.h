@@ -18,6 +18,8 @@ std::string text_literal(std::string_view text);
 using TextRow = std::vector<std::string>;
 Result<std::vector<TextRow>> read_rows(sqlite3* connection, std::string_view sql,
                                        std::string_view argument = {});
+/// Whether the last statement has failed because of its row, and would do so on every replica.
+bool is_refusal(sqlite3* connection, const Error& error);
 /// Counts the rows of a table or view.
 Result<int64_t> count_rows(sqlite3* connection, std::string_view name);
 /// Selects the columns of the table that its argument names.

@@ -4,9 +4,27 @@
 #include "sql/tables/conflicts_table.h"
 #include "sql/tables/key_generator.h"
 #include "sql/tables/migration.h"
+#include "sql/tables/resolutions.h"
 #include "sql/tables/row_changes.h"
 
 namespace ptwop::tables {
+
+/// Turns a flag of the connection off for its lifetime, without changing the client's setting.
+class FlagOff {
+ public:
+  FlagOff(sql::Connection& connection, std::string_view name)
+      : connection_(connection), name_(name) {
+    connection_.set_flag(name_, false);
+  }
+  ~FlagOff() {
+    if (connection_.in_transaction()) connection_.set_flag(name_, was_on_);
+  }
+
+ private:
+  sql::Connection& connection_;
+  const std::string_view name_;
+  const bool was_on_ = connection_.has_flag(name_);
+};
 
 /// Runs one transaction at a time. Not thread-safe.
 class Transaction {
@@ -42,16 +60,22 @@ class Transaction {
   /// The state of the open transaction.
   struct Open {
     Open(std::shared_ptr<const View> its_view, std::unique_ptr<SchemaChange> its_schema,
-         bool splits, const std::string& weak_name)
+         bool splits, std::unique_ptr<VersionChange> its_version = nullptr,
+         std::string its_weak_name = {})
         : view(std::move(its_view)),
           schema(std::move(its_schema)),
+          version(std::move(its_version)),
+          weak_name(std::move(its_weak_name)),
           batch(splits),
-          rows(*view, *schema, batch, weak_name) {}
+          rows(*view, *schema, batch, version.get(), weak_name) {}
     const std::shared_ptr<const View> view;
     const std::unique_ptr<SchemaChange> schema;
-    OwnSchemaChange* own = nullptr;  ///< `schema`, with `schema=own`.
+    OwnSchemaChange* own = nullptr;                ///< `schema`, with `schema=own`.
+    const std::unique_ptr<VersionChange> version;  ///< Set with `schema=own`.
+    const std::string weak_name;
     OpBatch batch;
     RowChanges rows;  ///< Unused in a migration.
+    Resolutions resolutions;
     std::optional<Migration> migration;
     bool is_checked = false;                       ///< The migration has begun to commit.
     std::string last_sql, rewritten;               ///< A cache for with_generated_keys()...
@@ -70,6 +94,13 @@ class Transaction {
                       std::string& out);
   Result<void> manipulate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                           std::string& out);
+  /// Call after each statement of manipulate() and migrate() that has succeeded.
+  Result<void> end_statement(std::string_view sql, const sql::Bounds& bounds);
+  Result<void> observe_version(sqlite3* handle);
+  Result<engine::RowCommit> commit_rows(const sql::Bounds& bounds);
+  Result<std::optional<engine::PageUpdate>> update_from(const sql::Changes& changes);
+
+  // The rest is for migrations, and is defined in transaction_migration.cpp.
   Result<void> migrate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                        std::string& out);
   /// Runs `rewritten` for the client's `sql`. See Migration::skip_duplicates() and
@@ -80,11 +111,7 @@ class Transaction {
   Result<void> run_sparing_own_rows(std::string_view sql, const json::Value* args,
                                     const sql::Bounds& bounds, const Error& otherwise,
                                     std::string& out);
-  /// Call after each statement of manipulate() and migrate() that has succeeded.
-  Result<void> end_statement(std::string_view sql, const sql::Bounds& bounds);
-  Result<engine::RowCommit> commit_rows(const sql::Bounds& bounds);
   Result<engine::RowCommit> commit_migration(const sql::Bounds& bounds);
-  Result<std::optional<engine::PageUpdate>> update_from(const sql::Changes& changes);
 
   const Clock& clock_;
   Entropy& entropy_;

@@ -12,10 +12,7 @@ namespace ptwop::tables {
 
 std::vector<std::string> copy_triggers(const std::vector<SchemaObject>& objects,
                                        const NamedTables& tables, bool is_migration) {
-  const auto find = [&](const std::string& name) {
-    const auto found = tables.find(name);
-    return found == tables.end() ? nullptr : &found->second;
-  };
+  const FindTable find = finder_in(tables);
   std::vector<std::string> copies;
   for (const SchemaObject& object :
        objects | std::views::reverse) {  // SQLite fires the newest first.

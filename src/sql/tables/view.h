@@ -9,13 +9,17 @@
 
 namespace ptwop::tables {
 
-/// What derivation keeps beside the pages with `schema=own`. A key is one of these, followed by:
+/// What derivation keeps beside the pages. A key is one of these, followed by:
 using Notes = std::map<Bytes, Bytes>;
 /// a row's id → the id of the row that hides it, or a zero byte and SQLite's error
 inline constexpr char kHiddenNote = 'h';
 inline constexpr char kTableNote = 't';  ///< Definition::prefix → a hash of the table's definition
 /// Definition::prefix → an unknown member of a row that also lacks a column
 inline constexpr char kMemberNote = 'm';
+/// Definition::prefix and a Flag → the flagged rows, and the rule that they follow (flagged_rows.h)
+inline constexpr char kFlaggedNote = 'f', kTestedNote = 'g';
+inline constexpr char kRepairNote = 'r';    ///< a row's id → "1": see moved_references.h
+inline constexpr char kVersionsNote = 'v';  ///< → a value that changes with the VersionLog
 using engine::kSchemaNote;
 
 class View final : public sql::Pages {
@@ -70,10 +74,19 @@ class View final : public sql::Pages {
     return schemas_->get_own(std::move(record).value_or(Bytes()));
   }
 
+  SchemaCache& schemas() const { return *schemas_; }
+
+  /// Returns an empty string if there is no such note.
+  Result<Bytes> note(BytesView key) const {
+    if (count() == 0) return Bytes();
+    PTWOP_TRY(auto note,
+              pages_->get(engine::Table::index, engine::derived_note_key(channel_->number, key)));
+    return std::move(note).value_or(Bytes());
+  }
   /// Returns the notes that begin with `prefix`.
   Result<Notes> notes(BytesView prefix, size_t limit = SIZE_MAX) const {
     Notes out;
-    if (count() == 0 || !channel_->has(types::Feature::own_schema)) return out;
+    if (count() == 0) return out;
     const Bytes from = engine::derived_note_key(channel_->number, prefix);
     PTWOP_CHECK(pages_->scan(engine::Table::index, from, types::after_prefix(from), false,
                              [&](BytesView key, BytesView note) {

@@ -37,6 +37,24 @@ inline Bytes weak_patch(const std::string& name, BytesView object, bool is_seed)
   return ipld::CborWriter().map(1).key(name).raw(marked).take();
 }
 
+/// A patch can carry a mark, which says how its values came about. Marks are members of this weak
+/// value, so they are no cells, and cannot be lost in a conflict.
+inline constexpr std::string_view kMarksMember = "\x01\x01";
+enum class Mark : char {
+  moved = 'm',  ///< The daemon has moved a reference (duplicates.h).
+  mixed = 'x',  ///< An app has computed the value from one of another version (cell_versions.h).
+};
+inline std::string mark_name(Mark mark) {
+  return Bytes(types::kWeakPrefix) + static_cast<char>(mark);
+}
+/// The mark replaces an earlier one with the same `suffix`. That of a move holds the patch.
+inline Bytes with_mark(BytesView patch, Mark mark, std::string_view suffix) {
+  const types::Path path =
+      types::member_path(types::member_path({}, kMarksMember), mark_name(mark).append(suffix));
+  return types::apply_paths(
+      patch, {{path, mark == Mark::moved ? encode_cell(Value::of_blob(patch)) : "\xf5"}});
+}
+
 /// An update replaces a column's weak values with this checksum of one byte, so that a purge can
 /// erase them, and a late migration can still tell that it repeats a backfill.
 inline Bytes erased_cell(BytesView cell) {

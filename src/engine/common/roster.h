@@ -1,0 +1,18 @@
+// What the SQL layer of a `tables` channel needs to know about its members. It is immutable, and
+// the engine replaces it whenever the membership changes.
+#pragma once
+#include <set>
+
+#include "engine/lists/carrier_reader.h"
+
+namespace ptwop::engine {
+
+struct Roster {
+  list::PublicKey me;
+  std::set<list::PublicKey> writers;  ///< Those that may write now.
+  /// The admins, and the former ones that can no longer write, such as a rotated key.
+  std::set<list::PublicKey> admins;
+  Epochs epochs;  ///< Needed to read the nodes that compaction has copied.
+};
+
+}  // namespace ptwop::engine

@@ -1,0 +1,59 @@
+// Tells which conversions (version_log.h) the values of a row have been through.
+#pragma once
+#include "sql/tables/row_writes.h"
+#include "sql/tables/version_log.h"
+
+namespace ptwop::tables {
+
+/// A write that is in effect.
+struct Provenance {
+  types::OpId op;
+  list::PublicKey writer;
+  const Version* version;  ///< Null if the writer has published none.
+  bool is_mixed;           ///< See Mark::mixed.
+};
+
+/// Not thread-safe.
+class CellVersions {
+ public:
+  /// Both must outlive this object. `own` is the version of this device.
+  CellVersions(const View& view, const VersionLog& log, Version own)
+      : log_(log), own_(std::move(own)), writers_(view) {}
+
+  const VersionLog& log() const { return log_; }
+  const Version& own() const { return own_; }
+  Result<Provenance> origin_of(const RowWrites& row, const types::Rank& write);
+
+  /// Whether this device has run all steps that the writer had.
+  bool is_known(const Provenance& origin) const;
+  /// Whether an upgrade that has run the step has seen the value, and has left it as it is.
+  bool is_examined(const Provenance& origin, const std::string& cell, Step step);
+  /// Whether the value lacks a conversion that this device's version has.
+  bool has_missed(const Provenance& origin, const std::string& id, const std::string& member);
+
+  struct Unconverted {
+    size_t column;
+    Provenance origin;
+    Bytes value;
+  };
+  /// Returns the values of a row, other than NULL, for which has_missed() holds.
+  Result<std::vector<Unconverted>> unconverted(const Definition& table, const RowWrites& row);
+  /// Whether a write of this device would misdate the value: it has missed a conversion, or has
+  /// had one that this device's version lacks.
+  Result<bool> is_foreign(const RowWrites& row, const std::string& member,
+                          const types::Rank& write);
+
+ private:
+  /// Returns the upgrades that have run the step, and to whose result `version` leads.
+  const std::vector<const VersionLog::Run*>& runs_after(const Version* version, Step step);
+
+  const VersionLog& log_;
+  const Version own_;
+  Writers writers_;
+  std::map<std::pair<const Version*, Step>, std::vector<const VersionLog::Run*>> runs_;
+  /// Caches Version::includes().
+  mutable std::map<std::pair<const Version*, const Version*>, bool> includes_;
+  bool includes(const Version& version, const Version& other) const;
+};
+
+}  // namespace ptwop::tables

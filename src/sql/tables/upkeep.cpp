@@ -1,0 +1,62 @@
+#include "sql/tables/upkeep.h"
+
+#include "engine/common/roster.h"
+#include "sql/sqlite/connection.h"
+#include "sql/tables/admission.h"
+#include "sql/tables/duplicates.h"
+#include "sql/tables/flagged_rows.h"
+#include "sql/tables/moved_references.h"
+#include "sql/tables/starting_schema.h"
+#include "sql/tables/version_change.h"
+
+namespace ptwop::tables {
+namespace {
+
+constexpr size_t kUpkeepBytes = 4 << 20;
+
+// An entry is added only if there is none, because a migration may be between two of its parts.
+Result<void> publish_first_version(const View& view, const Schema& schema, const Clock& clock,
+                                   OpBatch& batch) {
+  PTWOP_TRY(auto log, versions_of(view));
+  const auto roster = view.channel()->roster();
+  if (!roster || log->has_entry(roster->me)) return {};
+  return VersionChange(view, *schema.own, std::move(log), clock).publish(batch);
+}
+
+Result<void> merge_duplicates(const std::shared_ptr<const View>& view, const Schema& schema,
+                              const Clock& clock, Entropy& entropy, OpBatch& batch) {
+  PTWOP_TRY(const Merges merges, find_equal_duplicates(*view, schema));
+  PTWOP_TRY(const bool has_work, merges.empty() ? may_follow_redirects(*view, schema) : true);
+  if (!has_work) return {};
+  sql::Connection connection(clock, false);
+  PTWOP_CHECK(connection.begin(view, false));
+  return connection.use({.until_ms = UINT64_MAX, .ending = {}}, [&](sqlite3* handle) {
+    return add_merge_ops(*view, schema, handle, merges, weak_name(clock, entropy), batch,
+                         kUpkeepBytes);
+  });
+}
+
+}  // namespace
+
+Result<std::optional<engine::RowCommit>> plan_upkeep(const std::shared_ptr<const View>& view,
+                                                     const Clock& clock, Entropy& entropy) {
+  PTWOP_TRY(const auto schema, view->schema());
+  OpBatch batch(true);
+  engine::RowCommit& commit = batch.commit;
+  if (schema->own && schema->own->record.empty()) {
+    PTWOP_TRY(commit.own_schema, find_starting_schema(*view));
+    commit.is_first_schema = true;
+  } else if (schema->own && view->channel()->writable) {
+    PTWOP_CHECK(publish_first_version(*view, *schema, clock, batch));
+    PTWOP_TRY(const Notes repairs, view->notes({&kRepairNote, 1}, kFlaggedMax));
+    for (const auto& [key, note] : repairs)
+      PTWOP_CHECK(add_move_repairs(view->state(), key.substr(1), batch));
+    // A move would end the conflict that a repair relies on.
+    if (commit.ops.empty()) PTWOP_CHECK(merge_duplicates(view, *schema, clock, entropy, batch));
+    commit.admit = admit_if_nothing_arrived(view);
+  }
+  if (commit.ops.empty() && commit.own_schema.empty()) return std::optional<engine::RowCommit>();
+  return std::optional(std::move(commit));
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,35 @@
+#include "sql/tables/version_change.h"
+
+#include "engine/common/roster.h"
+#include "sql/tables/own_schema.h"
+
+namespace ptwop::tables {
+
+CellVersions& VersionChange::cells() {
+  return cells_ ? *cells_ : cells_.emplace(view_, *log_, from());
+}
+
+Result<Steps> VersionChange::observe(sqlite3* connection) {
+  if (!tracker_) tracker_.emplace(own_.steps, log_->links());
+  PTWOP_TRY(const auto objects, read_objects(connection));
+  PTWOP_TRY(const auto state, read_local_state(connection, objects));
+  return tracker_->observe(steps_in(objects, state));
+}
+
+Result<void> VersionChange::publish(OpBatch& batch, std::optional<Upgrade> upgrade) {
+  const auto roster = view_.channel()->roster();
+  if (!roster || !view_.channel()->writable) return {};
+  const uint64_t wall_ms = clock_.wall_ms();
+  const auto add = [&](const VersionEntry& entry) {
+    return batch.add({log_->entry_op(roster->me, entry, wall_ms, published_++)});
+  };
+  const Steps& steps = tracker_ ? tracker_->steps() : own_.steps;
+  if (!upgrade && (published_ > 0 || log_->is_published(roster->me, steps, wall_ms))) return {};
+  // The first entry also covers what this device has written under 0.5.0.
+  if (published_ == 0 && !log_->has_entry(roster->me) && !own_.record.empty() &&
+      steps != own_.steps)
+    PTWOP_CHECK(add({own_.steps}));
+  return add({steps, tracker_ ? tracker_->new_links() : StepLinks(), std::move(upgrade)});
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,317 @@
+// Migrations that change or delete rows, which every device repeats.
+#include <fmt/format.h>
+
+#include "devices.h"
+#include "sql/tables/own_schema.h"
+
+using namespace ptwop;
+using namespace ptwop::test;
+
+namespace {
+
+/// Returns the statements with the one that records their version.
+Script release(int version, Script script) {
+  script.push_back(fmt::format("PRAGMA user_version = {}", version));
+  return script;
+}
+
+Script operator+(Script first, const Script& second) {
+  first.insert(first.end(), second.begin(), second.end());
+  return first;
+}
+
+const Script kItems = release(1, {"CREATE TABLE item(id INTEGER PRIMARY KEY, name, price)"});
+const Script kCents = release(2, {"UPDATE item SET price = price * 100"});
+const Script kPostage = release(3, {"UPDATE item SET price = price + 5"});
+const std::string kPrices = "SELECT price FROM item ORDER BY id";
+
+}  // namespace
+
+TEST_CASE("upgrades: each value is converted once, and newer writes stay") {
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1), (2, 'b', 2), (3, 'free', 0)");
+  all.sync();
+  all.separate();
+  all.write(kVan, "INSERT INTO item VALUES (4, 'd', 4)");
+  all.upgrade(kTill, kCents);
+  all.write(kTill, "UPDATE item SET price = 250 WHERE id = 2");
+  SUBCASE("offline") {}
+  SUBCASE("after a sync") {
+    CHECK(all.on(kTill, kConflicts) == R"([["unconverted",4,4]])");
+    CHECK(all.channel(kTill)->conflicts() == 1);
+    CHECK(all.on(kVan, kConflicts) == "[]");
+  }
+  all.upgrade(kVan, kCents);
+  CHECK(all.on_both("SELECT price FROM item WHERE id != 2") == "[[100],[0],[400]]");
+  CHECK(all.on_both(kConflicts + " WHERE row_key != 2") == "[]");
+}
+
+TEST_CASE("upgrades: a value that has missed one conversion waits for its device") {
+  Devices all(kItems);
+  all.upgrade(kTill, kCents);
+  all.write(kVan, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.sync();
+  all.upgrade(kTill, kPostage);
+  all.upgrade(kPhone, kItems + kCents + kPostage);
+  for (const size_t i : {kTill, kPhone}) CHECK(all.on(i, kConflicts) == R"([["unconverted",1,1]])");
+  std::string prices = "[[105]]";
+  SUBCASE("which takes each release") {
+    all.upgrade(kVan, kCents);
+    CHECK(all.on(kTill, kConflicts) == R"([["unconverted",1,100]])");
+    all.upgrade(kVan, kPostage);
+  }
+  SUBCASE("which skips one") { all.upgrade(kVan, kCents + kPostage); }
+  SUBCASE("or for a correction") {
+    all.write(kTill, "UPDATE item SET price = 105");
+    all.sync();
+    all.upgrade(kVan, kCents + kPostage);
+  }
+  SUBCASE("or until it is accepted") {
+    CHECK(mentions(all.error_of(kTill, {"UPDATE ptwop_conflicts SET restore = 1"}), "write it"));
+    all.write(kTill, "DELETE FROM ptwop_conflicts");
+    prices = "[[1]]";
+  }
+  CHECK(all.on_both(kPrices) == prices);
+  CHECK(all.on_both(kConflicts) == "[]");
+  CHECK(all.channel(kTill)->conflicts() == 0);
+}
+
+TEST_CASE("upgrades: a value that needs no change is not listed once a migration has seen it") {
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 0)");
+  all.separate();
+  all.write(kVan, "INSERT INTO item VALUES (2, 'Jam', 0), (3, 'oil', 0)");
+  // An ORM names only the rows that it changes, so the till cannot tell that a column is converted.
+  all.upgrade(kTill, release(2, {}));
+  all.upgrade(kVan, release(2, {"UPDATE item SET name = 'jam', price = 0 WHERE id = 2"}));
+  CHECK(all.on_both(kConflicts) == "[]");
+  all.upgrade(kPhone, kItems);
+  all.write(kPhone, "INSERT INTO item VALUES (4, 'Ham', 1)");
+  CHECK(all.on_both(kConflicts) == R"([["unconverted",4,"Ham"]])");
+}
+
+TEST_CASE("upgrades: an old version that repeats a converted value does not make it old") {
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.upgrade(kTill, kCents);
+  all.sync();
+  std::string price = "[[100]]", conflicts = "[]";
+  SUBCASE("REPLACE") { all.write(kVan, "REPLACE INTO item SELECT id, 'b', price FROM item"); }
+  SUBCASE("an increment") {
+    all.write(kVan, "UPDATE item SET price = price + 1");
+    price = "[[101]]";
+    conflicts = R"([["unconverted",1,101]])";
+  }
+  all.upgrade(kVan, kCents);
+  CHECK(all.on_both(kPrices) == price);
+  CHECK(all.on_both(kConflicts) == conflicts);
+}
+
+TEST_CASE("upgrades: a deletion spares the rows that a newer version has written") {
+  Devices all(kItems);
+  const Script prune = release(2, {"DELETE FROM item WHERE price = 0"});
+  all.write(kTill, "INSERT INTO item VALUES (1, 'old', 0), (2, 'edited', 2)");
+  all.sync();
+  all.separate();
+  all.write(kVan, "INSERT INTO item VALUES (3, 'late', 0)");
+  all.upgrade(kTill, prune);
+  all.write(kTill, "UPDATE item SET price = 0");
+  all.write(kTill, "INSERT INTO item VALUES (4, 'new', 0)");
+  all.sync();
+  all.upgrade(kVan, prune);
+  CHECK(all.on_both("SELECT name FROM item") == R"([["edited"],["new"]])");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("upgrades: without a new version, or without DELETE, a change is refused") {
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.upgrade(kTill, kCents);
+  for (const Script& script : {Script{kCents[0]}, release(1, {"UPDATE item SET price = 1"}),
+                               release(1, {"DELETE FROM item"})})
+    CHECK(mentions(all.refusal_of(kTill, script), "does not advance the schema's version"));
+  for (const Script& script :
+       {Script{"UPDATE item SET id = 2"}, rebuild("item", "id INTEGER PRIMARY KEY, name, price",
+                                                  " SELECT * FROM item WHERE 0 EXCEPT SELECT *")})
+    CHECK(mentions(all.refusal_of(kTill, release(3, script)), "without a DELETE statement"));
+  all.upgrade(kTill, release(1, {}));
+  all.upgrade(kTill, kCents);
+  CHECK(all.on_both(kPrices) == "[[100]]");
+}
+
+TEST_CASE("upgrades: journals name their steps, whatever else they hold") {
+  const auto versions = [](const std::string& journal, const std::string& first,
+                           const std::function<std::string(int, size_t)>& record) {
+    Devices all;
+    for (const size_t i : {kTill, kVan}) all.upgrade(i, {kItems[0], journal, first});
+    all.write(kVan, "INSERT INTO item VALUES (1, 'a', 1)");
+    all.write(kTill, "INSERT INTO item VALUES (2, 'b', 2)");
+    CHECK(all.error_of(kTill, {record(2, kTill)}) == "");
+    all.sync();
+    all.upgrade(kTill, {kCents[0], record(3, kTill)});
+    CHECK(all.on_both(kPrices) == "[[100],[200]]");
+    all.write(kVan, "INSERT INTO item VALUES (3, 'c', 3)");
+    CHECK(all.on(kTill, kConflicts) == R"([["unconverted",3,3]])");
+    all.upgrade(kVan, {record(2, kVan), kCents[0], record(3, kVan)});
+    CHECK(all.on_both(kPrices) == "[[100],[200],[300]]");
+    CHECK(all.on_both(kConflicts) == "[]");
+  };
+  versions("CREATE TABLE alembic_version(version_num)", "INSERT INTO alembic_version VALUES ('r1')",
+           [](int step, size_t) {
+             return fmt::format("UPDATE alembic_version SET version_num = 'r{}'", step);
+           });
+  versions("CREATE TABLE django_migrations(id INTEGER PRIMARY KEY, app, name, applied)",
+           "INSERT INTO django_migrations VALUES (NULL, 'shop', 1, random())",
+           [](int step, size_t device) {
+             return fmt::format("INSERT INTO django_migrations VALUES ({}, 'shop', {}, random())",
+                                step * 10 + static_cast<int>(device), step);
+           });
+}
+
+TEST_CASE("upgrades: a later release changes an earlier backfill, and replaces a seed") {
+  const Script add = release(2, {"ALTER TABLE item ADD code", "UPDATE item SET code = 'same'",
+                                 "INSERT INTO item VALUES (9, 'seed', 0, 'same')"});
+  const Script fill = release(3, {"UPDATE item SET code = 'c' || id WHERE id > 0",
+                                  "REPLACE INTO item VALUES (9, 'better', 0, 'c9')",
+                                  "CREATE UNIQUE INDEX one ON item(code)"});
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1), (2, 'b', 2)");
+  all.upgrade(kTill, add);
+  all.sync();
+  const std::string codes = "SELECT code, name FROM item ORDER BY id";
+  const std::string expected = R"([["c1","a"],["c2","b"],["c9","better"]])";
+  SUBCASE("on the same device") { all.upgrade(kTill, fill); }
+  SUBCASE("on a device that skips it") {
+    all.upgrade(kVan, add + fill);
+    CHECK(all.on(kVan, codes) == expected);
+    all.upgrade(kTill, fill);
+  }
+  CHECK(all.on(kTill, codes) == expected);
+  CHECK(all.on(kTill, kConflicts) == "[]");
+}
+
+TEST_CASE("upgrades: a hidden row is listed as unconverted") {
+  Devices all(release(1, {"CREATE TABLE item(id INTEGER PRIMARY KEY, name UNIQUE, price)"}));
+  all.separate();
+  all.write(kVan, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.write(kTill, "INSERT INTO item VALUES (2, 'a', 2)");
+  all.sync();
+  for (const size_t i : {kTill, kVan}) all.upgrade(i, kCents);
+  all.write(kTill, "UPDATE ptwop_conflicts SET restore = 1 WHERE kind = 'unique'");
+  CHECK(all.on_both(kConflicts) == R"([["unconverted",2,2]])");
+}
+
+TEST_CASE("upgrades: a column that is added again starts with its default") {
+  const Script drop = release(2, {"ALTER TABLE item DROP price"});
+  const Script add = release(3, {"ALTER TABLE item ADD price DEFAULT 0"});
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 'on request')");
+  SUBCASE("release by release") {
+    all.upgrade(kTill, drop);
+    all.upgrade(kTill, add);
+  }
+  SUBCASE("in one run") { all.upgrade(kTill, drop + add); }
+  SUBCASE("in one step") { all.upgrade(kTill, Script{drop[0]} + add); }
+  CHECK(all.on(kTill, kPrices) == "[[0]]");
+  all.write(kTill, "UPDATE item SET price = 5");
+  all.write(kVan, "INSERT INTO item VALUES (2, 'b', 'ask')");
+  CHECK(all.on(kTill, kConflicts) == R"([["unconverted",2,"ask"]])");
+  all.upgrade(kVan, drop);
+  all.upgrade(kVan, add);
+  all.upgrade(kPhone, kItems + drop + add);
+  CHECK(all.on(kPhone, kPrices) == "[[5],[0]]");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("upgrades: a downgrade keeps the values of a column and a table") {
+  const Script add = release(2, {"ALTER TABLE item ADD stars", kNotes[0]});
+  Devices all(kItems);
+  all.upgrade(kTill, add);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1, 5)");
+  all.write(kTill, "INSERT INTO note VALUES (1, 'n')");
+  all.upgrade(kTill, release(1, {"ALTER TABLE item DROP stars", "DROP TABLE note"}));
+  all.write(kTill, "REPLACE INTO item VALUES (1, 'b', 1)");
+  all.upgrade(kTill, add);
+  CHECK(all.on(kTill, "SELECT stars, title FROM item, note") == R"([[5,"n"]])");
+  CHECK(all.on(kTill, kConflicts) == "[]");
+}
+
+TEST_CASE("upgrades: a table cannot take the name of a dropped one that has rows") {
+  const Script drop = release(2, {"DROP TABLE item"}), create = release(3, {kItems[0]});
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  CHECK(mentions(all.refusal_of(kTill, drop + create), "Choose another name"));
+  all.upgrade(kTill, drop);
+  CHECK(mentions(all.refusal_of(kTill, create), "Choose another name"));
+  all.upgrade(kPhone, kItems + drop + create);
+  all.sync();
+  all.upgrade(kTill, create);
+  CHECK(all.on(kTill, "SELECT DISTINCT kind, row_key FROM ptwop_conflicts") ==
+        R"([["unconverted",1]])");
+}
+
+TEST_CASE("upgrades: a change that arrives during a migration is not overwritten") {
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.sync();
+  const std::string begun =
+      sim::must(all.ask(kTill, {.kind = sqldb::SqlTask::Kind::begin, .is_migration = true}));
+  const std::string tx = sim::must(json::parse(begun)).find("tx")->text;
+  REQUIRE(all.exec(kTill, kCents, tx).ok());
+  all.write(kVan, "UPDATE item SET price = 2");
+  all.run_ms(1'000);
+  const auto committed = all.commit(kTill, tx);
+  REQUIRE_FALSE(committed.ok());
+  CHECK(committed.error().code == Code::other_version);
+  all.upgrade(kTill, kCents);
+  CHECK(all.on_both(kPrices) == "[[200]]");
+}
+
+TEST_CASE("upgrades: a seed's key leaves out the present time, but not a copied one") {
+  Devices all(kItems);
+  const auto now = [&all](size_t i) {
+    return fmt::format("{:.3f}", static_cast<double>(all[i].clock().wall_ms() - 20) / 1000);
+  };
+  std::string form = "{}";
+  SUBCASE("in seconds") {}
+  SUBCASE("in microseconds") { form = "CAST({} * 1e6 AS INT)"; }
+  SUBCASE("as text") { form = "strftime('%Y-%m-%d %H:%M:%f', {}, 'unixepoch')"; }
+  SUBCASE("in a zone") { form = "strftime('%Y-%m-%dT%H:%M:%f', {}, 'unixepoch', '-330 minutes')"; }
+  const auto upgrade = [&](size_t i) {
+    all.upgrade(i, release(2, {"INSERT INTO item(name, price) SELECT 'copy', price FROM item "
+                               "WHERE id = 1",
+                               fmt::format("INSERT INTO item(name, price) VALUES ('token', {})",
+                                           fmt::format(fmt::runtime(form), now(i)))}));
+  };
+  all.write(kTill, fmt::format("INSERT INTO item VALUES (1, 'recent', {})",
+                               fmt::format(fmt::runtime(form), now(kTill))));
+  all.run_ms(2'000);
+  upgrade(kTill);
+  all.write(kTill, "DELETE FROM item WHERE name = 'token'");
+  all.run_ms(100'000);
+  upgrade(kVan);
+  CHECK(all.on_both("SELECT name FROM item ORDER BY 1") == R"([["copy"],["recent"]])");
+}
+
+TEST_CASE("starting schema: a record from another device must have the expected forms") {
+  const auto record = [](const std::string& table, const std::string& member,
+                         const std::string& state) {
+    ipld::CborWriter out;
+    out.array(6).bytes("table").bytes("t").bytes("CREATE TABLE t(a, b)");
+    out.bytes("table").bytes("schema_migrations").bytes(table);
+    out.array(3).bytes("t").bytes("t").array(6).bytes("a").bytes("a").bytes("");
+    out.bytes("b").bytes(member).bytes("");
+    return out.array(1).bytes(state).take();
+  };
+  const std::string journal = "CREATE TABLE schema_migrations(version)";
+  const std::string insert = "INSERT INTO schema_migrations VALUES (1)";
+  CHECK(tables::check_foreign_record(record(journal, "b", insert)).ok());
+  for (const Bytes& bad :
+       {record(journal, "a", insert), record(journal, "\xff", insert),
+        record("CREATE TABLE schema_migrations AS SELECT 1", "b", insert),
+        record(journal, "b", "PRAGMA hard_heap_limit = 1"),
+        record(journal, "b", "INSERT INTO t VALUES (1, 2)"),
+        record(journal, "b", "INSERT INTO schema_migrations VALUES (1, 2)"),
+        record(journal, "b", "INSERT INTO schema_migrations SELECT 1"), Bytes("\x80"), Bytes()})
+    CHECK_FALSE(tables::check_foreign_record(bad).ok());
+}
