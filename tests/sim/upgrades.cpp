@@ -131,6 +131,7 @@ class UpgradesWorld {
       must(run_once(
           i, {fmt::format("INSERT INTO item VALUES ({}, {}, {}, {:d})", id, a, b, is_doomed)},
           false));
+      if (is_doomed) doomed_.insert(std::to_string(id));
       if (!is_doomed || versions_[i] >= kDeletingStep) must_stay_.insert(std::to_string(id));
       return;
     }
@@ -156,7 +157,10 @@ class UpgradesWorld {
     for (const json::Value& row :
          select(i, "SELECT row_key || column_name FROM ptwop_conflicts WHERE kind = 'unconverted'"))
       listed.insert(row.items[0].text);
-    fail_unless(!is_final || listed.empty(), fmt::format("still lists {}", listed));
+    // A migration cannot convert the values of a row that it would have deleted.
+    for (const std::string& cell : listed)
+      fail_unless(!is_final || doomed_.contains(cell.substr(0, cell.size() - 1)),
+                  "still lists " + cell);
     fail_unless(
         all_.channel(i)->derived_conflicts == listed.size(),
         fmt::format("counts {} and lists {}", all_.channel(i)->derived_conflicts.load(), listed));
@@ -191,7 +195,7 @@ class UpgradesWorld {
   TablesReplicas all_;
   std::array<int, kUpgradingDevices> versions_{};
   std::vector<uint64_t> ids_;
-  std::set<std::string> must_stay_;
+  std::set<std::string> must_stay_, doomed_;
   uint64_t last_value_ = 0;
 };
 

@@ -84,7 +84,8 @@ void Conversions::end_step(const Steps& added) {
   const OpenStep step = std::exchange(step_, {});
   for (const ColumnId& column : step.converted) add_conversion(column, added, false);
   for (const ColumnId& column : step.assigned) assigned_[column].insert(added.begin(), added.end());
-  for (const std::string& table : step.copied) copied_[table].insert(added.begin(), added.end());
+  for (const std::string& table : step.rewritten)
+    rewritten_[table].insert(added.begin(), added.end());
   std::set<ColumnId> before = std::exchange(present_, {});
   for (const auto& [name, table] : schema_.tables()) {
     const bool was_dropped = schema_.base().has_dropped(stored_name(table.prefix));
@@ -154,8 +155,9 @@ void Conversions::attribute(const Difference& difference) {
   Steps steps = converting_steps(id);
   if (const auto assigned = assigned_.find(id); assigned != assigned_.end())
     steps.insert(assigned->second.begin(), assigned->second.end());
-  if (const auto copied = copied_.find(id.first); was_shown && copied != copied_.end())
-    steps.insert(copied->second.begin(), copied->second.end());
+  const auto rewritten = rewritten_.find(id.first);
+  if (rewritten != rewritten_.end() && (was_shown || (is_seed && stored.shows_weak(column))))
+    steps.insert(rewritten->second.begin(), rewritten->second.end());
   add_conversion(id, steps.empty() && was_shown ? last_steps_ : steps, was_shown);
 }
 

@@ -16,8 +16,9 @@ class Conversions {
 
   /// Call after each statement that has succeeded, other than CREATE, ALTER and DROP.
   void note_statement(std::string_view sql, const sql::Effects& effects);
-  /// Call for a copy of the table that may compute values.
-  void note_copy(const Definition& source) { step_.copied.insert(source.prefix); }
+  /// Call when rows of the table may get other values without an UPDATE: by a copy, or because they
+  /// are deleted and inserted again.
+  void note_rewrite(const Definition& table) { step_.rewritten.insert(table.prefix); }
   /// Call with the result of VersionChange::observe().
   void end_step(const Steps& added);
   /// Call after the last statement, and before the methods below.
@@ -80,7 +81,7 @@ class Conversions {
   /// What the statements since the last write to the journal have done.
   struct OpenStep {
     std::set<ColumnId> converted, assigned;
-    std::set<std::string> copied;
+    std::set<std::string> rewritten;
   } step_;
   Steps last_steps_, all_steps_;
   std::set<ColumnId> present_;  ///< At the end of the last step.
@@ -88,7 +89,7 @@ class Conversions {
   std::set<ColumnId> dropped_;  ///< By this migration or an earlier upgrade.
   /// The steps that may have converted a column, or any column of a table.
   std::map<ColumnId, Steps> assigned_;
-  std::map<std::string, Steps> copied_;
+  std::map<std::string, Steps> rewritten_;
   std::set<ColumnId> revived_;
   ConversionMap converted_;
 

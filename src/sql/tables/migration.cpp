@@ -198,6 +198,7 @@ void Migration::note(sqlite3* connection, int action, const Definition& table, i
   if (!id) return;
   const int depth = sqlite3_preupdate_depth(connection);
   std::vector<std::string>& deleted = statement_.deleted[depth];
+  if (action == SQLITE_DELETE && is_own_row(*id)) conversions_.note_rewrite(table);
   if (action == SQLITE_DELETE) return deleted.push_back(*id);
   for (const std::string& other : std::exchange(deleted, {})) {
     // A trigger can also delete a row with a statement of its own.
@@ -245,7 +246,7 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
   if (std::ranges::any_of(effects->written, is_journal)) return end_step(connection);
   if (copy) {
     written_.insert(copy->source->prefix);
-    if (!copy->is_plain) conversions_.note_copy(*copy->source);
+    if (!copy->is_plain) conversions_.note_rewrite(*copy->source);
     if (plainly_copied_ && copy->is_plain) plainly_copied_->insert(copy->source->prefix);
     return schema_.edit(connection, [&](NameTracker& names) {
       names.note_copy(lower(copy->target->name()), std::move(copy->copy));

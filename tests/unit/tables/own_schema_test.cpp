@@ -180,16 +180,16 @@ TEST_CASE("own schema: of duplicates the oldest is shown, and the others are lis
 }
 
 TEST_CASE("own schema: merged duplicates do not block a migration that adds UNIQUE") {
-  Devices all(kNotes);
+  Devices all({kNotes[0], kSlugs[0]});
   Script unique = {"CREATE UNIQUE INDEX one ON note(title)"};
   SUBCASE("by an index") {}
   SUBCASE("by a rebuild") {
-    unique = rebuild("note", "id INTEGER PRIMARY KEY, title TEXT UNIQUE", " SELECT *");
+    unique = rebuild("note", "id INTEGER PRIMARY KEY, title TEXT UNIQUE, slug", " SELECT *");
   }
-  all.write(kTill, "INSERT INTO note VALUES (2, 'a'), (3, 'a')");
+  all.write(kTill, "INSERT INTO note(id, title) VALUES (2, 'a'), (3, 'a')");
   CHECK(mentions(all.refusal_of(kTill, unique), "UNIQUE"));
   all.write(kTill, "DELETE FROM note WHERE id = 3");
-  all.write(kVan, "INSERT INTO note VALUES (1, 'a')");
+  all.write(kVan, "INSERT INTO note(id, title) VALUES (1, 'a')");
   all.sync();
   for (const size_t i : {kTill, kVan}) all.upgrade(i, unique);
   CHECK(all.on_both("SELECT id FROM note") == "[[2]]");
@@ -304,7 +304,7 @@ TEST_CASE("own schema: what cannot merge is refused, and nothing is written") {
   const uint64_t nodes = all.nodes();
   CHECK(mentions(all.refusal_of(kTill, {kSlugs[0], kSlugs[1], "UPDATE note SET title = 'b'"}),
                  "changes note.title in the row 1"));
-  CHECK(mentions(all.refusal_of(kTill, {"DELETE FROM note"}), "deletes 1 rows"));
+  CHECK(mentions(all.refusal_of(kTill, {"DELETE FROM note"}), "deletes the row 1 of note"));
   CHECK(mentions(all.refusal_of(kTill, {"DROP TABLE note", kNotes[0]}), "deletes 1 rows"));
   CHECK(mentions(all.error_of(kTill, {"CREATE TABLE x AS SELECT * FROM note"}), "migration=true"));
   CHECK(mentions(all.refusal_of(kTill, {"CREATE TABLE x(g AS (1), k PRIMARY KEY)"}), "generated"));
