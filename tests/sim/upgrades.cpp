@@ -95,7 +95,7 @@ class UpgradesWorld {
   }
 
   void add_step(std::vector<std::string>& script, int step) const {
-    const std::string rows = is_by_key_ ? "id > 0" : "1";
+    const std::string rows = is_by_key_ ? "id = id" : "1";
     if (step == 1)
       script = {"CREATE TABLE item(id INTEGER PRIMARY KEY, a, b, doomed)",
                 "CREATE TABLE schema_migrations(version)"};

@@ -53,8 +53,9 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
   if (!stored) stored.emplace();
   PTWOP_TRY(auto object, types::row_object(state_, change.id, *stored, true));
   change.upon = stored->upon();
-  // A seed that was deleted stays deleted.
-  if (!object && change.upon == 0) {
+  PTWOP_TRY(const bool is_seed,
+            object || change.upon == 0 ? !object : conversions_.may_seed_again(*stored));
+  if (is_seed) {
     change.patches = {weak_patch(
         weak_name_, object_of(table, row, [&](size_t i) { return !table.columns[i].in_key; }),
         true)};
@@ -92,9 +93,11 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
     PTWOP_TRY(verdicts[i],
               conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old},
                                  judge_value(column, cells[i], row[i], was_shown, history_)));
+    if (verdicts[i] == Verdict::change) changed.insert(column.member);
+    // A weak value stays weak, so that it loses to an edit which has not arrived.
+    if (verdicts[i] == Verdict::change && cells[i].shows_weak(column)) verdicts[i] = Verdict::fill;
     if (PTWOP_MUTANT(backfill_overwrites)) verdicts[i] = Verdict::change;
     if (verdicts[i] == Verdict::keep_stored) continue;
-    if (verdicts[i] == Verdict::change) changed.insert(column.member);
     change.written.resize(row.size());
     change.written[i] = row[i];
   }
@@ -103,9 +106,9 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
   };
   if (std::ranges::count(verdicts, Verdict::fill) > 0)
     change.patches.push_back(weak_patch(weak_name_, cells_with(Verdict::fill), false));
-  if (changed.empty()) return {};
-  change.overwrites = true;
-  change.patches.push_back(cells_with(Verdict::change));
+  if (std::ranges::count(verdicts, Verdict::change) > 0)
+    change.patches.push_back(cells_with(Verdict::change));
+  change.overwrites = !changed.empty();
   if (Bytes patch = erasing_patch(stored.object, changed); !patch.empty())
     change.patches.push_back(std::move(patch));
   return {};
@@ -131,6 +134,19 @@ Result<void> Backfill::scan(sqlite3* connection, const Table& table, const Cells
   return more ? Result<void>() : more.error();
 }
 
+// A new device replays old migrations. Their deletion would also hit the row that a user of another
+// device has since written with that key.
+Bytes Backfill::withdrawing_patch(const RowWrites& row) const {
+  if (!conversions_.is_alone()) return {};
+  std::vector<types::PatchedPlace> removed;
+  bool is_own_seed = !types::has_put(row.stored);
+  each_member(row.object, [&](std::string_view name, BytesView) {
+    is_own_seed &= history_.runs.contains(name);
+    removed.push_back({types::member_path({}, name), "\xf6"});
+  });
+  return is_own_seed ? types::apply_paths({}, removed) : Bytes();
+}
+
 Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition& table) {
   int64_t deleted = 0;
   if (!conversions_.affects(table) && !seeds_.has_deleted_in(table.prefix)) return deleted;
@@ -145,7 +161,7 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
     if (!is_present && seeds_.has_deleted(row.id)) {
       ++deleted;
       PTWOP_TRY(const bool is_due, conversions_.judge_deletion(table, row));
-      if (is_due) deleted_.push_back(row.id);
+      if (is_due) deleted_.push_back({row.id, withdrawing_patch(row), row.stored.upon()});
       if (is_due) return true;
     }
     PTWOP_CHECK(conversions_.examine(table, row, is_present));
@@ -184,7 +200,10 @@ Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
                                std::vector<std::string>& overwritten) {
   for (; !deleted_.empty(); deleted_.pop_back()) {
     if (batch.bytes() >= kPartBytes) return true;
-    PTWOP_CHECK(batch.add({types::doc_over_op(overwritten.emplace_back(deleted_.back()))}));
+    const auto& [id, patch, upon] = deleted_.back();
+    PTWOP_CHECK(
+        batch.add({patch.empty() ? types::doc_over_op(id) : batch.patch_op(id, patch, upon)}));
+    overwritten.push_back(id);
   }
   const auto add = [&](Change& change) -> Result<bool> {
     if (change.patches.empty()) return true;

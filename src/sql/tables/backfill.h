@@ -52,6 +52,8 @@ class Backfill {
   Result<Change> compare(sqlite3* connection, const Table& table, const Cells& row);
   Result<void> compare_cells(sqlite3* connection, const Table& table, const Cells& row,
                              RowWrites& stored, Change& change);
+  /// Returns the patch that removes a seed without a tombstone, or an empty string if it needs one.
+  Bytes withdrawing_patch(const RowWrites& row) const;
   /// Visits the table's documents. Returns how many of them the migration has deleted.
   Result<int64_t> check_documents(sqlite3* connection, const Definition& table);
 
@@ -61,7 +63,12 @@ class Backfill {
   const SeedLog& seeds_;
   SeedReferences& references_;
   Conversions& conversions_;
-  std::vector<std::string> deleted_;
+  struct Deletion {
+    std::string id;
+    Bytes patch;  ///< See withdrawing_patch().
+    uint64_t upon;
+  };
+  std::vector<Deletion> deleted_;
   std::deque<Table> pending_;  ///< The tables that need operations...
   Cells written_key_;          ///< ...and the last row of the first one that has them.
 };

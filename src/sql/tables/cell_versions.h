@@ -10,7 +10,8 @@ struct Provenance {
   types::OpId op;
   list::PublicKey writer;
   const Version* version;  ///< Null if the writer has published none.
-  bool is_mixed;           ///< See Mark::mixed.
+  bool is_migration;
+  bool is_mixed = false;  ///< See Mark::mixed.
 };
 
 /// Not thread-safe.
@@ -18,11 +19,19 @@ class CellVersions {
  public:
   /// Both must outlive this object. `own` is the version of this device.
   CellVersions(const View& view, const VersionLog& log, Version own)
-      : log_(log), own_(std::move(own)), writers_(view) {}
+      : state_(view.state()), log_(log), own_(std::move(own)), writers_(view) {}
 
   const VersionLog& log() const { return log_; }
   const Version& own() const { return own_; }
-  Result<Provenance> origin_of(const RowWrites& row, const types::Rank& write);
+  /// These do not set `is_mixed`.
+  Provenance origin_of(const list::PublicKey& writer, const types::OpId& op) const;
+  Result<Provenance> origin_of(const types::DocRow& row, const types::Rank& write);
+  /// Takes the write whose value the member shows.
+  Result<Provenance> origin_of(const RowWrites& row, const std::string& member,
+                               const types::Rank& write);
+  Result<Provenance> origin_of(const RowWrites& row, const Column& column, const StoredCell& cell) {
+    return origin_of(row, column.member, row.of_cell(column, cell));
+  }
 
   /// Whether this device has run all steps that the writer had.
   bool is_known(const Provenance& origin) const;
@@ -40,13 +49,19 @@ class CellVersions {
   Result<std::vector<Unconverted>> unconverted(const Definition& table, const RowWrites& row);
   /// Whether a write of this device would misdate the value: it has missed a conversion, or has
   /// had one that this device's version lacks.
-  Result<bool> is_foreign(const RowWrites& row, const std::string& member,
-                          const types::Rank& write);
+  bool is_foreign(const Provenance& origin, const std::string& id, const std::string& member);
+  /// Returns the members of a row for which that holds.
+  Result<std::set<std::string>> foreign_members(const Definition& table, const RowWrites& row);
 
  private:
   /// Returns the upgrades that have run the step, and to whose result `version` leads.
   const std::vector<const VersionLog::Run*>& runs_after(const Version* version, Step step);
 
+  /// Whether a write of 0.5.0, which sets no marks, may have taken a converted value as its input.
+  Result<bool> may_reuse_converted(const RowWrites& row, const std::string& member,
+                                   const types::Rank& write) const;
+
+  const engine::StateView state_;
   const VersionLog& log_;
   const Version own_;
   Writers writers_;

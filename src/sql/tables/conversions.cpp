@@ -11,20 +11,26 @@ namespace {
 /// These bound the size of an Upgrade. Values beyond them do not count as examined.
 constexpr size_t kSkippedMax = 200, kExaminedListsMax = 10'000;
 
-/// Whether the statement picks its rows by their key, as an ORM does, or only fills gaps. Its
-/// columns are then not known to need a conversion.
-bool is_selective(std::string_view sql, const Definition& table) {
+/// Whether the statement picks its rows by their key, as an ORM does, or only fills gaps. The
+/// column that it sets is then not known to need a conversion.
+bool is_selective(std::string_view sql, const Definition& table, const Column& assigned) {
+  if (std::string_view verb = sql; !sql::take_verb(verb).is({"update", "with"})) return true;
   const auto terms = terms_of(sql);
   std::string_view rest =
       text_of({std::ranges::find_if(terms, [](const auto& one) { return one.is({"where"}); }),
                terms.end()});
-  for (sql::Token before; const sql::Token token = sql::take_token(rest); before = token) {
+  const bool has_subquery = has_token(rest, {"select"});
+  while (const sql::Token token = sql::take_token(rest)) {
     const Column* const column = table.column_named(name_of(token));
-    if (token.is({"isnull"}) || (before.is({"is"}) && token.is({"null"})) ||
-        (column && column->in_key) || table.is_rowid(name_of(token)))
+    std::string_view ahead = rest;
+    const sql::Token next = sql::take_token(ahead);
+    const bool is_key = (column && column->in_key) || table.is_rowid(name_of(token));
+    if (is_key && !has_subquery && next.is({"=", "==", "in"})) return true;
+    if (column == &assigned &&
+        (next.is({"isnull"}) || (next.is({"is"}) && sql::take_token(ahead).is({"null"}))))
       return true;
   }
-  return !sql::take_verb(sql).is({"update", "with"});
+  return false;
 }
 
 std::string row_text(const RowWrites& row) {
@@ -35,8 +41,9 @@ std::string row_text(const RowWrites& row) {
 
 }  // namespace
 
-Conversions::Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version)
-    : view_(view), schema_(schema), version_(version) {
+Conversions::Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
+                         const ForeignValues& foreign)
+    : view_(view), schema_(schema), version_(version), foreign_(foreign) {
   for (const auto& [prefix, table] : schema.base().tables) {
     for (const Column& column : table.columns) present_.emplace(prefix, column.member);
     for (const std::string& member : table.known_members) known_.emplace(prefix, member);
@@ -55,7 +62,7 @@ void Conversions::note_statement(std::string_view sql, const sql::Effects& effec
     if (!column || column->in_key) continue;
     ColumnId id{table->prefix, column->member};
     if (present_.contains(id))
-      (is_selective(sql, *table) ? step_.assigned : step_.converted).insert(std::move(id));
+      (is_selective(sql, *table, *column) ? step_.assigned : step_.converted).insert(std::move(id));
   }
 }
 
@@ -67,11 +74,8 @@ void Conversions::add_conversion(const ColumnId& column, const Steps& steps, boo
 // values are in use.
 void Conversions::add_revived(const ColumnId& column, const Steps& steps) {
   const VersionLog& log = version_.log();
-  const TableConversions* const table = log.conversions(column.first);
   for (const Step step : steps) {
-    const bool is_logged =
-        table && table->contains(column.second) && table->at(column.second).contains(step);
-    if (!is_logged && log.has_run(step)) continue;
+    if (!log.steps_of(column.first, column.second).contains(step) && log.has_run(step)) continue;
     add_conversion(column, {step}, !schema_.base().own->record.empty());
     revived_.insert(column);
   }
@@ -173,7 +177,7 @@ Error Conversions::refusal(std::string_view change, const Provenance* origin) co
         "This migration {}, which the device {} has written. That device has not published "
         "its schema version, so the migration may have been applied there already. Nothing "
         "was written. Upgrade ptwopd on that device and sync with it, or revoke it if it is "
-        "out of use. Then migrate again.",
+        "out of use and has never run this migration. Then migrate again.",
         change, access::did_from(origin->writer));
   return fail(
       Code::invalid_params,
@@ -184,26 +188,50 @@ Error Conversions::refusal(std::string_view change, const Provenance* origin) co
       change);
 }
 
+// Once a writer has run the steps, what is left for them is listed.
+Result<void> Conversions::check_left_to_writers(std::string_view change) const {
+  if (std::ranges::all_of(all_steps_, std::bind_front(&VersionLog::has_run, &version_.log())))
+    return {};
+  return fail(Code::invalid_params,
+              "This migration {}, but this device may not write to the channel. Nothing was "
+              "written. Upgrade the app on a device that may write, sync, and migrate again.",
+              change);
+}
+
+std::string Conversions::Difference::text() const {
+  return fmt::format("changes {}.{} in the row {}", table.name(), column.name, row_text(row));
+}
+
 Result<Verdict> Conversions::judge(const Difference& difference, Verdict fallback) {
-  const auto& [table, column, row, stored, was_shown, is_seed] = difference;
-  const auto refuse = [&](const Provenance* origin) {
-    return refusal(fmt::format("changes {}.{} in the row {}", difference.table.name(),
-                               difference.column.name, row_text(difference.row)),
-                   origin);
-  };
-  if (!to_) return fallback == Verdict::refuse ? Result<Verdict>(refuse(nullptr)) : fallback;
-  if (!view_.channel()->writable) return Verdict::keep_stored;
+  if (!to_)
+    return fallback == Verdict::refuse ? Result<Verdict>(refusal(difference.text(), nullptr))
+                                       : fallback;
   attribute(difference);
+  PTWOP_TRY(const Verdict verdict, judge_by_version(difference, fallback));
+  if (verdict == Verdict::keep_stored) return verdict;
+  const auto& [table, column, row, stored, was_shown, is_seed] = difference;
+  if (verdict == Verdict::change && !view_.channel()->writable)
+    PTWOP_CHECK(check_left_to_writers(difference.text()));
+  PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
+  if (!is_unsure) return verdict;
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, stored));
+  if (verdict == Verdict::change) leave(origin, cell_name(row.id, column.member));
+  return Verdict::keep_stored;
+}
+
+Result<Verdict> Conversions::judge_by_version(const Difference& difference, Verdict fallback) {
+  const auto& [table, column, row, stored, was_shown, is_seed] = difference;
   if (fallback == Verdict::fill && (!was_shown || stored.shown(column) == kNullCell))
     return fallback;
 
   const ColumnId id{table.prefix, column.member};
-  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, row.of_cell(column, stored)));
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, stored));
   const Standing standing = standing_of(origin, row.id, column.member);
   if (standing == Standing::stale || standing == Standing::done) return Verdict::keep_stored;
   if (fallback == Verdict::fill) return fallback;
   if (standing == Standing::unknown) {
-    if (fallback == Verdict::refuse && !revived_.contains(id)) return refuse(&origin);
+    if (fallback == Verdict::refuse && !revived_.contains(id))
+      return refusal(difference.text(), &origin);
     return Verdict::keep_stored;
   }
   // A seed or backfill that this migration has computed afresh replaces that of an earlier step.
@@ -218,26 +246,38 @@ Result<Verdict> Conversions::judge(const Difference& difference, Verdict fallbac
 }
 
 Result<bool> Conversions::judge_deletion(const Definition& table, const RowWrites& row) {
-  const auto refuse = [&](const Provenance* origin) {
-    return refusal(fmt::format("deletes the row {} of {}", row_text(row), table.name()), origin);
-  };
-  if (!to_) return refuse(nullptr);
+  const std::string change = fmt::format("deletes the row {} of {}", row_text(row), table.name());
+  if (!to_) return refusal(change, nullptr);
   PTWOP_TRY(const auto unconverted, version_.cells().unconverted(table, row));
-  if (!view_.channel()->writable || !unconverted.empty()) return false;
+  if (!unconverted.empty()) return false;
   std::optional<Provenance> unknown;
   bool is_due = false;
   for (const types::Rank& write : row.edits()) {
-    PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, write));
+    PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, write));
     const Standing standing = standing_of(origin, row.id, {});
     if (standing == Standing::ahead || standing == Standing::stale) return false;
     if (standing == Standing::unknown) unknown = origin;
     is_due |= !is_done(origin, cell_name(row.id, {}), all_steps_);
   }
-  return is_due && unknown ? Result<bool>(refuse(&*unknown)) : is_due;
+  if (is_due && unknown) return refusal(change, &*unknown);
+  if (is_due && !view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(change));
+  return is_due;
+}
+
+Result<bool> Conversions::may_seed_again(const types::DocRow& deleted) {
+  if (!to_ || deleted.over <= deleted.root) return false;
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(deleted, deleted.over));
+  return origin.is_migration && version_.cells().is_known(origin);
+}
+
+bool Conversions::is_alone() const {
+  const auto roster = view_.channel()->roster();
+  return roster && !version_.log().has_other_writer(roster->me);
 }
 
 void Conversions::leave(const Provenance& origin, const std::string& cell) {
-  if (upgrade_.skipped.size() < kSkippedMax) return void(upgrade_.skipped.insert(cell));
+  if (upgrade_.skipped.size() < kSkippedMax || upgrade_.skipped.contains(cell))
+    return void(upgrade_.skipped.insert(cell));
   uint64_t& first = first_left_.try_emplace(origin.op.list, UINT64_MAX).first->second;
   first = std::min(first, origin.op.number);
 }
@@ -246,7 +286,7 @@ void Conversions::leave(const Provenance& origin, const std::string& cell) {
 Result<void> Conversions::check_dropped_row(const Definition& table, const RowWrites& row) {
   const Steps steps = converting_steps({table.prefix, table.columns[table.key[0]].member});
   if (std::ranges::any_of(steps, std::bind_front(&VersionLog::has_run, &version_.log()))) return {};
-  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, row.insertion()));
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, row.insertion()));
   if (!version_.cells().is_known(origin) ||
       !resets({table.prefix, table.columns[table.key[0]].member}))
     return {};
@@ -268,8 +308,7 @@ Result<void> Conversions::examine(const Definition& table, const RowWrites& row,
   for (size_t i = 0; i < cells.size(); ++i) {
     const Column& column = table.columns[i];
     if (column.in_key || !conversions->second.contains(column.member)) continue;
-    PTWOP_TRY(const Provenance origin,
-              version_.cells().origin_of(row, row.of_cell(column, cells[i])));
+    PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, cells[i]));
     const Standing standing = standing_of(origin, row.id, column.member);
     if (standing == Standing::ahead || standing == Standing::done) continue;
     const ColumnId id{table.prefix, column.member};

@@ -1,8 +1,7 @@
 // Decides which old values and rows a migration may change or delete, so that each is converted
 // once although every device repeats the migration. README.md has the rules.
 #pragma once
-#include "sql/tables/own_schema_change.h"
-#include "sql/tables/version_change.h"
+#include "sql/tables/foreign_values.h"
 
 namespace ptwop::tables {
 
@@ -12,7 +11,8 @@ enum class Verdict : uint8_t { fill, change, keep_stored, refuse };
 class Conversions {
  public:
   /// All must outlive this object.
-  Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version);
+  Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
+              const ForeignValues& foreign);
 
   /// Call after each statement that has succeeded, other than CREATE, ALTER and DROP.
   void note_statement(std::string_view sql, const sql::Effects& effects);
@@ -38,11 +38,16 @@ class Conversions {
     const StoredCell& stored;
     bool was_shown;  ///< The migration has computed its value from the stored one.
     bool is_seed;    ///< The migration has inserted the row again.
+    std::string text() const;
   };
   /// `fallback` is the verdict that needs no versions. Fails if that is `refuse` and stands.
   Result<Verdict> judge(const Difference& difference, Verdict fallback);
   /// Returns whether a row that the migration has deleted is to be deleted for all devices.
   Result<bool> judge_deletion(const Definition& table, const RowWrites& row);
+  /// Whether the row may become a seed, because an earlier migration has deleted it, and no user.
+  Result<bool> may_seed_again(const types::DocRow& deleted);
+  /// Whether no other writer's version has reached this device, as before its first sync.
+  bool is_alone() const;
   /// Records which of the row's values the migration has covered. `is_present` is false if its
   /// table lacks the row.
   Result<void> examine(const Definition& table, const RowWrites& row, bool is_present);
@@ -61,6 +66,9 @@ class Conversions {
     due,
   };
   Standing standing_of(const Provenance& origin, const std::string& id, const std::string& member);
+  Result<Verdict> judge_by_version(const Difference& difference, Verdict fallback);
+  /// Takes a change that is due on a device that may not write.
+  Result<void> check_left_to_writers(std::string_view change) const;
   bool is_done(const Provenance& origin, const std::string& cell, const Steps& steps);
   /// Records that the migration converts the column, if it can tell in which steps.
   void attribute(const Difference& difference);
@@ -77,6 +85,7 @@ class Conversions {
   const View& view_;
   OwnSchemaChange& schema_;
   VersionChange& version_;
+  const ForeignValues& foreign_;
 
   /// What the statements since the last write to the journal have done.
   struct OpenStep {

@@ -68,9 +68,10 @@ Result<std::optional<Cells>> comparable_values(const types::StateReader& state,
 
 class ReferenceMover {
  public:
-  ReferenceMover(const View& view, sqlite3* connection, const Merges& merges,
-                 const std::string& name, OpBatch& batch, size_t bytes_max)
+  ReferenceMover(const View& view, CellVersions& versions, sqlite3* connection,
+                 const Merges& merges, const std::string& name, OpBatch& batch, size_t bytes_max)
       : view_(view),
+        versions_(versions),
         connection_(connection),
         merges_(merges),
         name_(name),
@@ -122,9 +123,12 @@ class ReferenceMover {
   Result<std::string> follow_redirects(std::string id) const {
     for (size_t left = kRedirectsFollowedMax; left > 0; --left) {
       if (const auto merge = merges_.find(id); merge != merges_.end()) return merge->second;
-      PTWOP_TRY(const auto row, document_at(state_, id, true));
-      PTWOP_TRY(const auto redirect, document_at(state_, redirect_id(id), false));
-      ipld::CborReader in(redirect && !row ? BytesView(*redirect) : BytesView());
+      PTWOP_TRY(const auto row, types::Document::row(state_, id));
+      PTWOP_TRY(const auto object, document_at(state_, id, true));
+      PTWOP_TRY(const auto redirect, RowWrites::read(state_, redirect_id(id), false));
+      // A later deletion is that of another row with the same key.
+      if (!redirect || object || (row && row->over.id.time > redirect->stored.root.id.time)) break;
+      ipld::CborReader in(redirect->object);
       in.map();
       const BytesView survivor = in.expect_key(types::kWeakPrefix).bytes();
       if (!in.ok() || prefix_of(survivor) != prefix_of(id)) break;
@@ -201,7 +205,7 @@ class ReferenceMover {
   }
 
   /// A row whose key changes gives way to an equal one. Beside a different one, it stays a
-  /// conflict.
+  /// conflict. It becomes a seed, so that a later move by another device undoes no edit of it.
   Result<void> add_ops(const Definition& table, const std::string& id, const Row& row) {
     PTWOP_TRY(const auto old, RowWrites::read(state_, id));
     const auto new_id = row_id(table, key_in_row(table, row.after));
@@ -212,6 +216,11 @@ class ReferenceMover {
       return batch_.add(
           {batch_.patch_op(id, with_mark(patch, Mark::moved, name_), old->stored.upon())});
     }
+    // A device with the version of its values can move the row without misdating them.
+    std::string_view unknown;
+    stored_cells(table, old->object, &unknown);
+    PTWOP_TRY(const auto foreign, versions_.foreign_members(table, *old));
+    if (!unknown.empty() || !foreign.empty()) return {};
     PTWOP_TRY(const auto present, document_at(state_, *new_id, true));
     const Cells key = key_in_row(table, row.after);
     const auto [other, is_first] =
@@ -219,17 +228,18 @@ class ReferenceMover {
     if (other->second != row.after) return {};
     OpBatch::Ops ops{types::doc_over_op(id), redirect_op(id, *new_id)};
     if (is_first && !present) {
+      PTWOP_TRY(const auto target, types::Document::row(state_, *new_id));
       const Bytes object =
           object_of(table, row.after, [&](size_t i) { return !table.columns[i].in_key; });
-      ops.push_back(types::doc_over_op(*new_id));
       ops.push_back(
-          types::doc_put_op(*new_id, with_unknown_members(table, object, old->object), {}));
+          batch_.patch_op(*new_id, weak_patch(name_, object, true), target ? target->upon() : 0));
     }
     return batch_.add(std::move(ops));
   }
 
   const View& view_;
   const engine::StateView state_ = view_.state();
+  CellVersions& versions_;
   sqlite3* const connection_;
   const Merges& merges_;
   const std::string& name_;
@@ -255,7 +265,7 @@ Result<Merges> find_equal_duplicates(const View& view, const Schema& schema) {
       continue;
     PTWOP_TRY(const auto values, comparable_values(state, *table, id));
     PTWOP_TRY(const auto others, comparable_values(state, *table, rival));
-    if (values && values == others) merges[id] = rival;
+    if (values && values == others) merges[std::max(id, rival)] = std::min(id, rival);
     if (merges.size() == kMergesMax) break;
   }
   return merges;
@@ -274,10 +284,10 @@ Result<bool> may_follow_redirects(const View& view, const Schema& schema) {
   return false;
 }
 
-Result<void> add_merge_ops(const View& view, const Schema& schema, sqlite3* connection,
-                           const Merges& merges, const std::string& name, OpBatch& batch,
-                           size_t bytes_max) {
-  ReferenceMover mover(view, connection, merges, name, batch, bytes_max);
+Result<void> add_merge_ops(const View& view, const Schema& schema, CellVersions& versions,
+                           sqlite3* connection, const Merges& merges, const std::string& name,
+                           OpBatch& batch, size_t bytes_max) {
+  ReferenceMover mover(view, versions, connection, merges, name, batch, bytes_max);
   const FindTable find = schema.finder();
   for (const auto& [prefix, table] : schema.tables) PTWOP_CHECK(mover.move_in(table, find));
   for (const auto& [id, survivor] : merges)

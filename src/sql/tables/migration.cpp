@@ -127,6 +127,25 @@ std::optional<std::string> Migration::begin_replacing(sqlite3* connection, std::
   return replacing;
 }
 
+bool Migration::begin_unchecked(sqlite3* connection, const sql::Effects& effects) {
+  const auto is_behind = [this](const std::string& name) {
+    const Definition* const table = schema_.named(lower(name));
+    return table && foreign_.is_behind(*table);
+  };
+  if (sqlite3_extended_errcode(connection) != SQLITE_CONSTRAINT_CHECK ||
+      !(copy_ ? foreign_.is_behind(*copy_->source)
+              : std::ranges::any_of(effects.written, is_behind)))
+    return false;
+  seeds_.truncate(statement_.seeds_before);
+  statement_ = {seeds_.size()};
+  return true;
+}
+
+Result<void> Migration::note_steps(sqlite3* connection, const Steps& added) {
+  conversions_.end_step(added);
+  return added.empty() ? Result<void>() : foreign_.end_step(connection);
+}
+
 Result<bool> Migration::has_several_writers(const Definition& table) const {
   std::set<list::PublicKey> writers;
   PTWOP_CHECK(view_.state().scan(types::Space::state, table.prefix,
@@ -193,9 +212,10 @@ void Migration::note(sqlite3* connection, int action, const Definition& table, i
   const bool is_old = schema_.base().table_of(table.prefix) != nullptr;
   if (is_muted_ || (!is_old && !statement_.is_repeated)) return;
   written_.insert(table.prefix);
-  if (action == SQLITE_UPDATE) return;
-  const auto id = hooked_row_id(connection, table, action == SQLITE_INSERT, rowid);
+  if (action == SQLITE_UPDATE && !foreign_.is_behind(table)) return;
+  const auto id = hooked_row_id(connection, table, action != SQLITE_DELETE, rowid);
   if (!id) return;
+  if (action == SQLITE_UPDATE) return foreign_.note_update(*id);
   const int depth = sqlite3_preupdate_depth(connection);
   std::vector<std::string>& deleted = statement_.deleted[depth];
   if (action == SQLITE_DELETE && is_own_row(*id)) conversions_.note_rewrite(table);
@@ -243,10 +263,13 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
   conversions_.note_statement(sql, *effects);
   if (sqlite3_changes64(connection) == 0)
     PTWOP_CHECK(references_.check_lookup(connection, sql, args, schema_.finder()));
+  if (!copy || !copy->is_plain) foreign_.note_statement(sql, *effects);
+  PTWOP_CHECK(foreign_.end_statement(connection));
   if (std::ranges::any_of(effects->written, is_journal)) return end_step(connection);
   if (copy) {
     written_.insert(copy->source->prefix);
     if (!copy->is_plain) conversions_.note_rewrite(*copy->source);
+    if (!copy->is_plain) foreign_.note_rewrite(*copy->source);
     if (plainly_copied_ && copy->is_plain) plainly_copied_->insert(copy->source->prefix);
     return schema_.edit(connection, [&](NameTracker& names) {
       names.note_copy(lower(copy->target->name()), std::move(copy->copy));
@@ -297,6 +320,7 @@ Result<void> Migration::check_defaults(sqlite3* connection, const Definition& ta
 }
 
 Result<void> Migration::check(sqlite3* connection) {
+  PTWOP_CHECK(foreign_.end_step(connection));
   conversions_.finish();
   for (const auto& [name, table] : schema_.tables()) {
     const Definition* const former = schema_.names().was_dropped(name)
@@ -333,11 +357,11 @@ Result<void> Migration::check(sqlite3* connection) {
 Result<bool> Migration::add_ops(sqlite3* connection, OpBatch& batch,
                                 std::vector<std::string>& overwritten) {
   if (!view_.channel()->writable) return false;
-  if (backfill_.has_ops()) PTWOP_CHECK(version_.publish(batch));
+  if (backfill_.has_ops()) PTWOP_CHECK(version_.begin_migration(batch));
   PTWOP_TRY(const bool has_more, backfill_.add_ops(connection, batch, overwritten));
   if (has_more) return true;
   PTWOP_TRY(auto upgrade, conversions_.take_upgrade());
-  PTWOP_CHECK(version_.publish(batch, std::move(upgrade)));
+  PTWOP_CHECK(version_.end_migration(batch, std::move(upgrade)));
   return false;
 }
 

@@ -17,7 +17,8 @@ class Migration {
         version_(version),
         weak_name_(std::move(weak_name)),
         references_(view),
-        conversions_(view, schema, version),
+        foreign_(view, schema, version),
+        conversions_(view, schema, version, foreign_),
         backfill_(view, weak_name_, schema.base().own->history, seeds_, references_, conversions_) {
   }
 
@@ -36,6 +37,9 @@ class Migration {
   /// caller must undo that statement if has_displaced_own_row(), because SQLite would fail too.
   std::optional<std::string> begin_replacing(sqlite3* connection, std::string_view sql,
                                              const sql::Effects& effects);
+  /// Call if a statement has failed. Returns true if it is to run again without CHECK constraints,
+  /// because it may have converted a value a second time. end_statement() puts those back.
+  bool begin_unchecked(sqlite3* connection, const sql::Effects& effects);
   /// Whether the rewritten statement can replace a row of an old table by way of UNIQUE.
   bool may_replace_own_seed() const { return statement_.may_replace; }
   /// False for a repeated statement that has met other rows too, because it has succeeded
@@ -52,7 +56,7 @@ class Migration {
     return schema_.edit(connection, &NameTracker::end_step);
   }
   /// Call with the result of VersionChange::observe().
-  void note_steps(const Steps& added) { conversions_.end_step(added); }
+  Result<void> note_steps(sqlite3* connection, const Steps& added);
   /// Call after CREATE, ALTER and DROP.
   Result<void> end_definition(sqlite3* connection, std::string_view sql);
   /// Call before a table is dropped.
@@ -88,6 +92,7 @@ class Migration {
   SeedLog seeds_;
   sql::Savepoints savepoints_;
   SeedReferences references_;
+  ForeignValues foreign_;
   Conversions conversions_;
   Backfill backfill_;
   /// By prefix: how many of a table's rows must remain, and whether it may have changed.

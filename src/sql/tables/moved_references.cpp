@@ -31,12 +31,12 @@ Result<MoveRepairs> find_move_repairs(const types::StateReader& state, const std
   PTWOP_TRY(const auto row, RowWrites::read(state, id));
   std::map<types::Path, std::set<Bytes>> overwritten;
   for (const types::DocConflict& lost : conflicts.lost) {
-    if (row ? row->has_mark(lost.rank, Mark::moved) : was_moved(conflicts.deleted, lost)) {
+    if (row ? row->is_move(lost.rank) : was_moved(conflicts.deleted, lost)) {
       repairs.kept.push_back(lost.marker());
     } else if (row && !member_at(lost.path).empty() && decode_cell(lost.value)) {
       const auto winner = row->patches.find(lost.path);
       // A value from before the row was inserted again has not lost to the move.
-      if (winner != row->patches.end() && row->has_mark(winner->second, Mark::moved) &&
+      if (winner != row->patches.end() && row->is_move(winner->second) &&
           lost.rank > row->insertion())
         overwritten[lost.path].insert(lost.value);
     }

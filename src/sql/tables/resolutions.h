@@ -20,8 +20,8 @@ class Resolutions {
 
   /// Call before the operations for the transaction's rows are added, which then prevail. `name` is
   /// a weak_name().
-  Result<void> add_ops(const View& view, const Schema& schema, sqlite3* connection,
-                       const std::string& name, OpBatch& batch) const {
+  Result<void> add_ops(const View& view, const Schema& schema, CellVersions& versions,
+                       sqlite3* connection, const std::string& name, OpBatch& batch) const {
     Merges merges;
     for (const Conflict& conflict : chosen_) {
       if (conflict.kind == "unique") merges[conflict.id] = conflict.rival;
@@ -32,7 +32,7 @@ class Resolutions {
       PTWOP_CHECK(batch.add({batch.patch_op(conflict.id, patch, row->upon())}));
     }
     return merges.empty() ? Result<void>()
-                          : add_merge_ops(view, schema, connection, merges, name, batch);
+                          : add_merge_ops(view, schema, versions, connection, merges, name, batch);
   }
 
  private:

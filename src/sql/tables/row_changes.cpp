@@ -75,6 +75,11 @@ void RowChanges::note(sqlite3* connection, int action, const Definition& table, 
   if (action == SQLITE_UPDATE && !failed_ && view_.channel()->lost_values > 0)
     touches_.back().changes_value = changes_value(connection);
   if (action != SQLITE_DELETE && !failed_) add(true, new_rowid);
+  if (action == SQLITE_UPDATE && !failed_ && touches_.back().inserts && version_ &&
+      version_->log().conversions(table.prefix)) {
+    const std::string& former = touches_.end()[-2].id;
+    former_ids_[touches_.back().id] = former_ids_.contains(former) ? former_ids_[former] : former;
+  }
   if (failed_) sqlite3_interrupt(connection);
 }
 
@@ -128,7 +133,8 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
                                 sql::quote_name(conflict.column), table->key_condition()),
                     cells);
   }
-  const Assigned assigned{{{conflict.table, conflict.column}}};
+  Assigned assigned{{{conflict.table, conflict.column}}};
+  PTWOP_TRY(assigned.mixed, foreign_members(conflict, !object));
   PTWOP_CHECK(end_statement(&assigned));
   return done;
 }
@@ -160,28 +166,45 @@ Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
   return done;
 }
 
-Result<std::set<std::string>> RowChanges::foreign_members(const Row& row) {
+Result<std::set<std::string>> RowChanges::foreign_members(const std::string& id) {
+  const bool is_converted = version_ && version_->log().conversions(prefix_of(id));
+  PTWOP_TRY(const auto row,
+            is_converted ? RowWrites::read(view_.state(), id) : std::optional<RowWrites>());
+  if (!row) return std::set<std::string>();
+  return version_->cells().foreign_members(*schema_.table_of(id), *row);
+}
+
+// A deleted row has all values that the conflict's writer had received, also those of later
+// versions.
+Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& conflict,
+                                                          bool is_deleted) {
   std::set<std::string> members;
   const TableConversions* const converted =
-      version_ && row.object ? version_->log().conversions(row.table->prefix) : nullptr;
+      version_ ? version_->log().conversions(prefix_of(conflict.id)) : nullptr;
   if (!converted) return members;
-  PTWOP_TRY(auto patches, types::Document::patch_ranks(view_.state(), row.id, row.stored));
-  const RowWrites writes{row.id, row.stored, *row.object, std::move(patches)};
-  const std::vector<StoredCell> cells = stored_cells(*row.table, writes.object);
-  for (const auto& [member, steps] : *converted) {
-    const auto column = std::ranges::find(row.table->columns, member, &Column::member);
-    // For a column that this version lacks, any write of the row may be the one.
-    std::set<types::Rank> ranks{writes.stored.shown};
-    if (column == row.table->columns.end())
-      ranks.merge(writes.edits());
-    else
-      ranks = {writes.of_cell(*column, cells[row.table->index_of(*column)])};
-    for (const types::Rank& rank : ranks) {
-      PTWOP_TRY(const bool is_foreign, version_->cells().is_foreign(writes, member, rank));
-      if (is_foreign) members.insert(member);
-    }
-  }
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(view_.state(), conflict.id));
+  const auto lost = std::ranges::find(conflicts.lost, conflict.marker, &types::DocConflict::marker);
+  if (lost == conflicts.lost.end()) return members;
+  CellVersions& cells = version_->cells();
+  const Provenance origin = cells.origin_of(lost->writer, lost->rank.id);
+  const auto is_later = [&cells](const auto& one) { return !cells.own().has(one.first); };
+  for (const auto& [member, steps] : *converted)
+    if (cells.is_foreign(origin, conflict.id, member) ||
+        (is_deleted && std::ranges::any_of(steps, is_later)))
+      members.insert(member);
   return members;
+}
+
+Bytes RowChanges::with_mixed_marks(const Row& row, Bytes written, std::set<std::string> members) {
+  for (const Touch& touch : row.touches)
+    if (touch.assigned) members.insert(touch.assigned->mixed.begin(), touch.assigned->mixed.end());
+  if (members.empty()) return written;
+  each_member(Bytes(written), [&](std::string_view member, BytesView) {
+    if (!members.contains(std::string(member))) return;
+    written = with_mark(written, Mark::mixed, member);
+    is_exact_ = false;
+  });
+  return written;
 }
 
 bool RowChanges::repeats_winner(const Row& row, size_t column,
@@ -238,20 +261,26 @@ Result<RowChanges::Ops> RowChanges::update_ops(const Row& row,
           uses[i] = Use::confirmed;
   }
   if (!conflicts.lost.empty()) keep_repeated_winners(row, before, conflicts);
+  const bool reuses_values = std::ranges::any_of(uses, [](Use use) { return use > Use::changed; });
+  PTWOP_TRY(auto foreign, reuses_values ? foreign_members(row.id) : std::set<std::string>());
+  for (size_t i = 0; i < now.size() && !foreign.empty(); ++i) {
+    const std::string& member = table.columns[i].member;
+    // To write a foreign winner again would date it with this device's version.
+    if (uses[i] == Use::confirmed && foreign.contains(member)) {
+      uses[i] = Use::none;
+      for (const types::DocConflict& lost : conflicts.lost)
+        if (member_at(lost.path) == member) kept_.emplace_back(row.id, lost.marker());
+    }
+    if (uses[i] != Use::incremented || before[i] == kNullCell) foreign.erase(member);
+  }
   Ops ops;
   for (const Use use : {Use::changed, Use::incremented, Use::confirmed}) {
     if (std::ranges::count(uses, use) == 0) continue;
     Bytes patch = object_of(table, now, [&](size_t i) { return uses[i] == use; });
-    if (use == Use::incremented) {
+    if (use == Use::incremented)
       patch = types::apply_paths(patch, {{types::member_path({}, types::kAddsMember), "\xf6"}});
-      PTWOP_TRY(const auto foreign, foreign_members(row));
-      for (size_t i = 0; i < now.size(); ++i)
-        if (uses[i] == use && before[i] != kNullCell && foreign.contains(table.columns[i].member)) {
-          patch = with_mark(patch, Mark::mixed, table.columns[i].member);
-          is_exact_ = false;
-        }
-    }
-    ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
+    ops.push_back(batch_.patch_op(row.id, with_mixed_marks(row, std::move(patch), foreign),
+                                  row.stored.upon()));
   }
   if (const Bytes patch = changed.empty() ? "" : erasing_patch(*row.object, changed);
       !patch.empty())
@@ -259,7 +288,7 @@ Result<RowChanges::Ops> RowChanges::update_ops(const Row& row,
   return ops;
 }
 
-RowChanges::Ops RowChanges::insert_ops(const Row& row) const {
+Result<RowChanges::Ops> RowChanges::insert_ops(const Row& row) {
   const Definition& table = *row.table;
   const Cells bare = row_from(table, row.key, kEmptyRow);
   Cells cells = *row.now;
@@ -267,6 +296,10 @@ RowChanges::Ops RowChanges::insert_ops(const Row& row) const {
   Bytes object = object_of(
       table, cells, [&](size_t i) { return !table.columns[i].in_key || bare[i] != cells[i]; });
   if (is_own_ && row.object) object = with_unknown_members(table, object, *row.object);
+  const auto former = former_ids_.find(row.id);
+  PTWOP_TRY(auto foreign, former == former_ids_.end() ? std::set<std::string>()
+                                                      : foreign_members(former->second));
+  object = with_mixed_marks(row, std::move(object), std::move(foreign));
   Ops ops;
   if (!PTWOP_MUTANT(insert_without_over)) ops.push_back(types::doc_over_op(row.id));
   ops.push_back(types::doc_put_op(row.id, object, {}));
@@ -319,7 +352,7 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
     return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
   if (row.now && (is_inserted || !row.object)) {
     // An insert would date all values that it repeats with this device's version.
-    PTWOP_TRY(const auto foreign, foreign_members(row));
+    PTWOP_TRY(const auto foreign, foreign_members(row.id));
     return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);
   }
   if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};

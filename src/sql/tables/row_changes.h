@@ -29,7 +29,8 @@ class RowChanges {
   struct Assigned {
     sql::Effects::Columns columns;
     std::set<std::string> incremented = {};  ///< See incremented_columns().
-    bool seeds = false;  ///< It is an INSERT that loses to rows that exist elsewhere.
+    bool seeds = false;                ///< It is an INSERT that loses to rows that exist elsewhere.
+    std::set<std::string> mixed = {};  ///< The members that get a value of another version.
     bool operator==(const Assigned&) const = default;
   };
 
@@ -87,12 +88,16 @@ class RowChanges {
   };
   /// These return the operations for one document.
   Result<Ops> row_ops(Row& row);
-  Ops insert_ops(const Row& row) const;
+  Result<Ops> insert_ops(const Row& row);
   Ops replacing_update_ops(const Row& row);
   Ops seed_ops(const Row& row);
   Result<Ops> update_ops(const Row& row, const types::DocConflicts& conflicts);
-  /// Returns the members whose values belong to another version of the app (cell_versions.h).
-  Result<std::set<std::string>> foreign_members(const Row& row);
+  /// Returns the members whose stored values belong to another version of the app
+  /// (cell_versions.h), and those for which that holds of the values that a conflict restores.
+  Result<std::set<std::string>> foreign_members(const std::string& id);
+  Result<std::set<std::string>> foreign_members(const Conflict& conflict, bool is_deleted);
+  /// Adds Mark::mixed for the members of `written` that are in `members` or in Assigned::mixed.
+  Bytes with_mixed_marks(const Row& row, Bytes written, std::set<std::string> members);
   /// Whether a statement has set only columns that are in conflict, and has left `column`, which is
   /// one of them, as it was before the transaction.
   static bool repeats_winner(const Row& row, size_t column, const std::vector<bool>& in_conflict);
@@ -108,7 +113,9 @@ class RowChanges {
   const bool is_own_ = schema_.base().own.has_value();
   std::vector<Touch> touches_;
   std::vector<std::pair<std::string, std::string>> kept_;  ///< Rows' ids and conflicts' markers.
-  size_t statement_start_ = 0;                             ///< In `touches_`.
+  /// The former ids of the rows whose key has changed, in tables that have conversions.
+  std::map<std::string, std::string> former_ids_;
+  size_t statement_start_ = 0;  ///< In `touches_`.
   size_t id_bytes_ = 0;
   sql::Savepoints savepoints_;
   std::optional<Error> failed_;

@@ -1,6 +1,7 @@
 #include "sql/tables/row_writes.h"
 
 #include "engine/common/roster.h"
+#include "ipld/json_pointer.h"
 
 namespace ptwop::tables {
 namespace {
@@ -51,15 +52,22 @@ std::set<types::Rank> RowWrites::edits() const {
   return out;
 }
 
-bool RowWrites::has_mark(const types::Rank& write, Mark mark) const {
+bool RowWrites::is_move(const types::Rank& write) const {
   const size_t head = path_of(kMarksMember, "").size();
   const types::Path marks = types::member_path({}, kMarksMember);
   for (auto at = patches.upper_bound(marks); at != patches.end() && at->first.starts_with(marks);
        ++at)
     if (at->second == write && at->first.size() >= head &&
-        BytesView(at->first).substr(head).starts_with(mark_name(mark)))
+        BytesView(at->first).substr(head).starts_with(mark_name(Mark::moved)))
       return true;
   return false;
+}
+
+bool RowWrites::is_mixed(const types::Rank& write, std::string_view member) const {
+  const types::Path path = path_of(kMarksMember, mark_name(Mark::mixed).append(member));
+  if (const auto mark = patches.find(path); mark != patches.end() && mark->second == write)
+    return true;
+  return write == stored.root && ipld::at_pointer(object, types::pointer_to(path));
 }
 
 Result<void> each_row_writes(const types::StateReader& state, std::string_view prefix,

@@ -24,7 +24,9 @@ struct RowWrites {
   types::Rank of_cell(const Column& column, const StoredCell& cell) const;
   /// Returns insertion(), and the updates that are in effect, without the backfills.
   std::set<types::Rank> edits() const;
-  bool has_mark(const types::Rank& write, Mark mark) const;
+  /// Whether the write has Mark::moved, and whether it has Mark::mixed for the member.
+  bool is_move(const types::Rank& write) const;
+  bool is_mixed(const types::Rank& write, std::string_view member) const;
 };
 
 /// Visits the rows whose id begins with `prefix` and is not below `from`, until `visit` returns

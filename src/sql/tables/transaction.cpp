@@ -237,8 +237,7 @@ Result<void> Transaction::end_statement(std::string_view sql, const sql::Bounds&
 
 Result<void> Transaction::observe_version(sqlite3* handle) {
   PTWOP_TRY(const Steps added, open_->version->observe(handle));
-  if (open_->migration) open_->migration->note_steps(added);
-  return {};
+  return open_->migration ? open_->migration->note_steps(handle, added) : Result<void>();
 }
 
 /// Returns nothing if the pages must be derived from the operations instead.
@@ -267,8 +266,9 @@ Result<engine::RowCommit> Transaction::commit_rows(const sql::Bounds& bounds) {
     if (open.version &&
         (open.version->has_changed() || !open.rows.is_empty() || !open.resolutions.empty()))
       PTWOP_CHECK(open.version->publish(open.batch));
-    PTWOP_CHECK(open.resolutions.add_ops(*open.view, open.schema->base(), handle, open.weak_name,
-                                         open.batch));
+    if (!open.resolutions.empty())
+      PTWOP_CHECK(open.resolutions.add_ops(*open.view, open.schema->base(), open.version->cells(),
+                                           handle, open.weak_name, open.batch));
     // A dismissal comes first, because the transaction may also change that definition.
     PTWOP_CHECK(open.rows.add_keeping_ops());
     PTWOP_CHECK(open.schema->finish(handle, open.batch));

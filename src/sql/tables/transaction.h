@@ -107,6 +107,8 @@ class Transaction {
   /// Migration::begin_replacing().
   Result<void> run_tolerantly(std::string_view sql, std::string_view rewritten,
                               const json::Value* args, const sql::Bounds& bounds, std::string& out);
+  Result<void> run_unchecked(std::string_view sql, const json::Value* args,
+                             const sql::Bounds& bounds, std::string& out);
   /// Undoes the statement, and fails with `otherwise`, if Migration::has_displaced_own_row().
   Result<void> run_sparing_own_rows(std::string_view sql, const json::Value* args,
                                     const sql::Bounds& bounds, const Error& otherwise,

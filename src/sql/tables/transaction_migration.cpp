@@ -38,11 +38,12 @@ Result<void> Transaction::run_tolerantly(std::string_view sql, std::string_view 
   }
   Result<void> done = connection_.run(rewritten, args, bounds, out);
   if (done || !connection_.in_transaction()) return done;
-  bool has_run = false;
+  bool has_run = false, skips_checks = false;
   std::optional<std::string> replacing;
   const auto prepare_again = [&](sqlite3* handle) -> Result<void> {
     replacing = migration.begin_replacing(handle, rewritten, connection_.last_statement());
-    if (replacing) return {};
+    skips_checks = migration.begin_unchecked(handle, connection_.last_statement());
+    if (replacing || skips_checks) return {};
     PTWOP_TRY(has_run, migration.skip_duplicates(handle, sql, args));
     return {};
   };
@@ -52,9 +53,24 @@ Result<void> Transaction::run_tolerantly(std::string_view sql, std::string_view 
     keys_.rewind(false);
     return run_sparing_own_rows(*replacing, args, bounds, done.error(), out);
   }
+  if (skips_checks) return run_unchecked(rewritten, args, bounds, out);
   if (!has_run) return done;
   out += R"({"changed":0,"last_id":null})";
   return {};
+}
+
+Result<void> Transaction::run_unchecked(std::string_view sql, const json::Value* args,
+                                        const sql::Bounds& bounds, std::string& out) {
+  // The pragma outlasts the transaction, so no deadline may keep it from being reset.
+  const auto set = [this](const char* pragma) {
+    return connection_.use({.until_ms = UINT64_MAX, .ending = {}},
+                           [pragma](sqlite3* handle) { return execute(handle, pragma); });
+  };
+  keys_.rewind(false);
+  PTWOP_CHECK(set("PRAGMA ignore_check_constraints = ON"));
+  Result<void> done = connection_.run(sql, args, bounds, out);
+  const Result<void> reset = set("PRAGMA ignore_check_constraints = OFF");
+  return done ? reset : done;
 }
 
 Result<void> Transaction::run_sparing_own_rows(std::string_view sql, const json::Value* args,

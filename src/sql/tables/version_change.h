@@ -25,11 +25,17 @@ class VersionChange {
   Version from() const { return {own_.steps, tracker_ ? tracker_->links() : log_->links()}; }
   Version to() const { return tracker_ ? Version(tracker_->steps(), tracker_->links()) : from(); }
 
-  /// Adds the entries that must precede a write under the present version. It adds none on a device
-  /// that may not write.
-  Result<void> publish(OpBatch& batch, std::optional<Upgrade> upgrade = {});
+  /// Adds the entries that must precede a write under the present version. These three add none on
+  /// a device that may not write.
+  Result<void> publish(OpBatch& batch);
+  /// Call before each part of a migration's operations, and after the last one.
+  Result<void> begin_migration(OpBatch& batch);
+  Result<void> end_migration(OpBatch& batch, std::optional<Upgrade> upgrade);
 
  private:
+  const Steps& steps() const { return tracker_ ? tracker_->steps() : own_.steps; }
+  Result<void> add_entry(OpBatch& batch, bool is_migrating, std::optional<Upgrade> upgrade = {});
+
   const View& view_;
   const Schema::Own& own_;
   const std::shared_ptr<const VersionLog> log_;

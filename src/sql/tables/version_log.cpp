@@ -66,6 +66,7 @@ Bytes entry_document(const VersionEntry& entry) {
   out.array(2 * entry.links.size());
   for (const auto& [step, earlier] : entry.links)
     out.unsigned_integer(step).unsigned_integer(earlier);
+  out.boolean(entry.is_migrating);
   if (entry.upgrade) write_upgrade(out, *entry.upgrade);
   return ipld::CborWriter().map(1).key("v").bytes(out.out()).take();
 }
@@ -80,6 +81,7 @@ std::optional<VersionEntry> read_entry(BytesView document) {
     const Step step = in.unsigned_integer();
     entry.links.emplace(step, in.unsigned_integer());
   }
+  entry.is_migrating = in.boolean();
   if (!in.at_end()) entry.upgrade = read_upgrade(in);
   return in.ok() ? std::optional(std::move(entry)) : std::nullopt;
 }
@@ -110,7 +112,7 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
     found.emplace_back(
         row.shown_writer,
         Entry{row.root.id, static_cast<uint32_t>(hex_number(id.substr(0, kNumberDigits))),
-              hex_number(id.substr(kNumberDigits)), nullptr},
+              hex_number(id.substr(kNumberDigits)), entry->is_migrating},
         std::move(*entry));
     return true;
   };
@@ -124,7 +126,7 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
         for (const auto& [step, has_changed] : steps)
           log->conversions_[prefix][member][step] |= has_changed;
     const Version* const from = log->intern(std::exchange(content.upgrade->from, {}));
-    log->runs_.push_back({from, entry.version, std::move(*content.upgrade)});
+    log->runs_.push_back({from, entry.version, entry.wall_ms, std::move(*content.upgrade)});
   }
   PTWOP_TRY(const auto restored,
             view.documents()->get(engine::Table::meta, engine::meta_key(engine::Meta::restored)));
@@ -133,9 +135,9 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
 }
 
 // Only the order within a list is exact. is_published() covers the cases in which times mislead.
-const Version* VersionLog::version_at(const list::PublicKey& writer, const types::OpId& op) const {
+VersionLog::Dating VersionLog::date(const list::PublicKey& writer, const types::OpId& op) const {
   const auto entries = entries_.find(writer);
-  if (entries == entries_.end()) return nullptr;
+  if (entries == entries_.end()) return {};
   const Entry *in_list = nullptr, *by_time = nullptr;
   for (const Entry& entry : entries->second) {
     if (entry.op.list == op.list) {
@@ -144,7 +146,9 @@ const Version* VersionLog::version_at(const list::PublicKey& writer, const types
       by_time = &entry;
     }
   }
-  return (in_list ? in_list : by_time ? by_time : &entries->second.front())->version;
+  const Entry* const entry = in_list ? in_list : by_time;
+  return entry ? Dating{entry->version, false, entry->is_migrating}
+               : Dating{entries->second.front().version};
 }
 
 std::map<list::PublicKey, const Version*> VersionLog::first_versions() const {
@@ -163,6 +167,14 @@ const TableConversions* VersionLog::conversions(std::string_view prefix) const {
   return found == conversions_.end() ? nullptr : &found->second;
 }
 
+const ColumnSteps& VersionLog::steps_of(std::string_view prefix, std::string_view member) const {
+  static const ColumnSteps kNoSteps;
+  const TableConversions* const table = conversions(prefix);
+  if (!table) return kNoSteps;
+  const auto column = table->find(member);
+  return column == table->end() ? kNoSteps : column->second;
+}
+
 std::vector<const VersionLog::Run*> VersionLog::runs_of(Step step) const {
   std::vector<const Run*> out;
   for (const Run& run : runs_)
@@ -174,7 +186,7 @@ std::vector<const VersionLog::Run*> VersionLog::runs_of(Step step) const {
 // the last one.
 bool VersionLog::is_published(const list::PublicKey& me, const Steps& steps,
                               uint64_t wall_ms) const {
-  if (!has_entry(me)) return false;
+  if (!has_entry(me) || is_migrating(me)) return false;
   const Entry& last = entries_.at(me).back();
   return last.version->recorded() == steps && last.wall_ms <= wall_ms + limits::kOwnLeadMs &&
          (last.wall_ms >= restored_ms_ || wall_ms < restored_ms_);

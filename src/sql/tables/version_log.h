@@ -2,8 +2,8 @@
 // can then tell which migrations a value has been through. README.md has the rules.
 //
 // An entry is a document whose id ends with its writer, a sequence number and its time. Its member
-// "v" is a sequence of DAG-CBOR arrays, of which the last four are present only for an upgrade:
-//   [step]…   [step, earlier step]…
+// "v" is a sequence of DAG-CBOR values, of which the last four are present only for an upgrade:
+//   [step]…   [step, earlier step]…   whether a migration begins
 //   [step before]…   [prefix, member, step, has changed]…   [list, number]…   [cell]…
 #pragma once
 #include "sql/tables/schema_version.h"
@@ -32,7 +32,8 @@ inline std::string cell_name(std::string_view id, std::string_view member) {
 
 struct VersionEntry {
   Steps steps;
-  StepLinks links = {};  ///< Those that its writer has found.
+  StepLinks links = {};       ///< Those that its writer has found.
+  bool is_migrating = false;  ///< The operations up to the writer's next entry are a migration's.
   std::optional<Upgrade> upgrade = {};
 };
 
@@ -43,24 +44,38 @@ class VersionLog {
   static Result<std::shared_ptr<const VersionLog>> load(const View& view);
 
   const StepLinks& links() const { return links_; }
-  /// Returns the version under which an operation was written, or null if its writer has published
-  /// none. A writer's first entry also covers its earlier operations.
-  const Version* version_at(const list::PublicKey& writer, const types::OpId& op) const;
+  struct Dating {
+    /// Null if the writer has published none. Its first entry also covers its earlier operations.
+    const Version* version = nullptr;
+    bool precedes_entries = true;
+    bool is_migration = false;
+  };
+  /// Tells under which version an operation was written.
+  Dating date(const list::PublicKey& writer, const types::OpId& op) const;
   /// Returns the first version of each writer that has published one.
   std::map<list::PublicKey, const Version*> first_versions() const;
   /// Whether any device has ever run the step.
   bool has_run(Step step) const;
   /// Returns null if no step is known to convert a column of the table.
   const TableConversions* conversions(std::string_view prefix) const;
+  const ColumnSteps& steps_of(std::string_view prefix, std::string_view member) const;
 
   struct Run {
     const Version *from, *to;
+    uint64_t wall_ms;
     Upgrade upgrade;
   };
   /// Returns the upgrades that have run the step.
   std::vector<const Run*> runs_of(Step step) const;
 
   bool has_entry(const list::PublicKey& writer) const { return entries_.contains(writer); }
+  bool has_other_writer(const list::PublicKey& me) const {
+    return entries_.size() > entries_.count(me);
+  }
+  /// Whether the writer's last migration is running, or was interrupted.
+  bool is_migrating(const list::PublicKey& writer) const {
+    return has_entry(writer) && entries_.at(writer).back().is_migrating;
+  }
   /// Whether the entries show that what `me` writes now has these steps.
   bool is_published(const list::PublicKey& me, const Steps& steps, uint64_t wall_ms) const;
   /// Returns the operation that adds an entry. `unlogged` counts the earlier entries of `me` that
@@ -73,7 +88,8 @@ class VersionLog {
     types::OpId op;
     uint32_t number;
     uint64_t wall_ms;
-    const Version* version;
+    bool is_migrating;
+    const Version* version = nullptr;
   };
   const Version* intern(const Steps& steps);
 

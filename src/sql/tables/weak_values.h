@@ -37,7 +37,7 @@ inline Bytes weak_patch(const std::string& name, BytesView object, bool is_seed)
   return ipld::CborWriter().map(1).key(name).raw(marked).take();
 }
 
-/// A patch can carry a mark, which says how its values came about. Marks are members of this weak
+/// A write can carry a mark, which says how its values came about. Marks are members of this weak
 /// value, so they are no cells, and cannot be lost in a conflict.
 inline constexpr std::string_view kMarksMember = "\x01\x01";
 enum class Mark : char {

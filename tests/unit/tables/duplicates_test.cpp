@@ -102,6 +102,29 @@ TEST_CASE("duplicates: three devices end with one row and no conflict") {
   CHECK(all.on(kPhone, kConflicts) == "[]");
 }
 
+// REPLACE changes the age of a row, so devices can disagree on which of two is shown.
+TEST_CASE("duplicates: the smaller key survives, also if its row is hidden") {
+  Devices all(kTagged);
+  all.separate();
+  all.write(kTill, "INSERT INTO tag VALUES (2, 'fever')");
+  all.write(kVan, "INSERT INTO tag VALUES (1, 'fever')");
+  for (const size_t i : {kTill, kVan}) all.write(i, "INSERT INTO post(tag) SELECT id FROM tag");
+  CHECK(all.on_both("SELECT tag.id FROM post JOIN tag ON tag = tag.id") == "[[1],[1]]");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("duplicates: a key that is used again no longer leads to the survivor") {
+  Devices all(kTagged);
+  tag_on_both(all);
+  all.sync();
+  all.write(kTill, "INSERT INTO tag VALUES (2, 'cough')");
+  all.sync();
+  all.separate();
+  all.write(kTill, "DELETE FROM tag WHERE id = 2");
+  all.write(kVan, "INSERT INTO post VALUES (21, 'cough', 2)");
+  CHECK(all.on_both(kConflicts) == R"([["foreign_key",21,null]])");
+}
+
 TEST_CASE("duplicates: rows that may be different things stay a conflict") {
   std::string table, first, second;
   SUBCASE("another column") {

@@ -97,6 +97,10 @@ TEST_CASE("upgrades: an old version that repeats a converted value does not make
   all.sync();
   std::string price = "[[100]]", conflicts = "[]";
   SUBCASE("REPLACE") { all.write(kVan, "REPLACE INTO item SELECT id, 'b', price FROM item"); }
+  SUBCASE("a new key") {
+    all.write(kVan, "UPDATE item SET id = 2");
+    conflicts = R"([["unconverted",2,100]])";
+  }
   SUBCASE("an increment") {
     all.write(kVan, "UPDATE item SET price = price + 1");
     price = "[[101]]";
@@ -188,6 +192,150 @@ TEST_CASE("upgrades: a later release changes an earlier backfill, and replaces a
   }
   CHECK(all.on(kTill, codes) == expected);
   CHECK(all.on(kTill, kConflicts) == "[]");
+}
+
+TEST_CASE("upgrades: a device that skips a release computes from values that are converted once") {
+  const Script items = release(1, {"CREATE TABLE item(id INTEGER PRIMARY KEY, name, price, "
+                                   "CHECK (price < 1000))"});
+  Script cents = kCents;
+  SUBCASE("by an update") {}
+  SUBCASE("by a rebuild") {
+    cents = release(
+        2, rebuild("item", "id INTEGER PRIMARY KEY, name, price", " SELECT id, name, price * 100"));
+  }
+  const Script totals =
+      release(3, {"ALTER TABLE item ADD total", "UPDATE item SET total = price + 1",
+                  "CREATE TABLE offer(id INTEGER PRIMARY KEY, price)",
+                  "INSERT INTO offer SELECT id, price - 1 FROM item"});
+  Devices all(items);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 8)");
+  all.upgrade(kTill, cents);
+  all.write(kVan, "INSERT INTO item VALUES (2, 'b', 2)");
+  all.sync();
+  all.upgrade(kVan, cents + totals);
+  CHECK(all.on(kVan, "SELECT item.price, total, offer.price FROM item JOIN offer USING (id)") ==
+        "[[800,801,799],[200,201,199]]");
+}
+
+TEST_CASE("upgrades: nothing is computed from a value that has missed its conversion") {
+  Script totals = {"ALTER TABLE item ADD total", "UPDATE item SET total = price + 1"};
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.upgrade(kTill, kCents);
+  all.write(kVan, "INSERT INTO item VALUES (2, 'b', 2)");
+  all.sync();
+  std::string select = "SELECT total FROM item ORDER BY id";
+  SUBCASE("in SQL") {
+    all.upgrade(kTill, release(3, totals));
+    CHECK(all.on(kTill, select) == "[[101],[null]]");
+  }
+  SUBCASE("in the app") {
+    all.upgrade(kTill, release(3, {totals[0], "SELECT * FROM item",
+                                   "UPDATE item SET total = 101 WHERE id = 1",
+                                   "UPDATE item SET total = 3 WHERE id = 2"}));
+  }
+  SUBCASE("into another table") {
+    totals = {"CREATE TABLE offer(id INTEGER PRIMARY KEY, total)",
+              "INSERT INTO offer SELECT id, price + 1 FROM item"};
+    CHECK(mentions(all.refusal_of(kTill, release(3, totals)), "unconverted"));
+    select = "SELECT total FROM offer ORDER BY id";
+  }
+  all.upgrade(kVan, kCents + release(3, totals));
+  CHECK(all.on(kVan, select) == "[[101],[201]]");
+}
+
+TEST_CASE("upgrades: a value is not computed from one that has had the same step") {
+  const Script cents = release(2, {"UPDATE item SET name = name || ' ' || price", kCents[0]});
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.upgrade(kTill, cents);
+  all.sync();
+  all.write(kVan, "UPDATE item SET name = 'b'");
+  all.upgrade(kVan, cents);
+  CHECK(all.on_both(kConflicts) == R"([["unconverted",1,"b"]])");
+}
+
+TEST_CASE("upgrades: a choice in a conflict does not give a value another version") {
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.sync();
+  all.separate();
+  const std::string restore = "UPDATE ptwop_conflicts SET restore = 1";
+  std::string conflicts = R"([["unconverted",1,7]])";
+  SUBCASE("a restored value") {
+    all.write(kVan, "UPDATE item SET price = 7");
+    all.upgrade(kTill, kCents);
+    all.sync();
+    all.write(kTill, restore);
+  }
+  SUBCASE("a restored row") {
+    all.write(kVan, "UPDATE item SET price = 7");
+    all.upgrade(kTill, kCents);
+    all.write(kTill, "DELETE FROM item");
+    all.sync();
+    all.write(kTill, restore);
+  }
+  SUBCASE("a confirmed winner") {
+    all.write(kVan, "UPDATE item SET price = 7");
+    all.upgrade(kTill, kCents);
+    all.sync();
+    all.write(kVan, "UPDATE item SET price = price");
+    all.upgrade(kVan, kCents);
+    CHECK(all.on_both(kPrices) == "[[100]]");
+    conflicts = "[]";
+  }
+  CHECK(all.on(kTill, kConflicts) == conflicts);
+}
+
+TEST_CASE("upgrades: a new device's migrations do not undo an edit of a seed") {
+  const Script seed = release(1, {kItems[0], "INSERT INTO item VALUES (1, 'seed', 1)"});
+  Script change;
+  SUBCASE("UPDATE") { change = {"UPDATE item SET name = 'new'"}; }
+  SUBCASE("REPLACE") { change = {"REPLACE INTO item VALUES (1, 'new', 1)"}; }
+  SUBCASE("DELETE") { change = {"DELETE FROM item"}; }
+  Devices all;
+  all.separate();
+  for (const size_t i : {kTill, kVan}) {
+    all.upgrade(i, seed);
+    all.upgrade(i, release(2, change));
+    if (i == kTill)
+      all.write(i,
+                "INSERT INTO item VALUES (1, 'mine', 1) "
+                "ON CONFLICT DO UPDATE SET name = 'mine'");
+  }
+  CHECK(all.on_both("SELECT name FROM item") == R"([["mine"]])");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("upgrades: a later release inserts the rows again that a migration has deleted") {
+  const Script clear = release(2, {"DELETE FROM item"});
+  const Script load = release(3, {"INSERT INTO item VALUES (1, 'new', 1), (2, 'new', 2)"});
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'old', 1), (2, 'old', 2)");
+  all.sync();
+  SUBCASE("after a sync") {}
+  SUBCASE("offline") { all.separate(); }
+  for (const size_t i : {kTill, kVan}) {
+    all.upgrade(i, clear);
+    all.upgrade(i, load);
+    all.run_ms(30'000);
+  }
+  CHECK(all.on_both("SELECT name FROM item") == R"([["new"],["new"]])");
+  all.write(kTill, "DELETE FROM item WHERE id = 2");
+  all.sync();
+  for (const Script& script : {kItems, clear, load}) all.upgrade(kPhone, script);
+  CHECK(all.on(kPhone, kPrices) == "[[1]]");
+}
+
+TEST_CASE("upgrades: a condition on a key or on NULL does not hide a conversion") {
+  Devices all(kItems);
+  std::string condition = "id > 0";
+  SUBCASE("a range") {}
+  SUBCASE("another column") { condition = "name IS NULL"; }
+  SUBCASE("a subquery") { condition = "id IN (SELECT id FROM item)"; }
+  all.upgrade(kTill, release(2, {kCents[0] + " WHERE " + condition}));
+  all.write(kVan, "INSERT INTO item VALUES (1, NULL, 1)");
+  CHECK(all.on(kTill, kConflicts) == R"([["unconverted",1,1]])");
 }
 
 TEST_CASE("upgrades: a hidden row is listed as unconverted") {
