@@ -17,8 +17,7 @@ SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("PTWOP_SEEDS", 6 if SH
 TIME_LIMIT_S = 7200
 # The only refusals that the manual allows for these programs, by a part of their message.
 REASONS = {
-    "This one changes": "a migration changes a value",
-    "This one deletes": "a migration deletes rows",
+    "without a DELETE statement": "a migration loses rows in a rebuild",
     "cannot change the primary key": "a migration changes the key of a table that has rows",
     "generated keys are not 1, 2, 3": "a migration assumes a generated key",
 }

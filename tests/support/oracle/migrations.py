@@ -1,4 +1,4 @@
-"""Random migrations, in the forms that Django, Alembic and hand-written scripts use. A dropped name is never used again."""
+"""Random migrations, in the forms that Django, Alembic and hand-written scripts use."""
 
 import copy
 
@@ -103,6 +103,9 @@ class Migrations(Writes):
 
     def add_column(self, table, may_fill=True):
         column = self.column(is_added=True)
+        if may_fill and table.dropped and not column.parent and self.chance(70):
+            name = table.dropped.pop()
+            column.name, column.constraint = name, column.constraint.replace(column.name, name)
         yield f"ALTER TABLE {table.name} ADD COLUMN {column.sql()}"
         table.columns.append(column)
         if may_fill and not column.generated and self.chance(60):
@@ -110,10 +113,20 @@ class Migrations(Writes):
             yield f"UPDATE {table.name} SET {column.name} = {value}{self.one_of('', '', ' WHERE n % 2')}"
 
     def fill_or_change(self, table):
-        # A migration keeps a user's edit. The manual lists that difference.
-        if columns := [column for column in table.ordinary() if not (column.is_edited or column.parent or column.unique)]:
+        if columns := [column for column in table.ordinary() if not (column.parent or column.unique)]:
             name = self.random.choice(columns).name
             yield f"UPDATE {table.name} SET {name} = 'f{self.fresh()}'{f' WHERE {name} IS NULL' if self.chance(75) else ''}"
+
+    def convert(self, table):
+        """A second run would give another result."""
+        names = [column.name for column in table.ordinary() if not (column.parent or column.unique)]
+        change = "{0} = {0} || '.'".format(self.random.choice(names)) if names and self.chance(60) else "hits = hits * 2 + 1"
+        yield f"UPDATE {table.name} SET {change}{self.one_of('', ' WHERE n % 2')}"
+
+    def prune(self, table):
+        if not self.has_children(table):
+            table.is_pruned = True
+            yield f"DELETE FROM {table.name} WHERE n % 3 = {self.random.randrange(3)}"
 
     def create_index(self, table):
         forms = ["INDEX {} ON {}(n DESC, body)", "INDEX {} ON {}(body) WHERE n > 3"]
@@ -180,6 +193,7 @@ class Migrations(Writes):
     def drop(self, table):
         if columns := [column for column in table.columns if not column.unique]:
             table.columns.remove(column := self.random.choice(columns))
+            table.dropped.append(column.name)
             yield f"ALTER TABLE {table.name} DROP COLUMN {column.name}"
         elif len(self.tables) > 1 and not table.search and not self.has_children(table):
             self.tables.remove(table)
@@ -249,7 +263,7 @@ class Migrations(Writes):
         kinds += [self.repeat_seed, self.seed_for_each, self.fill_or_change, self.create_index]
         if self.is_full:
             kinds += [self.create_trigger] * 3 + [self.rebuild] * 3 + [self.create_search, self.set_rank, self.rename, self.drop]
-            kinds += [self.replace_column, self.move_table]
+            kinds += [self.replace_column, self.move_table, self.convert, self.convert, self.prune, self.drop]
         for _ in range(self.random.randint(2, 6)):
             yield from self.random.choice(kinds)(self.random.choice(self.tables))
         if self.is_full:

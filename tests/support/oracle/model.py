@@ -49,8 +49,10 @@ class Table:
     key: str
     columns: list  # Besides the key, `n`, `hits` and `body`.
     triggers: dict = dataclasses.field(default_factory=dict)  # By name. In their text, {0} stands for the table.
+    dropped: list = dataclasses.field(default_factory=list)  # The names of former columns.
     search: Search | None = None
     has_start: bool = False
+    is_pruned: bool = False  # A migration has deleted rows.
 
     @property
     def key_column(self):

@@ -112,6 +112,7 @@ class Run:
         self.app = Migrations(random.Random(f"{kind}{seed}"), self.read, kind)
         self.script, self.transactions = [], []
         self.keys_in_use, self.used_keys = set(), set()
+        self.has_converted_offline = False
 
     def read(self, sql):
         return self.plain.execute(sql).fetchall()
@@ -197,12 +198,15 @@ class Run:
 
     def repeat_upgrade(self, transaction, session):
         """The second device has all earlier rows, and at times the results of this migration too."""
-        # A late migration also gives defaults to the newer rows that it finds, as the manual says.
+        # A late migration also gives defaults to the newer rows that it finds, and fires triggers for them, as the manual says.
         finds_rows = re.search(
-            r" SELECT n \+ | IS NULL|;UPDATE .*;INSERT|;DROP TABLE .*;INSERT OR IGNORE", ";" + ";".join(transaction.statements)
+            r" SELECT n \+ | IS NULL|;(UPDATE|DELETE) .*;INSERT|;DROP TABLE .*;INSERT OR IGNORE",
+            ";" + ";".join(transaction.statements),
         )
         if (self.app.chance(60) and not finds_rows) or not transaction.is_migration:
             self.second.receive(self.first, self.file)
+        elif any(sql.startswith(("UPDATE", "DELETE", "REPLACE", "INSERT OR REPLACE")) for sql in transaction.statements):
+            self.has_converted_offline = True
         statements = [{"sql": sql} for sql in transaction.statements]
         try:
             self.second.call("sql.exec", statements=statements, migration=transaction.is_migration, session=session, **WAIT)
@@ -225,6 +229,12 @@ class Run:
         self.keys_in_use = keys
         self.used_keys |= keys
 
+    def check_conflicts(self):
+        """Only what the second device has converted without a sync may lose, to the first one's later writes."""
+        loser = self.second.connection.call("identity.show")["id"] if self.has_converted_offline else None
+        conflicts = self.second.rows("SELECT kind, writer, * FROM ptwop_conflicts WHERE kind != 'foreign_key'")
+        assert_same("conflicts", [row for row in conflicts if row[:2] != ["value", loser]], [])
+
     def run(self):
         """Raises Difference, with the program in its text."""
         has_replica = self.kind != "sql"  # Those of a `sql` channel copy its pages.
@@ -240,7 +250,7 @@ class Run:
             if has_replica:
                 self.second.receive(self.first, self.file)
                 self.compare_tables("on the second device", self.second)
-                assert_same("conflicts", self.second.rows("SELECT * FROM ptwop_conflicts WHERE kind != 'foreign_key'"), [])
+                self.check_conflicts()
                 self.first.call("channel.purge", **WAIT)
                 self.compare_tables("after the tables were built again", self.first)
         except (Difference, RpcError) as error:

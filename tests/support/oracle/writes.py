@@ -79,6 +79,8 @@ class Writes:
         mode = self.mode(table)
         clause = self.upsert_clause(table) if not mode and self.chance(30) else ""
         gives_key = table.key_column == "k" or (table.key_column == "id" and self.chance(20))
+        if gives_key and table.is_pruned and (mode == "OR IGNORE" or "NOTHING" in clause):
+            mode = clause = ""  # Such a row would lose to the other device's deletion, as the manual says.
         first = GIVEN if gives_key else HASHED if mode == "OR IGNORE" or "NOTHING" in clause else RISING
         columns = [column for column in table.ordinary() if self.chance(75)]
         if gives_key and (mode == "OR REPLACE" or table.name in self.deleted_from):
