@@ -38,6 +38,8 @@ class Dialect(SQLiteDialect_pysqlite):  # type: ignore[misc,unused-ignore]
     def import_dbapi(cls) -> Any:
         return dbapi
 
+    dbapi = import_dbapi  # Its name in SQLAlchemy 1.4, which would otherwise open a local file.
+
     @classmethod
     def engine_created(cls, engine: Any) -> None:
         event.listen(engine, "checkin", end_migration)
