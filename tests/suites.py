@@ -39,7 +39,7 @@ QUICK = live("""
     go_client tables tables_import typed voters waiting
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).
-DEEP = live("mirror_patch mirror_restore node_adapters older_sql own_schema_tools upgrade") | {
+DEEP = live("conversions mirror_patch mirror_restore node_adapters older_sql own_schema_tools upgrade") | {
     "crash kill",
     "crash order",
     "sim beside",

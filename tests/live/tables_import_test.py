@@ -8,7 +8,7 @@ import sqlite3
 import threading
 import unittest
 
-from daemon import wait_until
+from daemon import RpcError, wait_until
 from own_schema_case import DevicesCase
 from slow import slow
 
@@ -168,6 +168,32 @@ class Stopped(ImportCase):
         self.assertEqual(self.schema(), before)
         self.load(file)
         self.assert_complete(40000)
+
+
+class StartingSchema(ImportCase):
+    def share(self, daemon) -> dict:
+        return daemon.call("sql.import", channel="shop", file=self.file(FIRST + ROWS), replace=True, share_schema=True)
+
+    def test_a_new_device_starts_from_the_file(self) -> None:
+        self.assertNotIn("hint", self.share(self.till))
+        van = self.device("van")
+        self.write(van, "INSERT INTO item VALUES (3, 'jam')")
+        self.assertEqual(self.rows(van, "SELECT * FROM item"), [*ITEMS, [3, "jam"]])
+        self.assertEqual(self.rows(van, "SELECT count(*), version FROM event, schema_migrations"), [[3, 1]])
+
+    def test_the_hint_says_how_to_share_it_later(self) -> None:
+        self.assertIn("share_schema=true", self.load(self.file(FIRST + ROWS))["hint"])
+        van = self.device("van")
+        self.assertEqual(self.rows(van, "SELECT name FROM sqlite_schema"), [])
+        self.share(self.till)
+        self.carry(self.till, van)
+        self.assertEqual(self.rows(van, "SELECT * FROM item"), ITEMS)
+
+    def test_only_an_admin_shares_it(self) -> None:
+        van = self.device("van")
+        with self.assertRaisesRegex(RpcError, "Only an admin"):
+            self.share(van)
+        self.assertEqual(self.rows(van, "SELECT name FROM sqlite_schema"), [])
 
 
 class SharedSchema(ImportCase):

@@ -222,7 +222,7 @@ Result<bool> ConflictSearch::find_unconverted(const Definition& table) {
                         origin.is_mixed
                             ? "It was computed from a value of another version of the app."
                             : "An older version of the app wrote it, and no migration has "
-                              "converted it yet.",
+                              "converted it. Upgrade that device, or correct or accept the value.",
                         origin.writer, origin.op.time >> 16, row.id});
     if (found_.size() >= kRowsPerConflictPage) after_ = row.id;
     return !after_;

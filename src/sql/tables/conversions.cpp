@@ -313,8 +313,9 @@ Result<void> Conversions::examine(const Definition& table, const RowWrites& row,
     if (standing == Standing::ahead || standing == Standing::done) continue;
     const ColumnId id{table.prefix, column.member};
     const bool was_shown = old && std::ranges::count(old->columns, id.second, &Column::member) > 0;
-    const bool keeps_dropped_value =
-        revived_.contains(id) && (standing == Standing::unknown || !(was_shown || resets(id)));
+    const bool has_value = !cells[i].strong.empty() || !cells[i].weak.empty();
+    const bool keeps_dropped_value = has_value && revived_.contains(id) &&
+                                     (standing == Standing::unknown || !(was_shown || resets(id)));
     if (!is_present || standing == Standing::stale || keeps_dropped_value) {
       leave(origin, cell_name(row.id, column.member));
     } else if (upgrade_.examined.size() < kExaminedListsMax) {

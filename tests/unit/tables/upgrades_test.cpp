@@ -371,6 +371,15 @@ TEST_CASE("upgrades: a column that is added again starts with its default") {
   CHECK(all.on_both(kConflicts) == "[]");
 }
 
+TEST_CASE("upgrades: a row without a value in a column that is added again is not listed") {
+  Devices all(kItems);
+  all.upgrade(kTill, release(2, {"ALTER TABLE item ADD stars"}));
+  all.upgrade(kTill, {"ALTER TABLE item DROP stars"});
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.upgrade(kTill, release(3, {"ALTER TABLE item ADD stars DEFAULT 0"}));
+  CHECK(all.on(kTill, kConflicts) == "[]");
+}
+
 TEST_CASE("upgrades: a downgrade keeps the values of a column and a table") {
   const Script add = release(2, {"ALTER TABLE item ADD stars", kNotes[0]});
   Devices all(kItems);
