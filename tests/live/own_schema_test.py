@@ -4,7 +4,9 @@ Run it when you change `ctl/sql`, `rpc-schema/python/ptwop/migration.py`, `rpc-s
 """
 
 import contextlib
+import ctypes
 import json
+import re
 import sqlite3
 import sys
 import unittest
@@ -42,6 +44,17 @@ CREATE VIRTUAL TABLE events USING fts5(what);
 CREATE TRIGGER logged AFTER INSERT ON event BEGIN INSERT INTO events(rowid, what) VALUES (new.rowid, new.what); END;
 INSERT INTO events(events, rank) VALUES ('rank', 'bm25(2.0)');
 """
+
+
+def plain_text(file) -> bytes:
+    """Returns the export of a public channel, followed by the content of its compressed nodes."""
+    zstd, size, data = ctypes.CDLL("libzstd.so.1"), ctypes.c_size_t, file.read_bytes()
+    out, parts = ctypes.create_string_buffer(1 << 20), [data]
+    for frame in (data[magic.start() :] for magic in re.finditer(b"\x28\xb5\x2f\xfd", data)):
+        length = zstd.ZSTD_decompress(out, size(len(out)), frame, size(zstd.ZSTD_findFrameCompressedSize(frame, size(len(frame)))))
+        assert length > 0
+        parts.append(out.raw[:length])
+    return b"".join(parts)
 
 
 class Migrations(DevicesCase):
@@ -191,10 +204,10 @@ class Migrations(DevicesCase):
         self.till.ctl("sql", "shop", "--migration", "ALTER TABLE item ADD pin; UPDATE item SET pin = 'a secret'").check_returncode()
         self.sync(van)
         file = self.folder / "file.car"
-        self.assertIn(b"a secret", file.read_bytes())
+        self.assertIn(b"a secret", plain_text(file))
         self.assertTrue(self.till.call("channel.purge", channel="shop")["done"])
         self.carry(self.till, van)
-        self.assertNotIn(b"a secret", file.read_bytes())
+        self.assertNotIn(b"a secret", plain_text(file))
         self.assertEqual(self.rows(self.till, "SELECT pin FROM item"), [["none"]])
 
 
