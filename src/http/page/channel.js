@@ -1,7 +1,7 @@
 // A channel's view: its heading, its problems and its tabs.
 import {about} from "./about.js";
 import {authors} from "./authors.js";
-import {conflictsTab} from "./conflicts.js";
+import {conflictsLink, conflictsTab} from "./conflicts.js";
 import {h, update} from "./dom.js";
 import {entries, viewOf} from "./entries.js";
 import {locks} from "./locks.js";
@@ -54,7 +54,7 @@ export function channelView(signal, {channel: name, tab}) {
     update(head, h("div", {class: "title"}, h("h1", {}, name), channel && h("div", {class: "row tags"},
       channel.type && h("span", {class: "tag"}, channel.type),
       channel.type && channel.epoch === 0 && h("span", {class: "tag"}, "public"),
-      badge(channel.level, channel.label))),
+      badge(channel.level, channel.label), conflictsLink(channel))),
     problems.length > 0 && h("div", {class: "card"}, findingList(problems)));
     // The tabs are built again only if this daemon's access has changed, such as after joining.
     const access = channel

@@ -21,6 +21,8 @@ export function fromHealth({message, advice, channel, verdict = "problem"}) {
   const text = channel && message.startsWith(channel)
     ? message.slice(channel.length).replace(/^: |^ \(partition main\): /, "").replace(/^ \((.*?)\): /s, "$1: ")
     : message;
+  if (channel && /^\d+ open conflict/.test(text))
+    return {...finding(verdict, sentence(text), "Review them on the channel's Conflicts tab."), tab: "conflicts"};
   return finding(verdict, sentence(withNames(text)), advice);
 }
 

@@ -18,7 +18,7 @@ function kindOf(value) {
 }
 
 /** Returns {name, element, get}. `get` returns `original` itself until the user edits the field. */
-function formField({name, hint, number, readOnly}, original, kinds) {
+export function formField({name, hint, number, readOnly}, original, kinds) {
   const id = `form-field-${++fields}`, first = kindOf(original), isEmpty = () => ["null", "unset"].includes(kind.value);
   const kind = select(Object.entries(KINDS).filter(([one]) => one === first || kinds.includes(one)),
     {"aria-label": `Type of ${name}`, disabled: readOnly});

@@ -1,5 +1,6 @@
 // The first screen: whether everything is in sync, the activity, the channels and the peers.
 import {activity} from "./charts.js";
+import {conflictsLink} from "./conflicts.js";
 import {h, update} from "./dom.js";
 import {ago, batches, number, plural, size} from "./format.js";
 import {icon} from "./icons.js";
@@ -50,8 +51,7 @@ function channelTable(channels) {
   return table("Channels", columns, channels.map((channel) => [
     h("a", {class: "name", href: channelUrl(channel.name)}, icon(channel.type), channel.name),
     channel.type ?? "unknown",
-    h("span", {}, badge(channel.level, channel.label), channel.conflicts > 0 && [" ",
-      h("a", {href: channelUrl(channel.name, "Conflicts")}, plural(channel.conflicts, "conflict"))]),
+    h("span", {}, badge(channel.level, channel.label), " ", conflictsLink(channel)),
     lag(channel),
     channel.members ? number(channel.members.length) : "–",
     channel.space ? size(channel.space.state + channel.space.nodes) : "–",

@@ -131,16 +131,19 @@ export function dialog(title, parts, kind = "", isEdited = () => false) {
   return box;
 }
 
-/** Opens a dialog whose button `verb` calls `run`. The dialog closes if that succeeds. */
-export function formDialog(title, parts, verb, run, kind = "main") {
+/**
+ * Opens a dialog whose button `verb` calls `run`. The dialog closes if that succeeds. `isEdited`
+ * reports unsaved edits other than those in text inputs.
+ */
+export function formDialog(title, parts, verb, run, kind = "main", isEdited = () => false) {
   const submit = action(verb, async () => {
     await run();
     box.close();
   }, {type: "submit", class: kind});
   const form = h("form", {class: "flow"}, parts, h("div", {class: "row"}, submit));
   // Text that only confirms a dangerous action is not worth a question.
-  const box = dialog(title, form, "", () => kind !== "danger"
-    && [...form.querySelectorAll("input")].some((one) => one.value !== one.defaultValue && one.type === "text"));
+  const box = dialog(title, form, "", () => isEdited() || (kind !== "danger"
+    && [...form.querySelectorAll("input")].some((one) => one.value !== one.defaultValue && one.type === "text")));
   box.querySelector("input")?.focus();
   return box;
 }
