@@ -50,7 +50,7 @@ def plain_text(file) -> bytes:
     """Returns the export of a public channel, followed by the content of its compressed nodes."""
     zstd, size, data = ctypes.CDLL("libzstd.so.1"), ctypes.c_size_t, file.read_bytes()
     out, parts = ctypes.create_string_buffer(1 << 20), [data]
-    for frame in (data[magic.start() :] for magic in re.finditer(b"\x28\xb5\x2f\xfd", data)):
+    for frame in (data[magic.start() :] for magic in re.finditer(rb"\x28\xb5\x2f\xfd", data)):
         length = zstd.ZSTD_decompress(out, size(len(out)), frame, size(zstd.ZSTD_findFrameCompressedSize(frame, size(len(frame)))))
         assert length > 0
         parts.append(out.raw[:length])

@@ -21,7 +21,7 @@ from own_schema_case import DevicesCase
 
 TOOLS = REPO / "tests/support/own_schema"
 BACKFILL = "UPDATE shop_item SET label = upper(title)"
-OVERWRITE = "UPDATE shop_item SET cents = cents + 1"
+NEW_KEYS = "UPDATE shop_item SET id = -id, cents = cents + 1"  # The commit refuses it.
 
 
 def batch(*calls: str) -> str:
@@ -111,7 +111,7 @@ class Steps(LifeCycle):
         self.upgrade(self.till, 1)
         before = self.contents(self.till)
         for step, message in (
-            (self.sql(OVERWRITE), "OperationalError.*cents"),
+            (self.sql(NEW_KEYS), "OperationalError.*changes their keys"),
             (self.sql("DROP TABLE shop_item") + "\n1 / 0", "ZeroDivision"),
         ):
             self.assertRegex(self.migrate(self.till, *self.VERSIONS[:2], step, fails=True), message)
@@ -193,7 +193,7 @@ op.bulk_insert(t, [{'name': 'bag', 'cents': 10}])""",
     def test_other_styles_of_env(self) -> None:
         for version, style in enumerate(("pool", "transactional"), 1):
             self.migrate(self.till, *self.VERSIONS[:version], style=style)
-            self.assertIn("cents", self.migrate(self.till, *self.VERSIONS[:version], self.sql(OVERWRITE), style=style, fails=True))
+            self.assertIn("their keys", self.migrate(self.till, *self.VERSIONS[:version], self.sql(NEW_KEYS), style=style, fails=True))
             self.assertEqual(self.rows(self.till, "SELECT version_num, cents FROM alembic_version, shop_item"), [[f"v{version}", 10]])
 
 
@@ -332,7 +332,7 @@ finally:
     assert connection.cursor().execute("PRAGMA foreign_keys").fetchone() == (1,)
     connection.cursor().execute("CREATE TABLE IF NOT EXISTS afterwards(id INTEGER PRIMARY KEY)")
 """
-        for sql, message in ((OVERWRITE, "OperationalError.*cents"), ("DROP TABLE absent", "no such table")):
+        for sql, message in ((NEW_KEYS, "OperationalError.*changes their keys"), ("DROP TABLE absent", "no such table")):
             (self.folder / "v2/shop/migrations/0003_wrong.py").write_text(
                 "from django.db import migrations\nclass Migration(migrations.Migration):\n"
                 f"    dependencies, operations = [('shop', '0002_label')], [migrations.RunSQL({sql!r})]"

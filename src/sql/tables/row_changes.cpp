@@ -94,13 +94,21 @@ Result<void> RowChanges::end_statement(const Assigned* assigned) {
   return {};
 }
 
+// The columns that its triggers and foreign key actions set are unknown.
+Result<void> RowChanges::end_choice(const Assigned& assigned) {
+  const size_t from = statement_start_;
+  PTWOP_CHECK(end_statement(&assigned));
+  for (Touch& touch : std::span(touches_).subspan(from))
+    if (touch.by_trigger && !touch.inserts) touch.assigned = nullptr;
+  return {};
+}
+
 // A hidden row is deleted. Other conflicts are recorded like a row, so that savepoints cover them.
 Result<void> RowChanges::keep(const Conflict& conflict) {
   touches_.push_back({conflict.marker.empty()
                           ? conflict.id
                           : kKeepId + conflict.marker + kSeparator + conflict.id});
-  const Assigned nothing;
-  return end_statement(&nothing);
+  return end_choice({});
 }
 
 Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) {
@@ -135,7 +143,7 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
   }
   Assigned assigned{{{conflict.table, conflict.column}}};
   PTWOP_TRY(assigned.mixed, foreign_members(conflict, !object));
-  PTWOP_CHECK(end_statement(&assigned));
+  PTWOP_CHECK(end_choice(assigned));
   return done;
 }
 
@@ -161,8 +169,7 @@ Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
   }
   touches_.push_back({conflict.id});
   Result<void> done = run_with(connection, "INSERT OR ABORT " + table->into_values(), row);
-  const Assigned nothing;
-  PTWOP_CHECK(end_statement(&nothing));
+  PTWOP_CHECK(end_choice({}));
   return done;
 }
 

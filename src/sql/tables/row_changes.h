@@ -86,6 +86,8 @@ class RowChanges {
     std::optional<Bytes> object = {};  ///< Its document.
     types::DocRow stored = {};
   };
+  /// Like end_statement(), for the statements that carry out a choice in ptwop_conflicts.
+  Result<void> end_choice(const Assigned& assigned);
   /// These return the operations for one document.
   Result<Ops> row_ops(Row& row);
   Result<Ops> insert_ops(const Row& row);

@@ -202,6 +202,28 @@ TEST_CASE("duplicates: only merge = 1 moves references") {
   CHECK(all.channel(kVan)->conflicts() == conflicts);
 }
 
+TEST_CASE("duplicates: what a choice changes through a foreign key or a trigger is written") {
+  Devices all(
+      {"CREATE TABLE invoice(id INTEGER PRIMARY KEY, number UNIQUE, day)",
+       "CREATE TABLE line(id INTEGER PRIMARY KEY, seen, "
+       "invoice INT REFERENCES invoice ON DELETE SET NULL)",
+       "CREATE TRIGGER t AFTER INSERT ON invoice BEGIN UPDATE line SET seen = new.id; END"});
+  all.separate();
+  all.write(kTill, "INSERT INTO invoice VALUES (1, 17, 'Monday')");
+  all.write(kTill, "INSERT INTO line VALUES (1, 0, 1)");
+  all.write(kVan, "INSERT INTO invoice VALUES (2, 17, 'Friday')");
+  all.sync();
+  const std::string update = "UPDATE ptwop_conflicts SET ";
+  SUBCASE("restore") {
+    CHECK(all.error_of(kTill, {"PRAGMA foreign_keys = ON", update + "restore = 1"}) == "");
+    CHECK(all.on_both("SELECT seen, invoice FROM line") == "[[2,null]]");
+  }
+  SUBCASE("keep both") {
+    all.write(kTill, update + "lost_value = json_set(lost_value, '$.number', 18)");
+    CHECK(all.on_both("SELECT seen, invoice FROM line") == "[[2,1]]");
+  }
+}
+
 TEST_CASE("duplicates: a conflict names its row, and the writer of what is shown") {
   Devices all(kInvoices);
   write_invoices(all);
