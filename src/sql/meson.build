@@ -21,7 +21,8 @@ tables_lib = static_library('tables',
   'tables/admission.cpp', 'tables/broken_rows.cpp', 'tables/cell_versions.cpp', 'tables/conflict_context.cpp', 'tables/constraints.cpp',
   'tables/conversions.cpp', 'tables/duplicates.cpp', 'tables/flagged_rows.cpp', 'tables/foreign_values.cpp',
   'tables/moved_references.cpp', 'tables/present_time.cpp',
-  'tables/row_writes.cpp', 'tables/schema_version.cpp', 'tables/starting_schema.cpp', 'tables/transaction_migration.cpp',
+  'tables/repeated_seeds.cpp', 'tables/row_writes.cpp',
+  'tables/schema_version.cpp', 'tables/starting_schema.cpp', 'tables/transaction_migration.cpp',
   'tables/unconverted_rows.cpp', 'tables/upkeep.cpp', 'tables/version_change.cpp', 'tables/version_log.cpp',
   cpp_args: '-DSQLITE_ENABLE_PREUPDATE_HOOK',  # sqlite3.h declares its functions only with this.
   dependencies: [engine_dep, sql_dep, sqlite_dep])

@@ -39,13 +39,6 @@ class Devices(DevicesCase):
     def join(self):
         self.daemons[LAPTOP] = self.device(LAPTOP)
 
-    def carry(self, source, target):
-        """Reads the position before the export, because a daemon that merges duplicates writes at any time."""
-        at, file = source.call("channel.clock", channel="shop")["at"], str(self.folder / "file.car")
-        source.call("channel.export", channel="shop", to=file)
-        target.call("channel.import", name="shop", **{"from": file})
-        fixtures.wait_for(target, "shop", at)
-
     def sync(self):
         super().sync(self.daemons[LAPTOP])
 

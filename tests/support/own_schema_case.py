@@ -21,9 +21,10 @@ class DevicesCase(fixtures.FolderCase):
         return daemon
 
     def carry(self, source: Daemon, target: Daemon) -> None:
+        at = source.call("channel.clock", channel="shop")["at"]  # First, because a daemon merges duplicates at any time.
         source.call("channel.export", channel="shop", to=str(self.folder / "file.car"))
         target.call("channel.import", name="shop", **{"from": str(self.folder / "file.car")})
-        fixtures.wait_for(target, "shop", source.call("channel.clock", channel="shop")["at"])
+        fixtures.wait_for(target, "shop", at)
 
     def sync(self, other: Daemon) -> None:
         self.carry(other, self.till)

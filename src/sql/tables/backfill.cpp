@@ -55,7 +55,8 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
   change.upon = stored->upon();
   PTWOP_TRY(const bool is_seed,
             object || change.upon == 0 ? !object : conversions_.may_seed_again(*stored));
-  if (is_seed) {
+  PTWOP_TRY(const bool is_repeated, is_seed ? repeats_.is_repeated(table, row) : false);
+  if (is_seed && !is_repeated) {
     change.patches = {weak_patch(
         weak_name_, object_of(table, row, [&](size_t i) { return !table.columns[i].in_key; }),
         true)};
@@ -93,6 +94,7 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
     PTWOP_TRY(verdicts[i],
               conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old},
                                  judge_value(column, cells[i], row[i], was_shown, history_)));
+    if (references_to_spared(table, stored).contains(&column)) verdicts[i] = Verdict::keep_stored;
     if (verdicts[i] == Verdict::change) changed.insert(column.member);
     // A weak value stays weak, so that it loses to an edit which has not arrived.
     if (verdicts[i] == Verdict::change && cells[i].shows_weak(column)) verdicts[i] = Verdict::fill;
@@ -161,8 +163,11 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
     if (!is_present && seeds_.has_deleted(row.id)) {
       ++deleted;
       PTWOP_TRY(const bool is_due, conversions_.judge_deletion(table, row));
-      if (is_due) deleted_.push_back({row.id, withdrawing_patch(row), row.stored.upon()});
-      if (is_due) return true;
+      if (is_due) {
+        deleted_[row.id] = {withdrawing_patch(row), row.stored.upon()};
+        return true;
+      }
+      spared_.insert(row.id);
     }
     PTWOP_CHECK(conversions_.examine(table, row, is_present));
     return true;
@@ -177,6 +182,7 @@ Result<void> Backfill::check(sqlite3* connection, const Table& table) {
   const auto visit = [&](const Change& change) -> Result<bool> {
     missing -= change.is_old;
     has_ops |= !change.patches.empty();
+    overwrites_ |= change.overwrites;
     for (size_t i = 0; i < change.written.size(); ++i)
       PTWOP_CHECK(references_.check(connection, table.now->columns[i], change.written[i]));
     return true;
@@ -196,26 +202,51 @@ Result<void> Backfill::check(sqlite3* connection, const Table& table) {
   return {};
 }
 
+std::set<const Column*> Backfill::references_to_spared(const Definition& table,
+                                                       const RowWrites& row) const {
+  std::set<const Column*> columns;
+  const auto key = spared_.empty() ? std::nullopt : key_of(table, row.id);
+  if (!key) return columns;
+  const Cells cells = row_from(table, *key, row.object);
+  for (const Reference& reference : references_of(table, schema_.finder()))
+    if (spared_.contains(reference.parent_id(cells)))
+      for (const std::string& name : reference.from) columns.insert(table.column_named(name));
+  return columns;
+}
+
+Result<void> Backfill::spare_children() {
+  for (size_t before = 0; std::exchange(before, spared_.size()) != spared_.size();)
+    for (auto next = deleted_.begin(); next != deleted_.end();) {
+      const auto at = next++;
+      const Definition& table = *schema_.table_of(at->first);
+      PTWOP_TRY(const auto row, RowWrites::read(state_, at->first));
+      if (references_to_spared(table, *row).empty()) continue;
+      PTWOP_CHECK(conversions_.examine(table, *row, false));
+      spared_.insert(std::move(deleted_.extract(at).key()));
+    }
+  return {};
+}
+
 Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
                                std::vector<std::string>& overwritten) {
-  for (; !deleted_.empty(); deleted_.pop_back()) {
-    if (batch.bytes() >= kPartBytes) return true;
-    const auto& [id, patch, upon] = deleted_.back();
-    PTWOP_CHECK(
-        batch.add({patch.empty() ? types::doc_over_op(id) : batch.patch_op(id, patch, upon)}));
-    overwritten.push_back(id);
-  }
+  const size_t part_bytes = overwrites_ || !deleted_.empty() ? SIZE_MAX : kPartBytes;
   const auto add = [&](Change& change) -> Result<bool> {
     if (change.patches.empty()) return true;
     for (Bytes& patch : change.patches) patch = batch.patch_op(change.id, patch, change.upon);
     PTWOP_CHECK(batch.add(std::move(change.patches)));
     if (change.overwrites) overwritten.push_back(change.id);
-    if (batch.bytes() >= kPartBytes) written_key_ = std::move(change.key);
+    if (batch.bytes() >= part_bytes) written_key_ = std::move(change.key);
     return written_key_.empty();
   };
   for (; !pending_.empty(); pending_.pop_front()) {
     PTWOP_CHECK(scan(connection, pending_.front(), std::exchange(written_key_, {}), add));
     if (!written_key_.empty()) return true;
+  }
+  for (const auto& [id, deletion] : std::exchange(deleted_, {})) {
+    const auto& [patch, upon] = deletion;
+    PTWOP_CHECK(
+        batch.add({patch.empty() ? types::doc_over_op(id) : batch.patch_op(id, patch, upon)}));
+    overwritten.push_back(id);
   }
   return false;
 }

@@ -1,12 +1,13 @@
 // Compares the tables that a migration has left with their documents. A new row becomes a seed, and
 // a value in a gap a backfill. Both are weak (weak_values.h), so they may be written in parts,
 // late, and by every device. Other changes and deletions are ordinary writes, if Conversions allows
-// them.
+// them. A migration that has any is written in one part, because it could not be resumed.
 #pragma once
 #include <deque>
 
 #include "sql/tables/conversions.h"
 #include "sql/tables/op_batch.h"
+#include "sql/tables/repeated_seeds.h"
 #include "sql/tables/seed_log.h"
 #include "sql/tables/seed_references.h"
 
@@ -15,14 +16,16 @@ namespace ptwop::tables {
 class Backfill {
  public:
   /// All must outlive this object. The values of a row in `seeds` may differ from its document's.
-  Backfill(const View& view, const std::string& weak_name, const MigrationHistory& history,
-           const SeedLog& seeds, SeedReferences& references, Conversions& conversions)
+  Backfill(const View& view, const OwnSchemaChange& schema, const std::string& weak_name,
+           const SeedLog& seeds, SeedReferences& references, Conversions& conversions,
+           RepeatedSeeds& repeats)
       : state_(view.state()),
+        schema_(schema),
         weak_name_(weak_name),
-        history_(history),
         seeds_(seeds),
         references_(references),
-        conversions_(conversions) {}
+        conversions_(conversions),
+        repeats_(repeats) {}
 
   struct Table {
     const Definition* now;
@@ -31,6 +34,9 @@ class Backfill {
   };
   /// Fails if the migration has assumed a key, or has changed or removed what it may not.
   Result<void> check(sqlite3* connection, const Table& table);
+  /// Call after all tables have passed. A row that stays although the migration has deleted it
+  /// keeps the rows that refer to it.
+  Result<void> spare_children();
   bool has_ops() const { return !pending_.empty() || !deleted_.empty(); }
   /// Adds some operations for the tables that have passed, and the ids of the rows that get
   /// ordinary writes to `overwritten`. Returns false once there are no more.
@@ -52,23 +58,28 @@ class Backfill {
   Result<Change> compare(sqlite3* connection, const Table& table, const Cells& row);
   Result<void> compare_cells(sqlite3* connection, const Table& table, const Cells& row,
                              RowWrites& stored, Change& change);
+  /// Returns the columns in which the stored row refers to one in `spared_`.
+  std::set<const Column*> references_to_spared(const Definition& table, const RowWrites& row) const;
   /// Returns the patch that removes a seed without a tombstone, or an empty string if it needs one.
   Bytes withdrawing_patch(const RowWrites& row) const;
   /// Visits the table's documents. Returns how many of them the migration has deleted.
   Result<int64_t> check_documents(sqlite3* connection, const Definition& table);
 
   const engine::StateView state_;
+  const OwnSchemaChange& schema_;
+  const MigrationHistory& history_ = schema_.base().own->history;
   const std::string& weak_name_;
-  const MigrationHistory& history_;
   const SeedLog& seeds_;
   SeedReferences& references_;
   Conversions& conversions_;
+  RepeatedSeeds& repeats_;
   struct Deletion {
-    std::string id;
     Bytes patch;  ///< See withdrawing_patch().
     uint64_t upon;
   };
-  std::vector<Deletion> deleted_;
+  std::map<std::string, Deletion> deleted_;  ///< By id.
+  std::set<std::string> spared_;             ///< The other rows that the migration has deleted.
+  bool overwrites_ = false;
   std::deque<Table> pending_;  ///< The tables that need operations...
   Cells written_key_;          ///< ...and the last row of the first one that has them.
 };

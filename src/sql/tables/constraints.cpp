@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "sql/tables/own_schema.h"
+#include "sql/tables/row.h"
 
 namespace ptwop::tables {
 namespace {
@@ -53,6 +54,16 @@ bool Reference::is_to_key() const {
 }
 
 // As in SQLite, the parent's affinity and collation apply.
+std::string Reference::parent_id(const Cells& row) const {
+  Cells key;
+  for (const std::string& name : from)
+    if (const Column* const column = child->column_named(name))
+      key.push_back(row[child->index_of(*column)]);
+  if (!is_to_key() || key.size() != from.size()) return {};
+  auto id = row_id(*parent, key);
+  return id ? std::move(*id) : std::string();
+}
+
 std::string Reference::is_dangling() const {
   std::string matches = "1";
   for (size_t i = 0; i < from.size(); ++i)

@@ -14,6 +14,9 @@ struct Reference {
 
   /// Whether it names the parent's primary key, in its order.
   bool is_to_key() const;
+  /// Returns the id of the row that a row of `child` refers to, or an empty string unless it does
+  /// so by its key.
+  std::string parent_id(const Cells& row) const;
   /// Returns SQL that holds for a row of `child` whose parent row is missing.
   std::string is_dangling() const;
 };

@@ -213,10 +213,7 @@ Result<Verdict> Conversions::judge(const Difference& difference, Verdict fallbac
   if (verdict == Verdict::change && !view_.channel()->writable)
     PTWOP_CHECK(check_left_to_writers(difference.text()));
   PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
-  if (!is_unsure) return verdict;
-  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, stored));
-  if (verdict == Verdict::change) leave(origin, cell_name(row.id, column.member));
-  return Verdict::keep_stored;
+  return is_unsure ? Verdict::keep_stored : verdict;
 }
 
 Result<Verdict> Conversions::judge_by_version(const Difference& difference, Verdict fallback) {
@@ -275,6 +272,20 @@ bool Conversions::is_alone() const {
   return roster && !version_.log().has_other_writer(roster->me);
 }
 
+void Conversions::note_examined(const types::OpId& op) {
+  if (upgrade_.examined.size() >= kExaminedListsMax) return;
+  uint64_t& last = upgrade_.examined[op.list];
+  last = std::max(last, op.number);
+}
+
+Result<void> Conversions::cover(const std::string& prefix) {
+  if (!to_) return {};
+  return each_row_writes(view_.state(), prefix, {}, [this](const RowWrites& row) -> Result<bool> {
+    for (const types::Rank& write : row.edits()) note_examined(write.id);
+    return true;
+  });
+}
+
 void Conversions::leave(const Provenance& origin, const std::string& cell) {
   if (upgrade_.skipped.size() < kSkippedMax || upgrade_.skipped.contains(cell))
     return void(upgrade_.skipped.insert(cell));
@@ -316,11 +327,11 @@ Result<void> Conversions::examine(const Definition& table, const RowWrites& row,
     const bool has_value = !cells[i].strong.empty() || !cells[i].weak.empty();
     const bool keeps_dropped_value = has_value && revived_.contains(id) &&
                                      (standing == Standing::unknown || !(was_shown || resets(id)));
-    if (!is_present || standing == Standing::stale || keeps_dropped_value) {
+    PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
+    if (!is_present || standing == Standing::stale || keeps_dropped_value || is_unsure) {
       leave(origin, cell_name(row.id, column.member));
-    } else if (upgrade_.examined.size() < kExaminedListsMax) {
-      uint64_t& last = upgrade_.examined[origin.op.list];
-      last = std::max(last, origin.op.number);
+    } else {
+      note_examined(origin.op);
     }
   }
   return {};

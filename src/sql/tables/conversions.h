@@ -51,6 +51,8 @@ class Conversions {
   /// Records which of the row's values the migration has covered. `is_present` is false if its
   /// table lacks the row.
   Result<void> examine(const Definition& table, const RowWrites& row, bool is_present);
+  /// Records that the migration has seen all rows of the table with this prefix.
+  Result<void> cover(const std::string& prefix);
 
   /// Returns nullopt unless the migration advances the version.
   Result<std::optional<Upgrade>> take_upgrade();
@@ -79,6 +81,7 @@ class Conversions {
   bool resets(const ColumnId& column) const;
   /// Takes a row from before a table was dropped and created again.
   Result<void> check_dropped_row(const Definition& table, const RowWrites& row);
+  void note_examined(const types::OpId& op);
   void leave(const Provenance& origin, const std::string& cell);
   Error refusal(std::string_view change, const Provenance* origin) const;
 

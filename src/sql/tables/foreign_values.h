@@ -19,7 +19,7 @@ class ForeignValues {
   void note_update(std::string id) { updated_.insert(std::move(id)); }
   /// Call after a statement has copied rows of the table, and may have computed values from them.
   void note_rewrite(const Definition& table) { step_.rewritten.insert(table.prefix); }
-  /// Call after each statement that has succeeded, except for a plain copy.
+  /// Call after each statement that has succeeded.
   void note_statement(std::string_view sql, const sql::Effects& effects);
 
   /// These put back the values that have already had the running step, so that later statements

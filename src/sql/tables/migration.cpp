@@ -143,7 +143,9 @@ bool Migration::begin_unchecked(sqlite3* connection, const sql::Effects& effects
 
 Result<void> Migration::note_steps(sqlite3* connection, const Steps& added) {
   conversions_.end_step(added);
-  return added.empty() ? Result<void>() : foreign_.end_step(connection);
+  if (added.empty()) return {};
+  repeats_.end_step();
+  return foreign_.end_step(connection);
 }
 
 Result<bool> Migration::has_several_writers(const Definition& table) const {
@@ -245,6 +247,7 @@ void Migration::note_dropped_columns() {
 
 Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql) {
   note_dropped_columns();
+  repeats_.note_definition(sql);
   copy_ = parse_copy(connection, as_insert(sql), schema_.finder());
   const sql::Effects none;
   return end_statement(connection, {}, nullptr, &none);
@@ -263,7 +266,8 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
   conversions_.note_statement(sql, *effects);
   if (sqlite3_changes64(connection) == 0)
     PTWOP_CHECK(references_.check_lookup(connection, sql, args, schema_.finder()));
-  if (!copy || !copy->is_plain) foreign_.note_statement(sql, *effects);
+  foreign_.note_statement(sql, *effects);
+  repeats_.note_statement(sql, *effects);
   PTWOP_CHECK(foreign_.end_statement(connection));
   if (std::ranges::any_of(effects->written, is_journal)) return end_step(connection);
   if (copy) {
@@ -322,6 +326,7 @@ Result<void> Migration::check_defaults(sqlite3* connection, const Definition& ta
 Result<void> Migration::check(sqlite3* connection) {
   PTWOP_CHECK(foreign_.end_step(connection));
   conversions_.finish();
+  for (const std::string& prefix : repeats_.finish()) PTWOP_CHECK(conversions_.cover(prefix));
   for (const auto& [name, table] : schema_.tables()) {
     const Definition* const former = schema_.names().was_dropped(name)
                                          ? nullptr
@@ -348,12 +353,13 @@ Result<void> Migration::check(sqlite3* connection) {
     }
     if (!old || is_written) PTWOP_CHECK(backfill_.check(connection, {&table, old, old_rows}));
   }
+  PTWOP_CHECK(backfill_.spare_children());
   if (backfill_.has_ops() && view_.channel()->writable) schema_.history().runs.insert(weak_name_);
   return {};
 }
 
 // The version comes first, so that it covers the operations. The upgrade comes last, because an
-// interrupted migration has not converted all that it has examined.
+// interrupted migration has not written all seeds for the rows that it has examined.
 Result<bool> Migration::add_ops(sqlite3* connection, OpBatch& batch,
                                 std::vector<std::string>& overwritten) {
   if (!view_.channel()->writable) return false;

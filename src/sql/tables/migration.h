@@ -19,8 +19,8 @@ class Migration {
         references_(view),
         foreign_(view, schema, version),
         conversions_(view, schema, version, foreign_),
-        backfill_(view, weak_name_, schema.base().own->history, seeds_, references_, conversions_) {
-  }
+        repeats_(view, schema, version),
+        backfill_(view, schema, weak_name_, seeds_, references_, conversions_, repeats_) {}
 
   /// Removes the rows that break NOT NULL or CHECK, because a rebuild would fail on them.
   Result<void> begin(sqlite3* connection);
@@ -94,6 +94,7 @@ class Migration {
   SeedReferences references_;
   ForeignValues foreign_;
   Conversions conversions_;
+  RepeatedSeeds repeats_;
   Backfill backfill_;
   /// By prefix: how many of a table's rows must remain, and whether it may have changed.
   std::map<std::string, int64_t> rows_;

@@ -194,11 +194,13 @@ Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& confli
   if (lost == conflicts.lost.end()) return members;
   CellVersions& cells = version_->cells();
   const Provenance origin = cells.origin_of(lost->writer, lost->rank.id);
-  const auto is_later = [&cells](const auto& one) { return !cells.own().has(one.first); };
+  // No migration has seen a lost value, whatever it has examined.
+  const auto differs = [&](const auto& one) {
+    const bool had_step = origin.version && origin.version->has(one.first);
+    return cells.own().has(one.first) ? !had_step : had_step || is_deleted;
+  };
   for (const auto& [member, steps] : *converted)
-    if (cells.is_foreign(origin, conflict.id, member) ||
-        (is_deleted && std::ranges::any_of(steps, is_later)))
-      members.insert(member);
+    if (std::ranges::any_of(steps, differs)) members.insert(member);
   return members;
 }
 

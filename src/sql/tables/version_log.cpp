@@ -157,6 +157,12 @@ std::map<list::PublicKey, const Version*> VersionLog::first_versions() const {
   return out;
 }
 
+Steps VersionLog::all_steps() const {
+  Steps all;
+  for (const auto& [steps, version] : versions_) all.insert(steps.begin(), steps.end());
+  return all;
+}
+
 bool VersionLog::has_run(Step step) const {
   return std::ranges::any_of(versions_ | std::views::values,
                              [step](const Version& version) { return version.has(step); });

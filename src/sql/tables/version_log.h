@@ -54,6 +54,8 @@ class VersionLog {
   Dating date(const list::PublicKey& writer, const types::OpId& op) const;
   /// Returns the first version of each writer that has published one.
   std::map<list::PublicKey, const Version*> first_versions() const;
+  /// Returns the steps that any device has ever recorded.
+  Steps all_steps() const;
   /// Whether any device has ever run the step.
   bool has_run(Step step) const;
   /// Returns null if no step is known to convert a column of the table.

@@ -1,6 +1,8 @@
 """Optuna. Both devices create the same study, but only one device at a time adds trials to a study."""
 
 import math
+import re
+import traceback
 
 import optuna
 
@@ -9,7 +11,13 @@ def migrate(step):
     """Optuna creates its tables on first use. The rest is what `optuna storage upgrade` does."""
     storage = optuna.storages.RDBStorage(step.url, skip_compatibility_check=True)
     if storage.get_current_version() != storage.get_head_version():
-        optuna.storages.RDBStorage(step.migration_url, skip_compatibility_check=True, skip_table_creation=True).upgrade()
+        try:
+            optuna.storages.RDBStorage(step.migration_url, skip_compatibility_check=True, skip_table_creation=True).upgrade()
+        except Exception as error:
+            # The manual lists this limit. Alembic has committed, and only Optuna's note of its own release is refused.
+            if not re.search("changes version_info.library_version .* does not advance", "".join(traceback.format_exception(error))):
+                raise
+        assert storage.get_current_version() == storage.get_head_version()
 
 
 def objective(trial):

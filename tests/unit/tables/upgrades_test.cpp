@@ -235,9 +235,11 @@ TEST_CASE("upgrades: nothing is computed from a value that has missed its conver
                                    "UPDATE item SET total = 3 WHERE id = 2"}));
   }
   SUBCASE("into another table") {
-    totals = {"CREATE TABLE offer(id INTEGER PRIMARY KEY, total)",
-              "INSERT INTO offer SELECT id, price + 1 FROM item"};
-    CHECK(mentions(all.refusal_of(kTill, release(3, totals)), "unconverted"));
+    for (const std::string value : {"price", "price + 1"}) {
+      totals = {"CREATE TABLE offer(id INTEGER PRIMARY KEY, total)",
+                "INSERT INTO offer SELECT id, " + value + " FROM item"};
+      CHECK(mentions(all.refusal_of(kTill, release(3, totals)), "unconverted"));
+    }
     select = "SELECT total FROM offer ORDER BY id";
   }
   all.upgrade(kVan, kCents + release(3, totals));
@@ -255,6 +257,103 @@ TEST_CASE("upgrades: a value is not computed from one that has had the same step
   CHECK(all.on_both(kConflicts) == R"([["unconverted",1,"b"]])");
 }
 
+TEST_CASE("upgrades: a value that a converted one has kept from its conversion is listed") {
+  const Script cents =
+      release(2, {"UPDATE item SET price = price * 100, name = 'ct' WHERE name = 'eur'"});
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'eur', 1)");
+  all.upgrade(kTill, cents);
+  all.sync();
+  all.write(kVan, "UPDATE item SET price = 5");
+  all.upgrade(kVan, cents);
+  CHECK(all.on_both(kConflicts) == R"([["unconverted",1,5]])");
+}
+
+TEST_CASE("upgrades: a row that a deletion spares keeps the rows that refer to it") {
+  Devices all(
+      release(1, {kItems[0], "CREATE TABLE part(id INTEGER PRIMARY KEY, item REFERENCES item)",
+                  "CREATE TABLE bit(id INTEGER PRIMARY KEY, part INT REFERENCES part)"}));
+  Script prune = {"DELETE FROM item WHERE price = 0"};
+  const std::string orphans = " WHERE item NOT IN (SELECT id FROM item)";
+  SUBCASE("CASCADE") {
+    prune = prune + Script{"DELETE FROM part" + orphans,
+                           "DELETE FROM bit WHERE part NOT IN (SELECT id FROM part)"};
+  }
+  SUBCASE("SET NULL") { prune.push_back("UPDATE part SET item = NULL" + orphans); }
+  all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+  all.upgrade(kTill, release(2, prune));
+  all.write(kTill, "UPDATE item SET price = 0");
+  all.sync();
+  all.write(kVan, "INSERT INTO part VALUES (1, 1)");
+  all.write(kVan, "INSERT INTO bit VALUES (1, 1)");
+  all.upgrade(kVan, release(2, prune));
+  CHECK(
+      all.on_both("SELECT name FROM item JOIN part ON item = item.id JOIN bit ON part = part.id") ==
+      R"([["a"]])");
+}
+
+TEST_CASE("upgrades: a repeated step copies only the rows that have not had it") {
+  const Script copy =
+      release(2, {"CREATE TABLE offer(id INTEGER PRIMARY KEY, item INT REFERENCES item, amount)",
+                  "INSERT INTO offer(item, amount) SELECT id, price FROM item"});
+  const Script cents = release(3, {kCents[0]});
+  Devices all(kItems);
+  all.write(kVan, "INSERT INTO item VALUES (1, 'old', 1)");
+  all.sync();
+  all.upgrade(kTill, copy + cents);
+  all.write(kTill, "INSERT INTO item VALUES (2, 'new', 200)");
+  std::string offers = "[[1,1]]";
+  SUBCASE("on a new device") {
+    all.sync();
+    for (const Script& script : {kItems, copy, cents}) all.upgrade(kPhone, script);
+  }
+  SUBCASE("on a late one") {
+    all.write(kVan, "INSERT INTO item VALUES (3, 'late', 3)");
+    all.sync();
+    all.upgrade(kVan, copy + cents);
+    offers = "[[1,1],[3,3]]";
+  }
+  CHECK(all.on(kTill, "SELECT item, amount FROM offer ORDER BY 1") == offers);
+}
+
+TEST_CASE("upgrades: a repeated step copies a late row, whatever that refers to") {
+  const Script copy =
+      release(2, {"CREATE TABLE link(id INTEGER PRIMARY KEY, item INT REFERENCES item, title)",
+                  "INSERT INTO link(item, title) SELECT item.id, title FROM item, note"});
+  Devices all(kItems + kNotes);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'old', 1)");
+  all.upgrade(kTill, copy);
+  all.write(kVan, "INSERT INTO note VALUES (1, 'late')");
+  all.sync();
+  all.upgrade(kVan, copy);
+  CHECK(all.on_both("SELECT title FROM link") == R"([["late"]])");
+}
+
+TEST_CASE("upgrades: a large migration that changes rows is stored whole or not at all") {
+  const Script move =
+      release(2, {kNotes[0], "INSERT INTO note SELECT id, name FROM item", "DELETE FROM item"});
+  for (uint64_t commits = 1; commits <= 3; ++commits) {
+    Devices all;
+    all.separate();
+    all.upgrade(kTill, kItems);
+    all.write(kTill,
+              "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 9) "
+              "INSERT INTO item SELECT i, printf('%.*c', 500000, 'x'), 0 FROM n");
+    all.disk(kTill).crash_after(commits);
+    all.refusal_of(kTill, move);
+    all.run_ms(10'000);
+    const auto count = [&all](const std::string& table) {
+      auto rows = all.query(kTill, "SELECT count(*) FROM " + table);
+      return sim::must(rows ? rows : all.query(kTill, "SELECT count(*) FROM " + table));
+    };
+    if (count("pragma_user_version WHERE user_version = 2") == "[[0]]") {
+      CHECK(count("item") == "[[9]]");
+      all.upgrade(kTill, move);
+    }
+    CHECK(count("note") == "[[9]]");
+  }
+}
+
 TEST_CASE("upgrades: a choice in a conflict does not give a value another version") {
   Devices all(kItems);
   all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
@@ -265,6 +364,14 @@ TEST_CASE("upgrades: a choice in a conflict does not give a value another versio
   SUBCASE("a restored value") {
     all.write(kVan, "UPDATE item SET price = 7");
     all.upgrade(kTill, kCents);
+    all.sync();
+    all.write(kTill, restore);
+  }
+  SUBCASE("after its writer has upgraded") {
+    all.write(kVan, "UPDATE item SET price = 7");
+    all.upgrade(kTill, kCents);
+    all.sync();
+    all.upgrade(kVan, kCents);
     all.sync();
     all.write(kTill, restore);
   }
