@@ -220,7 +220,7 @@ Result<bool> ConflictSearch::find_unconverted(const Definition& table) {
     for (const auto& [column, origin, value] : values)
       found_.push_back({"unconverted", table.name(), *key, table.columns[column].name, value,
                         origin.is_mixed
-                            ? "It was computed from a value of another version of the app."
+                            ? "It stems from a value of another version of the app."
                             : "An older version of the app wrote it, and no migration has "
                               "converted it. Upgrade that device, or correct or accept the value.",
                         origin.writer, origin.op.time >> 16, row.id});

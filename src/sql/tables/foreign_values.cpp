@@ -81,6 +81,7 @@ Result<void> ForeignValues::end_statement(sqlite3* connection) {
     const Definition* const table = schema_.table_of(id);
     if (row && table) PTWOP_CHECK(put_back(connection, *table, *row));
   }
+  updated_.clear();  // put_back() has updated them again.
   return {};
 }
 
