@@ -1,9 +1,10 @@
 // What the SQL layer of a `tables` channel needs to know about its members. It is immutable, and
 // the engine replaces it whenever the membership changes.
 #pragma once
+#include <map>
 #include <set>
 
-#include "engine/lists/carrier_reader.h"
+#include "access/membership.h"
 
 namespace ptwop::engine {
 
@@ -12,7 +13,8 @@ struct Roster {
   std::set<list::PublicKey> writers;  ///< Those that may write now.
   /// The admins, and the former ones that can no longer write, such as a rotated key.
   std::set<list::PublicKey> admins;
-  Epochs epochs;  ///< Needed to read the nodes that compaction has copied.
+  /// Needed to read the nodes that compaction has copied.
+  std::map<ipld::Cid, access::Epoch> epochs;
 };
 
 }  // namespace ptwop::engine
