@@ -2109,8 +2109,7 @@ type ChannelImportResult struct {
 	// Batches that cannot be imported yet, because their predecessors or the grant that authorizes
 	// them are missing. Import those first, then this file again.
 	Waiting int64 `json:"waiting"`
-	// The number of open conflicts in a `doc` or `tables` channel, if any. Broken constraints are not
-	// counted.
+	// The number of open conflicts in a `doc` or `tables` channel, if any.
 	Conflicts int64 `json:"conflicts,omitzero"`
 	// Present and true if the file does not state its length, so that batches may be missing at its
 	// end. An older version wrote it, or it was cut right after the manifest.
@@ -2147,8 +2146,7 @@ type ChannelInfoResult struct {
 	FirstSync bool `json:"first_sync,omitzero"`
 	// Present if this replica was joined with carry=false, and stores no data of other members.
 	Carry bool `json:"carry,omitzero"`
-	// The number of open conflicts in a `doc` or `tables` channel, if any. Broken constraints are not
-	// counted.
+	// The number of open conflicts in a `doc` or `tables` channel, if any.
 	Conflicts int64 `json:"conflicts,omitzero"`
 	// The number of data batches that no other replica has confirmed holding since this daemon
 	// started. `channel.leave` loses them: Kubo's copies are unpinned, and cannot be found by the

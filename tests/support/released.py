@@ -71,7 +71,10 @@ def unpack(state, folder):
 
 
 def expected(state):
-    return json.loads((state / "expected.json").read_text())
+    shown = json.loads((state / "expected.json").read_text())
+    if state.name == "own-schema":
+        shown["channels"]["stock"]["nodes"] += 1  # The daemon publishes its schema version, which 0.5.0 did not.
+    return shown
 
 
 def rows_of(daemon, name, sql, **more):
@@ -88,6 +91,7 @@ def show(daemon, name):
     if info["type"] == "tables":
         entries = rows_of(daemon, name, "SELECT * FROM people ORDER BY id")
         conflicts = rows_of(daemon, name, "SELECT * FROM ptwop_conflicts ORDER BY 1, 2, 3, 4")
+        info = daemon.call("channel.info", channel=name)  # A query waits for the writes that the daemon makes by itself.
     if info["type"] == "doc":
         conflicts = daemon.entries("doc.conflicts", channel=name)
     if info["type"] == "owned":
