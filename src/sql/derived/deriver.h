@@ -76,7 +76,7 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   const std::shared_ptr<tables::SchemaCache> schemas_ = std::make_shared<tables::SchemaCache>();
   std::atomic<bool> has_left_ = false, is_damaged_ = false;
   /// Clients wait while the pages may need upkeep, so that they do not see its parts.
-  std::atomic<bool> is_unsettled_ = false;
+  std::atomic<bool> is_unsettled_ = channel_->has(types::Feature::own_schema);
 
   std::mutex mutex_;
   std::vector<Waiter> waiters_;
