@@ -140,7 +140,7 @@ test("devices with their own schemas migrate when they like", async () => {
   await sync(channel);
   await upgrade(van, FIRST);
   await van.insert(item).values({ name: "rice" });
-  await assert.rejects(upgrade(van, FIRST, ["DELETE FROM item"]), /delet/i);
+  await assert.rejects(upgrade(van, FIRST, ["UPDATE item SET id = -id"]), /their keys/);
   await upgrade(van, FIRST, REBUILD);
   await sync(channel);
   assert.deepEqual([await names(till), await names(van)], [["rice", "tea"], ["rice", "tea"]]);

@@ -212,7 +212,7 @@ test("devices with their own schemas migrate when they like", async () => {
   await add(van, "tea");
   await sync(channel);
   assert.deepEqual(await rowsOf(a, channel, "select title from item order by 1"), [["sack"], ["tea"]]);
-  assert.match((await migrator(till, [...VERSIONS, step("update item set title = 'x'")]).migrateToLatest()).error.message, /title/);
+  assert.match((await migrator(till, [...VERSIONS, step("update item set id = -id")]).migrateToLatest()).error.message, /their keys/);
   assert.ifError((await migrator(till, VERSIONS).migrateDown()).error);
   assert.deepEqual([await names(till), await names(van)], [["sack", "tea"], ["sack", "tea"]]);
 });
