@@ -1755,8 +1755,8 @@ type SQLBeginParams struct {
 	YieldWhenIdle bool `json:"yield_when_idle,omitzero"`
 	// In a `tables` channel: allow up to 64 MiB, which other replicas may see in parts.
 	Split bool `json:"split,omitzero"`
-	// In a `tables` channel with `schema=own`: run as a migration, which may change the schema freely,
-	// but only fills gaps in the data.
+	// In a `tables` channel with `schema=own`: run as a migration, which may change the schema freely.
+	// Every device repeats it, and each value is converted once.
 	Migration bool `json:"migration,omitzero"`
 }
 
@@ -1794,8 +1794,8 @@ type SQLExecParams struct {
 	// In a `tables` channel: allow up to 64 MiB, which other replicas may see in parts. With `tx`,
 	// sql.begin decides.
 	Split bool `json:"split,omitzero"`
-	// In a `tables` channel with `schema=own`: run as a migration, which may change the schema freely,
-	// but only fills gaps in the data. With `tx`, sql.begin decides.
+	// In a `tables` channel with `schema=own`: run as a migration, which may change the schema freely.
+	// Every device repeats it, and each value is converted once. With `tx`, sql.begin decides.
 	Migration bool `json:"migration,omitzero"`
 }
 

@@ -92,7 +92,8 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
       PTWOP_TRY(stored.patches, types::Document::patch_ranks(state_, change.id, stored.stored));
     }
     PTWOP_TRY(verdicts[i],
-              conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old},
+              conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old,
+                                  seeds_.yields(change.id)},
                                  judge_value(column, cells[i], row[i], was_shown, history_)));
     if (references_to_spared(table, stored).contains(&column)) verdicts[i] = Verdict::keep_stored;
     if (verdicts[i] == Verdict::change) changed.insert(column.member);

@@ -153,7 +153,7 @@ Conversions::Standing Conversions::standing_of(const Provenance& origin, const s
 }
 
 void Conversions::attribute(const Difference& difference) {
-  const auto& [table, column, row, stored, was_shown, is_seed] = difference;
+  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
   const ColumnId id{table.prefix, column.member};
   if (was_shown && stored.shown(column) == kNullCell) return;
   Steps steps = converting_steps(id);
@@ -209,7 +209,7 @@ Result<Verdict> Conversions::judge(const Difference& difference, Verdict fallbac
   attribute(difference);
   PTWOP_TRY(const Verdict verdict, judge_by_version(difference, fallback));
   if (verdict == Verdict::keep_stored) return verdict;
-  const auto& [table, column, row, stored, was_shown, is_seed] = difference;
+  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
   if (verdict == Verdict::change && !view_.channel()->writable)
     PTWOP_CHECK(check_left_to_writers(difference.text()));
   PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
@@ -217,7 +217,7 @@ Result<Verdict> Conversions::judge(const Difference& difference, Verdict fallbac
 }
 
 Result<Verdict> Conversions::judge_by_version(const Difference& difference, Verdict fallback) {
-  const auto& [table, column, row, stored, was_shown, is_seed] = difference;
+  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
   if (fallback == Verdict::fill && (!was_shown || stored.shown(column) == kNullCell))
     return fallback;
 
@@ -234,7 +234,7 @@ Result<Verdict> Conversions::judge_by_version(const Difference& difference, Verd
   // A seed or backfill that this migration has computed afresh replaces that of an earlier step.
   const bool is_recomputed = !was_shown && stored.shows_weak(column);
   const bool changes = standing == Standing::due
-                           ? was_shown || resets(id) || (is_recomputed && is_seed)
+                           ? was_shown || resets(id) || (is_recomputed && is_seed && !yields)
                            : is_recomputed && to_->includes(*origin.version) &&
                                  std::ranges::any_of(converting_steps(id), [&](Step step) {
                                    return !origin.version->has(step);

@@ -37,7 +37,8 @@ class Conversions {
     const RowWrites& row;
     const StoredCell& stored;
     bool was_shown;  ///< The migration has computed its value from the stored one.
-    bool is_seed;    ///< The migration has inserted the row again.
+    bool is_seed;    ///< The migration has inserted the row again...
+    bool yields;     ///< ...by an INSERT that was not meant to replace it.
     std::string text() const;
   };
   /// `fallback` is the verdict that needs no versions. Fails if that is `refuse` and stands.

@@ -233,7 +233,9 @@ void Migration::note(sqlite3* connection, int action, const Definition& table, i
     (is_own ? statement_.has_displaced_own_row : statement_.has_displaced_other_row) = true;
     is_own ? seeds_.add_deleted(other) : seeds_.add_displaced(other);
   }
-  if (!is_own_row(*id)) seeds_.add_seed(*id);
+  if (is_own_row(*id)) return;
+  seeds_.add_seed(*id);
+  if (statement_.is_repeated) seeds_.add_yielding(*id);
 }
 
 // A column that is dropped and added again loses its values without a write.

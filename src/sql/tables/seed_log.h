@@ -10,12 +10,15 @@ namespace ptwop::tables {
 class SeedLog {
  public:
   void add_seed(const std::string& id) { add(seeds_, id); }
+  /// Takes a seed that has replaced a row only because its INSERT would have failed.
+  void add_yielding(const std::string& id) { add(yielding_, id); }
   void add_displaced(const std::string& id) { add(displaced_, id); }
   void add_deleted(const std::string& id) {
     if (!has_seed(id)) add(deleted_, id);
   }
 
   bool has_seed(const std::string& id) const { return seeds_.contains(id); }
+  bool yields(const std::string& id) const { return yielding_.contains(id); }
   bool has_deleted(const std::string& id) const { return deleted_.contains(id); }
   bool has_deleted_in(const std::string& prefix) const {
     const auto found = deleted_.lower_bound(prefix);
@@ -39,7 +42,7 @@ class SeedLog {
     if (const auto [at, is_new] = ids.insert(id); is_new) added_.emplace_back(&ids, at);
   }
 
-  Ids seeds_, displaced_, deleted_;
+  Ids seeds_, yielding_, displaced_, deleted_;
   std::vector<std::pair<Ids*, Ids::iterator>> added_;
 };
 

@@ -445,6 +445,17 @@ TEST_CASE("upgrades: a condition on a key or on NULL does not hide a conversion"
   CHECK(all.on(kTill, kConflicts) == R"([["unconverted",1,1]])");
 }
 
+TEST_CASE("upgrades: an equal seed of a later release leaves a converted one as it is") {
+  const std::string seed = "INSERT INTO item(name, price) VALUES ('seed', 1)";
+  Devices all(kItems);
+  for (const Script& script : {release(2, {seed}), release(3, {kCents[0]}), release(4, {seed})})
+    for (const size_t i : {kTill, kVan}) {
+      all.upgrade(i, script);
+      all.sync();
+    }
+  CHECK(all.on_both("SELECT price FROM item ORDER BY 1") == "[[1],[100]]");
+}
+
 TEST_CASE("upgrades: a hidden row is listed as unconverted") {
   Devices all(release(1, {"CREATE TABLE item(id INTEGER PRIMARY KEY, name UNIQUE, price)"}));
   all.separate();
