@@ -76,6 +76,7 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
   const std::vector<StoredCell> cells = stored_cells(table, stored.object);
   std::vector<Verdict> verdicts(row.size(), Verdict::keep_stored);
   std::set<std::string_view> changed;
+  const std::set<const Column*> kept_references = references_to_spared(table, stored);
   for (size_t i = 0; i < row.size(); ++i) {
     const Column& column = table.columns[i];
     const BytesView shown = cells[i].shown(column);
@@ -95,7 +96,7 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
               conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old,
                                   seeds_.yields(change.id)},
                                  judge_value(column, cells[i], row[i], was_shown, history_)));
-    if (references_to_spared(table, stored).contains(&column)) verdicts[i] = Verdict::keep_stored;
+    if (kept_references.contains(&column)) verdicts[i] = Verdict::keep_stored;
     if (verdicts[i] == Verdict::change) changed.insert(column.member);
     // A weak value stays weak, so that it loses to an edit which has not arrived.
     if (verdicts[i] == Verdict::change && cells[i].shows_weak(column)) verdicts[i] = Verdict::fill;

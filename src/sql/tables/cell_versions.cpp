@@ -4,7 +4,7 @@ namespace ptwop::tables {
 
 Provenance CellVersions::origin_of(const list::PublicKey& writer, const types::OpId& op) const {
   const VersionLog::Dating dating = log_.date(writer, op);
-  return {op, writer, dating.version, dating.is_migration};
+  return {op, writer, dating.version, dating.is_migration, dating.precedes_entries};
 }
 
 Result<Provenance> CellVersions::origin_of(const types::DocRow& row, const types::Rank& write) {
@@ -16,7 +16,7 @@ Result<Provenance> CellVersions::origin_of(const RowWrites& row, const std::stri
                                            const types::Rank& write) {
   PTWOP_TRY(Provenance origin, origin_of(row.stored, write));
   origin.is_mixed = row.is_mixed(write, member);
-  if (!origin.is_mixed && log_.date(origin.writer, origin.op).precedes_entries) {
+  if (!origin.is_mixed && origin.precedes_entries) {
     PTWOP_TRY(origin.is_mixed, may_reuse_converted(row, member, write));
   }
   return origin;
@@ -107,7 +107,7 @@ bool CellVersions::is_foreign(const Provenance& origin, const std::string& id,
                               const std::string& member) {
   return origin.is_mixed || has_missed(origin, id, member) ||
          std::ranges::any_of(log_.steps_of(prefix_of(id), member), [&](const auto& one) {
-           return origin.version && origin.version->has(one.first) && !own_.has(one.first);
+           return origin.has(one.first) && !own_.has(one.first);
          });
 }
 

@@ -11,7 +11,14 @@ struct Provenance {
   list::PublicKey writer;
   const Version* version;  ///< Null if the writer has published none.
   bool is_migration;
+  bool precedes_entries;  ///< Its writer had not published a version yet.
   bool is_mixed = false;  ///< See Mark::mixed.
+
+  /// Whether the writer is known to have run the step.
+  bool has(Step step) const { return version && version->has(step); }
+  bool has_any(const Steps& steps) const {
+    return std::ranges::any_of(steps, std::bind_front(&Provenance::has, this));
+  }
 };
 
 /// Not thread-safe.
@@ -47,13 +54,12 @@ class CellVersions {
   };
   /// Returns the values of a row, other than NULL, for which has_missed() holds.
   Result<std::vector<Unconverted>> unconverted(const Definition& table, const RowWrites& row);
-  /// Whether a write of this device would misdate the value: it has missed a conversion, or has
-  /// had one that this device's version lacks.
-  bool is_foreign(const Provenance& origin, const std::string& id, const std::string& member);
-  /// Returns the members of a row for which that holds.
+  /// Returns the members of a row whose values a write of this device would misdate: each has
+  /// missed a conversion, or has had one that this device's version lacks.
   Result<std::set<std::string>> foreign_members(const Definition& table, const RowWrites& row);
 
  private:
+  bool is_foreign(const Provenance& origin, const std::string& id, const std::string& member);
   /// Returns the upgrades that have run the step, and to whose result `version` leads.
   const std::vector<const VersionLog::Run*>& runs_after(const Version* version, Step step);
 

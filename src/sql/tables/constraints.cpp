@@ -55,10 +55,7 @@ bool Reference::is_to_key() const {
 
 // As in SQLite, the parent's affinity and collation apply.
 std::string Reference::parent_id(const Cells& row) const {
-  Cells key;
-  for (const std::string& name : from)
-    if (const Column* const column = child->column_named(name))
-      key.push_back(row[child->index_of(*column)]);
+  const Cells key = cells_in(*child, row, from);
   if (!is_to_key() || key.size() != from.size()) return {};
   auto id = row_id(*parent, key);
   return id ? std::move(*id) : std::string();

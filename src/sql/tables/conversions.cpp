@@ -190,8 +190,7 @@ Error Conversions::refusal(std::string_view change, const Provenance* origin) co
 
 // Once a writer has run the steps, what is left for them is listed.
 Result<void> Conversions::check_left_to_writers(std::string_view change) const {
-  if (std::ranges::all_of(all_steps_, std::bind_front(&VersionLog::has_run, &version_.log())))
-    return {};
+  if (version_.log().has_run_all(all_steps_)) return {};
   return fail(Code::invalid_params,
               "This migration {}, but this device may not write to the channel. Nothing was "
               "written. Upgrade the app on a device that may write, sync, and migrate again.",
@@ -243,8 +242,10 @@ Result<Verdict> Conversions::judge_by_version(const Difference& difference, Verd
 }
 
 Result<bool> Conversions::judge_deletion(const Definition& table, const RowWrites& row) {
-  const std::string change = fmt::format("deletes the row {} of {}", row_text(row), table.name());
-  if (!to_) return refusal(change, nullptr);
+  const auto change = [&] {
+    return fmt::format("deletes the row {} of {}", row_text(row), table.name());
+  };
+  if (!to_) return refusal(change(), nullptr);
   PTWOP_TRY(const auto unconverted, version_.cells().unconverted(table, row));
   if (!unconverted.empty()) return false;
   std::optional<Provenance> unknown;
@@ -256,8 +257,8 @@ Result<bool> Conversions::judge_deletion(const Definition& table, const RowWrite
     if (standing == Standing::unknown) unknown = origin;
     is_due |= !is_done(origin, cell_name(row.id, {}), all_steps_);
   }
-  if (is_due && unknown) return refusal(change, &*unknown);
-  if (is_due && !view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(change));
+  if (is_due && unknown) return refusal(change(), &*unknown);
+  if (is_due && !view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(change()));
   return is_due;
 }
 

@@ -59,7 +59,6 @@ class Conversions {
   Result<std::optional<Upgrade>> take_upgrade();
 
  private:
-  using ColumnId = std::pair<std::string, std::string>;  ///< A prefix and a member.
   /// How a value's version relates to this migration.
   enum class Standing : uint8_t {
     unknown,  ///< Its writer has published no version.

@@ -97,15 +97,6 @@ class ReferenceMover {
     Cells before, after;
   };
 
-  static Cells cells_in(const Definition& table, const Cells& row,
-                        const std::vector<std::string>& names) {
-    Cells cells;
-    for (const std::string& name : names)
-      if (const Column* const column = table.column_named(name))
-        cells.push_back(row[table.index_of(*column)]);
-    return cells;
-  }
-
   /// Returns the survivors, by the values with which the reference names their duplicates.
   Result<std::map<Cells, std::string>> merged_values(const Reference& reference) const {
     const Definition& parent = *reference.parent;

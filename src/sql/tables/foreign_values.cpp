@@ -14,7 +14,8 @@ Steps ForeignValues::pending_steps(const ColumnId& column) const {
 bool ForeignValues::is_behind(const Definition& table) const {
   const TableConversions* const conversions = version_.log().conversions(table.prefix);
   return conversions && std::ranges::any_of(*conversions, [&](const auto& column) {
-           return !pending_steps({table.prefix, column.first}).empty();
+           return !std::ranges::all_of(column.second | std::views::keys,
+                                       std::bind_front(&Version::has, &reached_));
          });
 }
 
@@ -61,9 +62,7 @@ Result<void> ForeignValues::put_back(sqlite3* connection, const Definition& tabl
     const Steps pending = pending_steps({table.prefix, column.member});
     if (pending.empty() || column.in_key || cells[i].shown(column) == kNullCell) continue;
     PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, cells[i]));
-    if (!origin.version ||
-        std::ranges::none_of(pending, std::bind_front(&Version::has, origin.version)))
-      continue;
+    if (!origin.has_any(pending)) continue;
     Cells arguments = *key;
     arguments.emplace(arguments.begin(), cells[i].shown(column));
     PTWOP_CHECK(run_with(
@@ -107,14 +106,13 @@ Result<void> ForeignValues::end_step(sqlite3* connection) {
   const OpenStep step = std::exchange(step_, {});
   const Version reached = version_.to();
   const bool is_first_run =
-      !step.written.empty() &&
-      !std::ranges::all_of(reached.recorded(),
-                           std::bind_front(&VersionLog::has_run, &version_.log()));
+      !step.written.empty() && !version_.log().has_run_all(reached.recorded());
+  std::set<ColumnId> checked;
   for (const auto& [name, inputs] : step.written) {
     const Definition* const target = schema_.named(name);
     for (const auto& [input, pending] : inputs) {
       const Definition* const source = schema_.table_of(input.first);
-      if (target && target->prefix != input.first && is_first_run)
+      if (target && target->prefix != input.first && is_first_run && checked.insert(input).second)
         PTWOP_CHECK(check_converted(input, *target));
       if (source && step.rewritten.contains(input.first))
         for (const Column& column : source->columns)
@@ -150,8 +148,7 @@ Result<bool> ForeignValues::has_foreign_input(const Definition& table, const Col
       continue;
     PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, other, cells[i]));
     if (origin.is_mixed || version_.cells().has_missed(origin, row.id, other.member) ||
-        (origin.version &&
-         std::ranges::any_of(input->second, std::bind_front(&Version::has, origin.version))))
+        origin.has_any(input->second))
       return true;
   }
   return false;

@@ -33,7 +33,6 @@ class ForeignValues {
                                  const RowWrites& row) const;
 
  private:
-  using ColumnId = std::pair<std::string, std::string>;  ///< A prefix and a member.
   /// Columns that have conversions, each with those that were pending when it was read.
   using Inputs = std::map<ColumnId, Steps>;
 

@@ -48,8 +48,7 @@ std::set<std::string> RepeatedSeeds::finish() {
     for (const auto& [source, is_read] : target.sources) prefixes.insert(source);
   std::erase_if(targets_, [this](const auto& target) {
     const Steps& steps = target.second.steps;
-    return steps.empty() ||
-           !std::ranges::all_of(steps, std::bind_front(&VersionLog::has_run, &version_.log()));
+    return steps.empty() || !version_.log().has_run_all(steps);
   });
   return prefixes;
 }
@@ -60,8 +59,7 @@ Result<bool> RepeatedSeeds::has_had(const RowWrites& row, const Steps& steps) {
   for (const types::Rank& write : row.edits()) {
     PTWOP_TRY(const Provenance origin, cells.origin_of(row.stored, write));
     for (const Step step : steps)
-      if (!(origin.version && origin.version->has(step)) && !cells.is_examined(origin, name, step))
-        return false;
+      if (!origin.has(step) && !cells.is_examined(origin, name, step)) return false;
   }
   return true;
 }

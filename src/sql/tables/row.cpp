@@ -129,6 +129,14 @@ Cells key_in_row(const Definition& table, const Cells& row) {
   return key;
 }
 
+Cells cells_in(const Definition& table, const Cells& row, const std::vector<std::string>& names) {
+  Cells cells;
+  for (const std::string& name : names)
+    if (const Column* const column = table.column_named(name))
+      cells.push_back(row[table.index_of(*column)]);
+  return cells;
+}
+
 Cells key_in_id(std::string_view id) {
   Cells key;
   for (id.remove_prefix(prefix_of(id).size()); !id.empty();)

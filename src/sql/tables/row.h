@@ -27,6 +27,8 @@ std::optional<Cells> key_of(const Definition& table, std::string_view id);
 
 /// Returns the key among the cells of all columns.
 Cells key_in_row(const Definition& table, const Cells& row);
+/// Returns the cells of the named columns. It omits those that the table does not store.
+Cells cells_in(const Definition& table, const Cells& row, const std::vector<std::string>& names);
 
 /// These need no definition. The second returns the table's name and the key as JSON, for people.
 Cells key_in_id(std::string_view id);

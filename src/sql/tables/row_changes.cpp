@@ -196,7 +196,7 @@ Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& confli
   const Provenance origin = cells.origin_of(lost->writer, lost->rank.id);
   // No migration has seen a lost value, whatever it has examined.
   const auto differs = [&](const auto& one) {
-    const bool had_step = origin.version && origin.version->has(one.first);
+    const bool had_step = origin.has(one.first);
     return cells.own().has(one.first) ? !had_step : had_step || is_deleted;
   };
   for (const auto& [member, steps] : *converted)

@@ -11,6 +11,7 @@
 
 namespace ptwop::tables {
 
+using ColumnId = std::pair<std::string, std::string>;  ///< A prefix and a member.
 /// The steps that convert a column's values. Each is true if it is known to have changed one.
 using ColumnSteps = std::map<Step, bool>;
 using TableConversions = std::map<std::string, ColumnSteps, std::less<>>;    ///< By member.
@@ -58,6 +59,9 @@ class VersionLog {
   Steps all_steps() const;
   /// Whether any device has ever run the step.
   bool has_run(Step step) const;
+  bool has_run_all(const Steps& steps) const {
+    return std::ranges::all_of(steps, std::bind_front(&VersionLog::has_run, this));
+  }
   /// Returns null if no step is known to convert a column of the table.
   const TableConversions* conversions(std::string_view prefix) const;
   const ColumnSteps& steps_of(std::string_view prefix, std::string_view member) const;
