@@ -10,7 +10,7 @@ import urllib.request
 
 import fixtures
 import voters
-from daemon import Daemon, wait_until
+from daemon import PTWOPD, Daemon, wait_until
 from kubo_nodes import free_port
 
 
@@ -30,9 +30,9 @@ class Ptwop:
 
     channel = "bench"
 
-    def __init__(self, folder, stack, kind):
+    def __init__(self, folder, stack, kind, binary=PTWOPD):
         self.nodes = voters.start_nodes(stack, folder)
-        self.daemons = [Daemon(folder / f"ptwopd{i}", kubo=node) for i, node in enumerate(self.nodes)]
+        self.daemons = [Daemon(folder / f"ptwopd{i}", kubo=node, binary=binary) for i, node in enumerate(self.nodes)]
         for daemon in self.daemons:
             stack.callback(daemon.kill)
             daemon.start()

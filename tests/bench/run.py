@@ -30,6 +30,7 @@ import unittest
 REPO = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(REPO / "tests/support"))
 import bulk  # noqa: E402
+import busy  # noqa: E402
 import clusters  # noqa: E402
 import crowd  # noqa: E402
 import daemon as ptwop  # noqa: E402
@@ -193,12 +194,13 @@ def load(keys, daemon=None, redis=None, first=0):
 
 
 class Bench:
-    def __init__(self, folder, quick):
+    def __init__(self, folder, quick, size=1, binary=ptwop.PTWOPD):
         self.folder = pathlib.Path(folder)
         self.rounds = 3 if quick else 9
         self.cluster_rounds = 3 if quick else 5
         self.growth_rounds = 1 if quick else 3
         self.scale = 10 if quick else 1
+        self.size, self.binary = size, binary
         self.table = Table()
         self.started = 0
 
@@ -417,6 +419,11 @@ class Bench:
                            f"a tenth: {small.seconds:.3f} s; {small.mebibytes:.0f} MiB", f"{time_ratio:.1f}×; {memory_ratio:.1f}×",
                            f"≤ {growth.TIME_GOAL}×; ≤ {growth.MEMORY_GOAL}×; ≤ {growth.WAIT_GOAL_MS} ms",
                            time_ratio <= growth.TIME_GOAL and memory_ratio <= growth.MEMORY_GOAL and wait_ms <= growth.WAIT_GOAL_MS)
+
+    def busy(self):
+        """Requests at a fixed rate to a quiet channel or a Raft group, while the daemon does a long job on other channels. One round.
+        tests/bench/README.md, "A busy daemon", has the method."""
+        busy.Scenario(self.fresh, self.table, self.binary, self.size / self.scale).measure()
 
     def readings(self):
         small, large = (size // self.scale for size in readings.SIZES)
@@ -996,7 +1003,15 @@ def main():
     purpose.add_argument("--write", action="store_true")
     parser.add_argument("--only")
     parser.add_argument("--folder")
+    parser.add_argument("--size", type=float)
+    parser.add_argument("--daemon", type=pathlib.Path)
     options = parser.parse_args()
+    if (options.size is not None or options.daemon) and options.only != "busy":
+        parser.error("--size and --daemon need --only busy")
+    if options.size is not None and not 0 < options.size < float("inf"):
+        parser.error("--size must be a positive number")
+    if options.daemon and not (options.daemon.is_file() and os.access(options.daemon, os.X_OK)):
+        parser.error(f"--daemon: {options.daemon} is not an executable file")
     sections = options.only.split(",") if options.only else tuple(PUBLISHED) if options.write else SECTIONS
     if unknown := set(sections) - {*SECTIONS, *ON_REQUEST}:
         parser.error(f"unknown: {', '.join(sorted(unknown))}")
@@ -1011,7 +1026,7 @@ def main():
         if options.only or section not in run.sections:
             say(f"{section}: {inspect.getdoc(getattr(Bench, section)) or ''}".removesuffix(": "))
             with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
-                bench = Bench(folder, options.quick)
+                bench = Bench(folder, options.quick, options.size or 1, (options.daemon or ptwop.PTWOPD).absolute())
                 getattr(bench, section)()
             run.add(section, bench.table)
     print(run.table(sections))
