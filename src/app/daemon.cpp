@@ -41,9 +41,8 @@ namespace {
 
 namespace asio = boost::asio;
 
-/// A turn takes no further requests after this time. Its changes are held in memory until the
-/// commit, and a single request can change 100,000 rows.
-constexpr uint64_t kTurnMsMax = 50;
+/// A turn takes no further calls after this time. Those for Raft channels are handled at once.
+constexpr uint64_t kIntakeMsMax = engine::kSharesUntilPause * engine::ShareSize().ms;
 constexpr uint64_t kPermissionPollMs = 250;
 /// Holds the identity that was last backed up or exported.
 constexpr const char* kBackedUp = "BACKED-UP";
@@ -169,7 +168,7 @@ class Daemon {
       for (const EngineJob& job : jobs) {
         if (!turn_began_ms_) turn_began_ms_ = steady_ms();
         job(*engine_);
-        if (steady_ms() - *turn_began_ms_ >= kTurnMsMax) engine_turn();
+        if (steady_ms() - *turn_began_ms_ >= kIntakeMsMax) engine_turn();
       }
     });
   }
@@ -177,8 +176,9 @@ class Daemon {
   uint64_t engine_turn() {
     if (!engine_) return 0;
     turn_began_ms_.reset();
-    if (steady_ms() >= tick_at_ms_) engine_->tick();
-    tick_at_ms_ = std::max(engine_->turn(), steady_ms() + 1);
+    const uint64_t began_ms = steady_ms();
+    if (began_ms >= tick_at_ms_) engine_->tick();
+    tick_at_ms_ = std::max(engine_->turn(), began_ms + 1);
     return tick_at_ms_;
   }
 
@@ -536,6 +536,9 @@ class Daemon {
     reader_worker_.stop();
     visitor_worker_.stop();
     compute_pool_.stop();
+    engine_worker_.run([this] {
+      while (engine_ && engine_->has_queued_requests()) engine_turn();
+    });
     engine_worker_.stop();
     // Who waits in the engine is answered by its end, and that goes out before the connections
     // close.

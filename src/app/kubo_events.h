@@ -54,12 +54,12 @@ inline kubo::Events kubo_events(const std::function<void(EngineJob)>& post, Inbo
           .on_local_block = to(&Engine::on_local_block),
           .on_peer = to(&Engine::on_peer),
           .on_peer_address = to(&Engine::on_peer_address),
-          // The stream's flow control waits for the engine, so nothing is dropped here.
           .on_peer_message =
               [post, &adapter](const list::PublicKey& peer, uint64_t link, Bytes message) {
                 post([&adapter, peer, link, message = std::move(message)](Engine& engine) {
                   engine.on_peer_message(peer, message);
-                  adapter.consumed(link, message.size());
+                  engine.when_ready_for_messages(
+                      [&adapter, link, bytes = message.size()] { adapter.consumed(link, bytes); });
                 });
               },
           .on_sent = to(&Engine::on_sent)};

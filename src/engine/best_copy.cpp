@@ -136,7 +136,8 @@ void Engine::check_leaving(const std::string& name, LossDone done) {
     if (!channel || channel->quarantine() || !channel->membership() ||
         channel->membership()->role(e.world.me.key()) == access::Role::none)
       return nullptr;
-    return channel->view()->saved_nodes == channel->view()->nodes ? nullptr : &e.touch(*channel);
+    if (channel->view()->saved_nodes == channel->view()->nodes) return nullptr;
+    return as_raft(channel) ? &e.touch(*channel) : channel;
   };
   const auto conclude = [&e, at_risk, done = std::move(done)] {
     Channel* const channel = at_risk();

@@ -103,7 +103,7 @@ std::optional<std::string> Engine::catch_up(const std::string& name, const list:
       continue;
     }
     ++outcome->waiting;
-    e.touch(*channel).talk().replicator().ask(e.world.now_ms());
+    e.deliver(*channel, [&e](Channel& now) { now.talk().replicator().ask(e.world.now_ms()); });
     e.waiters.add(*channel, std::move(caught_up), kCatchUpWaitMs,
                   [=, its_name = channel->view()->name](const Result<bool>& reached) {
                     if (!reached) outcome->behind.push_back(its_name);

@@ -10,6 +10,7 @@ void Engine::watch_journals(std::function<void(const ChannelRef&)> on_news) {
 }
 
 void Engine::update_derived(const ChannelRef& ref, PageUpdate update, Done<bool> done) {
+  if (impl_->queues(&Engine::update_derived, ref, update, done)) return;
   const auto channel = usable(impl_->channels.at(ref->number), ref->name);
   if (!channel) return impl_->refuse(done, channel.error());
   impl_->world.turn.reply(std::move(done),
@@ -17,6 +18,7 @@ void Engine::update_derived(const ChannelRef& ref, PageUpdate update, Done<bool>
 }
 
 void Engine::commit_rows(const ChannelRef& ref, RowCommit commit, Done<std::string> done) {
+  if (impl_->queues(&Engine::commit_rows, ref, commit, done)) return;
   auto channel = usable(impl_->channels.at(ref->number), ref->name);
   if (channel && !commit.ops.empty()) channel = impl_->writable(ref->address, *ref->type);
   if (!channel) return impl_->refuse(done, channel.error());

@@ -67,7 +67,7 @@ Result<Channel*> with_manifest(Channel* found, std::string_view name) {
 }
 
 Engine::Engine(Ports ports, access::Identity identity, size_t topics_max)
-    : impl_(std::make_unique<Impl>(std::move(ports), std::move(identity), topics_max)) {}
+    : impl_(std::make_unique<Impl>(*this, std::move(ports), std::move(identity), topics_max)) {}
 Engine::~Engine() = default;
 
 const access::Identity& Engine::identity() const { return impl_->world.me; }
@@ -177,6 +177,10 @@ void Engine::import_channel(Bytes manifest, std::string name, Done<ChannelRef> d
   const auto read = access::read_manifest(manifest);
   if (!read) return e.refuse(done, read.error());
   Channel* channel = e.channels.find(read->cid);
+  if (channel && channel->membership()) {  // Its open job, if any, need not end for this.
+    e.end_first_sync(*channel->view());
+    return e.world.turn.reply(std::move(done), channel->view());
+  }
   if (!channel) {
     if (!valid_name(name))
       return e.refuse(done, fail(Code::invalid_params,
@@ -192,6 +196,7 @@ void Engine::import_channel(Bytes manifest, std::string name, Done<ChannelRef> d
 }
 
 void Engine::import_blocks(const ipld::Cid& cid, std::vector<Bytes> blocks, Done<Imported> done) {
+  if (impl_->queues(&Engine::import_blocks, cid, blocks, done)) return;
   Impl& e = *impl_;
   const auto channel = with_manifest(e.channels.find(cid), cid.text());
   if (!channel) return e.refuse(done, channel.error());
@@ -202,6 +207,7 @@ void Engine::mend(const ipld::Cid& cid, std::vector<Bytes> blocks, Done<uint64_t
   Impl& e = *impl_;
   Channel* channel = e.channels.find(cid);
   if (!channel) return e.refuse(done, no_channel(cid.text()));
+  e.touch(*channel);
   uint64_t mended = 0;
   for (const Bytes& block : blocks)
     if (const auto node = list::decode(block)) mended += channel->lists().mend(*node, block);
@@ -228,6 +234,7 @@ void Engine::known_roots(const ipld::Cid& cid, const list::ListId& list,
 }
 
 void Engine::put_again(const ipld::Cid& cid, std::set<list::ListId> lists, Done<bool> done) {
+  if (impl_->queues(&Engine::put_again, cid, lists, done)) return;
   Impl& e = *impl_;
   const Channel* channel = e.channels.find(cid);
   if (!channel) return e.refuse(done, no_channel(cid.text()));
@@ -241,7 +248,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
-  channel->apply();  // what is open belongs to writes that will be answered
+  e.touch(*channel).apply();  // what is open belongs to writes that will be answered
   const uint64_t only_here = channel->only_here();
   const uint32_t number = channel->view()->number;
   World& world = e.world;
@@ -260,6 +267,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
   e.touched.erase(number);
   e.ephemeral_owners[number].clear();  // answers of this turn may still name it
   e.channels.remove(*channel);         // and with it what could still tell its peers something
+  e.scheduler.release_lost();
   for (auto& lost : e.waiters.take_lost()) e.refuse(lost, no_channel(name));
   for (auto& lost : e.followers.take_lost()) e.refuse(lost, no_channel(name));
   e.channels_changed = true;
@@ -267,6 +275,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
 }
 
 void Engine::info(const std::string& name, Done<ChannelInfo> done) {
+  if (impl_->queues(&Engine::info, name, done)) return;
   Channel* channel = impl_->channels.find(name);
   if (!channel) return impl_->refuse(done, no_channel(name));
   impl_->world.turn.reply(std::move(done), channel->info());
@@ -294,6 +303,13 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
 void Engine::write(const std::string& name, const types::CrdtType& type, std::vector<Bytes> ops,
                    std::string request, Done<Written> done, const Admit& admit, ClosedFlag owner,
                    std::optional<int64_t> value) {
+  if (const Channel* found = impl_->channels.find(name); impl_->scheduler.must_queue(found))
+    return impl_->scheduler.add_request(
+        *found, [=, this, &type, ops = std::move(ops), request = std::move(request),
+                 done = std::move(done), owner = std::move(owner)]() mutable {
+          write(name, type, std::move(ops), std::move(request), std::move(done), admit,
+                std::move(owner), value);
+        });
   const auto channel = impl_->writable(name, type);
   if (!channel) return impl_->refuse(done, channel.error());
   as_crdt(&impl_->touch(**channel))
@@ -303,14 +319,13 @@ void Engine::write(const std::string& name, const types::CrdtType& type, std::ve
 
 void Engine::on_ended() {
   for (const auto& [number, places] : impl_->ephemeral_owners)
-    if (CrdtChannel* channel = as_crdt(impl_->channels.at(number)); channel && !places.empty()) {
-      impl_->touch(*channel);
-      channel->check_ephemerals();
-    }
+    if (CrdtChannel* channel = as_crdt(impl_->channels.at(number)); channel && !places.empty())
+      impl_->deliver(*channel, [](Channel& now) { as_crdt(&now)->check_ephemerals(); });
 }
 
 void Engine::wait(const std::string& name, std::vector<std::string> tokens, uint64_t timeout_ms,
                   std::string peer, Done<bool> done, std::function<bool()> left) {
+  if (impl_->queues(&Engine::wait, name, tokens, timeout_ms, peer, done, left)) return;
   Impl& e = *impl_;
   std::vector<list::At> ats;
   for (const std::string& token : tokens) {
@@ -329,6 +344,7 @@ void Engine::wait(const std::string& name, std::vector<std::string> tokens, uint
 }
 
 void Engine::clock(const std::string& name, Done<std::vector<std::string>> done) {
+  if (impl_->queues(&Engine::clock, name, done)) return;
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
@@ -339,6 +355,7 @@ void Engine::clock(const std::string& name, Done<std::vector<std::string>> done)
 
 void Engine::follow(const std::string& name, list::ClockMap since, std::string prefix,
                     uint64_t until_ms, Done<WatchView> done, std::function<bool()> left) {
+  if (impl_->queues(&Engine::follow, name, since, prefix, until_ms, done, left)) return;
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (const auto ok = usable(channel, name); !ok) return e.refuse(done, ok.error());
@@ -381,6 +398,7 @@ std::optional<ChannelFacts> Engine::inspect(const std::string& name) {
 EngineStats Engine::stats() const {
   EngineStats stats = impl_->world.stats;
   impl_->in_kubo.add_to(stats);
+  impl_->scheduler.add_to(stats);
   stats.waiters = impl_->waiters.count();
   if (const auto jump = impl_->world.trusted_clock.jump()) {
     stats.clock_ahead_ms = jump->ahead_ms;

@@ -4,7 +4,8 @@
 // One thread drives it in turns: any number of calls below, then `turn()`, which builds the nodes
 // of what was written, commits everything in one synced batch, and only then answers (`Done`),
 // publishes and asks for blocks. Whoever waits for events therefore sees nothing that could still
-// be lost.
+// be lost. Calls for a CRDT channel wait in its inbox, and may take several turns
+// (services/scheduler.h).
 #pragma once
 #include <atomic>
 #include <functional>
@@ -233,7 +234,9 @@ class Engine {
 
   // --- what comes in
   // -------------------------------------------------------------------------------------------------
-  void on_message(const ipld::Cid& channel, std::string_view from, BytesView message);
+  /// `on_accepted` is called before the commit that follows the message, unless it is refused.
+  void on_message(const ipld::Cid& channel, std::string_view from, BytesView message,
+                  const std::function<void()>& on_accepted = nullptr);
   void on_published(const ipld::Cid& channel, bool ok);
   void on_stored(uint64_t ticket, bool ok);
   void on_block(const ipld::Cid& cid, const Result<Bytes>& block);
@@ -255,12 +258,18 @@ class Engine {
   void on_peer(const list::PublicKey& peer, bool up, BytesView binding, uint64_t round_trip_ms = 0);
   void on_peer_address(const list::PublicKey& peer, const std::string& id,
                        const std::string& address);
-  void on_peer_message(const list::PublicKey& peer, BytesView message);
+  void on_peer_message(const list::PublicKey& peer, BytesView message,
+                       const std::function<void()>& on_accepted = nullptr);
+  /// Calls `then` once the inboxes have room, which is usually at once. A stream's flow control
+  /// must wait for it after each message.
+  void when_ready_for_messages(std::function<void()> then);
   void on_sent(const list::PublicKey& peer, uint64_t ticket, bool ok);
   void tick();  ///< Time-outs and anti-entropy; every 50 to 250 ms.
 
   /// Ends the turn: see above. Returns the mono time at which it wants the next tick at the latest.
   uint64_t turn();
+  /// True if requests wait for further turns, without waiting for anything else.
+  bool has_queued_requests() const;
 
  private:
   struct Impl;

@@ -3,10 +3,42 @@
 #include "engine/replica/raft_channel.h"
 
 namespace ptwop::engine {
+namespace {
 
-void Engine::on_message(const ipld::Cid& cid, std::string_view from, BytesView message) {
+constexpr size_t kTaskBytes = 512;  ///< The memory that a queued message takes besides its bytes.
+
+}  // namespace
+
+void Engine::Impl::deliver(Channel& channel, std::function<void(Channel&)> handle, size_t bytes) {
+  if (!scheduler.must_queue(&channel)) return handle(touch(channel));
+  auto task = [this, view = channel.view(), handle = std::move(handle)] {
+    if (Channel* still = find(view); still && still->cid() == view->cid) handle(touch(*still));
+  };
+  scheduler.add_event(channel, std::move(task), bytes);
+}
+
+void Engine::Impl::deliver_message(Channel& channel, std::string from,
+                                   std::optional<list::PublicKey> peer, BytesView message,
+                                   const std::function<void()>& on_accepted) {
+  if (as_crdt(&channel) && !(scheduler.has_room(channel) && (peer || scheduler.has_room())))
+    return void(++world.stats.refused["inbox_full"]);  // The sender is not charged for it.
+  auto handle = [this, from = std::move(from), peer, bytes = Bytes(message),
+                 on_accepted](Channel& now) {
+    const uint64_t refusals = world.turn.refusals;
+    now.on_message(from, peer ? &*peer : nullptr, bytes);
+    if (on_accepted && world.turn.refusals == refusals) world.turn.at_commit.push_back(on_accepted);
+  };
+  deliver(channel, std::move(handle), message.size() + kTaskBytes);
+}
+
+void Engine::when_ready_for_messages(std::function<void()> then) {
+  impl_->scheduler.when_has_room(std::move(then));
+}
+
+void Engine::on_message(const ipld::Cid& cid, std::string_view from, BytesView message,
+                        const std::function<void()>& on_accepted) {
   if (Channel* channel = impl_->channels.find(cid))
-    impl_->touch(*channel).on_message(from, nullptr, message);
+    impl_->deliver_message(*channel, std::string(from), std::nullopt, message, on_accepted);
 }
 
 void Engine::on_streams(bool on, const std::string& peer_id) {
@@ -34,17 +66,18 @@ void Engine::on_peer_address(const list::PublicKey& peer, const std::string& id,
 
 void Engine::on_dialled(const ipld::Cid& cid, const std::string& address) {
   if (Channel* channel = impl_->channels.find(cid))
-    impl_->touch(*channel).contacts().on_dialled(address);
+    impl_->deliver(*channel, [address](Channel& now) { now.contacts().on_dialled(address); });
 }
 
-void Engine::on_peer_message(const list::PublicKey& peer, BytesView message) {
+void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
+                             const std::function<void()>& on_accepted) {
   Impl& e = *impl_;
   const Lane::Heard heard = e.talks.lane().receive(peer, message);
   for (const Lane::Incoming& in : heard.messages) {
     Channel* channel = e.channels.find(in.channel);
     if (!channel) continue;
     if (!BlockExchange::is_for(in.message)) {
-      e.touch(*channel).on_message("stream " + Bytes(peer.view()), &peer, in.message);
+      e.deliver_message(*channel, "stream " + Bytes(peer.view()), peer, in.message, on_accepted);
       continue;
     }
     const access::Membership* membership = channel->membership();
@@ -88,7 +121,7 @@ void Engine::on_block(const ipld::Cid& cid, const Result<Bytes>& block) {
   }
   for (const auto& [number, channel] : impl_->channels)
     if (channel->cid() == cid || channel->talk().is_fetching(cid) || channel->bulk().wants(cid))
-      impl_->touch(*channel).on_block(cid, block);
+      impl_->deliver(*channel, [cid, block](Channel& now) { now.on_block(cid, block); });
 }
 
 void Engine::on_local_block(const ipld::Cid& cid, const Result<Bytes>& local) {
@@ -108,7 +141,9 @@ void Engine::on_peer_progress(const list::PublicKey& peer) {
 void Engine::on_contact(Contact own) { impl_->world.own_contact = std::move(own); }
 
 void Engine::on_stored(uint64_t ticket, bool ok) {
-  impl_->touched.merge(impl_->in_kubo.on_stored(ticket, ok));
+  for (const uint32_t number : impl_->in_kubo.on_stored(ticket, ok))
+    if (Channel* channel = impl_->channels.at(number))
+      as_raft(channel) ? void(impl_->touch(*channel)) : impl_->talks.wake(*channel);
 }
 
 void Engine::on_pinned(const ipld::Cid& cid, bool ok) { impl_->in_kubo.on_pinned(cid, ok); }
@@ -119,6 +154,9 @@ void Engine::on_kubo(KuboState state) {
   Impl& e = *impl_;
   const KuboState last = std::exchange(e.world.kubo, state);
   e.talks.lane().refresh();
+  if (!state.connected)
+    for (const auto& [number, channel] : e.channels)
+      if (channel->bulk().jobs() > 0) e.deliver(*channel, [](Channel& now) { now.bulk().stop(); });
   e.in_kubo.on_state(last.connected);
   if (state.connected && !last.connected) e.manifest_at_ms = 0;
   e.talks.on_kubo(last);
@@ -126,7 +164,8 @@ void Engine::on_kubo(KuboState state) {
 
 void Engine::tick() {
   Impl& e = *impl_;
-  for (Channel* channel : e.channels.take_due()) e.touch(*channel).tick();
+  for (Channel* channel : e.channels.take_due())
+    as_raft(channel) ? e.touch(*channel).tick() : e.scheduler.add_tick(*channel);
   for (Channel* channel : e.channels.try_damaged())
     e.in_kubo.on_loaded(e.touch(*channel).view()->number);
   e.fetch_manifests();

@@ -38,6 +38,7 @@ void Engine::Impl::govern(Channel& channel, const Result<std::vector<Bytes>>& op
 
 void Engine::grant(const std::string& name, const std::string& id, const std::string& role_text,
                    bool adopt, Done<std::string> done) {
+  if (impl_->queues(&Engine::grant, name, id, role_text, adopt, done)) return;
   Impl& e = *impl_;
   const auto key = access::key_from_did(id);
   const auto role = access::role_from(role_text);
@@ -65,6 +66,7 @@ void Engine::grant(const std::string& name, const std::string& id, const std::st
 }
 
 void Engine::revoke(const std::string& name, const std::string& id, Done<std::string> done) {
+  if (impl_->queues(&Engine::revoke, name, id, done)) return;
   Impl& e = *impl_;
   const auto key = access::key_from_did(id);
   if (!key) return e.refuse(done, key.error());
@@ -86,6 +88,7 @@ void Engine::revoke(const std::string& name, const std::string& id, Done<std::st
 
 void Engine::invite(const std::string& name, const std::string& role_text, uint64_t ttl_ms,
                     bool once, Done<Invited> done) {
+  if (impl_->queues(&Engine::invite, name, role_text, ttl_ms, once, done)) return;
   Impl& e = *impl_;
   const auto role = access::role_from(role_text);
   if (!role) return e.refuse(done, no_role());
@@ -110,6 +113,7 @@ void Engine::invite(const std::string& name, const std::string& role_text, uint6
 
 void Engine::settle(const std::string& name, const std::string& list, uint64_t upto,
                     Done<Settled> done) {
+  if (impl_->queues(&Engine::settle, name, list, upto, done)) return;
   Impl& e = *impl_;
   const auto id = from_hex(list);
   if (!id || id->size() != list::ListId::kSize)
@@ -122,6 +126,7 @@ void Engine::settle(const std::string& name, const std::string& list, uint64_t u
 
 void Engine::adopt(const std::string& name, const AdoptRequest& request, Adopted state,
                    Done<Adopted> done) {
+  if (impl_->queues(&Engine::adopt, name, request, state, done)) return;
   Impl& e = *impl_;
   auto channel = e.governed(name);
   // Any member may list or discard what its own replica keeps.
@@ -136,6 +141,7 @@ void Engine::adopt(const std::string& name, const AdoptRequest& request, Adopted
 }
 
 void Engine::keep(const std::string& name, const Retention& kept, Done<RetentionResult> done) {
+  if (impl_->queues(&Engine::keep, name, kept, done)) return;
   Impl& e = *impl_;
   const auto channel = e.governed(name);
   if (!channel) return e.refuse(done, channel.error());
@@ -156,6 +162,7 @@ void Engine::keep(const std::string& name, const Retention& kept, Done<Retention
 }
 
 void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResult> done) {
+  if (impl_->queues(&Engine::purge, name, timeout_ms, done)) return;
   Impl& e = *impl_;
   const auto found = e.governed(name);
   if (!found) return e.refuse(done, found.error());
@@ -195,6 +202,7 @@ void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResul
 }
 
 void Engine::rekey(const std::string& name, Done<std::string> done) {
+  if (impl_->queues(&Engine::rekey, name, done)) return;
   Impl& e = *impl_;
   const auto channel = e.governed(name);
   if (!channel) return e.refuse(done, channel.error());
@@ -220,6 +228,7 @@ void Engine::hand_over(const access::PublicKey& next, Done<bool> done) {
 }
 
 void Engine::members(const std::string& name, Done<Members> done) {
+  if (impl_->queues(&Engine::members, name, done)) return;
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));

@@ -15,6 +15,7 @@
 #include "engine/services/health_monitor.h"
 #include "engine/services/maintenance.h"
 #include "engine/services/messaging.h"
+#include "engine/services/scheduler.h"
 #include "engine/services/waiters.h"
 #include "engine/services/watchers.h"
 
@@ -30,9 +31,12 @@ Result<Channel*> usable(Channel* found, std::string_view name);
 Result<Channel*> with_manifest(Channel* found, std::string_view name);
 
 struct Engine::Impl {
-  Impl(Ports ports, access::Identity identity, size_t topics_max)
-      : world(std::move(ports), std::move(identity)), talks(world, channels, topics_max) {}
+  Impl(Engine& its_engine, Ports ports, access::Identity identity, size_t topics_max)
+      : engine(its_engine),
+        world(std::move(ports), std::move(identity)),
+        talks(world, channels, topics_max) {}
 
+  Engine& engine;
   World world;
   Directory directory;
   Messaging talks;
@@ -43,7 +47,7 @@ struct Engine::Impl {
   HealthMonitor health{world, channels, talks};
   Channels channels{world};
   std::map<uint32_t, EphemeralOwners> ephemeral_owners;  ///< By channel.
-  std::set<uint32_t> touched;  ///< Channels with something to apply in this turn.
+  std::set<uint32_t> touched;  ///< Raft channels with something to apply in this turn.
 
   // The set of channels.
   bool channels_changed = false;
@@ -58,15 +62,42 @@ struct Engine::Impl {
   bool reload_due = false;  ///< It could not be read after a failure.
   std::set<uint32_t>
       unsaid;  ///< Channels with changes that peers are told of once they are durable.
+  bool is_saying_overdue = false;  ///< One of those was passed over, because it had an open job.
   /// Since when something is committed that is not durable yet (mono).
   std::optional<uint64_t> unsynced_ms;
   uint64_t failures_not_logged = 0;
   uint64_t failure_log_at_ms = 0;  ///< When a failure may be logged again.
 
+  /// Declared last, because it ends the open jobs when it is destroyed.
+  Scheduler scheduler{world, channels};
+
+  /// Call before changing a channel. Outside its job, see Scheduler::seize.
   Channel& touch(Channel& channel) {
-    touched.insert(channel.view()->number);
+    if (as_crdt(&channel))
+      scheduler.seize(channel);
+    else
+      touched.insert(channel.view()->number);
     return channel;
   }
+  /// Begins each request that belongs in a job of the channel `which`. Returns true if it has moved
+  /// the arguments into the channel's inbox. The job then calls `method` with them again.
+  template <class Which, class... Params, class... Args>
+  bool queues(void (Engine::*method)(const Which&, Params...), const Which& which, Args&... args) {
+    const Channel* const channel = find(which);
+    if (!scheduler.must_queue(channel)) return false;
+    scheduler.add_request(*channel, [this, method, which,
+                                     ... moved = std::decay_t<Params>(std::move(args))]() mutable {
+      (engine.*method)(which, std::move(moved)...);
+    });
+    return true;
+  }
+  Channel* find(const auto& name_or_cid) const { return channels.find(name_or_cid); }
+  Channel* find(const ChannelRef& ref) const { return channels.at(ref->number); }
+  /// Calls `handle` now for a Raft channel, and otherwise in a job. See Scheduler::add_event.
+  void deliver(Channel& channel, std::function<void(Channel&)> handle, size_t bytes = 0);
+  /// The same for a peer's message, which is dropped if the channel's inbox is full.
+  void deliver_message(Channel& channel, std::string from, std::optional<list::PublicKey> peer,
+                       BytesView message, const std::function<void()>& on_accepted);
   template <class T>
   void refuse(Done<T>& done, const Error& error) {
     world.turn.reply(std::move(done), error);

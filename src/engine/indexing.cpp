@@ -14,6 +14,7 @@ bool is_building(const Channel& channel, const std::string& path) {
 
 void Engine::index(const std::string& name, const IndexRequest& request, Done<IndexStatus> done,
                    std::function<bool()> left) {
+  if (impl_->queues(&Engine::index, name, request, done, left)) return;
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (const auto ok = usable(channel, name); !ok) return e.refuse(done, ok.error());

@@ -179,8 +179,8 @@ void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
     if (losses.lost.empty() && !channel->recovery().has_loss() &&
         !channel->recovery().has_lost_state())
       continue;
-    channel->recovery().accept_lost_lists_and_state();
-    impl_->touch(*channel).recovery().accept_loss();
+    impl_->touch(*channel).recovery().accept_lost_lists_and_state();
+    channel->recovery().accept_loss();
     names.push_back(channel->view()->name);
   }
   impl_->world.turn.reply(std::move(done), std::move(names));

@@ -115,6 +115,7 @@ void Engine::Impl::reload_as_raft(Channel& channel) {
   Channel& now = channels.add(std::move(made));
   if (world.kubo.connected) now.talk().on_connected();
   touch(now);
+  scheduler.release_lost();
 }
 
 // Updates the channel directory and the topic subscriptions to match the committed set of channels.

@@ -144,6 +144,7 @@ void Engine::Impl::finish_sync(const ChannelRef& view, uint64_t timeout_ms,
 
 void Engine::sync(const std::string& name, uint64_t timeout_ms, Done<bool> done,
                   std::function<bool()> left, std::optional<list::PublicKey> inviter) {
+  if (impl_->queues(&Engine::sync, name, timeout_ms, done, left, inviter)) return;
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (const auto ok = usable(channel, name); !ok) return e.refuse(done, ok.error());

@@ -22,15 +22,17 @@ uint64_t Engine::turn() {
   Impl& e = *impl_;
   World& world = e.world;
   ++world.stats.turns;
+  const uint64_t began_ms = world.now_ms();
   e.upkeep.update_clock();
   if (std::exchange(e.reload_due, false))
     world.turn.broken = fail(Code::corrupt, "the store could not be read");
   e.health.advance(e.touched);
-  const auto touched = std::exchange(e.touched, {});
+  auto touched = std::exchange(e.touched, {});
   world.held_trusted_ms = world.trusted_clock.now_ms();
   for (const uint32_t number : touched)
     if (Channel* channel = e.channels.at(number)) channel->apply();
   world.held_trusted_ms.reset();
+  touched.merge(e.scheduler.run());
   e.in_kubo.prepare();
   e.talks.prepare(e.shown);
   if (PTWOP_MUTANT(publish_first))
@@ -44,18 +46,22 @@ uint64_t Engine::turn() {
   else
     e.discard(committed.error());
 
-  if (!world.turn.replies.empty()) return 0;  // an answer asked for something that is known
   const uint64_t now = world.now_ms();
+  world.stats.turn_ms_max = std::max(world.stats.turn_ms_max, now - began_ms);
+  if (!world.turn.replies.empty()) return 0;  // an answer asked for something that is known
   const uint64_t next =
-      std::min({now + kIdleTickMs, e.in_kubo.due_ms(), e.talks.due_ms(), e.channels.due_ms(),
-                e.waiters.due_ms(), e.followers.due_ms(), e.health.due_ms(),
-                e.unsynced_ms ? *e.unsynced_ms + kSyncMs : UINT64_MAX});
+      std::min({now + (e.scheduler.has_work() ? 0 : kIdleTickMs), e.in_kubo.due_ms(),
+                e.talks.due_ms(), e.channels.due_ms(), e.waiters.due_ms(), e.followers.due_ms(),
+                e.health.due_ms(), e.unsynced_ms ? *e.unsynced_ms + kSyncMs : UINT64_MAX});
   // What is due once more after a failure would fail again at once.
   return committed ? next : std::max(next, now + kFailedMs);
 }
 
+bool Engine::has_queued_requests() const { return impl_->scheduler.has_clients(); }
+
 Result<void> Engine::Impl::commit() {
   if (world.turn.broken) return *world.turn.broken;
+  for (const auto& effect : std::exchange(world.turn.at_commit, {})) effect();
   if (world.turn.txn.empty()) return {};
   // What came from others is shown at once, and made durable before anything that promises it
   // leaves.
@@ -90,8 +96,8 @@ void Engine::Impl::conclude(const std::set<uint32_t>& applied, bool sync_now) {
     if (Channel* channel = channels.at(number)) channel->show();
   unsaid.insert(applied.begin(), applied.end());
   if (unsynced_ms) {
-    if (!sync_now && world.turn.replies.empty() && world.now_ms() < *unsynced_ms + kSyncMs &&
-        more_comes(applied)) {
+    if (!sync_now && !is_saying_overdue && world.turn.replies.empty() &&
+        world.now_ms() < *unsynced_ms + kSyncMs && more_comes(applied)) {
       for (const uint32_t number : applied)
         if (Channel* channel = channels.at(number)) channels.schedule(*channel);
       return;
@@ -103,7 +109,12 @@ void Engine::Impl::conclude(const std::set<uint32_t>& applied, bool sync_now) {
     unsynced_ms.reset();
   }
   assert(!unsynced_ms);  // Nothing is promised before it is durable.
-  const std::set<uint32_t> said = std::exchange(unsaid, {});
+  std::set<uint32_t> said;
+  for (const uint32_t number : std::exchange(unsaid, {})) {
+    const Channel* channel = channels.at(number);
+    (channel && channel->has_open_job() ? unsaid : said).insert(number);
+  }
+  is_saying_overdue = !unsaid.empty();
   for (const uint32_t number : std::exchange(left, {})) in_kubo.release(number);
   answer(nullptr);
   talks.publish(said);
@@ -145,6 +156,7 @@ void Engine::Impl::discard(Error error) {
         fail(Code::overloaded,
              "nothing was written: a channel with damaged data was just quarantined; try again");
   }
+  scheduler.abandon(error);
   if (PTWOP_MUTANT(keep_failed_turn)) return answer(&error);
   if (const auto loaded = load(); !loaded) {
     log::error("engine", "the store cannot be read; retrying", {{"why", loaded.error().message}});
@@ -155,6 +167,7 @@ void Engine::Impl::discard(Error error) {
     for (const auto& done : followers.take_lost()) done(error);
     show_channels();
   }
+  scheduler.release_lost();
   answer(PTWOP_MUTANT(acknowledge_failed) ? nullptr : &error);
 }
 

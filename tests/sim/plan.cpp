@@ -6,6 +6,7 @@
 
 #include "access/control.h"
 #include "base/limits.h"
+#include "engine/common/ports.h"
 #include "retention_plan.h"
 #include "types/type.h"
 
@@ -66,6 +67,8 @@ class Planner {
     random_ = Random(mix(plan_.seed, 0x666f72676574));
     forgets();
     add_retention_events(plan_, admins_);
+    random_ = Random(mix(plan_.seed, 0x627564676574));
+    budgets();
     std::stable_sort(plan_.actions.begin(), plan_.actions.end(),
                      [](const Action& a, const Action& b) { return a.at_ms < b.at_ms; });
     return std::move(plan_);
@@ -92,6 +95,14 @@ class Planner {
     for (uint64_t at = kSetUpMs + random_.below(2 * mean_ms); at < plan_.length_ms;
          at += 1 + random_.below(2 * mean_ms))
       each(at);
+  }
+
+  // In half of all worlds, most replicas have so small a budget that ordinary jobs stay open.
+  void budgets() {
+    const bool has_small = random_.percent(50);
+    for (size_t i = 0; i < plan_.replicas; ++i)
+      plan_.share_steps.push_back(has_small && random_.percent(80) ? uint64_t{4} << random_.below(8)
+                                                                   : engine::ShareSize().steps);
   }
 
   // In a fifth of all worlds with three channels most listen to two of them at a time.

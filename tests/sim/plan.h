@@ -102,6 +102,7 @@ struct Plan {
   bool ends_with_purge = false;   ///< Of each channel with retention, once all replicas are equal.
   std::vector<uint64_t> turn_ms;  ///< By replica: how long one turn takes.
   std::vector<size_t> topics;     ///< By replica: so many are listened to at a time.
+  std::vector<uint64_t> share_steps;  ///< By replica: the size of a share of its turns' budget.
   std::vector<ChannelPlan> channels;
   std::vector<Action> actions;  ///< By time.
 };

@@ -19,6 +19,7 @@ constexpr uint64_t kFreedMs =
     kHeldMsMax + 100'000;  ///< When all is quiet nobody holds anything after this.
 constexpr uint64_t kLookMs = 250;
 
+constexpr uint64_t kCrashesFromMs = 1'000;  ///< The channels are set up by then.
 constexpr uint64_t kBoundsMs = 1'000;
 /// Until what nobody has is not looked for any more, by a root and then by asking twelve times: now
 /// and then we look that long.
@@ -52,6 +53,7 @@ Replica::Replica(World& world, size_t index, uint64_t seed)
       index_(index),
       entropy_(mix(seed, 1)),
       kubo_(mix(seed, 2)),
+      crashes_(mix(seed, 6)),
       identity_(std::move(*access::Identity::from_seed(identity_seed(mix(seed, 3))))),
       disk_(mix(seed, 4)),
       mono_base_ms_(mix(seed, 5) % 1'000'000) {}
@@ -61,12 +63,13 @@ Replica::~Replica() = default;
 void Replica::open(Reopened how, bool first) {
   ++generation;
   topics.clear();
-  touched = false;
+  touched = is_scheduling = false;
   kubo_state_ = {};
   mono_base_ms_ = entropy_.below(1'000'000);
   if (!first) world_.checker_->on_opened(index_, how);
   engine::Ports ports{disk_, *this, *this, *this, *this, this};
   ports.trust_clock_after_ms = world_.plan_.trust_clock_after_ms;
+  ports.share.steps = world_.plan_.share_steps[index_];
   engine_ = std::make_unique<engine::Engine>(
       std::move(ports), std::move(*access::Identity::from_seed(identity_.seed())),
       world_.plan_.topics[index_]);
@@ -115,9 +118,36 @@ void Replica::turn() {
     faulted_ms = world_.now_ms_;
   }
   world_.checker_->on_turn_ended(index_);
-  disk_.forget_faults();
+  const engine::EngineStats stats = engine_->stats();
+  check_fairness(stats);
+  // An open job reports a fault only when it ends.
+  if (stats.open_jobs == 0) disk_.forget_faults();
+  if (stats.open_jobs > 0 && !std::exchange(had_open_job_, true)) maybe_crash();
+  had_open_job_ = stats.open_jobs > 0;
+  is_scheduling = stats.scheduled_channels > 0;
   due_ms = std::max(due > mono_base_ms_ ? due - mono_base_ms_ : 0, world_.now_ms_ + 1);
   busy_until_ms = std::max(busy_until_ms, world_.now_ms_ + world_.plan_.turn_ms[index_]);
+}
+
+// Each of a turn's two parts may overrun by the step that makes its last job pause. The rotation
+// serves at least one channel in each turn, unless a fault has ended the turn.
+void Replica::check_fairness(const engine::EngineStats& stats) const {
+  const uint64_t steps_max = 2 * engine::kSharesUntilPause * world_.plan_.share_steps[index_] + 2;
+  if (stats.turn_steps_max > steps_max)
+    world_.checker_->fail(
+        "overrun", fmt::format("replica {} took {} steps in one turn, and may take {}", index_,
+                               stats.turn_steps_max, steps_max));
+  if (stats.waited_turns_max > world_.plan_.channels.size())
+    world_.checker_->fail("starves", fmt::format("a channel of replica {} has waited for {} turns",
+                                                 index_, stats.waited_turns_max));
+}
+
+void Replica::maybe_crash() {
+  if (world_.healed_ || world_.now_ms_ < kCrashesFromMs || disk_.dead() || !crashes_.percent(1))
+    return;
+  down_ms = crashes_.between(1, 2'000);
+  power = crashes_.percent(50);
+  disk_.kill();
 }
 
 void Replica::look_at_kubo(bool reset) {
@@ -146,12 +176,7 @@ void Replica::on_reconnected() {
 
 void Replica::deliver(const ipld::Cid& channel, const std::string& from, const Bytes& message) {
   if (!kubo_state_.pubsub || !topics.contains(channel)) return;
-  const bool restored = world_.checker_->was_restored(index_);
-  const auto refused =
-      restored ? engine_->stats().refused : decltype(engine::EngineStats::refused){};
-  engine_->on_message(channel, from, message);
-  if (restored && engine_->stats().refused == refused)
-    world_.checker_->on_heard(index_, channel, message);
+  engine_->on_message(channel, from, message, note_heard(message));
   touch();
 }
 
@@ -166,16 +191,18 @@ void Replica::on_sent(const list::PublicKey& peer, uint64_t ticket, bool ok) {
 }
 
 void Replica::hear(const list::PublicKey& peer, const Bytes& bytes) {
-  const bool restored = world_.checker_->was_restored(index_);
-  const auto refused =
-      restored ? engine_->stats().refused : decltype(engine::EngineStats::refused){};
-  engine_->on_peer_message(peer, bytes);
-  Bytes covered;
   const BytesView message = bytes.starts_with('c') ? BytesView(bytes).substr(17) : BytesView();
-  if (restored && engine_->stats().refused == refused)
+  engine_->on_peer_message(peer, bytes, note_heard(message));
+  touch();
+}
+
+std::function<void()> Replica::note_heard(BytesView message) {
+  if (!world_.checker_->was_restored(index_)) return nullptr;
+  return [this, message = Bytes(message)] {
+    Bytes covered;
     if (const auto read = sync::decode(message, covered))
       world_.checker_->on_heard(index_, read->channel, message);
-  touch();
+  };
 }
 
 void Replica::want(std::vector<engine::PeerAddress> peers) {
@@ -532,6 +559,11 @@ void World::look(size_t who, size_t channel, Random* random) {
   if (const auto source = engine.source(ref, replica.disk().as_now()))
     if (const std::string text = checker_->look(who, cid, *source, random); !text.empty())
       wrong(text);
+  // The next requests would be answered only after the queued work has changed the channel.
+  if (replica.is_scheduling) {
+    follow(who, channel, ref, random);
+    return replica.touch();
+  }
   engine.members(ref->name, [wrong, expected = checker_->members(who, cid)](const auto& members) {
     if (!members) return;
     const auto shown = [](const engine::Members& all) {
@@ -765,11 +797,21 @@ void World::settle() {
   // Even now a node's time may come, or somebody may have asked for an enemy's other branch.
   until_equal(kSettleMs, true);
   if (failed()) return;
+  const auto finish_jobs = [&] {
+    const auto is_scheduling = [this](size_t i) { return replicas_[i]->is_scheduling; };
+    for (const uint64_t end = now_ms_ + kSettleMs;
+         !failed() && std::ranges::any_of(connected, is_scheduling);) {
+      if (now_ms_ >= end) checker_->fail("starves", "a quiet replica never ends its jobs");
+      run_until(now_ms_ + 1);
+    }
+  };
+  finish_jobs();
   checker_->check_all(connected);
   for (const size_t i : connected)
     for (size_t c = 0; c < channels_.size(); ++c)
       if (!failed() && !replicas_[i]->touched) look(i, c, nullptr);
   run_until(now_ms_ + 1);
+  finish_jobs();
   const uint64_t quiet_ms = now_ms_ - quiet_from;  // longer where something was waited for
   const uint64_t messages_max = kQuietMessagesMax * plan_.channels.size() * quiet_ms / kQuietMs;
   for (const size_t i : connected) {

@@ -54,6 +54,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   uint64_t mono_ms() const override;
 
   bool touched = false;
+  bool is_scheduling = false;  ///< Its last turn has left an open job, or tasks in an inbox.
   bool dead_for_good = false;
   bool from_copy = false;    ///< Its folder was replaced while it was away…
   bool from_backup = false;  ///< …and it will be told so.
@@ -81,6 +82,11 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   uint64_t trusted_ever_ms() const { return std::max(trusted_ever_ms_, trusted_max_ms()); }
 
  private:
+  void check_fairness(const engine::EngineStats& stats) const;
+  /// Ends the process now and then. Call it when a job has stayed open.
+  void maybe_crash();
+  /// Returns what tells the checker that a restored replica has accepted the message, or null.
+  std::function<void()> note_heard(BytesView message);
   /// How far the wall clock is ahead, not counting a wrong year.
   int64_t lead_ms() const;
   /// Updates the maxima. Call it before each change of the clock.
@@ -116,12 +122,13 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
 
   World& world_;
   size_t index_;
-  Random entropy_, kubo_;
+  Random entropy_, kubo_, crashes_;
   access::Identity identity_;
   Disk disk_;
   std::unique_ptr<engine::Engine> engine_;
   engine::KuboState kubo_state_;
   uint64_t kubo_starts_ = 0;
+  bool had_open_job_ = false;
   uint64_t last_said_ = 0;  ///< Hash of the message that was last sent over a stream.
   int64_t offset_ms_ = 0, drift_ppm_ = 0, years_ms_ = 0, lead_max_ms_ = 0;
   uint64_t trusted_ever_ms_ = 0;

@@ -12,7 +12,8 @@ template <class T, class Call>
 Result<T> in_turn(engine::Engine& engine, Call call) {
   std::optional<Result<T>> answer;
   call([&](Result<T> result) { answer.emplace(std::move(result)); });
-  engine.turn();
+  do engine.turn();
+  while (!answer && engine.has_queued_requests());
   if (!answer) throw std::runtime_error("no answer in this turn");
   return std::move(*answer);
 }
@@ -36,6 +37,7 @@ void Replica::open(bool restored) {
   if (!ip_.empty()) ports.connections = this;
   ports.clock_id = std::to_string(index_) + '/' + std::to_string(boots_);
   ports.trust_clock_after_ms = trust_clock_after_ms;
+  ports.share.steps = share_steps;
   ports.called = [this](const engine::IncomingRequest& call) {
     if (called) called(call);  // else it says nothing
   };

@@ -84,6 +84,7 @@ class Replica : engine::Gossip,
   mutable uint64_t clock_ticks_after_reads = 0;
   /// Applies from the next start. With 0, moving the wall clock passes time.
   uint64_t trust_clock_after_ms = 0;
+  uint64_t share_steps = engine::ShareSize().steps;  ///< Applies from the next start.
   /// Gives its Kubo this host address, and lets it exchange addresses. Starts it again.
   void move_to(const std::string& ip);
   std::vector<engine::Contact> contacts;  ///< What Kubo was last told to connect to.

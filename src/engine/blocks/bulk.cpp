@@ -13,7 +13,6 @@ constexpr size_t kPeerJobsMax = 8;      ///< …of them by the roots of one peer
 constexpr size_t kBlocksMax = 24;       ///< Asked for or here, of all channels: at most 1 MiB each.
 constexpr size_t kWindow = 12;          ///< …of one job.
 constexpr size_t kSlotsMax = 16 << 10;  ///< A large pack may have 12,800 links.
-constexpr size_t kTakenBytesMax = 512 << 10;  ///< Taken in, of one job; the last run may exceed it.
 constexpr unsigned kSlotDepthMax = list::kLevelsMax + 1;
 constexpr unsigned kTriesMax = 3;
 constexpr uint64_t kFlowMs = 50;
@@ -135,9 +134,11 @@ bool Bulk::flows() const {
 }
 
 void Bulk::advance(const access::Membership& membership) {
+  const Share share = world_.budget.share();
+  if (world_.budget.is_spent(share)) return;
   for (auto it = jobs_.begin(); it != jobs_.end();) {
     const auto job = it++;
-    if (!step(job->first, job->second, membership))
+    if (!step(job->first, job->second, membership, share))
       end(job, true);
     else if (job->second.slots.empty() || held(job->first) >= job->second.number)
       end(job, held(job->first) < job->second.number);
@@ -146,14 +147,14 @@ void Bulk::advance(const access::Membership& membership) {
   }
 }
 
-// Opens what stands first and takes it in.
-bool Bulk::step(const list::ListId& list, Job& job, const access::Membership& membership) {
-  for (size_t bytes = 0; bytes < kTakenBytesMax && !job.slots.empty() && job.slots.front().here &&
-                         world_.now_ms() >= job.waits_until_ms;) {
-    const Slot& front = job.slots.front();
-    const bool items = front.kind == Kind::items;
-    for (const Bytes& item : front.items) bytes += item.size();
+// Opens the first blocks and takes their nodes in. Each fetch gets one run of nodes even if the
+// share is spent, because it would otherwise seem to have stalled.
+bool Bulk::step(const list::ListId& list, Job& job, const access::Membership& membership,
+                const Share& share) {
+  while (!job.slots.empty() && job.slots.front().here && world_.now_ms() >= job.waits_until_ms) {
+    const bool items = job.slots.front().kind == Kind::items;
     if (items ? !take_items(list, job, membership) : !open_front(list, job)) return false;
+    if (items && world_.budget.is_spent(share)) break;
   }
   return true;
 }
@@ -228,6 +229,8 @@ bool Bulk::take_items(const list::ListId& list, Job& job, const access::Membersh
   Slot& slot = job.slots.front();
   std::vector<Arrived> run;
   for (size_t i = 0; i < slot.items.size(); ++i) {
+    world_.budget.spend_bytes(slot.items[i].size());
+    if (!world_.budget.step()) return false;
     auto node = list::decode(slot.items[i]);
     if (!node || node->number != slot.first + i) return false;
     if ((node->channel != channel_ || node->id != list) && !PTWOP_MUTANT(bulk_of_any_list))

@@ -75,7 +75,8 @@ class Bulk {
   };
   using Jobs = std::map<list::ListId, Job>;
   /// False: the job came to nothing.
-  bool step(const list::ListId& list, Job& job, const access::Membership& membership);
+  bool step(const list::ListId& list, Job& job, const access::Membership& membership,
+            const Share& share);
   bool open_front(const list::ListId& list, Job& job);
   bool take_items(const list::ListId& list, Job& job, const access::Membership& membership);
   void ask(const list::ListId& list, Job& job);

@@ -15,10 +15,6 @@
 namespace ptwop::engine {
 namespace {
 
-// Limits on the remote data applied in one turn. Local writes wait for that work, and it stays in
-// memory until the commit.
-constexpr size_t kApplyBytesMax = 8 << 20, kApplyOpsMax = 32'768;
-constexpr uint64_t kApplyMsMax = 50;
 constexpr size_t kAwaitedMax = 4096;
 constexpr uint64_t kAwaitedTickMs = 250;
 
@@ -35,12 +31,12 @@ bool Applier::apply(bool control) {
   for (const list::ListId& id : std::set(lists_.unapplied())) {
     ListState* state = lists_.find(id);
     if (state->record.name.control != control) continue;
-    if (!control && !began_ms_) began_ms_ = world_.now_ms();
-    while (state->record.applied.number < state->record.countable() && apply_next(id, *state)) {
+    if (!control && !share_) share_ = world_.budget.share();
+    while (state->record.applied.number < state->record.countable()) {
+      if (!control) behind_ = world_.budget.is_spent(*share_);
+      if (!control && behind_) return progress;
+      if (!apply_next(id, *state)) break;
       progress = true;
-      behind_ = !control && (applied_bytes_ >= kApplyBytesMax || applied_ops_ >= kApplyOpsMax ||
-                             world_.now_ms() >= *began_ms_ + kApplyMsMax);
-      if (behind_) return true;
     }
     if (state->record.applied.number >= state->record.countable()) lists_.unapplied().erase(id);
   }
@@ -52,10 +48,9 @@ void Applier::note_added(const std::vector<Bytes>& ops) {
   for (const Bytes& op : ops) added_.bytes += op.size();
 }
 
-void Applier::end_turn() {
-  applied_bytes_ = applied_ops_ = 0;
+void Applier::end_job() {
   added_ = {};
-  began_ms_.reset();
+  share_.reset();
   last_carrier_.reset();
   if (lists_.unapplied().empty()) records_.forget_ahead();
 }
@@ -65,14 +60,12 @@ bool Applier::apply_next(const list::ListId& id, ListState& state) {
   if (state.record.applied.number < state.record.compacted.number) return false;
   const auto node = lists_.node(id, state.record.applied.number + 1);
   if (!core_.ok_or_break(node)) return false;
-  const size_t ops_before = added_.ops;
   if (!node->list.control && !dependencies_met(*node)) return false;
   if (!node->list.control && core_.is_signed())
     records_.check_ahead(*node, state.record.countable());
   if (!apply_node(*node, state)) return false;
   forget_awaited(id, state.record);
-  applied_bytes_ += node->body.size() + kNodeBytes;
-  applied_ops_ += added_.ops - ops_before;
+  world_.budget.spend_bytes(node->body.size());
   return true;
 }
 

@@ -20,18 +20,18 @@ class Applier : ChannelPart {
   Applier(ChannelCore& core, Roles& roles, Stamps& stamps)
       : ChannelPart(core), roles_(roles), stamps_(stamps) {}
 
-  /// Fixed cost per node, added to its body size in per-turn byte budgets.
-  static constexpr size_t kNodeBytes = 1 << 10;
   /// Applies all nodes that are ready, from the control lists if `control` is set and otherwise
   /// from the data lists. Returns true if any node was applied.
   bool apply(bool control);
-  /// True if the turn's budget ran out, so that the next turn must continue applying.
+  /// True if the job's share for data nodes is spent, so that the next job must continue applying.
   bool behind() const { return behind_; }
   void set_behind(bool behind) { behind_ = behind; }
-  void end_turn();
+  void end_job();
   Result<void> load();
   /// Call after a run of applies and undos. See CrdtType::finish.
   void finish();
+  /// True if no row awaits its rebuild, and no document its search for conflicts.
+  bool is_settled() const { return !unfinished_ && !conflicts_.is_due(); }
   /// Maintains a Bloom filter of keys while a bulk fetch fills an initially empty state. The filter
   /// avoids store lookups for new keys.
   void watch_keys();
@@ -183,9 +183,8 @@ class Applier : ChannelPart {
   /// Lists that other nodes depend on, up to positions that are not applied here yet.
   std::map<list::ListId, Awaited> awaited_;
   uint64_t traceless_ms_ = 0;
-  uint64_t reset_ms_ = 0;  ///< `traceless_ms_` after the last `reset_followers`.
-  size_t applied_bytes_ = 0, applied_ops_ = 0;  ///< Applied in the current turn.
-  std::optional<uint64_t> began_ms_;  ///< When the current turn began to apply data (monotonic).
+  uint64_t reset_ms_ = 0;       ///< `traceless_ms_` after the last `reset_followers`.
+  std::optional<Share> share_;  ///< For the data nodes of the current job.
   bool behind_ = false;
   bool quiet_ = false;       ///< Followers are not told of the current change.
   bool unfinished_ = false;  ///< `finish` may have work to do.

@@ -68,12 +68,12 @@ void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, By
       if (useful && talk_.fetch(large.cid, trusted)) core_.get_block(large.cid, message.sender);
       if (useful) replicator.on_named(message.sender, large.list, large.number);
     }
-    const uint64_t refused = world_.refusals;
+    const uint64_t refused = world_.turn.refusals;
     // The sender evidently holds the nodes that it sends.
     std::map<list::ListId, list::At> there;
     if (membership_) there = take_nodes(std::move(nodes->nodes));
     talk_.charge(trusted ? Talk::account_of(message.sender) : Bytes(from),
-                 world_.refusals - refused);
+                 world_.turn.refusals - refused);
     replicator.on_nodes(message.sender, there, nodes->last, now);
   } else if (auto* clock = std::get_if<sync::ClockMessage>(&message.body)) {
     const bool member = core_.is_member(message.sender);
@@ -127,6 +127,7 @@ std::map<list::ListId, list::At> Arrivals::take_nodes(std::vector<Bytes> blocks)
       lists_.offer(std::move(last->node), std::move(last->block), *membership_, more);
   };
   for (Bytes& block : blocks) {
+    if (!core_.ok_or_break(world_.budget.step())) break;
     auto node = list::decode(block);
     if (!node) {
       world_.refuse(node.error().code == Code::too_large ? "oversized" : "not_canonical");
@@ -195,7 +196,7 @@ void Arrivals::serve(const sync::Want& want, const list::PublicKey& requester) {
     if (bytes >= kAnswerBytesMax) break;
   }
   const bool all = large.empty();
-  if (!all) core_.outbox.put_large(core_.number, std::move(large), names);
+  if (!all) core_.put_large(std::move(large), std::move(names));
   talk_.answer(requester, std::move(blocks), std::move(ready), all,
                want.manifest && membership_ ? record_.manifest : Bytes{});
 }
@@ -217,13 +218,15 @@ Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<
   writer_.close_node();
   bool control = false;
   for (Bytes& block : blocks) {
-    const uint64_t refused = world_.refusals;
+    world_.budget.spend_bytes(block.size());
+    if (!core_.ok_or_break(world_.budget.step())) break;
     auto node = list::decode(block);
+    if (node && !node->list.control && std::exchange(control, false)) apply();
+    const uint64_t refused = world_.turn.refusals;
     bool here = false;
     if (!node) {
       world_.refuse("not_canonical");
     } else {
-      if (!node->list.control && std::exchange(control, false)) apply();
       control |= node->list.control;
       const list::At at = node->at();
       const bool own = node->list.writer == world_.me.key();
@@ -241,7 +244,7 @@ Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<
         continue;
       }
     }
-    if (world_.refusals > refused)
+    if (world_.turn.refusals > refused)
       ++out.refused;
     else if (here)
       ++out.here;

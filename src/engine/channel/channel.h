@@ -1,6 +1,6 @@
-// The interface to a channel, CRDT or Raft, that the engine uses. A turn runs in this order:
-// `submit` and `on_message`, `apply`, the commit, `show`, the disk sync, `publish`. Engine thread
-// only.
+// The interface to a channel, CRDT or Raft, that the engine uses. The calls come in this order:
+// `submit` and `on_message`, `apply`, the commit, `show`, the disk sync, `publish`. In a CRDT
+// channel, those before the commit form a job, which may take several turns. Engine thread only.
 #pragma once
 #include <functional>
 
@@ -111,6 +111,10 @@ class Channel {
   bool carries() const { return core_.carries(); }
   void keep_own_lists_only() { own_lists_only_.begin(); }
   void set_quarantine(std::optional<Error> why) { core_.quarantine = std::move(why); }
+  /// While a job is open, this object is ahead of the store. Nothing that it holds may then be
+  /// published or promised, and only the job may change its lists and state.
+  bool has_open_job() const { return has_open_job_; }
+  void set_job_open(bool is_open) { has_open_job_ = is_open; }
   const std::optional<Error>& quarantine() const { return core_.quarantine; }
 
   /// Returns whether this replica has reached the position `at`. Fails with `unreachable` (303) if
@@ -145,6 +149,9 @@ class Channel {
   ChannelCore core_;
   Contacts contacts_{core_};
   OwnListsOnly own_lists_only_{core_};
+
+ private:
+  bool has_open_job_ = false;
 };
 
 }  // namespace ptwop::engine

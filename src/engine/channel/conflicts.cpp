@@ -38,7 +38,6 @@ uint64_t Conflicts::due_ms() const {
 }
 
 Result<void> Conflicts::advance() {
-  if (tracker_.is_due()) applier_.finish();
   if (turn_.broken) return {};
   if (tracker_.is_due()) {
     ChannelState state = applier_.state();
@@ -60,8 +59,7 @@ Result<void> Conflicts::sweep() {
   if (cursor_ && count() > 0) return {};
   next_sweep_ms_ = world_.now_ms() + kConflictSweepMs;
   if (std::exchange(has_erased_, false))
-    world_.ports.store.reclaim(Table::index,
-                               channel_prefix(core_.number).append(types::kConflictPrefix));
+    world_.reclaim(Table::index, channel_prefix(core_.number).append(types::kConflictPrefix));
   return {};
 }
 

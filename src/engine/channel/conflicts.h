@@ -15,8 +15,9 @@ class Conflicts : ChannelReader {
   /// Call once the state is loaded. It may be of an earlier `version`.
   Result<void> load(types::StateVersion version);
   types::ConflictTracker& tracker() { return tracker_; }
+  bool is_due() const { return tracker_.is_due(); }
   uint64_t count() const { return tracker_.count(); }
-  /// Call before compaction and before the commit, with no node open.
+  /// Call after Applier::finish, with no node open.
   Result<void> advance();
   uint64_t due_ms() const;  ///< Monotonic time.
   /// True if no conflict is left that the purge at `before_ms` covers.

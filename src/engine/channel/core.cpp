@@ -29,6 +29,13 @@ void ChannelCore::break_turn(const Error& error) const {
   if (error.code == Code::corrupt) world.turn.damaged = number;
 }
 
+void ChannelCore::put_large(std::vector<Block> blocks, std::vector<sync::LargeNode> names) const {
+  world.turn.at_commit.emplace_back([&to = outbox, channel = number, blocks = std::move(blocks),
+                                     names = std::move(names)]() mutable {
+    to.put_large(channel, std::move(blocks), std::move(names));
+  });
+}
+
 const types::CrdtType* ChannelCore::type() const {
   const types::Type* known = membership ? types::find_type(membership->manifest().type) : nullptr;
   return known ? &types::crdt_of(*known) : nullptr;

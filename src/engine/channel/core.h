@@ -112,6 +112,8 @@ struct ChannelCore {
   void get_block(const ipld::Cid& cid, const list::PublicKey& holder) const {
     reach.blocks.get(record.cid, cid, holder, [this](const auto& key) { return is_member(key); });
   }
+  /// Stores large nodes in Kubo after the commit. Outcome: Channel::on_stored.
+  void put_large(std::vector<Block> blocks, std::vector<sync::LargeNode> names) const;
   list::ListName own_list(bool control) const {
     return {world.me.key(), control ? record.control : record.data, control};
   }

@@ -12,7 +12,8 @@ namespace ptwop::engine {
 namespace {
 
 constexpr uint64_t kClockPollMs = 2'000;
-constexpr size_t kEntriesPerTurn = 256;
+/// An entry is read, deleted and appended again.
+constexpr uint64_t kStepsPerEntry = 128;
 
 }  // namespace
 
@@ -68,7 +69,7 @@ Result<void> Redating::advance() {
   }
   if (const uint64_t keep_ms = membership_->kept().keep_ms) {
     PTWOP_TRY(const Entries expired, take(earlier_by(guess_ms(), keep_ms)));
-    if (expired.size() == kEntriesPerTurn) due_ms_ = now_ms;
+    if (!expired.empty()) due_ms_ = now_ms;
   }
   return {};
 }
@@ -98,10 +99,12 @@ Result<Redating::Entries> Redating::take(uint64_t until_ms) {
   Entries entries;
   const Bytes from = key(taken_) + '\0', until = key(types::log_key_at(until_ms));
   if (until <= from) return entries;
-  size_t bytes = 0;
+  const Share share = world_.budget.share();
   PTWOP_CHECK(turn_.txn.scan(Table::meta, from, until, false, [&](BytesView row, BytesView op) {
     if (const auto id = types::op_id_from(row.substr(key().size()))) entries.emplace_back(*id, op);
-    return entries.size() < kEntriesPerTurn && (bytes += op.size()) < kPieceBytes;
+    world_.budget.spend(kStepsPerEntry);
+    world_.budget.spend_bytes(op.size());
+    return !world_.budget.is_spent(share);
   }));
   for (const auto& [id, op] : entries)
     turn_.txn.erase(Table::meta, key(taken_ = types::op_id_bytes(id)));

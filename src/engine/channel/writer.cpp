@@ -262,7 +262,7 @@ void Writer::finish_node(list::Node& node, const std::vector<Bytes>& ops, bool o
   if (block.size() <= limits::kInlineNodeBytesMax)
     fresh_.push_back(block);
   else
-    core_.outbox.put_large(core_.number, {{node.cid, block}}, {{node.id, node.number, node.cid}});
+    core_.put_large({{node.cid, block}}, {{node.id, node.number, node.cid}});
 }
 
 list::At Writer::write_control(const std::vector<Bytes>& ops) {

@@ -206,6 +206,14 @@ struct IncomingRequest;
 
 inline constexpr uint64_t kTrustClockAfterMsDefault = 86'400'000;
 
+/// The size of one share of a turn's budget (turn/budget.h).
+struct ShareSize {
+  uint64_t steps = 32'768;
+  uint64_t ms = 5;
+};
+/// A job pauses once its part of the turn has taken this many shares.
+inline constexpr uint64_t kSharesUntilPause = 3;
+
 struct Ports {
   StateStore& store;
   Gossip& gossip;
@@ -229,6 +237,7 @@ struct Ports {
   /// Verifies many signatures at once. The results do not depend on the number of threads.
   ForEach for_each = for_each_in_order;
   bool has_kubo = true;  ///< False if Kubo is disabled, so that no member can ever respond.
+  ShareSize share = {};
 };
 
 }  // namespace ptwop::engine

@@ -22,7 +22,7 @@ class DiskSpace : ChannelPart {
     const uint64_t now = world_.now_ms(), wall = world_.wall_ms();
     if (!marks.erased_bytes || (now < check_at_ms_ && (marks.reclaimed_ms || erasing))) return;
     check_at_ms_ = now + (erasing ? kReclaimCheckMs : 6 * kReclaimCheckMs);
-    StateStore& store = world_.ports.store;
+    const StateStore& store = world_.ports.store;
     const std::pair<Table, Bytes> rows[] = {{Table::state, channel_prefix(core_.number)},
                                             {Table::index, channel_prefix(core_.number)},
                                             {Table::meta, again_.prefix()}};
@@ -34,11 +34,11 @@ class DiskSpace : ChannelPart {
     marks.erased_bytes = 0;
     marks.reclaimed_ms = wall;
     core_.save_marks();
-    for (const auto& [table, prefix] : rows) store.reclaim(table, prefix);
-    store.reclaim(Table::outbox, channel_prefix(core_.number));  // Roots hold their last nodes.
+    for (const auto& [table, prefix] : rows) world_.reclaim(table, prefix);
+    world_.reclaim(Table::outbox, channel_prefix(core_.number));  // Roots hold their last nodes.
     for (const list::ListId& id : lists_.present())
       if (lists_.find(id)->record.compacted.number)  // It has a tail.
-        store.reclaim(Table::nodes, list_prefix(core_.number, id));
+        world_.reclaim(Table::nodes, list_prefix(core_.number, id));
   }
   /// Monotonic time.
   uint64_t due_ms() const { return core_.marks.erased_bytes ? check_at_ms_ : UINT64_MAX; }

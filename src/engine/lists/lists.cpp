@@ -382,7 +382,7 @@ bool Lists::mend(const list::Node& node, BytesView block) {
     return false;
   world_.turn.txn.put(Table::nodes, key, Bytes(block));
   world_.turn.sync_before_sending();
-  world_.mended = true;
+  world_.turn.at_commit.emplace_back([&world = world_] { world.mended = true; });
   return true;
 }
 

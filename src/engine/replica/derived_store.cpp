@@ -153,7 +153,7 @@ void DerivedStore::purge(uint64_t purged_ms) {
   };
   const Bytes requests = meta_key(Meta::request, core_.number);
   core_.break_if_failed(each_row(world_.ports.store, Table::meta, requests, drop_rows));
-  world_.ports.store.reclaim(Table::meta, requests);
+  world_.reclaim(Table::meta, requests);
 }
 
 }  // namespace ptwop::engine

@@ -1,6 +1,7 @@
 #include "engine/replica/member_channel.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "base/log.h"
 #include "base/mutant.h"
@@ -58,46 +59,47 @@ void MemberChannel::save() {
   stamps_.save();
 }
 
+// Maintenance decides by the state and its conflicts, and a restart would not resume an undo or a
+// rebuild. So the channel is settled both before maintenance and before the commit.
 void MemberChannel::apply() {
   if (core_.quarantine) return;
   writer_.close_node();
   if (core_.membership) {
     core_.bulk.advance(*core_.membership);
     applier_.watch_keys();
-    apply_all();
-    bool changed = roles_.changed();
-    if (changed || core_.world.now_ms() >= retry_at_ms_) {
-      retry_at_ms_ = core_.world.now_ms() + kChannelRetryMs;
-      const bool waited = core_.lists.waiting() > 0;
-      if (!PTWOP_MUTANT(no_retry)) core_.lists.retry(*core_.membership);
-      if (waited) apply_all();
-    }
-    // The eraser must not act on a `compact` that a node which waited has just made invalid.
-    if (roles_.changed()) {
-      changed = true;
-      retry_at_ms_ = 0;
-    }
-    const bool carried = core_.carries();
-    own_lists_only_.advance(changed);
-    if (changed) contacts_.on_members_changed();
-    if (core_.carries() && (changed || !carried)) {
-      eraser_.look();
-      on_validity_changed();
-      adoption_.look_again();
-    }
-    fork_recovery_.repeat(false);
-    if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
-    invitations_.grant();
-    core_.break_if_failed(applier_.conflicts().advance());
-    if (core_.carries()) compact();
+    settle_state();
+    maintain();
+    settle_state();
+  } else {
+    recovery_.advance();
   }
+  core_.lists.save();
+  applier_.end_job();
+}
+
+void MemberChannel::settle_state() {
+  apply_ready();
   for (const list::Node& copy : applier_.take_summed_copies())
     core_.break_if_failed(cut_off_.add(copy));
-  recovery_.advance();
-  applier_.finish();  // No row may await its rebuild in a commit: a restart would not resume it.
   core_.break_if_failed(applier_.conflicts().advance());
-  core_.lists.save();
-  applier_.end_turn();
+  assert(core_.world.turn.broken || applier_.is_settled());
+}
+
+void MemberChannel::maintain() {
+  const bool changed = std::exchange(members_changed_, false);
+  const bool carried = core_.carries();
+  own_lists_only_.advance(changed);
+  if (changed) contacts_.on_members_changed();
+  if (core_.carries() && (changed || !carried)) {
+    eraser_.look();
+    on_validity_changed();
+    adoption_.look_again();
+  }
+  fork_recovery_.repeat(false);
+  if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
+  invitations_.grant();
+  if (core_.carries()) compact();
+  recovery_.advance();
 }
 
 void MemberChannel::compact() {
@@ -113,24 +115,33 @@ void MemberChannel::compact() {
   }
   world.stats.compaction_ms_max =
       std::max(world.stats.compaction_ms_max, world.now_ms() - began_ms);
-  if (!applier_.behind()) apply_all();
 }
 
-void MemberChannel::apply_all() {
+void MemberChannel::apply_ready() {
   applier_.set_behind(false);
-  bool progress = true;
-  while (progress && !core_.world.turn.broken) {
+  while (!core_.world.turn.broken) {
     do follow_events();
     while (roles_.refresh());
     // Roles and keys must be known before data nodes are applied. A fork of this daemon's control
     // list voids grants and revocations until they are re-appended, here or by a node just
     // received.
-    progress = applier_.apply(true) || fork_recovery_.repeat(true) ||
-               (core_.membership->readable() && applier_.apply(false));
-    if (progress) on_nodes_applied();
-    if (applier_.behind()) break;
+    if (applier_.apply(true) || fork_recovery_.repeat(true) ||
+        (core_.membership->readable() && applier_.apply(false)))
+      on_nodes_applied();
+    else if (!retry_waiting())
+      break;
   }
   applier_.finish();
+}
+
+bool MemberChannel::retry_waiting() {
+  const bool changed = roles_.changed();
+  members_changed_ |= changed;
+  if (!changed && core_.world.now_ms() < retry_at_ms_) return false;
+  retry_at_ms_ = core_.world.now_ms() + kChannelRetryMs;
+  const bool waited = core_.lists.waiting() > 0;
+  if (!PTWOP_MUTANT(no_retry)) core_.lists.retry(*core_.membership);
+  return waited;
 }
 
 void MemberChannel::follow_events() {
@@ -179,6 +190,7 @@ void MemberChannel::follow_events() {
 }
 
 void MemberChannel::show() {
+  assert(!has_open_job());
   core_.lists.end_turn();
   const bool readable = core_.membership && core_.membership->readable();
   core_.view->nodes = core_.lists.count(readable);
@@ -202,6 +214,7 @@ void MemberChannel::show() {
 }
 
 void MemberChannel::publish() {
+  assert(!has_open_job());
   for (Bytes& block : writer_.take_fresh()) core_.talk.announce(std::move(block));
   core_.talk.set_partial(core_.view->first_sync);
   core_.talk.flush(core_.membership.has_value(), [this](const list::ListId& list) {
@@ -217,7 +230,7 @@ uint64_t MemberChannel::due_ms() const {
   if (core_.quarantine) return UINT64_MAX;
   const uint64_t now = core_.world.now_ms();
   const uint64_t bulk_due_ms = core_.membership ? core_.bulk.due_ms() : UINT64_MAX;
-  if (applier_.behind() || recovery_.is_busy()) return now;
+  if (applier_.behind() || recovery_.is_busy() || members_changed_) return now;
   const bool waits = core_.lists.waiting() > 0 || applier_.waits(now) || fork_recovery_.waits();
   // An overdue key repair is waiting for other admins' control nodes, so poll instead of spinning.
   const uint64_t repair_due_ms =
@@ -287,9 +300,9 @@ Imported MemberChannel::import_blocks(std::vector<Bytes> blocks) {
     core_.ok_or_break(cut_off_.take({std::move(node)}, nullptr, 0));
   };
   Imported out = arrivals_.import_blocks(
-      std::move(blocks), [this] { apply_all(); }, keep_if_cut_off);
+      std::move(blocks), [this] { apply_ready(); }, keep_if_cut_off);
   eraser_.note_imported();
-  if (!kept.empty()) apply_all();
+  if (!kept.empty()) apply_ready();
   for (const Bytes& block : kept) out.refused += !rescue_.on_imported(*unwrap_orphan(block));
   out.behind =
       applier_.behind() || (core_.carries() && !core_.quarantine && cut_off_.is_collecting());

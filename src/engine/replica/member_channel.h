@@ -87,7 +87,14 @@ class MemberChannel : public Channel {
                  [this](const list::Node& node) { return cut_off_.add(node); }};
 
  private:
-  void apply_all();
+  /// Brings the state and its conflicts up to date with the stored nodes.
+  void settle_state();
+  /// Undoes the nodes that have become invalid, and applies those that are ready.
+  void apply_ready();
+  /// Offers the waiting nodes again, if that is due. Returns true if there were any.
+  bool retry_waiting();
+  /// Writes and erases what this replica must on its own: repairs, grants and compactions.
+  void maintain();
   void compact();
   void follow_events();
 
@@ -102,6 +109,7 @@ class MemberChannel : public Channel {
       invitations_,  contacts_,
       head_queries_, [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
   uint64_t retry_at_ms_ = 0;
+  bool members_changed_ = false;  ///< Since the last `maintain`.
 };
 
 }  // namespace ptwop::engine

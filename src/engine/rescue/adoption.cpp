@@ -11,7 +11,8 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kReviewBytes = 256 << 10;
+/// Re-appending a write and committing it takes far longer than reviewing it.
+constexpr uint64_t kStepsPerAdoptedWrite = 64;
 /// A quote is permanent, and a revoked admin can sign any number of control nodes.
 constexpr size_t kQuotesMax = 64, kQuotedBytesMax = 768 << 10;
 constexpr uint64_t kPassMsMin = 1'000, kPassMsMax = 3'600'000;
@@ -43,12 +44,10 @@ uint64_t Adoption::due_ms() const {
 
 Result<void> Adoption::advance() {
   const uint64_t now = world_.now_ms();
-  if (now < due_ms() || turn_.broken) return {};
+  if (now < due_ms() || turn_.broken || world_.budget.is_spent(world_.budget.share())) return {};
   if (cursor_.empty() && std::exchange(reviewed_version_, nodes_.version()) != nodes_.version())
     interval_ms_ = 0;
-  PTWOP_TRY(const auto items, nodes_.read(cursor_, kReviewBytes));
-  for (const Bytes& item : items) digest_ += std::hash<Bytes>()(item);
-  PTWOP_TRY(std::vector<Waiting> waiting, review(items));
+  PTWOP_TRY(std::vector<Waiting> waiting, review_some(cursor_, digest_));
   for (const auto& [part, needed, totals] : waiting) {
     CutOffCount& count = next_report_[part.node.list.writer];
     count.writes += std::max<size_t>(1, writes_in(part).size());
@@ -95,10 +94,15 @@ Result<void> Adoption::end_pass() {
   return {};
 }
 
-Result<std::vector<Adoption::Waiting>> Adoption::review(const std::vector<Bytes>& items) {
+Result<std::vector<Adoption::Waiting>> Adoption::review_some(Bytes& cursor, uint64_t& digest) {
+  const Share share = world_.budget.share();
   std::vector<Waiting> all;
-  for (const Bytes& item : items) {
-    PTWOP_TRY(list::Node node, node_in_item(item));
+  do {
+    PTWOP_TRY(const auto items, nodes_.read(cursor, 0));
+    if (items.empty()) break;
+    digest += std::hash<Bytes>()(items.front());
+    world_.budget.spend_bytes(items.front().size());
+    PTWOP_TRY(list::Node node, node_in_item(items.front()));
     if (node.list.control && access::read_quotable(list::encode(node))) {
       review_quotable(node);
       continue;
@@ -106,8 +110,10 @@ Result<std::vector<Adoption::Waiting>> Adoption::review(const std::vector<Bytes>
     PTWOP_TRY(auto one, node.list.control             ? review_sums(std::move(node))
                         : will_be_summed(core_, node) ? review_summed(std::move(node))
                                                       : review(std::move(node)));
-    if (one) all.push_back(std::move(*one));
-  }
+    if (!one) continue;
+    world_.budget.spend(one->part.ops.size() * kStepsPerAdoptedWrite);
+    all.push_back(std::move(*one));
+  } while (!cursor.empty() && !world_.budget.is_spent(share));
   return all;
 }
 
@@ -277,8 +283,8 @@ void Adoption::note_kept(const Applier::Part& part, uint32_t index) {
 Result<void> Adoption::adopt(const AdoptRequest& request, Adopted& state) {
   const bool discards = request.action == AdoptRequest::Action::discard;
   writer_.close_node();
-  PTWOP_TRY(const auto items, nodes_.read(state.cursor, kReviewBytes));
-  PTWOP_TRY(std::vector<Waiting> waiting, review(items));
+  uint64_t digest = 0;
+  PTWOP_TRY(std::vector<Waiting> waiting, review_some(state.cursor, digest));
   std::erase_if(waiting,
                 [&](const Waiting& one) { return one.part.node.list.writer != request.writer; });
   if (!discards)

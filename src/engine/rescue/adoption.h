@@ -31,8 +31,9 @@ class Adoption : WritingPart {
     std::vector<uint32_t> needed = {};
     std::vector<SummedList> totals = {};  ///< If there are any, they are written instead of a copy.
   };
-  /// Returns the nodes that stay.
-  Result<std::vector<Waiting>> review(const std::vector<Bytes>& items);
+  /// Reviews the items from `cursor` on for one share, and adds their hashes to `digest`. Returns
+  /// the nodes that stay.
+  Result<std::vector<Waiting>> review_some(Bytes& cursor, uint64_t& digest);
   Result<std::optional<Waiting>> review(list::Node node);
   /// Returns the indices of the operations that an admin must re-append.
   Result<std::vector<uint32_t>> needed_in(const Applier::Part& part, bool superseded);

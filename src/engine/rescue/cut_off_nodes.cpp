@@ -20,7 +20,8 @@ void CutOffNodes::note_cut(const list::ListId& id) {
 }
 
 Result<void> CutOffNodes::collect() {
-  for (size_t bytes = 0; is_collecting() && bytes < kPieceBytes;) {
+  for (const Share share = world_.budget.share();
+       is_collecting() && !world_.budget.is_spent(share);) {
     auto& [id, next] = *to_collect_.begin();
     const ListState* list = lists_.find(id);
     if (list) next = std::min(next, list->record.held.number);
@@ -29,7 +30,7 @@ Result<void> CutOffNodes::collect() {
       continue;
     }
     PTWOP_TRY(const list::Node node, lists_.node(id, next--));
-    bytes += node.body.size() + Applier::kNodeBytes;
+    world_.budget.spend_bytes(node.body.size());
     PTWOP_CHECK(collect(*list, node));
   }
   return {};

@@ -48,6 +48,7 @@ void BlockManager::prepare() {
   pins_.release_left();
   for (const uint32_t number : pins_.due()) {
     Channel* channel = channels_.at(number);
+    if (channel && channel->has_open_job()) continue;
     if (!channel || !channel->membership() || channel->quarantine())
       // Requested again when the manifest arrives or the next root is stored.
       pins_.drop_wish(number);
@@ -73,10 +74,7 @@ void BlockManager::start_over() {
 }
 
 void BlockManager::on_state(bool was_connected) {
-  if (!world_.kubo.connected) {
-    for (const auto& [number, channel] : channels_) channel->bulk().stop();
-    return outbox_.on_offline();
-  }
+  if (!world_.kubo.connected) return outbox_.on_offline();
   if (!was_connected) {
     outbox_.on_online();
     pins_.on_online();

@@ -102,11 +102,11 @@ class Messaging {
   }
 
   /// Call after the commit. Sends the messages of the `changed` channels and of those marked by
-  /// `wake`.
+  /// `wake`. Those of a channel with an open job go out after its commit.
   void publish(const std::set<uint32_t>& changed) {
     awake_.insert(changed.begin(), changed.end());
     for (const uint32_t number : std::exchange(awake_, {}))
-      if (Channel* channel = channels_.at(number)) {
+      if (Channel* channel = channels_.at(number); channel && !channel->has_open_job()) {
         channel->publish();
         channels_.schedule(*channel);
       }

@@ -57,6 +57,7 @@ class Waiters {
     const uint64_t now = world_.now_ms();
     for (Waiter& waiter : waiters_) {
       if (waiter.left && waiter.left()) waiter.deadline_ms = now;
+      if (const Channel* its = channels_.at(waiter.channel); its && its->has_open_job()) continue;
       if (!std::exchange(waiter.fresh, false) && !changed.contains(waiter.channel) &&
           now < waiter.deadline_ms && now < waiter.ask_at_ms)
         continue;

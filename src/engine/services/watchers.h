@@ -96,6 +96,7 @@ class Watchers {
   void check_channel(uint32_t number, bool changed, uint64_t now_ms) {
     Channel* const channel = channels_.at(number);
     if (!channel) return;  // `take_lost` handles its watchers.
+    if (channel->has_open_job()) return;
     for (auto [at, end] = watchers_.equal_range(number); at != end;) {
       if (ready(at->second, *channel, now_ms)) {
         watchers_.extract(at++).mapped().done(channel->follow());

@@ -1,6 +1,7 @@
 #include "engine/turn/transaction.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "engine/common/derived.h"
@@ -11,7 +12,7 @@ Result<std::optional<Bytes>> Transaction::get(Table table, BytesView key) const 
   const Pending& pending = pending_[index(table)];
   if (const auto it = pending.find(key); it != pending.end()) return it->second;
   if (is_hidden(table, key)) return std::optional<Bytes>();
-  return store_.get(table, key);
+  return below_ ? below_->get(table, key) : store_.get(table, key);
 }
 
 bool Transaction::is_hidden(Table table, BytesView key) const {
@@ -22,14 +23,18 @@ bool Transaction::is_hidden(Table table, BytesView key) const {
 
 Result<void> Transaction::scan_stored(Table table, BytesView from, BytesView until, bool reverse,
                                       const StateStore::Visit& visit) const {
-  if (hidden_.empty()) return store_.scan(table, from, until, reverse, visit);
-  return store_.scan(table, from, until, reverse, [&](BytesView key, BytesView value) {
-    return is_hidden(table, key) || visit(key, value);
-  });
+  const auto scan_below = [&](const StateStore::Visit& its) {
+    return below_ ? below_->scan(table, from, until, reverse, its)
+                  : store_.scan(table, from, until, reverse, its);
+  };
+  if (hidden_.empty()) return scan_below(visit);
+  return scan_below(
+      [&](BytesView key, BytesView value) { return is_hidden(table, key) || visit(key, value); });
 }
 
 Result<void> Transaction::scan(Table table, BytesView from, BytesView until, bool reverse,
                                const StateStore::Visit& visit) const {
+  const Budget::NoPause no_pause(budget_);  // A commit would invalidate the iterators.
   const Pending& pending = pending_[index(table)];
   auto first = pending.lower_bound(from);
   auto last = until.empty() ? pending.end() : pending.lower_bound(until);
@@ -73,8 +78,33 @@ void Transaction::erase_prefix_now(Table table, BytesView prefix) {
   hidden_.emplace_back(table, prefix);
 }
 
-bool Transaction::empty() const {
-  return prefixes_.empty() && std::ranges::all_of(pending_, std::ranges::empty);
+void Transaction::exchange(Transaction& other, bool lies_over) {
+  pending_.swap(other.pending_);
+  prefixes_.swap(other.prefixes_);
+  hidden_.swap(other.hidden_);
+  below_ = lies_over ? &other : nullptr;
+}
+
+void Transaction::absorb(Transaction& later) {
+  for (const Change& erased : later.prefixes_) erase_prefix(erased.table, erased.key);
+  std::ranges::move(later.hidden_, std::back_inserter(hidden_));
+  for (size_t i = 0; i < kTables; ++i) {
+    Pending &ours = pending_[i], &theirs = later.pending_[i];
+    if (ours.size() <= theirs.size()) {
+      theirs.merge(ours);  // This keeps the later value of a key.
+      ours.swap(theirs);
+      continue;
+    }
+    ours.merge(theirs);
+    for (auto& [key, value] : theirs) ours[key] = std::move(value);
+  }
+  later.clear();
+}
+
+size_t Transaction::size() const {
+  size_t count = prefixes_.size();
+  for (const Pending& pending : pending_) count += pending.size();
+  return count;
 }
 
 void Transaction::clear() {
@@ -84,10 +114,9 @@ void Transaction::clear() {
 }
 
 Changes Transaction::take() {
+  const size_t count = size();
   Changes out = std::exchange(prefixes_, {});
   hidden_.clear();
-  size_t count = out.size();
-  for (const Pending& pending : pending_) count += pending.size();
   out.reserve(count);
   for (size_t i = 0; i < kTables; ++i)
     for (Pending& pending = pending_[i]; !pending.empty();) {
@@ -120,12 +149,14 @@ Result<void> Journal::note(BytesView row) {
 }
 
 Result<std::optional<Bytes>> ChannelState::get(types::Space space, BytesView key) const {
+  PTWOP_CHECK(txn_.step());
   if (keys_ && space == types::Space::state && !keys_->may_have(key)) return std::optional<Bytes>();
   return txn_.get(table_of(space), state_key(channel_, key));
 }
 
 Result<void> ChannelState::scan(types::Space space, BytesView from, BytesView until, bool reverse,
                                 const types::Visit& visit) const {
+  PTWOP_CHECK(txn_.step());
   const StateBounds bounds(channel_, from, until);
   return txn_.scan(
       table_of(space), bounds.from, bounds.until, reverse,
@@ -133,12 +164,14 @@ Result<void> ChannelState::scan(types::Space space, BytesView from, BytesView un
 }
 
 Result<void> ChannelState::put(types::Space space, BytesView key, Bytes value) {
+  PTWOP_CHECK(txn_.step());
   if (keys_ && space == types::Space::state) keys_->add(key);
   txn_.put(table_of(space), state_key(channel_, key), std::move(value));
   return journal_ && space == types::Space::state ? journal_->note(key) : Result<void>();
 }
 
 Result<void> ChannelState::erase(types::Space space, BytesView key) {
+  PTWOP_CHECK(txn_.step());
   txn_.erase(table_of(space), state_key(channel_, key));
   return journal_ && space == types::Space::state ? journal_->note(key) : Result<void>();
 }

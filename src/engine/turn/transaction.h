@@ -5,6 +5,7 @@
 #include <map>
 
 #include "engine/common/records.h"
+#include "engine/turn/budget.h"
 #include "engine/turn/key_filter.h"
 #include "types/type.h"
 
@@ -12,7 +13,9 @@ namespace ptwop::engine {
 
 class Transaction {
  public:
-  explicit Transaction(const StateStore& store) : store_(store) {}
+  /// `budget`, unless null, is charged for the accesses to a channel's state.
+  explicit Transaction(const StateStore& store, Budget* budget = nullptr)
+      : store_(store), budget_(budget) {}
 
   Result<std::optional<Bytes>> get(Table table, BytesView key) const;
   Result<void> scan(Table table, BytesView from, BytesView until, bool reverse,
@@ -28,7 +31,17 @@ class Transaction {
   /// Like erase_prefix(), but reads in the same turn no longer find the stored rows.
   void erase_prefix_now(Table table, BytesView prefix);
 
-  bool empty() const;
+  /// See Budget::step.
+  Result<void> step() const { return budget_ ? budget_->step() : Result<void>(); }
+
+  /// Exchanges the changes with those of `other`. With `lies_over`, reads then see the other's
+  /// changes below this one's.
+  void exchange(Transaction& other, bool lies_over);
+  /// Takes over the changes of `later`, as if they had been made here.
+  void absorb(Transaction& later);
+
+  size_t size() const;  ///< The number of changes.
+  bool empty() const { return size() == 0; }
   void clear();
   /// Moves it all out: what is left is empty.
   Changes take();
@@ -41,6 +54,8 @@ class Transaction {
                            const StateStore::Visit& visit) const;
 
   const StateStore& store_;
+  Budget* const budget_;
+  const Transaction* below_ = nullptr;
   std::array<Pending, kTables> pending_;
   Changes prefixes_;
   std::vector<std::pair<Table, Bytes>> hidden_;  ///< The prefixes of erase_prefix_now().

@@ -15,12 +15,12 @@
 namespace ptwop::engine {
 
 struct World {
-  World(Ports p, access::Identity identity)
-      : ports(std::move(p)), me(std::move(identity)), turn(ports.store) {}
+  World(Ports p, access::Identity identity) : ports(std::move(p)), me(std::move(identity)) {}
 
   Ports ports;
   access::Identity me;
-  Turn turn;
+  Budget budget{ports.clock, ports.share};
+  Turn turn{ports.store, budget};
   EngineStats stats;
   KuboState kubo;
   Contact own_contact;  ///< Of our Kubo when it was last available.
@@ -33,8 +33,7 @@ struct World {
   const uint64_t started_ms = now_ms();
   /// The sub-millisecond part of timestamps. Chosen randomly at each start, from 1 to 2^14.
   uint64_t stamp_tail = 1;
-  uint64_t tickets = 0;   ///< The last request ID passed to BlockStore::put.
-  uint64_t refusals = 0;  ///< The total of all counts in `stats.refused`.
+  uint64_t tickets = 0;  ///< The last request ID passed to BlockStore::put.
   uint32_t next_number = 1;
   /// Set when a damaged node was repaired, so that caches derived from it are cleared.
   bool mended = false;
@@ -58,6 +57,12 @@ struct World {
     return next_number++;
   }
 
+  /// Asks the store to free the space of rows that the current transaction erases or replaces.
+  void reclaim(Table table, Bytes prefix) {
+    turn.at_commit.emplace_back(
+        [this, table, prefix = std::move(prefix)] { ports.store.reclaim(table, prefix); });
+  }
+
   uint64_t random() const { return read_be64(ports.entropy.bytes(8)); }
   uint64_t now_ms() const { return ports.clock.mono_ms(); }
   uint64_t wall_ms() const { return ports.clock.wall_ms(); }
@@ -68,7 +73,7 @@ struct World {
   }
   void refuse(const char* kind) {
     ++stats.refused[kind];
-    ++refusals;
+    ++turn.refusals;
   }
 };
 

@@ -171,6 +171,7 @@ class Alone : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, Ent
     return out;
   }
   uint64_t refused(const std::string& kind) {
+    engine->turn();
     const auto stats = engine->stats();
     const auto it = stats.refused.find(kind);
     return it == stats.refused.end() ? 0 : it->second;

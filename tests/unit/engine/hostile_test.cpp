@@ -47,6 +47,7 @@ struct Stage {
   }
 
   uint64_t refused(const std::string& kind) {
+    net[1]->turn();
     const auto stats = net[1]->stats();
     const auto it = stats.refused.find(kind);
     return it == stats.refused.end() ? 0 : it->second;

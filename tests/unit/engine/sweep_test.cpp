@@ -369,6 +369,7 @@ TEST_CASE("purge: a junior admin need not wait for the senior one") {
   SUBCASE("which is offline") { net[0].set_online(false); }
   SUBCASE("which purges too") {
     net[0]->purge("c", kOneMinuteMs, [](const auto& purged) { CHECK(purged->done); });
+    net[0]->turn();
     net.run_ms(1);
   }
   CHECK(net.purge(1, 5'000)->done);

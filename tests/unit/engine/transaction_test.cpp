@@ -101,3 +101,42 @@ TEST_CASE("rows of a state that are erased by prefix are gone in the same turn")
     REQUIRE(store.commit(txn.take(), true));
   }
 }
+
+TEST_CASE("a job's changes lie over the turn's, and replace them when the job ends") {
+  constexpr auto kTable = engine::Table::index;
+  const auto rows_of = [&](const auto& reader) {
+    std::string all;
+    REQUIRE(reader.scan(kTable, {}, {}, false, [&](BytesView key, BytesView value) {
+      CHECK(**reader.get(kTable, key) == value);
+      all.append(key).append("=").append(value).append(" ");
+      return true;
+    }));
+    return all;
+  };
+  // The smaller set of changes is merged into the larger one.
+  for (const bool turn_is_larger : {false, true}) {
+    test::MemoryStore store;
+    engine::Transaction txn(store), job(store);
+    for (const char* const key : {"a", "b", "p1"}) txn.put(kTable, key, "stored");
+    REQUIRE(store.commit(txn.take(), true));
+    for (const char* const key : {"b", "c", "d", "p2"}) txn.put(kTable, key, "turn");
+    for (char last = '0'; turn_is_larger && last <= '9'; ++last)
+      txn.erase(kTable, Bytes{'x', last});
+
+    txn.exchange(job, true);
+    txn.put(kTable, "c", "job");
+    txn.erase(kTable, "d");
+    txn.erase_prefix_now(kTable, "p");
+    txn.put(kTable, "p3", "job");
+    const std::string expected = "a=stored b=turn c=job p3=job ";
+    CHECK(rows_of(txn) == expected);
+    txn.exchange(job, false);
+    CHECK(rows_of(txn) == "a=stored b=turn c=turn d=turn p1=stored p2=turn ");
+
+    txn.absorb(job);
+    CHECK(job.empty());
+    CHECK(rows_of(txn) == expected);
+    REQUIRE(store.commit(txn.take(), true));
+    CHECK(rows_of(store) == expected);
+  }
+}

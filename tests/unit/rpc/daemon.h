@@ -190,7 +190,8 @@ class Daemon : public Backing {
       : Backing(blocks),
         engine_thread([this] {
           engine.tick();
-          engine.turn();
+          do engine.turn();
+          while (engine.has_queued_requests());
         }),
         reader_thread([] {}),
         files_thread([] {}),
