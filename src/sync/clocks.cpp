@@ -27,6 +27,7 @@ bool is_erased(const Held& held) { return held.compacted == held.position.number
 void add_roots(ClockMessage& clock, const Replicator::RootOf& root_of) {
   size_t bytes = 0;
   for (const ClockEntry& entry : clock.entries) {
+    if (clock.roots.size() == kRootsMax) break;
     if (!entry.root) continue;
     Bytes root = root_of(entry.at.list);
     if (bytes + root.size() > kRootsBytesMax || ipld::Cid::of(root) != entry.root) continue;

@@ -551,6 +551,21 @@ TEST_CASE_FIXTURE(Stage, "who has nothing and asks gets the roots along with the
   CHECK(roots({{{id(1), {1, 10}}, 0}}, true).empty());
 }
 
+TEST_CASE_FIXTURE(Stage, "a clock of own lists has no more roots than a receiver accepts") {
+  const Bytes root = "root";
+  r.set_carries(false);
+  for (uint8_t list = 1; list <= sync::kRootsMax + 1; ++list)
+    holdings[id(list)] = {{9, 90}, 0, 9, ipld::Cid::of(root)};
+  sync::ClockMessage body, answer;
+  body.ask = true;
+  const Message m = message(2, body);
+  REQUIRE(r.admit(m, true, now, now));
+  r.on_clock(m, true, now, now);
+  r.fill(answer, now, [&](const list::ListId&) { return root; });
+  CHECK(answer.entries.size() == sync::kRootsMax + 1);
+  CHECK(answer.roots.size() == sync::kRootsMax);
+}
+
 TEST_CASE_FIXTURE(Stage,
                   "the last nodes under a root that is being fetched are not requested too") {
   sync::ClockMessage body;
