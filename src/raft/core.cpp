@@ -1,5 +1,17 @@
+// These invariants are asserted. They hold for any stored state, and for any message that decode()
+// accepts:
+//   1. A replica votes for at most one candidate per term, and never while its log is lost.
+//   2. A follower never returns to an earlier term.
+//   3. Only a leader creates entries. Only a follower truncates, and never a committed entry.
+//   4. The log has no gaps, and a follower appends no entry after one of a later term.
+//   5. A commit covers only entries that are in the log. A leader commits what a quorum has.
+//
+// Other properties of Raft are not asserted, because input can break them. Damaged state can have a
+// commit index outside the log, or a term below that of the last entry. A voter that starts from an
+// old image can cause two leaders in one term, or a leader that lacks committed entries.
 #include "raft/core.h"
 
+#include <cassert>
 #include <functional>
 #include <tuple>
 
@@ -123,6 +135,7 @@ void Core::tick() {
 // --- elections -----------------------------------------------------------------------------------
 
 void Core::become_follower(uint64_t term, std::optional<Id> leader) {
+  assert(term >= persistent_.term || PTWOP_MUTANT(any_term));
   if (term > persistent_.term) persistent_ = {term, {}};
   role_ = Role::follower;
   leader_ = leader;
@@ -174,6 +187,10 @@ void Core::on_request_vote(const Message& m) {
       std::tie(m.at, m.from) > std::tuple(log_.last(), me_))
     become_follower(persistent_.term, {});
   if (!grants || m.pre_vote) return;
+  assert(m.term == persistent_.term || PTWOP_MUTANT(any_term));
+  assert(!persistent_.voted || persistent_.voted == m.from);
+  assert(!lost_log_ && !outdated());
+  assert(m.at >= log_.last() || PTWOP_MUTANT(votes_for_shorter));
   elapsed_ = 0;
   persistent_.voted = m.from;
 }
@@ -188,6 +205,8 @@ void Core::on_vote(const Message& m) {
 }
 
 void Core::count_votes() {
+  assert(role_ == Role::candidate && !lost_log_);
+  assert(pre_vote_ || persistent_.voted == me_);
   const auto majority = static_cast<ptrdiff_t>(members_.voters.size() / 2 + 1);
   const auto yes = std::ranges::count_if(votes_, [](const auto& vote) { return vote.second; });
   if (yes >= majority)
@@ -263,6 +282,7 @@ bool Core::change(Members members, uint64_t time_ms) {
 }
 
 void Core::append(Entry entry) {
+  assert(role_ == Role::leader && leader_ == me_ && !lost_log_);
   entry.at = {persistent_.term, log_.last_index() + 1};
   entry.time_ms = std::max(entry.time_ms, log_.last_time_ms());
   changed_from_ = std::min(changed_from_.value_or(entry.at.index), entry.at.index);
@@ -315,6 +335,7 @@ void Core::receive(Message m) {
 }
 
 void Core::on_append(Message& m) {
+  assert(role_ == Role::follower && leader_ == m.from);
   const auto respond = [&](const Point& at, bool refused) {
     send({.kind = Message::Kind::append_response,
           .to = m.from,
@@ -333,11 +354,14 @@ void Core::on_append(Message& m) {
   }
   for (Entry& entry : m.entries) {
     if (log_.has(entry.at)) continue;
+    assert(entry.at.index > committed_ && entry.at.index > log_.base().index);
     if (entry.at.index <= log_.last_index()) log_.truncate(entry.at.index - 1);
+    assert(entry.at.index == log_.last_index() + 1 && entry.at.term >= log_.last().term);
     changed_from_ = std::min(changed_from_.value_or(entry.at.index), entry.at.index);
     log_.append(std::move(entry));
   }
   const uint64_t here = m.at.index + m.entries.size();
+  assert(log_.term(here).has_value());
   committed_ = std::max(committed_, std::min(m.committed, here));
   if (!m.commit_only) respond({0, here}, false);
 }
@@ -394,11 +418,19 @@ void Core::on_append_response(const Message& m) {
 
 void Core::advance_commit() {
   const uint64_t index = majority(log_.last_index(), [](const Peer& peer) { return peer.counted; });
-  if (index > committed_ && log_.term(index) == persistent_.term) committed_ = index;
+  if (index <= committed_ || log_.term(index) != persistent_.term) return;
+  [[maybe_unused]] const auto has_entry = [&](const Id& id) {
+    const auto peer = peers_.find(id);
+    return is_me(id) || (peer != peers_.end() && peer->second.match >= index);
+  };
+  assert(role_ == Role::leader);
+  assert(2 * std::ranges::count_if(members_.voters, has_entry) > std::ssize(members_.voters));
+  committed_ = index;
 }
 
 void Core::apply(std::vector<Entry>& out) {
   while (applied_ < committed_) {
+    assert(committed_ <= log_.last_index());
     const Entry& entry = log_.at(++applied_);
     if (entry.kind == Entry::Kind::members) members_ = entry.members;
     out.push_back(entry);
@@ -581,6 +613,8 @@ Output Core::take(bool flush_commit) {
     for (auto& [id, peer] : peers_) send_to(id, peer, flush_commit);
     heartbeat_due_ = false;
   }
+  assert(persistent_.term != last_persisted_.term || !last_persisted_.voted ||
+         persistent_.voted == last_persisted_.voted);
   out.must_persist = persistent_ != last_persisted_ || lost_log_ != persisted_lost_log_;
   persisted_lost_log_ = lost_log_;
   last_persisted_ = persistent_;

@@ -1,5 +1,6 @@
 // What replicas tell each other of what they hold, and when.
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "base/mutant.h"
@@ -34,6 +35,23 @@ void add_roots(ClockMessage& clock, const Replicator::RootOf& root_of) {
     bytes += root.size();
     clock.roots.push_back(std::move(root));
   }
+}
+
+/// Asserts what receivers rely on. The values within a `Held` come from stored data, which may be
+/// damaged, so they are only compared.
+void assert_sendable(const ClockMessage& clock, const Holdings& holdings) {
+  assert(clock.entries.size() <= kClockEntriesMax && clock.roots.size() <= kRootsMax);
+  std::set<list::ListId> named;
+  for (const ClockEntry& entry : clock.entries) {
+    // A peer takes an entry as a receipt for the nodes up to its position.
+    [[maybe_unused]] const auto held = holdings.find(entry.at.list);
+    assert(held != holdings.end());
+    assert(entry.at.position == held->second.position && entry.cut == held->second.cut);
+    named.insert(entry.at.list);
+  }
+  assert(named.size() == clock.entries.size());
+  // Without a digest, a list that is not named is taken to be missing.
+  assert(clock.digest || named.size() == holdings.size());
 }
 
 }  // namespace
@@ -238,6 +256,7 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
     if (for_newcomer) add_roots(clock, root_of);
     tell_.clear();
     changed_.clear();
+    assert_sendable(clock, holdings_);
     return;
   }
   clock.digest = digest_of(holdings_);
@@ -265,6 +284,7 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
       add(*it);
   changed_.clear();
   if (!tell_.empty()) clock_within(now_ms, kClockGapMs);
+  assert_sendable(clock, holdings_);
 }
 
 // A replica that is alone keeps the short interval. That costs nothing, and finds a peer that the

@@ -432,3 +432,60 @@ TEST_CASE("who follows cannot take all terms from the others") {
       {.kind = Message::Kind::follow, .from = id(2), .to = id(1), .term = UINT64_MAX});
   CHECK(group.at(1).next_era(0) > group.at(1).persistent().term);
 }
+
+// An assertion would abort the program.
+TEST_CASE("wrong messages and inconsistent stored state trip no assertion") {
+  size_t leaders = 0, committed = 0;
+  for (uint64_t seed = 1; seed <= 2000; ++seed) {
+    Jitter jitter(seed);
+    const auto below = [&](uint64_t limit) { return jitter.next() % limit; };
+    const auto members = [&] {
+      Members drawn;
+      for (size_t i = 1; i <= 3; ++i) (below(4) ? drawn.voters : drawn.learners).push_back(id(i));
+      return drawn;
+    };
+    const auto entries = [&](uint64_t after, uint64_t term) {
+      std::vector<Entry> drawn(below(4));
+      for (Entry& entry : drawn) {
+        entry.at = {term + below(3), ++after};
+        if (below(4) == 0) entry = {entry.at, 0, Entry::Kind::members, {}, members()};
+      }
+      return drawn;
+    };
+    const Point base{below(4), below(4)};
+    Core core({.me = id(1),
+               .persistent = {below(4), below(2) ? std::optional(id(1 + below(3))) : std::nullopt},
+               .members = members(),
+               .applied = base.index + below(6),
+               .log = Log(base, 0, entries(base.index, 0)),
+               .seed = seed,
+               .lost_log = below(4) == 0});
+    for (int step = 0; step < 100; ++step) {
+      const uint64_t term = core.persistent().term;
+      Message m{.kind = static_cast<Message::Kind>(below(uint64_t(Message::Kind::redirect) + 1)),
+                .term = below(100) ? term + below(3) - (term > 0) : core.next_era(0),
+                .at = below(2) ? core.log().last() : Point{below(term + 2), below(12)},
+                .committed = below(12),
+                .refused = below(4) == 0,
+                .pre_vote = below(4) == 0,
+                .forced = below(2) == 0,
+                .lost_log = below(4) == 0,
+                .number = below(3)};
+      if (below(2)) m.entries = entries(m.at.index, m.at.term);
+      if (auto received = decode(encode(m))) {
+        received->from = id(1 + below(4));
+        core.receive(std::move(*received));
+      }
+      if (below(30) == 0) core.restore(m.at, 0, members());
+      if (below(30) == 0) core.commit_all();
+      if (below(10) == 0) core.forget(below(12));
+      if (below(10) == 0) core.campaign();
+      (void)core.propose("x", 0);
+      core.tick();
+      if (below(2)) committed += core.take().committed.size();
+      leaders += core.is_leader();
+    }
+  }
+  CHECK(leaders > 0);
+  CHECK(committed > 0);
+}
