@@ -1,5 +1,6 @@
 #include "engine/common/derived.h"
 
+#include "base/json_lazy.h"
 #include "engine/common/records.h"
 #include "ipld/dag_cbor.h"
 
@@ -29,6 +30,17 @@ Bytes derived_note_key(uint32_t channel, BytesView key) {
 
 Bytes journal_key(uint32_t channel, uint64_t number) {
   return state_key(channel, "Dj") + be64(number);
+}
+
+ResponseContent content_of(const types::OpResult& response) {
+  if (!response.id || !response.id->starts_with('{')) return ResponseContent::no_rows;
+  const auto whole = json::parse_lazy(*response.id + R"("at":null})");
+  if (!whole) return ResponseContent::unreadable;
+  if (const json::Value* const results = whole->find("results"))
+    for (const json::Value& result : json::Items(*results))
+      for (const json::Member& member : json::Members(result))
+        if (member.name == "rows" && json::count(member.value) > 0) return ResponseContent::rows;
+  return ResponseContent::no_rows;
 }
 
 Bytes encode(const DerivedHead& head) {

@@ -61,6 +61,16 @@ struct RowCommit {
   types::OpResult response;      ///< Recorded under that key (request_key()).
 };
 
+/// What the stored response to a request holds (RowCommit::response).
+enum class ResponseContent : uint8_t {
+  no_rows,     ///< Only counts, the mark of a failure, or nothing.
+  rows,        ///< A statement returned at least one row.
+  unreadable,  ///< It may hold rows.
+};
+/// The stored text is a JSON object without its last member and closing brace. It must be decoded,
+/// because released daemons refuse a RequestRecord with another field.
+ResponseContent content_of(const types::OpResult& response);
+
 inline constexpr BytesView kJournalEndRow = "De";
 /// The key of the note that has the SHA-256 of the row Meta::own_schema, once the pages follow it.
 inline constexpr char kSchemaNote = 's';

@@ -145,9 +145,9 @@ void DerivedStore::purge(uint64_t purged_ms) {
   discard(std::move(head));
   const auto drop_rows = [this](BytesView key, BytesView row) -> Result<void> {
     PTWOP_TRY(RequestRecord record, decode_request(row));
-    std::optional<std::string>& response = record.written.result.id;
-    if (!response || response->find(R"("rows":[[)") == std::string::npos) return {};
-    response->clear();
+    types::OpResult& response = record.written.result;
+    if (content_of(response) == ResponseContent::no_rows) return {};
+    response.id = "";
     turn_.txn.put(Table::meta, Bytes(key), encode(record));
     return {};
   };

@@ -220,6 +220,8 @@ TEST_CASE("a purge leaves no trace of deleted rows in the pages") {
   shop.sync();
   const std::vector<std::string> deletion = {"DELETE FROM t WHERE a = 'secret' RETURNING a"};
   CHECK(mentions(must(shop.exec(kTill, deletion, {}, "key")), "secret"));
+  const std::vector<std::string> no_match = {"DELETE FROM t WHERE a = 'none' RETURNING a"};
+  const std::string without_rows = must(shop.exec(kTill, no_match, {}, "other key"));
   shop.sync();
   const auto count = [&](size_t i, std::string_view word) {
     const Bytes prefix = engine::derived_pages_prefix(shop.channel(i)->number);
@@ -240,6 +242,7 @@ TEST_CASE("a purge leaves no trace of deleted rows in the pages") {
   shop[kTill]->turn();
   shop.run_ms(60'000);
   CHECK(mentions(shop.exec(kTill, deletion, {}, "key").error().message, "purged"));
+  CHECK(must(shop.exec(kTill, no_match, {}, "other key")) == without_rows);
   for (const size_t i : {kTill, kVan}) {
     CHECK(count(i, "secret") == 0);
     CHECK(count(i, "public") > 0);  // It was derived again without a query.
