@@ -70,7 +70,7 @@ DiskMonitor::DiskMonitor(const store::DataFolder& folder) : folder_(folder) {
 
 rpc::DiskStatus DiskMonitor::status() const {
   rpc::DiskStatus out{.is_deleted = folder_.is_gone(), .denied = denied_file().value_or("")};
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   out.repair = repair_;
   for (const auto& [name, cause] : damage_) out.damage.push_back(cause);
   return out;
@@ -93,19 +93,19 @@ Result<void> DiskMonitor::check_accessible() const {
 }
 
 void DiskMonitor::set_repair(rpc::RepairStatus repair) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   repair_ = std::move(repair);
 }
 
 uint64_t DiskMonitor::next_repair_pause_ms() {
   constexpr uint64_t kPauseMsMin = 5'000, kPauseMsMax = 86'400'000;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return std::exchange(repair_pause_ms_,
                        std::clamp(2 * repair_pause_ms_, kPauseMsMin, kPauseMsMax));
 }
 
 bool DiskMonitor::set_damage(const std::string& name, const std::string& cause) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (cause.empty()) return damage_.erase(name) > 0;
   // RocksDB's messages can quote damaged bytes.
   const std::string text = valid_utf8(cause) ? cause : name + " cannot be read";

@@ -2,9 +2,9 @@
 // restart of the daemon that a repair needs. Safe from any thread.
 #pragma once
 #include <map>
-#include <mutex>
 
 #include "access/identity.h"
+#include "base/mutex.h"
 #include "rpc/disk.h"
 #include "store/rocks_store.h"
 
@@ -48,10 +48,11 @@ class DiskMonitor {
   const store::DataFolder& folder_;
   /// A private key gets no spare copy on the disk.
   std::optional<access::Secret> identity_file_;
-  mutable std::mutex mutex_;
-  std::map<std::string, std::string> damage_;  ///< The cause, by file name.
-  std::optional<rpc::RepairStatus> repair_;
-  uint64_t repair_pause_ms_ = 0;
+  mutable Mutex mutex_;
+  /// The cause, by file name.
+  std::map<std::string, std::string> damage_ PTWOP_GUARDED_BY(mutex_);
+  std::optional<rpc::RepairStatus> repair_ PTWOP_GUARDED_BY(mutex_);
+  uint64_t repair_pause_ms_ PTWOP_GUARDED_BY(mutex_) = 0;
 };
 
 /// Restores a damaged FORMAT file from its spare copy. Returns false if there was nothing to do.

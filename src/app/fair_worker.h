@@ -3,11 +3,11 @@
 #pragma once
 #include <algorithm>
 #include <deque>
-#include <mutex>
 #include <string>
 #include <unordered_map>
 
 #include "app/worker.h"
+#include "base/mutex.h"
 
 namespace ptwop::app {
 
@@ -17,7 +17,7 @@ class FairWorker {
 
   /// From any thread. After stop() the job is destroyed without being run.
   void run(const std::string& client, Worker::Job job) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (stopping_) return;
     std::deque<Worker::Job>& own = jobs_[client];
     if (own.empty()) turns_.push_back(client);
@@ -28,7 +28,7 @@ class FairWorker {
   /// Runs the waiting jobs, then ends the thread.
   void stop() {
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       stopping_ = true;
     }
     worker_.stop();
@@ -36,7 +36,7 @@ class FairWorker {
 
  private:
   Worker::Job take_next() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto own = jobs_.find(turns_.front());
     turns_.pop_front();
     Worker::Job job = std::move(own->second.front());
@@ -48,10 +48,11 @@ class FairWorker {
     return job;
   }
 
-  std::mutex mutex_;
-  std::unordered_map<std::string, std::deque<Worker::Job>> jobs_;
-  std::deque<std::string> turns_;  ///< The keys of `jobs_`, the next client first.
-  bool stopping_ = false;
+  Mutex mutex_;
+  std::unordered_map<std::string, std::deque<Worker::Job>> jobs_ PTWOP_GUARDED_BY(mutex_);
+  /// The keys of `jobs_`, the next client first.
+  std::deque<std::string> turns_ PTWOP_GUARDED_BY(mutex_);
+  bool stopping_ PTWOP_GUARDED_BY(mutex_) = false;
   Worker worker_;  ///< Last, so that its thread ends before the other members are destroyed.
 };
 

@@ -6,16 +6,16 @@
 
 #include <cerrno>
 #include <filesystem>
-#include <mutex>
 
 #include "base/files.h"
 #include "base/log.h"
+#include "base/mutex.h"
 
 namespace ptwop::files {
 namespace {
 
 /// Keeps a check from creating the spare of a file that is being replaced.
-std::mutex spare_mutex;
+Mutex spare_mutex;
 
 std::string spare_path(const std::string& path) { return path + ".spare"; }
 
@@ -55,7 +55,7 @@ Result<void> write_unsynced(const std::string& path, BytesView bytes) {
 }
 
 Result<void> replace(const std::string& path, BytesView bytes) {
-  const std::lock_guard lock(spare_mutex);
+  const MutexLock lock(spare_mutex);
   PTWOP_TRY(auto file, NewFile::make(path));
   PTWOP_CHECK(file.write(bytes));
   // A spare that is about to replace its damaged file stays: it is the only good copy.
@@ -71,7 +71,7 @@ Result<void> remove_spare(const std::string& path) {
 }
 
 std::optional<Bytes> spare_if_damaged(const std::string& path) {
-  const std::lock_guard lock(spare_mutex);
+  const MutexLock lock(spare_mutex);
   const auto content = read_all(path);
   auto spare = read_spare(path);
   // On a full disk, the next check tries again.

@@ -39,7 +39,7 @@ Result<AccessToken> token_from(const json::Value& stored) {
 }  // namespace
 
 Result<void> AccessTokens::open(std::string path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const Error damaged = fail(Code::corrupt, "{} is damaged: make new tokens", path);
   PTWOP_TRY(const json::Value all, file_.read(std::move(path), damaged));
   for (const json::Value& stored : all.items) {
@@ -70,7 +70,7 @@ Result<void> AccessTokens::save(ByHash tokens) {
 }
 
 Result<std::string> AccessTokens::add(AccessToken token) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& [hash, other] : by_hash_)
     if (other->name == token.name)
       return fail(Code::exists,
@@ -95,7 +95,7 @@ std::string AccessTokens::put(ByHash& tokens, AccessToken token) {
 }
 
 std::optional<std::string> AccessTokens::exchange(std::string_view secret, uint64_t wall_ms) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::erase_if(by_hash_, [&](const auto& item) {
     return !item.second->persistent && !item.second->valid(wall_ms);
   });
@@ -109,7 +109,7 @@ std::optional<std::string> AccessTokens::exchange(std::string_view secret, uint6
 }
 
 Result<void> AccessTokens::remove(std::string_view name) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found =
       std::ranges::find_if(by_hash_, [&](const auto& item) { return item.second->name == name; });
   if (found == by_hash_.end())
@@ -123,7 +123,7 @@ Result<void> AccessTokens::remove(std::string_view name) {
 }
 
 std::vector<AccessToken> AccessTokens::all() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<AccessToken> out;
   for (const auto& [hash, token] : by_hash_) out.push_back(*token);
   std::ranges::sort(out, {}, &AccessToken::name);
@@ -133,7 +133,7 @@ std::vector<AccessToken> AccessTokens::all() const {
 std::shared_ptr<const AccessToken> AccessTokens::find(std::string_view secret,
                                                       uint64_t wall_ms) const {
   const Bytes hash = hash_of(secret);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   auto found = by_hash_.find(hash);
   if (found == by_hash_.end()) found = by_hash_.find(hash + kConfinedMark);
   return found != by_hash_.end() && found->second->valid(wall_ms) && !found->second->once

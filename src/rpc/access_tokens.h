@@ -5,13 +5,13 @@
 #include <atomic>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/clock.h"
+#include "base/mutex.h"
 #include "base/result.h"
 #include "rpc/json_file.h"
 #include "rpc/method.h"
@@ -64,13 +64,13 @@ class AccessTokens {
 
  private:
   using ByHash = std::map<std::string, std::shared_ptr<const AccessToken>, std::less<>>;
-  /// Writes `tokens` to the file, then makes them the current set. The caller must hold `mutex_`.
-  Result<void> save(ByHash tokens);
+  /// Writes `tokens` to the file, then makes them the current set.
+  Result<void> save(ByHash tokens) PTWOP_REQUIRES(mutex_);
   static std::string put(ByHash& tokens, AccessToken token);
 
-  mutable std::mutex mutex_;
-  JsonFile file_;
-  ByHash by_hash_;
+  mutable Mutex mutex_;
+  JsonFile file_ PTWOP_GUARDED_BY(mutex_);
+  ByHash by_hash_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::rpc

@@ -45,13 +45,13 @@ Error rate_limited(std::string_view why, uint64_t retry_ms, std::string_view lim
 }
 
 Result<void> Allowances::read(const VisitorLimits& limits, const std::string& client) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return charge_rate(readers_.use(client).full_at_ms, limits.read_rate, clock_.mono_ms(),
                      "read_rate", "reads per minute from one client address");
 }
 
 Result<void> Allowances::attempt(const VisitorLimits& limits, const std::string& client) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return charge_rate(clients_.use(client).full_at_ms, limits.client_rate, clock_.mono_ms(),
                      "client_rate",
                      "records per minute from one client address. Nothing was written");
@@ -90,7 +90,7 @@ Result<void> Allowances::fits(const VisitorLimits& limits, const Cost& cost) {
 }
 
 Result<bool> Allowances::spend(const VisitorLimits& limits, const Cost& cost) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   PTWOP_CHECK(fits(limits, cost));
   const uint64_t today = clock_.wall_ms() / kUtcDayMs;
   Account& author = authors_.use(cost.author);
@@ -103,7 +103,7 @@ Result<bool> Allowances::spend(const VisitorLimits& limits, const Cost& cost) {
 }
 
 Allowances::Usage Allowances::usage(const VisitorLimits& limits) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const uint64_t bytes = total_.on(clock_.wall_ms() / kUtcDayMs);
   return {bytes, bytes > 0 && bytes + refused_bytes_ > limits.total_bytes};
 }

@@ -2,13 +2,13 @@
 #pragma once
 #include <array>
 #include <cstdint>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
 
 #include "base/clock.h"
+#include "base/mutex.h"
 #include "base/result.h"
 
 namespace ptwop::rpc {
@@ -68,7 +68,7 @@ class Allowances {
   /// Checks that the record would fit, and uses up nothing. So its author need not be verified yet.
   /// Errors: too_large, rate_limited.
   Result<void> check(const VisitorLimits& limits, const Cost& cost) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return fits(limits, cost);
   }
   /// Like check(), but uses up the allowances. Call it only for a verified record that is about to
@@ -78,7 +78,7 @@ class Allowances {
   Usage usage(const VisitorLimits& limits) const;
   /// The daily total, rounded up so that it rarely changes and a restart never lowers it.
   Daily to_save() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return to_save_;
   }
 
@@ -104,14 +104,17 @@ class Allowances {
    private:
     std::unordered_map<std::string, Account> recent_, older_;
   };
-  /// The caller must hold `mutex_`.
-  Result<void> fits(const VisitorLimits& limits, const Cost& cost);
+  Result<void> fits(const VisitorLimits& limits, const Cost& cost) PTWOP_REQUIRES(mutex_);
 
   const Clock& clock_;
-  mutable std::mutex mutex_;
-  Accounts authors_, clients_, readers_;
-  Daily total_, to_save_;
-  uint64_t refused_bytes_ = 1;  ///< The size of the last record that exceeded the total.
+  mutable Mutex mutex_;
+  Accounts authors_ PTWOP_GUARDED_BY(mutex_);
+  Accounts clients_ PTWOP_GUARDED_BY(mutex_);
+  Accounts readers_ PTWOP_GUARDED_BY(mutex_);
+  Daily total_ PTWOP_GUARDED_BY(mutex_);
+  Daily to_save_ PTWOP_GUARDED_BY(mutex_);
+  /// The size of the last record that exceeded the total.
+  uint64_t refused_bytes_ PTWOP_GUARDED_BY(mutex_) = 1;
 };
 
 }  // namespace ptwop::rpc

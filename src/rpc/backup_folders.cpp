@@ -85,7 +85,7 @@ void write_backup_folder(json::Writer& w, const BackupFolder& folder) {
 }
 
 Result<void> BackupFolders::load(std::string path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const Error damaged = fail(Code::corrupt, "{} is damaged: back up again", path);
   PTWOP_TRY(const json::Value stored, file_.read(std::move(path), damaged));
   for (const json::Value& one : stored.items)
@@ -95,7 +95,7 @@ Result<void> BackupFolders::load(std::string path) {
 }
 
 bool BackupFolders::record(const Attempt& attempt) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const bool has_vanished = add_attempt(folders_, attempt);
   if (const auto saved = file_.write(text_of(folders_)); !saved)
     log::warn("app", "cannot save the outcome of a backup", {{"why", saved.error().message}});
@@ -103,14 +103,14 @@ bool BackupFolders::record(const Attempt& attempt) {
 }
 
 std::string BackupFolders::text_after(const Attempt& attempt) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ByPath after = folders_;
   add_attempt(after, attempt);
   return text_of(after);
 }
 
 Result<void> BackupFolders::dismiss(const std::string& path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ByPath rest = folders_;
   if (rest.erase(normal_path(path)) == 0)
     return fail(Code::not_found, "{} is not a known backup folder. ptwopctl status lists them.",

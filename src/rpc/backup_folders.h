@@ -1,10 +1,10 @@
 // Remembers how the backups into each folder have ended. Safe from any thread.
 #pragma once
 #include <map>
-#include <mutex>
 #include <optional>
 #include <vector>
 
+#include "base/mutex.h"
 #include "rpc/json_file.h"
 
 namespace ptwop::rpc {
@@ -29,7 +29,7 @@ class BackupFolders {
  public:
   Result<void> load(std::string path);
   std::vector<BackupFolder> all() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     std::vector<BackupFolder> out;
     out.reserve(folders_.size());
     for (const auto& [path, folder] : folders_) out.push_back(folder);
@@ -52,9 +52,9 @@ class BackupFolders {
   Result<void> dismiss(const std::string& path);
 
  private:
-  mutable std::mutex mutex_;
-  JsonFile file_;
-  std::map<std::string, BackupFolder> folders_;
+  mutable Mutex mutex_;
+  JsonFile file_ PTWOP_GUARDED_BY(mutex_);
+  std::map<std::string, BackupFolder> folders_ PTWOP_GUARDED_BY(mutex_);
 };
 
 /// Writes the members of a folder, as in the file and in the result of system.health.

@@ -10,7 +10,7 @@ constexpr size_t kMemberNamesMax = 10'000;
 }  // namespace
 
 Result<void> MemberNames::load(std::string path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const Error damaged = fail(Code::corrupt, "{} is damaged: run ptwopctl member name again", path);
   PTWOP_TRY(const json::Value stored, file_.read(std::move(path), damaged));
   DidByName loaded;
@@ -40,7 +40,7 @@ Result<void> MemberNames::set(const std::string& did, const std::string& name) {
   for (const auto& [its_name, its_did] : names) w.object_of("name", its_name, "did", its_did);
   w.end_array();
   PTWOP_CHECK(file_.write(text));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   names_ = std::move(names);
   return {};
 }

@@ -1,9 +1,9 @@
 // Local names for identities. They are stored in a file in the data folder, and never replicated.
 #pragma once
 #include <map>
-#include <mutex>
 #include <string>
 
+#include "base/mutex.h"
 #include "base/result.h"
 #include "rpc/json_file.h"
 
@@ -21,14 +21,14 @@ class MemberNames {
   /// only. Errors: exists, too_large, or an I/O error; nothing changes then.
   Result<void> set(const std::string& did, const std::string& name);
   DidByName all() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return names_;
   }
 
  private:
-  mutable std::mutex mutex_;
-  JsonFile file_;
-  DidByName names_;
+  mutable Mutex mutex_;
+  JsonFile file_;  ///< Belongs to the files' thread once it is loaded.
+  DidByName names_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::rpc

@@ -34,7 +34,7 @@ OpeningRef stored_opening(const json::Value& stored, const Clock& clock) {
 }  // namespace
 
 Result<void> Openings::load(std::string path, const Clock& clock) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const Error damaged = fail(Code::corrupt, "{} is damaged: run ptwopctl gateway open again", path);
   PTWOP_TRY(const json::Value all, file_.read(std::move(path), damaged));
   std::map<std::string, OpeningRef> loaded;
@@ -51,7 +51,7 @@ Result<void> Openings::save() const {
   std::string text;
   json::Writer w(text);
   w.array();
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   for (const auto& [address, opening] : by_address_) {
     w.object().key("address").string(address).key("number").number(uint64_t{opening->number});
     opening->write_settings(w);
@@ -64,7 +64,7 @@ Result<void> Openings::save() const {
 }
 
 void Openings::open(const std::shared_ptr<Opening>& opening, const Clock& clock) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   OpeningRef& current = by_address_[opening->address];
   if (current) current->state = Opening::State::replaced;
   opening->allowances =
@@ -73,7 +73,7 @@ void Openings::open(const std::shared_ptr<Opening>& opening, const Clock& clock)
 }
 
 void Openings::close(const OpeningRef& opening) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (opening->state != Opening::State::open) return;
   opening->state = Opening::State::closed;
   by_address_.erase(opening->address);
@@ -81,14 +81,14 @@ void Openings::close(const OpeningRef& opening) {
 
 OpeningRef Openings::find(const engine::ChannelRef& channel) const {
   if (!channel) return nullptr;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found = by_address_.find(channel->address);
   return found != by_address_.end() && found->second->number == channel->number ? found->second
                                                                                 : nullptr;
 }
 
 std::vector<OpeningRef> Openings::all(const engine::Directory* directory) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (directory)
     std::erase_if(by_address_, [&](const auto& item) {
       const engine::ChannelRef channel = directory->find(item.first);

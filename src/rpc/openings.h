@@ -4,11 +4,11 @@
 #include <atomic>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "base/json.h"
+#include "base/mutex.h"
 #include "engine/common/directory.h"
 #include "rpc/allowances.h"
 #include "rpc/json_file.h"
@@ -58,9 +58,9 @@ class Openings {
   std::vector<OpeningRef> all(const engine::Directory* directory);
 
  private:
-  mutable std::mutex mutex_;
-  JsonFile file_;
-  std::map<std::string, OpeningRef> by_address_;
+  mutable Mutex mutex_;
+  JsonFile file_;  ///< Belongs to the files' thread once it is loaded.
+  std::map<std::string, OpeningRef> by_address_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::rpc

@@ -53,7 +53,7 @@ Error token_required() {
 }
 
 Result<void> VisitorLoad::enter(Kind kind, const std::string& client) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Calls& calls = calls_[static_cast<size_t>(kind)];
   if (calls.total == kVisitsMax)
     return rate_limited("This gateway is busy, so the request was not carried out.", kVisitRetryMs);

@@ -3,11 +3,11 @@
 #include <array>
 #include <atomic>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <unordered_map>
 
+#include "base/mutex.h"
 #include "rpc/request.h"
 
 namespace ptwop::rpc {
@@ -42,7 +42,7 @@ class VisitorLoad {
   /// Error: rate_limited. After a success, call leave() once.
   Result<void> enter(Kind kind, const std::string& client);
   void leave(Kind kind, const std::string& client) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     Calls& calls = calls_[static_cast<size_t>(kind)];
     --calls.total;
     if (--calls.by_client[client] == 0) calls.by_client.erase(client);
@@ -53,8 +53,8 @@ class VisitorLoad {
     size_t total = 0;
     std::unordered_map<std::string, size_t> by_client;
   };
-  std::mutex mutex_;
-  std::array<Calls, 3> calls_;
+  Mutex mutex_;
+  std::array<Calls, 3> calls_ PTWOP_GUARDED_BY(mutex_);
 };
 
 /// One permitted call of a visitor. It counts as in progress while this object exists. Thread-safe.

@@ -11,7 +11,7 @@ Gaps::Map::iterator Gaps::first_ending_after(Map& map, BytesView key) {
 
 std::optional<Gap> Gaps::find(engine::Table table, const Gap& range, bool reverse, uint64_t epoch) {
   if (range.from >= range.until) return std::nullopt;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Map& map = of(table);
   auto first = first_ending_after(map, range.from), last = map.lower_bound(range.until);
   while (first != last) {
@@ -40,7 +40,7 @@ void Gaps::cut(Map& map, BytesView from, BytesView until) {
 }
 
 void Gaps::begin_write(const engine::Changes& changes) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   writing_ = &changes;
   if (watch_) track(changes);
   Bytes after;
@@ -62,7 +62,7 @@ void Gaps::track(const engine::Changes& changes) {
 }
 
 bool Gaps::watch(engine::Table table, const Gap& range) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (watch_) return false;
   watch_ = Watch{table, range};
   if (writing_) track(*writing_);
@@ -70,7 +70,7 @@ bool Gaps::watch(engine::Table table, const Gap& range) {
 }
 
 void Gaps::add_watched(const std::vector<Gap>& found) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Map& map = of(watch_->table);
   ++epoch_;
   for (const Gap& gap : found) {

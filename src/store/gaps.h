@@ -3,10 +3,10 @@
 #pragma once
 #include <array>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <vector>
 
+#include "base/mutex.h"
 #include "engine/common/ports.h"
 
 namespace ptwop::store {
@@ -26,7 +26,7 @@ class Gaps {
   static constexpr size_t kPerTableMax = 1024;
 
   uint64_t epoch() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return epoch_;
   }
 
@@ -37,7 +37,7 @@ class Gaps {
   /// Call these around each write, one write at a time. `changes` must live until `end_write`.
   void begin_write(const engine::Changes& changes);
   void end_write() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     writing_ = nullptr;
   }
 
@@ -48,7 +48,7 @@ class Gaps {
 
   /// Call when the database is closed: it may come back without its last deletions.
   void clear() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (Map& map : tables_) map.clear();
   }
 
@@ -68,16 +68,19 @@ class Gaps {
     std::optional<Gap> written = {};  ///< Covers all keys in `range` that were put since.
   };
 
-  Map& of(engine::Table table) { return tables_[static_cast<size_t>(table)]; }
+  Map& of(engine::Table table) PTWOP_REQUIRES(mutex_) {
+    return tables_[static_cast<size_t>(table)];
+  }
   static Map::iterator first_ending_after(Map& map, BytesView key);
   static void cut(Map& map, BytesView from, BytesView until);
-  void track(const engine::Changes& changes);
+  void track(const engine::Changes& changes) PTWOP_REQUIRES(mutex_);
 
-  mutable std::mutex mutex_;
-  std::array<Map, engine::kTables> tables_;
-  uint64_t epoch_ = 0, uses_ = 0;
-  const engine::Changes* writing_ = nullptr;
-  std::optional<Watch> watch_;
+  mutable Mutex mutex_;
+  std::array<Map, engine::kTables> tables_ PTWOP_GUARDED_BY(mutex_);
+  uint64_t epoch_ PTWOP_GUARDED_BY(mutex_) = 0;
+  uint64_t uses_ PTWOP_GUARDED_BY(mutex_) = 0;
+  const engine::Changes* writing_ PTWOP_GUARDED_BY(mutex_) = nullptr;
+  std::optional<Watch> watch_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::store

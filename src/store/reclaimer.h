@@ -5,8 +5,9 @@
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <thread>
+
+#include "base/mutex.h"
 
 namespace ptwop::store {
 
@@ -33,16 +34,16 @@ class Reclaimer {
   enum class Request : uint8_t { idle, due, at_once, end };
 
   void ask(Request request) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     request_ = std::max(request_, request);
     wakes_.notify_one();
   }
 
   void run() {
     using Steady = std::chrono::steady_clock;
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     for (;;) {
-      wakes_.wait(lock, [this] { return request_ != Request::idle; });
+      lock.wait(wakes_, [this]() PTWOP_REQUIRES(mutex_) { return request_ != Request::idle; });
       if (request_ == Request::end) return;
       request_ = Request::idle;
       lock.unlock();
@@ -51,14 +52,15 @@ class Reclaimer {
       const auto rest =
           std::min<Steady::duration>(kPauseFactor * (Steady::now() - began), kPauseMax);
       lock.lock();
-      wakes_.wait_for(lock, rest, [this] { return request_ >= Request::at_once; });
+      lock.wait_for(wakes_, rest,
+                    [this]() PTWOP_REQUIRES(mutex_) { return request_ >= Request::at_once; });
     }
   }
 
   const std::function<void()> reclaim_;
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable wakes_;
-  Request request_ = Request::idle;
+  Request request_ PTWOP_GUARDED_BY(mutex_) = Request::idle;
   std::thread thread_{[this] { run(); }};  ///< Declared last: it uses the other members.
 };
 

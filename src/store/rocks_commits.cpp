@@ -14,7 +14,7 @@ constexpr size_t kBatchKeptBytes = 4 << 20;
 }  // namespace
 
 Result<void> RocksStoreImpl::commit_to_database(engine::Changes changes, bool sync) {
-  const std::lock_guard lock(commit_mutex_);
+  const MutexLock lock(commit_mutex_);
   PTWOP_CHECK(settle());
   PTWOP_CHECK(check_in_place());
   PTWOP_CHECK(heal());
@@ -49,7 +49,7 @@ Result<void> RocksStoreImpl::commit(engine::Changes changes, bool sync) {
 }
 
 Result<void> RocksStoreImpl::sync() {
-  const std::lock_guard lock(commit_mutex_);
+  const MutexLock lock(commit_mutex_);
   PTWOP_CHECK(settle());
   if (failed_) return *failed_;
   mark_ = files_->log_mark();
@@ -59,7 +59,7 @@ Result<void> RocksStoreImpl::sync() {
 }
 
 Result<void> RocksStoreImpl::check_writable() {
-  const std::lock_guard lock(commit_mutex_);
+  const MutexLock lock(commit_mutex_);
   PTWOP_CHECK(check_in_place());
   // The outcome of a batch that was written ahead must be left for the next commit.
   if (!written_.valid()) PTWOP_CHECK(heal());
@@ -94,6 +94,7 @@ void RocksStoreImpl::write_ahead(std::shared_ptr<Ahead> ahead) {
   set_ahead(ahead);
   show(ahead->changes, true);
   written_ = std::async(std::launch::async, [this, ahead = std::move(ahead)] {
+    commit_mutex_.assume_held();  // Other writers wait for `written_`.
     auto written = write(ahead->changes, false);
     set_ahead(nullptr);
     if (!written) values_.clear();

@@ -64,7 +64,7 @@ Result<void> RocksStoreImpl::compact() {
 
 Result<std::vector<SnapshotFile>> RocksStoreImpl::snapshot(const std::string& to) {
   PTWOP_CHECK(flush());  // the most of it while commits go on
-  const std::lock_guard lock(commit_mutex_);
+  const MutexLock lock(commit_mutex_);
   if (written_.valid()) written_.wait();  // how it ended is for the next commit to hear
   if (failed_) return *failed_;
   const std::shared_lock reading(database_mutex_);
@@ -107,7 +107,7 @@ Result<std::vector<SnapshotFile>> RocksStoreImpl::link_files(const std::string& 
 }
 
 void RocksStoreImpl::reclaim(Table table, BytesView prefix) {
-  const std::lock_guard lock(commit_mutex_);
+  const MutexLock lock(commit_mutex_);
   if (written_.valid()) written_.wait();  // how it ended is for the next commit to hear
   if (failed_) return;
   const Bytes note = Database::note_of(table, prefix);
@@ -122,7 +122,7 @@ void RocksStoreImpl::reclaim(Table table, BytesView prefix) {
 void RocksStoreImpl::reclaim_erased() {
   std::vector<Bytes> notes;
   {
-    const std::lock_guard lock(commit_mutex_);
+    const MutexLock lock(commit_mutex_);
     asked_.clear();
   }
   {
@@ -134,10 +134,11 @@ void RocksStoreImpl::reclaim_erased() {
   }
   if (notes.empty()) return;
   {
-    const std::lock_guard lock(commit_mutex_);
+    const MutexLock lock(commit_mutex_);
     if (written_.valid()) written_.wait();  // how it ended is for the next commit to hear
     if (failed_) return;
-    std::erase_if(notes, [this](const Bytes& note) { return asked_.contains(note); });
+    std::erase_if(notes, [this](const Bytes& note)
+                             PTWOP_REQUIRES(commit_mutex_) { return asked_.contains(note); });
     mark_ = files_->log_mark();
     if (const auto status = database_->forget(notes); !status.ok())
       return void(give_up(error_from(status, "write")));

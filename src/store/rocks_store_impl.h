@@ -11,6 +11,7 @@
 #include <shared_mutex>
 
 #include "base/files.h"
+#include "base/mutex.h"
 #include "store/ahead.h"
 #include "store/damage_alarm.h"
 #include "store/file_system.h"
@@ -30,7 +31,8 @@ class RocksStoreImpl final : public RocksStore {
 
   RocksStoreImpl(const DataFolder& folder, const StoreOptions& options);
   ~RocksStoreImpl() override;
-  Result<void> open();
+  /// Runs before any other thread uses the store.
+  Result<void> open() PTWOP_LOCKS_UNCHECKED;
 
   Result<std::optional<Bytes>> get(Table table, BytesView key,
                                    engine::ReadMode mode) const override;
@@ -48,9 +50,7 @@ class RocksStoreImpl final : public RocksStore {
   Result<void> commit(engine::Changes changes, bool sync) override;
   Result<void> sync() override;
   Result<void> check_writable() override;
-  bool writing() const override {
-    return !std::unique_lock(commit_mutex_, std::try_to_lock).owns_lock();
-  }
+  bool writing() const override { return commit_mutex_.is_busy(); }
 
   void reclaim(Table table, BytesView prefix) override;
   Result<void> check(const CheckStep& step) override;
@@ -68,11 +68,11 @@ class RocksStoreImpl final : public RocksStore {
   // rocks_store.cpp
   Result<void> open_database(bool read_only);
   Result<void> check_logs() const;
-  bool close();
-  bool cut_log();
-  Error give_up(Error error);
+  bool close() PTWOP_REQUIRES(commit_mutex_);
+  bool cut_log() PTWOP_REQUIRES(commit_mutex_);
+  Error give_up(Error error) PTWOP_REQUIRES(commit_mutex_);
   std::unique_lock<std::shared_mutex> without_readers();
-  Result<void> heal();
+  Result<void> heal() PTWOP_REQUIRES(commit_mutex_);
 
   // rocks_reads.cpp. The callers of the `_locked` functions must hold `database_mutex_`.
   Result<std::optional<Bytes>> get_locked(const rocksdb::ReadOptions& options, Table table,
@@ -83,11 +83,11 @@ class RocksStoreImpl final : public RocksStore {
   // rocks_commits.cpp
   Result<void> commit_to_database(engine::Changes changes, bool sync);
   Result<void> check_in_place() const;
-  Result<void> write(const engine::Changes& changes, bool sync);
-  void write_ahead(std::shared_ptr<Ahead> ahead);
+  Result<void> write(const engine::Changes& changes, bool sync) PTWOP_REQUIRES(commit_mutex_);
+  void write_ahead(std::shared_ptr<Ahead> ahead) PTWOP_REQUIRES(commit_mutex_);
   void show(const engine::Changes& changes, bool written);
   uint64_t free_bytes() const;
-  Result<void> check_space(uint64_t batch_bytes);
+  Result<void> check_space(uint64_t batch_bytes) PTWOP_REQUIRES(commit_mutex_);
   Error no_space() const;
 
   // rocks_maintenance.cpp
@@ -98,14 +98,16 @@ class RocksStoreImpl final : public RocksStore {
 
   /// What was written ahead is in the database now, or the reason why not: once, for whoever
   /// commits.
-  Result<void> settle() { return written_.valid() ? written_.get() : Result<void>(); }
+  Result<void> settle() PTWOP_REQUIRES(commit_mutex_) {
+    return written_.valid() ? written_.get() : Result<void>();
+  }
 
   std::shared_ptr<const Ahead> ahead() const {
-    const std::lock_guard lock(ahead_mutex_);
+    const MutexLock lock(ahead_mutex_);
     return ahead_;
   }
   void set_ahead(std::shared_ptr<const Ahead> ahead) {
-    const std::lock_guard lock(ahead_mutex_);
+    const MutexLock lock(ahead_mutex_);
     ahead_.swap(ahead);
   }
 
@@ -127,29 +129,31 @@ class RocksStoreImpl final : public RocksStore {
   mutable Gaps gaps_;
 
   /// Held by readers; exclusively only while heal() swaps the database, under commit_mutex_ as
-  /// well.
+  /// well. So either mutex allows reading `database_`, which an annotation cannot express.
   mutable std::shared_mutex database_mutex_;
   std::unique_ptr<Database> database_;
   uint64_t opened_ = 0;  ///< How many were closed before.
 
-  mutable std::mutex ahead_mutex_;
-  std::shared_ptr<const Ahead> ahead_;
+  mutable Mutex ahead_mutex_;
+  std::shared_ptr<const Ahead> ahead_ PTWOP_GUARDED_BY(ahead_mutex_);
 
-  /// Guards what follows, which is the thread's that writes ahead until that is over.
-  mutable std::mutex commit_mutex_;
-  std::future<Result<void>> written_;
-  rocksdb::WriteBatch batch_;
-  std::optional<Error> failed_;
-  FileSystem::LogMark mark_;  ///< Where the log ended before the newest commit, or the failed one.
-  steady_clock::time_point healed_last_;
-  steady_clock::time_point space_checked_;
-  uint64_t unchecked_bytes_ = 0;
-  bool space_ = false;
+  /// While `written_` is pending, the thread that writes ahead owns what write() uses. A holder of
+  /// this mutex must wait for `written_` before it touches that.
+  mutable Mutex commit_mutex_;
+  std::future<Result<void>> written_ PTWOP_GUARDED_BY(commit_mutex_);
+  rocksdb::WriteBatch batch_ PTWOP_GUARDED_BY(commit_mutex_);
+  std::optional<Error> failed_ PTWOP_GUARDED_BY(commit_mutex_);
+  /// Where the log ended before the newest commit, or the failed one.
+  FileSystem::LogMark mark_ PTWOP_GUARDED_BY(commit_mutex_);
+  steady_clock::time_point healed_last_ PTWOP_GUARDED_BY(commit_mutex_);
+  steady_clock::time_point space_checked_ PTWOP_GUARDED_BY(commit_mutex_);
+  uint64_t unchecked_bytes_ PTWOP_GUARDED_BY(commit_mutex_) = 0;
+  bool space_ PTWOP_GUARDED_BY(commit_mutex_) = false;
   std::atomic<bool> writable_ = true;
   std::atomic<bool> compactions_stopped_ = false;
 
-  /// Notes that were written since the current `reclaim_erased` began. Guarded by commit_mutex_.
-  std::set<Bytes> asked_;
+  /// Notes that were written since the current `reclaim_erased` began.
+  std::set<Bytes> asked_ PTWOP_GUARDED_BY(commit_mutex_);
   std::atomic<bool> cancel_reclaim_ = false;
   Reclaimer reclaimer_{[this] { reclaim_erased(); }};  ///< Last: it uses the rest.
 };

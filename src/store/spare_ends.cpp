@@ -56,7 +56,7 @@ void SpareEnds::open(const engine::StoreReader& store) {
       });
   if (!scanned) ends = read();
   if (!ends) return;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Bytes file = open_header();
   for (const auto& [key, end] : *ends) {
     slots_.emplace(key, slots_.size());
@@ -68,7 +68,7 @@ void SpareEnds::open(const engine::StoreReader& store) {
 }
 
 void SpareEnds::update(const engine::ListEnds& ends) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& [key, end] : ends) {
     if (!fd_) return;
     const size_t at =

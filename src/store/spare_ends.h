@@ -6,9 +6,9 @@
 // channel's number (4), the list's ID, the number of its last valid node (8) and a CRC (4).
 #pragma once
 #include <map>
-#include <mutex>
 
 #include "base/files.h"
+#include "base/mutex.h"
 #include "engine/repair/damage.h"
 #include "store/data_folder.h"
 
@@ -32,9 +32,9 @@ class SpareEnds {
 
  private:
   const std::string folder_, path_ = folder_ + "/ENDS";
-  std::mutex mutex_;
-  files::Fd fd_;
-  std::map<Bytes, size_t> slots_;
+  Mutex mutex_;
+  files::Fd fd_ PTWOP_GUARDED_BY(mutex_);
+  std::map<Bytes, size_t> slots_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::store

@@ -88,7 +88,7 @@ Result<void> SpareRows::write(const engine::StateStore& store, uint32_t channel)
 
 void SpareRows::update(const engine::StateStore& store, engine::SpareChanges changes) {
   if (changes.channels.empty() && changes.used_kinds.empty()) return;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& [channel, kind] : changes.used_kinds)
     if (Bytes& known = kinds_in_use_[channel]; known.find(static_cast<char>(kind)) == Bytes::npos) {
       known += static_cast<char>(kind);  // So that a failure is not repeated with each commit.

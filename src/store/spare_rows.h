@@ -3,10 +3,10 @@
 // each as [table, key, value], followed by SpareCopy::kinds_in_use as a byte string.
 #pragma once
 #include <map>
-#include <mutex>
 #include <set>
 
 #include "access/secret.h"
+#include "base/mutex.h"
 #include "engine/repair/essential_rows.h"
 #include "store/data_folder.h"
 
@@ -27,17 +27,16 @@ class SpareRows {
   std::map<uint32_t, engine::SpareCopy> copies() const;
 
  private:
-  /// The caller must hold `mutex_`.
-  Result<void> write(const engine::StateStore& store, uint32_t channel);
+  Result<void> write(const engine::StateStore& store, uint32_t channel) PTWOP_REQUIRES(mutex_);
   /// Returns the decrypted copy, or no bytes if it is missing or damaged.
   Bytes read(uint32_t channel) const;
   std::string path_of(uint32_t channel) const { return folder_ + '/' + std::to_string(channel); }
 
   const std::string folder_;
   access::Secret key_;
-  std::mutex mutex_;
+  Mutex mutex_;
   /// The kinds that need no further update when they get a row, by channel.
-  std::map<uint32_t, Bytes> kinds_in_use_;
+  std::map<uint32_t, Bytes> kinds_in_use_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::store

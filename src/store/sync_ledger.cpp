@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "base/log.h"
+#include "base/mutex.h"
 #include "base/spare_file.h"
 #include "ipld/dag_cbor.h"
 #include "store/database_files.h"
@@ -38,7 +39,7 @@ class SyncLedger::File final : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
                   IODebugContext* debug) override {
     IOStatus status = target()->Append(data, options, debug);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (status.ok()) written_.add({data.data(), data.size()});
     return status;
   }
@@ -47,7 +48,7 @@ class SyncLedger::File final : public rocksdb::FSWritableFileOwnerWrapper {
     return Append(data, options, debug);
   }
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const Prefix covered = written_;
     lock.unlock();
     IOStatus status = target()->Sync(options, debug);
@@ -60,8 +61,8 @@ class SyncLedger::File final : public rocksdb::FSWritableFileOwnerWrapper {
  private:
   SyncLedger& ledger_;
   const std::string name_;
-  std::mutex mutex_;  ///< One thread may sync a log while another appends to it.
-  Prefix written_;
+  Mutex mutex_;  ///< One thread may sync a log while another appends to it.
+  Prefix written_ PTWOP_GUARDED_BY(mutex_);
   std::atomic<bool> listed_ = false;
 };
 
@@ -118,19 +119,20 @@ bool SyncLedger::is_intact(const std::string& name, const Prefix& synced) const 
 }
 
 std::vector<std::string> SyncLedger::find_damaged() const {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const auto recorded = synced_;
   lock.unlock();
   std::vector<std::string> damaged;
   for (const auto& [name, synced] : recorded)
     if (!is_intact(name, synced)) damaged.push_back(name);
   lock.lock();  // RocksDB may have deleted a file meanwhile.
-  std::erase_if(damaged, [this](const std::string& name) { return !synced_.contains(name); });
+  std::erase_if(damaged, [this](const std::string& name)
+                             PTWOP_REQUIRES(mutex_) { return !synced_.contains(name); });
   return damaged;
 }
 
 void SyncLedger::record(const std::string& name, const Prefix& synced) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Prefix& known = synced_[name];
   if (synced.size <= known.size) return;
   known = synced;
@@ -138,7 +140,7 @@ void SyncLedger::record(const std::string& name, const Prefix& synced) {
 }
 
 void SyncLedger::before_truncating(const std::string& path, uint64_t size) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto known = synced_.find(std::filesystem::path(path).filename());
   if (known == synced_.end() || known->second.size <= size) return;
   synced_.erase(known);

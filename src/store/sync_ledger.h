@@ -8,11 +8,11 @@
 #include <rocksdb/file_system.h>
 
 #include <map>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "base/files.h"
+#include "base/mutex.h"
 
 namespace ptwop::store {
 
@@ -45,17 +45,16 @@ class SyncLedger final : public rocksdb::FileSystemWrapper {
   };
   class File;
 
-  void load();
-  bool is_outdated() const;
+  void load() PTWOP_REQUIRES(mutex_);
+  bool is_outdated() const PTWOP_REQUIRES(mutex_);
   bool is_intact(const std::string& name, const Prefix& synced) const;
   void record(const std::string& name, const Prefix& synced);
-  /// The caller must hold `mutex_`.
-  void save(bool durably);
+  void save(bool durably) PTWOP_REQUIRES(mutex_);
 
   const std::string folder_, path_;
-  mutable std::mutex mutex_;
-  std::map<std::string, Prefix> synced_;  ///< By file name.
-  files::Fd fd_;
+  mutable Mutex mutex_;
+  std::map<std::string, Prefix> synced_ PTWOP_GUARDED_BY(mutex_);  ///< By file name.
+  files::Fd fd_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::store

@@ -3,9 +3,9 @@
 #include <atomic>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 
+#include "base/mutex.h"
 #include "engine/common/ports.h"
 #include "ipld/cid.h"
 #include "types/type.h"
@@ -52,17 +52,17 @@ struct ChannelView {
   }
   /// Null unless it is a `tables` channel whose manifest is here.
   std::shared_ptr<const Roster> roster() const {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     return roster_;
   }
   void set_roster(std::shared_ptr<const Roster> roster) {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     roster_ = std::move(roster);
   }
 
  private:
-  mutable std::mutex mutex_;
-  std::shared_ptr<const Roster> roster_;
+  mutable Mutex mutex_;
+  std::shared_ptr<const Roster> roster_ PTWOP_GUARDED_BY(mutex_);
 };
 using ChannelRef = std::shared_ptr<ChannelView>;
 
@@ -71,30 +71,31 @@ class Directory {
  public:
   /// By local name or by address; null when there is none.
   ChannelRef find(std::string_view name_or_address) const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto& map = name_or_address.starts_with('/') ? by_address_ : by_name_;
     const auto it = map.find(name_or_address);
     return it == map.end() ? nullptr : it->second;
   }
   /// By name.
   std::map<std::string, ChannelRef> all() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return {by_name_.begin(), by_name_.end()};
   }
   void add(ChannelRef channel) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     by_address_[channel->address] = channel;
     by_name_[channel->name] = std::move(channel);
   }
   void remove(const ChannelRef& channel) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     by_address_.erase(channel->address);
     by_name_.erase(channel->name);
   }
 
  private:
-  mutable std::mutex mutex_;
-  std::map<std::string, ChannelRef, std::less<>> by_name_, by_address_;
+  mutable Mutex mutex_;
+  std::map<std::string, ChannelRef, std::less<>> by_name_ PTWOP_GUARDED_BY(mutex_);
+  std::map<std::string, ChannelRef, std::less<>> by_address_ PTWOP_GUARDED_BY(mutex_);
 };
 
 /// Whether there are any in a store that no engine uses.

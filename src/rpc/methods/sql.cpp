@@ -4,11 +4,11 @@
 
 #include <algorithm>
 #include <cstring>
-#include <mutex>
 
 #include "base/json_lazy.h"
 #include "base/json_value.h"
 #include "base/log.h"
+#include "base/mutex.h"
 #include "rpc/methods/batch.h"
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
@@ -181,16 +181,16 @@ void query_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
 void migrate_held_partitions(Backend& backend, const engine::ChannelRef& channel, uint64_t until_ms,
                              const std::string& at, const Later& later) {
   struct Progress {
-    std::mutex mutex;
-    size_t pending = 1;
-    json::Value failed{.kind = json::Kind::array};
+    explicit Progress(size_t count) : pending(count) {}
+    Mutex mutex;
+    size_t pending PTWOP_GUARDED_BY(mutex);
+    json::Value failed PTWOP_GUARDED_BY(mutex){.kind = json::Kind::array};
   };
   const auto found = sqldb::local_partitions(*backend.store, channel->number);
   if (!found) return later.fail(found.error());
-  const auto progress = std::make_shared<Progress>();
-  progress->pending += found->size();
+  const auto progress = std::make_shared<Progress>(found->size() + 1);
   const auto one_done = [progress, later, at](const std::string& name, const std::string& reason) {
-    const std::scoped_lock lock(progress->mutex);
+    const MutexLock lock(progress->mutex);
     if (!reason.empty())
       progress->failed.items.push_back(json::object_value(
           {{"partition", json::text_value(name)}, {"reason", json::text_value(reason)}}));

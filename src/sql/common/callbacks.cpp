@@ -36,7 +36,7 @@ void Callbacks::attach(SqlTask& task, std::vector<sql::FunctionSpec> functions,
 
 void Callbacks::resume(const CursorOwner& owner, const std::string& continuation,
                        Result<json::Value> result, PendingRequest request) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const auto found = waiting_.find(continuation);
   if (found == waiting_.end() || found->second->owner_ != owner) {
     lock.unlock();
@@ -46,6 +46,7 @@ void Callbacks::resume(const CursorOwner& owner, const std::string& continuation
              "statement ended without writing because it timed out or its connection closed."));
   }
   Conversation& conversation = *waiting_.extract(found).mapped();
+  conversation.all_.mutex_.assume_held();  // It is `mutex_`.
   conversation.request_ = std::move(request);
   conversation.result_ = std::move(result);
   conversation.resumed_ = true;
@@ -55,7 +56,7 @@ void Callbacks::resume(const CursorOwner& owner, const std::string& continuation
 Result<json::Value> Conversation::call(std::string_view calls, const std::function<bool()>& late) {
   if (late()) return callback_timeout();
   const std::string continuation = hex(all_.ports_.entropy.bytes(kContinuationBytes));
-  std::unique_lock lock(all_.mutex_);
+  MutexLock lock(all_.mutex_);
   const std::optional<PendingRequest> request = std::exchange(request_, std::nullopt);
   if (!request) return callback_timeout();
   const std::string members = resumed_ ? "" : empty_result_ + ',';
@@ -71,8 +72,9 @@ Result<json::Value> Conversation::call(std::string_view calls, const std::functi
 
 Result<json::Value> Conversation::await_result(const std::string& continuation,
                                                const std::function<bool()>& gone) {
-  std::unique_lock lock(all_.mutex_);
-  while (!wake_.wait_for(lock, kCallbackPoll, [this] { return result_.has_value(); })) {
+  MutexLock lock(all_.mutex_);
+  const auto has_result = [this]() PTWOP_REQUIRES(all_.mutex_) { return result_.has_value(); };
+  while (!lock.wait_for(wake_, kCallbackPoll, has_result)) {
     lock.unlock();  // `gone` calls abandoned(), and may take the writer's mutex
     const bool give_up = gone();
     lock.lock();
@@ -82,13 +84,13 @@ Result<json::Value> Conversation::await_result(const std::string& continuation,
 }
 
 bool Conversation::abandoned() {
-  const std::scoped_lock lock(all_.mutex_);
+  const MutexLock lock(all_.mutex_);
   return request_ && request_->abandoned();
 }
 
 /// If the client has not resumed in time, no request awaits the outcome.
 void Conversation::finish(const Result<std::string>& outcome) {
-  std::unique_lock lock(all_.mutex_);
+  MutexLock lock(all_.mutex_);
   const std::optional<PendingRequest> request = std::exchange(request_, std::nullopt);
   const bool wrap = resumed_ && outcome;
   lock.unlock();

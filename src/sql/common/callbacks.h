@@ -5,8 +5,8 @@
 #include <condition_variable>
 #include <map>
 #include <memory>
-#include <mutex>
 
+#include "base/mutex.h"
 #include "sql/common/task.h"
 #include "sql/sqlite/client_functions.h"
 
@@ -39,8 +39,8 @@ class Callbacks {
  private:
   friend class Conversation;
   const SqlPorts& ports_;
-  std::mutex mutex_;  ///< Also guards the mutable members of every Conversation.
-  std::map<std::string, Conversation*> waiting_;  ///< By continuation.
+  Mutex mutex_;
+  std::map<std::string, Conversation*> waiting_ PTWOP_GUARDED_BY(mutex_);  ///< By continuation.
 };
 
 /// The exchange between one task and its client, over all runs of the task.
@@ -75,10 +75,10 @@ class Conversation final : public sql::FunctionHost {
   // These belong to the thread that runs the statement.
   uint64_t instances_ = 0;
   std::string empty_result_ = R"("results":[])";
-  // These are guarded by the mutex of `all_`.
-  std::optional<PendingRequest> request_;  ///< Empty while the client evaluates calls.
-  std::optional<Result<json::Value>> result_;
-  bool resumed_ = false;
+  /// Empty while the client evaluates calls.
+  std::optional<PendingRequest> request_ PTWOP_GUARDED_BY(all_.mutex_);
+  std::optional<Result<json::Value>> result_ PTWOP_GUARDED_BY(all_.mutex_);
+  bool resumed_ PTWOP_GUARDED_BY(all_.mutex_) = false;
   std::condition_variable wake_;
 };
 

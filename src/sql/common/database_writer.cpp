@@ -14,7 +14,7 @@ Error no_tx() {
 }
 
 void DatabaseWriter::add(SqlTask task) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   on_added(task);
   if (is_open(task.tx) && task.kind != SqlTask::Kind::recall)
     tx_->queued.push_back(std::move(task));
@@ -39,17 +39,17 @@ void DatabaseWriter::close() {
 }
 
 bool DatabaseWriter::is_using(const std::string& tx) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   return is_open(tx) || runs_task_of(tx) || std::ranges::count(waiting_, tx, &SqlTask::tx) > 0;
 }
 
 std::optional<LockHolder> DatabaseWriter::lock_holder() {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   return tx_ ? tx_->as_holder(ports_.clock.mono_ms(), is_running()) : holder_elsewhere();
 }
 
 std::optional<SqlTask> DatabaseWriter::end_transaction() {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!tx_) return std::nullopt;
   tx_->is_ended = true;
   return tx_->begun_by;
@@ -59,7 +59,7 @@ std::function<void()> DatabaseWriter::keep_alive_of(const std::string& tx) {
   return [writer = weak_from_this(), tx] {
     const auto self = writer.lock();
     if (!self) return;
-    const std::scoped_lock lock(self->mutex_);
+    const MutexLock lock(self->mutex_);
     if (self->is_open(tx)) self->tx_->keep_alive(self->ports_.clock.mono_ms());
   };
 }
@@ -67,7 +67,7 @@ std::function<void()> DatabaseWriter::keep_alive_of(const std::string& tx) {
 Result<std::string> DatabaseWriter::run_interactive(SqlTask task, sql::Connection& connection,
                                                     const RunStatement& run) {
   const auto is_expired = [&] {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     if (tx_) tx_->is_bulk |= connection.is_bulk();
     return tx_expired();
   };
@@ -101,7 +101,7 @@ bool DatabaseWriter::fail_if_late(const SqlTask& task) const {
 
 /// Fails the late tasks, and rolls back an expired transaction, whose client may have gone.
 void DatabaseWriter::check_timeouts() {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   timer_set_ = false;
   if (tx_) tx_->has_blocked |= others_wait();
   const auto is_late = std::bind_front(&DatabaseWriter::fail_if_late, this);

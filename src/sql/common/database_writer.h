@@ -1,8 +1,8 @@
 // The queue of one database's transactions, with their timeouts. A subclass runs the tasks.
 #pragma once
-#include <mutex>
 #include <vector>
 
+#include "base/mutex.h"
 #include "sql/common/open_transaction.h"
 #include "sql/common/statements.h"
 
@@ -40,44 +40,51 @@ class DatabaseWriter : public std::enable_shared_from_this<DatabaseWriter> {
   Result<std::string> run_interactive(SqlTask task, sql::Connection& connection,
                                       const RunStatement& run = nullptr);
 
-  // The caller of all others must hold `mutex_`.
   /// Starts the tasks that can run.
-  virtual void start() = 0;
-  virtual bool is_running() const = 0;
+  virtual void start() PTWOP_REQUIRES(mutex_) = 0;
+  virtual bool is_running() const PTWOP_REQUIRES(mutex_) = 0;
   /// Whether a task of `tx` has left the queues, and is not finished.
-  virtual bool runs_task_of(const std::string& /*tx*/) const { return false; }
-  virtual Error timeout_error(const SqlTask& task) const = 0;
-  virtual void on_added(SqlTask& /*task*/) {}
+  virtual bool runs_task_of(const std::string& /*tx*/) const PTWOP_REQUIRES(mutex_) {
+    return false;
+  }
+  virtual Error timeout_error(const SqlTask& task) const PTWOP_REQUIRES(mutex_) = 0;
+  virtual void on_added(SqlTask& /*task*/) PTWOP_REQUIRES(mutex_) {}
   /// Called every kPollMs while the timer is armed.
-  virtual void on_timer() {}
+  virtual void on_timer() PTWOP_REQUIRES(mutex_) {}
   /// Whether another writer waits for the open transaction.
-  virtual bool others_wait() const { return !std::ranges::all_of(waiting_, &SqlTask::background); }
-  virtual std::optional<LockHolder> holder_elsewhere() const { return std::nullopt; }
+  virtual bool others_wait() const PTWOP_REQUIRES(mutex_) {
+    return !std::ranges::all_of(waiting_, &SqlTask::background);
+  }
+  virtual std::optional<LockHolder> holder_elsewhere() const PTWOP_REQUIRES(mutex_) {
+    return std::nullopt;
+  }
 
-  bool is_open(const std::string& tx) const { return tx_ && tx_->begun_by.tx == tx; }
-  bool tx_expired() const {
+  bool is_open(const std::string& tx) const PTWOP_REQUIRES(mutex_) {
+    return tx_ && tx_->begun_by.tx == tx;
+  }
+  bool tx_expired() const PTWOP_REQUIRES(mutex_) {
     return tx_ && tx_->is_expired(ports_.clock.mono_ms(), is_running(), others_wait());
   }
   /// Ends the interactive transaction. Its remaining tasks fail, or look up its outcome.
-  void close();
-  void arm_timer();
+  void close() PTWOP_REQUIRES(mutex_);
+  void arm_timer() PTWOP_REQUIRES(mutex_);
   /// Fails the task, and returns true, if it may wait no longer.
-  bool fail_if_late(const SqlTask& task) const;
+  bool fail_if_late(const SqlTask& task) const PTWOP_REQUIRES(mutex_);
 
   const SqlPorts& ports_;
-  std::mutex mutex_;
-  std::deque<SqlTask> waiting_;
-  std::vector<SqlTask> recalls_;
-  std::optional<OpenTransaction> tx_;
+  Mutex mutex_;
+  std::deque<SqlTask> waiting_ PTWOP_GUARDED_BY(mutex_);
+  std::vector<SqlTask> recalls_ PTWOP_GUARDED_BY(mutex_);
+  std::optional<OpenTransaction> tx_ PTWOP_GUARDED_BY(mutex_);
 
  private:
-  void enqueue(SqlTask task);
+  void enqueue(SqlTask task) PTWOP_REQUIRES(mutex_);
   void check_timeouts();
   /// Returns a function that records activity of the transaction, such as reading a cursor.
   std::function<void()> keep_alive_of(const std::string& tx);
 
   Cursors& cursors_;
-  bool timer_set_ = false;
+  bool timer_set_ PTWOP_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace ptwop::sqldb

@@ -2,9 +2,9 @@
 // from freeing overwritten data, so their number and their idle time are limited.
 #pragma once
 #include <map>
-#include <mutex>
 #include <utility>
 
+#include "base/mutex.h"
 #include "sql/common/task.h"
 
 namespace ptwop::sqldb {
@@ -20,7 +20,7 @@ class SuspendedQueries {
   /// First closes the oldest queries of `group`, until it has fewer than `limit()`.
   void add(Key key, std::unique_ptr<Query> query, const std::function<size_t()>& limit,
            int group = 0) {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     while (close_oldest_if_full(group, limit())) continue;
     open_[std::move(key)] = {std::move(query), group, ports_.clock.mono_ms() + idle_ms_, ++added_};
     if (!std::exchange(timer_set_, true)) ports_.after(sweep_ms_, [this] { close_expired(); });
@@ -28,13 +28,13 @@ class SuspendedQueries {
 
   /// Removes the query and returns it, or null if it is not open.
   std::unique_ptr<Query> take(const Key& key) {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     auto found = open_.extract(key);
     return found.empty() ? nullptr : std::move(found.mapped().query);
   }
 
   void clear() {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     open_.clear();
   }
 
@@ -46,8 +46,7 @@ class SuspendedQueries {
     uint64_t sequence = 0;
   };
 
-  /// The caller must hold `mutex_`.
-  bool close_oldest_if_full(int group, size_t limit) {
+  bool close_oldest_if_full(int group, size_t limit) PTWOP_REQUIRES(mutex_) {
     size_t count = 0;
     auto oldest = open_.end();
     for (auto at = open_.begin(); at != open_.end(); ++at) {
@@ -59,7 +58,7 @@ class SuspendedQueries {
   }
 
   void close_expired() {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     const uint64_t now = ports_.clock.mono_ms();
     std::erase_if(open_, [now](const auto& item) { return now >= item.second.expires_ms; });
     timer_set_ = !open_.empty();
@@ -68,10 +67,10 @@ class SuspendedQueries {
 
   const SqlPorts& ports_;
   const uint64_t idle_ms_, sweep_ms_;
-  std::mutex mutex_;
-  std::map<Key, Entry> open_;
-  uint64_t added_ = 0;
-  bool timer_set_ = false;
+  Mutex mutex_;
+  std::map<Key, Entry> open_ PTWOP_GUARDED_BY(mutex_);
+  uint64_t added_ PTWOP_GUARDED_BY(mutex_) = 0;
+  bool timer_set_ PTWOP_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace ptwop::sqldb

@@ -38,7 +38,7 @@ void Databases::start() {
 }
 
 std::shared_ptr<Deriver> Databases::deriver(const engine::ChannelRef& channel) {
-  const std::scoped_lock lock(derivers_mutex_);
+  const MutexLock lock(derivers_mutex_);
   if (const auto known = derivers_.find(channel->number); known != derivers_.end())
     return known->second;
   std::erase_if(derivers_, [](const auto& item) { return item.second->has_left(); });
@@ -113,7 +113,7 @@ void Databases::run(SqlTask task) {
 
 /// Also completes `task`: a `begin` gets its `tx`, and a task of a transaction its database.
 Result<std::shared_ptr<DatabaseWriter>> Databases::writer_for(SqlTask& task) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   // Not not_found, after which the clients would run the transaction again.
   if (ended_.contains(task.tx) &&
       (task.kind == SqlTask::Kind::exec || task.kind == SqlTask::Kind::commit))
@@ -145,13 +145,14 @@ Result<std::shared_ptr<DatabaseWriter>> Databases::writer_for(SqlTask& task) {
   return writer;
 }
 
-/// Skips the transactions that are still open or waiting. The caller must hold `mutex_`.
+/// Skips the transactions that are still open or waiting.
 void Databases::forget_oldest_tx() {
-  const auto oldest = std::ranges::find_if(last_begun_, [this](const std::string& tx) {
-    const auto& [channel, partition] = begun_.at(tx);
-    const auto writer = writers_.find({channel->number, partition});
-    return writer == writers_.end() || !writer->second->is_using(tx);
-  });
+  const auto oldest =
+      std::ranges::find_if(last_begun_, [this](const std::string& tx) PTWOP_REQUIRES(mutex_) {
+        const auto& [channel, partition] = begun_.at(tx);
+        const auto writer = writers_.find({channel->number, partition});
+        return writer == writers_.end() || !writer->second->is_using(tx);
+      });
   begun_.erase(*oldest);  // At least the newest is not in use yet.
   ended_.erase(*oldest);
   last_begun_.erase(oldest);
@@ -160,19 +161,22 @@ void Databases::forget_oldest_tx() {
 void Databases::release_snapshots() {
   cursors_.clear();
   forwarding_.served_rows().clear();
-  for (const auto& [name, writer] : writers_) writer->release_snapshots();
-  const std::scoped_lock lock(derivers_mutex_);
+  {
+    const MutexLock lock(mutex_);
+    for (const auto& [name, writer] : writers_) writer->release_snapshots();
+  }
+  const MutexLock lock(derivers_mutex_);
   for (const auto& [number, its] : derivers_) its->release_snapshots();
 }
 
 std::string Databases::migration_error(uint32_t channel, const std::string& partition) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto writer = writers_.find({channel, partition});
   return writer == writers_.end() ? "" : writer->second->migration_error();
 }
 
 std::map<std::string, LockHolder> Databases::lock_holders(uint32_t channel) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   std::map<std::string, LockHolder> holders;
   for (const auto& [name, writer] : writers_)
     if (auto holder = name.first == channel ? writer->lock_holder() : std::nullopt)
@@ -182,7 +186,7 @@ std::map<std::string, LockHolder> Databases::lock_holders(uint32_t channel) {
 
 std::optional<std::string> Databases::end_transaction(uint32_t channel,
                                                       const std::string& partition) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto writer = writers_.find({channel, partition});
   const auto begin = writer == writers_.end() ? std::nullopt : writer->second->end_transaction();
   if (!begin) return std::nullopt;

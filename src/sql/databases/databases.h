@@ -4,10 +4,10 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <string>
 
+#include "base/mutex.h"
 #include "sql/common/callbacks.h"
 #include "sql/databases/readers.h"
 #include "sql/derived/deriver.h"
@@ -58,22 +58,24 @@ class Databases {
   void query_via_engine(SqlTask task);
   void query_derived(SqlTask task);
   Result<std::shared_ptr<DatabaseWriter>> writer_for(SqlTask& task);
-  void forget_oldest_tx();
+  void forget_oldest_tx() PTWOP_REQUIRES(mutex_);
 
   const Ports ports_;
   Cursors cursors_{ports_};
   Callbacks callbacks_{ports_};
   Forwarding forwarding_{ports_, cursors_, [this](SqlTask task) { run(std::move(task)); }};
   Readers readers_{ports_, cursors_};
-  std::mutex derivers_mutex_;
-  std::map<uint32_t, std::shared_ptr<Deriver>> derivers_;
-  std::mutex mutex_;
-  std::map<std::pair<uint32_t, std::string>, std::shared_ptr<DatabaseWriter>> writers_;
+  Mutex derivers_mutex_;
+  std::map<uint32_t, std::shared_ptr<Deriver>> derivers_ PTWOP_GUARDED_BY(derivers_mutex_);
+  Mutex mutex_;
+  std::map<std::pair<uint32_t, std::string>, std::shared_ptr<DatabaseWriter>> writers_
+      PTWOP_GUARDED_BY(mutex_);
   /// The channel and partition of recent interactive transactions, by `tx`. `last_begun_` lists the
   /// same IDs oldest first, for eviction.
-  std::map<std::string, std::pair<engine::ChannelRef, std::string>> begun_;
-  std::deque<std::string> last_begun_;
-  std::set<std::string> ended_;  ///< Those of them that end_transaction() has ended.
+  std::map<std::string, std::pair<engine::ChannelRef, std::string>> begun_ PTWOP_GUARDED_BY(mutex_);
+  std::deque<std::string> last_begun_ PTWOP_GUARDED_BY(mutex_);
+  /// Those of them that end_transaction() has ended.
+  std::set<std::string> ended_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::sqldb

@@ -43,7 +43,7 @@ class PartitionCursor final : public OpenQuery {
 }  // namespace
 
 Readers::Reader Readers::take(const SqlTask& task) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found =
       std::ranges::find_if(idle_, [&](const Reader& reader) { return reader.serves(task); });
   if (found == idle_.end())
@@ -56,7 +56,7 @@ Readers::Reader Readers::take(const SqlTask& task) {
 }
 
 void Readers::keep(Reader reader) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   idle_.push_front(std::move(reader));
   if (idle_.size() > kReadersKept) idle_.pop_back();
 }
@@ -88,7 +88,7 @@ Result<std::string> Readers::query(const SqlTask& task,
 }
 
 bool Readers::may_skip_engine(const SqlTask& task) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   return std::ranges::any_of(idle_, [&, now_ms = ports_.clock.mono_ms()](const Reader& reader) {
     return reader.may_skip_engine(task, now_ms);
   });

@@ -3,10 +3,10 @@
 #pragma once
 #include <list>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 
+#include "base/mutex.h"
 #include "sql/common/cursors.h"
 #include "sql/common/pages.h"
 #include "sql/common/task.h"
@@ -55,8 +55,8 @@ class Readers {
 
   const SqlPorts& ports_;
   Cursors& cursors_;
-  std::mutex mutex_;
-  std::list<Reader> idle_;  ///< Most recently used first.
+  Mutex mutex_;
+  std::list<Reader> idle_ PTWOP_GUARDED_BY(mutex_);  ///< Most recently used first.
 };
 
 }  // namespace ptwop::sqldb

@@ -31,7 +31,7 @@ void Deriver::rebuild(std::string_view why) {
 }
 
 void Deriver::catch_up(uint64_t until_ms, Ready ready) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   waiters_.push_back({until_ms, std::move(ready)});
   if (!std::exchange(is_polling_, true))
     ports_.after(kWaiterPollMs, [self = shared_from_this()] { self->expire_waiters(); });
@@ -41,12 +41,12 @@ void Deriver::catch_up(uint64_t until_ms, Ready ready) {
 void Deriver::release_snapshots() {
   step_.reset();
   settling_.reset();
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   waiters_.clear();
 }
 
 void Deriver::wake(uint64_t in_ms) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!std::exchange(is_woken_, true)) wake_at(ports_.clock.mono_ms() + in_ms);
 }
 
@@ -54,7 +54,7 @@ void Deriver::wake(uint64_t in_ms) {
 void Deriver::wake_at(uint64_t at_ms) {
   ports_.after(kWaiterPollMs, [self = shared_from_this(), at_ms] {
     if (self->ports_.clock.mono_ms() < at_ms) return self->wake_at(at_ms);
-    const std::scoped_lock lock(self->mutex_);
+    const MutexLock lock(self->mutex_);
     self->is_woken_ = false;
     self->start();
   });
@@ -63,7 +63,7 @@ void Deriver::wake_at(uint64_t at_ms) {
 void Deriver::expire_waiters() {
   std::vector<Ready> late;
   {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     std::erase_if(waiters_, [&](const Waiter& waiter) {
       const bool is_late = ports_.clock.mono_ms() >= waiter.until_ms;
       if (is_late) late.push_back(waiter.ready);
@@ -80,7 +80,6 @@ void Deriver::expire_waiters() {
                 std::string(kLockedData)});
 }
 
-/// The caller must hold `mutex_`.
 void Deriver::start() {
   is_requested_ = true;
   if (!std::exchange(is_running_, true)) later([this] { return derive(); });
@@ -94,7 +93,7 @@ void Deriver::later(std::function<Result<void>()> work) {
 
 Result<void> Deriver::derive() {
   {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     is_requested_ = false;
     for (Waiter& waiter : waiters_) waiter.is_covered = true;
   }
@@ -212,7 +211,7 @@ void Deriver::finish(const Result<SharedView>& outcome) {
   if (has_failed) wake(kDeriveRetryMs);
   std::vector<Ready> covered;
   {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     if (has_failed && failure_.empty())
       log::warn("sqldb", "cannot update a channel's tables; retrying",
                 {{"channel", channel_->address}, {"why", outcome.error().message}});

@@ -1,8 +1,8 @@
 // Keeps the derived database of one `tables` channel up to date, and hands out views of it.
 #pragma once
 #include <memory>
-#include <mutex>
 
+#include "base/mutex.h"
 #include "sql/common/task.h"
 #include "sql/tables/derivation.h"
 
@@ -36,7 +36,7 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   void rebuild(std::string_view why);
   /// Returns why the last step failed, or an empty string.
   std::string failure() {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     return failure_;
   }
 
@@ -59,7 +59,7 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   };
 
   void wake_at(uint64_t at_ms);
-  void start();
+  void start() PTWOP_REQUIRES(mutex_);
   void later(std::function<Result<void>()> work);
   Result<void> derive();
   Result<void> store_part();
@@ -78,11 +78,14 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   /// Clients wait while the pages may need upkeep, so that they do not see its parts.
   std::atomic<bool> is_unsettled_ = channel_->has(types::Feature::own_schema);
 
-  std::mutex mutex_;
-  std::vector<Waiter> waiters_;
-  bool is_running_ = false, is_woken_ = false, is_polling_ = false;
-  bool is_requested_ = false;  ///< Another step must follow the current one.
-  std::string failure_;
+  Mutex mutex_;
+  std::vector<Waiter> waiters_ PTWOP_GUARDED_BY(mutex_);
+  bool is_running_ PTWOP_GUARDED_BY(mutex_) = false;
+  bool is_woken_ PTWOP_GUARDED_BY(mutex_) = false;
+  bool is_polling_ PTWOP_GUARDED_BY(mutex_) = false;
+  bool is_requested_ PTWOP_GUARDED_BY(mutex_) =
+      false;  ///< Another step must follow the current one.
+  std::string failure_ PTWOP_GUARDED_BY(mutex_);
 
   // These belong to the thread that runs the step.
   std::optional<Step> step_;

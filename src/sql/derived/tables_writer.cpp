@@ -46,7 +46,7 @@ class TablesWriter final : public DatabaseWriter {
         transaction_(ports.clock, ports.entropy, capacity()) {}
 
   void release_snapshots() override {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     transaction_.rollback();
     view_.reset();
   }
@@ -73,9 +73,9 @@ class TablesWriter final : public DatabaseWriter {
     return capacity;
   }
 
-  void start() override {
+  void start() override PTWOP_REQUIRES(mutex_) {
     const auto self = shared();
-    std::erase_if(recalls_, [&](const SqlTask& task) {
+    std::erase_if(recalls_, [&](const SqlTask& task) PTWOP_REQUIRES(mutex_) {
       if (is_open(task.tx) || runs_task_of(task.tx)) return false;
       ports_.run([self, task] { self->recall(task); });
       return true;
@@ -89,10 +89,12 @@ class TablesWriter final : public DatabaseWriter {
     if (tx_ || !waiting_.empty()) arm_timer();
   }
 
-  bool is_running() const override { return task_.has_value(); }
-  bool runs_task_of(const std::string& tx) const override { return task_ && task_->tx == tx; }
+  bool is_running() const override PTWOP_REQUIRES(mutex_) { return task_.has_value(); }
+  bool runs_task_of(const std::string& tx) const override PTWOP_REQUIRES(mutex_) {
+    return task_ && task_->tx == tx;
+  }
 
-  Error timeout_error(const SqlTask&) const override {
+  Error timeout_error(const SqlTask&) const override PTWOP_REQUIRES(mutex_) {
     return {Code::timed_out,
             fmt::format(
                 "The write lock is held by another client of this daemon{}. Nothing was written.",
@@ -106,22 +108,28 @@ class TablesWriter final : public DatabaseWriter {
     task.done(with_token("{", (*earlier)->at));
   }
 
+  /// For the thread that runs the task. The result is valid until that thread calls finish().
+  const SqlTask& running_task() {
+    const MutexLock lock(mutex_);
+    return *task_;
+  }
+
   // The others run `task_`, and end with a call of finish().
   void catch_up() {
     const uint64_t now_ms = ports_.clock.mono_ms();
-    if (task_->abandoned() || now_ms >= task_->until_ms)
+    if (running_task().abandoned() || now_ms >= running_task().until_ms)
       return finish(Error{Code::timed_out,
                           "The transaction timed out, possibly because other members kept changing "
                           "its rows. Nothing was written.",
                           std::string(kLockedData)});
     if (const SharedView view = deriver_->current()) return begin(view);
-    deriver_->catch_up(task_->until_ms, [self = shared()](const Result<SharedView>& view) {
+    deriver_->catch_up(running_task().until_ms, [self = shared()](const Result<SharedView>& view) {
       self->ports_.run([self, view] { view ? self->begin(*view) : self->finish(view.error()); });
     });
   }
 
   void begin(const SharedView& view) {
-    const SqlTask& task = *task_;
+    const SqlTask& task = running_task();
     if (!task.request.empty()) {
       const auto earlier = recorded(ports_.store, task, task.request);
       if (!earlier || *earlier) return finish(earlier ? replay(task, **earlier) : earlier.error());
@@ -133,7 +141,7 @@ class TablesWriter final : public DatabaseWriter {
         !begun)
       return finish(begun.error());
     {
-      const std::scoped_lock lock(mutex_);
+      const MutexLock lock(mutex_);
       view_ = view;
       if (task.kind == SqlTask::Kind::begin)
         tx_.emplace(task, ports_.clock.mono_ms(), ports_.transaction_limit_ms);
@@ -147,17 +155,17 @@ class TablesWriter final : public DatabaseWriter {
   }
 
   void run_in_tx() {
-    if (task_->kind == SqlTask::Kind::commit) return commit("{");
-    if (task_->kind == SqlTask::Kind::rollback) {
+    if (running_task().kind == SqlTask::Kind::commit) return commit("{");
+    if (running_task().kind == SqlTask::Kind::rollback) {
       transaction_.rollback();
       return finish(std::string(R"({"ended":true})"));
     }
-    finish(run_interactive(*task_, transaction_.connection(),
+    finish(run_interactive(running_task(), transaction_.connection(),
                            std::bind_front(&tables::Transaction::run, &transaction_)));
   }
 
   void commit(std::string response) {
-    auto commit = transaction_.commit(bounds_of(*task_));
+    auto commit = transaction_.commit(bounds_of(running_task()));
     if (!commit) return submit({}, commit.error());
     if (!transaction_.connection().in_transaction())
       return submit(std::move(*commit), std::move(response));
@@ -165,19 +173,20 @@ class TablesWriter final : public DatabaseWriter {
       self->ports_.run([self, response, stored] {
         if (stored) return self->commit(response);
         self->transaction_.rollback();
-        const bool repeats = stored.error().code == Code::other_version && self->task_->tx.empty();
+        const bool repeats =
+            stored.error().code == Code::other_version && self->running_task().tx.empty();
         repeats ? self->catch_up() : self->finish(stored);
       });
     };
     ports_.submit(
-        [channel = task_->channel, part = std::move(*commit), go_on](auto& engine) mutable {
+        [channel = running_task().channel, part = std::move(*commit), go_on](auto& engine) mutable {
           engine.commit_rows(channel, std::move(part), go_on);
         });
   }
 
   /// Has the engine store the transaction, and its outcome if a client may ask for that again.
   void submit(engine::RowCommit commit, Result<std::string> response) {
-    const SqlTask& task = *task_;
+    const SqlTask& task = running_task();
     if (response) {
       commit.request = task.tx.empty() || commit.ops.empty() ? task.request : task.tx;
       commit.response = {response->size() > types::kSqlAnswerBytesMax ? "" : *response,
@@ -192,7 +201,7 @@ class TablesWriter final : public DatabaseWriter {
     const auto self = shared();
     const auto respond = [self, response](const Result<std::string>& at) {
       if (!at && at.error().code == Code::other_version) {
-        if (self->task_->tx.empty()) return self->ports_.run([self] { self->catch_up(); });
+        if (self->running_task().tx.empty()) return self->ports_.run([self] { self->catch_up(); });
         self->transaction_.repeat_keys();
       }
       if (!at || !response) return self->finish(at ? response : at);
@@ -205,7 +214,7 @@ class TablesWriter final : public DatabaseWriter {
   }
 
   void finish(const Result<std::string>& response) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const SqlTask task = *std::exchange(task_, std::nullopt);
     if (tx_) tx_->keep_alive(ports_.clock.mono_ms());
     if (tx_ && !transaction_.connection().in_transaction()) close();
@@ -218,8 +227,9 @@ class TablesWriter final : public DatabaseWriter {
 
   const std::shared_ptr<Deriver> deriver_;
 
-  std::optional<SqlTask> task_;  ///< The running one. It changes only while `mutex_` is held.
-  SharedView view_;              ///< Of the transaction that is open or being committed.
+  std::optional<SqlTask> task_ PTWOP_GUARDED_BY(mutex_);  ///< The running one.
+  /// Of the transaction that is open or being committed.
+  SharedView view_ PTWOP_GUARDED_BY(mutex_);
 
   tables::Transaction transaction_;             ///< Belongs to the thread that runs `task_`.
   bool splits_ = false, is_migration_ = false;  ///< Of `transaction_`.

@@ -16,7 +16,7 @@ constexpr uint64_t kLockSettleMs = 200, kLockSettleMsMax = 1'500;
 }  // namespace
 
 LockClaim AdvisoryLock::claim(const SqlTask& task) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   LockClaim claim = claim_.lock();
   if (claim) return claim;
   claim_ = claim = std::make_shared<char>();
@@ -29,13 +29,13 @@ LockClaim AdvisoryLock::claim(const SqlTask& task) {
 
 Result<bool> AdvisoryLock::held_by_other(const StoredPages& pages) const {
   PTWOP_TRY(const auto holder, types::find_lock(pages.state(), kLockName));
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   return holder && holder->token != token_;
 }
 
 /// Acquires, renews or releases the lock, with one proposal in flight at a time.
 void AdvisoryLock::poll() {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!pending_ && claim_.expired()) {
     polling_ = false;
     send_at_ms_ = 0;
@@ -49,7 +49,6 @@ void AdvisoryLock::poll() {
   ports_.after(kLockPollMs, [self = shared_from_this()] { self->poll(); });
 }
 
-/// The caller must hold `mutex_`.
 void AdvisoryLock::send(Bytes op) {
   pending_ = true;
   sent_ms_ = ports_.clock.mono_ms();
@@ -62,7 +61,7 @@ void AdvisoryLock::send(Bytes op) {
 }
 
 void AdvisoryLock::on_outcome(const Result<engine::ProposalResult>& result) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   const uint64_t now = ports_.clock.mono_ms();
   pending_ = false;
   failure_.reset();

@@ -4,8 +4,8 @@
 // ignore it, and correctness never depends on it.
 #pragma once
 #include <memory>
-#include <mutex>
 
+#include "base/mutex.h"
 #include "sql/common/pages.h"
 #include "sql/common/task.h"
 
@@ -21,12 +21,12 @@ class AdvisoryLock : public std::enable_shared_from_this<AdvisoryLock> {
   /// Whether this daemon holds the lock, and the writes that others had in flight have had time to
   /// arrive. Fails if the lock cannot be acquired for a reason other than a timeout.
   Result<bool> held() const {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     if (failure_) return *failure_;
     return held_ && ports_.clock.mono_ms() >= settled_at_ms_;
   }
   bool is_claimed() const {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     return !claim_.expired();
   }
   /// Whether another daemon holds the lock in the snapshot `pages`.
@@ -34,17 +34,21 @@ class AdvisoryLock : public std::enable_shared_from_this<AdvisoryLock> {
 
  private:
   void poll();
-  void send(Bytes op);
+  void send(Bytes op) PTWOP_REQUIRES(mutex_);
   void on_outcome(const Result<engine::ProposalResult>& result);
 
   const SqlPorts& ports_;
-  mutable std::mutex mutex_;
-  engine::GroupRef group_{""};
-  std::weak_ptr<const void> claim_;
-  bool polling_ = false, pending_ = false, held_ = false;
-  uint64_t token_ = 0;  ///< The fencing token of the latest acquisition.
-  uint64_t settled_at_ms_ = 0, send_at_ms_ = 0, sent_ms_ = 0;
-  std::optional<Error> failure_;
+  mutable Mutex mutex_;
+  engine::GroupRef group_ PTWOP_GUARDED_BY(mutex_){""};
+  std::weak_ptr<const void> claim_ PTWOP_GUARDED_BY(mutex_);
+  bool polling_ PTWOP_GUARDED_BY(mutex_) = false;
+  bool pending_ PTWOP_GUARDED_BY(mutex_) = false;
+  bool held_ PTWOP_GUARDED_BY(mutex_) = false;
+  uint64_t token_ PTWOP_GUARDED_BY(mutex_) = 0;  ///< The fencing token of the latest acquisition.
+  uint64_t settled_at_ms_ PTWOP_GUARDED_BY(mutex_) = 0;
+  uint64_t send_at_ms_ PTWOP_GUARDED_BY(mutex_) = 0;
+  uint64_t sent_ms_ PTWOP_GUARDED_BY(mutex_) = 0;
+  std::optional<Error> failure_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::sqldb

@@ -31,14 +31,12 @@ void Writer::release_snapshots() {
   if (const auto staging = staging_.lock()) staging->release_pages();
 }
 
-/// The caller must hold `mutex_`.
 void Writer::retry(SqlTask task) {
   conflicted_ = true;
   task.start_waiting(ports_.clock.mono_ms());
   retries_.push_back(std::move(task));
 }
 
-/// The caller must hold `mutex_`.
 const SqlTask* Writer::next_task() const {
   if (!retries_.empty()) return &retries_.front();
   return waiting_.empty() ? nullptr : &waiting_.front();
@@ -46,7 +44,7 @@ const SqlTask* Writer::next_task() const {
 
 /// Releases or requests the lease between transactions. It covers only the tasks that were waiting
 /// when it was requested, so that no daemon starves. A writer that waits for the AdvisoryLock must
-/// not hold it, or two daemons could deadlock. The caller must hold `mutex_`.
+/// not hold it, or two daemons could deadlock.
 void Writer::update_lease() {
   if (running_ || tx_ || in_flight_ > 0) return;
   const SqlTask* const next = paused_ ? nullptr : next_task();
@@ -58,7 +56,7 @@ void Writer::update_lease() {
                            [writer = std::weak_ptr(shared())](uint64_t number, const auto& status) {
                              const auto self = writer.lock();
                              if (!self) return;
-                             const std::scoped_lock lock(self->mutex_);
+                             const MutexLock lock(self->mutex_);
                              self->arbiter_.update_lease(number, status);
                              self->start();
                            });
@@ -69,7 +67,7 @@ void Writer::update_lease() {
 
 /// Whether the proposals in flight must return before the next task starts. They must if they
 /// cannot commit, if they are too large, or if the next task (`begin`, `recall`) may see only
-/// committed state. Also true while the writer waits for a lock. The caller must hold `mutex_`.
+/// committed state. Also true while the writer waits for a lock.
 bool Writer::must_drain() const {
   if (const SqlTask* const next = next_task(); next && arbiter_.blocks(*next)) return true;
   if (paused_ || arbiter_.awaits_forwarded(waiting_.empty() ? nullptr : &waiting_.front()))
@@ -78,7 +76,7 @@ bool Writer::must_drain() const {
   return !recalls_.empty() || (!waiting_.empty() && waiting_.front().kind == SqlTask::Kind::begin);
 }
 
-/// Schedules run() if a task can start and run() is not active. The caller must hold `mutex_`.
+/// Schedules run() if a task can start and run() is not active.
 void Writer::start() {
   if (tx_ || next_task() || !recalls_.empty() || arbiter_.reserved()) arm_timer();
   start_recalls();
@@ -91,7 +89,7 @@ void Writer::start() {
 
 void Writer::run() {
   for (int count = 0;; ++count) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     if (tx_ && !tx_->queued.empty()) {
       SqlTask next = std::move(tx_->queued.front());
       tx_->queued.pop_front();
@@ -133,7 +131,7 @@ void Writer::run() {
 bool Writer::begin(SqlTask& task, uint64_t applied) {
   if (task.abandoned()) return false;
   if (ports_.clock.mono_ms() >= task.until_ms) {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     task.done(timeout_error(task));
     return false;
   }
@@ -145,7 +143,7 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
     return false;
   }
   if (*since == PendingPages::Since::ours_lost) {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     conflicted_ = true;
     waiting_.push_front(std::move(task));
     return false;
@@ -161,10 +159,10 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
     return false;
   }
   if (wait_for_lease(task) || forward_if_contended(task)) return false;
-  Result<bool> ready = arbiter_.may_start(task, pages_->stored());
+  Result<bool> ready = may_start(task);
   if (ready && *ready) ready = migrate(task);
   if (!ready) {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     task.done(unknown_.error_for(task, ready.error()));
     return false;
   }
@@ -176,7 +174,7 @@ bool Writer::begin(SqlTask& task, uint64_t applied) {
 bool Writer::wait_for_lease(SqlTask& task) {
   task.found_mark = WriteArbiter::requires_lease(pages_->last()) &&
                     !task.partition.starts_with(types::kSqlReserved);
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!arbiter_.blocks(task)) return false;
   waiting_.push_front(std::move(task));
   return true;
@@ -186,7 +184,7 @@ bool Writer::wait_for_lease(SqlTask& task) {
 /// awake, so that the lock of a dead holder expires.
 void Writer::pause(SqlTask task) {
   const engine::GroupRef group = group_of(task.channel, task.partition);
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   paused_ = true;
   waiting_.push_front(std::move(task));
   ports_.submit([self = shared(), group](engine::Engine& engine) {
@@ -197,7 +195,7 @@ void Writer::pause(SqlTask task) {
 }
 
 void Writer::resume(const Result<std::string>& caught_up) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   paused_ = false;
   if (!caught_up && !is_timeout(caught_up.error()))
     for (const SqlTask& task : std::exchange(waiting_, {}))
@@ -221,15 +219,16 @@ Result<bool> Writer::migrate(SqlTask& task) {
   std::string why;
   for (auto next = all.upper_bound(pages_->schema()); next != all.end(); ++next) {
     if (failed_ == std::pair(last, next->first)) {  // do not retry: a failure can take a minute
+      const MutexLock lock(mutex_);
       why = migration_error_;
       break;
     }
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const bool contested = contested_version_ == next->first;
     const auto not_staged = std::exchange(staging_error_, std::nullopt);
     lock.unlock();
     if (contested && !task.claim && pages_->stored().is_local()) {
-      arbiter_.claim_lock(task);
+      claim_lock(task);
       return false;
     }
     const uint64_t until_ms = ports_.clock.mono_ms() + kMigrateMs;
@@ -257,18 +256,18 @@ Result<bool> Writer::migrate(SqlTask& task) {
     if (changes.database) return false;
   }
   migration_ = last;
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   migration_error_ = why;
   return true;
 }
 
 void Writer::on_timer() {
   arbiter_.on_timer();
-  std::erase_if(retries_, [this](const SqlTask& task) { return fail_if_late(task); });
+  std::erase_if(retries_,
+                [this](const SqlTask& task) PTWOP_REQUIRES(mutex_) { return fail_if_late(task); });
   yield_lease_if_due();
 }
 
-/// The caller must hold `mutex_`.
 Error Writer::timeout_error(const SqlTask& task) const {
   const std::string& holder = arbiter_.lease().holder;
   Error error{Code::timed_out,
@@ -310,7 +309,7 @@ void Writer::execute(SqlTask task) {
   proposal.answer = run_statements(proposal.task, changes);
   if (!proposal.answer && proposal.answer.error().code != Code::invalid_params) {
     cache_valid_ = false;
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     return proposal.task.done(unknown_.error_for(proposal.task, proposal.answer.error()));
   }
   propose(std::move(proposal), changes);

@@ -5,7 +5,6 @@
 #pragma once
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
@@ -31,11 +30,11 @@ class Writer final : public DatabaseWriter {
 
   /// Whether no recent request has an unknown outcome. A writer must stay cached while one has.
   bool idle() override {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     return unknown_.expire(ports_.clock.mono_ms());
   }
   std::string migration_error() override {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     return migration_error_;
   }
 
@@ -59,21 +58,30 @@ class Writer final : public DatabaseWriter {
   };
 
   std::shared_ptr<Writer> shared() { return std::static_pointer_cast<Writer>(shared_from_this()); }
-  void start() override;
-  bool is_running() const override { return running_; }
-  Error timeout_error(const SqlTask& task) const override;
-  void on_added(SqlTask& task) override {
+  void start() override PTWOP_REQUIRES(mutex_);
+  bool is_running() const override PTWOP_REQUIRES(mutex_) { return running_; }
+  Error timeout_error(const SqlTask& task) const override PTWOP_REQUIRES(mutex_);
+  void on_added(SqlTask& task) override PTWOP_REQUIRES(mutex_) {
     if (task.kind == SqlTask::Kind::begin) task.claim = arbiter_.reserved();
   }
-  void on_timer() override;
-  bool others_wait() const override;
-  std::optional<LockHolder> holder_elsewhere() const override { return arbiter_.other_holder(); }
+  void on_timer() override PTWOP_REQUIRES(mutex_);
+  bool others_wait() const override PTWOP_REQUIRES(mutex_);
+  std::optional<LockHolder> holder_elsewhere() const override PTWOP_REQUIRES(mutex_) {
+    return arbiter_.other_holder();
+  }
 
-  const SqlTask* next_task() const;
-  bool must_drain() const;
-  void update_lease();
+  // These two functions of `arbiter_` are thread-safe. The second reads the disk, so it must not
+  // hold `mutex_`.
+  void claim_lock(SqlTask& task) const PTWOP_LOCKS_UNCHECKED { arbiter_.claim_lock(task); }
+  Result<bool> may_start(const SqlTask& task) const PTWOP_LOCKS_UNCHECKED {
+    return arbiter_.may_start(task, pages_->stored());
+  }
+
+  const SqlTask* next_task() const PTWOP_REQUIRES(mutex_);
+  bool must_drain() const PTWOP_REQUIRES(mutex_);
+  void update_lease() PTWOP_REQUIRES(mutex_);
   bool wait_for_lease(SqlTask& task);
-  void retry(SqlTask task);
+  void retry(SqlTask task) PTWOP_REQUIRES(mutex_);
   void run();
   bool begin(SqlTask& task, uint64_t applied);
   void pause(SqlTask task);
@@ -82,10 +90,10 @@ class Writer final : public DatabaseWriter {
   bool has_failed_before(const SqlTask& task) const;
   void execute(SqlTask task);
   void propose_empty(SqlTask task);
-  void start_recalls();
+  void start_recalls() PTWOP_REQUIRES(mutex_);
   void open(SqlTask task);
   void run_in_tx(SqlTask task);
-  void yield_lease_if_due();
+  void yield_lease_if_due() PTWOP_REQUIRES(mutex_);
   Result<std::string> run_statements(const SqlTask& task, sql::Changes& changes);
   Proposal new_proposal(SqlTask task, std::string answer = {}) const {
     return {std::move(task), ports_.entropy.bytes(types::kSqlIdBytes), std::move(answer)};
@@ -110,21 +118,24 @@ class Writer final : public DatabaseWriter {
   void on_forwarded(SqlTask task, std::optional<Result<std::string>> response);
 
   Forwarding& forwarding_;
-  std::string last_tx_;  ///< The only interactive transaction that may be open or in flight.
-  UnknownOutcomes unknown_;
-  WriteArbiter arbiter_{ports_};
-  bool paused_ = false;  ///< The next task waits for the lock.
+  /// The only interactive transaction that may be open or in flight.
+  std::string last_tx_ PTWOP_GUARDED_BY(mutex_);
+  UnknownOutcomes unknown_ PTWOP_GUARDED_BY(mutex_);
+  WriteArbiter arbiter_ PTWOP_GUARDED_BY(mutex_){ports_};
+  bool paused_ PTWOP_GUARDED_BY(mutex_) = false;  ///< The next task waits for the lock.
   /// The schema version whose migration lost a conflict; it runs again under the lock.
-  uint64_t contested_version_ = 0;
+  uint64_t contested_version_ PTWOP_GUARDED_BY(mutex_) = 0;
   /// The schema version whose staged commit failed, and the error. migrate() takes it.
-  std::optional<std::pair<uint64_t, Error>> staging_error_;
+  std::optional<std::pair<uint64_t, Error>> staging_error_ PTWOP_GUARDED_BY(mutex_);
   /// Tasks that lost a conflict and must run again, in their original order.
-  std::vector<SqlTask> retries_;
-  bool running_ = false;
+  std::vector<SqlTask> retries_ PTWOP_GUARDED_BY(mutex_);
+  bool running_ PTWOP_GUARDED_BY(mutex_) = false;
   /// The proposals in flight cannot commit. No task starts until all of them have returned.
-  bool conflicted_ = false;
-  size_t in_flight_ = 0, in_flight_bytes_ = 0;
-  uint64_t applied_ = 0;
+  bool conflicted_ PTWOP_GUARDED_BY(mutex_) = false;
+  size_t in_flight_ PTWOP_GUARDED_BY(mutex_) = 0;
+  size_t in_flight_bytes_ PTWOP_GUARDED_BY(mutex_) = 0;
+  uint64_t applied_ PTWOP_GUARDED_BY(mutex_) = 0;
+  std::string migration_error_ PTWOP_GUARDED_BY(mutex_);
 
   // The members below belong to the thread that executes run().
   sql::Connection connection_{ports_.clock, true};
@@ -136,7 +147,6 @@ class Writer final : public DatabaseWriter {
   /// The last failed migration: the transaction ID of kMigrations then, and the version.
   std::pair<Bytes, uint64_t> failed_;
   bool failure_may_pass_ = false;  ///< The error of `failed_` is retryable.
-  std::string migration_error_;
 };
 
 }  // namespace ptwop::sqldb

@@ -12,7 +12,7 @@ Error lost_conflict() {
 }
 
 void Writer::open(SqlTask task) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const bool needs_fence = task.is_immediate && (arbiter_.needs_fence(pages_->stored().head().id) ||
                                                  arbiter_.needs_fence(pages_->last()));
   lock.unlock();
@@ -34,7 +34,7 @@ void Writer::open(SqlTask task) {
 }
 
 /// Writers on other daemons do not end a plain transaction. When its time is up they go first, and
-/// its commit is a conflict. The caller must hold `mutex_`.
+/// its commit is a conflict.
 void Writer::yield_lease_if_due() {
   if (!tx_ || tx_->begun_by.is_immediate || !arbiter_.lease().others_wait ||
       !tx_->is_expired(ports_.clock.mono_ms(), running_, true))
@@ -47,7 +47,7 @@ void Writer::run_in_tx(SqlTask task) {
   if (task.kind == SqlTask::Kind::exec) {
     const auto done = std::move(task.done);
     const auto response = run_interactive(std::move(task), connection_);
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     tx_->keep_alive(ports_.clock.mono_ms());
     if (!connection_.in_transaction()) close();
     return done(response);
@@ -58,7 +58,7 @@ void Writer::run_in_tx(SqlTask task) {
   else
     connection_.rollback();
   {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     task.channel = tx_->begun_by.channel;
     task.partition = tx_->begun_by.partition;
     task.claim = tx_->begun_by.claim;

@@ -90,7 +90,7 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
   if (is_vacuum_step(proposal.task)) {
     pages_->last().copy(proposal.id.data(), kContentIdBytes);
   } else {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     arbiter_.mark(proposal.id, pages_->last(), proposal.task.is_immediate);
   }
   const bool is_fence = proposal.task.kind == SqlTask::Kind::begin;
@@ -131,13 +131,13 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
   if (changed) {
     proposal.number = ++last_number_;
     if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added) {
-      const std::scoped_lock lock(mutex_);
+      const MutexLock lock(mutex_);
       conflicted_ = true;  // the changes may be partly applied to `pages_`
       return proposal.task.done(added.error());
     }
   }
   {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     ++in_flight_;
     in_flight_bytes_ += proposal.bytes;
   }
@@ -161,7 +161,7 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
   pages_ = std::make_shared<PendingPages>();  // `database` still reads the old ones
   std::shared_ptr<const AdvisoryLock> awaited;
   {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     awaited = arbiter_.lock_to_await();
     ++in_flight_;
     conflicted_ = true;  // the next task waits for the outcome, and starts from the stored pages
@@ -189,7 +189,7 @@ void Writer::propose_staged(Proposal proposal, types::SqlWrite write,
     self->submit(its->task, {types::sql_pages_op(write)}, IfMissing::fail, done);
   };
   check(its->task, empty, if_missing(its->task), finisher(), [self, its, staging, install] {
-    self->arbiter_.claim_lock(its->task);
+    self->claim_lock(its->task);
     its->task.busy_ms = 0;
     staging->start(install);
   });
@@ -205,7 +205,7 @@ void Writer::check(const SqlTask& task, const types::SqlWrite& empty, IfMissing 
            const auto stored = result ? stored_response(result->outcome) : std::nullopt;
            if (!stored || stored->id != id) return done(result);
            {
-             const std::scoped_lock lock(self->mutex_);
+             const MutexLock lock(self->mutex_);
              self->unknown_.erase(request);  // replicas skip a proposal that a later one overtook
            }
            proceed();
@@ -226,9 +226,9 @@ void Writer::look_up(const SqlTask& task, Bytes key, Bytes fingerprint, OnOutcom
   submit(task, {types::sql_pages_op(write)}, IfMissing::create, std::move(done));
 }
 
-/// Looks up the outcome of transactions that have ended. The caller must hold `mutex_`.
+/// Looks up the outcome of transactions that have ended.
 void Writer::start_recalls() {
-  std::erase_if(recalls_, [this](const SqlTask& task) {
+  std::erase_if(recalls_, [this](const SqlTask& task) PTWOP_REQUIRES(mutex_) {
     if (task.tx == last_tx_ && (tx_ || running_ || in_flight_ > 0)) return false;
     look_up(task, task.tx, {}, [task](const Result<engine::ProposalResult>& result) {
       if (!result) return task.done(UnknownOutcomes().error_for(task, result.error()));
@@ -243,7 +243,7 @@ void Writer::start_recalls() {
 void Writer::on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result) {
   const bool failed = !result && result.error().code != Code::not_found;  // not merely dropped
   if (failed && proposal.task.kind == SqlTask::Kind::migrate) {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     staging_error_.emplace(proposal.schema, result.error());
   }
   on_outcome(std::move(proposal), result);
@@ -289,7 +289,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
   const bool runs_again = is_fence ? result.ok() : conflict && reruns;
   Error error;
   {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!result) error = unknown_.error_for(proposal.task, result.error());
     --in_flight_;
     in_flight_bytes_ -= proposal.bytes;
@@ -334,7 +334,7 @@ void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>&
 /// task must run here.
 bool Writer::forward_if_contended(SqlTask& task) {
   {
-    const std::scoped_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!arbiter_.try_forward(task, in_flight_)) return false;
     ++in_flight_;
   }
@@ -346,7 +346,7 @@ bool Writer::forward_if_contended(SqlTask& task) {
 }
 
 void Writer::on_forwarded(SqlTask task, std::optional<Result<std::string>> response) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   --in_flight_;
   arbiter_.on_forwarded(response.has_value());
   if (!response) {

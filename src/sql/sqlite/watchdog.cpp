@@ -5,9 +5,10 @@
 
 #include <chrono>
 #include <condition_variable>
-#include <mutex>
 #include <utility>
 #include <vector>
+
+#include "base/mutex.h"
 
 namespace ptwop::sql {
 namespace {
@@ -17,9 +18,9 @@ constexpr std::chrono::milliseconds kPollInterval{25};
 struct WatchStack;
 
 struct WatchRegistry {
-  std::mutex mutex;
+  Mutex mutex;
   std::condition_variable wake;
-  std::vector<WatchStack*> stacks;
+  std::vector<WatchStack*> stacks PTWOP_GUARDED_BY(mutex);
   /// A watch has begun since the last poll, or was found by it. An idle daemon does not poll.
   std::atomic<bool> active = false;
 };
@@ -33,19 +34,19 @@ WatchRegistry& watch_registry() {
 /// every row.
 struct WatchStack {
   WatchStack() {
-    const std::scoped_lock lock(registry.mutex);
+    const MutexLock lock(registry.mutex);
     registry.stacks.push_back(this);
   }
   ~WatchStack() {
-    const std::scoped_lock lock(registry.mutex);
+    const MutexLock lock(registry.mutex);
     std::erase(registry.stacks, this);
   }
   WatchStack(const WatchStack&) = delete;
   WatchStack& operator=(const WatchStack&) = delete;
 
   WatchRegistry& registry = watch_registry();
-  std::mutex mutex;
-  Watch* innermost = nullptr;
+  Mutex mutex;
+  Watch* innermost PTWOP_GUARDED_BY(mutex) = nullptr;
 };
 
 WatchStack& own_watches() {
@@ -63,7 +64,7 @@ Watchdog::Watchdog(const std::atomic<bool>& stopping)
 Watchdog::~Watchdog() {
   WatchRegistry& registry = watch_registry();
   {
-    const std::scoped_lock lock(registry.mutex);
+    const MutexLock lock(registry.mutex);
     quit_ = true;
   }
   registry.wake.notify_one();
@@ -72,37 +73,29 @@ Watchdog::~Watchdog() {
 
 void Watchdog::run() {
   WatchRegistry& registry = watch_registry();
-  std::unique_lock lock(registry.mutex);
+  MutexLock lock(registry.mutex);
   for (;;) {
-    registry.wake.wait(lock, [&] { return quit_ || registry.active; });
-    if (registry.wake.wait_for(lock, kPollInterval, [this] { return quit_; })) return;
+    lock.wait(registry.wake, [&] { return quit_ || registry.active; });
+    if (lock.wait_for(registry.wake, kPollInterval, [this] { return quit_; })) return;
     registry.active = false;
-    if (poll()) registry.active = true;
-  }
-}
-
-/// Returns whether there is any watch. The caller must hold the registry's mutex.
-bool Watchdog::poll() {
-  bool found = false;
-  for (WatchStack* const stack : watch_registry().stacks) {
-    const std::scoped_lock lock(stack->mutex);
-    for (Watch* watch = stack->innermost; watch; watch = watch->outer_) {
-      found = true;
-      if (stopping_ || watch->interrupted_ || watch->late_()) watch->interrupt();
+    for (WatchStack* const stack : registry.stacks) {
+      const MutexLock stack_lock(stack->mutex);
+      if (stack->innermost) registry.active = true;
+      for (Watch* watch = stack->innermost; watch; watch = watch->outer_)
+        if (stopping_ || watch->interrupted_ || watch->late_()) watch->interrupt();
     }
   }
-  return found;
 }
 
 Watch::Watch(sqlite3* connection, std::function<bool()> late)
     : connection_(connection), late_(std::move(late)) {
   WatchStack& stack = own_watches();
   {
-    const std::scoped_lock lock(stack.mutex);
+    const MutexLock lock(stack.mutex);
     outer_ = std::exchange(stack.innermost, this);
   }
   if (stack.registry.active) return;
-  const std::scoped_lock lock(stack.registry.mutex);
+  const MutexLock lock(stack.registry.mutex);
   stack.registry.active = true;
   stack.registry.wake.notify_one();
 }
@@ -110,14 +103,16 @@ Watch::Watch(sqlite3* connection, std::function<bool()> late)
 bool Watch::finish() {
   if (!std::exchange(finished_, true)) {
     WatchStack& stack = own_watches();
-    const std::scoped_lock lock(stack.mutex);
+    const MutexLock lock(stack.mutex);
     stack.innermost = outer_;
   }
   return !interrupted_;
 }
 
 bool Watch::interrupted() {
-  const Watch* const watch = own_watches().innermost;
+  const WatchStack& stack = own_watches();
+  stack.mutex.assume_held();  // Only this thread changes its stack.
+  const Watch* const watch = stack.innermost;
   return watch && watch->interrupted_;
 }
 

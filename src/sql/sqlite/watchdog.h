@@ -23,10 +23,9 @@ class Watchdog {
 
  private:
   void run();
-  bool poll();
 
   const std::atomic<bool>& stopping_;
-  bool quit_ = false;
+  bool quit_ = false;  ///< Guarded by the mutex of the registry in watchdog.cpp.
   std::thread thread_;
 };
 

@@ -283,7 +283,7 @@ bool Schema::has_dropped(const std::string& name) const {
 
 Result<std::shared_ptr<const Schema>> SchemaCache::get(const types::StateReader& state) {
   PTWOP_TRY(auto entries, read_entries(state));
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   if (schema_ && entries == entries_) return schema_;
   PTWOP_TRY(Schema schema, SchemaMerger(tried_).run(entries));
   entries_ = std::move(entries);
@@ -291,7 +291,7 @@ Result<std::shared_ptr<const Schema>> SchemaCache::get(const types::StateReader&
 }
 
 Result<std::shared_ptr<const Schema>> SchemaCache::get_own(Bytes record) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   if (schema_ && schema_->own->record == record) return schema_;
   PTWOP_TRY(Schema schema, decode_own_schema(std::move(record), tried_));
   return schema_ = std::make_shared<const Schema>(std::move(schema));
@@ -299,7 +299,7 @@ Result<std::shared_ptr<const Schema>> SchemaCache::get_own(Bytes record) {
 
 SchemaCache::Versions SchemaCache::get_versions(const Bytes& key,
                                                 const std::function<Versions()>& load) {
-  const std::scoped_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!key.empty() && key == versions_key_) return versions_;
   PTWOP_TRY(versions_, load());
   versions_key_ = key;

@@ -8,9 +8,9 @@
 #pragma once
 #include <map>
 #include <memory>
-#include <mutex>
 #include <set>
 
+#include "base/mutex.h"
 #include "sql/tables/full_text.h"
 #include "sql/tables/generated_keys.h"
 #include "sql/tables/schema_version.h"
@@ -107,12 +107,12 @@ class SchemaCache {
   Versions get_versions(const Bytes& key, const std::function<Versions()>& load);
 
  private:
-  std::mutex mutex_;
-  std::vector<SchemaEntry> entries_;
-  std::shared_ptr<const Schema> schema_;
-  TriedDefinitions tried_;
-  Bytes versions_key_;
-  std::shared_ptr<const VersionLog> versions_;
+  Mutex mutex_;
+  std::vector<SchemaEntry> entries_ PTWOP_GUARDED_BY(mutex_);
+  std::shared_ptr<const Schema> schema_ PTWOP_GUARDED_BY(mutex_);
+  TriedDefinitions tried_ PTWOP_GUARDED_BY(mutex_);
+  Bytes versions_key_ PTWOP_GUARDED_BY(mutex_);
+  std::shared_ptr<const VersionLog> versions_ PTWOP_GUARDED_BY(mutex_);
 };
 
 }  // namespace ptwop::tables
