@@ -864,6 +864,9 @@ type ChannelImportParams struct {
 type ChannelInfoParams struct {
 	// Local name or address of the channel.
 	Channel string `json:"channel"`
+	// Wait for the end of a large change that is in progress. With false, the counts may include a
+	// part of it.
+	Wait *bool `json:"wait,omitzero"`
 }
 
 type ChannelInviteParams struct {
@@ -2135,9 +2138,19 @@ type ChannelInfoResult struct {
 	// only relay it appear under an alias.
 	Peers []Peer `json:"peers"`
 	// The generation of the channel's encryption key; 0 for a public channel.
-	Epoch int64 `json:"epoch"`
+	Epoch int64  `json:"epoch"`
+	Sync  string `json:"sync,omitzero"`
 	// The number of batches that peers have announced and this replica does not have.
 	Missing int64 `json:"missing"`
+	// The number of batches that are stored here, or committed by a Raft group, and that this replica
+	// has yet to apply. Data that it cannot read is not counted once it is stored.
+	Unapplied *int64 `json:"unapplied,omitzero"`
+	// The number of messages from peers that have arrived and are not processed yet.
+	Queued *int64 `json:"queued,omitzero"`
+	// Present while a large change is in progress in this channel. See `wait`.
+	JobOpen bool `json:"job_open,omitzero"`
+	// Present while the SQL tables of a `tables` channel lack some merged rows.
+	Deriving bool `json:"deriving,omitzero"`
 	// Present while batches are missing: the longest time for which one of their lists has made no
 	// progress.
 	MissingForMs *int64 `json:"missing_for_ms,omitzero"`
@@ -2211,8 +2224,10 @@ type ListInfo struct {
 	// The last valid batch, or the channel's manifest if there is none.
 	Head string `json:"head"`
 	// True for a control list, which holds grants instead of data.
-	Control bool   `json:"control,omitzero"`
-	Cut     string `json:"cut,omitzero"`
+	Control bool `json:"control,omitzero"`
+	// Present if no other replica has confirmed holding the list's newest batches: how many those are.
+	OnlyHere int64  `json:"only_here,omitzero"`
+	Cut      string `json:"cut,omitzero"`
 	// The list's newest root block in this replica's Kubo. It refers to the list's packs and its most
 	// recent batches.
 	Root string `json:"root,omitzero"`
@@ -3272,6 +3287,9 @@ type SystemHealthResult struct {
 	// The outcome of every check, including the problems, as `ptwopctl doctor` shows them. Absent with
 	// `writes_only`.
 	Findings []SystemHealthResultFindings `json:"findings,omitzero"`
+	// For each channel, whether this replica is behind and what exists only here. The fields are those
+	// of `channel.info`. Absent with `writes_only`, and during a repair.
+	Replication []SystemHealthResultReplication `json:"replication,omitzero"`
 	// This daemon has made a backup with its current key, or has exported that key.
 	BackedUp bool `json:"backed_up,omitzero"`
 	// The `doc` and `tables` channels that have open conflicts; absent if there are none.
@@ -3289,13 +3307,25 @@ type SystemHealthResult struct {
 }
 
 type SystemHealthResultFindings struct {
-	// The topic, such as `kubo`, `disk`, `peers` or `channel`.
+	// The topic, such as `kubo`, `disk`, `peers`, `sync` or `channel`.
 	Check string `json:"check"`
 	// A `pending` check is decided within 15 seconds: call again.
 	Verdict string  `json:"verdict"`
 	Channel *string `json:"channel"`
 	Message string  `json:"message"`
 	Advice  string  `json:"advice"`
+}
+
+type SystemHealthResultReplication struct {
+	Channel   string `json:"channel"`
+	Sync      string `json:"sync"`
+	Missing   int64  `json:"missing"`
+	Unapplied int64  `json:"unapplied"`
+	Queued    int64  `json:"queued"`
+	JobOpen   bool   `json:"job_open,omitzero"`
+	Deriving  bool   `json:"deriving,omitzero"`
+	FirstSync bool   `json:"first_sync,omitzero"`
+	OnlyHere  int64  `json:"only_here"`
 }
 
 type SystemHealthResultConflicts struct {
@@ -3418,8 +3448,10 @@ type SystemRepairResult struct {
 
 type SystemStatsResult struct {
 	Requests map[string]any `json:"requests"`
-	Writes   map[string]any `json:"writes"`
-	Refused  map[string]any `json:"refused"`
+	// `turns` counts group commits. `turn_ms_max` is the longest one, which every other request may
+	// have waited for.
+	Writes  map[string]any `json:"writes"`
+	Refused map[string]any `json:"refused"`
 	// `dropped` counts messages that arrived faster than they could be processed. Their content is
 	// requested again.
 	Messages map[string]any `json:"messages"`
@@ -3431,7 +3463,9 @@ type SystemStatsResult struct {
 	// `lists` counts the lists removed by compaction (see channel.set). `longest_ms` is the longest
 	// time that compaction has blocked writes at once, excluding the disk sync.
 	Compaction map[string]any `json:"compaction"`
-	Queues     map[string]any `json:"queues"`
+	// Current sizes. `open_jobs` counts the channels with a large change in progress, and
+	// `queued_messages` the messages from peers that are not processed yet.
+	Queues map[string]any `json:"queues"`
 }
 
 type SystemStopResult struct {

@@ -83,7 +83,12 @@ export interface ChannelInfoResult {
   lists: Array<ListInfo>;
   peers: Array<Peer>;
   epoch: number;
+  sync?: string;
   missing: number;
+  unapplied?: number;
+  queued?: number;
+  job_open?: boolean;
+  deriving?: boolean;
   missing_for_ms?: number;
   first_sync?: boolean;
   carry?: boolean;
@@ -115,6 +120,7 @@ export interface ListInfo {
   count: number;
   head: string;
   control?: boolean;
+  only_here?: number;
   cut?: string;
   root?: string;
 }
@@ -1109,6 +1115,7 @@ export interface SystemHealthResult {
   can_write: boolean;
   problems: Array<Problem>;
   findings?: Array<SystemHealthResultFindings>;
+  replication?: Array<SystemHealthResultReplication>;
   backed_up?: boolean;
   conflicts?: Array<SystemHealthResultConflicts>;
   set_aside?: Array<string>;
@@ -1123,6 +1130,18 @@ export interface SystemHealthResultFindings {
   channel: string | null;
   message: string;
   advice: string;
+}
+
+export interface SystemHealthResultReplication {
+  channel: string;
+  sync: string;
+  missing: number;
+  unapplied: number;
+  queued: number;
+  job_open?: boolean;
+  deriving?: boolean;
+  first_sync?: boolean;
+  only_here: number;
 }
 
 export interface SystemHealthResultConflicts {
@@ -1263,7 +1282,7 @@ export interface Methods<Long = bigint> {
     /** Import a channel from a CAR file. */
     import(from_: string, more?: { name?: string }): Promise<ChannelImportResult>;
     /** Show a channel's details, lists and peers. */
-    info(channel: string): Promise<ChannelInfoResult>;
+    info(channel: string, more?: { wait?: boolean }): Promise<ChannelInfoResult>;
     /** Create an invitation to a channel. */
     invite(channel: string, role: string, more?: { ttl_ms?: number; once?: boolean }): Promise<ChannelInviteResult>;
     /** Join a channel by invitation, ticket or address. */

@@ -53,6 +53,19 @@ Finding finding_from(const json::Value& found) {
           clean(member_text(found, "message")), clean(member_text(found, "advice"))};
 }
 
+std::string conclusion(const std::vector<Finding>& findings) {
+  if (const size_t problems = count_problems(findings))
+    return counted(problems, "problem") + " found.";
+  size_t notes = 0, sync_notes = 0;
+  for (const Finding& finding : findings)
+    if (finding.verdict == Verdict::note) ++(finding.check == "sync" ? sync_notes : notes);
+  if (sync_notes > 0)
+    return fmt::format("Not everything is known to be in sync: see {} on sync above.",
+                       counted(sync_notes, "note"));
+  if (notes > 0) return fmt::format("No problems found, but see {} above.", counted(notes, "note"));
+  return "No problems found.";
+}
+
 }  // namespace
 
 Finding cannot_connect_finding(const std::vector<Tried>& tried) {
@@ -105,8 +118,7 @@ std::string findings_text(const std::vector<Finding>& findings, size_t columns) 
     if (!finding.remedy.empty())
       out += fmt::format("{:>{}}{}\n", "-> ", kIndent, wrapped(finding.remedy, columns, kIndent));
   }
-  const size_t problems = count_problems(findings);
-  return out + (problems == 0 ? "No problems" : counted(problems, "problem")) + " found.\n";
+  return out + wrapped(conclusion(findings), columns, 0) + '\n';
 }
 
 std::string findings_json(const std::vector<Finding>& findings) {

@@ -40,7 +40,8 @@ std::string bar(uint64_t done, uint64_t all, size_t columns) {
 }  // namespace
 
 std::string nodes_line(const json::Value& info, size_t columns) {
-  const uint64_t here = count(info, "nodes"), missing = count(info, "missing");
+  const uint64_t here = count(info, "nodes");
+  const uint64_t missing = count(info, "missing") + count(info, "unapplied");
   const std::string name = clean(member_text(info, "name"));
   if (missing == 0) return fmt::format("{}: {} batches received; waiting for more", name, here);
   const uint64_t all = here + missing;

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <tuple>
 
 #include "ctl/help.h"
 #include "ctl/output.h"
 #include "ctl/render.h"
+#include "ctl/sync_summary.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -33,8 +35,12 @@ std::string channel_table(const Overview& overview, int64_t now_ms, size_t colum
   std::vector<const json::Value*> channels;
   for (const json::Value& channel : overview.channels) channels.push_back(&channel);
   // Of many, those that are still on their way are what one looks for.
-  std::ranges::stable_partition(channels, [](const json::Value* channel) {
-    return member_integer(*channel, "missing") > 0 || member_text(*channel, "type").empty();
+  std::ranges::stable_sort(channels, {}, [](const json::Value* channel) {
+    const std::string_view sync = sync_label(*channel);
+    return std::tuple(sync != "behind" && member_integer(*channel, "missing") <= 0 &&
+                          !member_text(*channel, "type").empty(),
+                      sync != "unknown",
+                      sync == "local" || member_integer(*channel, "only_here") <= 0);
   });
   for (const json::Value* shown : channels) {
     if (rows.size() == kRowsShown) break;
@@ -44,15 +50,16 @@ std::string channel_table(const Overview& overview, int64_t now_ms, size_t colum
     const json::Value& space = member(channel, "space");
     rows.push_back({clean(member_text(channel, "name")), type.empty() ? "unknown" : clean(type),
                     std::to_string(member_integer(channel, "nodes")),
-                    std::to_string(member_integer(channel, "missing")), access_of(channel),
-                    std::to_string(peers), last_heard(channel, now_ms),
+                    std::string(sync_label(channel)), access_of(channel), std::to_string(peers),
+                    last_heard(channel, now_ms),
                     size_text(member_integer(space, "state") + member_integer(space, "nodes")),
                     size_text(member_integer(space, "kubo"))});
   }
+  if (!overview.is_listed) return "";
   if (rows.empty()) return "No channels yet: " + channel_create_line() + "\n";
-  std::string out = render_table(
-      {"channel", "type", "nodes", "missing", "access", "peers", "heard", "disk", "kubo"}, rows,
-      columns);
+  std::string out =
+      render_table({"channel", "type", "nodes", "sync", "access", "peers", "heard", "disk", "kubo"},
+                   rows, columns);
   const size_t more = overview.channels.size() - rows.size() + overview.channels_left;
   return more == 0 ? out : out + fmt::format("and {} more: ptwopctl channel list\n", more);
 }
@@ -107,6 +114,14 @@ std::string health_text(const json::Value& health, size_t columns) {
   return out + "Run ptwopctl doctor for the remedies.\n";
 }
 
+Result<json::Value> read_channel(Connection& connection, const json::Value& address) {
+  const json::Value at_once = object_value({{"channel", address}, {"wait", boolean_value(false)}});
+  PTWOP_TRY(json::Value info, result_or_null(connection, "channel.info", at_once));
+  if (info.is(json::Kind::object)) return info;
+  // An older daemon rejects `wait`.
+  return result_or_null(connection, "channel.info", object_value({{"channel", address}}));
+}
+
 }  // namespace
 
 Result<json::Value> result_or_null(Connection& connection, std::string_view method,
@@ -130,6 +145,7 @@ Result<Overview> read_overview(Connection& connection) {
   PTWOP_TRY(out.stats, result_or_null(connection, "system.stats"));
   PTWOP_TRY(out.health, result_or_null(connection, "system.health"));
   PTWOP_TRY(const json::Value list, result_or_null(connection, "channel.list"));
+  out.is_listed = list.is(json::Kind::object);
   const auto& channels = member(list, "channels").items;
   for (const json::Value& channel : channels) {
     if (out.channels.size() == kChannelsShown) {
@@ -137,8 +153,7 @@ Result<Overview> read_overview(Connection& connection) {
       break;
     }
     // By address: a name may be used again meanwhile.
-    const json::Value params = object_value({{"channel", member(channel, "address")}});
-    PTWOP_TRY(json::Value info, result_or_null(connection, "channel.info", params));
+    PTWOP_TRY(json::Value info, read_channel(connection, member(channel, "address")));
     out.channels.push_back(info.is(json::Kind::object) ? std::move(info) : channel);
   }
   return out;
@@ -146,9 +161,11 @@ Result<Overview> read_overview(Connection& connection) {
 
 std::string status_text(const Overview& overview, int64_t now_ms, size_t columns) {
   const json::Value& kubo = member(overview.info, "kubo");
-  int64_t missing = 0;
-  for (const json::Value& channel : overview.channels)
+  int64_t missing = 0, unapplied = 0;
+  for (const json::Value& channel : overview.channels) {
     missing += member_integer(channel, "missing");
+    unapplied += member_integer(channel, "unapplied");
+  }
 
   const std::string_view identity = member_text(overview.info, "identity");
   std::string out =
@@ -178,10 +195,14 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
   for (const json::Value& one : member(overview.health, "conflicts").items)
     out += fmt::format("Conflicts {} open in {} (run ptwopctl doctor)\n",
                        member_integer(one, "count"), clean(member_text(one, "channel")));
-  out += fmt::format(
-      "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies\n\n",
-      counted(member_integer(overview.info, "outbox"), "batch"), missing,
-      member_integer(member(overview.stats, "queues"), "waiting_nodes"));
+  out += sync_summary(overview.is_listed ? &overview.channels : nullptr, overview.channels_left,
+                      columns);
+  if (overview.is_listed)
+    out += fmt::format(
+        "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies{}\n\n",
+        counted(member_integer(overview.info, "outbox"), "batch"), missing,
+        member_integer(member(overview.stats, "queues"), "waiting_nodes"),
+        unapplied > 0 ? fmt::format(", {} not applied yet", unapplied) : "");
   return out + channel_table(overview, now_ms, columns) + health_text(overview.health, columns);
 }
 

@@ -13,6 +13,7 @@ struct Overview {
   json::Value ready, info, stats, health;
   std::vector<json::Value> channels;  ///< channel.info of each, at most `kChannelsShown`.
   size_t channels_left = 0;           ///< Those beyond.
+  bool is_listed = true;              ///< False if channel.list has failed.
 };
 inline constexpr size_t kChannelsShown = 1000;
 

@@ -22,6 +22,8 @@ constexpr std::array kMetrics = {
     Metric{"writes", "operations", "writes_total", "Operations written by this daemon"},
     Metric{"writes", "nodes", "written_nodes_total", "Batches written by this daemon"},
     Metric{"writes", "turns", "turns_total", "Engine turns (group commits)"},
+    Metric{"writes", "turn_ms_max", "turn_ms_max",
+           "The longest engine turn with its commit, in milliseconds"},
     Metric{"messages", "sent", "messages_sent_total", "Messages sent to other replicas"},
     Metric{"messages", "received", "messages_received_total",
            "Messages received from other replicas"},
@@ -40,6 +42,9 @@ constexpr std::array kMetrics = {
     Metric{"queues", "outbox", "outbox_nodes", "Batches not yet stored in Kubo"},
     Metric{"queues", "outgoing", "outgoing_messages", "Messages waiting to be sent"},
     Metric{"queues", "waiters", "waiters", "Calls waiting for data to arrive"},
+    Metric{"queues", "open_jobs", "open_jobs", "Channels with a job that spans several turns"},
+    Metric{"queues", "queued_messages", "queued_messages",
+           "Messages from other replicas waiting to be processed"},
 };
 
 void describe_metric(std::string& out, std::string_view name, std::string_view help) {
@@ -54,7 +59,7 @@ void append(std::string& out, std::string_view name, std::string_view help,
 }
 
 struct ItemMetric {
-  std::string_view member;  ///< In an item of system.health's `channels` or `backups`.
+  std::string_view member;  ///< In an item of one of system.health's arrays.
   std::string_view name, help;
 };
 
@@ -104,6 +109,35 @@ void append_backups(std::string& out, const json::Value& backups) {
   }
 }
 
+constexpr std::array kReplicationMetrics = {
+    ItemMetric{"missing", "missing_nodes", "Batches that are announced and not received"},
+    ItemMetric{"unapplied", "unapplied_nodes", "Batches that this replica has yet to apply"},
+    ItemMetric{"queued", "queued_messages", "Messages waiting to be processed"},
+    ItemMetric{"only_here", "only_here_nodes", "Batches that no other replica has confirmed"},
+};
+
+void append_replication(std::string& out, const json::Value& channels) {
+  const auto append_each = [&](std::string_view name, std::string_view help, const auto& value_of) {
+    describe_metric(out, fmt::format("channel_{}", name), help);
+    for (const json::Value& channel : channels.items)
+      out += fmt::format("ptwop_channel_{}{{channel=\"{}\"}} {}\n", name,
+                         label_value(json::member_text(channel, "channel")), value_of(channel));
+  };
+  append_each("caught_up", "Whether this replica is known not to be behind",
+              [](const json::Value& channel) {
+                const std::string_view state = json::member_text(channel, "sync");
+                return state == "caught_up" || state == "local" ? 1 : 0;
+              });
+  append_each("behind", "Whether this replica is known to be behind",
+              [](const json::Value& channel) {
+                return json::member_text(channel, "sync") == "behind" ? 1 : 0;
+              });
+  for (const ItemMetric& metric : kReplicationMetrics)
+    append_each(metric.name, metric.help, [&](const json::Value& channel) {
+      return json::member_integer(channel, metric.member);
+    });
+}
+
 void append_health(std::string& out, const json::Value& health) {
   append(out, "can_write", "Whether the daemon can write, as /readyz reports it",
          json::member_true(health, "can_write") ? "1" : "0");
@@ -115,6 +149,7 @@ void append_health(std::string& out, const json::Value& health) {
                          return json::member_text(problem, "kind");
                        }));
   append_backups(out, json::member(health, "backups"));
+  append_replication(out, json::member(health, "replication"));
   describe_metric(out, "conflicts", "Open conflicts of each doc or tables channel that has any");
   for (const json::Value& one : json::member(health, "conflicts").items)
     out += fmt::format("ptwop_conflicts{{channel={}}} {}\n",

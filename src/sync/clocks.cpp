@@ -49,6 +49,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     peer.clock_count = message.count;
     peer.has_manifest = clock.has_manifest;
     peer.is_partial = clock.is_partial;
+    peer.has_own_lists_only = clock.digest == kOwnListsOnly;
     if (holds_nothing) {  // It may have left and joined.
       peer.clock.clear();
       peer.same_version = UINT64_MAX;

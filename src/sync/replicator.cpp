@@ -223,7 +223,11 @@ void Replicator::ignore(const list::ListId& list) {
 }
 
 void Replicator::ask(uint64_t now_ms) {
-  for (auto& [key, peer] : peers_) peer.reported_parts = 0;
+  constexpr uint64_t kReportGraceMs = 4'000;
+  for (auto& [key, peer] : peers_) {
+    if (peer.has_reported()) peer.report_valid_until_ms = now_ms + kReportGraceMs;
+    peer.reported_parts = 0;
+  }
   ask_ = true;
   clock_within(now_ms, 1);
 }

@@ -47,6 +47,9 @@ struct Peer {
   bool reported_as_member = false;
   /// True once everything that it holds is held or wanted here.
   bool has_reported() const { return reported_parts == UINT64_MAX; }
+  /// After an `ask`, the status relies on its previous report until then.
+  uint64_t report_valid_until_ms = 0;
+  bool has_own_lists_only = false;  ///< It was joined with carry=false, so it never reports.
   uint64_t told_version = 0;   ///< What we held when its clock was last answered with ours…
   uint64_t told_ms = 0;        ///< …and when that was.
   uint64_t same_version = 0;   ///< What we held at its last digest, if that equalled ours.

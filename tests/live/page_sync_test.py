@@ -37,7 +37,6 @@ class Sync(BrowserCase):
         three = self.daemon("three", self.trio.k1)
         for kind in ("kv", "raft", "sql"):
             fixtures.share(kind, kind, self.one, self.two, three)
-        self.one.call("sql.exec", channel="sql", partition="north", statements=[{"sql": "create table t(a)"}])
         self.one.call("member.name", did=fixtures.identity(self.two), name="warehouse")
         self.wait_rows([[kind, kind, "In sync", "none", "3"] for kind in ("kv", "raft", "sql")], slice(5), "[aria-label=Channels]")
         self.verdict(IN_SYNC)
@@ -53,6 +52,32 @@ class Sync(BrowserCase):
         self.keep("behind")
         self.two.start()
         self.verdict(IN_SYNC)
+
+    def test_a_partition_with_one_voter_exists_only_here(self):
+        """A member need not hold the partition, so it is not blamed."""
+        fixtures.share("shop", "sql", self.one, self.two)
+        self.verdict(IN_SYNC)
+        self.one.call("sql.exec", channel="shop", partition="north", statements=[{"sql": "create table t(a)"}])
+        self.verdict("only on this machine")
+        self.wait_rows([["Has all writes"]], slice(1, 2), "[aria-label=Peers]")
+
+    def test_a_replica_that_is_behind_says_so(self):
+        """The daemon's responses are altered, because a real backlog does not last."""
+        fixtures.share("notes", "kv", self.one, self.two)
+        self.verdict(IN_SYNC)
+        self.page.run("""(window.fetch = ((real) => async (target, options) => {
+            const response = await real(target, options);
+            return new Response((await response.text()).replaceAll('"sync":"caught_up","missing":0,"unapplied":0', window.facts), response);
+        })(window.fetch), window.facts = '"sync":"behind","missing":0,"unapplied":509,"job_open":true', true)""")
+        self.verdict("This replica is behind: 509 batches to apply, a large change in progress.")
+        self.page.run("""window.facts = '"sync":"unknown","missing":0,"unapplied":0'""")
+        self.verdict("No other replica has confirmed that this one is up to date.")
+        self.wait_rows([["Checking"]], slice(2, 3), "[aria-label=Channels]")
+        # A new session has no status until the daemon responds.
+        link = self.one.call("token.link")["url"].split("#")[1]
+        self.page.run(f"""(window.fetch = ((real) => (target, options) => (target === "/rpc" ? new Promise(() => {{}}) : real(target, options)))
+            (window.fetch), location.hash = {link!r})""")
+        self.has("Waiting for the daemon's status")
 
     def test_a_write_that_is_stuck_on_the_other_side(self):
         fixtures.share("notes", "kv", self.one, self.two)

@@ -95,7 +95,12 @@ class ChannelInfoResult(TypedDict):
     lists: List[ListInfo]
     peers: List[Peer]
     epoch: int
+    sync: NotRequired[str]
     missing: int
+    unapplied: NotRequired[int]
+    queued: NotRequired[int]
+    job_open: NotRequired[bool]
+    deriving: NotRequired[bool]
     missing_for_ms: NotRequired[int]
     first_sync: NotRequired[bool]
     carry: NotRequired[bool]
@@ -127,6 +132,7 @@ class ListInfo(TypedDict):
     count: int
     head: str
     control: NotRequired[bool]
+    only_here: NotRequired[int]
     cut: NotRequired[str]
     root: NotRequired[str]
 
@@ -1115,6 +1121,7 @@ class SystemHealthResult(TypedDict):
     can_write: bool
     problems: List[Problem]
     findings: NotRequired[List[SystemHealthResultFindings]]
+    replication: NotRequired[List[SystemHealthResultReplication]]
     backed_up: NotRequired[bool]
     conflicts: NotRequired[List[SystemHealthResultConflicts]]
     set_aside: NotRequired[List[str]]
@@ -1129,6 +1136,18 @@ class SystemHealthResultFindings(TypedDict):
     channel: str | None
     message: str
     advice: str
+
+
+class SystemHealthResultReplication(TypedDict):
+    channel: str
+    sync: str
+    missing: int
+    unapplied: int
+    queued: int
+    job_open: NotRequired[bool]
+    deriving: NotRequired[bool]
+    first_sync: NotRequired[bool]
+    only_here: int
 
 
 class SystemHealthResultConflicts(TypedDict):
@@ -1284,9 +1303,9 @@ class Channel:
         """Import a channel from a CAR file."""
         return cast("ChannelImportResult", self._call("channel.import", {"from": from_, "name": name}))
 
-    def info(self, channel: str) -> ChannelInfoResult:
+    def info(self, channel: str, *, wait: bool | None = None) -> ChannelInfoResult:
         """Show a channel's details, lists and peers."""
-        return cast("ChannelInfoResult", self._call("channel.info", {"channel": channel}))
+        return cast("ChannelInfoResult", self._call("channel.info", {"channel": channel, "wait": wait}))
 
     def invite(self, channel: str, role: str, *, ttl_ms: int | None = None, once: bool | None = None) -> ChannelInviteResult:
         """Create an invitation to a channel."""
@@ -1822,9 +1841,9 @@ class AsyncChannel:
         """Import a channel from a CAR file."""
         return cast("ChannelImportResult", await self._call("channel.import", {"from": from_, "name": name}))
 
-    async def info(self, channel: str) -> ChannelInfoResult:
+    async def info(self, channel: str, *, wait: bool | None = None) -> ChannelInfoResult:
         """Show a channel's details, lists and peers."""
-        return cast("ChannelInfoResult", await self._call("channel.info", {"channel": channel}))
+        return cast("ChannelInfoResult", await self._call("channel.info", {"channel": channel, "wait": wait}))
 
     async def invite(self, channel: str, role: str, *, ttl_ms: int | None = None, once: bool | None = None) -> ChannelInviteResult:
         """Create an invitation to a channel."""

@@ -98,25 +98,6 @@ std::optional<uint64_t> Channel::retention_ms() const {
   return std::max(core_.membership->kept().window_ms(), limits::kSeenWaitMs);
 }
 
-uint64_t Channel::only_here() const {
-  const bool is_public = core_.membership && core_.membership->manifest().is_public;
-  uint64_t nodes = 0;
-  for (const auto& [id, state] : core_.lists.all()) {
-    const uint64_t here = state.record.held.number;
-    if (state.record.name.control) continue;
-    // Compacted nodes are represented by their copies, except in lists of sums.
-    uint64_t there = core_.rules().keeps_copies ? state.record.compacted.number : 0;
-    for (const auto& [key, peer] : core_.talk.replicator().peers())
-      if (const auto entry = peer.clock.find(id);
-          entry != peer.clock.end() && (is_public || peer.member)) {
-        const auto& [at, cut, root_number, root] = entry->second;
-        there = std::max(there, cut ? std::min(cut - 1, at.position.number) : at.position.number);
-      }
-    nodes += here - std::min(here, there);
-  }
-  return nodes;
-}
-
 void Channel::add_space(ChannelInfo& to) const {
   const StateStore& store = core_.world.ports.store;
   const auto all = channel_prefix(core_.number);
@@ -196,7 +177,7 @@ ChannelInfo Channel::info() const {
       const auto told = core_.lists.holdings().find(id);
       const ipld::Cid root = told == core_.lists.holdings().end() ? ipld::Cid{} : told->second.root;
       out.lists.push_back({hex(id.view()), access::did_from(r.name.writer), control, count,
-                           head.text(), cut, root ? root.text() : ""});
+                           head.text(), cut, root ? root.text() : "", only_here_of(id, r)});
     }
   add_space(out);
   const auto& peers = core_.talk.replicator().peers();
@@ -222,11 +203,8 @@ ChannelInfo Channel::info() const {
     add_losses(out);
   }
   out.late = {core_.marks.late_nodes, core_.marks.late_writer, core_.marks.late_seen_ms};
-  const auto is_void = [this](const list::ListId& id) { return will_never_arrive(id); };
-  out.missing = core_.talk.replicator().missing(is_void);
-  out.missing_for_ms = core_.talk.replicator().stalled_ms(core_.world.now_ms(), is_void);
   out.carries = core_.carries();
-  out.only_here = only_here();
+  add_sync_facts(out);
   out.listening = core_.reach.topics.listens(core_.record.cid);
   const sync::Holdings& holdings = core_.lists.holdings();
   if (const auto own = holdings.find(list::list_id(core_.record.cid, core_.own_list(false)));

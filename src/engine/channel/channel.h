@@ -142,9 +142,15 @@ class Channel {
  protected:
   Channel(const Shared& shared, uint32_t number, ChannelRecord record)
       : core_(shared, number, std::move(record)) {}
+  /// Fills `only_here` and the facts for common/sync_state.h, except `queued` and `job_open`.
+  virtual void add_sync_facts(ChannelInfo& to) const;
+
   ChannelCore core_;
   Contacts contacts_{core_};
   OwnListsOnly own_lists_only_{core_};
+
+ private:
+  uint64_t only_here_of(const list::ListId& id, const ListRecord& list) const;
 };
 
 }  // namespace ptwop::engine

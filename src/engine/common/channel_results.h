@@ -99,6 +99,7 @@ struct ListInfo {
   std::string head;  ///< CID
   std::string cut;   ///< "", "fork" or "revoked"
   std::string root;  ///< The CID of the list's newest root in Kubo, or empty.
+  uint64_t only_here = 0;  ///< The list's share of ChannelInfo::only_here: its newest nodes.
 };
 /// A list that is due for removal, but still takes disk space.
 struct RetainedList {
@@ -129,9 +130,21 @@ struct ChannelInfo {
   std::vector<PeerInfo> peers;
   uint64_t epoch = 0;
   uint64_t nodes = 0;  ///< Applied nodes in all lists, counted at the same time as `missing`.
-  uint64_t missing = 0;
   bool carries = true;
+
+  // The facts from which sync_state.h decides whether this replica is behind.
+  uint64_t missing = 0;         ///< Nodes that members have announced, and that are not stored.
   uint64_t missing_for_ms = 0;  ///< How long a list with missing nodes has made no progress.
+  /// Stored nodes and committed Raft entries that this replica has yet to apply.
+  uint64_t unapplied = 0;
+  uint64_t queued = 0;    ///< Peers' messages that wait in the channel's inbox.
+  bool job_open = false;  ///< A job of this channel continues in the next turn.
+  bool deriving = false;  ///< The database of a `tables` channel lacks some merged rows.
+  /// A member has reported what it holds, or the Raft leader what is committed. Otherwise the
+  /// counts above may be too low.
+  bool checked = false;
+  bool alone = false;  ///< The channel has no other member, and no known mirror.
+
   /// Data nodes that no other replica has confirmed holding since this daemon started.
   uint64_t only_here = 0;
   uint64_t ticket_expires_ms = 0;  ///< Expiry of this daemon's unredeemed ticket; 0 if none.

@@ -16,6 +16,9 @@ struct EngineStats {
   /// The number of lists compacted, and the longest time that one channel's compaction took in a
   /// turn.
   uint64_t lists_compacted = 0, compaction_ms_max = 0;
+  uint64_t turn_ms_max = 0;  ///< The longest turn, including its commit.
+  /// The current sums of ChannelInfo::job_open and ChannelInfo::queued over all channels.
+  uint64_t open_jobs = 0, queued_messages = 0;
   uint64_t waiting_nodes = 0, outbox = 0, pins = 0, outgoing = 0, waiters = 0;
   uint64_t outbox_stalled_ms = 0;  ///< See Outbox::stalled_ms.
   /// Bulk fetches in progress, and their blocks that are in flight or not yet processed.

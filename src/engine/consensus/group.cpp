@@ -128,6 +128,10 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   decoded->to = world_.me.key();
   voters_.heard(*decoded);
   if (decoded->kind == Kind::append) leader_by_topic_ = !core_.reaches(from);
+  if (decoded->kind == Kind::append && decoded->term >= raft_->persistent().term) {
+    leader_commit_ = decoded->committed;
+    leader_commit_term_ = decoded->term;
+  }
   const bool quiesces = decoded->quiesce,
              answer = decoded->kind == Kind::append_response && !decoded->refused;
   // Acknowledgements that arrive after the leader has quiesced must not wake the group.

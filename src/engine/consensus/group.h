@@ -124,6 +124,11 @@ class Group : GroupPart {
   /// Returns the number of log entries that no follower has acknowledged; 0 unless this replica
   /// leads.
   uint64_t only_here() const;
+  /// Returns the number of entries that are known to be committed, and are not applied here.
+  /// Without the read key, an entry only has to be stored.
+  uint64_t unapplied() const;
+  /// True if this replica leads, or has the commit index from the current leader.
+  bool knows_commit() const;
   /// Records activity, and resumes ticking if the group was quiesced.
   void wake();
 
@@ -174,6 +179,7 @@ class Group : GroupPart {
     return {.me = world_.me.key(), .log = raft::Log(), .seed = world_.random()};
   }
   uint64_t tick_ms() const;
+  bool has_leader_commit() const;
   void send_to_leader() {
     proposals_.send_to_leader(*raft_, group_ms(), outgoing_);
     voters_.send_to_leader(*raft_, group_ms(), outgoing_);
@@ -201,6 +207,8 @@ class Group : GroupPart {
   uint64_t next_tick_ms_ = 0, follow_at_ms_ = 0, announce_at_ms_ = 0;
   /// Deadline for a deferred commit notification or apply, unless an earlier turn does that work.
   uint64_t flush_at_ms_ = UINT64_MAX;
+  /// The commit index in the last append, which may lie beyond the local log, and its term.
+  uint64_t leader_commit_ = 0, leader_commit_term_ = 0;
   bool leader_by_topic_ = false;  ///< The last append came without a stream.
   bool quiesced_ = false;         ///< Ticking is suspended (raft::Core::quiesce).
   uint64_t active_ms_ = 0;        ///< Monotonic time of the last activity.

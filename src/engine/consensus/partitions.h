@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 
+#include "engine/common/channel_results.h"
 #include "engine/consensus/group.h"
 #include "engine/consensus/partition_schedule.h"
 #include "types/placement.h"
@@ -102,6 +103,8 @@ class Partitions : ChannelPart {
   /// Returns the storage number of each partition's log, by log id.
   std::map<list::ListId, uint32_t> numbers() const;
   uint64_t only_here() const;
+  /// Adds the lag of the loaded groups, and the entries of idle groups that exist only here.
+  void add_sync_facts(ChannelInfo& to) const;
 
  private:
   static constexpr size_t kVoters = 3;

@@ -66,6 +66,10 @@ class MemberChannel : public Channel {
   void add_to(EngineStats& stats) const override;
 
  protected:
+  void add_sync_facts(ChannelInfo& to) const override {
+    Channel::add_sync_facts(to);
+    if (recovery_.problem()) to.checked = to.alone = false;  // A repair has lost some data.
+  }
   /// Handles a message that a member addressed to this daemon only.
   virtual void on_direct(const list::PublicKey& from, BytesView bytes) {
     rescue_.on_message(from, bytes);

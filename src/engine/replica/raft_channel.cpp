@@ -290,6 +290,16 @@ Result<bool> RaftChannel::reached(const list::At& at) const {
   return partition ? *partition : MemberChannel::reached(at);
 }
 
+void RaftChannel::add_sync_facts(ChannelInfo& to) const {
+  MemberChannel::add_sync_facts(to);
+  if (!core_.membership || core_.quarantine || !core_.carries()) return;
+  to.unapplied += group_.unapplied();
+  // For a reader, only the leader can tell what is committed.
+  if (core_.membership->readable()) to.checked = group_.knows_commit();
+  partitions_.add_sync_facts(to);
+  to.alone &= to.checked;
+}
+
 bool RaftChannel::peer_has(std::string_view peer, const list::At& at) const {
   return core_.lists.all().contains(at.list) ? MemberChannel::peer_has(peer, at)
                                              : confirmations_.peer_has(peer, at);

@@ -68,6 +68,7 @@ class RaftChannel final : public MemberChannel {
   uint64_t only_here() const override { return group_.only_here() + partitions_.only_here(); }
 
  private:
+  void add_sync_facts(ChannelInfo& to) const override;
   void on_direct(const list::PublicKey& from, BytesView bytes) override;
   void on_notice(const list::PublicKey& from, const Notice& notice);
   void on_group_notice(const list::PublicKey& from, const Notice& notice);

@@ -27,6 +27,7 @@ const details = (now) => [
   card("Replication", h("span", {class: "hint"}, "Writes replicate in batches."),
     findingList(now.findings.filter((one) => one.level !== "problem")), facts([
     ["Batches stored", number(now.nodes)], ["Batches missing", number(now.missing)],
+    ["Batches not yet applied", number(now.unapplied)],
     ["Batches not yet replicated", number(now.only_here)],
     ["Readable", yesNo(now.readable)], ["Writable", yesNo(now.writable)],
     ["Encrypted", now.type ? yesNo(now.epoch > 0) : undefined],

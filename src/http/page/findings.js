@@ -1,6 +1,6 @@
 // Combines the daemon's findings (system.health) with the members' confirmations into the status
 // that the views show. Only the daemon decides what is a problem.
-import {plural, sentence} from "./format.js";
+import {batches, plural, sentence} from "./format.js";
 import {who, withNames} from "./names.js";
 
 const AWAY_MS = 10_000, STREAMS_PER_CHANNEL = 4;
@@ -26,11 +26,24 @@ export function fromHealth({message, advice, channel, verdict = "problem"}) {
   return finding(verdict, sentence(withNames(text)), advice);
 }
 
-/** The findings for a channel, or for the daemon if `name` is null, that a user can act on. */
+/**
+ * The findings for a channel, or for the daemon if `name` is null, that a user can act on. The notes
+ * on sync are left out, because channel.info has the same facts and is read more often.
+ */
 const reported = (health, name) => (health?.findings ?? [])
-  .filter((one) => one.channel === name && (one.advice || one.verdict === "pending")).map(fromHealth);
+  .filter((one) => one.channel === name && one.check !== "sync" && (one.advice || one.verdict === "pending"))
+  .map(fromHealth);
 
-function* daemonFindings({system, health, samples, failures, checks}) {
+/** Returns the reasons why this replica is behind in a channel, as phrases. */
+export const backlog = ({missing, unapplied, queued, job_open: jobOpen, deriving}) => [
+  missing > 0 && `${batches(missing)} to receive`,
+  unapplied > 0 && `${batches(unapplied)} to apply`,
+  queued > 0 && `${plural(queued, "message")} to process`,
+  jobOpen && "a large change in progress",
+  deriving && "tables to update",
+].filter(Boolean);
+
+function* daemonFindings({system, health, failures, checks}) {
   for (const error of Object.values(failures).slice(0, 1))
     yield finding("problem", "The status could not be read, so it may be out of date.", error.message);
   if (!system) {
@@ -39,18 +52,18 @@ function* daemonFindings({system, health, samples, failures, checks}) {
     return;
   }
   yield* reported(health, null);
-  const waiting = samples.at(-1)?.queues.waiting_nodes;
-  if (waiting)
-    yield finding("behind", `${plural(waiting, "received batch", "received batches")} cannot be applied yet.`);
   if (!checks) yield finding("checking");
 }
 
 function* syncFindings(channel, others) {
-  if (channel.missing) yield finding("behind");
-  if (channel.members && !others.length && !channel.peers.length) {
+  if (channel.sync === "local") {
     yield finding("local");
     return;
   }
+  if (channel.sync === "behind") yield finding("behind", `This replica is behind: ${backlog(channel).join(", ")}.`);
+  else if (channel.first_sync) yield finding("checking", "The first sync has not ended, so data may be missing.");
+  else if (channel.sync !== "caught_up")
+    yield finding("checking", "No other replica has confirmed that this one is up to date.");
   for (const {id, level, peer} of others) {
     if (level === "checking") yield finding("checking");
     else if (level === "behind") {
@@ -58,8 +71,11 @@ function* syncFindings(channel, others) {
         peer?.lane === "stream" ? "" : "Check that its daemon is running. If it is gone for good, revoke it.");
     } else if (level === "away") yield finding("away", `${who(id)} has no stream to this daemon.`);
   }
-  // On a busy channel `only_here` is rarely 0, so a member's confirmation takes precedence.
-  if (channel.only_here && !(channel.readable && others.some((one) => one.level)))
+  // On a busy channel `only_here` is rarely 0, so a member's confirmation takes precedence. That
+  // does not cover the partitions of a `sql` channel.
+  const isCovered = channel.readable && !(channel.has.tables && channel.has.consensus)
+    && others.some((one) => one.level && one.level !== "behind");
+  if (channel.only_here && !isCovered)
     yield finding("behind", `${plural(channel.only_here, "batch is", "batches are")} only on this machine.`);
 }
 

@@ -24,14 +24,19 @@ async function readFacts(state, signal) {
   const [list, system, stats, names] = await callAll(
     [["channel.list"], ["system.info"], ["system.stats"], ["member.names"]], signal);
   if (list instanceof Refused) throw list;
-  const details = await callAll(list.channels.flatMap(({address: channel}) =>
-    [["channel.info", {channel}], ["channel.members", {channel}]]), signal);
+  const infos = await callAll(list.channels.map(({address: channel}) =>
+    ["channel.info", {channel, wait: false}]), signal);
+  // Any other request would wait for the end of a channel's open job.
+  const idle = list.channels.filter((_, i) => !infos[i].job_open).map(({address}) => address);
+  const outcomes = await callAll(idle.map((channel) => ["channel.members", {channel}]), signal);
+  const members = new Map([...(state.channels ?? []).map((one) => [one.address, one.members]),
+    ...idle.map((address, i) => [address, result(outcomes[i])?.members])]);
   state.channels = list.channels.map((summary, i) => {
-    const [info, members] = details.slice(2 * i, 2 * i + 2);
+    const info = infos[i];
     const unknown = info instanceof Refused && {peers: [], lists: [], error: info};
     const {noun, features = []} = (unknown && state.channels?.find((one) => one.address === summary.address)) || info;
     const has = Object.fromEntries(features.map((name) => [name, true]));
-    return {...summary, ...(unknown || info), noun, features, has, members: result(members)?.members};
+    return {...summary, ...(unknown || info), noun, features, has, members: members.get(summary.address)};
   }).filter((channel) => channel.error?.code !== NO_CHANNEL);
   state.system = result(system);
   setNames(result(names)?.names ?? [], state.system?.identity);
@@ -52,7 +57,7 @@ const positionCall = ({address: channel, has, readable}) => (has.tables && has.c
 async function confirm(state, signal) {
   const asked = (channel) => (channel.members ?? [])
     .filter(({id, role}) => id !== state.system?.identity && role !== "send");
-  const channels = state.channels.filter((channel) => asked(channel).length);
+  const channels = state.channels.filter((channel) => asked(channel).length && !channel.job_open);
   const positions = await callAll(channels.map(positionCall), signal);
   const due = channels.flatMap((channel, i) => asked(channel).map(({id}) => {
     const key = `${channel.address} ${id}`;

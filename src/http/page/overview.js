@@ -2,6 +2,7 @@
 import {activity} from "./charts.js";
 import {conflictsLink} from "./conflicts.js";
 import {h, update} from "./dom.js";
+import {backlog} from "./findings.js";
 import {ago, batches, number, plural, size} from "./format.js";
 import {icon} from "./icons.js";
 import {channelButtons} from "./join.js";
@@ -22,7 +23,7 @@ function verdict({level, channels, system}, findings) {
   return {
     problem: [`${plural(problems, "problem needs", "problems need")} attention`,
       "Data may be stuck until this is resolved."],
-    behind: ["Not everything is in sync", "Some writes have not reached every member yet."],
+    behind: ["Not everything is in sync", "Some writes are not applied here, or have not reached every member yet."],
     away: ["Not all members are connected",
       "They have confirmed all writes that are here, but may have made others since."],
     checking: system ? ["Checking…", "Asking the other members what they have."]
@@ -35,13 +36,13 @@ function verdict({level, channels, system}, findings) {
   }[level];
 }
 
-function lag({missing, only_here: onlyHere, others, level}) {
+function lag(channel) {
+  const {only_here: onlyHere, others, level} = channel;
   const behind = others.filter((member) => member.level === "behind").length;
-  if (level === "good") return h("span", {class: "dim"}, "none");
-  return [missing > 0 && `${batches(missing)} to receive`,
+  return [...backlog(channel),
     onlyHere > 0 && `${batches(onlyHere)} only here`,
     behind > 0 && `${plural(behind, "member")} behind`].filter(Boolean).join(", ")
-    || h("span", {class: "dim"}, "–");
+    || h("span", {class: "dim"}, level === "good" ? "none" : "–");
 }
 
 function channelTable(channels) {

@@ -9,7 +9,7 @@ import {route} from "./routes.js";
 import {sidebar} from "./sidebar.js";
 import {signInForm} from "./signin.js";
 import {daemonView} from "./system.js";
-import {failure, hasUnsavedEdits, mayDiscard} from "./widgets.js";
+import {empty, failure, hasUnsavedEdits, mayDiscard} from "./widgets.js";
 
 const VIEWS = {overview, query: queryView, daemon: daemonView, channel: channelView};
 const RETRY_MS = 2000;
@@ -31,13 +31,15 @@ function show(build) {
 const showRoute = () => show((signal) => VIEWS[route().view](signal, route()));
 
 /** Starts a session with the stored token, or asks for one. `error` says why the last one ended. */
-async function start(error) {
+async function start(error, isRetry = false) {
   session.abort();
   session = new AbortController();
   const {signal} = session;
   ready = false;
   $("sidebar").replaceChildren(...(token() ? sidebar(signal) : []));
   if (!token()) return show(() => signInForm(() => start(), error));
+  // A retry keeps its error on the screen.
+  if (!isRetry) show(() => empty("Waiting for the daemon's status…"));
   try {
     await startMonitor(signal);
     if (signal.aborted) return;
@@ -46,7 +48,7 @@ async function start(error) {
   } catch (cause) {
     if (signal.aborted) return;
     show(() => failure(cause));
-    setTimeout(() => signal.aborted || start(), RETRY_MS);
+    setTimeout(() => signal.aborted || start(undefined, true), RETRY_MS);
   }
 }
 

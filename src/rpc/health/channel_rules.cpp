@@ -15,7 +15,7 @@ namespace {
 using engine::ChannelFacts;
 using engine::ChannelInfo;
 
-constexpr uint64_t kResponseMs = 4'000, kStuckMs = 120'000;
+constexpr uint64_t kResponseMs = 4'000;
 /// In a quiet channel, a member that is online still sends a message about once a day.
 constexpr uint64_t kMemberSilentMs = uint64_t{3} * 86'400'000;
 constexpr size_t kSilentNamedMax = 3;
@@ -157,25 +157,6 @@ void check_peers(const Facts& facts, const ChannelFacts& channel, const Report& 
                    advice);
 }
 
-void check_missing(const ChannelInfo& info, const Report& report) {
-  if (info.channel->first_sync && info.channel->readable && info.missing == 0)
-    report.note("its first sync has not ended, so data may be missing",
-                fmt::format("To wait for it, run: ptwopctl channel sync {}.",
-                            shell_quoted(info.channel->name)));
-  if (info.missing == 0) return;
-  const bool is_stuck = info.missing_for_ms >= kStuckMs;
-  report.problem(
-      is_stuck || info.peers.empty() ? std::optional(Kind::sync_stuck) : std::nullopt,
-      fmt::format("{} not received yet{}", counted(info.missing, "batch"),
-                  is_stuck
-                      ? ", and some have been missing for " + rough_duration(info.missing_for_ms)
-                      : ""),
-      "A replica that has them must be online. Large values need a direct connection to it or to "
-      "a hub, with Libp2pStreamMounting enabled. Batches written by a clock that was ahead are "
-      "applied once their timestamp is reached. Batches beyond a revocation or identity rotation "
-      "never arrive, and may be reported for five minutes.");
-}
-
 void check_lock(const std::string& partition, const sqldb::LockHolder& holder,
                 const Report& report) {
   constexpr uint64_t kLongHeldMs = 20'000;
@@ -259,7 +240,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
     for (const auto& [partition, holder] : held->second) check_lock(partition, holder, report);
   check_peers(facts, channel, {out, "peers", report.channel});
   check_dials(facts, *info.channel, {out, "network", report.channel});
-  check_missing(info, report);
+  check_sync(info, {out, "sync", report.channel});
   check_lists(info, report);
   check_retention(info, facts.now_ms, report);
   if (const auto why = facts.underived.find(info.channel->number); why != facts.underived.end())

@@ -37,6 +37,7 @@ void check_channel(const Facts& facts, const engine::ChannelFacts& channel, Find
 void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report);
 /// What to do if no other replica of the channel responds.
 std::string connection_advice(const Facts& facts, const engine::ChannelView& channel);
+void check_sync(const engine::ChannelInfo& info, const Report& report);
 void check_retention(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report);
 
 }  // namespace ptwop::rpc::health

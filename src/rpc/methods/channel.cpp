@@ -84,18 +84,18 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
     if (list.control) w.key("control").boolean(true);
     if (!list.cut.empty()) w.key("cut").string(list.cut);
     if (!list.root.empty()) w.key("root").string(list.root);
+    if (list.only_here > 0) w.members("only_here", list.only_here);
     w.end_object();
   }
   w.end_array().key("peers").array();
   for (const engine::PeerInfo& peer : info.peers)
     w.object_of("id", peer.id, "last_seen_ms", peer.last_seen_ms, "clock_lead_ms",
                 peer.clock_lead_ms, "lane", peer.stream ? "stream" : "pubsub");
-  w.end_array().key("epoch").number(info.epoch).key("missing").number(info.missing);
+  w.end_array().key("epoch").number(info.epoch);
+  render_sync(w, info);
   if (info.missing > 0) w.key("missing_for_ms").number(info.missing_for_ms);
-  if (info.channel->first_sync) w.key("first_sync").boolean(true);
   if (!info.carries) w.key("carry").boolean(false);
   if (const uint64_t open = info.channel->conflicts()) w.members("conflicts", open);
-  w.key("only_here").number(info.only_here);
   w.key("listening").boolean(info.listening).key("root").string_or_null(info.root);
   if (info.channel->revoked) w.key("revoked").boolean(true);
   if (info.ticket_expires_ms) w.key("ticket_expires_ms").number(info.ticket_expires_ms);
@@ -291,9 +291,12 @@ Result<void> channel_list(Request& request, const ChannelListParams&) {
   return {};
 }
 
-Result<void> channel_info(Request& request, const ChannelInfoParams&) {
-  return with_channel(request, [](Engine& engine, const ChannelCall& call) {
-    engine.info(call.channel, call.later.done<engine::ChannelInfo>(render_info));
+Result<void> channel_info(Request& request, const ChannelInfoParams& params) {
+  return with_channel(request, [wait = params.wait](Engine& engine, const ChannelCall& call) {
+    if (wait) return engine.info(call.channel, call.later.done<engine::ChannelInfo>(render_info));
+    const auto facts = engine.inspect(call.channel);
+    if (!facts) return call.later.fail(no_channel(call.channel));
+    call.later.respond([&](json::Writer& w) { render_info(w, facts->info); });
   });
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/json_lazy.h"
 #include "base/limits.h"
+#include "engine/common/sync_state.h"
 #include "rpc/reply.h"
 
 namespace ptwop::rpc {
@@ -145,6 +146,15 @@ Result<void> check_request_id(std::optional<std::string_view> id) {
   if (id && (id->empty() || id->size() > limits::kRequestIdBytesMax))
     return fail(Code::invalid_params, "\"request\" has 1 to 64 bytes.");
   return {};
+}
+
+void render_sync(json::Writer& w, const engine::ChannelInfo& info) {
+  w.key("sync").string(engine::name_of(engine::sync_state(info)));
+  w.members("missing", info.missing, "unapplied", info.unapplied, "queued", info.queued);
+  if (info.job_open) w.key("job_open").boolean(true);
+  if (info.deriving) w.key("deriving").boolean(true);
+  if (info.channel->first_sync) w.key("first_sync").boolean(true);
+  w.members("only_here", info.only_here);
 }
 
 void render_opened(json::Writer& w, const engine::ChannelView& channel) {

@@ -47,6 +47,8 @@ Result<void> check_request_id(std::optional<std::string_view> id);
 
 /// Appends name, address and type.
 void render_opened(json::Writer& w, const engine::ChannelView& channel);
+/// Appends `sync`, the facts behind it, and `only_here`.
+void render_sync(json::Writer& w, const engine::ChannelInfo& info);
 
 /// A callback that responds with a position token.
 engine::Done<std::string> done_at(const Later& later);

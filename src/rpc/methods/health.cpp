@@ -98,6 +98,15 @@ void write_findings(json::Writer& w, const health::Findings& findings) {
   w.end_array();
 }
 
+void write_sync(json::Writer& w, const health::Facts& facts) {
+  w.key("replication").array();
+  for (const engine::ChannelFacts& one : facts.channels) {
+    render_sync(w.object().members("channel", one.info.channel->name), one.info);
+    w.end_object();
+  }
+  w.end_array();
+}
+
 void write_health(json::Writer& w, const health::Facts& facts, bool writes_only) {
   const health::Findings findings = health::examine(facts);
   std::vector<HealthProblem> problems;
@@ -107,6 +116,7 @@ void write_health(json::Writer& w, const health::Facts& facts, bool writes_only)
   w.key("can_write").boolean(facts.engine.can_write);
   write_problems(w, problems);
   if (!writes_only) write_findings(w, findings);
+  if (!writes_only && !facts.is_closed) write_sync(w, facts);
   w.key("channels").array();
   for (const engine::ChannelHealth& channel : facts.engine.channels) {
     const engine::GroupStatus& status = channel.status;
@@ -151,10 +161,20 @@ class Examination : public std::enable_shared_from_this<Examination> {
     const auto self = shared_from_this();
     if (facts_.is_closed) return backend_.read([self] { self->respond(); });
     if (!writes_only_) uninspected_ = backend_.directory->all();
-    backend_.submit([self](engine::Engine& engine) { self->inspect(engine); });
+    backend_.submit([self](engine::Engine& engine) { self->check_groups(engine); });
   }
 
  private:
+  /// Comes first, because it may wait for voters, and updates what is known of the Raft groups.
+  void check_groups(engine::Engine& engine) {
+    engine.health([self = shared_from_this()](Result<engine::Health> checked) {
+      if (!checked) return self->later_.fail(checked.error());
+      self->facts_.engine = std::move(*checked);
+      if (self->writes_only_) return self->respond();
+      self->backend_.submit([self](engine::Engine& next) { self->inspect(next); });
+    });
+  }
+
   void inspect(engine::Engine& engine) {
     const auto self = shared_from_this();
     for (size_t i = 0; i < kChannelsPerTurn && !uninspected_.empty(); ++i)
@@ -162,7 +182,7 @@ class Examination : public std::enable_shared_from_this<Examination> {
         facts_.channels.push_back(std::move(*channel));
     if (!uninspected_.empty())
       return backend_.submit([self](engine::Engine& next) { self->inspect(next); });
-    if (!writes_only_) facts_.stats = engine.stats();
+    facts_.stats = engine.stats();
     for (const engine::ChannelFacts& one : facts_.channels) {
       const engine::ChannelRef& channel = one.info.channel;
       if (channel->is_derived() || channel->has(types::Feature::tables))
@@ -171,11 +191,7 @@ class Examination : public std::enable_shared_from_this<Examination> {
         if (auto why = backend_.databases->deriver(channel)->failure(); !why.empty())
           facts_.underived[channel->number] = std::move(why);
     }
-    engine.health([self](Result<engine::Health> checked) {
-      if (!checked) return self->later_.fail(checked.error());
-      self->facts_.engine = std::move(*checked);
-      self->respond();
-    });
+    respond();
   }
 
   void respond() {

@@ -51,7 +51,7 @@ void render_stats(json::Writer& w, const Stats& rpc, const KuboSnapshot& kubo,
   w.key("requests")
       .object_of("total", rpc.requests, "notifications", rpc.notifications, "batches", rpc.batches);
   w.key("writes").object_of("operations", engine.writes, "nodes", engine.nodes_written, "turns",
-                            engine.turns);
+                            engine.turns, "turn_ms_max", engine.turn_ms_max);
   refused_group(w, rpc, kubo.bad_answers, engine);
   w.key("messages")
       .object_of("sent", engine.messages_sent, "received", engine.messages_received, "nodes",
@@ -68,7 +68,8 @@ void render_stats(json::Writer& w, const Stats& rpc, const KuboSnapshot& kubo,
   w.object_of("lists", engine.lists_compacted, "longest_ms", engine.compaction_ms_max);
   w.key("queues").object_of("connections", rpc.connections, "in_flight", rpc.in_flight,
                             "waiting_nodes", engine.waiting_nodes, "outbox", engine.outbox,
-                            "outgoing", engine.outgoing, "waiters", engine.waiters);
+                            "outgoing", engine.outgoing, "waiters", engine.waiters, "open_jobs",
+                            engine.open_jobs, "queued_messages", engine.queued_messages);
 }
 
 }  // namespace

@@ -43,6 +43,17 @@ TEST_CASE("all is well") {
   CHECK(json::parse(findings_json(findings)));
 }
 
+TEST_CASE("the last line does not hide the notes") {
+  std::vector<Finding> findings{{"kubo", Verdict::note, "Kubo is disabled", ""}};
+  CHECK(findings_text(findings, 80).ends_with("No problems found, but see 1 note above.\n"));
+  findings.push_back({"sync", Verdict::note, "c: 1 batch only on this machine", ""});
+  CHECK(count_problems(findings) == 0);
+  CHECK(findings_text(findings, 80).find("No problems") == std::string::npos);
+  CHECK(findings_text(findings, 80).ends_with("see 1 note on sync above.\n"));
+  findings.push_back({"disk", Verdict::problem, "full", "Free some space."});
+  CHECK(findings_text(findings, 80).ends_with("1 problem found.\n"));
+}
+
 TEST_CASE("each thing that is wrong is found, with a remedy") {
   Facts facts = healthy();
   SUBCASE("not ready") {

@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include "engine/common/sync_state.h"
 #include "rpc/health/rules.h"
 
 namespace ptwop::rpc::health {
@@ -15,7 +16,8 @@ struct Healthy {
               .free_bytes = uint64_t{100} << 30,
               .channels = {{.info = {.channel = std::make_shared<engine::ChannelView>(),
                                      .peers = {{"did:key:you", kToday, -20}},
-                                     .epoch = 1},
+                                     .epoch = 1,
+                                     .checked = true},
                             .members = {{"did:key:me", "admin", 1}, {"did:key:you", "write", 2}}}}};
   engine::ChannelFacts& channel = facts.channels[0];
   engine::ChannelInfo& info = channel.info;
@@ -178,9 +180,55 @@ TEST_CASE_FIXTURE(Healthy, "health: limited access by design is a note") {
 TEST_CASE_FIXTURE(Healthy, "health: missing nodes and forks") {
   info.missing = 4;
   info.lists = {{.cut = "fork"}};
-  CHECK(found() == "channel/note channel/note");
+  CHECK(found() == "sync/note channel/note");
   info.missing_for_ms = 600'000;
   CHECK(found() == "channel/sync_stuck channel/note");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: each kind of backlog means behind, and is a note") {
+  CHECK(engine::sync_state(info) == engine::SyncState::caught_up);
+  std::string_view text;
+  SUBCASE("unapplied") {
+    info.unapplied = 509;
+    text = "509 batches not applied yet";
+  }
+  SUBCASE("queued") {
+    info.queued = 3;
+    text = "3 messages not processed yet";
+  }
+  SUBCASE("an open job") {
+    info.job_open = true;
+    text = "a large change is in progress";
+  }
+  SUBCASE("deriving") {
+    info.deriving = true;
+    text = "its SQL tables are being updated";
+  }
+  CHECK(found() == "sync/note");
+  CHECK(says(text));
+  for (const bool alone : {false, true}) {
+    info.alone = alone;
+    CHECK(engine::sync_state(info) == engine::SyncState::behind);
+  }
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: a channel is not ok before it is checked") {
+  SUBCASE("no report") { info.checked = false; }
+  SUBCASE("a first sync") { view.first_sync = true; }
+  CHECK(engine::sync_state(info) == engine::SyncState::unknown);
+  CHECK(found() == "sync/note");
+  CHECK(says("ptwopctl channel sync 'my notes'"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: writes that exist only here are a note") {
+  info.only_here = 2;
+  CHECK(found() == "sync/note");
+  CHECK(says("2 batches only on this machine"));
+  info.checked = false;
+  CHECK(says("2 batches possibly only on this machine"));
+  info.alone = true;
+  CHECK(engine::sync_state(info) == engine::SyncState::local);
+  CHECK(says("because the channel has no other member"));
 }
 
 TEST_CASE_FIXTURE(Healthy, "health: lists that stay are reported once for each reason") {
