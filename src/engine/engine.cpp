@@ -274,11 +274,17 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
   world.turn.reply(std::move(done), only_here);
 }
 
+ChannelInfo Engine::Impl::info_of(const Channel& channel) const {
+  ChannelInfo info = channel.info();
+  scheduler.add_to(info);
+  return info;
+}
+
 void Engine::info(const std::string& name, Done<ChannelInfo> done) {
   if (impl_->queues(&Engine::info, name, done)) return;
   Channel* channel = impl_->channels.find(name);
   if (!channel) return impl_->refuse(done, no_channel(name));
-  impl_->world.turn.reply(std::move(done), channel->info());
+  impl_->world.turn.reply(std::move(done), impl_->info_of(*channel));
 }
 
 Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Type& type) {
@@ -381,7 +387,8 @@ void Engine::health(Done<Health> done) { impl_->health.check_all(std::move(done)
 std::optional<ChannelFacts> Engine::inspect(const std::string& name) {
   Channel* channel = impl_->channels.find(name);
   if (!channel) return std::nullopt;
-  ChannelFacts facts{channel->info(), channel->members(), impl_->talks.ask_if_silent(*channel)};
+  ChannelFacts facts{impl_->info_of(*channel), channel->members(),
+                     impl_->talks.ask_if_silent(*channel)};
   RaftChannel* const raft = as_raft(channel);
   if (!raft || raft->quarantine()) return facts;
   // A row that cannot be read is reported as damage by the store.

@@ -43,6 +43,12 @@ class TablesWorld {
              random_.percent(50)) {}
 
   void run(SeedResult& out) {
+    // These replicas keep ordinary jobs open across turns.
+    for (size_t i = 1; i < kTablesReplicas; ++i)
+      if (random_.percent(50)) {
+        all_[i].share_steps = uint64_t{8} << random_.below(6);
+        all_.restart(i, true);
+      }
     for (size_t i = 1; i < kTablesReplicas; ++i)
       all_[i].clock_offset_ms = static_cast<int64_t>(random_.below(4'000)) - 2'000;
     if (forgets_) all_[0]->keep("c", {kTablesHistoryMs, {}, {}}, [](auto kept) { must(kept); });

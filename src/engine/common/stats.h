@@ -17,7 +17,6 @@ struct EngineStats {
   /// turn.
   uint64_t lists_compacted = 0, compaction_ms_max = 0;
   uint64_t turn_ms_max = 0;  ///< The longest turn, including its commit.
-  /// The current sums of ChannelInfo::job_open and ChannelInfo::queued over all channels.
   uint64_t open_jobs = 0, queued_messages = 0;
   uint64_t scheduled_channels = 0;  ///< Those with an open job, or with anything in their inbox.
   /// How often a job has paused, the most steps that jobs took in one turn, and the most turns that

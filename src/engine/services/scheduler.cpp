@@ -78,8 +78,10 @@ std::set<uint32_t> Scheduler::run() {
   uint64_t& steps_max = world_.stats.turn_steps_max;
   steps_max = std::max(steps_max, world_.budget.take_pausable_steps());
   uint64_t& waited_max = world_.stats.waited_turns_max;
-  for (const Slot& slot : rotation_)
+  for (Slot& slot : rotation_) {
     waited_max = std::max(waited_max, turn_ - slot.waits_since_turn);
+    slot.left_messages = slot.inbox.messages();
+  }
   ++turn_;
   return std::exchange(ended_, {});
 }
@@ -209,9 +211,12 @@ void Scheduler::release_lost() {
 
 bool Scheduler::has_clients() const { return std::ranges::any_of(rotation_, &Slot::has_client); }
 
-size_t Scheduler::queued_messages(const Channel& channel) const {
-  const auto slot = slots_.find(channel.view()->number);
-  return slot == slots_.end() ? 0 : slot->second->inbox.messages();
+void Scheduler::add_to(ChannelInfo& info) const {
+  const auto found = slots_.find(info.channel->number);
+  if (found == slots_.end()) return;
+  const Slot& slot = *found->second;
+  info.queued = std::min(slot.left_messages, slot.inbox.messages());
+  info.job_open = slot.job && &slot != running_;
 }
 
 void Scheduler::add_to(EngineStats& stats) const {

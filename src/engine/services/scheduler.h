@@ -51,7 +51,8 @@ class Scheduler {
   bool has_work() const { return !slots_.empty(); }
   /// True if a client waits for a job.
   bool has_clients() const;
-  size_t queued_messages(const Channel& channel) const;
+  /// Fills `queued` and `job_open` with what the last turn has left undone.
+  void add_to(ChannelInfo& info) const;
   void add_to(EngineStats& stats) const;
 
  private:
@@ -73,6 +74,7 @@ class Scheduler {
     std::unique_ptr<Job> job = {};  ///< Set while one is open.
     bool has_tick = false, is_seized = false;
     uint64_t ran_in_turn = 0;
+    size_t left_messages = 0;       ///< By the last turn.
     uint64_t waits_since_turn = 0;  ///< For its next place at the head of the rotation.
 
     bool has_client() const { return inbox.has_request() || (job && job->serves_client); }

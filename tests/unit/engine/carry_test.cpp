@@ -120,7 +120,9 @@ TEST_CASE("what is open goes out before: a client's write and an import in one t
 
 TEST_CASE("what waited long is applied bit by bit, and others are served meanwhile" *
           doctest::test_suite("slow")) {
-  constexpr uint64_t kNodes = 18'000;
+  // A node, and the read and the write of its sum, take a step each.
+  constexpr uint64_t kNodesPerShare = engine::ShareSize().steps / 3 + 1;
+  constexpr uint64_t kNodes = 2 * kNodesPerShare + 1'000;
   test::Alone alone;
   alone.join("count");
   const Bytes op = types::count_add_op("k", 1);
@@ -136,7 +138,7 @@ TEST_CASE("what waited long is applied bit by bit, and others are served meanwhi
     std::optional<Result<engine::Imported>> answer;
     alone.engine->import_blocks(alone.manifest.cid, std::move(part),
                                 [&](Result<engine::Imported> r) { answer.emplace(std::move(r)); });
-    alone.engine->turn();
+    while (alone.engine->has_queued_requests()) alone.engine->turn();
     REQUIRE(answer);
     return **answer;
   };
@@ -153,7 +155,7 @@ TEST_CASE("what waited long is applied bit by bit, and others are served meanwhi
   give({list::encode(awaited)});
   for (uint64_t before = 0, turns = 1; turns <= 3; ++turns) {
     const uint64_t now = applied();
-    CHECK(now - before <= 8192);
+    CHECK(now - before <= kNodesPerShare);
     CHECK((now == kNodes + 1) == (turns == 3));
     before = now;
     alone.engine->tick();  // no time has gone by: it wants to go on at once

@@ -110,6 +110,7 @@ TEST_CASE_FIXTURE(BusyDaemon, "fair turns: a large write is shown and published 
     REQUIRE(big->nodes == nodes);
     REQUIRE(published() == before);
     REQUIRE(!has_info);
+    REQUIRE(net[0]->inspect("big")->info.job_open);
     turn_with_put();
   }
   CHECK(turns > 3);
@@ -261,6 +262,7 @@ TEST_CASE_FIXTURE(BusyDaemon, "fair turns: full inboxes drop messages and hold t
   turn_with_put();
   CHECK(credits == 2);
   CHECK(net[0]->stats().queued_messages > 32);
+  CHECK(net[0]->inspect("c")->info.queued == 16);
   net.run_ms(1'000);
   CHECK(net[0]->stats().queued_messages == 0);
 }

@@ -602,7 +602,10 @@ TEST_CASE("an old copy of a folder does not continue its list once it hears of m
 TEST_CASE_FIXTURE(Count, "a member that sends too much leaves its Kubo peer's room to the others") {
   sync::Nodes noise;
   noise.nodes.assign(8, Bytes(60 << 10, 'x'));
-  for (int i = 0; i < 100; ++i) deliver(noise);
+  for (int i = 0; i < 100; ++i) {
+    deliver(noise);
+    engine->turn();
+  }
   const uint64_t over = refused("over_budget");
   CHECK(over > 20);
   CHECK(over < 80);
