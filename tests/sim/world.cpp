@@ -122,7 +122,7 @@ void Replica::turn() {
   check_fairness(stats);
   // An open job reports a fault only when it ends.
   if (stats.open_jobs == 0) disk_.forget_faults();
-  if (stats.open_jobs > 0 && !std::exchange(had_open_job_, true)) maybe_crash();
+  if (stats.open_jobs > 0 && !had_open_job_) disturb_open_job();
   had_open_job_ = stats.open_jobs > 0;
   is_scheduling = stats.scheduled_channels > 0;
   due_ms = std::max(due > mono_base_ms_ ? due - mono_base_ms_ : 0, world_.now_ms_ + 1);
@@ -142,7 +142,9 @@ void Replica::check_fairness(const engine::EngineStats& stats) const {
                                                  index_, stats.waited_turns_max));
 }
 
-void Replica::maybe_crash() {
+void Replica::disturb_open_job() {
+  if (crashes_.percent(20))
+    for (const auto& [name, channel] : engine_->directory().all()) (void)engine_->inspect(name);
   if (world_.healed_ || world_.now_ms_ < kCrashesFromMs || disk_.dead() || !crashes_.percent(1))
     return;
   down_ms = crashes_.between(1, 2'000);

@@ -83,8 +83,8 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
 
  private:
   void check_fairness(const engine::EngineStats& stats) const;
-  /// Ends the process now and then. Call it when a job has stayed open.
-  void maybe_crash();
+  /// Now and then, asks for the status or ends the process. Call it when a job has stayed open.
+  void disturb_open_job();
   /// Returns what tells the checker that a restored replica has accepted the message, or null.
   std::function<void()> note_heard(BytesView message);
   /// How far the wall clock is ahead, not counting a wrong year.

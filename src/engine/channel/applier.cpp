@@ -31,11 +31,13 @@ bool Applier::apply(bool control) {
   for (const list::ListId& id : std::set(lists_.unapplied())) {
     ListState* state = lists_.find(id);
     if (state->record.name.control != control) continue;
-    if (!control && !share_) share_ = world_.budget.share();
     while (state->record.applied.number < state->record.countable()) {
-      if (!control) behind_ = world_.budget.is_spent(*share_);
+      // The share begins with a node that is ready, however many lists wait before it.
+      const Share share = share_.value_or(world_.budget.share());
+      if (!control) behind_ = world_.budget.is_spent(share);
       if (!control && behind_) return progress;
       if (!apply_next(id, *state)) break;
+      if (!control) share_ = share;
       progress = true;
     }
     if (state->record.applied.number >= state->record.countable()) lists_.unapplied().erase(id);

@@ -57,7 +57,9 @@ class Alone : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, Ent
  public:
   std::vector<std::string> log;  ///< "durable", "commit", "publish", "put", "answer", …
   Disk disk{log};
-  uint64_t wall = 1'700'000'000'000, mono = 1'000;
+  uint64_t wall = 1'700'000'000'000;
+  mutable uint64_t mono = 1'000;
+  uint64_t mono_ms_per_read = 0;  ///< Lets time pass within a turn.
   /// Applies from the next start. With 0, moving `wall` passes time.
   uint64_t trust_clock_after_ms = 0;
   std::vector<Bytes> published;
@@ -182,7 +184,7 @@ class Alone : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, Ent
 
  private:
   uint64_t wall_ms() const override { return wall; }
-  uint64_t mono_ms() const override { return mono; }
+  uint64_t mono_ms() const override { return mono += mono_ms_per_read; }
   void fill(unsigned char* out, size_t size) override {
     for (size_t i = 0; i < size; ++i) out[i] = static_cast<unsigned char>(random_());
   }

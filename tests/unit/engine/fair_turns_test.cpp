@@ -1,6 +1,7 @@
 // Jobs that stay open across turns, and the inboxes of the channels that wait meanwhile.
 #include <doctest/doctest.h>
 
+#include "alone.h"
 #include "engine/turn/fiber.h"
 #include "replicas.h"
 #include "types/doc.h"
@@ -265,4 +266,24 @@ TEST_CASE_FIXTURE(BusyDaemon, "fair turns: full inboxes drop messages and hold t
   CHECK(net[0]->inspect("c")->info.queued == 16);
   net.run_ms(1'000);
   CHECK(net[0]->stats().queued_messages == 0);
+}
+
+TEST_CASE("fair turns: lists that wait for a dependency do not use up the share of the others") {
+  test::Alone alone;
+  const engine::ChannelRef channel = alone.join("count");
+  const Bytes op = types::count_add_op("k", 1);
+  const list::Node withheld = alone.node({op}, nullptr, 1);
+  std::vector<list::Node> nodes;
+  for (uint8_t list = 2; list < 62; ++list) {
+    const bool is_ready = list % 20 == 0;
+    nodes.push_back(alone.node({op}, nullptr, list,
+                               is_ready ? std::vector<list::At>{} : std::vector{withheld.at()}));
+  }
+  alone.deliver(nodes);
+  alone.mono_ms_per_read = 1;  // Looking at five lists now takes a share.
+  for (int turn = 0; turn < 20; ++turn) {
+    alone.engine->tick();
+    alone.engine->turn();
+  }
+  CHECK(types::count_get(engine::StateView(alone.disk, channel->number), "k")->value == 3);
 }
