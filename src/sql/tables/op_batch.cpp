@@ -6,10 +6,19 @@
 namespace ptwop::tables {
 namespace {
 
-/// The engine writes a transaction in one turn, and other channels wait meanwhile.
+/// The engine commits a transaction in one write, and other channels wait meanwhile.
 constexpr size_t kSplitBytesMax = 64 << 20;
+/// Other replicas commit each node in one write, so a transaction that needs several gets small
+/// ones.
+constexpr size_t kSplitNodeBytes = 48 << 10;
 
 }  // namespace
+
+bool OpBatch::Size::add(const Size& more, size_t bytes_max) {
+  bytes += more.bytes;
+  key_bytes += more.key_bytes;
+  return bytes <= bytes_max && key_bytes <= types::kPatchKeyBytesMax;
+}
 
 Error OpBatch::too_large(std::string_view limit) const {
   return fail(Code::too_large,
@@ -40,14 +49,17 @@ Result<void> OpBatch::add(Ops ops) {
                   "A transaction on a tables channel may write at most 900 KiB of one row, so "
                   "this one was rolled back. Store large files in IPFS.");
   }
-  node_size_ = {node_size_.bytes + size.bytes, node_size_.key_bytes + size.key_bytes};
-  const bool is_full = node_size_.bytes > limits::kBatchBytesMax;
-  if (is_full || node_size_.key_bytes > types::kPatchKeyBytesMax) {
+  if (!part_size_.add(size, kSplitNodeBytes) && !commit.ops.empty()) {
+    part_starts_.push_back(commit.ops.size());
+    part_size_ = size;
+  }
+  if (!node_size_.add(size, limits::kBatchBytesMax) || !commit.splits.empty()) {
     if (!splits_)
-      return too_large(is_full ? byte_limit()
-                               : "update 16 MiB of cells, each counted with its key and its name");
-    commit.splits.push_back(commit.ops.size());
-    node_size_ = size;
+      return too_large(node_size_.bytes > limits::kBatchBytesMax
+                           ? byte_limit()
+                           : "update 16 MiB of cells, each counted with its key and its name");
+    std::ranges::copy(std::exchange(part_starts_, {}), std::back_inserter(commit.splits));
+    node_size_ = part_size_;
   }
   all_bytes_ += size.bytes;
   if (all_bytes_ > kSplitBytesMax) return too_large(byte_limit());
@@ -57,9 +69,7 @@ Result<void> OpBatch::add(Ops ops) {
 
 void OpBatch::add_uncounted(Bytes op) {
   const Size size{op.size() + types::kStampBytesMax, std::exchange(row_size_, {}).key_bytes};
-  node_size_ = {node_size_.bytes + size.bytes, node_size_.key_bytes + size.key_bytes};
-  if (node_size_.bytes > limits::kBatchBytesMax ||
-      node_size_.key_bytes > types::kPatchKeyBytesMax) {
+  if (!node_size_.add(size, limits::kBatchBytesMax)) {
     commit.splits.push_back(commit.ops.size());
     node_size_ = size;
   }

@@ -31,7 +31,11 @@ class OpBatch {
   /// The size of the operations and of their patched paths (types::kPatchKeyBytesMax).
   struct Size {
     size_t bytes = 0, key_bytes = 0;
-  } row_size_, node_size_;
+    /// Returns false if the sum exceeds a limit.
+    bool add(const Size& more, size_t bytes_max);
+  } row_size_, node_size_, part_size_;
+  /// Where the parts begin. These join `commit.splits` only if one node is not enough.
+  std::vector<size_t> part_starts_;
   size_t all_bytes_ = 0;
 };
 
