@@ -50,11 +50,11 @@ struct Peer {
   /// After an `ask`, the status relies on its previous report until then.
   uint64_t report_valid_until_ms = 0;
   bool has_own_lists_only = false;  ///< It was joined with carry=false, so it never reports.
-  uint64_t told_version = 0;   ///< What we held when its clock was last answered with ours…
-  uint64_t told_ms = 0;        ///< …and when that was.
-  uint64_t same_version = 0;   ///< What we held at its last digest, if that equalled ours.
-  uint64_t stuck_ms = 0;       ///< Since when it takes nothing of what it lacks; 0: it does…
-  uint64_t deaf_until_ms = 0;  ///< …and so long it does not seem to hear our topic.
+  uint64_t told_version = 0;        ///< What we held when its clock was last answered with ours…
+  uint64_t told_ms = 0;             ///< …and when that was.
+  uint64_t same_version = 0;        ///< What we held at its last digest, if that equalled ours.
+  uint64_t stuck_ms = 0;            ///< Since when it takes nothing of what it lacks; 0: it does…
+  uint64_t deaf_until_ms = 0;       ///< …and so long it does not seem to hear our topic.
 };
 
 /// How a clock has reached this replica.

@@ -96,9 +96,9 @@ struct ListInfo {
   std::string writer;  ///< did:key
   bool control = false;
   uint64_t count = 0;
-  std::string head;  ///< CID
-  std::string cut;   ///< "", "fork" or "revoked"
-  std::string root;  ///< The CID of the list's newest root in Kubo, or empty.
+  std::string head;        ///< CID
+  std::string cut;         ///< "", "fork" or "revoked"
+  std::string root;        ///< The CID of the list's newest root in Kubo, or empty.
   uint64_t only_here = 0;  ///< The list's share of ChannelInfo::only_here: its newest nodes.
 };
 /// A list that is due for removal, but still takes disk space.

@@ -55,6 +55,28 @@ TEST_CASE("sync state: a report lapses if a request for a new one gets no respon
   CHECK(net.state(0) == "unknown");
 }
 
+TEST_CASE("sync state: a fork that is repaired leaves nothing only here") {
+  SyncPair net("write");
+  const auto put = [&](const char* key) {
+    REQUIRE(net[0].write("c", types::kv_type(), {types::kv_put_op(key, "\x01", {})}).ok());
+  };
+  test::MemoryStore old;
+  old.copy_from(net[0].store());
+  put("first branch");
+  net.run_ms(10'000);
+  net[0].set_online(false);
+  net[0].restart_from(old);
+  put("second branch");
+  net[0].set_online(true);
+  net.run_ms(60'000);
+  for (size_t replica = 0; replica < 2; ++replica) {
+    const engine::ChannelInfo info = net[replica].info("c");
+    CHECK(std::ranges::count(info.lists, "fork", &engine::ListInfo::cut) == 1);
+    CHECK(info.only_here == 0);
+    CHECK(sync_of(info) == "caught_up");
+  }
+}
+
 TEST_CASE("sync state: a hub or a sensor is not behind for what it never applies") {
   for (const bool carry : {true, false}) {
     CAPTURE(carry);
