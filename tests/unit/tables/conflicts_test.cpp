@@ -187,8 +187,13 @@ TEST_CASE("a split transaction is atomic here, and no row of it is split") {
     commits ? void(must(shop.commit(kTill, tx))) : shop.roll_back(kTill, tx);
     CHECK(must(shop.query(kTill, "SELECT count(*) FROM t")) == (commits ? "[[300]]" : "[[0]]"));
   }
-  CHECK(shop.channel(kTill)->nodes == nodes + 4);
+  CHECK(shop.channel(kTill)->nodes == nodes + 300 / 4);
   CHECK(shop.merged("SELECT count(*), sum(b = id AND length(a) = 10000) FROM t") == "[[300,300]]");
+
+  const std::string fitting = shop.begin(kTill, true);
+  must(shop.exec(kTill, {"UPDATE t SET a = zeroblob(10001) WHERE id <= 80"}, fitting));
+  must(shop.commit(kTill, fitting));
+  CHECK(shop.channel(kTill)->nodes == nodes + 300 / 4 + 1);
 }
 
 TEST_CASE("an empty table can be dropped, and rows that arrive for it later are listed") {
