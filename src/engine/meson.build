@@ -26,6 +26,6 @@ engine_lib = static_library('engine',
   'services/block_manager.cpp', 'services/channels.cpp', 'services/health_monitor.cpp', 'services/missing_keys.cpp',
   'services/scheduler.cpp',
   'talk/aliases.cpp', 'talk/block_exchange.cpp', 'talk/lane.cpp', 'talk/talk.cpp', 'talk/topics.cpp',
-  'turn/fiber.cpp', 'turn/transaction.cpp', 'turn/trusted_clock.cpp', 'turn/twin_detector.cpp',
+  'turn/transaction.cpp', 'turn/trusted_clock.cpp', 'turn/twin_detector.cpp',
   dependencies: [sync_dep, types_dep, access_dep, raft_dep])
 engine_dep = declare_dependency(link_with: engine_lib, dependencies: [sync_dep, types_dep, access_dep, raft_dep])

@@ -31,6 +31,7 @@ Result<bool> is_database_behind(const ChannelCore& core) {
 
 /// True if a peer that would have any write that is missing here has reported what it holds.
 bool has_peer_report(const ChannelCore& core) {
+  if (!core.world.kubo.connected) return false;  // Newer writes could not be announced.
   const list::PublicKey& me = core.world.me.key();
   const sync::Replicator& replicator = core.talk.replicator();
   const bool is_mirrored = core.membership->manifest().is_public && replicator.wanted() == 0;
@@ -55,6 +56,8 @@ uint64_t Channel::only_here_of(const list::ListId& id, const ListRecord& list) c
   if (list.name.control) return 0;
   const bool is_public = core_.membership && core_.membership->manifest().is_public;
   uint64_t here = list.held.number;
+  // No member reports what a revocation has cut off. Those nodes are listed as `cut_off` instead.
+  if (list.name.writer != core_.world.me.key()) here = std::min(here, list.limit);
   // Once a forked branch is re-appended, the nodes that carry it are counted instead.
   if (list.cut && here >= list.cut)
     if (const auto is_carried = core_.again.has({id, list.held}); is_carried && *is_carried)

@@ -256,9 +256,9 @@ std::optional<list::At> Adoption::reappend(const std::vector<Waiting>& nodes, bo
   for (const list::At& at : writer_.write_copies(copies)) last = at;
   applier_.finish();
   applier_.reset_followers();
-  log::warn(
-      "engine", "re-appended writes that were cut off",
-      {{"channel", core_.view->address}, {"nodes", nodes.size()}, {"automatic", only_needed}});
+  if (only_needed)
+    log::warn("engine", "re-appended writes that were cut off",
+              {{"channel", core_.view->address}, {"nodes", nodes.size()}, {"automatic", true}});
   return last;
 }
 
@@ -297,7 +297,11 @@ Result<void> Adoption::adopt(const AdoptRequest& request, Adopted& state) {
   }
   if (request.action == AdoptRequest::Action::adopt && !waiting.empty())
     if (const auto at = reappend(waiting, false)) state.at = at->token();
-  if (state.cursor.empty()) next_pass_ms_ = 0;
+  if (!state.cursor.empty()) return {};
+  next_pass_ms_ = 0;
+  if (!state.at.empty())
+    log::warn("engine", "re-appended writes that were cut off",
+              {{"channel", core_.view->address}, {"writes", state.writes}, {"automatic", false}});
   return {};
 }
 

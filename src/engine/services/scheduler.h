@@ -8,9 +8,9 @@
 #include <memory>
 #include <set>
 
+#include "base/fiber.h"
 #include "engine/services/channels.h"
 #include "engine/services/inbox.h"
-#include "engine/turn/fiber.h"
 
 namespace ptwop::engine {
 

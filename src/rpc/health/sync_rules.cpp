@@ -28,10 +28,12 @@ void report_missing(const engine::ChannelInfo& info, const Report& report) {
 }
 
 void report_backlog(const engine::ChannelInfo& info, const Report& report) {
+  if (info.job_open)
+    report.note("a large change is in progress, such as a transaction, a merge or a revocation",
+                "Reads show the data from before it. This channel's writes wait for its end.");
   std::vector<std::string> parts;
   if (info.unapplied > 0) parts.push_back(counted(info.unapplied, "batch") + " not applied yet");
   if (info.queued > 0) parts.push_back(counted(info.queued, "message") + " not processed yet");
-  if (info.job_open) parts.emplace_back("a large change is in progress");
   if (info.deriving) parts.emplace_back("its SQL tables are being updated");
   if (parts.empty()) return;
   report.note(fmt::format("this replica is behind: {}", fmt::join(parts, ", ")),
@@ -53,12 +55,14 @@ void report_unknown(const engine::ChannelInfo& info, const Report& report) {
 void report_only_here(const engine::ChannelInfo& info, const Report& report) {
   const std::string batches = counted(info.only_here, "batch");
   if (info.alone)
-    return report.note(batches + " only on this machine, because the channel has no other member");
+    return report.note(batches + " only on this machine, because the channel has no other member",
+                       "Invite a member, or keep a backup: ptwopctl backup TO.");
   // Confirmations are not stored, so after a start they are unknown until a member reports.
-  report.note(info.checked ? batches + " only on this machine, as far as it knows"
-                           : batches +
-                                 " possibly only on this machine: no other replica has "
-                                 "confirmed a copy since this daemon started",
+  report.note(info.checked
+                  ? batches + " only on this machine: no other replica has confirmed a copy"
+                  : batches +
+                        " possibly only on this machine: no other replica has "
+                        "confirmed a copy since this daemon started",
               info.channel->has(types::Feature::consensus)
                   ? "Bring another member online, or add voters. Until then, keep a backup: "
                     "ptwopctl backup TO."

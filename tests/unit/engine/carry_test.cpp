@@ -144,10 +144,8 @@ TEST_CASE("what waited long is applied bit by bit, and others are served meanwhi
   };
   const auto applied = [&] {
     uint64_t count = 0;
-    alone.engine->info("c", [&](Result<engine::ChannelInfo> r) {
-      for (const auto& list : r->lists) count += list.count;
-    });
-    alone.engine->turn();  // nothing in it but the answer
+    const auto facts = alone.engine->inspect("c");
+    for (const auto& list : facts->info.lists) count += list.count;
     return count;
   };
   CHECK(give(blocks).held == kNodes);

@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "alone.h"
-#include "engine/turn/fiber.h"
+#include "base/fiber.h"
 #include "replicas.h"
 #include "types/doc.h"
 #include "types/kv.h"
@@ -81,7 +81,7 @@ struct BusyDaemon {
 }  // namespace
 
 TEST_CASE("fair turns: a fiber pauses, resumes and runs another function") {
-  engine::Fiber fiber;
+  Fiber fiber;
   std::string trace;
   fiber.assign([&] {
     trace += 'a';

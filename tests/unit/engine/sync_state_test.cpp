@@ -55,6 +55,33 @@ TEST_CASE("sync state: a report lapses if a request for a new one gets no respon
   CHECK(net.state(0) == "unknown");
 }
 
+TEST_CASE("sync state: it is unknown while Kubo is away") {
+  SyncPair net("write");
+  net[0].set_online(false);
+  CHECK(net.state(0) == "unknown");
+}
+
+TEST_CASE("sync state: a revoked member's cut-off writes do not count as only here") {
+  test::Network net(3, 31);
+  const auto channel = net[0].create("c", "kv");
+  for (size_t i = 1; i < 3; ++i) {
+    net[i].join(channel->address, "c");
+    REQUIRE(net[0].grant("c", net[i].did(), "write").ok());
+  }
+  net.run_ms(30'000);
+  net[0].set_online(false);
+  REQUIRE(net[2].write("c", types::kv_type(), {types::kv_put_op("k", "\x01", {})}).ok());
+  net.run_ms(30'000);
+  net[2].set_online(false);
+  net[0]->revoke("c", net[2].did(), [](const auto& revoked) { CHECK(revoked.ok()); });
+  net[1].restart();
+  net[0].set_online(true);
+  net.run_ms(60'000);
+  const engine::ChannelInfo info = net[1].info("c");
+  CHECK(info.cut_off.size() == 1);
+  CHECK(info.only_here == 0);
+}
+
 TEST_CASE("sync state: a fork that is repaired leaves nothing only here") {
   SyncPair net("write");
   const auto put = [&](const char* key) {

@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <functional>
 
-namespace ptwop::engine {
+namespace ptwop {
 
 class Fiber {
  public:
@@ -39,4 +39,4 @@ class Fiber {
   std::function<void()> function_;
 };
 
-}  // namespace ptwop::engine
+}  // namespace ptwop

@@ -1,4 +1,4 @@
-#include "engine/turn/fiber.h"
+#include "base/fiber.h"
 
 #include <sys/mman.h>
 
@@ -20,7 +20,7 @@ extern "C" {
 }
 // NOLINTEND(bugprone-reserved-identifier)
 
-namespace ptwop::engine {
+namespace ptwop {
 namespace {
 
 /// As large as a thread's stack. Only the pages that are used take memory.
@@ -86,4 +86,4 @@ void Fiber::switch_stacks(Stack& from, Stack& to, bool is_final) {
   if (__sanitizer_finish_switch_fiber) __sanitizer_finish_switch_fiber(saved, &to.bottom, &to.size);
 }
 
-}  // namespace ptwop::engine
+}  // namespace ptwop
