@@ -21,8 +21,7 @@ inline std::string_view name_of(SyncState state) {
 }
 
 inline SyncState sync_state(const ChannelInfo& info) {
-  if (info.missing > 0 || info.unapplied > 0 || info.queued > 0 || (info.job_open && !info.alone) ||
-      info.deriving)
+  if (info.missing > 0 || info.unapplied > 0 || info.queued > 0 || info.job_open || info.deriving)
     return SyncState::behind;
   if (info.channel->first_sync || !info.damaged.empty()) return SyncState::unknown;
   if (info.alone) return SyncState::local;
