@@ -95,7 +95,8 @@ class Health(HealthCase):
 
         a.kill()  # the leader; the very next report must show it
         found = [one["text"] for one in health.doctor(b, "channel")]
-        self.assertIn(f"shop (partitions main, eu, us): voter {self.ids[0]} is unreachable", found)
+        for groups in ("partition main", "partitions eu, us"):  # They need different commands to replace the voter.
+            self.assertIn(f"shop ({groups}): voter {self.ids[0]} is unreachable", found)
         for daemon in (b, c):  # the new leader, and its follower
             wait_until(lambda: problems(daemon) == ["no_fault_tolerance", "voter_away"])  # noqa: B023
             self.assertEqual(health.get(daemon, "/readyz")[0], 200)
@@ -120,7 +121,7 @@ class Health(HealthCase):
                     'ptwop_raft_partitions_unavailable{channel="shop"}',
                 )
             ],
-            [0, 2, 0, 2],
+            [0, 4, 0, 2],  # two voters, each with the two commands
         )
         found = health.doctor(c, "channel")
         self.assertNotIn(self.ids[2], str(found))
