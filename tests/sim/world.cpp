@@ -178,7 +178,7 @@ void Replica::on_reconnected() {
 
 void Replica::deliver(const ipld::Cid& channel, const std::string& from, const Bytes& message) {
   if (!kubo_state_.pubsub || !topics.contains(channel)) return;
-  engine_->on_message(channel, from, message, note_heard(message));
+  engine_->on_message(channel, from, message, on_accepted(message));
   touch();
 }
 
@@ -194,11 +194,11 @@ void Replica::on_sent(const list::PublicKey& peer, uint64_t ticket, bool ok) {
 
 void Replica::hear(const list::PublicKey& peer, const Bytes& bytes) {
   const BytesView message = bytes.starts_with('c') ? BytesView(bytes).substr(17) : BytesView();
-  engine_->on_peer_message(peer, bytes, note_heard(message));
+  engine_->on_peer_message(peer, bytes, on_accepted(message));
   touch();
 }
 
-std::function<void()> Replica::note_heard(BytesView message) {
+std::function<void()> Replica::on_accepted(BytesView message) {
   if (!world_.checker_->was_restored(index_)) return nullptr;
   return [this, message = Bytes(message)] {
     Bytes covered;

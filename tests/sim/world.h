@@ -86,7 +86,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   /// Now and then, asks for the status or ends the process. Call it when a job has stayed open.
   void disturb_open_job();
   /// Returns what tells the checker that a restored replica has accepted the message, or null.
-  std::function<void()> note_heard(BytesView message);
+  std::function<void()> on_accepted(BytesView message);
   /// How far the wall clock is ahead, not counting a wrong year.
   int64_t lead_ms() const;
   /// Updates the maxima. Call it before each change of the clock.
