@@ -137,8 +137,8 @@ class Revert {
     return ask_engine<engine::Written>(
         backend_, [&type = type_, &clock = *backend_.clock, address = channel_->address, request,
                    ops = std::move(ops), changed = changed_](Engine& engine, auto done) {
-          const auto admit = [&](const types::StateReader& state,
-                                 std::vector<Bytes>& upon) -> Result<void> {
+          const auto admit = [&type, &clock](const types::StateReader& state,
+                                             std::vector<Bytes>& upon) -> Result<void> {
             if (!type.has(types::Feature::documents)) return {};
             PTWOP_TRY(upon, types::doc_ops_upon(state, upon, clock.wall_ms()));
             return {};

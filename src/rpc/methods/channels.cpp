@@ -226,14 +226,14 @@ Result<void> submit_write(Request& request, Write write) {
     write.ops = std::vector<Bytes>();
     write.owner = nullptr;
   }
-  request.backend.submit(
-      [write = std::move(write), done = std::move(done)](engine::Engine& engine) mutable {
-        engine::Admit admit = std::move(write.admit);
-        if (!write.size.ok())
-          admit = [&](const types::StateReader&, std::vector<Bytes>&) { return write.size; };
-        engine.write(write.channel, *write.type, std::move(write.ops), std::move(write.request),
-                     std::move(done), admit, std::move(write.owner), write.time_ms);
-      });
+  request.backend.submit([write = std::move(write),
+                          done = std::move(done)](engine::Engine& engine) mutable {
+    engine::Admit admit = std::move(write.admit);
+    if (!write.size.ok())
+      admit = [size = write.size](const types::StateReader&, std::vector<Bytes>&) { return size; };
+    engine.write(write.channel, *write.type, std::move(write.ops), std::move(write.request),
+                 std::move(done), admit, std::move(write.owner), write.time_ms);
+  });
   return {};
 }
 

@@ -65,13 +65,14 @@ Result<types::Record> verified(const RelayedRecord& call) {
 void relay(engine::Engine& engine, RelayedRecord call, const list::PublicKey& author,
            uint64_t time_ms) {
   const auto standing = std::make_shared<Standing>(Standing{Standing::Kind::wins, time_ms});
-  const auto admit = [&](const types::StateReader& state, std::vector<Bytes>& ops) -> Result<void> {
+  const auto admit = [standing, author, &clock = *call.backend.clock, seen_ms = call.seen_ms,
+                      visit = call.visit](const types::StateReader& state,
+                                          std::vector<Bytes>& ops) -> Result<void> {
     PTWOP_CHECK(types::check_not_blocked(state, author));
-    PTWOP_TRY(*standing,
-              types::standing_of(state, ops.front(), call.backend.clock->wall_ms(), call.seen_ms));
+    PTWOP_TRY(*standing, types::standing_of(state, ops.front(), clock.wall_ms(), seen_ms));
     if (standing->kind != Standing::Kind::wins)
       return fail(Code::exists, "the record changes nothing");
-    return call.visit ? call.visit->spend(!standing->shown.empty()) : Result<void>();
+    return visit ? visit->spend(!standing->shown.empty()) : Result<void>();
   };
   const auto done = [standing, later = call.later,
                      seen_ms = call.seen_ms](const Result<engine::Written>& written) {
