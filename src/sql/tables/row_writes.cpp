@@ -45,9 +45,10 @@ types::Rank RowWrites::of_cell(const Column& column, const StoredCell& cell) con
 
 std::set<types::Rank> RowWrites::edits() const {
   std::set<types::Rank> out{insertion()};
+  // A patch of a whole weak value withdraws a seed, and leaves nothing of its own in the row.
   for (const auto& [path, rank] : patches)
     if (const std::string member = member_at(path);
-        !member.empty() && !member.starts_with(types::kKeepPrefix))
+        !member.empty() && !is_weak(member) && !member.starts_with(types::kKeepPrefix))
       out.insert(rank);
   return out;
 }

@@ -414,6 +414,19 @@ TEST_CASE("upgrades: a new device's migrations do not undo an edit of a seed") {
   CHECK(all.on_both(kConflicts) == "[]");
 }
 
+TEST_CASE("upgrades: a withdrawn seed does not keep another device from deleting its own") {
+  const Script seed = release(1, {kItems[0], "INSERT INTO item VALUES (1, 'seed', 1)"});
+  const Script clear = release(2, {"DELETE FROM item"});
+  Devices all;
+  all.separate();
+  for (const size_t i : {kTill, kVan}) all.upgrade(i, seed);
+  all.upgrade(kTill, clear);
+  all.sync();
+  all.upgrade(kVan, clear);
+  CHECK(all.on_both("SELECT name FROM item") == "[]");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
 TEST_CASE("upgrades: a later release inserts the rows again that a migration has deleted") {
   const Script clear = release(2, {"DELETE FROM item"});
   const Script load = release(3, {"INSERT INTO item VALUES (1, 'new', 1), (2, 'new', 2)"});
