@@ -1150,8 +1150,8 @@ void Checker::note_unmet(size_t replica, Mirror& mirror, const Made& made) {
   for (const list::At& at : made.node.seen) {
     const auto other = mirror.lists.find(at.list);
     if (other != mirror.lists.end() && other->second.applied.number >= at.position.number) continue;
-    const auto [it, fresh] =
-        mirror.unmet.try_emplace(at.list, Unmet{subjects_[replica].mono_ms(), at.position.number});
+    const auto [it, fresh] = mirror.unmet.try_emplace(
+        at.list, Unmet{subjects_[replica].uncommitted_since_ms(), at.position.number});
     it->second.number = std::max(it->second.number, at.position.number);
   }
 }

@@ -44,6 +44,8 @@ struct Subject {
   /// The latest time by which it may erase anything now, and the maximum of that so far.
   std::function<uint64_t()> trusted_ms, trusted_ever_ms;
   std::function<uint64_t()> jump_ms;  ///< The unconfirmed clock jump that it reports.
+  /// The monotonic time since which it has had open jobs, or else the present.
+  std::function<uint64_t()> uncommitted_since_ms;
 };
 
 enum class Reopened { after_a_crash, from_an_old_copy, from_a_backup };

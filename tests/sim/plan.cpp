@@ -100,9 +100,12 @@ class Planner {
   // In half of all worlds, most replicas have so small a budget that ordinary jobs stay open.
   void budgets() {
     const bool has_small = random_.percent(50);
-    for (size_t i = 0; i < plan_.replicas; ++i)
-      plan_.share_steps.push_back(has_small && random_.percent(80) ? uint64_t{4} << random_.below(8)
-                                                                   : engine::ShareSize().steps);
+    for (size_t i = 0; i < plan_.replicas; ++i) {
+      const uint64_t steps = has_small && random_.percent(80) ? uint64_t{4} << random_.below(8)
+                                                              : engine::ShareSize().steps;
+      // A replica with slow turns must still get through the messages that it receives.
+      plan_.share_steps.push_back(std::max(steps, 4 * plan_.turn_ms[i]));
+    }
   }
 
   // In a fifth of all worlds with three channels most listen to two of them at a time.

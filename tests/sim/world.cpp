@@ -64,6 +64,7 @@ void Replica::open(Reopened how, bool first) {
   ++generation;
   topics.clear();
   touched = is_scheduling = false;
+  open_since_ms_.reset();
   kubo_state_ = {};
   mono_base_ms_ = entropy_.below(1'000'000);
   if (!first) world_.checker_->on_opened(index_, how);
@@ -122,8 +123,11 @@ void Replica::turn() {
   check_fairness(stats);
   // An open job reports a fault only when it ends.
   if (stats.open_jobs == 0) disk_.forget_faults();
-  if (stats.open_jobs > 0 && !had_open_job_) disturb_open_job();
-  had_open_job_ = stats.open_jobs > 0;
+  if (stats.open_jobs == 0) open_since_ms_.reset();
+  if (stats.open_jobs > 0 && !open_since_ms_) {
+    open_since_ms_ = mono_ms();
+    disturb_open_job();
+  }
   is_scheduling = stats.scheduled_channels > 0;
   due_ms = std::max(due > mono_base_ms_ ? due - mono_base_ms_ : 0, world_.now_ms_ + 1);
   busy_until_ms = std::max(busy_until_ms, world_.now_ms_ + world_.plan_.turn_ms[index_]);
@@ -427,7 +431,8 @@ World::World(const Plan& plan, bool tracing)
                         [replica] { return replica->wall_ms(); },
                         [replica] { return replica->trusted_max_ms(); },
                         [replica] { return replica->trusted_ever_ms(); },
-                        [replica] { return replica->engine()->stats().clock_ahead_ms; }});
+                        [replica] { return replica->engine()->stats().clock_ahead_ms; },
+                        [replica] { return replica->uncommitted_since_ms(); }});
     replica->disk().committed = [this, i](const engine::Changes& changes) {
       stir(mix(i, changes.size()));
       checker_->on_commit(i, changes);

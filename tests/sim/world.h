@@ -52,6 +52,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
 
   uint64_t wall_ms() const override;
   uint64_t mono_ms() const override;
+  uint64_t uncommitted_since_ms() const { return open_since_ms_.value_or(mono_ms()); }
 
   bool touched = false;
   bool is_scheduling = false;  ///< Its last turn has left an open job, or tasks in an inbox.
@@ -128,7 +129,7 @@ class Replica : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, E
   std::unique_ptr<engine::Engine> engine_;
   engine::KuboState kubo_state_;
   uint64_t kubo_starts_ = 0;
-  bool had_open_job_ = false;
+  std::optional<uint64_t> open_since_ms_;  ///< Since then, each turn has left a job open.
   uint64_t last_said_ = 0;  ///< Hash of the message that was last sent over a stream.
   int64_t offset_ms_ = 0, drift_ppm_ = 0, years_ms_ = 0, lead_max_ms_ = 0;
   uint64_t trusted_ever_ms_ = 0;
