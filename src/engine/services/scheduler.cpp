@@ -49,7 +49,7 @@ void Scheduler::when_has_room(std::function<void()> then) {
   has_room() ? then() : awaiting_room_.push_back(std::move(then));
 }
 
-void Scheduler::run_task(ChannelInbox::Task task) {
+void Scheduler::run_task(const ChannelInbox::Task& task) {
   queued_bytes_ -= task.message_bytes;
   while (has_room() && !awaiting_room_.empty()) {
     awaiting_room_.front()();

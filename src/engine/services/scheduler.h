@@ -88,7 +88,7 @@ class Scheduler {
   /// Continues the slot's open job, or begins one.
   void advance(Slot& slot, Scope scope, const std::optional<Share>& limit);
   void work(Slot& slot, Scope scope);
-  void run_task(ChannelInbox::Task task);
+  void run_task(const ChannelInbox::Task& task);
   void drop_idle(Rotation::iterator slot);
 
   World& world_;
