@@ -9,8 +9,8 @@ namespace ptwop::access {
 
 const Grant* Membership::write_grant(const PublicKey& id) const {
   const Grant* best = nullptr;
-  for (const Grant& grant : grants_)
-    if (grant.id == id && grant.active() && grant.role >= Role::send &&
+  for (const Grant& grant : grants_to(id))
+    if (grant.active() && grant.role >= Role::send &&
         (!best || std::pair(best->role, grant.place.at) < std::pair(grant.role, best->place.at)))
       best = &grant;
   return best;
@@ -18,9 +18,9 @@ const Grant* Membership::write_grant(const PublicKey& id) const {
 
 // grants_ is in the order of ranks: the first is the most senior one.
 const Grant* Membership::find_grant(const PublicKey& id, Role role) const {
-  const auto it = std::ranges::find_if(
-      grants_, [&](const Grant& g) { return g.id == id && g.role == role && g.active(); });
-  return it == grants_.end() ? nullptr : &*it;
+  for (const Grant& grant : grants_to(id))
+    if (grant.role == role && grant.active()) return &grant;
+  return nullptr;
 }
 
 size_t Membership::rank(const PublicKey& admin) const {
@@ -74,8 +74,8 @@ bool Membership::may_revoke(const PublicKey& admin, const PublicKey& id) const {
 Role Membership::role(const PublicKey& id) const {
   if (is_creator(id)) return Role::admin;
   Role best = Role::none;
-  for (const Grant& grant : grants_)
-    if (grant.id == id && grant.active()) best = both(best, grant.role);
+  for (const Grant& grant : grants_to(id))
+    if (grant.active()) best = both(best, grant.role);
   return best;
 }
 

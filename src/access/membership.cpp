@@ -269,6 +269,7 @@ void Membership::take_seats() {
   old_creators_.clear();
   grants_.clear();
   grants_at_.clear();
+  grants_to_.clear();
   adopting_.clear();
   invites_.clear();
   kept_.reset();
@@ -361,6 +362,7 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
       }
       if (grant->role == Role::admin && !undone_by) seats.push_back(index);
       grants_at_.emplace(place.at, index);
+      grants_to_.emplace(grant->id, index);
       for (const list::ListId& list : grant->adopt) adopting_.emplace(list, index);
       grants_.push_back({place,
                          grant->id,
@@ -415,6 +417,7 @@ void Membership::succeed(const Control& control, const ControlPlace& place, cons
   revocations_.push_back({place, {creator_, op.last}, creator_, rank, true});
   seats.insert(seats.begin() + static_cast<ptrdiff_t>(rank), grants_.size());
   grants_at_.emplace(place.at, grants_.size());
+  grants_to_.emplace(op.id, grants_.size());
   grants_.push_back({place, op.id, creator_, Role::admin, 0, {}, {}, {}, {}, true});
   for (auto& [ticket, invite] : invites_)
     if (invite.by == creator_) invite.by = op.id;

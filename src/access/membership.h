@@ -285,6 +285,13 @@ class Membership {
     Bytes sealed;
   };
 
+  /// The grants to one identity, in the order of `grants_`.
+  auto grants_to(const PublicKey& id) const {
+    const auto [first, last] = grants_to_.equal_range(id);
+    std::vector<std::reference_wrapper<const Grant>> grants;
+    for (auto it = first; it != last; ++it) grants.emplace_back(grants_[it->second]);
+    return grants;
+  }
   void learn(const list::Node& node, size_t index, const ControlOp& op, const Identity& me);
   void unlock();
   void take_seats();
@@ -338,6 +345,7 @@ class Membership {
   std::map<std::tuple<list::ListId, uint64_t, uint64_t>, uint64_t> places_;
   std::vector<Grant> grants_;
   std::multimap<list::At, size_t> grants_at_;
+  std::multimap<PublicKey, size_t> grants_to_;
   std::multimap<list::ListId, size_t> adopting_;
   std::map<PublicKey, Invite> invites_;  ///< By the ticket's key.
   /// The last operation of its kind.

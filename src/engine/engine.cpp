@@ -359,7 +359,7 @@ void Engine::clock(const std::string& name, Done<std::vector<std::string>> done)
   e.world.turn.reply(std::move(done), std::move(tokens));
 }
 
-void Engine::follow(const std::string& name, list::ClockMap since, std::string prefix,
+void Engine::follow(const std::string& name, WatchStart since, std::string prefix,
                     uint64_t until_ms, Done<WatchView> done, std::function<bool()> left) {
   if (impl_->queues(&Engine::follow, name, since, prefix, until_ms, done, left)) return;
   Impl& e = *impl_;

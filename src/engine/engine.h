@@ -224,8 +224,8 @@ class Engine {
   /// The channel as it is durably, once it is another one than `since`, or at `until_ms` (mono).
   /// Who waits is told of places whose names start with `prefix` only. `left`: nobody awaits the
   /// answer any more. Errors: no_channel, overloaded (so many wait already).
-  void follow(const std::string& channel, list::ClockMap since, std::string prefix,
-              uint64_t until_ms, Done<WatchView> done, std::function<bool()> left = nullptr);
+  void follow(const std::string& channel, WatchStart since, std::string prefix, uint64_t until_ms,
+              Done<WatchView> done, std::function<bool()> left = nullptr);
   /// The accepted nodes of a channel, decrypted, as `store` has them (StateStore::as_now): for one
   /// thread at a time. Null: no such channel.
   std::unique_ptr<types::NodeSource> source(const ChannelRef& channel,

@@ -8,6 +8,7 @@ namespace ptwop::rpc {
 namespace {
 
 using engine::FeedCursor;
+using engine::number_in;
 
 constexpr std::string_view kMagic = "\x9c\x01";
 /// Up to the first size, lists are named in full. The second fits a request line of 8 KiB, which is
@@ -25,9 +26,50 @@ Bytes ids_of(const list::ClockMap& clock) {
 /// How a cursor identifies the channel's lists. From the largest encoding to the smallest:
 /// - `named`: each list's ID and position.
 /// - `abbreviated`: the first 24 bits of each ID, as a difference, and one digest of all IDs.
+/// - `relative`: the difference from a generation of this replica's journal, so it is not valid on
+///   others. It is flagged as `digest`, which makes earlier releases reset the feed.
 /// - `in_order`: only the positions and that digest, so a new list invalidates it.
 /// - `digest`: a digest of IDs and positions, so any write invalidates it.
-enum class Lists : uint8_t { named, in_order, digest, abbreviated };
+enum class Lists : uint8_t { named, in_order, digest, abbreviated, relative = digest + 4 };
+
+/// Follows the form `relative`, which must not end like `encode_origin`.
+constexpr char kRelativeEnd = 1;
+
+void append_relative(Bytes& out, const engine::RelativeClock& clock) {
+  append_varint(out, clock.generation);
+  append_be64(out, clock.tag_sum);
+  append_varint(out, clock.differences.size());
+  for (const auto& [id, position] : clock.differences)
+    append_varint(out += id.view(), position.number);
+}
+
+bool take_relative_clock(BytesView& in, engine::RelativeClock& clock) {
+  const auto generation = read_varint(in);
+  if (!generation || in.size() < 8) return false;
+  clock = {*generation, read_be64(in)};
+  in.remove_prefix(8);
+  const auto count = read_varint(in);
+  for (uint64_t left = count.value_or(0); left > 0; --left) {
+    if (in.size() < list::ListId::kSize) return false;
+    const auto id = list::ListId::from(in.substr(0, list::ListId::kSize));
+    in.remove_prefix(list::ListId::kSize);
+    const auto number = read_varint(in);
+    if (!number) return false;
+    clock.differences[id].number = *number;
+  }
+  return count.has_value();
+}
+
+/// Reads the rest of a cursor in the form `relative`.
+bool take_relative(BytesView in, bool has_ahead, FeedCursor& at) {
+  engine::RelativePositions& out = at.relative.emplace();
+  if (!take_relative_clock(in, out.clock) ||
+      (has_ahead && !take_relative_clock(in, out.ahead.emplace())) || in.size() != 8 + 1 ||
+      in.back() != kRelativeEnd)
+    return false;
+  out.tag_sum = read_be64(in);
+  return true;
+}
 
 Bytes digest_of(const list::ClockMap& clock) {
   Bytes all;
@@ -36,11 +78,9 @@ Bytes digest_of(const list::ClockMap& clock) {
 }
 
 Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
-  list::ClockMap clock = at.ahead;
-  clock.insert(at.clock.begin(), at.clock.end());
   const bool compacted = at.gone_digest || at.traceless_ms;
   Bytes out = Bytes(kMagic) + mark_of(channel);
-  out += static_cast<char>(static_cast<int>(form) | (at.listed ? 4 : 0) | (at.rows ? 8 : 0) |
+  out += static_cast<char>((static_cast<int>(form) & 3) | (at.listed ? 4 : 0) | (at.rows ? 8 : 0) |
                            (at.back ? 16 : 0) | (at.ahead.empty() ? 0 : 32) |
                            (at.expired.empty() ? 0 : 64) | (compacted ? 128 : 0));
   append_be64(out, at.wall_ms);
@@ -60,11 +100,15 @@ Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
     append_varint(out, at.rows);
   }
   if (form == Lists::digest) return out + digest_of(at.clock);
+  if (form == Lists::relative) {
+    append_relative(out, at.relative->clock);
+    if (at.relative->ahead) append_relative(out, *at.relative->ahead);
+    append_be64(out, at.relative->tag_sum);
+    return out + kRelativeEnd;
+  }
+  list::ClockMap clock = at.ahead;
+  clock.insert(at.clock.begin(), at.clock.end());
   if (form != Lists::named) out += ids_of(clock);
-  const auto number_in = [](const list::ClockMap& in, const list::ListId& id) -> uint64_t {
-    const auto found = in.find(id);
-    return found == in.end() ? 0 : found->second.number;
-  };
   uint64_t prefix = 0;
   for (const auto& [id, position] : clock) {
     const uint64_t reported = number_in(at.clock, id), ahead = number_in(at.ahead, id);
@@ -150,10 +194,12 @@ bool is_feed_cursor_of(BytesView bytes, const ipld::Cid& channel) {
 }
 
 Bytes encode_feed_cursor(const FeedCursor& at, const ipld::Cid& channel) {
-  for (const Lists form : {Lists::named, Lists::abbreviated, Lists::in_order})
+  for (const Lists form : {Lists::named, Lists::abbreviated, Lists::relative, Lists::in_order}) {
+    if (form == Lists::relative ? !at.relative : at.relative && at.relative->is_only_form) continue;
     if (Bytes out = encode(at, channel, form) + encode_origin(at);
         out.size() <= (form == Lists::named ? kNamedBytesMax : kAtBytesMax))
       return out;
+  }
   return encode(at, channel, Lists::digest) + encode_origin(at);
 }
 
@@ -206,6 +252,9 @@ std::optional<FeedCursor> decode_feed_cursor(BytesView in, const engine::WatchVi
     at.back = flags & 16;
   }
   take_origin(in, flags & 32, at);
+  if (form == Lists::digest && in.size() > 8)
+    return take_relative(in, flags & 32, at) ? std::optional(std::move(at)) : std::nullopt;
+  if (view.is_partial) return std::nullopt;
   if (form == Lists::abbreviated)
     return take_abbreviated(in, flags & 32, view, at) ? std::optional(std::move(at)) : std::nullopt;
   if (form == Lists::digest) {

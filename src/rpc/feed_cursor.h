@@ -1,5 +1,5 @@
-// Encodes a client's position in the change feed. The result holds the whole position, so that any
-// replica can continue it, and is short enough for a URL.
+// Encodes a client's position in the change feed. The result is short enough for a URL. It holds
+// the whole position if that fits, so that any replica can continue it.
 #pragma once
 #include <optional>
 
@@ -12,6 +12,7 @@ bool is_feed_cursor(BytesView bytes);
 /// For these two, `is_feed_cursor` must be true.
 bool is_feed_cursor_of(BytesView bytes, const ipld::Cid& channel);
 /// Returns nullopt if the cursor is malformed, or abbreviates lists that `now` cannot identify.
+/// With a partial view, only a cursor that has `relative` is decoded.
 std::optional<engine::FeedCursor> decode_feed_cursor(BytesView in, const engine::WatchView& now);
 
 }  // namespace ptwop::rpc

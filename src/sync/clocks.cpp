@@ -71,12 +71,13 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     peer.has_own_lists_only = clock.digest == kOwnListsOnly;
     if (holds_nothing) {  // It may have left and joined.
       peer.clock.clear();
-      peer.same_version = UINT64_MAX;
+      peer.same_parts = {};
     }
     peer.wall_lead_ms = static_cast<int64_t>(clock.wall_ms - wall_ms);
   }
   size_t same = 0;
-  std::set<size_t> lacking;  // parts in which they have less than we do, or other branches
+  std::set<list::ListId> lacking_lists;  // The peer has less of these, or another branch.
+  const Digest same_before = peer.same_parts;
   const bool first = peer.clock.empty();
   bool took = false;  // some of what they lacked
   std::set<list::ListId> named;
@@ -111,7 +112,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     // Beyond a cut that both know nothing counts, so nothing is lacking.
     const uint64_t useful = held.cut && held.cut == theirs.cut ? 0 : held.position.number;
     if (there.number < useful || (held.cut && (!theirs.cut || held.cut < theirs.cut)))
-      lacking.insert(part_of(mine->first));
+      lacking_lists.insert(mine->first);
     uint64_t cut = 0;
     const auto note_fork = [&](uint64_t number) {
       if (number && (!held.cut || number < held.cut) && (!cut || number < cut)) cut = number;
@@ -124,23 +125,23 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
       want(theirs.at.list, there.number, cut, member, now_ms, delay_ms);
   }
   bool all_same = same == holdings_.size() && same == clock.entries.size();
+  std::set<size_t> lacking;  // Parts of the digest.
   if (!clock.digest || clock.digest == kOwnListsOnly) {
-    add_unnamed(clock, named, lacking);
+    add_unnamed(clock, named, lacking_lists);
     all_same &= !clock.digest;
   } else {
     all_same = carries_ && compare(*clock.digest, member, peer, lacking);
   }
-  // A peer stops announcing a list that a revocation has voided, and erases the other branch of a
-  // compacted list.
-  if (!overtaken)
-    std::erase_if(peer.clock, [&](const auto& known) {
-      const auto& [list, entry] = known;
-      const auto mine = holdings_.find(list);
-      const bool is_ahead =
-          mine == holdings_.end() || entry.at.position.number > mine->second.position.number;
-      return is_ahead && !named.contains(list) &&
-             !(clock.digest && lacking.contains(part_of(list)));
-    });
+  for (const list::ListId& list : lacking_lists) lacking.insert(part_of(list));
+  if (!overtaken) forget_withdrawn(peer, clock, named, lacking, same_before);
+  // A peer that carries only its own lists would request the first node of every other list in
+  // their parts.
+  const auto tell_lacking = [&] {
+    if (clock.digest == kOwnListsOnly)
+      tell_lists_.merge(lacking_lists);
+    else
+      tell_.insert(lacking.begin(), lacking.end());
+  };
   // A digest that keeps differing hides that, and a large group sends too few requests to find out.
   for (auto& [list, wanted] : wanted_)
     if (wanted.asked_any && !named.contains(list) &&
@@ -158,10 +159,11 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     peer.deaf_until_ms = now_ms + kDeafMs;
   }
   if (clock.ask) {
-    tell_.insert(lacking.begin(), lacking.end());
+    tell_lacking();
     // It cannot tell from a digest whether its lists have arrived.
     if (clock.digest == kOwnListsOnly)
-      for (const list::ListId& list : named) tell_.insert(part_of(list));
+      for (const list::ListId& list : named)
+        if (holdings_.contains(list)) tell_lists_.insert(list);
     // Of many who answer a few are enough.
     newcomer_ |= holds_nothing && jitter_.between(0, peers_.size()) < kRootsGivenMax;
     // They wait for it; the more could answer, the longer each lets others go first.
@@ -176,7 +178,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
       if (std::exchange(peer.told_version, version_) != version_ && member && backs_off(now_ms))
         quiet_ = 0;
       peer.told_ms = now_ms;
-      tell_.insert(lacking.begin(), lacking.end());
+      tell_lacking();
       reply_with_clock(now_ms, 20, 150);
       busy_ms_ = now_ms;
     }
@@ -204,7 +206,7 @@ uint64_t Replicator::parts_reported_by(const ClockMessage& clock) const {
   // The entries of a part are complete if they add up to its hash. Erased lists have no entries.
   for (const auto& [list, mine] : holdings_)
     if (is_erased(mine)) named.emplace(list, mine);
-  const Digest ours = digest_of(holdings_), of_named = digest_of(named);
+  const Digest ours = digest(), of_named = digest_of(named);
   for (size_t part = 0; part < kDigestParts; ++part)
     if ((*clock.digest)[part] != ours[part] && (*clock.digest)[part] != of_named[part])
       unreported |= uint64_t{1} << part;
@@ -212,10 +214,34 @@ uint64_t Replicator::parts_reported_by(const ClockMessage& clock) const {
 }
 
 void Replicator::add_unnamed(const ClockMessage& clock, const std::set<list::ListId>& named,
-                             std::set<size_t>& lacking) const {
-  const bool they_carry = !clock.digest;
-  for (const auto& [list, held] : holdings_)
-    if ((they_carry || held.control) && !named.contains(list)) lacking.insert(part_of(list));
+                             std::set<list::ListId>& lacking) const {
+  const auto add = [&](const list::ListId& list) {
+    if (!named.contains(list)) lacking.insert(list);
+  };
+  if (clock.digest)
+    std::ranges::for_each(summary_ ? summary_->controls() : HoldingsSummary(holdings_).controls(),
+                          add);
+  else
+    for (const auto& [list, held] : holdings_) add(list);
+}
+
+// A peer stops announcing a list that a revocation has voided, and erases the other branch of a
+// compacted list.
+void Replicator::forget_withdrawn(Peer& peer, const ClockMessage& clock,
+                                  const std::set<list::ListId>& named,
+                                  const std::set<size_t>& lacking,
+                                  const Digest& same_before) const {
+  for (size_t part = 0; part < kDigestParts; ++part) {
+    const bool is_unchanged =
+        clock.digest && same_before[part] && same_before[part] == (*clock.digest)[part];
+    if (is_unchanged || (clock.digest && lacking.contains(part))) continue;
+    const auto end = begin_of_part(peer.clock, part + 1);
+    for (auto known = begin_of_part(peer.clock, part); known != end;) {
+      const auto& [list, entry] = *known;
+      const bool is_ahead = !holdings_.contains(list) || entry.at.position.number > held(list);
+      known = is_ahead && !named.contains(list) ? peer.clock.erase(known) : std::next(known);
+    }
+  }
 }
 
 std::vector<list::PublicKey> Replicator::deaf(uint64_t now_ms) const {
@@ -228,18 +254,19 @@ std::vector<list::PublicKey> Replicator::deaf(uint64_t now_ms) const {
 // What they say of all their lists at once: adds the parts that differ. True if none does.
 bool Replicator::compare(const Digest& theirs, bool member, Peer& peer,
                          std::set<size_t>& differing) {
-  const Digest ours = digest_of(holdings_);
-  for (size_t part = 0; part < kDigestParts; ++part)
+  const Digest ours = digest();
+  for (size_t part = 0; part < kDigestParts; ++part) {
     if (theirs[part] != ours[part]) differing.insert(part);
-  // What is the same they have as far as we do. (Strangers are believed in what they list alone.)
-  if (member && std::pair(peer.same_version, differing.size()) != std::pair(version_, size_t{0}))
-    for (const auto& [list, held] : holdings_) {
-      if (differing.contains(part_of(list))) continue;
-      ClockEntry& known = peer.clock[list];
-      known.at = {list, held.position};
-      known.cut = held.cut;
+    // A member holds an equal part as far as we do. Strangers are believed only in what they name.
+    const uint64_t same = member && theirs[part] == ours[part] ? ours[part] : 0;
+    if (std::exchange(peer.same_parts[part], same) == same || !same) continue;
+    const auto end = begin_of_part(holdings_, part + 1);
+    for (auto it = begin_of_part(holdings_, part); it != end; ++it) {
+      ClockEntry& known = peer.clock[it->first];
+      known.at = {it->first, it->second.position};
+      known.cut = it->second.cut;
     }
-  peer.same_version = differing.empty() ? version_ : UINT64_MAX;
+  }
   return theirs == ours;
 }
 
@@ -250,6 +277,7 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
     clock.entries.push_back({{list, held.position}, held.cut, held.root_number, held.root});
   };
   const bool for_newcomer = std::exchange(newcomer_, false);
+  changed_.merge(std::exchange(tell_lists_, {}));
   if (holdings_.size() <= kWholeMax || !carries_) {
     if (!carries_) clock.digest = kOwnListsOnly;
     for (const auto& item : holdings_)
@@ -260,15 +288,13 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
     assert_sendable(clock, holdings_);
     return;
   }
-  clock.digest = digest_of(holdings_);
+  clock.digest = digest();
   // A peer learns of an erased list from its `compact`. Released daemons also need its entry.
   const bool omits_erased = backs_off(now_ms);
   while (!tell_.empty()) {
     const size_t part = *tell_.begin();
-    list::ListId first{};
-    first.raw[0] = static_cast<uint8_t>(part * 256 / kDigestParts);
     std::vector<Holdings::value_type> items;
-    for (auto it = holdings_.lower_bound(first);
+    for (auto it = begin_of_part(holdings_, part);
          it != holdings_.end() && part_of(it->first) == part; ++it)
       if (!omits_erased || !is_erased(it->second)) items.push_back(*it);
     if (!clock.entries.empty() && clock.entries.size() + items.size() > kClockEntriesMax) break;

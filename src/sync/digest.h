@@ -3,6 +3,7 @@
 #pragma once
 #include <array>
 #include <map>
+#include <vector>
 
 #include "list/node.h"
 
@@ -42,21 +43,59 @@ inline constexpr Digest kOwnListsOnly = [] {
 /// by side.
 inline size_t part_of(const list::ListId& list) { return list.raw[0] * kDigestParts / 256; }
 
-inline Digest digest_of(const Holdings& holdings) {
-  Digest out{};
-  Bytes text;
-  for (auto it = holdings.begin(); it != holdings.end();) {
-    const size_t part = part_of(it->first);
-    text.clear();
-    for (; it != holdings.end() && part_of(it->first) == part; ++it) {
-      text += it->first.view();
-      append_be64(text, it->second.position.number);
-      append_be64(text, it->second.position.tag);
-      append_be64(text, it->second.cut);
-    }
-    out[part] = read_be64(ipld::sha256(text));
-  }
-  return out;
+/// Returns the first entry of a map by list ID whose part is `part` or a later one.
+template <class Map>
+auto begin_of_part(Map& lists, size_t part) {
+  if (part == kDigestParts) return lists.end();
+  list::ListId first{};
+  first.raw[0] = static_cast<uint8_t>(part * 256 / kDigestParts);
+  return lists.lower_bound(first);
 }
+
+/// The digest and the control lists of `holdings`. Only the parts that changed are read again.
+class HoldingsSummary {
+ public:
+  explicit HoldingsSummary(const Holdings& holdings) : holdings_(&holdings) {}
+
+  /// Call when a list is added or removed, or its position, cut or kind changes.
+  void note_changed(const list::ListId& list) { current_ &= ~(uint64_t{1} << part_of(list)); }
+  Digest digest() const {
+    refresh();
+    return digest_;
+  }
+  std::vector<list::ListId> controls() const {
+    refresh();
+    std::vector<list::ListId> all;
+    for (const auto& part : controls_) all.insert(all.end(), part.begin(), part.end());
+    return all;
+  }
+
+ private:
+  void refresh() const {
+    for (size_t part = 0; part < kDigestParts; ++part) {
+      if (current_ >> part & 1) continue;
+      Bytes text;
+      controls_[part].clear();
+      for (auto it = begin_of_part(*holdings_, part);
+           it != holdings_->end() && part_of(it->first) == part; ++it) {
+        const auto& [list, held] = *it;
+        text += list.view();
+        append_be64(text, held.position.number);
+        append_be64(text, held.position.tag);
+        append_be64(text, held.cut);
+        if (held.control) controls_[part].push_back(list);
+      }
+      digest_[part] = text.empty() ? 0 : read_be64(ipld::sha256(text));
+    }
+    current_ = UINT64_MAX;
+  }
+
+  const Holdings* holdings_;
+  mutable uint64_t current_ = 0;  ///< One bit for each part that is up to date.
+  mutable Digest digest_{};
+  mutable std::array<std::vector<list::ListId>, kDigestParts> controls_;
+};
+
+inline Digest digest_of(const Holdings& holdings) { return HoldingsSummary(holdings).digest(); }
 
 }  // namespace ptwop::sync

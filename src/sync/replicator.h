@@ -52,7 +52,7 @@ struct Peer {
   bool has_own_lists_only = false;  ///< It was joined with carry=false, so it never reports.
   uint64_t told_version = 0;        ///< What we held when its clock was last answered with ours…
   uint64_t told_ms = 0;             ///< …and when that was.
-  uint64_t same_version = 0;        ///< What we held at its last digest, if that equalled ours.
+  Digest same_parts{};              ///< The parts of its last digest that equalled ours, or 0.
   uint64_t stuck_ms = 0;            ///< Since when it takes nothing of what it lacks; 0: it does…
   uint64_t deaf_until_ms = 0;       ///< …and so long it does not seem to hear our topic.
 };
@@ -76,6 +76,8 @@ class Replicator {
   /// `holdings` belongs to the caller and outlives this.
   Replicator(const Holdings& holdings, uint64_t jitter_seed)
       : holdings_(holdings), jitter_(jitter_seed) {}
+  /// Without this, each clock reads all holdings. The caller keeps `summary` up to date.
+  void use_summary(const HoldingsSummary& summary) { summary_ = &summary; }
 
   /// A verified message: false if it was seen before or belongs to an earlier boot (a replay).
   /// `live`: it came over a stream, where nothing comes twice, but late beside what the topic
@@ -216,9 +218,13 @@ class Replicator {
   const list::PublicKey* choose(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                                 const Reaches& reaches);
   void clock_within(uint64_t now_ms, uint64_t delay_ms, bool apart = true);
-  /// Adds the parts with a list that the sender of `clock` should have, and has not named.
+  /// Adds the lists that the sender of `clock` should have, and has not named.
   void add_unnamed(const ClockMessage& clock, const std::set<list::ListId>& named,
-                   std::set<size_t>& lacking) const;
+                   std::set<list::ListId>& lacking) const;
+  Digest digest() const { return summary_ ? summary_->digest() : digest_of(holdings_); }
+  /// Forgets the peer's positions that are beyond ours, unless `clock` names them or may hide them.
+  void forget_withdrawn(Peer& peer, const ClockMessage& clock, const std::set<list::ListId>& named,
+                        const std::set<size_t>& lacking, const Digest& same_before) const;
   /// See Peer::reported_parts.
   uint64_t parts_reported_by(const ClockMessage& clock) const;
   bool room_for_peer(bool member);
@@ -241,6 +247,7 @@ class Replicator {
   void give_up(std::map<list::ListId, Wanted>::iterator it, uint64_t now_ms);
 
   const Holdings& holdings_;
+  const HoldingsSummary* summary_ = nullptr;
   Jitter jitter_;
   std::map<list::PublicKey, Peer> peers_;
   std::map<list::ListId, Wanted> wanted_;
@@ -253,6 +260,7 @@ class Replicator {
   uint64_t version_ = 1;                      ///< Rises when what we hold changes.
   std::set<list::ListId> changed_;            ///< Since the last clock.
   std::set<size_t> tell_;                     ///< Parts whose entries the next clock has.
+  std::set<list::ListId> tell_lists_;         ///< Single lists whose entries it has.
   uint64_t channels_ = 1;
   /// A clock is also due when a non-member may be asked again, because its own may be far off.
   uint64_t reminder_ms_ = UINT64_MAX;

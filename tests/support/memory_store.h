@@ -14,6 +14,7 @@ class MemoryStore : public engine::StateStore {
   Result<std::optional<Bytes>> get(engine::Table table, BytesView key,
                                    engine::ReadMode = engine::ReadMode::any) const override {
     const std::lock_guard lock(mutex_);
+    ++gets;
     const auto& map = at(table);
     const auto it = map.find(Bytes(key));
     if (it == map.end()) return std::optional<Bytes>{};
@@ -69,6 +70,7 @@ class MemoryStore : public engine::StateStore {
   void reclaim(engine::Table table, BytesView) override { reclaimed.push_back(table); }
   std::vector<engine::Table> reclaimed;
   mutable std::array<size_t, engine::kTables> scans{};
+  mutable size_t gets = 0;
 
   Result<void> sync() override { return {}; }
 

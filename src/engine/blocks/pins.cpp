@@ -10,6 +10,8 @@ namespace ptwop::engine {
 namespace {
 
 constexpr uint64_t kChangeMs = 5'000;
+/// Each change writes all links again, so the pause grows by kChangeMs for this many roots.
+constexpr size_t kRootsPerPause = 2'000;
 constexpr uint64_t kPinAgainMs = 1'000;
 constexpr unsigned kPinBackoffMax = 6;
 constexpr size_t kOldMax = 16;
@@ -100,7 +102,7 @@ Result<void> Pins::open() {
 
 void Pins::wish(uint32_t channel) {
   const Pin& pin = pins_[channel];
-  wish_at(channel, std::max(world_.now_ms(), pin.changed_ms ? pin.changed_ms + kChangeMs : 0));
+  wish_at(channel, std::max(world_.now_ms(), pin.next_change_ms));
 }
 
 void Pins::again(uint32_t channel, bool at_once) {
@@ -168,7 +170,7 @@ void Pins::prepare(uint32_t channel, const ipld::Cid& manifest, BytesView manife
   }
   pin.done = false;
   pin.under_way = true;
-  pin.changed_ms = world_.now_ms();
+  pin.next_change_ms = world_.now_ms() + kChangeMs * (1 + roots.size() / kRootsPerPause);
   std::vector<Block>& blocks = prepared_[channel];
   blocks.push_back({manifest, Bytes(manifest_block)});
   blocks.push_back(std::move(block));

@@ -46,7 +46,7 @@ class Pins {
     const auto it = pins_.find(channel);
     return it != pins_.end() && (it->second.next || wished_.contains(channel));
   }
-  /// The channels to be prepared in this turn, at most one change each in five seconds…
+  /// The channels to be prepared in this turn, each after a pause…
   std::vector<uint32_t> due() const;
   /// …and when the next one is (mono).
   uint64_t due_ms() const;
@@ -76,7 +76,7 @@ class Pins {
     std::vector<ipld::Cid> old;  ///< May be pinned; released when `next` is.
     bool done = false;
     bool under_way = false;
-    uint64_t changed_ms = 0;
+    uint64_t next_change_ms = 0;
     unsigned failures = 0;
   };
   void fail(uint32_t channel, Pin& pin);

@@ -28,9 +28,11 @@ bool is_empty(const types::StateReader& state, types::Space space, Bytes from = 
 
 bool Applier::apply(bool control) {
   bool progress = false;
-  for (const list::ListId& id : std::set(lists_.unapplied())) {
+  // Without the key, all data lists stay unapplied.
+  for (const list::ListId& id :
+       std::set(control ? lists_.index().controls() : lists_.unapplied())) {
     ListState* state = lists_.find(id);
-    if (state->record.name.control != control) continue;
+    if (state->record.name.control != control || !lists_.unapplied().contains(id)) continue;
     while (state->record.applied.number < state->record.countable()) {
       // The share begins with a node that is ready, however many lists wait before it.
       const Share share = share_.value_or(world_.budget.share());

@@ -249,7 +249,7 @@ Imported Arrivals::import_blocks(std::vector<Bytes> blocks, const std::function<
     else if (here)
       ++out.here;
   }
-  for (const auto& [id, state] : lists_.all()) out.held += state.record.held.number;
+  out.held = lists_.index().totals().held;
   return out;
 }
 

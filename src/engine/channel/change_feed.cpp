@@ -16,28 +16,6 @@ constexpr uint64_t kClockSkewMs = 1'000;  ///< Tolerated clock skew between two 
 /// A client is reset if it awaits more positions than this, or awaits one for longer.
 constexpr uint64_t kAwaitedPositionsMax = 64, kAwaitedPositionMs = 300'000;
 
-uint64_t number_in(const list::ClockMap& clock, const list::ListId& id) {
-  const auto found = clock.find(id);
-  return found == clock.end() ? 0 : found->second.number;
-}
-
-/// An order-independent digest of the dropped lists, without side lists and those in `except`.
-uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except = {}) {
-  uint64_t digest = 0;
-  for (const auto& [id, said_ms] : gone)
-    if (said_ms && !except.contains(id)) digest += read_be64(id.view()) ^ said_ms;
-  return digest;
-}
-
-/// The position of an empty Raft entry has no tag, but the history knows one.
-Result<std::optional<uint64_t>> tag_at(const WatchView& now, const list::ListId& id,
-                                       uint64_t number) {
-  const auto here = now.clock.find(id);
-  if (here != now.clock.end() && here->second.number == number && here->second.tag)
-    return std::optional(here->second.tag);
-  return now.history->tag(id, number);
-}
-
 /// Returns 0 if a tag is not known.
 uint64_t sum_of_tags(const WatchView& now) {
   uint64_t sum = 0;
@@ -132,6 +110,35 @@ Result<void> update_awaited(FeedCursor& at, const WatchView& now, const types::T
 }
 
 }  // namespace
+
+uint64_t number_in(const list::ClockMap& clock, const list::ListId& id) {
+  const auto found = clock.find(id);
+  return found == clock.end() ? 0 : found->second.number;
+}
+
+void overlay(list::ClockMap& clock, const list::ClockMap& positions) {
+  for (const auto& [id, position] : positions)
+    if (position.number)
+      clock[id] = position;
+    else
+      clock.erase(id);
+}
+
+uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except) {
+  uint64_t digest = 0;
+  for (const auto& [id, said_ms] : gone)
+    if (said_ms && !except.contains(id)) digest += read_be64(id.view()) ^ said_ms;
+  return digest;
+}
+
+// The position of an empty Raft entry has no tag, but the history knows one.
+Result<std::optional<uint64_t>> tag_at(const WatchView& now, const list::ListId& id,
+                                       uint64_t number) {
+  const auto here = now.clock.find(id);
+  if (here != now.clock.end() && here->second.number == number && here->second.tag)
+    return std::optional(here->second.tag);
+  return now.history->tag(id, number);
+}
 
 FeedCursor FeedCursor::nothing(const WatchView& now, uint64_t wall_ms) {
   return {.wall_ms = wall_ms,
@@ -257,6 +264,7 @@ void ChangeFeed::emit_part(const types::Touched& touched) {
 // New writes are emitted first, so that keys already sent by the initial listing stay up to date.
 Result<bool> ChangeFeed::tell(FeedCursor& at) {
   PTWOP_CHECK(update_awaited(at, now_, type_, now_ms_));
+  if (now_.skipped_until && at.ahead.empty()) overlay(at.clock = now_.clock, *now_.skipped_until);
   for (const auto& [id, dropped_ms] : *now_.dropped) at.clock.erase(id);
   at.gone_digest = digest_of_gone(*now_.dropped);
   at.traceless_ms = now_.history->traceless_ms();
@@ -315,12 +323,19 @@ Result<bool> ChangeFeed::list_by_path(FeedCursor& at) {
 }
 
 Result<bool> ChangeFeed::emit_writes(FeedCursor& at) {
-  std::vector<list::ListId> lists;
-  if (at.rows) lists.push_back(at.partly);  // Finish the partly emitted node first.
-  for (const auto& [id, position] : now_.clock) lists.push_back(id);
-  for (const auto& [id, position] : at.clock) lists.push_back(id);
-  for (const list::ListId& id : lists) {
-    PTWOP_TRY(const bool all, emit_list(at, id, number_in(now_.clock, id)));
+  std::vector<list::At> stops;
+  stops.reserve(1 + now_.order.size() + now_.clock.size() + at.clock.size());
+  // Finish the partly emitted node first.
+  if (at.rows) stops.push_back({at.partly, {at.back ? 0 : number_in(at.clock, at.partly) + 1}});
+  // In the journal's order, the cursor stays close to the start of some generation.
+  stops.insert(stops.end(), now_.order.begin(), now_.order.end());
+  for (const auto& [id, position] : now_.clock) stops.push_back({id, position});
+  for (const auto& [id, position] : at.clock)
+    if (!now_.clock.contains(id)) stops.push_back({id, {}});
+  for (const auto& [id, stop] : stops) {
+    const uint64_t from = number_in(at.clock, id), to = number_in(now_.clock, id);
+    const uint64_t target = from <= to ? std::clamp(stop.number, from, to) : to;
+    PTWOP_TRY(const bool all, emit_list(at, id, target));
     if (!all) return false;
   }
   return true;

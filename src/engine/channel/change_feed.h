@@ -11,6 +11,21 @@
 
 namespace ptwop::engine {
 
+/// A version vector, as its difference from the one at which a generation of this replica's journal
+/// began (feed_journal.h).
+struct RelativeClock {
+  uint64_t generation = 0, tag_sum = 0;
+  list::ClockMap differences;  ///< Without tags.
+};
+
+/// The positions of a FeedCursor in a form whose size does not depend on the number of lists.
+struct RelativePositions {
+  RelativeClock clock;
+  std::optional<RelativeClock> ahead;
+  uint64_t tag_sum = 0;       ///< Of the differences in `ahead`, or else in `clock`.
+  bool is_only_form = false;  ///< The cursor's own positions cover only a partial view.
+};
+
 /// A client's position in the feed. It holds everything needed to resume, so the daemon keeps no
 /// state per client.
 struct FeedCursor {
@@ -47,6 +62,8 @@ struct FeedCursor {
     uint64_t tag_sum = 0;   ///< Of those positions. 0 if it is unknown.
     uint64_t since_ms = 0;  ///< The wall-clock time at which the first of them was missed.
   } awaited = {};
+  /// Set between pages, by FeedScope. It then stands for `clock`, `ahead` and their digests.
+  std::optional<RelativePositions> relative = {};
 
   /// A cursor that starts with the initial listing. Here and in `lost` and ChangeFeed, the time
   /// must be that at which `now` was taken. A later time would hide changes made in between.
@@ -63,6 +80,16 @@ struct FeedCursor {
   /// True if another replica has reported writes that have not arrived at this one yet.
   bool is_ahead_of(const WatchView& now, const ChannelView& channel) const;
 };
+
+/// Returns 0 for a list that `clock` does not name.
+uint64_t number_in(const list::ClockMap& clock, const list::ListId& id);
+/// Sets these positions in `clock`. The number 0 removes a list.
+void overlay(list::ClockMap& clock, const list::ClockMap& positions);
+/// An order-independent digest of the dropped lists, without side lists and those in `except`.
+uint64_t digest_of_gone(const DroppedLists& gone, const list::ClockMap& except = {});
+/// Returns the hash tag of a node, or nullopt if this replica does not know it.
+Result<std::optional<uint64_t>> tag_at(const WatchView& now, const list::ListId& id,
+                                       uint64_t number);
 
 struct PlaceChange {
   std::string place;

@@ -86,7 +86,10 @@ bool Channel::differs(const list::ClockMap& since) const {
 
 WatchView Channel::follow() const {
   core_.feed.note_read(core_.world.wall_ms());
-  WatchView out{{}, core_.feed.dropped(), make_history()};
+  WatchView out{{}, core_.feed.dropped(), make_history(), core_.feed.generation()};
+  constexpr size_t kViewListsMax = 2'048;  // No cursor has room for all positions of more.
+  out.is_partial = out.generation && core_.lists.present().size() > kViewListsMax;
+  if (out.is_partial) return out;
   for (const list::At& at : clock())
     if (const ListRecord* list = core_.lists.record(at.list); !list || !is_side_list(*list))
       out.clock[at.list] = at.position;

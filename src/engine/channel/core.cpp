@@ -17,6 +17,7 @@ ChannelCore::ChannelCore(const Shared& shared, uint32_t its_number, ChannelRecor
       talk(world, reach, record.cid, lists.holdings(), membership,
            read_be64(world.ports.entropy.bytes(8))),
       bulk(world, shared.bulk, record.cid, lists) {
+  talk.replicator().use_summary(lists.summary());
   view->state = view->number = number;
   view->name = record.name;
   view->address = "/ptwop/" + record.cid.text();

@@ -77,9 +77,9 @@ class Stamps : ChannelReader {
   uint64_t unseen() const {
     if (membership_->readable()) return PTWOP_MUTANT(below_forgotten) ? 0 : forgotten_;
     uint64_t last = stamp_max_;
-    for (const auto& [id, state] : lists_.all())
-      if (state.record.name.writer == world_.me.key() && !state.record.name.control)
-        last = std::max(last, state.record.time);
+    for (const list::ListId& id : lists_.index().of_writer(world_.me.key()))
+      if (const ListRecord& list = *lists_.record(id); !list.name.control)
+        last = std::max(last, list.time);
     return last;
   }
 

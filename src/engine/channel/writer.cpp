@@ -198,20 +198,25 @@ list::Node Writer::next_node(const list::ListName& name, const list::ListId& id)
 // names to its end: who still has the other one goes by the last write of each list, and would show
 // what that replaced as a sibling.
 std::vector<list::At> Writer::seen_by(const list::ListId& own, bool control) const {
-  std::vector<list::ListId> named(lists_.present().begin(), lists_.present().end());
-  if (!control) {
-    named.insert(named.end(), again_.lists().begin(), again_.lists().end());
-    if (const auto& before = own_[false].seen)
-      for (const list::At& at : *before) named.push_back(at.list);
-    std::ranges::sort(named);
-    named.erase(std::unique(named.begin(), named.end()), named.end());
-  }
   std::vector<std::pair<uint64_t, list::At>> all;
-  for (const list::ListId& id : named)
-    if (const ListState* state = lists_.find(id);
-        state && id != own && state->record.applied.number > 0 && !PTWOP_MUTANT(seen_nothing) &&
-        (state->record.name.control || !control))
-      all.push_back({state->record.time, {id, state->record.applied}});
+  const auto add = [&](const list::ListId& id) {
+    if (const ListRecord* list = lists_.record(id);
+        list && id != own && list->applied.number > 0 && !PTWOP_MUTANT(seen_nothing))
+      all.push_back({list->time, {id, list->applied}});
+  };
+  if (control) {
+    std::ranges::for_each(lists_.index().controls(), add);
+  } else {
+    for (const auto& [time, id] : lists_.index().newest()) {
+      if (all.size() == limits::kSeenMax) break;
+      add(id);
+    }
+    for (const list::ListId& id : again_.lists())
+      if (!lists_.present().contains(id)) add(id);
+    if (const auto& before = own_[false].seen)
+      for (const list::At& at : *before)
+        if (!lists_.present().contains(at.list) && !again_.lists().contains(at.list)) add(at.list);
+  }
   const size_t count = std::min(all.size(), limits::kSeenMax);
   std::ranges::partial_sort(all, all.begin() + static_cast<ptrdiff_t>(count), std::greater());
   std::vector<list::At> seen;

@@ -98,9 +98,9 @@ bool Writer::is_full(const ListRecord& list) const {
   if (!kept.forgets() || PTWOP_MUTANT(list_never_full)) return false;
   const uint64_t since_ms = earlier_by(world_.wall_ms(), kept.window_ms());
   uint64_t nodes = 0;
-  for (const list::ListId& id : lists_.present()) {
+  for (const list::ListId& id : lists_.index().of_writer(list.name.writer)) {
     const ListRecord& other = lists_.find(id)->record;
-    if (other.name.writer == list.name.writer && !other.name.control && other.time >> 16 > since_ms)
+    if (!other.name.control && other.time >> 16 > since_ms)
       nodes += other.held.number - other.compacted.number;
   }
   return list.held.number >= nodes / kListsInHistory;

@@ -206,6 +206,21 @@ struct WatchView {
   list::ClockMap clock;  ///< The applied position of each list, except side lists.
   std::shared_ptr<const DroppedLists> dropped;
   std::shared_ptr<const History> history;
+  uint64_t generation = 0;  ///< The open one of the channel's journal, or 0 (feed_journal.h).
+  /// The channel has so many lists that `clock` has only those that FeedScope has added.
+  bool is_partial = false;
+  /// Positions in the order in which this replica reached them, from FeedScope.
+  std::vector<list::At> order;
+  uint64_t check = 0;  ///< Identifies the snapshot for WatchStart.
+  /// Set if no key of the request's prefix changed until the lists had these positions. Lists that
+  /// are not named had those of `clock`.
+  std::optional<list::ClockMap> skipped_until;
+};
+
+/// The state from which a follower waits for changes.
+struct WatchStart {
+  list::ClockMap clock;
+  uint64_t check = 0;  ///< WatchView::check. If it is set, `clock` is ignored. Only for CRDTs.
 };
 
 /// The final check of a write, which may reject it or change `ops`. `state` includes the turn's

@@ -16,6 +16,9 @@ enum class Meta : char {
   stamps = 's',
   /// channel → History::traceless_ms (wall clock, 8), then History::reset_ms
   traceless = 'e',
+  /// channel generation(8) list → the list's number (8) and tag (8) when the generation began, and
+  /// the generation's tag sum (8) (channel/feed_journal.h)
+  feed_journal = 'J',
   request = 'r',     ///< channel sha256(request)[0:16] → RequestRecord
   pins = 'p',        ///< channel → CIDs of the blocks that may be pinned, newest last
   own_schema = 'T',  ///< channel → this replica's SQL schema (sql/tables/own_schema.h)

@@ -113,7 +113,7 @@ Result<std::optional<ListRecord>> read_list_record(const StoreReader& store, uin
   return std::optional(record);
 }
 
-Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel) {
+Result<std::map<list::ListId, ListRecord>> read_lists(const StoreReader& store, uint32_t channel) {
   std::map<list::ListId, ListRecord> lists;
   const Bytes prefix = meta_key(Meta::list, channel);
   const auto add = [&](BytesView key, BytesView value) -> Result<void> {

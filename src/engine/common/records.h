@@ -101,7 +101,7 @@ Result<ListRecord> decode_list(BytesView bytes);
 Result<std::optional<ListRecord>> read_list_record(const StoreReader& store, uint32_t channel,
                                                    const list::ListId& list);
 /// All lists of a channel.
-Result<std::map<list::ListId, ListRecord>> read_lists(const StateStore& store, uint32_t channel);
+Result<std::map<list::ListId, ListRecord>> read_lists(const StoreReader& store, uint32_t channel);
 
 /// What this replica remembers of the lists that it has erased (engine/compaction/README.md).
 struct RetentionMarks {

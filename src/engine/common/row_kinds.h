@@ -115,6 +115,7 @@ constexpr std::optional<RowKind> row_kind(Meta kind) {
     case Meta::group_clock:       // From the log.
     case Meta::resumes:           return {{one, derived}};  // Without it, `doctor` asks.
     case Meta::scan:
+    case Meta::feed_journal:      // It begins again, and followers are reset.
     case Meta::kept_snapshot:
     case Meta::spare_state:       return {{many, derived}};
     case Meta::boot:              // From the wall clock.

@@ -37,6 +37,18 @@ std::vector<Bytes> take_batch(std::set<Bytes>& from, Throttle& throttle) {
 
 }  // namespace
 
+Result<void> Compactor::start() {
+  last_write_ms_ = stamps_.time_max() >> 16;
+  const Bytes prefix = meta_key(Meta::scan, core_.number);
+  return scan_prefix(world_.ports.store, Table::meta, prefix, [&](BytesView key, BytesView row) {
+    const BytesView id = key.substr(prefix.size());
+    if (const auto scans = decode_scan(row);
+        scans && !scans->why.empty() && id.size() == list::ListId::kSize)
+      lingering_.insert(list::ListId::from(id));
+    return true;
+  });
+}
+
 void Compactor::advance() {
   if (!takes_part() || turn_.broken) return;
   if (applier_.take_oldest_arrival_ms() < due_purge_ms()) sweep_anew();
@@ -49,7 +61,11 @@ void Compactor::advance() {
     job_.reset();
     return rest();
   }
-  core_.break_if_failed(work());
+  // Lists that stay as they are follow each other in one job. After a write, the eraser goes first.
+  const uint64_t nodes = lists_.index().totals().held;
+  do core_.break_if_failed(work());
+  while (!job_ && !queue_.empty() && lists_.index().totals().held == nodes &&
+         throttle_.has_budget());
 }
 
 Result<void> Compactor::work() {
@@ -74,7 +90,26 @@ bool Compactor::is_valid(const Job& job) const {
          job.window.since_ms <= world_.trusted_ms() && !eraser_.pending().any_in_future();
 }
 
+Result<bool> Compactor::is_too_small(const Job& job) {
+  size_t bytes = 0;
+  for (uint64_t number = job.end.position.number;
+       number > job.list.compacted.number && bytes < kListBytesMin; --number) {
+    PTWOP_TRY(const list::Node node, lists_.node(job.end.list, number));
+    bytes += list::approximate_size(node);
+  }
+  throttle_.spend(1, 0);
+  return bytes < kListBytesMin;
+}
+
 Result<void> Compactor::scan(Job& job) {
+  if (!job.scan && job.pass == Pass::space && !is_side_list(job.list)) {
+    PTWOP_TRY(const bool is_small, is_too_small(job));
+    if (is_small) {
+      too_small_[job.end.list] = job.end.position.number;
+      job_.reset();
+      return {};
+    }
+  }
   if (!job.scan) job.scan = std::make_unique<LivenessScan>(core_, applier_, job.end, job.window);
   const auto done = job.scan->advance(throttle_);
   if (done) return *done ? decide(job) : Result<void>();
@@ -115,12 +150,11 @@ Result<void> Compactor::decide(Job& job) {
   const auto halves = [&](size_t remaining) {
     return found.bytes >= kListBytesMin && remaining <= found.bytes / 2;
   };
-  const auto side_lists = std::ranges::count_if(lists_.present(), [this](const list::ListId& id) {
-    return is_side_list(lists_.find(id)->record);
-  });
+  const auto is_side = [this](const list::ListId& id) { return is_side_list(*lists_.record(id)); };
   const bool is_old_and_small = found.bytes < kSmallSideBytes && job.scans.swept_ms &&
                                 job.scans.swept_ms < job.window.since_ms;
-  const bool merges = is_side_list(job.list) && is_old_and_small && side_lists > kSideListsMax;
+  const bool merges = is_side_list(job.list) && is_old_and_small &&
+                      std::ranges::count_if(lists_.present(), is_side) > kSideListsMax;
   const bool worth_it =
       halves(found.remaining) || (sweeps && (found.frees_values || found.remaining == 0 || merges));
   // Older versions cannot read excerpts, so they are written only where whole nodes will not do.
@@ -309,6 +343,10 @@ void Compactor::finish(std::string_view why) {
   scans.next_ms = world_.trusted_ms() + scans.interval_ms;
   scans.number = job_->end.position.number;
   scans.why = why;
+  if (why.empty())
+    lingering_.erase(job_->end.list);
+  else
+    lingering_.insert(job_->end.list);
   turn_.txn.put(Table::meta, scan_key(core_.number, job_->end.list), encode(scans));
   job_.reset();
 }
@@ -318,12 +356,14 @@ void Compactor::sweep_anew() {
   for (const list::ListId& id : lists_.present())
     turn_.txn.erase(Table::meta, scan_key(core_.number, id));
   job_.reset();
+  queue_.clear();
+  lingering_.clear();
   swept_ms_ = 0;
   throttle_.wake();
 }
 
 Result<void> Compactor::retry_lingering() {
-  for (const list::ListId& id : lists_.present()) {
+  for (const list::ListId& id : lingering_) {
     PTWOP_TRY(ScanRecord scans, scans_of(id));
     if (scans.why.empty() || !scans.next_ms) continue;
     scans.next_ms = 0;

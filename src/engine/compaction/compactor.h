@@ -2,7 +2,9 @@
 // admin's daemon compacts. One list at a time, over several turns. See "The life of a list" in
 // README.md.
 #pragma once
+#include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "engine/compaction/eraser.h"
@@ -18,7 +20,7 @@ class Compactor : WritingPart {
 
   void advance();
   /// Call once the channel is loaded.
-  void start() { last_write_ms_ = stamps_.time_max() >> 16; }
+  Result<void> start();
   /// Call when the settings or a side list have changed.
   void look_again() {
     if (!job_) throttle_.wake();
@@ -66,16 +68,24 @@ class Compactor : WritingPart {
   bool has_own_nodes(const list::ListId& id, const ListRecord& list) const;
   /// True if this daemon is no admin, and has not heard from one for a long time.
   bool is_admin_away() const;
-  /// Why the list cannot be scanned here, as in RetainedList. Empty if it can.
-  std::string_view obstacle(const ListRecord& list) const;
+  /// Why no list can be scanned here, as in RetainedList. Empty if some can.
+  std::string_view obstacle() const;
+  /// True if the list has valid nodes that this replica could not apply.
+  bool is_unread(const ListRecord& list) const;
   std::optional<Pass> due_pass(const list::ListId& id, const ListRecord& list,
                                const ScanRecord& scans) const;
+  /// Returns a job without its window, if the list is due and can be scanned.
+  Result<std::optional<Job>> due_job(const list::ListId& id) const;
+  Result<void> fill_queue();
+  types::RetentionWindow window_of(Pass pass) const;
   Result<std::optional<Job>> choose();
   void rest();
 
   // Working on one list.
   Result<void> work();
   bool is_valid(const Job& job) const;
+  /// True if the list is too small to be compacted for its space. Decrypts nothing.
+  Result<bool> is_too_small(const Job& job);
   Result<void> scan(Job& job);
   /// In place of `scan`, where totals replace a list.
   Result<void> add_up(Job& job);
@@ -100,6 +110,11 @@ class Compactor : WritingPart {
   const Eraser& eraser_;
   Throttle throttle_{world_, applier_};
   std::optional<Job> job_;
+  std::vector<list::ListId> queue_;  ///< Lists that were due, the most urgent last.
+  uint64_t queue_cutoff_ms_ = 0;
+  std::set<list::ListId> lingering_;  ///< Includes all lists whose ScanRecord has a `why`.
+  /// Lists that need no scan for space while they end at this node.
+  std::map<list::ListId, uint64_t> too_small_;
   uint64_t swept_ms_ = 0;
   std::optional<uint64_t> last_write_ms_;  ///< The latest node that was stored at the start.
   uint64_t rests_until_ms_ = 0;  ///< By the wall clock, which may jump ahead of the throttle's.

@@ -22,6 +22,8 @@ constexpr uint64_t kAdminAwayMs = 3'600'000;
 /// Where rows are sums, lists do not end by period. One ends after this long without a write.
 constexpr uint64_t kSilentMs = 30 * 86'400'000ull;
 constexpr size_t kStayingMax = 10;
+/// One pass over all lists queues this fraction of them, so that a sweep takes linear time.
+constexpr size_t kQueuesPerSweep = 16;
 
 }  // namespace
 
@@ -80,11 +82,12 @@ bool Compactor::is_over(const list::ListId& id, const ListRecord& list, uint64_t
     return true;
   if (core_.rules().has_deadline && last_ms < period_start_ms(*membership_, now_ms)) return true;
   if (id == list::list_id(record_.cid, core_.own_list(false))) return false;
-  return last_ms + kSilentMs < now_ms || std::ranges::any_of(lists_.all(), [&](const auto& item) {
-           const ListRecord& other = item.second.record;
-           return other.name.writer == list.name.writer && !other.name.control &&
-                  other.time > list.time && !is_side_list(other);
-         });
+  const auto is_successor = [&](const list::ListId& other_id) {
+    const ListRecord& other = *lists_.record(other_id);
+    return !other.name.control && other.time > list.time && !is_side_list(other);
+  };
+  return last_ms + kSilentMs < now_ms ||
+         std::ranges::any_of(lists_.index().of_writer(list.name.writer), is_successor);
 }
 
 bool Compactor::has_own_nodes(const list::ListId& id, const ListRecord& list) const {
@@ -101,10 +104,13 @@ bool Compactor::is_admin_away() const {
   });
 }
 
-std::string_view Compactor::obstacle(const ListRecord& list) const {
+std::string_view Compactor::obstacle() const {
   if (eraser_.pending().any_in_future()) return retained::kFutureCompaction;
-  if (is_admin_away()) return retained::kAdminAway;
-  return membership_->readable() && list.applied.number < list.countable() ? retained::kUnread : "";
+  return is_admin_away() ? retained::kAdminAway : "";
+}
+
+bool Compactor::is_unread(const ListRecord& list) const {
+  return membership_->readable() && list.applied.number < list.countable();
 }
 
 std::optional<Compactor::Pass> Compactor::due_pass(const list::ListId& id, const ListRecord& list,
@@ -121,44 +127,57 @@ std::optional<Compactor::Pass> Compactor::due_pass(const list::ListId& id, const
   if (due && cutoff > membership_->manifest().created_ms) return Pass::sweep;
   if (waits) return std::nullopt;
   if (scans.swept_ms && !scans.why.empty()) return Pass::sweep_again;
+  if (const auto small = too_small_.find(id);
+      small != too_small_.end() && small->second == list.applied.number)
+    return std::nullopt;
   const uint64_t wait_ms =
       is_admin() ? membership_->rank(world_.me.key()) * kPerAdminMs : kWriterWaitMs;
   if (membership_->kept().forgets() && is_over(id, list, window_ms() + wait_ms)) return Pass::space;
   return std::nullopt;
 }
 
+Result<std::optional<Compactor::Job>> Compactor::due_job(const list::ListId& id) const {
+  const ListRecord& list = lists_.record_or_empty(id);
+  if (list.name.control || list.applied.number <= list.compacted.number ||
+      list.time >> 16 > world_.wall_ms() + limits::kFutureMs ||
+      (!core_.rules().keeps_copies && (is_side_list(list) || list.applied != list.held)) ||
+      !(is_admin() || has_own_nodes(id, list)))
+    return std::optional<Job>();
+  PTWOP_TRY(ScanRecord scans, scans_of(id));
+  const auto pass = due_pass(id, list, scans);
+  if (!pass || is_unread(list)) return std::optional<Job>();
+  // An admin compacts a list again if the copies of an earlier compaction do not arrive.
+  if (const auto pending = eraser_.obstacle(id);
+      pending &&
+      (!is_admin() || *pending != retained::kCopiesMissing || world_.trusted_ms() < scans.next_ms))
+    return std::optional<Job>();
+  return std::optional(Job{{id, list.applied}, list, *pass, std::move(scans)});
+}
+
 // Older lists go first, because a deletion stays as long as it hides something. Side lists go last,
 // because compacting the others adds to them.
-Result<std::optional<Compactor::Job>> Compactor::choose() {
-  std::optional<Job> next;
-  const auto order = [](const Job& job) {
-    return std::tuple(job.pass, is_side_list(job.list), job.list.time);
-  };
-  for (const list::ListId& id : lists_.present()) {
-    const ListRecord& list = lists_.find(id)->record;
-    if (list.name.control || list.applied.number <= list.compacted.number ||
-        list.time >> 16 > world_.wall_ms() + limits::kFutureMs ||
-        (!core_.rules().keeps_copies && (is_side_list(list) || list.applied != list.held)) ||
-        !(is_admin() || has_own_nodes(id, list)))
-      continue;
-    PTWOP_TRY(ScanRecord scans, scans_of(id));
-    const auto pass = due_pass(id, list, scans);
-    if (!pass || !obstacle(list).empty()) continue;
-    // An admin compacts a list again if the copies of an earlier compaction do not arrive.
-    if (const auto pending = eraser_.obstacle(id);
-        pending && (!is_admin() || *pending != retained::kCopiesMissing ||
-                    world_.trusted_ms() < scans.next_ms))
-      continue;
-    Job job{{id, list.applied}, list, *pass, std::move(scans)};
-    if (!next || order(job) < order(*next)) next = std::move(job);
-  }
-  if (!next || next->pass == Pass::space) swept_ms_ = cutoff_ms();
-  if (!next) return next;
+Result<void> Compactor::fill_queue() {
+  std::vector<std::tuple<Pass, bool, uint64_t, list::ListId>> due;
+  if (obstacle().empty())
+    for (const list::ListId& id : lists_.present()) {
+      PTWOP_TRY(const auto job, due_job(id));
+      if (job) due.emplace_back(job->pass, is_side_list(job->list), job->list.time, id);
+    }
+  std::ranges::sort(due);
+  const Pass first_pass = due.empty() ? Pass::space : std::get<Pass>(due.front());
+  if (first_pass == Pass::space) swept_ms_ = queue_cutoff_ms_;
+  due.resize(std::min(due.size(), 1 + lists_.present().size() / kQueuesPerSweep));
+  for (const auto& [pass, is_side, time, id] : due)
+    if (pass == first_pass) queue_.push_back(id);
+  std::ranges::reverse(queue_);
+  return {};
+}
 
-  // All members judge a sweep by the same times, so that the admin can use the writers' excerpts.
+// All members judge a sweep by the same times, so that the admin can use the writers' excerpts.
+types::RetentionWindow Compactor::window_of(Pass pass) const {
   const uint64_t now_ms = world_.trusted_ms(), cutoff = cutoff_ms();
-  types::RetentionWindow& window = next->window;
-  if (next->pass == Pass::space) {
+  types::RetentionWindow window;
+  if (pass == Pass::space) {
     window = {std::max(cutoff, earlier_by(now_ms, window_ms())),
               membership_->entries_since_ms(now_ms)};
   } else {
@@ -169,6 +188,19 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
     window.horizon_ms = std::min(window.since_ms, earlier_by(now_ms, membership_->tombstone_ms()));
   window.purged_ms = last_purge_ms(*membership_, now_ms);
   window.stamp_max = stamps_.stamp_max();
+  return window;
+}
+
+Result<std::optional<Compactor::Job>> Compactor::choose() {
+  const uint64_t cutoff = cutoff_ms();
+  if (std::exchange(queue_cutoff_ms_, cutoff) != cutoff || !obstacle().empty()) queue_.clear();
+  std::optional<Job> next;
+  for (bool has_filled = false; !next; queue_.pop_back()) {
+    if (queue_.empty() && !std::exchange(has_filled, true)) PTWOP_CHECK(fill_queue());
+    if (queue_.empty()) return next;
+    PTWOP_TRY(next, due_job(queue_.back()));
+  }
+  next->window = window_of(next->pass);
   return next;
 }
 
@@ -198,22 +230,24 @@ std::vector<RetainedList> Compactor::staying() const {
   const bool may_have_dead_data =
       (forgets || purge_ms) &&
       (!core_.rules().has_deadline || !membership_->readable() || applier_.may_have_dead_data());
+  const std::string_view of_all = obstacle();
   for (const list::ListId& id : lists_.present()) {
     const ListRecord& list = lists_.find(id)->record;
     // A member that has lost its key keeps what it shows.
     if (list.name.control || list.is_gone() ||
         (!membership_->readable() && list.applied.number > list.compacted.number))
       continue;
-    const auto scans = scans_of(id);
+    const auto scans = lingering_.contains(id) ? scans_of(id) : ScanRecord{};
     std::string_view why = scans ? std::string_view(scans->why) : "";
     if (const auto pending = eraser_.obstacle(id)) {
       why = *pending;
     } else if (list.time >> 16 < purge_ms || (forgets && is_over(id, list, window_ms()))) {
       if (list.cut || list.limit < list.held.number)
         why = list.cut ? retained::kFork : retained::kRevoked;
-      else if (const std::string_view other = obstacle(list);
-               !other.empty() && (may_have_dead_data || other == retained::kUnread))
-        why = other;
+      else if (!of_all.empty() && may_have_dead_data)
+        why = of_all;
+      else if (of_all.empty() && is_unread(list))
+        why = retained::kUnread;
     }
     if (!why.empty()) add(id, list.name.writer, lists_.stored_bytes(id), why);
   }

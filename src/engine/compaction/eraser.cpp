@@ -81,7 +81,9 @@ bool Eraser::is_ready(const Entry& entry, const PendingCompactions::Covered& cov
 
 std::optional<std::string_view> Eraser::obstacle(const list::ListId& id) const {
   if (const auto stall = stalls_.find(id); stall != stalls_.end()) return stall->second.why;
-  if (std::ranges::count(pending_.all(), id, &Entry::list) == 0) return std::nullopt;
+  if (!membership_->compactions().contains(id) ||
+      std::ranges::count(pending_.all(), id, &Entry::list) == 0)
+    return std::nullopt;
   const auto covered = pending_.find_covered();
   const bool ready = std::ranges::any_of(pending_.all(), [&](const Entry& entry) {
     return entry.list == id && is_ready(entry, covered);

@@ -82,10 +82,12 @@ void Lists::forget(const list::ListId& id, bool copied) {
   world_.turn.txn.erase_prefix(Table::nodes, list_prefix(channel_, id));
   for (const Meta kind : {Meta::list, Meta::fork, Meta::scan})
     world_.turn.txn.erase(Table::meta, meta_key(kind, channel_, id.view()));
+  if (const list::Position saved = lists_.at(id).saved; saved.number)
+    moves_.push_back({id, saved, {}});
   lists_.erase(id);
-  present_.erase(id);
-  std::ranges::fill(gone_nodes_, std::nullopt);
+  index_.erase(id);
   holdings_.erase(id);
+  summary_.note_changed(id);
   unapplied_.erase(id);
   dirty_.erase(id);
   events_.cut.erase(id);
@@ -95,23 +97,7 @@ void Lists::forget(const list::ListId& id, bool copied) {
 
 void Lists::note_changed(const list::ListId& id) {
   dirty_.insert(id);
-  if (present_.insert(id).second) std::ranges::fill(gone_nodes_, std::nullopt);
-}
-
-// A channel may have thousands of dropped lists, so their total is cached.
-uint64_t Lists::count(bool readable) const {
-  const auto nodes = [readable](const ListRecord& list) {
-    return readable || list.name.control ? list.applied.number : list.countable();
-  };
-  std::optional<uint64_t>& gone = gone_nodes_[readable];
-  if (!gone) {
-    gone = 0;
-    for (const auto& [id, state] : lists_)
-      if (!present_.contains(id)) *gone += nodes(state.record);
-  }
-  uint64_t sum = *gone;
-  for (const list::ListId& id : present_) sum += nodes(lists_.at(id).record);
-  return sum;
+  index_.update(id, lists_.at(id).record);
 }
 
 size_t Lists::stored_bytes(const list::ListId& id) const {

@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "base/mutant.h"
+#include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
 namespace {
@@ -31,7 +32,9 @@ Result<void> Lists::load() {
     ListState& state = lists_[id];
     state.record = std::move(record);
     if (state.record.applied.number < state.record.countable()) unapplied_.insert(id);
-    if (!state.record.is_gone()) present_.insert(id);
+    state.saved = feed_position(state.record);
+    index_.update(id, state.record);
+    if (state.record.is_gone()) index_.remove_from_present(id);
   }
   const Bytes anew = meta_key(Meta::restarted_list, channel_);
   return scan_prefix(world_.ports.store, Table::meta, anew, [&](BytesView key, BytesView number) {
@@ -61,6 +64,7 @@ void Lists::hold(ListState& state, Arrived arrived) {
   state.record.time = node.time;
   note_changed(node.id);
   if (node.number <= state.ceiling()) {
+    summary_.note_changed(node.id);
     sync::Held& held = holdings_[node.id];
     held.position = state.record.held;
     held.cut = state.record.cut;
@@ -189,10 +193,12 @@ Result<void> Lists::tell(const list::ListId& id, const ListState& state) {
       ceiling < told.number && !PTWOP_MUTANT(told_beyond_revocation)) {
     if (ceiling == 0) {
       holdings_.erase(id);
+      summary_.note_changed(id);
       return {};
     }
     PTWOP_TRY(told, position(id, state, ceiling));
   }
+  summary_.note_changed(id);
   sync::Held& held = holdings_[id];
   held.position = told;
   held.control = state.record.name.control;
@@ -495,6 +501,7 @@ std::vector<std::pair<list::ListId, uint64_t>> Lists::take_packable(
     const ListRecord& record = state->record;
     if (record.compacted.number > 0) {  // packs begin with the first node
       // Who comes later is not to fetch what is gone.
+      summary_.note_changed(id);
       sync::Held& held = holdings_[id];
       held.root = {};
       held.root_number = 0;
@@ -508,13 +515,17 @@ std::vector<std::pair<list::ListId, uint64_t>> Lists::take_packable(
   return out;
 }
 
-void Lists::save() {
+std::vector<ListMove> Lists::save() {
   for (const list::ListId& id : dirty_) {
-    const ListRecord& record = lists_.at(id).record;
+    ListState& state = lists_.at(id);
+    const ListRecord& record = state.record;
     world_.turn.txn.put(Table::meta, meta_key(Meta::list, channel_, id.view()), encode(record));
-    if (record.is_gone() && present_.erase(id)) std::ranges::fill(gone_nodes_, std::nullopt);
+    if (record.is_gone()) index_.remove_from_present(id);
+    if (const list::Position now = feed_position(record); now != state.saved)
+      moves_.push_back({id, std::exchange(state.saved, now), now});
   }
   dirty_.clear();
+  return std::exchange(moves_, {});
 }
 
 }  // namespace ptwop::engine

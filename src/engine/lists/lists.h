@@ -8,6 +8,7 @@
 
 #include "access/membership.h"
 #include "engine/common/records.h"
+#include "engine/lists/list_index.h"
 #include "engine/lists/pending_nodes.h"
 #include "engine/turn/world.h"
 #include "list/node.h"
@@ -19,6 +20,7 @@ struct ListState {
   ListRecord record;
   bool revoked = false;  ///< It is a revocation that limits it.
   bool frozen = false;   ///< Its last nodes are being erased, so it accepts no new ones.
+  list::Position saved;  ///< Its `feed_position` when the record was last saved.
 
   /// The number up to which nodes are held. Of control lists some more than count: they name the
   /// keys of what others wrote before they knew that the role was revoked. Branches that differ
@@ -30,6 +32,12 @@ struct ListState {
                     record.limit + (record.name.control ? kControlBeyondMax : 0));
   }
   static constexpr uint64_t kControlBeyondMax = 64;
+};
+
+/// A change of a list's `feed_position`.
+struct ListMove {
+  list::ListId list;
+  list::Position from, to;
 };
 
 class Lists {
@@ -45,9 +53,12 @@ class Lists {
 
   const std::map<list::ListId, ListState>& all() const { return lists_; }
   /// All that are not gone, and those that went in this turn: what each write has to look at.
-  const std::set<list::ListId>& present() const { return present_; }
+  const std::set<list::ListId>& present() const { return index_.present(); }
+  const ListIndex& index() const { return index_; }
   /// Nodes of all lists that are applied; of data where it cannot be read: that may count.
-  uint64_t count(bool readable) const;
+  uint64_t count(bool readable) const {
+    return readable ? index_.totals().applied : index_.totals().unread;
+  }
   ListState* find(const list::ListId& list) {
     const auto found = lists_.find(list);
     return found == lists_.end() ? nullptr : &found->second;
@@ -77,6 +88,7 @@ class Lists {
   /// True if a node with this number and CID would prove a fork that is not known here.
   bool would_fork(const list::ListId& id, uint64_t number, const ipld::Cid& cid) const;
   const sync::Holdings& holdings() const { return holdings_; }
+  const sync::HoldingsSummary& summary() const { return summary_; }
 
   /// One of our own nodes, complete and signed, right after the last one. `applied`: already.
   void append_own(const list::Node& node, const Bytes& block, bool applied);
@@ -146,8 +158,8 @@ class Lists {
   /// Did it take effect here, or never will?
   bool met(const list::At& seen) const;
   void set_applied(ListState& state, const list::ListId& id, list::Position position);
-  /// Puts changed records into the transaction.
-  void save();
+  /// Puts changed records into the transaction. Returns the moves since the last call.
+  std::vector<ListMove> save();
   void end_turn() { fresh_.clear(); }
   /// The newest root of a list that is in Kubo.
   void set_root(const list::ListId& id, uint64_t number, const ipld::Cid& root);
@@ -184,9 +196,9 @@ class Lists {
   uint32_t channel_;
   ipld::Cid cid_;
   std::map<list::ListId, ListState> lists_;
-  std::set<list::ListId> present_;
-  mutable std::optional<uint64_t> gone_nodes_[2];  ///< `count` of all others.
+  ListIndex index_;
   sync::Holdings holdings_;
+  sync::HoldingsSummary summary_{holdings_};
   PendingNodes waiting_;
   std::map<list::ListId, uint64_t> begun_anew_;  ///< And up to where they had been compacted.
   std::set<list::ListId> revoked_;  ///< Since retry(): lists of which a revocation leaves nothing.
@@ -195,6 +207,7 @@ class Lists {
       fresh_;                                 ///< Held in this turn, decoded already.
   std::map<list::ListId, uint64_t> to_pack_;  ///< Since take_packable; the lowest limit since.
   std::set<list::ListId> dirty_;              ///< Records that changed in this turn.
+  std::vector<ListMove> moves_;
   Events events_;
 };
 

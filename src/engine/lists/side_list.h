@@ -18,4 +18,9 @@ inline bool is_side_list(const list::ListName& name, uint64_t time) {
 }
 inline bool is_side_list(const ListRecord& list) { return is_side_list(list.name, list.time); }
 
+/// How far the change feed reads a list.
+inline list::Position feed_position(const ListRecord& list) {
+  return is_side_list(list) || !list.applied.number ? list::Position{} : list.applied;
+}
+
 }  // namespace ptwop::engine

@@ -18,7 +18,7 @@ class CrdtChannel final : public MemberChannel {
 
   Result<void> load() override {
     PTWOP_CHECK(MemberChannel::load());
-    compactor_.start();
+    PTWOP_CHECK(compactor_.start());
     PTWOP_CHECK(writer_.redating().load());
     if (core_.is_derived()) {
       // After a read error, the store reports its damage.

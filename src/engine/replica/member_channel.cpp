@@ -23,6 +23,7 @@ Result<void> MemberChannel::load() {
   }
   PTWOP_CHECK(invitations_.load());
   PTWOP_CHECK(core_.lists.load());
+  PTWOP_CHECK(feed_journal_.load());
   PTWOP_CHECK(core_.again.load());
   PTWOP_CHECK(applier_.load());
   PTWOP_TRY(const auto marks, core_.load_row(Meta::retention_marks));
@@ -73,7 +74,9 @@ void MemberChannel::apply() {
   } else {
     recovery_.advance();
   }
-  core_.lists.save();
+  const std::vector<ListMove> moves = core_.lists.save();
+  for (const ListMove& move : moves) core_.feed.note_moved(move.list, move.from);
+  feed_journal_.record(moves);
   applier_.end_job();
 }
 

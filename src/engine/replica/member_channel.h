@@ -3,6 +3,7 @@
 #pragma once
 #include "engine/channel/arrivals.h"
 #include "engine/channel/channel.h"
+#include "engine/channel/feed_journal.h"
 #include "engine/repair/recovery.h"
 #include "engine/rescue/adoption.h"
 #include "engine/rescue/rescue.h"
@@ -107,6 +108,7 @@ class MemberChannel : public Channel {
   Recovery recovery_{core_, stamps_, applier_, writer_};
   Invitations invitations_{core_, roles_, writer_};
   HeadQueries head_queries_{core_, roles_};
+  FeedJournal feed_journal_{core_};
   Arrivals arrivals_{
       core_,         roles_,
       writer_,       fork_recovery_,

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "engine/channel/change_feed.h"
+#include "engine/channel/feed_scope.h"
 #include "rpc/feed_cursor.h"
 #include "rpc/methods/reads.h"
 #include "sql/common/rows_now.h"
@@ -97,16 +97,16 @@ struct Call : std::enable_shared_from_this<Call> {
   bool waits = false;
   bool records = false;          ///< Report signed records in place of their values.
   uint64_t until_ms = 0;         ///< Deadline, on the monotonic clock.
-  std::optional<FeedCursor> at;  ///< Set by `init_cursor`.
+  std::optional<FeedCursor> at;  ///< Set by `resume`.
   bool anew = false, behind = false;
 
-  void follow(list::ClockMap clock, uint64_t wake_ms) {
-    backend.submit([self = shared_from_this(), clock = std::move(clock),
+  void follow(engine::WatchStart start, uint64_t wake_ms) {
+    backend.submit([self = shared_from_this(), start = std::move(start),
                     wake_ms](engine::Engine& engine) mutable {
       // Followers may have been reset since the last view was taken.
       if (self->at && self->at->traceless_ms != self->channel->traceless_ms) wake_ms = 0;
       engine.follow(
-          self->channel->address, std::move(clock), self->prefix, wake_ms,
+          self->channel->address, std::move(start), self->prefix, wake_ms,
           [self](Result<engine::WatchView> now) {
             if (!now) return self->later.fail(now.error());
             TimedView view{std::move(*now), self->backend.clock->wall_ms(),
@@ -126,49 +126,57 @@ struct Call : std::enable_shared_from_this<Call> {
 
   bool has_rows() const { return channel->has(types::Feature::tables) && !channel->is_derived(); }
 
-  /// Sets the cursor from `since`. Sets `anew` if the client must reload the whole state.
-  Result<void> init_cursor(const TimedView& now) {
-    at = FeedCursor::nothing(now, now.wall_ms);
-    if (since.kind == Since::Kind::now) {
-      at->listed.reset();
-    } else if (since.kind == Since::Kind::at) {
+  /// Returns the cursor that `since` gives, if any.
+  Result<std::optional<FeedCursor>> read_since(engine::FeedScope& scope) const {
+    const engine::WatchView& now = scope.view();
+    if (since.kind == Since::Kind::at) {
       if (!is_feed_cursor_of(since.at, channel->cid))
         return bad_since("belongs to another channel");
-      auto known = decode_feed_cursor(since.at, now);
-      behind = known && known->is_ahead_of(now, *channel);
-      anew = !known || known->lost(now, *channel, now.wall_ms);
-      if (!anew) at = std::move(*known);
-    } else if (since.kind == Since::Kind::tokens) {
-      if (std::ranges::none_of(since.clock, [&](const auto& item) {
-            return now.clock.contains(item.first) || now.dropped->contains(item.first);
-          }))
-        return bad_since("belongs to another channel");
-      FeedCursor known = FeedCursor::from_tokens(since.clock);
-      anew = known.lost(now, *channel, now.wall_ms);
-      if (!anew) at = std::move(known);
-    } else {
-      anew = true;
+      if (auto known = decode_feed_cursor(since.at, now); known || !now.is_partial) return known;
+      PTWOP_CHECK(scope.complete());
+      return decode_feed_cursor(since.at, now);
     }
+    if (since.kind != Since::Kind::tokens) return std::optional<FeedCursor>();
+    PTWOP_CHECK(scope.complete());
+    if (std::ranges::none_of(since.clock, [&](const auto& item) {
+          return now.clock.contains(item.first) || now.dropped->contains(item.first);
+        }))
+      return bad_since("belongs to another channel");
+    return std::optional(FeedCursor::from_tokens(since.clock));
+  }
+
+  /// Sets the cursor for this view. Sets `anew` if the client must reload the whole state.
+  Result<void> resume(engine::FeedScope& scope, uint64_t wall_ms) {
+    const engine::WatchView& now = scope.view();
+    const bool is_first = !at;
+    if (is_first) {
+      PTWOP_TRY(at, read_since(scope));
+    }
+    PTWOP_TRY(const bool is_known, at ? scope.resume(*at) : false);
+    if (is_known && is_first && since.kind == Since::Kind::at)
+      behind = at->is_ahead_of(now, *channel);
+    if (is_known && !at->lost(now, *channel, wall_ms)) return {};
+    at = FeedCursor::nothing(now, wall_ms);
+    anew = !is_first || since.kind != Since::Kind::now;
+    if (!anew) at->listed.reset();
     return {};
   }
 
   /// Responds with the next page of changes, or waits again if there are none and time remains.
   Result<void> respond_or_wait(const TimedView& now) {
-    if (!at) {
-      PTWOP_CHECK(init_cursor(now));
-    } else if (at->lost(now, *channel, now.wall_ms)) {  // while the call was waiting
-      at = FeedCursor::nothing(now, now.wall_ms);
-      anew = true;
-    }
+    PTWOP_TRY(engine::FeedScope scope, engine::FeedScope::open(now, channel->number));
+    PTWOP_CHECK(resume(scope, now.wall_ms));
     const uint64_t wall_ms = now.wall_ms, mono_ms = now.mono_ms;
     std::optional<sqldb::RowsNow> rows;
     if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);
-    engine::ChangeFeed changes(*channel, now, rows ? &*rows : nullptr, prefix, limit, wall_ms);
+    engine::ChangeFeed changes(*channel, scope.view(), rows ? &*rows : nullptr, prefix, limit,
+                               wall_ms);
     if (range) changes.select(*range, paused);
     // One change can wake many waiting calls. If the client is not reading its responses, send an
     // empty page with `more` set instead of buffering more data.
     const bool holds_back = waits && later.behind();
     PTWOP_TRY(const bool all, holds_back ? Result<bool>(false) : changes.tell(*at));
+    PTWOP_CHECK(scope.set_relative(*at));
     std::vector<engine::PlaceChange> derived;
     if (channel->is_derived()) {
       PTWOP_TRY(const auto view,
@@ -178,7 +186,9 @@ struct Call : std::enable_shared_from_this<Call> {
     const auto& page = channel->is_derived() ? derived : changes.told();
     if (page.empty() && all && !anew && !behind && mono_ms < until_ms && !later.left()) {
       PTWOP_TRY(const uint64_t wake_ms, changes.next_expiry_ms(wall_ms + (until_ms - mono_ms)));
-      follow(at->clock, mono_ms + (wake_ms - wall_ms));
+      follow(channel->type.load()->is_crdt() ? engine::WatchStart{.check = now.check}
+                                             : engine::WatchStart{at->clock},
+             mono_ms + (wake_ms - wall_ms));
       return {};
     }
     std::string answer = R"({"changes":[)";

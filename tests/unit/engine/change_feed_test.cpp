@@ -5,63 +5,18 @@
 
 #include "access/excerpt.h"
 #include "erasure_fixture.h"
+#include "feed_client.h"
 #include "types/count.h"
 #include "types/doc.h"
 #include "types/log.h"
 #include "types/lww.h"
 
 using namespace ptwop;
+using test::FeedClient;
 using test::Replica;
 using namespace test::forgetful;
 
 namespace {
-
-/// Keeps a copy of channel "c" from its change feed, as a client of `channel.changes` does.
-struct FeedClient {
-  explicit FeedClient(Replica& its_replica) : replica(its_replica) {
-    at = engine::FeedCursor::nothing(view(), replica.clock().wall_ms());
-    poll();
-    reported = 0;
-  }
-
-  engine::WatchView view() {
-    std::optional<engine::WatchView> now;
-    replica->follow("c", {}, {}, 0, [&](auto followed) { now = std::move(*followed); });
-    while (!now) replica->turn();
-    return *now;
-  }
-
-  void poll() {
-    const engine::WatchView now = view();
-    const engine::ChannelRef channel = replica->directory().find("c");
-    const uint64_t wall_ms = replica.clock().wall_ms();
-    if (at.lost(now, *channel, wall_ms)) {
-      at = engine::FeedCursor::nothing(now, wall_ms);
-      copy.clear();
-      ++resets;
-    }
-    for (bool all = false; !all;) {
-      engine::ChangeFeed feed(*channel, now, nullptr, "", 100, wall_ms);
-      all = *feed.tell(at);
-      reported += feed.told().size();
-      for (const engine::PlaceChange& change : feed.told())
-        if (change.shown)
-          copy[change.place] = change.shown->value;
-        else
-          copy.erase(change.place);
-    }
-  }
-
-  bool is_correct() {
-    poll();
-    return copy == FeedClient(replica).copy;
-  }
-
-  Replica& replica;
-  engine::FeedCursor at;
-  std::map<std::string, Bytes> copy;
-  size_t resets = 0, reported = 0;
-};
 
 struct FeedNetwork : Forgetful {
   FeedNetwork(size_t size, std::string its_type)
@@ -265,7 +220,7 @@ TEST_CASE("feed: a waiting follower is woken by a compacted list that its replic
   net.keep(test::kHourMs);  // Otherwise any new node ends the wait within seconds.
   FeedClient client(net[1]);
   bool woken = false;
-  net[1]->follow("c", client.at.clock, "quiet", UINT64_MAX, [&](const auto&) { woken = true; });
+  net[1]->follow("c", {client.at.clock}, "quiet", UINT64_MAX, [&](const auto&) { woken = true; });
   net[1]->turn();
   REQUIRE(!woken);
   net.hear_admin(1);
@@ -280,7 +235,7 @@ TEST_CASE("feed: a wait for other keys ends before the nodes that it skipped can
   FeedNetwork net(1, "kv");
   FeedClient client(net[0]);
   bool woken = false;
-  net[0]->follow("c", client.at.clock, "quiet", UINT64_MAX, [&](const auto&) { woken = true; });
+  net[0]->follow("c", {client.at.clock}, "quiet", UINT64_MAX, [&](const auto&) { woken = true; });
   net[0]->turn();
   net.put(0, "busy");
   CHECK(!woken);

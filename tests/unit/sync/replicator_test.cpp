@@ -932,3 +932,28 @@ TEST_CASE_FIXTURE(Stage, "peers with streams that supply nothing do not starve o
   CHECK(asked.front() != key(3));
   CHECK(std::ranges::count(asked, key(3)) > 0);
 }
+
+TEST_CASE("a peer with only its own lists is not told of the others in their parts") {
+  Stage s;
+  const auto in_one_part = [](uint8_t last) {
+    list::ListId list{};
+    list.raw.back() = last;
+    return list;
+  };
+  for (uint8_t n = 1; n <= 50; ++n) s.holdings[in_one_part(n)] = {.position = {3, n}};
+  s.holdings[in_one_part(9)].control = true;
+  for (const bool ask : {false, true}) {
+    sync::ClockMessage body;
+    body.digest = sync::kOwnListsOnly;
+    body.entries = {{{in_one_part(5), {2, 77}}}};
+    body.ask = ask;
+    const Message message = s.message(1, body);
+    REQUIRE(s.r.admit(message, true, s.now, s.now));
+    s.r.on_clock(message, true, s.now, s.now);
+    sync::ClockMessage reply;
+    s.r.fill(reply, s.now, nullptr);
+    REQUIRE(reply.entries.size() == 2);
+    CHECK(reply.entries[0].at.list == in_one_part(5));
+    CHECK(reply.entries[1].at.list == in_one_part(9));
+  }
+}
