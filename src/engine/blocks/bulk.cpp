@@ -133,11 +133,12 @@ bool Bulk::flows() const {
   });
 }
 
-void Bulk::advance(const access::Membership& membership) {
+void Bulk::advance(const access::Membership& membership, bool is_behind) {
   const Share share = world_.budget.share();
   if (world_.budget.is_spent(share)) return;
   for (auto it = jobs_.begin(); it != jobs_.end();) {
     const auto job = it++;
+    if (is_behind && lists_.unapplied().contains(job->first)) continue;
     if (!step(job->first, job->second, membership, share))
       end(job, true);
     else if (job->second.slots.empty() || held(job->first) >= job->second.number)

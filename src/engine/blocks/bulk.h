@@ -36,7 +36,8 @@ class Bulk {
   bool wants(const ipld::Cid& cid) const { return asked_.contains(cid); }
   void on_block(const ipld::Cid& cid, const Result<Bytes>& block);
   /// Takes in what is here, a bounded part of it in one turn, and asks for what comes next.
-  void advance(const access::Membership& membership);
+  /// While the applier `is_behind`, a list with unapplied nodes takes in no more.
+  void advance(const access::Membership& membership, bool is_behind);
   /// When more of what is here can be taken in (mono).
   uint64_t due_ms() const;
   /// Whether blocks come in at this time.

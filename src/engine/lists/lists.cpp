@@ -16,6 +16,7 @@ constexpr size_t kRevokedMax = 64;
 // How many signatures of one run are checked from its end: a run with more bad ones than that is
 // noise.
 constexpr int kSignatureTriesMax = 4;
+constexpr size_t kDecodedBytesMax = 1 << 20;
 
 }  // namespace
 
@@ -513,6 +514,16 @@ std::vector<std::pair<list::ListId, uint64_t>> Lists::take_packable(
     out.emplace_back(id, PTWOP_MUTANT(pack_beyond_cut) ? record.held.number : record.countable());
   }
   return out;
+}
+
+void Lists::end_turn(bool is_behind) {
+  size_t bytes = 0;
+  std::erase_if(fresh_, [&](const auto& item) {
+    const list::Node& node = item.second;
+    const ListRecord& list = record_or_empty(node.id);
+    return !is_behind || node.number <= list.applied.number || node.number > list.held.number ||
+           (bytes += list::approximate_size(node)) > kDecodedBytesMax;
+  });
 }
 
 std::vector<ListMove> Lists::save() {

@@ -160,7 +160,8 @@ class Lists {
   void set_applied(ListState& state, const list::ListId& id, list::Position position);
   /// Puts changed records into the transaction. Returns the moves since the last call.
   std::vector<ListMove> save();
-  void end_turn() { fresh_.clear(); }
+  /// Forgets the decoded nodes. If the applier `is_behind`, it keeps some that are not applied yet.
+  void end_turn(bool is_behind);
   /// The newest root of a list that is in Kubo.
   void set_root(const list::ListId& id, uint64_t number, const ipld::Cid& root);
   std::vector<ipld::Cid> roots() const;
@@ -204,7 +205,7 @@ class Lists {
   std::set<list::ListId> revoked_;  ///< Since retry(): lists of which a revocation leaves nothing.
   std::set<list::ListId> unapplied_;
   std::map<std::pair<list::ListId, uint64_t>, list::Node>
-      fresh_;                                 ///< Held in this turn, decoded already.
+      fresh_;                                 ///< Stored lately, and still decoded.
   std::map<list::ListId, uint64_t> to_pack_;  ///< Since take_packable; the lowest limit since.
   std::set<list::ListId> dirty_;              ///< Records that changed in this turn.
   std::vector<ListMove> moves_;

@@ -66,7 +66,7 @@ void MemberChannel::apply() {
   if (core_.quarantine) return;
   writer_.close_node();
   if (core_.membership) {
-    core_.bulk.advance(*core_.membership);
+    core_.bulk.advance(*core_.membership, applier_.behind());
     applier_.watch_keys();
     settle_state();
     maintain();
@@ -194,7 +194,7 @@ void MemberChannel::follow_events() {
 
 void MemberChannel::show() {
   assert(!has_open_job());
-  core_.lists.end_turn();
+  core_.lists.end_turn(applier_.behind());
   const bool readable = core_.membership && core_.membership->readable();
   core_.view->nodes = core_.lists.count(readable);
   core_.view->since_ms = eraser_.since_ms();
