@@ -271,6 +271,17 @@ void Writer::finish_node(list::Node& node, const std::vector<Bytes>& ops, bool o
 }
 
 list::At Writer::write_control(const std::vector<Bytes>& ops) {
+  const list::At at = append_control(ops);
+  roles_.refresh();
+  return at;
+}
+
+void Writer::write_compacts(const std::vector<std::vector<Bytes>>& nodes) {
+  for (const std::vector<Bytes>& ops : nodes) append_control(ops);
+  roles_.refresh();
+}
+
+list::At Writer::append_control(const std::vector<Bytes>& ops) {
   close_node();
   check_own(true);
   list::Node node = next_node(core_.own_list(true), own_[true].id);
@@ -284,7 +295,6 @@ list::At Writer::write_control(const std::vector<Bytes>& ops) {
     applier_.apply_again(node, ops);
   else
     applier_.apply_ops(node, ops);
-  roles_.refresh();
   return node.at();
 }
 

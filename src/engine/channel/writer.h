@@ -24,6 +24,8 @@ class Writer : ChannelPart {
   void close_node();
   /// Appends one node to this replica's control list and returns its position.
   list::At write_control(const std::vector<Bytes>& ops);
+  /// Writes control nodes that change no role or key, and evaluates the members only once.
+  void write_compacts(const std::vector<std::vector<Bytes>>& nodes);
   /// Re-appends `nodes`, packing as many as fit into each new node, and returns the new nodes'
   /// positions. `nodes` must be all data nodes (own or, for an admin, anyone's) or all own control
   /// nodes.
@@ -111,6 +113,7 @@ class Writer : ChannelPart {
   OpenNode next_data_node(const list::ListName& name, const list::ListId& id) const;
   list::Node next_node(const list::ListName& name, const list::ListId& id) const;
   std::vector<list::At> seen_by(const list::ListId& own, bool control) const;
+  list::At append_control(const std::vector<Bytes>& ops);
   void finish_node(list::Node& node, const std::vector<Bytes>& ops, bool one_client,
                    const std::optional<access::Secret>& key);
   std::vector<list::At> reappend(const std::vector<access::Repeated>& nodes, bool to_side);

@@ -22,6 +22,7 @@ constexpr size_t kListBytesMin = 8 << 10, kSumBytesMin = 2 << 10;
 constexpr ptrdiff_t kSideListsMax = 8;
 constexpr size_t kSmallSideBytes = 256 << 10;
 constexpr uint64_t kCheckpoints = 32;
+constexpr size_t kPreparedMax = 256;
 
 /// Removes and returns as many operations as fit into one node.
 std::vector<Bytes> take_batch(std::set<Bytes>& from, Throttle& throttle) {
@@ -59,6 +60,7 @@ void Compactor::advance() {
   // What is written now may be stamped in the future, where other replicas cannot see it.
   if (world_.trusted_clock.in_new_jump() || is_catching_up()) {
     job_.reset();
+    prepared_.clear();
     return rest();
   }
   // Lists that stay as they are follow each other in one job. After a write, the eraser goes first.
@@ -73,12 +75,21 @@ Result<void> Compactor::work() {
   if (!job_) {
     PTWOP_TRY(job_, choose());
   }
-  if (!job_) rest();
+  if (!job_ && prepared_.empty()) rest();
   if (job_ && job_->step == Step::scan)
     PTWOP_CHECK(core_.rules().keeps_copies ? scan(*job_) : add_up(*job_));
-  if (job_ && job_->step == Step::write_excerpts) return write_excerpts(*job_);
-  if (job_ && job_->step == Step::write_copies) return write_copies(*job_);
-  return {};
+  if (job_ && job_->step == Step::write_excerpts)
+    PTWOP_CHECK(write_excerpts(*job_));
+  else if (job_ && job_->step == Step::write_copies)
+    PTWOP_CHECK(write_copies(*job_));
+  return !job_ && must_write_compacts() ? write_compacts() : Result<void>();
+}
+
+// Other lists may rely on the copies in a side list, so it is compacted alone.
+bool Compactor::must_write_compacts() const {
+  return !prepared_.empty() && (queue_.empty() || prepared_.size() >= kPreparedMax ||
+                                is_side_list(prepared_.back().job.list) ||
+                                is_side_list(lists_.record_or_empty(queue_.back())));
 }
 
 bool Compactor::is_valid(const Job& job) const {
@@ -131,7 +142,7 @@ Result<void> Compactor::add_up(Job& job) {
   } else if (*done) {
     size_t bytes = 0;
     for (const auto& [row, sum] : job.totals->rows()) bytes += row.size() + sum.size();
-    if (job.totals->bytes() >= std::max(kSumBytesMin, 2 * bytes)) return write_compact(job);
+    if (job.totals->bytes() >= std::max(kSumBytesMin, 2 * bytes)) return prepare_compact(job);
     finish({});
   }
   return {};
@@ -261,7 +272,8 @@ Result<void> Compactor::write_copies(Job& job) {
     const list::At at = writer_.write_tombstones(take_batch(found.tombstones, throttle_));
     job.written[at.list] = at.position.number;
   }
-  return copied && found.tombstones.empty() && !turn_.broken ? write_compact(job) : Result<void>();
+  return copied && found.tombstones.empty() && !turn_.broken ? prepare_compact(job)
+                                                             : Result<void>();
 }
 
 // A member that went offline holds the list up to the position that it last reported.
@@ -284,7 +296,7 @@ Result<std::vector<list::Position>> Compactor::checkpoints(const Job& job) const
   return out;
 }
 
-Result<void> Compactor::write_compact(Job& job) {
+Result<void> Compactor::prepare_compact(Job& job) {
   PTWOP_TRY(const list::Node last, lists_.node(job.end.list, job.end.position.number));
   access::CompactOp op{.list = job.list.name,
                        .number = last.number,
@@ -304,7 +316,7 @@ Result<void> Compactor::write_compact(Job& job) {
     return true;
   };
   PTWOP_TRY(op.known, checkpoints(job));
-  std::vector<Bytes> ops;
+  std::optional<Bytes> sums;
   if (job.scan) {
     const Liveness& found = job.scan->result();
     for (const auto& [id, number] : found.carriers)
@@ -317,38 +329,59 @@ Result<void> Compactor::write_compact(Job& job) {
       return {};
     }
   } else {
-    ops.push_back(access::make_sums(*membership_, {job.end.list, op.number, job.totals->rows()},
-                                    world_.ports.entropy));
+    sums = access::make_sums(*membership_, {job.end.list, op.number, job.totals->rows()},
+                             world_.ports.entropy);
   }
   assert(!op.list.control && op.number > job.list.compacted.number);
   assert(op.horizon_ms <= op.since_ms);
-  ops.insert(ops.begin(), access::encode(op));
-  if (!PTWOP_MUTANT(compact_never_said)) writer_.write_control(ops);
-  log::info("engine", "compacted a list",
-            {{"channel", core_.view->address},
-             {"list", hex(job.end.list.view())},
-             {"nodes", op.number - job.list.compacted.number}});
-  if (job.pass != Pass::space) PTWOP_CHECK(retry_lingering());
-  finish({});
+  job.scan.reset();
+  job.totals.reset();
+  prepared_.push_back({std::move(job), std::move(op), std::move(sums)});
+  job_.reset();
   return {};
 }
 
+Result<void> Compactor::write_compacts() {
+  const auto is_applied = [this](const list::At& at) { return lists_.is_reached(at); };
+  std::vector<std::vector<Bytes>> nodes;
+  bool sweeps = false;
+  for (auto& [job, op, sums] : std::exchange(prepared_, {})) {
+    if (!is_admin() || !is_valid(job) || !std::ranges::all_of(op.copy, is_applied) ||
+        !std::ranges::all_of(op.after, is_applied))
+      continue;
+    nodes.push_back({access::encode(op)});
+    if (sums) nodes.back().push_back(std::move(*sums));
+    log::info("engine", "compacted a list",
+              {{"channel", core_.view->address},
+               {"list", hex(job.end.list.view())},
+               {"nodes", op.number - job.list.compacted.number}});
+    sweeps |= job.pass != Pass::space;
+    record_scan(job, {});
+  }
+  if (!PTWOP_MUTANT(compact_never_said)) writer_.write_compacts(nodes);
+  return sweeps ? retry_lingering() : Result<void>();
+}
+
 void Compactor::finish(std::string_view why) {
-  ScanRecord& scans = job_->scans;
-  if (job_->pass == Pass::sweep) scans.interval_ms = 0;
-  if (job_->pass != Pass::space) scans.swept_ms = job_->window.since_ms;
+  record_scan(*job_, why);
+  job_.reset();
+}
+
+void Compactor::record_scan(Job& job, std::string_view why) {
+  ScanRecord& scans = job.scans;
+  if (job.pass == Pass::sweep) scans.interval_ms = 0;
+  if (job.pass != Pass::space) scans.swept_ms = job.window.since_ms;
   const uint64_t most_ms =
       why == retained::kAdminAway ? kAdminRetryMsMax : period_ms(*membership_) / 4;
   scans.interval_ms = std::clamp(2 * scans.interval_ms, kRescanMsMin, most_ms);
   scans.next_ms = world_.trusted_ms() + scans.interval_ms;
-  scans.number = job_->end.position.number;
+  scans.number = job.end.position.number;
   scans.why = why;
   if (why.empty())
-    lingering_.erase(job_->end.list);
+    lingering_.erase(job.end.list);
   else
-    lingering_.insert(job_->end.list);
-  turn_.txn.put(Table::meta, scan_key(core_.number, job_->end.list), encode(scans));
-  job_.reset();
+    lingering_.insert(job.end.list);
+  turn_.txn.put(Table::meta, scan_key(core_.number, job.end.list), encode(scans));
 }
 
 // No later cutoff may follow a purge, so a write that it covers must not wait for one.
@@ -357,6 +390,7 @@ void Compactor::sweep_anew() {
     turn_.txn.erase(Table::meta, scan_key(core_.number, id));
   job_.reset();
   queue_.clear();
+  prepared_.clear();
   lingering_.clear();
   swept_ms_ = 0;
   throttle_.wake();

@@ -51,6 +51,13 @@ class Compactor : WritingPart {
     std::map<list::ListId, uint64_t> written;  ///< Up to where the copies and tombstones are.
   };
 
+  /// A list whose copies are written, and whose `compact` is not.
+  struct Prepared {
+    Job job;  ///< Without its scan.
+    access::CompactOp op;
+    std::optional<Bytes> sums;
+  };
+
   // Choosing lists, defined in compactor_choice.cpp.
   bool is_admin() const { return membership_->is_admin(world_.me.key()); }
   bool takes_part() const;
@@ -98,10 +105,15 @@ class Compactor : WritingPart {
   /// budget ran out first.
   template <class T, class Make>
   Result<bool> reappend(Job& job, Liveness::Parts<T>& parts, Make make);
-  Result<void> write_compact(Job& job);
+  /// Ends the job, and adds it to `prepared_`.
+  Result<void> prepare_compact(Job& job);
+  /// True if the next list must wait until those in `prepared_` are erased.
+  bool must_write_compacts() const;
+  Result<void> write_compacts();
   Result<std::vector<list::Position>> checkpoints(const Job& job) const;
   /// Ends the job, and records when the list is due again. `why` is as in ScanRecord.
   void finish(std::string_view why);
+  void record_scan(Job& job, std::string_view why);
   /// Makes every list due for a sweep.
   void sweep_anew();
   /// Makes the lists in which dead values stayed due again.
@@ -110,6 +122,8 @@ class Compactor : WritingPart {
   const Eraser& eraser_;
   Throttle throttle_{world_, applier_};
   std::optional<Job> job_;
+  /// Each change of the control lists costs time for all lists, so these are written together.
+  std::vector<Prepared> prepared_;
   std::vector<list::ListId> queue_;  ///< Lists that were due, the most urgent last.
   uint64_t queue_cutoff_ms_ = 0;
   std::set<list::ListId> lingering_;  ///< Includes all lists whose ScanRecord has a `why`.

@@ -196,6 +196,7 @@ Result<std::optional<Compactor::Job>> Compactor::choose() {
   if (std::exchange(queue_cutoff_ms_, cutoff) != cutoff || !obstacle().empty()) queue_.clear();
   std::optional<Job> next;
   for (bool has_filled = false; !next; queue_.pop_back()) {
+    if (must_write_compacts()) return next;
     if (queue_.empty() && !std::exchange(has_filled, true)) PTWOP_CHECK(fill_queue());
     if (queue_.empty()) return next;
     PTWOP_TRY(next, due_job(queue_.back()));

@@ -2,6 +2,8 @@
 // rewrite all the other rows. So it is asked to once half as much has been erased, or once the
 // deadline for dead values is near.
 #pragma once
+#include <bit>
+
 #include "engine/channel/core.h"
 #include "engine/lists/periods.h"
 
@@ -14,7 +16,10 @@ class DiskSpace : ChannelPart {
   /// Call for each erased node, with its number of operations and its size.
   void note_erased(size_t ops, size_t bytes) {
     if (core_.marks.erased_bytes == 0) check_at_ms_ = world_.now_ms() + kReclaimCheckMs;
+    const uint64_t before = core_.marks.erased_bytes;
     core_.marks.erased_bytes += bytes + ops * kRowBytes;
+    // Saving rewrites the channel's spare copy, and the magnitude is enough after a restart.
+    if (std::bit_width(before) != std::bit_width(core_.marks.erased_bytes)) core_.save_marks();
   }
   /// Asks the store to rewrite its files, if that is due. `erasing`: more is about to be erased.
   void reclaim(bool erasing) {

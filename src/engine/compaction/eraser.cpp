@@ -204,8 +204,9 @@ Result<bool> Eraser::erase_list(const Job& job) {
   // The store soon frees the space of a range that is erased as a whole.
   if (had_nodes && list->record.held.number <= op.number)
     turn_.txn.erase_prefix(Table::nodes, list_prefix(core_.number, id));
-  if (had_nodes && membership_->purges().contains(op.since_ms)) core_.marks.reclaimed_ms = 0;
-  if (had_nodes) core_.save_marks();
+  if (had_nodes && membership_->purges().contains(op.since_ms) &&
+      std::exchange(core_.marks.reclaimed_ms, 0))
+    core_.save_marks();
   if (job.resets_followers) applier_.reset_followers();
   lists_.take_compacted(op, *membership_, !job.is_summed || membership_->readable());
   applier_.forget_awaited(id, lists_.find(id)->record);
