@@ -389,6 +389,8 @@ std::optional<ChannelFacts> Engine::inspect(const std::string& name) {
   if (!channel) return std::nullopt;
   ChannelFacts facts{impl_->info_of(*channel), channel->members(),
                      impl_->talks.ask_if_silent(*channel)};
+  if (const CrdtChannel* crdt = as_crdt(channel); crdt && !crdt->quarantine())
+    facts.purge_awaiting_admin_ms = crdt->purge_awaiting_admin_ms();
   RaftChannel* const raft = as_raft(channel);
   if (!raft || raft->quarantine()) return facts;
   // A row that cannot be read is reported as damage by the store.

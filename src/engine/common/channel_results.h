@@ -177,7 +177,8 @@ struct ChannelFacts {
   std::optional<Silence> silence;
   std::map<std::string, std::string> corrupt_databases = {};  ///< See databases.h for both maps.
   std::map<uint32_t, std::string> kept_databases = {};
-  bool has_discarded_writes = false;  ///< See Engine::discarded_writes.
+  bool has_discarded_writes = false;     ///< See Engine::discarded_writes.
+  uint64_t purge_awaiting_admin_ms = 0;  ///< See Compactor::purge_awaiting_admin_ms.
 };
 
 struct Imported {

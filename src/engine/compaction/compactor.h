@@ -31,6 +31,9 @@ class Compactor : WritingPart {
   bool has_swept(uint64_t cutoff_ms) const { return swept_ms_ >= cutoff_ms && !eraser_.is_busy(); }
   /// The largest lists that are due for removal but still stored, with the reasons.
   std::vector<RetainedList> staying() const;
+  /// The time of the last purge, if this daemon has not scanned its writes for that purge because
+  /// no admin is online. Otherwise 0.
+  uint64_t purge_awaiting_admin_ms() const;
 
  private:
   /// Why a list is scanned, the most urgent reason first.

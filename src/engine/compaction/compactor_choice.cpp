@@ -225,4 +225,20 @@ std::vector<RetainedList> Compactor::staying() const {
   return out;
 }
 
+uint64_t Compactor::purge_awaiting_admin_ms() const {
+  if (!takes_part() || !is_admin_away()) return 0;
+  const uint64_t purge_ms = due_purge_ms();
+  const auto awaits_scan = [&](const list::ListId& id) {
+    const ListRecord& list = lists_.find(id)->record;
+    if (list.name.control || list.applied.number <= list.compacted.number ||
+        !has_own_nodes(id, list))
+      return false;
+    if (const auto scans = scans_of(id); !scans || scans->swept_ms >= purge_ms) return false;
+    if (is_side_list(list)) return true;  // Its content is older than its nodes.
+    const auto first = lists_.node(id, list.compacted.number + 1);
+    return first && first->time_ms() < purge_ms;
+  };
+  return purge_ms && std::ranges::any_of(lists_.present(), awaits_scan) ? purge_ms : 0;
+}
+
 }  // namespace ptwop::engine

@@ -90,6 +90,7 @@ class CrdtChannel final : public MemberChannel {
   DerivedStore& derived() { return derived_; }
   IndexStatus index_status() const { return indexer_.status(); }
   std::vector<RetainedList> staying() const override { return compactor_.staying(); }
+  uint64_t purge_awaiting_admin_ms() const { return compactor_.purge_awaiting_admin_ms(); }
 
   /// Returns the time for a purge that covers every write on this replica.
   /// Nodes from a member whose clock is ahead are covered too.
