@@ -987,7 +987,8 @@ type ChannelWaitParams struct {
 	At any `json:"at"`
 	// Maximum time to wait.
 	TimeoutMs *int64 `json:"timeout_ms,omitzero"`
-	// Also wait until this peer (a did:key, or the word any) has them.
+	// Also wait until this peer (a did:key, or the word any) has them; it must be online to confirm
+	// that.
 	Peer string `json:"peer,omitzero"`
 }
 
@@ -1248,6 +1249,9 @@ type IdentityRotateParams struct {
 	OnlyIfSafe bool `json:"only_if_safe,omitzero"`
 	// Rotate even if this daemon is one of two voters, which ends their quorum.
 	Force bool `json:"force,omitzero"`
+	// Only check, and list the channels that will need an admin; the key stays and the daemon keeps
+	// running.
+	DryRun bool `json:"dry_run,omitzero"`
 }
 
 type IdentityShowParams struct{}
@@ -2261,18 +2265,19 @@ type ChannelInfoResultSpaceStays struct {
 	// Approximate disk usage on this machine.
 	Bytes int64 `json:"bytes"`
 	// `admin_away`: an admin's daemon must re-append the data that is still needed, and none has been
-	// heard from since. `copies_missing`: one has done so, but the copies have not arrived. `unread`:
-	// a key is missing, or this ptwopd is too old to read the list. `future_compaction`: this replica
-	// holds a compaction that is stamped in the future, and compacts nothing until that time.
-	// `unconfirmed`: this replica holds writes that a compaction did not cover, and keeps them until
-	// their writer or an admin has re-appended or confirmed them. `writer_away`: dead values share a
-	// batch or document with live ones, and only their writer's updated daemon can separate them.
-	// `older_member`: a member whose daemon cannot read excerpts does not have the list yet.
-	// `pending`: dead values must wait for another list, and are retried automatically. `sum_differs`:
-	// the admin's totals for a `count` list differ from this replica's. `unsigned`: a live write
-	// cannot be copied, because only a later batch of its list has a valid signature. `many_keys`: a
-	// `count` list has more than 500 keys. `fork`, `revoked`: the batches beyond a fork or beyond the
-	// end of the writer's role stay, and so do copies of such batches.
+	// heard from since; a writer also needs one online to separate its dead values from live ones.
+	// `copies_missing`: one has done so, but the copies have not arrived. `unread`: a key is missing,
+	// or this ptwopd is too old to read the list. `future_compaction`: this replica holds a compaction
+	// that is stamped in the future, and compacts nothing until that time. `unconfirmed`: this replica
+	// holds writes that a compaction did not cover, and keeps them until their writer or an admin has
+	// re-appended or confirmed them. `writer_away`: dead values share a batch or document with live
+	// ones, and only their writer's updated daemon can separate them, while an admin's daemon is
+	// online at the same time. `older_member`: a member whose daemon cannot read excerpts does not
+	// have the list yet. `pending`: dead values must wait for another list, and are retried
+	// automatically. `sum_differs`: the admin's totals for a `count` list differ from this replica's.
+	// `unsigned`: a live write cannot be copied, because only a later batch of its list has a valid
+	// signature. `many_keys`: a `count` list has more than 500 keys. `fork`, `revoked`: the batches
+	// beyond a fork or beyond the end of the writer's role stay, and so do copies of such batches.
 	Why string `json:"why"`
 }
 
@@ -2712,8 +2717,12 @@ type IdentityImportResult struct {
 
 type IdentityRotateResult struct {
 	ID string `json:"id"`
-	// The daemon is stopping. Start it again to use this id.
+	// True if the daemon is stopping: start it again to use this id. False with `dry_run`, where `id`
+	// is the current identity.
 	Stopping bool `json:"stopping"`
+	// Only with `dry_run`: the channels in which an admin has to move this daemon's role to the new
+	// key.
+	NeedsAdmin []string `json:"needs_admin,omitzero"`
 	// Present if this replica could not catch up, so that writes may be cut off, or if a Raft group
 	// cannot spare its vote at present.
 	Warning string `json:"warning,omitzero"`

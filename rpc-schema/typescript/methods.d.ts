@@ -544,6 +544,7 @@ export interface IdentityImportResult {
 export interface IdentityRotateResult {
   id: string;
   stopping: boolean;
+  needs_admin?: Array<string>;
   warning?: string;
 }
 
@@ -1360,7 +1361,7 @@ export interface Methods<Long = bigint> {
     /** Replace this daemon's identity with a key from a file. */
     import(from_: string): Promise<IdentityImportResult>;
     /** Rotate the private key, keeping all channel roles. */
-    rotate(more?: { now?: boolean; only_if_safe?: boolean; force?: boolean }): Promise<IdentityRotateResult>;
+    rotate(more?: { now?: boolean; only_if_safe?: boolean; force?: boolean; dry_run?: boolean }): Promise<IdentityRotateResult>;
     /** Show this daemon's identity. */
     show(): Promise<IdentityShowResult>;
   };

@@ -108,6 +108,8 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
 }
 
 bool takes_long(const Call& call) {
+  // Its dry run is short, and a progress line would erase the answer to its prompt.
+  if (call.method == "identity.rotate") return false;
   const rpc::Method* method = rpc::find_method(call.method);
   return method && (param_of_type(*method, rpc::ParamType::path) || find_param(*method, "repair") ||
                     find_param(*method, "dry_run") || call.method == "raft.restore");

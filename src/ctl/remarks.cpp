@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
+#include <ranges>
 
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -148,6 +149,29 @@ std::string about_opening(const json::Value& result) {
 }
 
 }  // namespace
+
+std::string rotation_warning(const Call& call, Connection& connection) {
+  constexpr size_t kNamedMax = 10;
+  if (call.method != "identity.rotate" || call.direct) return "";
+  json::Value preview = call.params;
+  set(preview, "dry_run", boolean_value(true));
+  set(preview, "now", boolean_value(true));
+  // An older daemon refuses `dry_run`. The real request reports any other error.
+  const auto answer = connection.call(call.method, preview);
+  if (!answer || !answer->ok) return "";
+  const auto& channels = member(answer->body, "needs_admin").items;
+  if (channels.empty()) return "";
+  std::string names;
+  for (const json::Value& name : channels | std::views::take(kNamedMax))
+    names += (names.empty() ? "" : ", ") + clean(name.text);
+  if (channels.size() > kNamedMax)
+    names += fmt::format(" and {} more", channels.size() - kNamedMax);
+  return fmt::format(
+      "the new key has no role in {} until an admin's daemon is online at the same time as this "
+      "one. If the two only take turns at a hub, an admin must move the role by hand: after the "
+      "restart, ptwopctl doctor on this machine prints the commands.",
+      names);
+}
 
 std::string remark(const Call& call, const json::Value& result, Connection& connection) {
   if (const json::Value* omitted = result.find("omitted"))

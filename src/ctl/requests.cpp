@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <iterator>
 #include <limits>
 
 #include "base/limits.h"
@@ -42,13 +43,14 @@ class Request {
   int run() {
     if (options_.all) return all_pages();
     if (options_.csv) return all_rows();
-    if (!options_.json) warn_about_stray_words();
+    const std::vector<std::string> warnings = early_warnings();
+    if (!options_.json) std::ranges::for_each(warnings, warn);
     if (asks_first(options_, call_)) {
       const auto may = may_revert(connection_, call_.params, out_.columns());
       if (!may) return wrong_usage(may.error().message);
       if (!*may) return kFailed;
     }
-    const bool may_ask = !call_.direct && !options_.yes;
+    const bool may_ask = !call_.direct && !options_.yes && !member_true(call_.params, "dry_run");
     Consent consent = Consent::not_asked;
     if (call_.method == "channel.leave" && !call_.direct)
       consent = options_.yes ? Consent::given : ask_to_leave(connection_, call_.params);
@@ -75,7 +77,7 @@ class Request {
         member_true(answer->body, "rebuilding"))
       return verify_after_repair();
     // With --json, standard error holds nothing but the error object if the request fails.
-    if (options_.json) warn_about_stray_words();
+    if (options_.json) std::ranges::for_each(warnings, warn);
     show(answer->body);
     if (const std::string more = remark(call_, answer->body, connection_); !more.empty())
       note(more);
@@ -119,8 +121,13 @@ class Request {
     return std::max(repaired, Request(options_, again, connection_, out_).run());
   }
 
-  void warn_about_stray_words() const {
-    for (const StrayWord& word : call_.stray_words) warn(stray_word_warning(word));
+  /// The warnings that are known before the request is sent.
+  std::vector<std::string> early_warnings() {
+    std::vector<std::string> out;
+    std::ranges::transform(call_.stray_words, std::back_inserter(out), stray_word_warning);
+    if (std::string text = rotation_warning(call_, connection_); !text.empty())
+      out.push_back(std::move(text));
+    return out;
   }
 
   static int lost(const Error& error) { return complain(error.message, kUnreachable); }

@@ -190,4 +190,16 @@ std::optional<Loss> Engine::check_rotating() {
   return std::nullopt;
 }
 
+std::vector<std::string> Engine::rotation_needs_admin() const {
+  const list::PublicKey& me = impl_->world.me.key();
+  std::vector<std::string> names;
+  for (const auto& [number, channel] : impl_->channels) {
+    const access::Membership* membership = channel->membership();
+    if (membership && membership->role(me) != access::Role::none && !membership->is_creator(me))
+      names.push_back(channel->view()->name);
+  }
+  std::ranges::sort(names);
+  return names;
+}
+
 }  // namespace ptwop::engine

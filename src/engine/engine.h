@@ -193,6 +193,9 @@ class Engine {
   /// Call between `stop_voting` and `leave`.
   void check_leaving(const std::string& channel, LossDone done);
   std::optional<Loss> check_rotating();
+  /// The names of the channels in which a key rotation leaves this daemon without its role until an
+  /// admin moves it.
+  std::vector<std::string> rotation_needs_admin() const;
 
   /// This daemon is about to stop: where it leads, another one is to.
   void resign();

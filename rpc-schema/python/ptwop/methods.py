@@ -552,6 +552,7 @@ class IdentityImportResult(TypedDict):
 class IdentityRotateResult(TypedDict):
     id: str
     stopping: bool
+    needs_admin: NotRequired[List[str]]
     warning: NotRequired[str]
 
 
@@ -1463,9 +1464,9 @@ class Identity:
         """Replace this daemon's identity with a key from a file."""
         return cast("IdentityImportResult", self._call("identity.import", {"from": from_}))
 
-    def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None, force: bool | None = None) -> IdentityRotateResult:
+    def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None, force: bool | None = None, dry_run: bool | None = None) -> IdentityRotateResult:
         """Rotate the private key, keeping all channel roles."""
-        return cast("IdentityRotateResult", self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe, "force": force}))
+        return cast("IdentityRotateResult", self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe, "force": force, "dry_run": dry_run}))
 
     def show(self) -> IdentityShowResult:
         """Show this daemon's identity."""
@@ -2001,9 +2002,9 @@ class AsyncIdentity:
         """Replace this daemon's identity with a key from a file."""
         return cast("IdentityImportResult", await self._call("identity.import", {"from": from_}))
 
-    async def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None, force: bool | None = None) -> IdentityRotateResult:
+    async def rotate(self, *, now: bool | None = None, only_if_safe: bool | None = None, force: bool | None = None, dry_run: bool | None = None) -> IdentityRotateResult:
         """Rotate the private key, keeping all channel roles."""
-        return cast("IdentityRotateResult", await self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe, "force": force}))
+        return cast("IdentityRotateResult", await self._call("identity.rotate", {"now": now, "only_if_safe": only_if_safe, "force": force, "dry_run": dry_run}))
 
     async def show(self) -> IdentityShowResult:
         """Show this daemon's identity."""

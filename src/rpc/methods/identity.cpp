@@ -59,12 +59,21 @@ Result<void> identity_rotate(Request& request, const IdentityRotateParams& param
     })(next);
     if (next) backend.stop();
   };
-  const auto proceed = [=, &backend](engine::Engine& engine, const std::string& quorum) {
+  const auto preview = [&backend, later](const engine::Engine& engine, const std::string& warning) {
+    later.respond([&](json::Writer& w) {
+      w.members("id", backend.identity, "stopping", false);
+      w.members("needs_admin", engine.rotation_needs_admin());
+      if (!warning.empty()) w.members("warning", warning);
+    });
+  };
+  const auto proceed = [=, &backend, dry_run = params.dry_run](engine::Engine& engine,
+                                                               const std::string& quorum) {
     if (catch_up.only_if_safe && !quorum.empty())
       return later.fail(fail(Code::not_reached, quorum + " Nothing was changed."));
-    catch_up.run(engine, {backend, "", later}, [=, &backend](auto&, const std::string& writes) {
-      backend.work(
-          [=] { rotate(quorum + (quorum.empty() || writes.empty() ? "" : " ") + writes); });
+    catch_up.run(engine, {backend, "", later}, [=, &backend](auto& now, const std::string& writes) {
+      const std::string warning = quorum + (quorum.empty() || writes.empty() ? "" : " ") + writes;
+      if (dry_run) return preview(now, warning);
+      backend.work([=] { rotate(warning); });
     });
   };
   backend.submit(
