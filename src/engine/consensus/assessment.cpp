@@ -239,9 +239,10 @@ class Assessment {
         count(ProblemKind::voter_away) > 0 && !world_.kubo.connected ? kNoKubo
         : count(ProblemKind::voter_away) > 0
             ? fmt::format(
-                  "Start the unreachable voters, or check their Kubo and network. Only if they are "
-                  "gone for good, because this can discard writes, an admin runs: {}. If no admin "
-                  "is left, move to a new channel (manual/recover.md).",
+                  "Start the unreachable voters, or check their Kubo and network: a majority must "
+                  "be online at the same time. Only if they are gone for good, because this can "
+                  "discard writes, an admin runs: {}. If no admin is left, move to a new channel "
+                  "(manual/recover.md).",
                   restore)
         : voters.size() - count(ProblemKind::voter_catching_up) >= quorum_
             ? "Repair those disks; writes then resume automatically."

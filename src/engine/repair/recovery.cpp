@@ -246,8 +246,9 @@ std::optional<HealthProblem> Recovery::missing_writes() const {
         fmt::format(" That also writes {} again.", counted(loss_->saved_values, "salvaged value"));
   if (awaits_members())
     out.advice +=
-        " While a member is away it needs force=true: if that member returns, counts and log "
-        "entries are doubled, and salvaged values replace its newer writes.";
+        " Until each member has been online at the same time as this daemon, it needs force=true: "
+        "if an absent member returns, counts and log entries are doubled, and salvaged values "
+        "replace its newer writes.";
   return out;
 }
 

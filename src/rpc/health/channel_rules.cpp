@@ -50,9 +50,11 @@ void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& 
         info.ticket_expires_ms < facts.now_ms
             ? "the ticket expired at " + utc_time(info.ticket_expires_ms)
             : "waiting for an admin to accept the ticket",
-        "An admin's daemon must be online. If one is, the ticket is revoked, expired or "
-        "already used: ask for a new ticket and join again. A revoked member needs a new grant "
-        "(channel grant).");
+        fmt::format("An admin's daemon must be online at the same time as this one. {} If one is "
+                    "online, the ticket is revoked, expired or already used: ask for a new ticket "
+                    "and join again. A grant needs no ticket, passes through a hub, and also "
+                    "readmits a revoked member. {}",
+                    kNotByTurns, advice));
   report.problem(Kind::no_role,
                  "the channel cannot be read yet, because this replica has not received a grant",
                  advice);
@@ -73,10 +75,11 @@ bool check_rotations(const Facts& facts, const ChannelFacts& channel, const Repo
       is_waiting = true;
       report.problem(
           Kind::no_role, "this daemon's role has not moved to its new key yet",
-          fmt::format("It moves once an admin's daemon is online and has all writes of "
-                      "the old key. If it does not, as with carry=false, ask an admin to "
+          fmt::format("It moves once an admin's daemon is online at the same time as this one, and "
+                      "has all writes of the old key. {} If they cannot meet, or this daemon "
+                      "joined with carry=false, ask an admin to sync those writes and then to "
                       "run: {}.",
-                      commands));
+                      kNotByTurns, commands));
     } else {
       report.problem(Kind::no_role,
                      fmt::format("the member {} has rotated its key, and has no role under the new "
@@ -189,7 +192,9 @@ void check_lists(const ChannelInfo& info, const Report& report) {
       report.note(
           fmt::format("the list {} of {} is cut off (fork)", list.list, list.writer),
           "Its writer used two copies of one data folder, or a restored copy. The cut-off "
-          "writes take effect once that writer's daemon re-appends them. Run only one copy.");
+          "writes take effect once that writer's daemon re-appends them. If it lacks some, it must "
+          "be online at the same time as a replica that has them, or import an export of that "
+          "replica. Run only one copy.");
 }
 
 void check_databases(const Facts& facts, const ChannelFacts& channel, const Report& report) {
@@ -242,7 +247,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   check_dials(facts, *info.channel, {out, "network", report.channel});
   check_sync(info, {out, "sync", report.channel});
   check_lists(info, report);
-  check_retention(info, facts.now_ms, report);
+  check_retention(facts, channel, report);
   if (const auto why = facts.underived.find(info.channel->number); why != facts.underived.end())
     report.problem(Kind::storage_failed, "its SQL tables cannot be updated from the merged rows",
                    why->second + " The daemon keeps trying.");

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <set>
 
 #include "base/phrases.h"
@@ -12,7 +13,8 @@ namespace {
 
 constexpr uint64_t kReportLateMs = uint64_t{30} * 86'400'000;
 
-/// The reasons in `space.stays` that a user can act on. `{0}` is the channel.
+/// The reasons in `space.stays` that a user can act on. `{0}` is the channel, and `{1}` is
+/// kNotByTurns.
 constexpr struct {
   std::string_view why;
   std::optional<Kind> problem;
@@ -21,9 +23,9 @@ constexpr struct {
     {engine::retained::kUnconfirmed, Kind::unconfirmed,
      "is kept because a compaction did not cover it, so other replicas may lack those writes",
      "This replica keeps them until their writer or an admin has re-appended or confirmed them. "
-     "Bring one of those daemons online. Or export the channel here: ptwopctl channel export {0} "
-     "FILE. Then import it there: ptwopctl channel import FILE. Do not leave the channel before "
-     "that. A revoked daemon gets no "
+     "Bring one of those daemons online at the same time as this one. {1} Or export the channel "
+     "here: ptwopctl channel export {0} FILE. Then import it there: ptwopctl channel import FILE. "
+     "Do not leave the channel before that. A revoked daemon gets no "
      "confirmation, and reports this until it leaves: ptwopctl channel leave {0}."},
     {engine::retained::kSumDiffers, Kind::sum_differs,
      "adds up to other totals than the admin's compaction states, so replicas may show different "
@@ -34,7 +36,7 @@ constexpr struct {
     {engine::retained::kAdminAway,
      {},
      "cannot be reclaimed until an admin's daemon has been online",
-     "That daemon re-appends their live data. If all admins are gone for good, move to a new "
+     "An admin's daemon re-appends the live data. If all admins are gone for good, move to a new "
      "channel (manual/recover.md). To list the admins: ptwopctl channel members {0}"},
     {engine::retained::kCopiesMissing,
      {},
@@ -43,14 +45,15 @@ constexpr struct {
     {engine::retained::kWriterAway,
      {},
      "cannot be reclaimed until the writers' daemons have separated dead values from live ones",
-     "Those values share a batch or document. Update the writer's ptwopd and bring it online "
-     "together with an admin's. If the writer is gone or has the send role, rewrite or delete what "
-     "is still live of its writes to {0}."},
+     "Those values share a batch or document. An admin's list may hold copies of any writer's "
+     "batches. Update the writer's ptwopd, and keep it online at the same time as an admin's. {1} "
+     "If they cannot meet, or the writer has the send role, put the live keys or whole documents "
+     "of {0} again, or delete them. To erase at once, purge after either remedy."},
     {engine::retained::kOlderMember,
      {},
      "cannot be reclaimed until a member with an older daemon has received them",
-     "Bring that member online, update its ptwopd, or revoke it. To list the members: ptwopctl "
-     "channel members {0}"},
+     "Bring that member online at the same time as this daemon, update its ptwopd, or revoke it. "
+     "To list the members: ptwopctl channel members {0}"},
     {engine::retained::kUnsigned,
      {},
      "cannot be reclaimed until the writes that lack a valid signature are replaced",
@@ -68,7 +71,15 @@ constexpr struct {
      "Update ptwopd if a newer version writes to {0}. Otherwise this replica lacks a key, and "
      "another admin's daemon, if there is one, will compact them."}};
 
+/// What a replica that hears no admin adds to `admin_away`. It cannot tell if excerpts are needed.
+constexpr std::string_view kExcerptCondition =
+    ", at the same time as their writer's if dead values share a batch or document with live ones";
+constexpr std::string_view kExcerptRemedy =
+    "Run ptwopctl doctor on an admin's machine once it has synced. It tells whether such values "
+    "remain, and how to erase them without the writer.";
+
 void check_staying(const engine::ChannelInfo& info, const Report& report) {
+  const types::Type* type = info.channel->type;
   for (const auto& [why, problem, text, remedy] : kStayReasons) {
     uint64_t bytes = 0;
     std::set<std::string> writers;
@@ -77,13 +88,29 @@ void check_staying(const engine::ChannelInfo& info, const Report& report) {
         bytes += list.bytes;
         writers.insert(list.writer);
       }
-    if (!writers.empty())
-      report.problem(
-          problem,
-          fmt::format("{} in old lists of {} {}", bytes < 1024 ? "data" : size_text(bytes),
-                      fmt::join(writers, ", "), text),
-          fmt::format(fmt::runtime(remedy), shell_quoted(report.channel)));
+    if (writers.empty()) continue;
+    std::string cause =
+        fmt::format("{} in old lists of {} {}", bytes < 1024 ? "data" : size_text(bytes),
+                    fmt::join(writers, ", "), text);
+    std::string advice =
+        fmt::format(fmt::runtime(remedy), shell_quoted(report.channel), kNotByTurns);
+    if (why == engine::retained::kAdminAway && type && !type->is_sum()) {
+      cause += kExcerptCondition;
+      advice = fmt::format("{} {}", kExcerptRemedy, advice);
+    }
+    report.problem(problem, std::move(cause), std::move(advice));
   }
+}
+
+// An admin may have copied this daemon's writes whole, and `space.stays` omits such recent lists.
+void check_purge(uint64_t purge_ms, uint64_t now_ms, const Report& report) {
+  if (purge_ms == 0 || purge_ms + kReportLateMs < now_ms) return;
+  report.note(fmt::format("the purge of {} may have left values that this daemon wrote in one "
+                          "batch or document with live ones",
+                          utc_time(purge_ms)),
+              fmt::format("This daemon separates them only while an admin's daemon is online at "
+                          "the same time. {} {}",
+                          kNotByTurns, kExcerptRemedy));
 }
 
 void check_late(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report) {
@@ -103,7 +130,13 @@ void check_late(const engine::ChannelInfo& info, uint64_t now_ms, const Report& 
       advice);
 }
 
-void check_cut_off(const engine::ChannelInfo& info, const Report& report) {
+void check_cut_off(const engine::ChannelInfo& info, bool is_admin, const Report& report) {
+  const std::string delivery =
+      is_admin ? ""
+               : fmt::format(
+                     "An admin gets them from this replica only while both are online at the same "
+                     "time, or by importing its export. {} ",
+                     kNotByTurns);
   for (const auto& [key, cut] : info.cut_off) {
     const std::string writer = access::did_from(key);
     if (cut.writes > 0)
@@ -121,9 +154,10 @@ void check_cut_off(const engine::ChannelInfo& info, const Report& report) {
               "To "
               "reject them for good, even if the values that they replaced are erased: ptwopctl "
               "channel adopt {1} {2} discard=true.",
-              cut.needed ? "First keep an admin and the writers online for a few minutes: "
-                           "the admin's daemon restores such keys by itself. "
-                         : "",
+              delivery + (cut.needed ? "First keep an admin and the writers online at the same "
+                                       "time for a few minutes: the admin's daemon restores such "
+                                       "keys by itself. "
+                                     : ""),
               shell_quoted(report.channel), writer));
     if (cut.kept > 0)
       report.note(fmt::format("cut-off writes of {} to {} were re-appended, because "
@@ -163,11 +197,15 @@ void check_older(const engine::ChannelInfo& info, const Report& report) {
 
 }  // namespace
 
-void check_retention(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report) {
+void check_retention(const Facts& facts, const engine::ChannelFacts& channel,
+                     const Report& report) {
+  const engine::ChannelInfo& info = channel.info;
+  const auto me = std::ranges::find(channel.members, facts.identity, &engine::Member::id);
   check_staying(info, report);
-  check_late(info, now_ms, report);
-  check_cut_off(info, report);
-  check_lost(info, now_ms, report);
+  check_purge(channel.purge_awaiting_admin_ms, facts.now_ms, report);
+  check_late(info, facts.now_ms, report);
+  check_cut_off(info, me != channel.members.end() && me->role == "admin", report);
+  check_lost(info, facts.now_ms, report);
   check_older(info, {report.out, "peers", report.channel});
 }
 

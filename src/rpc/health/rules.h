@@ -30,6 +30,10 @@ struct Facts {
 /// Applies all rules, and returns the findings in the order in which they are shown.
 Findings examine(const Facts& facts);
 
+/// Follows advice that needs two daemons online at the same time.
+inline constexpr std::string_view kNotByTurns =
+    "Taking turns at a hub is not enough (manual/networks.md).";
+
 // The parts of `examine`.
 void check_backup(const BackupFolder& folder, uint64_t now_ms, const Report& report);
 void check_kubo(const Facts& facts, Findings& out);
@@ -38,6 +42,6 @@ void check_dials(const Facts& facts, const engine::ChannelView& channel, const R
 /// What to do if no other replica of the channel responds.
 std::string connection_advice(const Facts& facts, const engine::ChannelView& channel);
 void check_sync(const engine::ChannelInfo& info, const Report& report);
-void check_retention(const engine::ChannelInfo& info, uint64_t now_ms, const Report& report);
+void check_retention(const Facts& facts, const engine::ChannelFacts& channel, const Report& report);
 
 }  // namespace ptwop::rpc::health

@@ -246,6 +246,46 @@ TEST_CASE_FIXTURE(Healthy, "health: lists that stay are reported once for each r
   for (const std::string why : {"unconfirmed", "sum_differs"}) CHECK(with(why) == "channel/" + why);
 }
 
+TEST_CASE_FIXTURE(Healthy, "health: a replica that waits to meet another member says so") {
+  channel.members[0].role = "write";
+  CHECK_FALSE(says("at the same time"));
+  std::string_view expected = "channel/note";
+  SUBCASE("a ticket") {
+    view.readable = view.writable = false;
+    channel.members.erase(channel.members.begin());
+    info.ticket_expires_ms = kToday + 1;
+    expected = "channel/no_role";
+    CHECK(says("did:key:me read"));
+  }
+  SUBCASE("a rotation") {
+    channel.members[0].id = "did:key:old";
+    info.rotations = {{"did:key:old", "did:key:me", "write"}};
+    expected = "channel/no_role";
+  }
+  SUBCASE("excerpts, on the writer") { info.staying = {{"1", "did:key:me", 1, "admin_away"}}; }
+  SUBCASE("excerpts, on the admin") { info.staying = {{"1", "did:key:you", 1, "writer_away"}}; }
+  SUBCASE("an older member") { info.staying = {{"1", "did:key:me", 1, "older_member"}}; }
+  SUBCASE("a purge") { channel.purge_awaiting_admin_ms = kToday - kMonthMs; }
+  SUBCASE("orphans") {
+    info.staying = {{"1", "did:key:you", 1, "unconfirmed"}};
+    expected = "channel/unconfirmed";
+  }
+  SUBCASE("cut-off writes") { info.cut_off[{}].writes = 1; }
+  SUBCASE("a fork") { info.lists = {{.cut = "fork"}}; }
+  CHECK(found() == expected);
+  CHECK(says("at the same time"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: no meeting is advised where none is needed") {
+  SUBCASE("sums need no excerpts") {
+    view.type = types::find_type("count");
+    info.staying = {{"1", "did:key:me", 1, "admin_away"}};
+  }
+  SUBCASE("an admin holds the cut-off writes") { info.cut_off[{}].writes = 1; }
+  SUBCASE("an old purge") { channel.purge_awaiting_admin_ms = kToday - kMonthMs - 1; }
+  CHECK_FALSE(says("at the same time"));
+}
+
 TEST_CASE_FIXTURE(Healthy, "health: late and lost writes are reported for 30 days") {
   info.late = {.nodes = 2, .seen_ms = kToday - kMonthMs};
   info.lost = {{"1", "did:key:a", kToday - kMonthMs}};
