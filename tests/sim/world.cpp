@@ -620,6 +620,7 @@ Result<bool> World::Follower::take(const engine::ChannelView& channel, const eng
                                    size_t most, uint64_t wall_ms) {
   engine::ChangeFeed feed(channel, now, nullptr, "", most, wall_ms);
   const auto all = feed.tell(at);
+  check = all && *all ? now.check : 0;
   for (const engine::PlaceChange& change : feed.told())
     if (change.shown)
       copy[change.place] = change.shown->value;
@@ -644,6 +645,7 @@ void World::follow(size_t who, size_t channel, const engine::ChannelRef& ref, Ra
                          lost ? ", from the start" : "");
     });
     if (lost) follower = anew;
+    follower.generation = replica.generation;
     Follower fresh = anew;
     for (Follower* one : {&follower, &fresh})
       for (Result<bool> all = false; all && !*all;) {
@@ -662,7 +664,12 @@ void World::follow(size_t who, size_t channel, const engine::ChannelRef& ref, Ra
                                             "change of '{:.40}'",
                                             channel, who, wrong.begin()->first));
   };
-  replicas_[who]->engine()->follow(ref->name, {}, {}, 0, on_followed);
+  // As after a wait, it skips the nodes for which the engine has noted no change.
+  engine::WatchStart start;
+  if (const auto known = followers_.find({who, channel});
+      known != followers_.end() && known->second.generation == replicas_[who]->generation)
+    start.check = known->second.check;
+  replicas_[who]->engine()->follow(ref->name, std::move(start), {}, 0, on_followed);
 }
 
 void World::set_up() {

@@ -214,6 +214,8 @@ class World {
   struct Follower {
     engine::FeedCursor at;
     std::map<std::string, Bytes> copy;
+    /// The view that it has read to the end, or 0, and the replica's generation then.
+    uint64_t check = 0, generation = 0;
     Result<bool> take(const engine::ChannelView& channel, const engine::WatchView& now, size_t most,
                       uint64_t wall_ms);
   };
