@@ -98,16 +98,8 @@ class ConflictSearch {
     return std::make_unique<Edit>(rank, std::move(node), op);
   }
 
-  /// A full version vector may have had no room for the list of `other`. That is assumed for the
-  /// writer's own lists, and for writes before the window.
   bool had_seen(const Edit& edit, const OpId& other, const list::PublicKey& writer) const {
-    const list::ClockMap& seen = edit.node.seen;
-    if (edit.rank.id.list == other.list) return true;
-    if (const auto named = seen.find(other.list); named != seen.end())
-      return named->second.number >= other.number;
-    return context_.saw_compaction(seen, other) ||
-           (seen.size() == limits::kSeenMax && written_ms(edit.rank) >= other.time >> 16 &&
-            (edit.node.writer == writer || other.time >> 16 < context_.since_ms));
+    return types::had_seen(context_, edit.node, edit.rank, other, writer);
   }
 
   /// True if the writer of `edit` had seen an `over` that makes `patch` void.
@@ -160,20 +152,13 @@ class ConflictSearch {
     return {};
   }
 
-  /// False if `edit` only repeats the value at `path`, and changes something else.
+  /// See is_decision().
   Result<bool> decides(Edit& edit, const Path& path) const {
     if (edit.fields.object().empty()) return true;
     PTWOP_CHECK(load_documents(edit));
-    const Fields &before = *edit.before, &after = *edit.after;
-    return before.object().empty() || before.object() == after.object() || !after.at(path) ||
-           before.at(path) != after.at(path);
+    return is_decision(*edit.before, *edit.after, path);
   }
 
-  /// Neither the marker of an increment nor a weak value can be lost.
-  bool is_marker(const Path& path) const {
-    return context_.marks_additions &&
-           (path == marker_ || (path.size() > 2 && path[2] == kWeakPrefix.front()));
-  }
   bool may_add(const Edit& edit) const {
     return edit.word == DocWord::patch &&
            (!context_.marks_additions || edit.fields.all().contains(marker_));
@@ -262,7 +247,7 @@ class ConflictSearch {
     bool has_fields = false;
     for (const auto& [path, value] : edit.fields.all()) {
       if (edit.word == DocWord::patch) PTWOP_CHECK(overwrite(edit, is_void, path));
-      if (path.ends_with(kBeObject) || is_tombstone(edit.rank) || is_marker(path)) continue;
+      if (is_tombstone(edit.rank) || !can_be_lost(context_, path)) continue;
       add(edit, is_void, path, value);
       has_fields = true;
     }
@@ -314,6 +299,22 @@ class ConflictSearch {
 };
 
 }  // namespace
+
+bool had_seen(const ConflictContext& context, const SourceNode& node, const Rank& rank,
+              const OpId& other, const list::PublicKey& writer) {
+  if (rank.id.list == other.list) return true;
+  if (const auto named = node.seen.find(other.list); named != node.seen.end())
+    return named->second.number >= other.number;
+  return context.saw_compaction(node.seen, other) ||
+         (node.seen.size() == limits::kSeenMax && written_ms(rank) >= other.time >> 16 &&
+          (node.writer == writer || other.time >> 16 < context.since_ms));
+}
+
+bool can_be_lost(const ConflictContext& context, BytesView path) {
+  if (path.ends_with(kBeObject)) return false;
+  if (!context.marks_additions || path.size() <= 2) return true;
+  return path[2] != kWeakPrefix.front() && path != member_path({}, kAddsMember);
+}
 
 Result<DocConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
                                       const ConflictContext& context, std::string_view id,

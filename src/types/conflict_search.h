@@ -15,6 +15,14 @@ struct ConflictContext {
       [](const list::ClockMap&, const OpId&) { return false; };
 };
 
+/// True if the write at `rank`, in `node`, had seen the operation `other` of `writer`. A full
+/// version vector may have had no room for its list. That is assumed for the node's own writer, and
+/// for writes before the window.
+bool had_seen(const ConflictContext& context, const SourceNode& node, const Rank& rank,
+              const OpId& other, const list::PublicKey& writer);
+/// False if `path` holds no value, the marker of an increment, or a weak value.
+bool can_be_lost(const ConflictContext& context, BytesView path);
+
 /// Returns the conflicts of a document that had the `known` ones before its operations from `from`
 /// on were applied. Those must not have overwritten a lower-ranked value without having seen it.
 Result<DocConflicts> search_conflicts(const StateReader& state, const NodeSource& source,

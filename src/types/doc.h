@@ -29,7 +29,9 @@ class DocumentType : public CrdtType {
                                   uint64_t now_ms) const final;
   std::optional<BytesView> past_prefix() const final { return "o"; }
 
-  // Defined in document.cpp and doc_judge.cpp.
+  // Defined in document.cpp, doc_judge.cpp and replaced_values.cpp.
+  Result<void> add_replaced(const StateReader& state, const Operation& op,
+                            std::vector<OpId>& replaced) const final;
   Result<bool> unfinished(const StateReader& state) const final;
   Result<void> finish(State& state, const NodeSource& source) const final;
   Result<void> finish_row(State& state, const NodeSource& source, BytesView id) const final;

@@ -1,10 +1,22 @@
 // Looks up the fields of a document or a patch.
 #pragma once
+#include <algorithm>
 #include <map>
+#include <set>
 
 #include "types/merge_patch.h"
 
 namespace ptwop::types {
+
+using PathSet = std::set<Path, std::less<>>;
+
+/// Whether one of `paths` is at, above or below `path`.
+inline bool overlaps(const PathSet& paths, const Path& path) {
+  const auto below = paths.lower_bound(path);
+  return (below != paths.end() && below->starts_with(path)) ||
+         std::ranges::any_of(path_prefixes(path),
+                             [&](BytesView above) { return paths.contains(above); });
+}
 
 /// The values of a document or a patch by path. Null counts as missing.
 class Fields {
@@ -35,5 +47,12 @@ class Fields {
   const Bytes object_;
   std::map<Path, BytesView> all_;
 };
+
+/// True if a write that sets `path`, and turns `before` into `after`, ends the conflicts there. It
+/// does not if it only repeats the value at `path`, and changes something else.
+inline bool is_decision(const Fields& before, const Fields& after, const Path& path) {
+  return before.object().empty() || after.object().empty() || before.object() == after.object() ||
+         !after.at(path) || before.at(path) != after.at(path);
+}
 
 }  // namespace ptwop::types

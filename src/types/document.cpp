@@ -137,11 +137,16 @@ Result<void> Document::operations_after(const StateReader& state, std::string_vi
 }
 
 Result<Document::PatchRanks> Document::patch_ranks(const StateReader& state, std::string_view id,
-                                                   const Row& row) {
+                                                   const Row& row, BytesView path) {
   PatchRanks ranks;
   if (row.places == 0) return ranks;
-  PTWOP_CHECK(each_patched(state, id, {}, [&](BytesView path, const Rank& rank, BytesView) {
-    ranks.emplace_hint(ranks.end(), path, rank);
+  for (const BytesView above : path_prefixes(path)) {
+    if (above == path) continue;
+    PTWOP_TRY(const Rank rank, patched_by(state, id, above));
+    if (rank != kNone) ranks.emplace_hint(ranks.end(), above, rank);
+  }
+  PTWOP_CHECK(each_patched(state, id, path, [&](BytesView place, const Rank& rank, BytesView) {
+    ranks.emplace_hint(ranks.end(), place, rank);
   }));
   return ranks;
 }

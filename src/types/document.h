@@ -45,10 +45,10 @@ class Document {
   /// Like operations(), but lists those that rank above `after`, oldest first.
   static Result<void> operations_after(const StateReader& state, std::string_view id,
                                        const Row& row, const Rank& after, const Visit& visit);
-  /// Returns the rank of the winning patch of each patched path.
+  /// Returns the rank of the winning patch of each patched path at, above and below `path`.
   using PatchRanks = std::map<Path, Rank, std::less<>>;
   static Result<PatchRanks> patch_ranks(const StateReader& state, std::string_view id,
-                                        const Row& row);
+                                        const Row& row, BytesView path = {});
 
   static Result<Document> open(State& state, std::string_view id);
   /// Saves a lookup for each operation, in a channel that cannot have secondary indexes.

@@ -45,7 +45,7 @@ uint64_t seen_upto(const SourceNode& node, const OpId& by, const OpContext& of) 
 }
 
 Result<void> scan_backwards(const StateReader& state, std::string_view key,
-                            const std::function<SkipBelow(const Rank&)>& visit) {
+                            const std::function<SkipBelow(const Rank&)>& visit, size_t skips_max) {
   const Bytes prefix = escaped(key);
   std::optional<Bytes> next = after_prefix(prefix);
   const auto visit_row = [&](BytesView place, BytesView) -> Result<bool> {
@@ -57,19 +57,20 @@ Result<void> scan_backwards(const StateReader& state, std::string_view key,
     if (*below) append_be64(*next, *below);
     return false;
   };
-  while (next)
+  for (size_t skips = 0; next && skips < skips_max; ++skips)
     PTWOP_CHECK(try_scan(state, Space::index, {prefix, *std::exchange(next, {})}, true, visit_row));
   return {};
 }
 
 Result<std::vector<Rank>> last_by_list(const StateReader& state, std::string_view key,
-                                       uint64_t upto_ms) {
+                                       uint64_t upto_ms, size_t most) {
   std::vector<Rank> found;
-  PTWOP_CHECK(scan_backwards(state, key, [&](const Rank& rank) -> SkipBelow {
+  const auto take = [&](const Rank& rank) -> SkipBelow {
     if (written_ms(rank) > upto_ms) return std::nullopt;
     found.push_back(rank);
     return 0;
-  }));
+  };
+  PTWOP_CHECK(scan_backwards(state, key, take, most));
   return found;
 }
 

@@ -16,6 +16,7 @@
 #include <functional>
 #include <set>
 
+#include "base/limits.h"
 #include "base/mutant.h"
 #include "types/lww_index.h"
 
@@ -140,6 +141,21 @@ Result<uint64_t> LwwType::stamp(const StateReader& state, const OpId& id, BytesV
   PTWOP_TRY(const auto winner, find_winner(state, op.key));
   const Rank least{unseen, {.time = UINT64_MAX}};
   return stamp_above(winner ? std::max(winner->rank(), least) : least, id);
+}
+
+// A write that was replaced earlier is included, because the write that had seen it stops hiding it
+// once that one's list writes the key again.
+Result<void> LwwType::add_replaced(const StateReader& state, const Operation& op,
+                                   std::vector<OpId>& replaced) const {
+  PTWOP_TRY(const auto winner, find_winner(state, op.key));
+  if (!winner) return {};
+  const auto add = [&replaced](const Rank& rank) {
+    if (!is_tombstone(rank)) replaced.push_back(rank.id);
+  };
+  add(winner->rank());
+  PTWOP_TRY(const auto rest, last_by_list(state, op.key, UINT64_MAX, limits::kSeenMax));
+  std::ranges::for_each(rest, add);
+  return {};
 }
 
 Result<std::optional<VisibleValue>> LwwType::show(const StateReader&, BytesView, BytesView stored,

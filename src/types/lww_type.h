@@ -32,6 +32,9 @@ class LwwType : public CrdtType {
   Result<void> admit(const StateReader& state, BytesView op) const final;
   Result<uint64_t> stamp(const StateReader& state, const OpId& id, BytesView op,
                          uint64_t unseen) const final;
+  /// Adds the winner, and the last writes of up to limits::kSeenMax other lists.
+  Result<void> add_replaced(const StateReader& state, const Operation& op,
+                            std::vector<OpId>& replaced) const final;
 
   Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView row,
                                            BytesView stored, uint64_t now_ms) const final;

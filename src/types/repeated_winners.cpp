@@ -1,7 +1,5 @@
 #include "types/repeated_winners.h"
 
-#include <set>
-
 #include "base/limits.h"
 #include "types/doc.h"
 #include "types/doc_conflicts.h"
@@ -10,16 +8,6 @@
 
 namespace ptwop::types {
 namespace {
-
-using PathSet = std::set<Path, std::less<>>;
-
-/// Whether one of `paths` is at, above or below `path`.
-bool overlaps(const PathSet& paths, const Path& path) {
-  const auto below = paths.lower_bound(path);
-  return (below != paths.end() && below->starts_with(path)) ||
-         std::ranges::any_of(path_prefixes(path),
-                             [&](BytesView above) { return paths.contains(above); });
-}
 
 void add_paths(PathSet& paths, const Fields& fields) {
   for (const auto& [path, value] : fields.all())

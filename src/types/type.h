@@ -260,6 +260,12 @@ class CrdtType : public Type {
                                  uint64_t /*unseen*/) const {
     return 0;
   }
+  /// For a local write, before it is applied. Adds the writes that `op` may replace, and that would
+  /// be siblings or conflicts unless its node has seen them.
+  virtual Result<void> add_replaced(const StateReader&, const Operation& /*op*/,
+                                    std::vector<OpId>& /*replaced*/) const {
+    return {};
+  }
   /// For a local write, after it was applied.
   virtual Result<OpResult> result(const StateReader&, const OpContext& /*at*/,
                                   BytesView /*op*/) const {

@@ -15,6 +15,7 @@ class Conflicts : ChannelReader {
   /// Call once the state is loaded. It may be of an earlier `version`.
   Result<void> load(types::StateVersion version);
   types::ConflictTracker& tracker() { return tracker_; }
+  types::ConflictContext context() const;
   bool is_due() const { return tracker_.is_due(); }
   uint64_t count() const { return tracker_.count(); }
   /// Call after Applier::finish, with no node open.
@@ -26,7 +27,6 @@ class Conflicts : ChannelReader {
   }
 
  private:
-  types::ConflictContext context() const;
   Result<void> sweep();
 
   Applier& applier_;

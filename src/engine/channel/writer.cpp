@@ -88,29 +88,22 @@ bool Writer::write(Write&& write) {
     return refuse(fail(Code::too_large, "the write is larger than 940 KiB: split it"));
   if (!admit && reads && ops.size() == 1)
     if (const auto ok = type.admit(state, ops[0]); !ok) return refuse(ok.error());
-  if (const auto opened = open_node_for(type, state, ops, bytes); !opened) {
+  auto keeping = prepare_node(type, state, ops, bytes);
+  if (!keeping) {
     if (open_->ops.empty()) open_.reset();
-    return refuse(opened.error());
+    return refuse(keeping.error());
   }
   state.end_checks();
+  add_keeping_ops(type, state, std::move(*keeping), bytes);
   Pending pending;
   pending.request = std::move(record_key);
-  const types::Causality causality{open_->node.seen, applier_.conflicts().tracker()};
   for (Bytes& op : ops) {
-    const types::OpContext at{next_id(), world_.me.key(), &causality};
-    if (open_->stamped) {
-      const auto stamp = type.stamp(state, at.id, op, stamps_.unseen());
-      if (core_.ok_or_break(stamp) && *stamp) op = types::with_stamp(op, *stamp);
-      stamps_.note({&op, 1});
-    }
-    if (reads) core_.break_if_failed(type.apply(state, at, op));
-    applier_.note_change(type, at.id, op);
-    if (&op == &ops.front()) {
-      auto result = type.result(state, at, op);
-      if (core_.ok_or_break(result)) pending.result = std::move(*result);
-      if (!reads) pending.result.value.reset();
-    }
-    open_->ops.push_back(std::move(op));
+    const types::OpContext at{next_id(), world_.me.key()};
+    add_op(type, state, std::move(op));
+    if (&op != &ops.front()) continue;
+    auto result = type.result(state, at, open_->ops.back());
+    if (core_.ok_or_break(result)) pending.result = std::move(*result);
+    if (!reads) pending.result.value.reset();
   }
   if (value) pending.result.value = value;
   open_->bytes += bytes;
@@ -118,6 +111,19 @@ bool Writer::write(Write&& write) {
   open_->pending.push_back(std::move(pending));
   ++world_.stats.writes;
   return true;
+}
+
+void Writer::add_op(const types::CrdtType& type, types::State& state, Bytes op) {
+  const types::Causality causality{open_->node.seen, applier_.conflicts().tracker()};
+  const types::OpContext at{next_id(), world_.me.key(), &causality};
+  if (open_->stamped) {
+    const auto stamp = type.stamp(state, at.id, op, stamps_.unseen());
+    if (core_.ok_or_break(stamp) && *stamp) op = types::with_stamp(op, *stamp);
+    stamps_.note({&op, 1});
+  }
+  if (membership_->readable()) core_.break_if_failed(type.apply(state, at, op));
+  applier_.note_change(type, at.id, op);
+  open_->ops.push_back(std::move(op));
 }
 
 /// The connection holds the place of the first operation from now on, unless the write fails.

@@ -2,11 +2,13 @@
 // node, which is signed and stored when it is closed.
 #pragma once
 #include <map>
+#include <set>
 #include <span>
 
 #include "engine/channel/applier.h"
 #include "engine/channel/redating.h"
 #include "engine/channel/write.h"
+#include "types/replaced_values.h"
 
 namespace ptwop::engine {
 
@@ -79,6 +81,8 @@ class Writer : ChannelPart {
     bool guessed = false;  ///< Clock::is_guess when the node got its time.
     std::vector<Pending> pending;
     std::optional<access::Secret> key;
+    /// The lists whose writes its operations replace. None of them may leave `node.seen`.
+    std::set<list::ListId> needed_lists;
   };
   struct Own {
     list::ListId id;
@@ -107,6 +111,27 @@ class Writer : ChannelPart {
                             const std::vector<Bytes>& ops) const;
   Result<void> open_node_for(const types::CrdtType& type, const types::StateReader& state,
                              const std::vector<Bytes>& ops, size_t& bytes);
+  /// Applies `op`, and appends it to the open node. The caller counts its bytes.
+  void add_op(const types::CrdtType& type, types::State& state, Bytes op);
+
+  // Defined in writer_seen.cpp.
+  /// Like `open_node_for`, and makes the node's `seen` name the writes that `ops` replace. Returns
+  /// the patches for those that it cannot name.
+  Result<types::KeepingOps> prepare_node(const types::CrdtType& type,
+                                         const types::StateReader& state,
+                                         const std::vector<Bytes>& ops, size_t& bytes);
+  /// Appends those patches, in as many nodes as they need. Leaves room for the write itself.
+  void add_keeping_ops(const types::CrdtType& type, types::State& state, types::KeepingOps keeping,
+                       size_t write_bytes);
+  /// True if the open node's `seen` covers every write that is applied here.
+  bool names_all_writes() const;
+  /// Tells whether replicas take the open node, as it is now, to have seen a write.
+  using SeenTest = std::function<bool(const types::OpId&)>;
+  SeenTest seen_test(const types::CrdtType& type) const;
+  /// Puts the lists of `writes` into the open node's `seen`, in place of older entries. Lists with
+  /// more of the writes come first. Returns false if one found no room.
+  bool name_lists(const std::vector<types::OpId>& writes, const SeenTest& is_seen);
+
   void open_node();
   OpenNode next_data_node(const list::ListName& name, const list::ListId& id) const;
   list::Node next_node(const list::ListName& name, const list::ListId& id) const;

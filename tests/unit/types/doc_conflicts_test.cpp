@@ -1,9 +1,12 @@
 #include "types/doc_conflicts.h"
 
+#include <random>
+
 #include "base/limits.h"
 #include "channel.h"
 #include "types/conflict_tracker.h"
 #include "types/doc.h"
+#include "types/replaced_values.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
@@ -59,6 +62,11 @@ struct Devices {
   }
   Placed patch(int device, const char* value) {
     return write(device, types::doc_patch_op("d", cbor(value), 1 << 16));
+  }
+  /// Returns the patches that `ops` need in a node that names no other list.
+  types::KeepingOps keeping_ops(const std::vector<Bytes>& ops) const {
+    return *types::keep_replaced_values(channel.state, channel.source, context, ops,
+                                        [](const types::OpId&) { return false; });
   }
   void meet() { seen_by[1] = seen_by[2] = seen_by[3] = all; }
 
@@ -287,4 +295,73 @@ TEST_CASE_FIXTURE(Devices, "conflicts: resolving keeps the winner or restores th
   other.resolve(true);
   CHECK(other.value() == lost);
   CHECK(other.conflicts() == "");
+}
+
+TEST_CASE("conflicts: keeping patches end the same values as a version vector that names them") {
+  const std::array values = {R"({})",
+                             R"({"status":"paid"})",
+                             R"({"status":"late","note":"a"})",
+                             R"({"status":null})",
+                             R"({"note":"b"})",
+                             R"({"lines":"none"})",
+                             R"({"lines":{}})",
+                             R"({"lines":{"a":null}})",
+                             R"({"lines":{"a":{"n":"2"},"b":{"n":"1"}}})"};
+  size_t patches = 0, with_conflicts = 0;
+  for (unsigned seed = 0; seed < 1'000; ++seed) {
+    CAPTURE(seed);
+    std::mt19937 random(seed);
+    Devices named, unnamed;
+    const auto any_ops = [&] {
+      const Bytes value = cbor(values[random() % values.size()]);
+      const auto kind = random() % 8;
+      const Bytes op = kind == 0   ? types::doc_del_op("d")
+                       : kind == 1 ? types::doc_put_op("d", value, {})
+                                   : types::doc_patch_op("d", value);
+      return *types::doc_ops_upon(named.channel.state, {op}, 0);
+    };
+    for (auto left = random() % 6; left > 0; --left) {
+      const std::vector<Bytes> ops = any_ops();
+      const auto device = static_cast<int>(1 + random() % 3);
+      const bool meets = random() % 3 == 0;
+      for (Devices* devices : {&named, &unnamed}) {
+        if (meets) devices->meet();
+        devices->write(device, ops);
+      }
+    }
+    const std::vector<Bytes> ops = any_ops();
+    named.seen_by[4] = named.all;
+    named.write(4, ops);
+    auto [all, inseparable] = unnamed.keeping_ops(ops);
+    patches += all.size() + inseparable.size();
+    for (const auto& more : {inseparable, ops}) all.insert(all.end(), more.begin(), more.end());
+    unnamed.write(4, all);
+    CHECK(unnamed.value() == named.value());
+    CHECK(unnamed.conflicts() == named.conflicts());
+    with_conflicts += !named.conflicts().empty();
+  }
+  CHECK(patches > 500);
+  CHECK(with_conflicts > 50);
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: which keeping patches a write needs") {
+  const auto count = [this](const Bytes& op) {
+    const types::KeepingOps ops = keeping_ops({op});
+    return std::pair<int, int>(ops.separable.size(), ops.inseparable.size());
+  };
+  CHECK(count(types::doc_patch_op("d", cbor(R"({"note":1})"))) == std::pair(0, 0));
+  CHECK(count(types::doc_put_op("d", cbor(R"({"status":"open"})"), {})) == std::pair(1, 0));
+  CHECK(count(types::doc_del_op("d")) == std::pair(2, 0));
+  SUBCASE("one for a deleted document must share the write's node") {
+    patch(2, R"({"status":"paid"})");
+    write(1, types::doc_del_op("d"));
+    CHECK(count(types::doc_del_op("d")) == std::pair(0, 1));
+  }
+  SUBCASE("a document with too many values gets none") {
+    for (size_t field = 2; field < types::kKeptValuesMax; ++field)
+      patch(1, ("{\"" + std::to_string(field) + "\":1}").c_str());
+    CHECK(count(types::doc_del_op("d")) == std::pair<int, int>(types::kKeptValuesMax, 0));
+    patch(1, R"({"last":1})");
+    CHECK(count(types::doc_del_op("d")) == std::pair(0, 0));
+  }
 }
