@@ -18,6 +18,8 @@ struct Member {
   std::string role;
   uint64_t since_ms = 0;
   std::string version = {};  ///< The member's daemon version; empty if unknown.
+  uint64_t active_ms = 0;    ///< See channel/member_activity.h for both.
+  bool is_silent = false;
 };
 
 /// A grant or revocation by an admin.
@@ -91,6 +93,9 @@ struct LateWrites {
   uint64_t seen_ms = 0;    ///< When the last one arrived.
 };
 
+/// The lists that a ChannelInfo describes. A fleet has tens of thousands.
+enum class ShownLists : uint8_t { all, cut_off };
+
 struct ListInfo {
   std::string list;    ///< The list's ID, in hex.
   std::string writer;  ///< did:key
@@ -128,6 +133,7 @@ struct ChannelInfo {
   ChannelRef channel;
   std::vector<ListInfo> lists;
   std::vector<PeerInfo> peers;
+  std::vector<std::string> silent;  ///< See channel/member_activity.h.
   uint64_t epoch = 0;
   uint64_t nodes = 0;  ///< Applied nodes in all lists, counted at the same time as `missing`.
   bool carries = true;
