@@ -274,17 +274,17 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
   world.turn.reply(std::move(done), only_here);
 }
 
-ChannelInfo Engine::Impl::info_of(const Channel& channel) const {
-  ChannelInfo info = channel.info();
+ChannelInfo Engine::Impl::info_of(const Channel& channel, ShownLists lists) const {
+  ChannelInfo info = channel.info(lists);
   scheduler.add_to(info);
   return info;
 }
 
-void Engine::info(const std::string& name, Done<ChannelInfo> done) {
-  if (impl_->queues(&Engine::info, name, done)) return;
+void Engine::info(const std::string& name, Done<ChannelInfo> done, ShownLists shown) {
+  if (impl_->queues(&Engine::info, name, done, shown)) return;
   Channel* channel = impl_->channels.find(name);
   if (!channel) return impl_->refuse(done, no_channel(name));
-  impl_->world.turn.reply(std::move(done), impl_->info_of(*channel));
+  impl_->world.turn.reply(std::move(done), impl_->info_of(*channel, shown));
 }
 
 Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Type& type) {
@@ -384,10 +384,10 @@ std::unique_ptr<types::NodeSource> Engine::source(const ChannelRef& ref,
 
 void Engine::health(Done<Health> done) { impl_->health.check_all(std::move(done)); }
 
-std::optional<ChannelFacts> Engine::inspect(const std::string& name) {
+std::optional<ChannelFacts> Engine::inspect(const std::string& name, ShownLists shown) {
   Channel* channel = impl_->channels.find(name);
   if (!channel) return std::nullopt;
-  ChannelFacts facts{impl_->info_of(*channel), channel->members(),
+  ChannelFacts facts{impl_->info_of(*channel, shown), channel->members(),
                      impl_->talks.ask_if_silent(*channel)};
   RaftChannel* const raft = as_raft(channel);
   if (!raft || raft->quarantine()) return facts;

@@ -113,7 +113,7 @@ class Engine {
   /// at all. Then this store is to be opened as `next`; until then it may be done again.
   void hand_over(const access::PublicKey& next, Done<bool> done);
   void members(const std::string& channel, Done<Members> done);
-  void info(const std::string& channel, Done<ChannelInfo> done);
+  void info(const std::string& channel, Done<ChannelInfo> done, ShownLists shown = ShownLists::all);
   /// `ops`: strict DAG-CBOR each, made by the functions in types/; all of them go into one node.
   /// `request`: exactly-once id, or empty. `admit` stands in the place of the type's own admission
   /// of a write of one operation. `owner`: it holds the place of the first one
@@ -162,7 +162,8 @@ class Engine {
   void health(Done<Health> done);
   /// Asks silent peers to respond. Returns nothing if the channel was left. Unlike `info`, it also
   /// works while commits fail.
-  std::optional<ChannelFacts> inspect(const std::string& channel);
+  std::optional<ChannelFacts> inspect(const std::string& channel,
+                                      ShownLists shown = ShownLists::all);
   /// Those with an order of their own, by name.
   void partitions(const std::string& channel, const std::string& after, size_t limit,
                   Done<std::vector<PartitionStatus>> done);

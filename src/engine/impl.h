@@ -112,7 +112,7 @@ struct Engine::Impl {
   void reload_as_raft(Channel& channel);
   void fetch_manifests();
   void fetch_manifest(Channel& channel);  ///< Unless it is on its way.
-  ChannelInfo info_of(const Channel& channel) const;
+  ChannelInfo info_of(const Channel& channel, ShownLists lists) const;
   /// A channel that may be written to, or whose members may be changed, here, now.
   Result<Channel*> writable(const std::string& name, const types::Type& type);
   Result<Channel*> governed(const std::string& name);

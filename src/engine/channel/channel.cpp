@@ -7,6 +7,7 @@
 #include "access/excerpt.h"
 #include "base/limits.h"
 #include "base/mutant.h"
+#include "engine/channel/member_activity.h"
 #include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
@@ -121,9 +122,11 @@ std::vector<Member> Channel::members() const {
   std::vector<Member> out;
   if (!core_.membership) return out;
   const auto& peers = core_.talk.replicator().peers();
+  const auto activity = member_activity(core_);
   for (const access::Member& member : core_.membership->members()) {
+    const MemberActivity& its = activity.at(member.id);
     out.push_back({access::did_from(member.id), std::string(access::role_name(member.role)),
-                   member.since_ms});
+                   member.since_ms, "", its.active_ms, its.is_silent});
     if (member.id == core_.world.me.key())
       out.back().version = sync::kThisRelease.text();
     else if (const auto peer = peers.find(member.id); peer != peers.end())
@@ -156,7 +159,7 @@ bool Channel::has_new_forms() const {
   });
 }
 
-ChannelInfo Channel::info() const {
+ChannelInfo Channel::info(ShownLists shown) const {
   ChannelInfo out;
   out.channel = core_.view;
   out.ticket_expires_ms = ticket_expires_ms();
@@ -170,6 +173,7 @@ ChannelInfo Channel::info() const {
       const char* cut = r.cut ? "fork" : state.revoked ? "revoked" : "";
       if (r.name.control != control || (count == 0 && !*cut)) continue;
       out.nodes += count;
+      if (shown == ShownLists::cut_off && !*cut) continue;
       ipld::Cid head = count ? r.head : core_.record.cid;
       // The node itself may have been erased.
       if (count && count != r.held.number)
@@ -191,6 +195,7 @@ ChannelInfo Channel::info() const {
                            core_.reach.lane.reaches(key, core_.record.cid)});
   if (core_.membership) {
     out.epoch = core_.membership->generation();
+    out.silent = silent_members(core_);
     const access::KeepOp kept = core_.membership->kept();
     out.kept = {kept.history_ms, kept.keep_ms ? std::optional(kept.keep_ms) : std::nullopt};
     if (kept.forgets() && core_.rules().drops_tombstones)

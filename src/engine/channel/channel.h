@@ -134,7 +134,7 @@ class Channel {
   std::optional<uint64_t> retention_ms() const;
   /// The number of data nodes that no other replica has reported holding.
   virtual uint64_t only_here() const;
-  ChannelInfo info() const;
+  ChannelInfo info(ShownLists shown) const;
   std::vector<Member> members() const;  ///< Empty without the manifest.
   /// Returns the members that may not support retention. Requires the manifest.
   UnreadyMembers unready() const;
