@@ -36,7 +36,7 @@ QUICK = live("""
     http http_headers keep kv_cache last_copy limits lock long_work manual many_lists members mirror_model_quick mirror_quick names networks node
     own_schema owned page_quick past paths query query_random raft raft_snapshot raft_wait released released_programs repair restore
     retention rpc sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_scripts sql_shell sql_split sql_timeouts sqlite_oracle start streams sync
-    sync_state go_client tables tables_import typed voters waiting
+    silent_members sync_state go_client tables tables_import typed voters waiting
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).
 DEEP = live("conversions mirror_patch mirror_restore node_adapters older_sql own_schema_tools upgrade") | {

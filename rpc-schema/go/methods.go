@@ -867,6 +867,9 @@ type ChannelInfoParams struct {
 	// Wait for the end of a large change that is in progress. With false, the counts may include a
 	// part of it.
 	Wait *bool `json:"wait,omitzero"`
+	// With false, `lists` has only the lists that a fork or a revocation has cut off. That is much
+	// faster in a channel with many writers.
+	AllLists *bool `json:"all_lists,omitzero"`
 }
 
 type ChannelInviteParams struct {
@@ -907,6 +910,8 @@ type ChannelMembersParams struct {
 	Channel string `json:"channel"`
 	// Also list all admin actions and open tickets.
 	History bool `json:"history,omitzero"`
+	// List only the members that have gone silent.
+	Silent bool `json:"silent,omitzero"`
 }
 
 type ChannelPurgeParams struct {
@@ -2204,6 +2209,9 @@ type ChannelInfoResult struct {
 	// `tombstone_ms`). They apply on every replica, and may have brought deleted data back. `writer`
 	// and `seen_ms` are the writer and the arrival time of the last one.
 	Late *ChannelInfoResultLate `json:"late,omitzero"`
+	// The members that have gone silent (see channel.members), the most recently active one first.
+	// Absent if there are none.
+	Silent []string `json:"silent,omitzero"`
 	// Members that run older daemons (see channel.set). Present only if retention is set and there are
 	// any.
 	Older []string `json:"older,omitzero"`
@@ -2347,6 +2355,11 @@ type Member struct {
 	SinceMs int64  `json:"since_ms"`
 	// The version of the member's daemon. Absent if it has sent no message since this daemon started.
 	Version string `json:"version,omitzero"`
+	// The time of the member's newest write that has arrived here, or of its last message since this
+	// daemon started, whichever is later. Absent if there is neither.
+	ActiveMs *int64 `json:"active_ms,omitzero"`
+	// Present only if the member has gone silent.
+	Silent bool `json:"silent,omitzero"`
 }
 
 type ChannelMembersResultHistory struct {

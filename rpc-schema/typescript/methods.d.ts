@@ -108,6 +108,7 @@ export interface ChannelInfoResult {
   features?: Array<string>;
   only_admin?: boolean;
   late?: ChannelInfoResultLate;
+  silent?: Array<string>;
   older?: Array<string>;
   not_for_older?: boolean;
   damaged?: string;
@@ -203,6 +204,8 @@ export interface Member {
   role: string;
   since_ms: number;
   version?: string;
+  active_ms?: number;
+  silent?: boolean;
 }
 
 export interface ChannelMembersResultHistory {
@@ -1282,7 +1285,7 @@ export interface Methods<Long = bigint> {
     /** Import a channel from a CAR file. */
     import(from_: string, more?: { name?: string }): Promise<ChannelImportResult>;
     /** Show a channel's details, lists and peers. */
-    info(channel: string, more?: { wait?: boolean }): Promise<ChannelInfoResult>;
+    info(channel: string, more?: { wait?: boolean; all_lists?: boolean }): Promise<ChannelInfoResult>;
     /** Create an invitation to a channel. */
     invite(channel: string, role: string, more?: { ttl_ms?: number; once?: boolean }): Promise<ChannelInviteResult>;
     /** Join a channel by invitation, ticket or address. */
@@ -1292,7 +1295,7 @@ export interface Methods<Long = bigint> {
     /** List the channels on this replica. */
     list(): Promise<ChannelListResult>;
     /** List a channel's members and their roles. */
-    members(channel: string, more?: { history?: boolean }): Promise<ChannelMembersResult>;
+    members(channel: string, more?: { history?: boolean; silent?: boolean }): Promise<ChannelMembersResult>;
     /** Erase a channel's overwritten, deleted and expired values now. */
     purge(channel: string, more?: { timeout_ms?: number }): Promise<ChannelPurgeResult>;
     /** Rotate a channel's encryption key. */

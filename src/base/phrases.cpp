@@ -1,11 +1,22 @@
 #include "base/phrases.h"
 
 #include <fmt/chrono.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <span>
 
 namespace ptwop {
 
 std::string counted(uint64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : noun.ends_with("ch") ? "es" : "s");
+}
+
+std::string first_names(const std::vector<std::string>& names) {
+  constexpr size_t kNamedMax = 3;
+  const auto named = std::span(names).first(std::min(names.size(), kNamedMax));
+  const size_t more = names.size() - named.size();
+  return fmt::format("{}{}", fmt::join(named, ", "), more ? fmt::format(" and {} more", more) : "");
 }
 
 std::string rough_duration(uint64_t ms) {

@@ -3,11 +3,14 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace ptwop {
 
 /// "1 node", "2 nodes"
 std::string counted(uint64_t count, std::string_view noun);
+/// "a, b, c and 2 more"
+std::string first_names(const std::vector<std::string>& names);
 /// "40 s", "3 min", "2 h", "5 days"
 std::string rough_duration(uint64_t ms);
 /// "0 KiB", "900 KiB", "12 MiB"

@@ -55,7 +55,7 @@ int connected(const Options& options, Output& out) {
 }
 
 int print_status(Connection& connection, const Options& options, Output& out) {
-  auto overview = read_overview(connection);
+  auto overview = read_overview(connection, options.json);
   if (!overview) {
     complain(overview.error().message);
     if (overview.error().code != Code::not_permitted) return kUnreachable;
@@ -63,7 +63,11 @@ int print_status(Connection& connection, const Options& options, Output& out) {
     return error_row(Code::not_permitted).exit_code;
   }
   if (!options.json) {
-    NameBook(connection).label_result("system.health", overview->health);
+    NameBook names(connection);
+    names.label_result("system.health", overview->health);
+    for (json::Value& channel : overview->channels)
+      for (auto& [name, value] : channel.members)
+        if (name == "silent") names.label_result("channel.info", value);
     out.write(status_text(*overview, unix_now_ms(), out.columns()));
     return kDone;
   }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,15 +24,14 @@ class NameBook {
   /// Returns `text` with each identity that has a name written as `name (did:key:…)`.
   std::string label(std::string text) {
     for (size_t at = 0; (at = text.find(kDidStart, at)) != std::string::npos;) {
-      const auto named = std::ranges::find_if(names().items, [&](const json::Value& entry) {
-        return std::string_view(text).substr(at).starts_with(member_text(entry, "did"));
-      });
-      if (named == names().items.end()) {
+      const std::string_view rest = std::string_view(text).substr(at);
+      const auto after = names().upper_bound(rest);
+      if (after == names().begin() || !rest.starts_with(std::prev(after)->first)) {
         at += kDidStart.size();
         continue;
       }
-      const std::string_view did = member_text(*named, "did");
-      const std::string labelled = fmt::format("{} ({})", member_text(*named, "name"), did);
+      const auto& [did, name] = *std::prev(after);
+      const std::string labelled = fmt::format("{} ({})", name, did);
       text.replace(at, did.size(), labelled);
       at += labelled.size();
     }
@@ -53,8 +53,8 @@ class NameBook {
       std::string& text = param.value.text;
       if (text.starts_with(kDidStart) || !Schemas::get().is_identity(call.method, param.name))
         continue;
-      for (const json::Value& entry : names().items)
-        if (member_text(entry, "name") == text) text = member_text(entry, "did");
+      for (const auto& [did, name] : names())
+        if (name == text) text = did;
     }
   }
 
@@ -70,16 +70,18 @@ class NameBook {
            (name == "id" && method.starts_with("doc."));
   }
 
-  const json::Value& names() {
-    if (!names_) {
-      const auto answer = connection_.call("member.names", object_value());
-      names_ = answer && answer->ok ? member(answer->body, "names") : json::Value();
-    }
+  using Names = std::map<std::string, std::string, std::less<>>;  ///< By identity.
+  const Names& names() {
+    if (names_) return *names_;
+    names_.emplace();
+    if (const auto answer = connection_.call("member.names", object_value()); answer && answer->ok)
+      for (const json::Value& entry : member(answer->body, "names").items)
+        names_->emplace(member_text(entry, "did"), member_text(entry, "name"));
     return *names_;
   }
 
   Connection& connection_;
-  std::optional<json::Value> names_;
+  std::optional<Names> names_;
 };
 
 }  // namespace ptwop::ctl

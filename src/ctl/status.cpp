@@ -6,6 +6,7 @@
 #include <chrono>
 #include <tuple>
 
+#include "base/phrases.h"
 #include "ctl/help.h"
 #include "ctl/output.h"
 #include "ctl/render.h"
@@ -16,7 +17,7 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr size_t kRowsShown = 20;
+constexpr size_t kRowsShown = 20, kSilentChannelsShown = 3;
 
 std::string access_of(const json::Value& channel) {
   const bool read = member_true(channel, "readable"), write = member_true(channel, "writable");
@@ -114,12 +115,35 @@ std::string health_text(const json::Value& health, size_t columns) {
   return out + "Run ptwopctl doctor for the remedies.\n";
 }
 
-Result<json::Value> read_channel(Connection& connection, const json::Value& address) {
-  const json::Value at_once = object_value({{"channel", address}, {"wait", boolean_value(false)}});
-  PTWOP_TRY(json::Value info, result_or_null(connection, "channel.info", at_once));
-  if (info.is(json::Kind::object)) return info;
-  // An older daemon rejects `wait`.
-  return result_or_null(connection, "channel.info", object_value({{"channel", address}}));
+/// Names the first silent members of the first channels that have any.
+std::string silent_text(const std::vector<json::Value>& channels, size_t columns) {
+  std::string out;
+  size_t count = 0;
+  for (const json::Value& channel : channels) {
+    std::vector<std::string> silent;
+    for (const json::Value& id : member(channel, "silent").items) silent.push_back(clean(id.text));
+    if (silent.empty() || ++count > kSilentChannelsShown) continue;
+    const std::string name = clean(member_text(channel, "name"));
+    const std::string names =
+        fmt::format("{} of {}: {}", counted(silent.size(), "member"), name, first_names(silent));
+    out += fmt::format("Silent    {}\n          ptwopctl channel members {} silent=true\n",
+                       wrapped(names, columns, 10), shell_quoted(name));
+  }
+  if (count <= kSilentChannelsShown) return out;
+  return out + fmt::format("Silent    members of {} (run ptwopctl doctor)\n",
+                           counted(count - kSilentChannelsShown, "more channel"));
+}
+
+Result<json::Value> read_channel(Connection& connection, const json::Value& address,
+                                 bool all_lists) {
+  json::Value params = object_value({{"channel", address},
+                                     {"wait", boolean_value(false)},
+                                     {"all_lists", boolean_value(all_lists)}});
+  // An older daemon rejects the later parameters.
+  for (;; params.members.pop_back()) {
+    PTWOP_TRY(json::Value info, result_or_null(connection, "channel.info", params));
+    if (info.is(json::Kind::object) || params.members.size() == 1) return info;
+  }
 }
 
 }  // namespace
@@ -138,7 +162,7 @@ int64_t unix_now_ms() {
       .count();
 }
 
-Result<Overview> read_overview(Connection& connection) {
+Result<Overview> read_overview(Connection& connection, bool all_lists) {
   Overview out;
   PTWOP_TRY(out.ready, result_or_null(connection, "system.ready"));
   PTWOP_TRY(out.info, result_or_null(connection, "system.info"));
@@ -153,7 +177,7 @@ Result<Overview> read_overview(Connection& connection) {
       break;
     }
     // By address: a name may be used again meanwhile.
-    PTWOP_TRY(json::Value info, read_channel(connection, member(channel, "address")));
+    PTWOP_TRY(json::Value info, read_channel(connection, member(channel, "address"), all_lists));
     out.channels.push_back(info.is(json::Kind::object) ? std::move(info) : channel);
   }
   return out;
@@ -197,6 +221,7 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
                        member_integer(one, "count"), clean(member_text(one, "channel")));
   out += sync_summary(overview.is_listed ? &overview.channels : nullptr, overview.channels_left,
                       columns);
+  out += silent_text(overview.channels, columns);
   if (overview.is_listed)
     out += fmt::format(
         "Pending   {} queued for Kubo, {} not received yet, {} waiting for dependencies{}\n\n",

@@ -21,8 +21,8 @@ inline constexpr size_t kChannelsShown = 1000;
 Result<json::Value> result_or_null(Connection& connection, std::string_view method,
                                    const json::Value& params = json::object_value());
 /// The error says that the daemon cannot be talked to. An answer that is an error leaves its part
-/// null.
-Result<Overview> read_overview(Connection& connection);
+/// null. `all_lists` is passed to channel.info.
+Result<Overview> read_overview(Connection& connection, bool all_lists);
 std::string status_text(const Overview& overview, int64_t now_ms, size_t columns);
 std::string status_json(const Overview& overview);
 /// Warns on standard error if the overview does not cover all channels.

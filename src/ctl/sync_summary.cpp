@@ -13,14 +13,7 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr size_t kSummaryIndent = 10, kSummaryNamesMax = 3;
-
-/// "a, b, c and 2 more"
-std::string first_names(std::vector<std::string> names) {
-  const size_t more = names.size() - std::min(names.size(), kSummaryNamesMax);
-  names.resize(names.size() - more);
-  return fmt::format("{}{}", fmt::join(names, ", "), more ? fmt::format(" and {} more", more) : "");
-}
+constexpr size_t kSummaryIndent = 10;
 
 std::string lag_summary(const std::vector<json::Value>& channels, size_t unread) {
   std::vector<std::string> behind, unknown, parts;

@@ -120,6 +120,7 @@ class ChannelInfoResult(TypedDict):
     features: NotRequired[List[str]]
     only_admin: NotRequired[bool]
     late: NotRequired[ChannelInfoResultLate]
+    silent: NotRequired[List[str]]
     older: NotRequired[List[str]]
     not_for_older: NotRequired[bool]
     damaged: NotRequired[str]
@@ -215,6 +216,8 @@ class Member(TypedDict):
     role: str
     since_ms: int
     version: NotRequired[str]
+    active_ms: NotRequired[int]
+    silent: NotRequired[bool]
 
 
 class ChannelMembersResultHistory(TypedDict):
@@ -1303,9 +1306,9 @@ class Channel:
         """Import a channel from a CAR file."""
         return cast("ChannelImportResult", self._call("channel.import", {"from": from_, "name": name}))
 
-    def info(self, channel: str, *, wait: bool | None = None) -> ChannelInfoResult:
+    def info(self, channel: str, *, wait: bool | None = None, all_lists: bool | None = None) -> ChannelInfoResult:
         """Show a channel's details, lists and peers."""
-        return cast("ChannelInfoResult", self._call("channel.info", {"channel": channel, "wait": wait}))
+        return cast("ChannelInfoResult", self._call("channel.info", {"channel": channel, "wait": wait, "all_lists": all_lists}))
 
     def invite(self, channel: str, role: str, *, ttl_ms: int | None = None, once: bool | None = None) -> ChannelInviteResult:
         """Create an invitation to a channel."""
@@ -1323,9 +1326,9 @@ class Channel:
         """List the channels on this replica."""
         return cast("ChannelListResult", self._call("channel.list", {}))
 
-    def members(self, channel: str, *, history: bool | None = None) -> ChannelMembersResult:
+    def members(self, channel: str, *, history: bool | None = None, silent: bool | None = None) -> ChannelMembersResult:
         """List a channel's members and their roles."""
-        return cast("ChannelMembersResult", self._call("channel.members", {"channel": channel, "history": history}))
+        return cast("ChannelMembersResult", self._call("channel.members", {"channel": channel, "history": history, "silent": silent}))
 
     def purge(self, channel: str, *, timeout_ms: int | None = None) -> ChannelPurgeResult:
         """Erase a channel's overwritten, deleted and expired values now."""
@@ -1841,9 +1844,9 @@ class AsyncChannel:
         """Import a channel from a CAR file."""
         return cast("ChannelImportResult", await self._call("channel.import", {"from": from_, "name": name}))
 
-    async def info(self, channel: str, *, wait: bool | None = None) -> ChannelInfoResult:
+    async def info(self, channel: str, *, wait: bool | None = None, all_lists: bool | None = None) -> ChannelInfoResult:
         """Show a channel's details, lists and peers."""
-        return cast("ChannelInfoResult", await self._call("channel.info", {"channel": channel, "wait": wait}))
+        return cast("ChannelInfoResult", await self._call("channel.info", {"channel": channel, "wait": wait, "all_lists": all_lists}))
 
     async def invite(self, channel: str, role: str, *, ttl_ms: int | None = None, once: bool | None = None) -> ChannelInviteResult:
         """Create an invitation to a channel."""
@@ -1861,9 +1864,9 @@ class AsyncChannel:
         """List the channels on this replica."""
         return cast("ChannelListResult", await self._call("channel.list", {}))
 
-    async def members(self, channel: str, *, history: bool | None = None) -> ChannelMembersResult:
+    async def members(self, channel: str, *, history: bool | None = None, silent: bool | None = None) -> ChannelMembersResult:
         """List a channel's members and their roles."""
-        return cast("ChannelMembersResult", await self._call("channel.members", {"channel": channel, "history": history}))
+        return cast("ChannelMembersResult", await self._call("channel.members", {"channel": channel, "history": history, "silent": silent}))
 
     async def purge(self, channel: str, *, timeout_ms: int | None = None) -> ChannelPurgeResult:
         """Erase a channel's overwritten, deleted and expired values now."""

@@ -3,7 +3,7 @@
 import {batches, plural, sentence} from "./format.js";
 import {who, withNames} from "./names.js";
 
-const AWAY_MS = 10_000, STREAMS_PER_CHANNEL = 4;
+const AWAY_MS = 10_000, STREAMS_PER_CHANNEL = 4, BEHIND_NAMED = 5;
 /** From worst to best. A finding may also be a "note", which does not affect the level. */
 const LEVELS = ["problem", "behind", "away", "checking", "local", "good"];
 const LABELS = {
@@ -23,7 +23,10 @@ export function fromHealth({message, advice, channel, verdict = "problem"}) {
     : message;
   if (channel && /^\d+ open conflict/.test(text))
     return {...finding(verdict, sentence(text), "Review them on the channel's Conflicts tab."), tab: "conflicts"};
-  return finding(verdict, sentence(withNames(text)), advice);
+  const named = sentence(withNames(text));
+  if (channel && /^\d+ members? silent/.test(text))
+    return {...finding(verdict, named, "The channel's Members tab lists them first."), tab: "members"};
+  return finding(verdict, named, advice);
 }
 
 /**
@@ -64,9 +67,12 @@ function* syncFindings(channel, others) {
   else if (channel.first_sync) yield finding("checking", "The first sync has not ended, so data may be missing.");
   else if (channel.sync !== "caught_up")
     yield finding("checking", "No other replica has confirmed that this one is up to date.");
+  const behind = others.filter(({level}) => level === "behind").length;
+  if (behind > BEHIND_NAMED)
+    yield {...finding("behind", `${plural(behind, "member")} have not confirmed the latest writes.`), tab: "members"};
   for (const {id, level, peer} of others) {
     if (level === "checking") yield finding("checking");
-    else if (level === "behind") {
+    else if (level === "behind" && behind <= BEHIND_NAMED) {
       yield finding("behind", `${who(id)} has not confirmed the latest writes.`,
         peer?.lane === "stream" ? "" : "Check that its daemon is running. If it is gone for good, revoke it.");
     } else if (level === "away") yield finding("away", `${who(id)} has no stream to this daemon.`);

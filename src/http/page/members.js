@@ -11,10 +11,13 @@ import {badge, card, copyable, failure, field, formDialog, input, rowButton, sel
 
 const STATES = {good: "Has all writes", behind: "Behind", away: "Disconnected", checking: "Checking"};
 const NAME_HINT = "Only this daemon knows the name. It applies to all channels, also in ptwopctl.";
-const HISTORY_SHOWN = 100;
+const HISTORY_SHOWN = 100, MEMBERS_SHOWN = 100;
 
 /** `level` is that of a member in findings.js. */
-export const memberBadge = (level) => (level ? badge(level, STATES[level]) : badge("note", "Only sends"));
+export function memberBadge(level, silent) {
+  if (silent) return badge("away", "Silent");
+  return level ? badge(level, STATES[level]) : badge("note", "Only sends");
+}
 
 function rename(did) {
   const name = input({id: "name", value: nameOf(did) ?? ""});
@@ -55,18 +58,23 @@ function cancel({address: channel}, id) {
   "Cancel the ticket", () => change("channel.revoke", {channel, id}), "danger");
 }
 
-function memberTable(channel, {members: all, history}) {
+/** `showAll` is the action that lifts the limit on rows, or null once it is lifted. */
+function memberTable(channel, {members: all, history}, showAll) {
   const columns = ["Member", "Role", "Status", "Last seen", "Since", ""];
-  const strangers = channel.peers.filter((peer) => !all.some(({id}) => id === peer.id)).length;
-  return [table("Members", columns, all.map(({id, role, since_ms: since}) => {
-    const other = channel.others.find((one) => one.id === id);
-    const seen = channel.peers.find((peer) => peer.id === id)?.last_seen_ms;
+  const ids = new Set(all.map(({id}) => id)), others = new Map(channel.others.map((one) => [one.id, one]));
+  const strangers = channel.peers.filter(({id}) => !ids.has(id)).length;
+  const shown = [...all.filter(({silent}) => silent).sort((a, b) => b.active_ms - a.active_ms),
+    ...all.filter(({silent}) => !silent)].slice(0, showAll ? MEMBERS_SHOWN : undefined);
+  const isManager = mayManage(channel);
+  return [table("Members", columns, shown.map(({id, role, since_ms: since, active_ms: active, silent}) => {
     const isSelf = whoExactly(id) !== who(id), isCreator = id === history[0]?.id;
-    return [h("b", {}, person(id, whoExactly)), role, other && memberBadge(other.level),
-      seen ? ago(seen) : !isSelf && "not seen yet", when(since),
-      [renameButton(id),
-        mayManage(channel) && !isCreator && rowButton("Revoke", id, () => revoke(channel, id))]];
+    return [h("b", {}, person(id, whoExactly)), role,
+      (silent || others.has(id)) && memberBadge(others.get(id)?.level, silent),
+      !isSelf && (active ? ago(active) : "not seen yet"), when(since),
+      [renameButton(id), isManager && !isCreator && rowButton("Revoke", id, () => revoke(channel, id))]];
   }), {stack: true}),
+  shown.length < all.length && h("p", {class: "padded"},
+    h("button", {"data-key": "all members", onclick: showAll}, `Show all ${plural(all.length, "member")}`)),
   strangers > 0 && h("p", {class: "hint padded"}, `Also seen: ${plural(strangers, "peer")} without a role.`)];
 }
 
@@ -83,20 +91,24 @@ const historyTable = (history) => table("Membership history", ["Time", "Member",
 
 export function members(channel, signal) {
   const list = h("div", {}), more = h("div", {class: "flow"});
-  let latest = channel;
-  onChannel(channel, signal, async (now) => {
+  let latest = channel, showAll = () => {
+    showAll = null;
+    show(latest);
+  };
+  async function show(now) {
     latest = now;
     try {
       const all = await call("channel.members", {channel: now.address, history: true}, signal);
       if (now !== latest) return;
-      update(list, memberTable(now, all));
+      update(list, memberTable(now, all, showAll));
       update(more, all.invitations?.length > 0 && card("Open tickets", null, ticketTable(now, all.invitations)),
         card("History", all.history.length > HISTORY_SHOWN && `The last ${HISTORY_SHOWN} changes`,
           historyTable(all.history)));
     } catch (error) {
       if (!signal.aborted) update(list, failure(error));
     }
-  });
+  }
+  onChannel(channel, signal, show);
   return [card("Members", mayManage(channel) && [
     h("button", {onclick: () => grant(latest)}, "Grant a role"),
     h("button", {class: "main", onclick: () => invite(latest)}, icon("plus"), "Invite a member"),

@@ -7,6 +7,8 @@ import {poll} from "./poll.js";
 const FACTS_MS = 2000, CHECK_MS = 3000, CONFIRM_MS = 2500, OVERDUE_MS = 10_000;
 const SAMPLES_MS = 180_000;
 const NO_CHANNEL = 101;
+/** Each member that is asked gets one token per list. This many take 2 MB, half of a request's limit. */
+const TOKENS_MAX = 50_000;
 
 const listeners = new Set();
 let known, latest, refreshFacts;
@@ -25,7 +27,7 @@ async function readFacts(state, signal) {
     [["channel.list"], ["system.info"], ["system.stats"], ["member.names"]], signal);
   if (list instanceof Refused) throw list;
   const infos = await callAll(list.channels.map(({address: channel}) =>
-    ["channel.info", {channel, wait: false}]), signal);
+    ["channel.info", {channel, wait: false, all_lists: false}]), signal);
   // Any other request would wait for the end of a channel's open job.
   const idle = list.channels.filter((_, i) => !infos[i].job_open).map(({address}) => address);
   const outcomes = await callAll(idle.map((channel) => ["channel.members", {channel}]), signal);
@@ -59,16 +61,22 @@ async function confirm(state, signal) {
     .filter(({id, role}) => id !== state.system?.identity && role !== "send");
   const channels = state.channels.filter((channel) => asked(channel).length && !channel.job_open);
   const positions = await callAll(channels.map(positionCall), signal);
-  const due = channels.flatMap((channel, i) => asked(channel).map(({id}) => {
-    const key = `${channel.address} ${id}`;
-    return {key, last: state.confirmations.get(key), channel, id, at: result(positions[i])?.at};
-  })).filter(({last, at}) => !last?.confirmed || last.at !== String(at))
+  const due = channels.flatMap((channel, i) => {
+    const at = result(positions[i])?.at, position = String(at);
+    return asked(channel).map(({id}) => {
+      const key = `${channel.address} ${id}`;
+      return {key, last: state.confirmations.get(key), channel, id, at, position};
+    });
+  }).filter(({last, position}) => !last?.confirmed || last.position !== position)
     .sort((a, b) => (a.last?.time ?? 0) - (b.last?.time ?? 0));
-  due.splice(BATCH_MAX).forEach(({key, last}) => last?.confirmed && state.confirmations.delete(key));
+  let tokens = 0;
+  const fitting = due.filter(({at}) => (tokens += Array.isArray(at) ? at.length : 1) <= TOKENS_MAX).length;
+  due.splice(Math.max(1, Math.min(fitting, BATCH_MAX)))
+    .forEach(({key, last}) => last?.confirmed && state.confirmations.delete(key));
   const outcomes = await callAll(due.map(({channel, id, at}) =>
     ["channel.wait", {channel: channel.address, at, peer: id, timeout_ms: CONFIRM_MS}]), signal);
-  due.forEach(({key, at}, i) => state.confirmations.set(key,
-    {at: String(at), confirmed: !!result(outcomes[i]), time: Date.now()}));
+  due.forEach(({key, position}, i) => state.confirmations.set(key,
+    {position, confirmed: !!result(outcomes[i]), time: Date.now()}));
 }
 
 /** Starts monitoring, until `signal` aborts. Resolves after the first attempt to read the facts. */

@@ -13,6 +13,8 @@ import {allFindings, findingList} from "./problems.js";
 import {channelUrl} from "./routes.js";
 import {badge, card, empty, table} from "./widgets.js";
 
+const PEERS_SHOWN = 50;
+
 /** Returns the headline and the sentence below it. */
 function verdict({level, channels, system}, findings) {
   const count = (its) => channels.filter((channel) => channel.level === its).length;
@@ -61,20 +63,28 @@ function channelTable(channels) {
 
 function peerTable(channels) {
   const peers = new Map();
-  for (const member of channels.flatMap((channel) => channel.others))
-    peers.set(member.id, [...peers.get(member.id) ?? [], member]);
+  for (const member of channels.flatMap((channel) => channel.others)) {
+    if (!peers.has(member.id)) peers.set(member.id, {id: member.id, roles: [], seen: 0, silent: true});
+    const peer = peers.get(member.id);
+    peer.roles.push(member);
+    peer.seen = Math.max(peer.seen, member.active_ms ?? 0);
+    peer.silent &&= !!member.silent;
+  }
   if (!peers.size) return empty("No other members yet. Invite one on a channel's Members tab.");
   const columns = ["Peer", "Status", "Connection", "Last seen", {title: "Channels", number: true}, ""];
-  return table("Peers", columns, [...peers].map(([id, roles]) => {
+  const shown = [...peers.values()].sort((a, b) => b.silent - a.silent || (a.silent ? b.seen - a.seen : 0))
+    .slice(0, PEERS_SHOWN);
+  return [table("Peers", columns, shown.map(({id, roles, seen, silent}) => {
     const count = (level) => roles.filter((one) => one.level === level).length;
-    const seen = Math.max(0, ...roles.map((one) => one.peer?.last_seen_ms ?? 0));
     const stream = roles.some((one) => one.peer?.lane === "stream");
     return [h("b", {}, person(id)),
-      count("behind") ? badge("behind", `Behind in ${plural(count("behind"), "channel")}`)
-        : memberBadge(["away", "checking", "good"].find(count)),
+      count("behind") && !silent ? badge("behind", `Behind in ${plural(count("behind"), "channel")}`)
+        : memberBadge(["away", "checking", "good"].find(count), silent),
       stream ? "direct stream" : h("span", {class: "dim"}, "no stream"),
       seen ? ago(seen) : "not seen yet", number(roles.length), renameButton(id)];
-  }), {stack: true});
+  }), {stack: true}),
+  peers.size > PEERS_SHOWN && h("p", {class: "hint padded"},
+    `And ${number(peers.size - PEERS_SHOWN)} more. A channel's Members tab lists all of its members.`)];
 }
 
 export function overview(signal) {

@@ -1,9 +1,7 @@
 // The rules for a channel's access, peers and lists.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
-#include <map>
 
 #include "base/phrases.h"
 #include "engine/services/missing_keys.h"
@@ -16,9 +14,6 @@ using engine::ChannelFacts;
 using engine::ChannelInfo;
 
 constexpr uint64_t kResponseMs = 4'000;
-/// In a quiet channel, a member that is online still sends a message about once a day.
-constexpr uint64_t kMemberSilentMs = uint64_t{3} * 86'400'000;
-constexpr size_t kSilentNamedMax = 3;
 
 /// Uses the address, because the channel may have another name on the admin's daemon.
 std::string grant_advice(const Facts& facts, const ChannelInfo& info, std::string_view role) {
@@ -117,30 +112,20 @@ void check_access(const Facts& facts, const ChannelFacts& channel, const Report&
                  advice);
 }
 
-void check_silent_members(const Facts& facts, const ChannelFacts& channel, const Report& report) {
-  if (facts.uptime_ms <= kMemberSilentMs) return;
-  std::map<std::string_view, uint64_t> seen_ms;
-  for (const engine::PeerInfo& peer : channel.info.peers) seen_ms[peer.id] = peer.last_seen_ms;
-  std::vector<std::string_view> silent;
-  for (const engine::Member& member : channel.members)
-    if (member.id != facts.identity &&
-        std::max(seen_ms[member.id], member.since_ms) + kMemberSilentMs < facts.now_ms)
-      silent.emplace_back(member.id);
-  if (silent.empty()) return;
-  const size_t named = std::min(silent.size(), kSilentNamedMax), more = silent.size() - named;
-  silent.resize(named);
-  report.note(fmt::format("silent for more than three days: {}{}", fmt::join(silent, ", "),
-                          more ? fmt::format(" and {} more", more) : ""),
-              fmt::format("Run ptwopctl doctor on those machines. If one is gone for good: "
-                          "ptwopctl channel revoke {} DID",
+void check_silent_members(const ChannelInfo& info, const Report& report) {
+  if (info.silent.empty()) return;
+  report.note(fmt::format("{} silent for more than three days: {}",
+                          counted(info.silent.size(), "member"), first_names(info.silent)),
+              fmt::format("To list all, run: ptwopctl channel members {0} silent=true. Run "
+                          "ptwopctl doctor on those machines. If one is gone for good: ptwopctl "
+                          "channel revoke {0} DID",
                           shell_quoted(report.channel)));
 }
 
 void check_peers(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  if (!channel.info.peers.empty() && !channel.silence) return;
   const std::string advice = connection_advice(facts, *channel.info.channel);
-  if (!channel.info.peers.empty() && !channel.silence)
-    check_silent_members(facts, channel, report);
-  else if (channel.members.size() == 1 && channel.members[0].id == facts.identity)
+  if (channel.members.size() == 1 && channel.members[0].id == facts.identity)
     report.note("the channel has no other members yet",
                 fmt::format("ptwopctl channel invite {} ROLE; then on the other machine: ptwopctl "
                             "channel join INVITATION",
@@ -249,6 +234,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   if (out.size() == before && std::ranges::count(facts.engine.problems, report.channel,
                                                  &engine::HealthProblem::channel) == 0)
     report.ok("");
+  check_silent_members(info, {out, "peers", report.channel});
   if (const uint64_t open = info.channel->conflicts())
     report.note(
         fmt::format("{} open conflict{}: a write has lost to a concurrent one{}", open,

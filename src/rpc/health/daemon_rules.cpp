@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 #include <algorithm>
+#include <set>
 
 #include "base/limits.h"
 #include "base/phrases.h"
@@ -28,10 +29,10 @@ struct Skew {
 std::optional<Skew> largest_skew(const Facts& facts) {
   std::optional<Skew> worst;
   for (const engine::ChannelFacts& channel : facts.channels) {
+    std::set<std::string_view> members;
+    for (const engine::Member& member : channel.members) members.insert(member.id);
     for (const engine::PeerInfo& peer : channel.info.peers) {
-      if (peer.last_seen_ms + kReadingMs < facts.now_ms ||
-          std::ranges::count(channel.members, peer.id, &engine::Member::id) == 0)
-        continue;
+      if (peer.last_seen_ms + kReadingMs < facts.now_ms || !members.contains(peer.id)) continue;
       const auto lead = static_cast<uint64_t>(peer.clock_lead_ms);
       const bool is_ahead = peer.clock_lead_ms > 0;
       worst = std::max(worst, {Skew{is_ahead ? lead : -lead, is_ahead, peer.id}});

@@ -92,6 +92,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
     w.object_of("id", peer.id, "last_seen_ms", peer.last_seen_ms, "clock_lead_ms",
                 peer.clock_lead_ms, "lane", peer.stream ? "stream" : "pubsub");
   w.end_array().key("epoch").number(info.epoch);
+  if (!info.silent.empty()) w.members("silent", info.silent);
   render_sync(w, info);
   if (info.missing > 0) w.key("missing_for_ms").number(info.missing_for_ms);
   if (!info.carries) w.key("carry").boolean(false);
@@ -163,11 +164,15 @@ Result<void> check_keeping(const engine::Retention& kept, const types::Type& typ
   return {};
 }
 
-void render_members(bool history, json::Writer& w, const engine::Members& members) {
+void render_members(bool history, bool only_silent, json::Writer& w,
+                    const engine::Members& members) {
   w.key("members").array();
   for (const engine::Member& member : members.now) {
+    if (only_silent && !member.is_silent) continue;
     w.object().members("id", member.id, "role", member.role, "since_ms", member.since_ms);
     if (!member.version.empty()) w.key("version").string(member.version);
+    if (member.active_ms) w.members("active_ms", member.active_ms);
+    if (member.is_silent) w.members("silent", true);
     w.end_object();
   }
   w.end_array();
@@ -245,7 +250,8 @@ Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
         if (!aside.empty()) w.members("set_aside", aside);
       };
       call.backend.submit([call, render](Engine& now) {
-        now.info(call.channel, call.later.done<engine::ChannelInfo>(render));
+        now.info(call.channel, call.later.done<engine::ChannelInfo>(render),
+                 engine::ShownLists::cut_off);
       });
     });
   };
@@ -292,9 +298,12 @@ Result<void> channel_list(Request& request, const ChannelListParams&) {
 }
 
 Result<void> channel_info(Request& request, const ChannelInfoParams& params) {
-  return with_channel(request, [wait = params.wait](Engine& engine, const ChannelCall& call) {
-    if (wait) return engine.info(call.channel, call.later.done<engine::ChannelInfo>(render_info));
-    const auto facts = engine.inspect(call.channel);
+  const auto shown = params.all_lists ? engine::ShownLists::all : engine::ShownLists::cut_off;
+  return with_channel(request, [wait = params.wait, shown](Engine& engine,
+                                                           const ChannelCall& call) {
+    if (wait)
+      return engine.info(call.channel, call.later.done<engine::ChannelInfo>(render_info), shown);
+    const auto facts = engine.inspect(call.channel, shown);
     if (!facts) return call.later.fail(no_channel(call.channel));
     call.later.respond([&](json::Writer& w) { render_info(w, facts->info); });
   });
@@ -380,7 +389,7 @@ Result<void> channel_settle(Request& request, const ChannelSettleParams& params)
 }
 
 Result<void> channel_members(Request& request, const ChannelMembersParams& params) {
-  const auto render = std::bind_front(render_members, params.history);
+  const auto render = std::bind_front(render_members, params.history, params.silent);
   return with_channel(request, [render](Engine& engine, const ChannelCall& call) {
     engine.members(call.channel, call.later.done<engine::Members>(render));
   });

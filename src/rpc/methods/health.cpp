@@ -178,7 +178,8 @@ class Examination : public std::enable_shared_from_this<Examination> {
   void inspect(engine::Engine& engine) {
     const auto self = shared_from_this();
     for (size_t i = 0; i < kChannelsPerTurn && !uninspected_.empty(); ++i)
-      if (auto channel = engine.inspect(uninspected_.extract(uninspected_.begin()).key()))
+      if (auto channel = engine.inspect(uninspected_.extract(uninspected_.begin()).key(),
+                                        engine::ShownLists::cut_off))
         facts_.channels.push_back(std::move(*channel));
     if (!uninspected_.empty())
       return backend_.submit([self](engine::Engine& next) { self->inspect(next); });

@@ -171,14 +171,15 @@ Result<void> Deriver::settle(tables::View view) {
     self->ports_.run([self, stored] { self->end_upkeep(stored); });
   };
   ports_.submit([self = shared_from_this(), commit, on_stored](engine::Engine& engine) {
-    engine.info(self->channel_->address, [=](const Result<engine::ChannelInfo>& info) {
+    const auto store = [=](const Result<engine::ChannelInfo>& info) {
       if (!commit->ops.empty() && info && info->missing > 0 &&
           info->missing_for_ms < kUpkeepPatienceMs)
         return on_stored(fail(Code::overloaded, "nodes are missing"));
       self->ports_.submit([=](engine::Engine& again) {
         again.commit_rows(self->channel_, std::move(*commit), on_stored);
       });
-    });
+    };
+    engine.info(self->channel_->address, store, engine::ShownLists::cut_off);
   });
   return {};
 }

@@ -136,11 +136,13 @@ TEST_CASE_FIXTURE(Healthy, "health: silent peers get time to respond") {
   CHECK(found() == "clock/note peers/note");
 }
 
-TEST_CASE_FIXTURE(Healthy, "health: a member is silent only for as long as this daemon has run") {
-  channel.members.push_back({"did:key:away", "read", 3});
-  CHECK(found().empty());
-  facts.uptime_ms = 400'000'000;
-  CHECK(says("three days: did:key:away."));
+TEST_CASE_FIXTURE(Healthy, "health: silent members are a note, with or without peers") {
+  info.silent = {"a", "b", "c", "d", "e"};
+  CHECK(found() == "peers/note");
+  CHECK(says("5 members silent for more than three days: a, b, c and 2 more."));
+  CHECK(says("ptwopctl channel members 'my notes' silent=true"));
+  info.peers.clear();
+  CHECK(found() == "clock/note peers/no_peers peers/note");
 }
 
 TEST_CASE_FIXTURE(Healthy, "health: why a replica has no access") {
