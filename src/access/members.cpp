@@ -108,7 +108,7 @@ Result<void> Membership::room_for(const PublicKey& id, Role role) const {
               limits::kReadersMax);
 }
 
-std::vector<Member> Membership::members() const {
+std::vector<Member> Membership::find_members() const {
   std::map<PublicKey, Member> found;
   for (const Grant& grant : grants_) {
     if (!grant.active()) continue;

@@ -168,6 +168,7 @@ void Membership::evaluate() {
     grant.left = old_creators_.contains(grant.id);
     for (const size_t i : grant.closed_by) revocations_[i].of_reader |= reads(grant.role);
   }
+  members_ = find_members();
   take_epochs();
 }
 

@@ -173,7 +173,8 @@ class Membership {
   bool revoked(const PublicKey& id) const;
   /// Also who has no key can see that they are a member.
   bool in_sight(const PublicKey& id) const;
-  std::vector<Member> members() const;       ///< Creator first, then by time of the first grant.
+  /// Creator first, then by time of the first grant.
+  std::vector<Member> members() const { return members_; }
   std::vector<MemberEvent> history() const;  ///< Oldest first.
 
   /// How long what is there stays.
@@ -302,6 +303,7 @@ class Membership {
   void succeed(const Control& control, const ControlPlace& place, const SucceedOp& op, size_t rank,
                std::vector<size_t>& seats);
   void take_epochs();
+  std::vector<Member> find_members() const;
   bool bound(const Control& control, const Grant* seat) const;
   Limit limit_of_role(const list::ListId& list, const list::ListName& name,
                       const std::optional<list::At>& grant) const;
@@ -346,6 +348,7 @@ class Membership {
   std::vector<Grant> grants_;
   std::multimap<list::At, size_t> grants_at_;
   std::multimap<PublicKey, size_t> grants_to_;
+  std::vector<Member> members_;
   std::multimap<list::ListId, size_t> adopting_;
   std::map<PublicKey, Invite> invites_;  ///< By the ticket's key.
   /// The last operation of its kind.

@@ -29,8 +29,10 @@ bool is_empty(const types::StateReader& state, types::Space space, Bytes from = 
 bool Applier::apply(bool control) {
   bool progress = false;
   // Without the key, all data lists stay unapplied.
-  for (const list::ListId& id :
-       std::set(control ? lists_.index().controls() : lists_.unapplied())) {
+  const std::set<list::ListId>& ids = control ? lists_.index().controls() : lists_.unapplied();
+  list::ListId id;  // Applying a list removes it from `unapplied`.
+  for (auto next = ids.begin(); next != ids.end(); next = ids.upper_bound(id)) {
+    id = *next;
     ListState* state = lists_.find(id);
     if (state->record.name.control != control || !lists_.unapplied().contains(id)) continue;
     while (state->record.applied.number < state->record.countable()) {

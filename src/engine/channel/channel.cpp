@@ -167,6 +167,7 @@ ChannelInfo Channel::info(ShownLists shown) const {
   out.channel = core_.view;
   out.ticket_expires_ms = ticket_expires_ms();
   const bool readable = core_.membership && core_.membership->readable();
+  const list::ClockMap of_peers = held_by_peers();
   for (const bool control : {false, true})
     for (const auto& [id, state] : core_.lists.all()) {
       const ListRecord& r = state.record;
@@ -184,7 +185,8 @@ ChannelInfo Channel::info(ShownLists shown) const {
       const auto told = core_.lists.holdings().find(id);
       const ipld::Cid root = told == core_.lists.holdings().end() ? ipld::Cid{} : told->second.root;
       out.lists.push_back({hex(id.view()), access::did_from(r.name.writer), control, count,
-                           head.text(), cut, root ? root.text() : "", only_here_of(id, r)});
+                           head.text(), cut, root ? root.text() : "",
+                           only_here_of(id, r, of_peers)});
     }
   add_space(out);
   const auto& peers = core_.talk.replicator().peers();

@@ -154,7 +154,10 @@ class Channel {
   OwnListsOnly own_lists_only_{core_};
 
  private:
-  uint64_t only_here_of(const list::ListId& id, const ListRecord& list) const;
+  uint64_t only_here_of(const list::ListId& id, const ListRecord& list,
+                        const list::ClockMap& of_peers) const;
+  /// The highest number of each list that some peer has reported. Without tags.
+  list::ClockMap held_by_peers() const;
 
   bool has_open_job_ = false;
 };

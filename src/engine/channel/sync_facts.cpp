@@ -52,9 +52,23 @@ bool has_peer_report(const ChannelCore& core) {
 
 }  // namespace
 
-uint64_t Channel::only_here_of(const list::ListId& id, const ListRecord& list) const {
-  if (list.name.control) return 0;
+list::ClockMap Channel::held_by_peers() const {
   const bool is_public = core_.membership && core_.membership->manifest().is_public;
+  list::ClockMap out;
+  for (const auto& [key, peer] : core_.talk.replicator().peers()) {
+    if (!is_public && !peer.member) continue;
+    for (const auto& [id, entry] : peer.clock) {
+      const uint64_t there = entry.at.position.number;
+      uint64_t& most = out[id].number;
+      most = std::max(most, entry.cut ? std::min(entry.cut - 1, there) : there);
+    }
+  }
+  return out;
+}
+
+uint64_t Channel::only_here_of(const list::ListId& id, const ListRecord& list,
+                               const list::ClockMap& of_peers) const {
+  if (list.name.control) return 0;
   uint64_t here = list.held.number;
   // No member reports what a revocation has cut off. Those nodes are listed as `cut_off` instead.
   if (list.name.writer != core_.world.me.key()) here = std::min(here, list.limit);
@@ -64,18 +78,16 @@ uint64_t Channel::only_here_of(const list::ListId& id, const ListRecord& list) c
       here = list.cut - 1;
   // Compacted nodes are represented by their copies, except in lists of sums.
   uint64_t there = core_.rules().keeps_copies ? list.compacted.number : 0;
-  for (const auto& [key, peer] : core_.talk.replicator().peers())
-    if (const auto entry = peer.clock.find(id);
-        entry != peer.clock.end() && (is_public || peer.member)) {
-      const auto& [at, cut, root_number, root] = entry->second;
-      there = std::max(there, cut ? std::min(cut - 1, at.position.number) : at.position.number);
-    }
+  if (const auto reported = of_peers.find(id); reported != of_peers.end())
+    there = std::max(there, reported->second.number);
   return here - std::min(here, there);
 }
 
 uint64_t Channel::only_here() const {
+  const list::ClockMap of_peers = held_by_peers();
   uint64_t nodes = 0;
-  for (const auto& [id, state] : core_.lists.all()) nodes += only_here_of(id, state.record);
+  for (const auto& [id, state] : core_.lists.all())
+    nodes += only_here_of(id, state.record, of_peers);
   return nodes;
 }
 

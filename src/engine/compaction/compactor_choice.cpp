@@ -160,6 +160,7 @@ Result<void> Compactor::fill_queue() {
   std::vector<std::tuple<Pass, bool, uint64_t, list::ListId>> due;
   if (obstacle().empty())
     for (const list::ListId& id : lists_.present()) {
+      PTWOP_CHECK(world_.budget.step());
       PTWOP_TRY(const auto job, due_job(id));
       if (job) due.emplace_back(job->pass, is_side_list(job->list), job->list.time, id);
     }
