@@ -40,6 +40,7 @@ import devices  # noqa: E402
 import django_queries  # noqa: E402
 import django_suite  # noqa: E402
 import fixtures  # noqa: E402
+import fleet  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
@@ -48,6 +49,7 @@ import mirror  # noqa: E402
 import orbit  # noqa: E402
 import order  # noqa: E402
 import postgres  # noqa: E402
+import prefixes  # noqa: E402
 import readings  # noqa: E402
 import signed  # noqa: E402
 import space  # noqa: E402
@@ -194,13 +196,14 @@ def load(keys, daemon=None, redis=None, first=0):
 
 
 class Bench:
-    def __init__(self, folder, quick, size=1, binary=ptwop.PTWOPD):
+    def __init__(self, folder, quick, size=1, binary=ptwop.PTWOPD, sensors=None):
         self.folder = pathlib.Path(folder)
         self.rounds = 3 if quick else 9
         self.cluster_rounds = 3 if quick else 5
         self.growth_rounds = 1 if quick else 3
         self.scale = 10 if quick else 1
         self.size, self.binary = size, binary
+        self.sensors = sorted(set(sensors or (fleet.QUICK_SIZES if quick else fleet.SIZES)))
         self.table = Table()
         self.started = 0
 
@@ -424,6 +427,13 @@ class Bench:
         """Requests at a fixed rate to a quiet channel or a Raft group, while the daemon does a long job on other channels. One round.
         tests/bench/README.md, "A busy daemon", has the method."""
         busy.Scenario(self.fresh, self.table, self.binary, self.size / self.scale).measure()
+
+    def fleet(self):
+        """An admin's daemon with a year of daily readings from generated sensors, and many followers of a `kv` channel. One round.
+        tests/bench/README.md, "A fleet of sensors", has the method."""
+        fleet.measure(self.fresh, self.table, self.binary, self.sensors, self.scale)
+        with ptwop.Daemon(self.fresh("prefixes"), binary=self.binary) as one:
+            prefixes.measure(one, self.table, self.scale)
 
     def readings(self):
         small, large = (size // self.scale for size in readings.SIZES)
@@ -996,6 +1006,13 @@ def git(*words):
     return subprocess.check_output(["git", *words], cwd=REPO, text=True).strip()
 
 
+def fleet_sizes(text):
+    sizes = [int(word) for word in text.split(",")]
+    if min(sizes) < 2:
+        raise argparse.ArgumentTypeError("a fleet has at least 2 sensors")
+    return sizes
+
+
 def main():
     parser = argparse.ArgumentParser()
     purpose = parser.add_mutually_exclusive_group()
@@ -1005,9 +1022,16 @@ def main():
     parser.add_argument("--folder")
     parser.add_argument("--size", type=float)
     parser.add_argument("--daemon", type=pathlib.Path)
+    parser.add_argument("--sensors", type=fleet_sizes)
     options = parser.parse_args()
-    if (options.size is not None or options.daemon) and options.only != "busy":
-        parser.error("--size and --daemon need --only busy")
+    if options.size is not None and options.only != "busy":
+        parser.error("--size needs --only busy")
+    if options.sensors and options.only != "fleet":
+        parser.error("--sensors needs --only fleet")
+    if options.daemon and options.only not in ("busy", "fleet"):
+        parser.error("--daemon needs --only busy or --only fleet")
+    if options.write and options.only == "fleet" and (options.sensors or options.daemon):
+        parser.error("--write measures this checkout at the default sizes, so it excludes --sensors and --daemon")
     if options.size is not None and not 0 < options.size < float("inf"):
         parser.error("--size must be a positive number")
     if options.daemon and not (options.daemon.is_file() and os.access(options.daemon, os.X_OK)):
@@ -1026,7 +1050,7 @@ def main():
         if options.only or section not in run.sections:
             say(f"{section}: {inspect.getdoc(getattr(Bench, section)) or ''}".removesuffix(": "))
             with tempfile.TemporaryDirectory(prefix="ptwop-bench-", dir=options.folder) as folder:
-                bench = Bench(folder, options.quick, options.size or 1, (options.daemon or ptwop.PTWOPD).absolute())
+                bench = Bench(folder, options.quick, options.size or 1, (options.daemon or ptwop.PTWOPD).absolute(), options.sensors)
                 getattr(bench, section)()
             run.add(section, bench.table)
     print(run.table(sections))
