@@ -42,23 +42,27 @@ CONSOLE = {
     ],
 }
 
-# A goal is a text, and a test of the largest fleet's value, the smallest fleet's value and the ratio of their sizes.
-Goal = tuple[str, Callable[[float, float, float], bool]]
+
+@dataclasses.dataclass
+class Goal:
+    text: str
+    holds: Callable[[float, float, float], bool]  # of the largest fleet's value, the smallest fleet's, and the ratio of their sizes
+    compares: bool = False  # It needs two sizes.
 
 
 def below(limit: float, unit: str) -> Goal:
-    return f"< {limit:,} {unit}", lambda large, _small, _ratio: large < limit
+    return Goal(f"< {limit:,} {unit}", lambda large, _small, _ratio: large < limit)
 
 
 def exactly(count: int) -> Goal:
-    return str(count), lambda large, _small, _ratio: large == count
+    return Goal(str(count), lambda large, _small, _ratio: large == count)
 
 
 def at_most(factor: float) -> Goal:
-    return f"≤ {factor}× the smallest", lambda large, small, _ratio: large <= factor * small
+    return Goal(f"≤ {factor}× the smallest", lambda large, small, _ratio: large <= factor * small, compares=True)
 
 
-LINEAR: Goal = ("linear", lambda large, small, ratio: large <= 1.5 * ratio * small)
+LINEAR = Goal("linear", lambda large, small, ratio: large <= 1.5 * ratio * small, compares=True)
 CONSTANT = at_most(1.5)
 
 
@@ -147,7 +151,7 @@ class Trial:
         return cost
 
     def note_cost(self, what: str, cost: Figure, goal: Goal | None = None) -> None:
-        """Notes a CPU time that is meant to exclude background work."""
+        """Notes a figure that is meant to exclude background work."""
         self.note(what, dataclasses.replace(cost, busy=self.busy), goal)
 
     def restart(self) -> Figure:
@@ -284,9 +288,9 @@ class Trial:
             raise TimeoutError from error
         self.settle()
         sent = transferred(kubo)
-        self.note("…its traffic to start and send a reading", kilobytes(sent - synced), CONSTANT)
+        self.note_cost("…its traffic to start and send a reading", kilobytes(sent - synced), CONSTANT)
         self.note("…the idle admin's share of a core", meter.idle_share(self.admin, IDLE_S / self.scale), below(1, "%"))
-        self.note("…the sensor's traffic meanwhile", kilobytes(transferred(kubo) - sent), CONSTANT)
+        self.note_cost("…the sensor's traffic meanwhile", kilobytes(transferred(kubo) - sent), CONSTANT)
 
 
 def measure(fresh: Callable[[str], pathlib.Path], table: Table, binary: pathlib.Path, sizes: Sequence[int], scale: int) -> None:
@@ -300,5 +304,7 @@ def measure(fresh: Callable[[str], pathlib.Path], table: Table, binary: pathlib.
         figures = [trial.figures.get(what) for trial in trials]
         small, large = figures[0], figures[-1]
         ratio = f"{large.value / small.value:.2f}×" if large and small.value and len(sizes) > 1 else ""
-        met = goal and bool(large and not large.over and not large.busy and goal[1](large.value, small.value, sizes[-1] / sizes[0]))
-        table.add(what, "; ".join(str(figure or "no response") for figure in figures), "", ratio, goal[0] if goal else "", met)
+        met = None
+        if goal and (len(sizes) > 1 or not goal.compares):
+            met = bool(large and not large.over and not large.busy and goal.holds(large.value, small.value, sizes[-1] / sizes[0]))
+        table.add(what, "; ".join(str(figure or "no response") for figure in figures), "", ratio, goal.text if goal else "", met)
