@@ -25,7 +25,7 @@ constexpr std::string_view kGap = "  ";
 bool is_time(std::string_view name) {
   return name == "time_ms" || name == "since_ms" || name == "last_seen_ms" ||
          name == "expires_ms" || name == "ticket_expires_ms" || name == "before_ms" ||
-         name == "seen_ms";
+         name == "seen_ms" || name == "active_ms";
 }
 
 /// The name of the list that a listing result consists of ("entries", "channels", …), or null.

@@ -69,7 +69,9 @@ class Watch {
     const int64_t wait_ms =
         std::min(kWaitMs, static_cast<int64_t>(connection.limit_ms(kWaitMs) / 2));
     for (;;) {
-      set(params_, "wait_ms", integer_value(changed_ ? 0 : wait_ms));
+      // "now" becomes a position at once. Otherwise a restart or a reconnection would skip changes.
+      const bool is_at_now = member_text(params_, "since") == "now";
+      set(params_, "wait_ms", integer_value(changed_ || is_at_now ? 0 : wait_ms));
       const auto answer = connection.call("channel.changes", params_, kWaitMs);
       if (is_retryable(answer)) return kUnreachable;
       if (!answer->ok)

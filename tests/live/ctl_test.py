@@ -679,6 +679,16 @@ class Watch(Live):
         put("ac", 4)
         self.assertEqual(self.next(second), ("ac", 4))
 
+    def test_the_present_is_saved_before_the_first_change(self):
+        state = self.folder / "present"
+        self.daemon.call("channel.create", name="quiet", type="kv")
+        first = self.watch("quiet", "since=now", "--state", state)
+        support.wait_until(state.exists, timeout_s=20)  # A wait for changes lasts a minute.
+        first.kill()
+        first.wait()
+        self.daemon.call("kv.put", channel="quiet", key="missed", value=1)
+        self.assertEqual(self.next(self.watch("quiet", "since=now", "--state", state)), ("missed", 1))
+
     def test_wrong_usage(self):
         for arguments in (("watch",), ("watch", "a", "b"), ("watch", "a", "limit=1"), ("watch", "a", "--raw"),
                           ("watch", "a", "--state", ""), ("kv", "get", "notes", "k", "--exec", "x")):
