@@ -200,6 +200,14 @@ class Changes(OfflineCase):
         all_of_it.connection = some.connection = self.connection = self.daemon.connect()
         self.assertEqual((sorted(all_of_it.follow()), some.follow()), (["k1", "k2", "k2999"], ["k2999"]))
 
+    def test_an_entry_that_arrives_during_the_listing_is_reported_once(self):
+        channel = self.create("log")
+        ids = [self.connection.call("log.add", channel=channel, value=n)["id"] for n in range(2)]
+        follower = Follower(self.connection, channel, limit=1)
+        follower.at = self.connection.call("channel.changes", channel=channel, limit=1)["at"]
+        ids.append(self.connection.call("log.add", channel=channel, value=2)["id"])
+        self.assertEqual(follower.follow(), ids[1:])
+
     def test_pages_keep_their_size(self):
         channel = self.create("doc")
         follower = Follower(self.connection, channel, limit=10)

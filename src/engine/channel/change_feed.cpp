@@ -212,9 +212,10 @@ bool ChangeFeed::full() const {
 }
 
 bool ChangeFeed::is_followed(const FeedCursor& at, BytesView row) const {
-  if (!range_) return type_.place_name(row).starts_with(prefix_);
-  return range_->contains(row) &&
-         (!at.listed || (!at.listed->empty() && !range_->is_after(row, *at.listed)));
+  if (range_ ? !range_->contains(row) : !type_.place_name(row).starts_with(prefix_)) return false;
+  // The listing will report the rows that it has not reached.
+  return !at.listed ||
+         (!at.listed->empty() && (range_ ? !range_->is_after(row, *at.listed) : row <= *at.listed));
 }
 
 /// Adds the current value of `row` to the page. `by` is the write that changed the row, or null
