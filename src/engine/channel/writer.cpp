@@ -99,8 +99,9 @@ bool Writer::write(Write&& write) {
   pending.request = std::move(record_key);
   for (Bytes& op : ops) {
     const types::OpContext at{next_id(), world_.me.key()};
+    const bool is_first = &op == &ops.front();
     add_op(type, state, std::move(op));
-    if (&op != &ops.front()) continue;
+    if (!is_first) continue;
     auto result = type.result(state, at, open_->ops.back());
     if (core_.ok_or_break(result)) pending.result = std::move(*result);
     if (!reads) pending.result.value.reset();

@@ -373,7 +373,12 @@ void Compactor::record_scan(Job& job, std::string_view why) {
   if (job.pass != Pass::space) scans.swept_ms = job.window.since_ms;
   const uint64_t most_ms =
       why == retained::kAdminAway ? kAdminRetryMsMax : period_ms(*membership_) / 4;
-  scans.interval_ms = std::clamp(2 * scans.interval_ms, kRescanMsMin, most_ms);
+  // A list that ended long ago is rescanned as seldom after a sweep as before it.
+  const uint64_t ended_ms = (job.list.time >> 16) + window_ms();
+  const uint64_t age_ms =
+      why.empty() && !is_side_list(job.list) ? earlier_by(world_.trusted_ms(), ended_ms) : 0;
+  scans.interval_ms =
+      std::clamp(std::max(2 * scans.interval_ms, age_ms / 4), kRescanMsMin, most_ms);
   scans.next_ms = world_.trusted_ms() + scans.interval_ms;
   scans.number = job.end.position.number;
   scans.why = why;
