@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <set>
 #include <tuple>
 
 #include "types/lww.h"
@@ -88,7 +89,13 @@ Result<types::KeepingOps> Writer::prepare_node(const types::CrdtType& type,
   PTWOP_CHECK(open_node_for(type, state, ops, bytes));
   if (!type.is_lww() || !membership_->readable() || names_all_writes()) return types::KeepingOps();
   std::vector<types::OpId> replaced;
-  for (const Bytes& op : ops) PTWOP_CHECK(type.add_replaced(state, *type.read(op), replaced));
+  std::set<std::string_view> keys;
+  for (const Bytes& encoded : ops) {
+    const types::Operation op = *type.read(encoded);
+    // Only the operations on a document can each replace another part of it.
+    if (type.lists_conflicts() || keys.insert(op.key).second)
+      PTWOP_CHECK(type.add_replaced(state, op, replaced));
+  }
   if (replaced.empty()) return types::KeepingOps();
   if (!name_lists(replaced, seen_test(type)) && !open_->ops.empty()) {
     close_node();
