@@ -1,6 +1,9 @@
 #include "rpc/feed_cursor.h"
 
+#include <algorithm>
+#include <bit>
 #include <set>
+#include <utility>
 
 #include "rpc/cursor.h"
 
@@ -158,29 +161,49 @@ void take_origin(BytesView& in, bool has_ahead, FeedCursor& at) {
   }
 }
 
-/// Reads the rest of a cursor in the form `abbreviated`.
-bool take_abbreviated(BytesView in, bool has_ahead, const engine::WatchView& now, FeedCursor& at) {
-  constexpr size_t kDigestBytes = 8;
-  if (in.size() < kDigestBytes) return false;
-  const BytesView digest = in.substr(0, kDigestBytes);
-  in.remove_prefix(kDigestBytes);
-  std::set<list::ListId> known;
-  for (const auto& [id, position] : now.clock) known.insert(id);
-  for (const auto& [id, dropped_ms] : *now.dropped) known.insert(id);
-  list::ClockMap found;
+/// Reads the positions of the form `abbreviated`, and adds their lists to `found`. Wherever the
+/// next two lists of `known` have the same prefix, the lowest bit of `skips` is taken to choose
+/// one.
+bool take_abbreviated_lists(BytesView in, bool has_ahead, const std::vector<list::ListId>& known,
+                            uint64_t& skips, list::ClockMap& found, FeedCursor& at) {
   auto next = known.begin();
   for (uint64_t prefix = 0; !in.empty(); ++next) {
     const auto step = read_varint(in), reported = read_varint(in);
     const auto difference = has_ahead ? read_varint(in) : 0;
     if (!step || !reported || !difference) return false;
     prefix += *step;
-    while (next != known.end() && prefix_of(*next) < prefix) ++next;
+    next = std::ranges::lower_bound(next, known.end(), prefix, {}, prefix_of);
     if (next == known.end()) return false;
+    while (next + 1 != known.end() && prefix_of(next[1]) == prefix &&
+           std::exchange(skips, skips >> 1) & 1)
+      ++next;
     found[*next] = {};
     if (*reported > 0) at.clock[*next].number = *reported;
     if (has_ahead && *reported != *difference) at.ahead[*next].number = *reported ^ *difference;
   }
-  return ids_of(found) == digest;
+  return true;
+}
+
+/// Reads the rest of a cursor in the form `abbreviated`. A newer list may have the prefix of an
+/// older one, so this tries the choices until the digest matches.
+bool take_abbreviated(BytesView in, bool has_ahead, const engine::WatchView& now, FeedCursor& at) {
+  constexpr size_t kDigestBytes = 8;
+  constexpr uint64_t kChoicesMax = 256;
+  if (in.size() < kDigestBytes) return false;
+  std::set<list::ListId> ids;
+  for (const auto& [id, position] : now.clock) ids.insert(id);
+  for (const auto& [id, dropped_ms] : *now.dropped) ids.insert(id);
+  const std::vector<list::ListId> known(ids.begin(), ids.end());
+  for (uint64_t choice = 0; choice < kChoicesMax; ++choice) {
+    list::ClockMap found;
+    at.clock = at.ahead = {};
+    uint64_t skips = choice;
+    if (take_abbreviated_lists(in.substr(kDigestBytes), has_ahead, known, skips, found, at) &&
+        ids_of(found) == in.substr(0, kDigestBytes))
+      return true;
+    if (skips > 0 && std::has_single_bit(choice)) break;  // There are no more choices.
+  }
+  return false;
 }
 
 }  // namespace

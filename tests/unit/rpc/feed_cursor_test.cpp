@@ -52,3 +52,14 @@ TEST_CASE_FIXTURE(ManyLists, "a feed cursor is not guessed if it is cut or its l
   now.clock[similar].number = 1;
   CHECK_FALSE(rpc::decode_feed_cursor(bytes, now).has_value());
 }
+
+TEST_CASE_FIXTURE(ManyLists, "a feed cursor survives new lists whose IDs begin like its own") {
+  for (const size_t number : {7, 8, 9, 10}) {
+    list::ListId similar = numbered_list(number);
+    similar.raw[5] = similar.raw[6] = number % 2 ? 0 : 0xff;
+    now.clock[similar].number = 1;
+  }
+  const auto decoded = rpc::decode_feed_cursor(bytes, now);
+  REQUIRE(decoded.has_value());
+  CHECK((decoded->clock == at.clock && decoded->ahead == at.ahead));
+}
