@@ -12,9 +12,8 @@ std::string counted(uint64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : noun.ends_with("ch") ? "es" : "s");
 }
 
-std::string first_names(const std::vector<std::string>& names) {
-  constexpr size_t kNamedMax = 3;
-  const auto named = std::span(names).first(std::min(names.size(), kNamedMax));
+std::string first_names(const std::vector<std::string>& names, size_t most) {
+  const auto named = std::span(names).first(std::min(names.size(), most));
   const size_t more = names.size() - named.size();
   return fmt::format("{}{}", fmt::join(named, ", "), more ? fmt::format(" and {} more", more) : "");
 }

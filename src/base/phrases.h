@@ -10,7 +10,7 @@ namespace ptwop {
 /// "1 node", "2 nodes"
 std::string counted(uint64_t count, std::string_view noun);
 /// "a, b, c and 2 more"
-std::string first_names(const std::vector<std::string>& names);
+std::string first_names(const std::vector<std::string>& names, size_t most = 3);
 /// "40 s", "3 min", "2 h", "5 days"
 std::string rough_duration(uint64_t ms);
 /// "0 KiB", "900 KiB", "12 MiB"

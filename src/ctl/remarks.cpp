@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
-#include <ranges>
 
+#include "base/phrases.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -159,18 +159,16 @@ std::string rotation_warning(const Call& call, Connection& connection) {
   // An older daemon refuses `dry_run`. The real request reports any other error.
   const auto answer = connection.call(call.method, preview);
   if (!answer || !answer->ok) return "";
-  const auto& channels = member(answer->body, "needs_admin").items;
+  const auto& needs_admin = member(answer->body, "needs_admin").items;
+  std::vector<std::string> channels;
+  channels.reserve(needs_admin.size());
+  for (const json::Value& name : needs_admin) channels.push_back(clean(name.text));
   if (channels.empty()) return "";
-  std::string names;
-  for (const json::Value& name : channels | std::views::take(kNamedMax))
-    names += (names.empty() ? "" : ", ") + clean(name.text);
-  if (channels.size() > kNamedMax)
-    names += fmt::format(" and {} more", channels.size() - kNamedMax);
   return fmt::format(
       "the new key has no role in {} until an admin's daemon is online at the same time as this "
       "one. If the two only take turns at a hub, an admin must move the role by hand: after the "
       "restart, ptwopctl doctor on this machine prints the commands.",
-      names);
+      first_names(channels, kNamedMax));
 }
 
 std::string remark(const Call& call, const json::Value& result, Connection& connection) {
