@@ -242,10 +242,9 @@ std::vector<Bytes> Roles::repair_keys() {
 
 std::vector<list::ListId> Roles::limited_of(const list::PublicKey& writer, bool as_admin) const {
   std::vector<list::ListId> out;
-  for (const auto& [id, state] : lists_.all()) {
-    const ListRecord& list = state.record;
-    if (list.name.writer != writer || (list.name.control && !as_admin) || list.limit == UINT64_MAX)
-      continue;
+  for (const list::ListId& id : lists_.index().of_writer(writer)) {
+    const ListRecord& list = *lists_.record(id);
+    if ((list.name.control && !as_admin) || list.limit == UINT64_MAX) continue;
     // A list that was opened by an admin would keep its rights under the new grant.
     if (as_admin || !core_.is_signed() || !membership_->settles(writer, list.grant))
       out.push_back(id);
@@ -274,11 +273,12 @@ std::set<list::ListId> Roles::named_by_compactions(const list::PublicKey& admin)
 
 list::ClockMap Roles::accepted_of(const list::PublicKey& writer) const {
   list::ClockMap out;
-  for (const auto& [id, state] : lists_.all())
-    if (const uint64_t number = std::min(state.record.countable(), state.record.held.number);
-        state.record.name.writer == writer && number > 0) {
-      if (const auto last = lists_.position(id, state, number)) out[id] = *last;
-    }
+  for (const list::ListId& id : lists_.index().of_writer(writer)) {
+    const ListState& state = *lists_.find(id);
+    const uint64_t number = std::min(state.record.countable(), state.record.held.number);
+    if (number == 0) continue;
+    if (const auto last = lists_.position(id, state, number)) out[id] = *last;
+  }
   // A revocation that names too many lists is void. Erased lists stay valid without being named.
   for (auto at = out.begin(); at != out.end() && out.size() > access::kNamesMax;)
     at = lists_.find(at->first)->record.is_gone() ? out.erase(at) : std::next(at);
