@@ -41,9 +41,14 @@ std::string named(const char* name) { return lower(std::string(name ? name : "")
 void Rights::attach(sqlite3* connection) {
   sqlite3_set_authorizer(
       connection,
-      [](void* self, int action, const char* first, const char* second, const char*,
+      [](void* self, int action, const char* first, const char* second, const char* database,
          const char* trigger) {
         Rights& rights = *static_cast<Rights*>(self);
+        // SQLite reports CREATE TABLE temp.name, and the like, as if they were not temporary. But
+        // each inserts into the temporary schema.
+        if (action == SQLITE_INSERT && named(database) == "temp" &&
+            named(first).starts_with("sqlite_"))
+          action = SQLITE_CREATE_TEMP_TABLE;
         const bool allowed = rights.allows(action, first, second, trigger);
         // SQLite would set a flag while it prepares the statement, even one that is then refused.
         if (allowed && action == SQLITE_PRAGMA && second && !rights.trusted_ &&

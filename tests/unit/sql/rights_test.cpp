@@ -45,6 +45,7 @@ TEST_CASE("nothing gets beyond the database") {
                                 "INSERT INTO f_data VALUES (1, x'00')",
                                 "DROP TABLE f_content",
                                 "CREATE TEMP TABLE x(a)",
+                                "CREATE TABLE temp.x(a)",
                                 "CREATE TEMP VIEW x AS SELECT 1",
                                 "CREATE TEMP TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END",
                                 "CREATE VIRTUAL TABLE x USING csv(filename='/etc/passwd')",
