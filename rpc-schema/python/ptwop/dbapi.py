@@ -55,7 +55,7 @@ from ptwop.paging import all_rows
 from ptwop.pragmas import SESSION_FLAGS, Settings
 from ptwop.request import new_key
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
-from ptwop.statements import PLACES_MAX, Statement
+from ptwop.statements import PLACES_MAX, Statement, parsed
 from ptwop.step import EMPTY_RESULT, Result, Step, error_text
 from ptwop.timeouts import DEFAULT_TIMEOUT, OUTCOME_S, Timeouts, lacks, within
 from ptwop.timeouts import STATEMENT_MS as STATEMENT_MS  # For released programs, like the next two.
@@ -161,6 +161,11 @@ def has_ended(error: BaseException) -> bool:
     return is_expired or isinstance(error, (errors.NotFound, errors.ShuttingDown, Disconnected))
 
 
+def is_query(sql: str) -> bool:
+    statement = parsed(sql)
+    return bool(statement and statement.read_only)
+
+
 class Connection(BaseConnection):
     """A connection to a `sql` channel. A transaction begins before the first INSERT, UPDATE, DELETE
     or REPLACE, unless `isolation_level` is None.
@@ -215,6 +220,7 @@ class Connection(BaseConnection):
         self._session: Session = {}  # SQLite's per-connection state, which is sent with requests.
         self._session_at_begin: Session = {}
         self._unsent_session: Session = {}  # Sent with the first statement of the daemon's transaction.
+        self._defers_keys = False  # By a PRAGMA outside a transaction. As in SQLite, it applies to the next one.
         self._failure = ""  # Why the transaction failed. Set until the program calls rollback().
         self._level: str | None = None
         self.isolation_level = isolation_level
@@ -444,6 +450,9 @@ class Connection(BaseConnection):
             return
         self._session_at_begin, self._is_immediate = self._session, mode.lower() in LOCKING_MODES
         self._begin_attempt(self._is_immediate)
+        if self._defers_keys:
+            self._defers_keys = False
+            self._run_in_transaction([{"sql": "PRAGMA defer_foreign_keys = ON"}])
 
     def _begin_attempt(self, immediate: bool) -> None:
         self._unsent_session = self._with_types(self._session_at_begin)
@@ -477,7 +486,8 @@ class Connection(BaseConnection):
             response = self._functions.run(
                 functions,
                 writes=True,
-                send=lambda declared: self._client.sql.exec(
+                send=lambda declared: self._transactions.cancellable(
+                    self._client.sql.exec,
                     self._channel,
                     statements,
                     tx=self._daemon_tx,
@@ -494,8 +504,9 @@ class Connection(BaseConnection):
         except (errors.Error, Disconnected, NotSupportedError):
             raise
         except BaseException:  # Such as KeyboardInterrupt: the statements may have run, but are not recorded for replay.
-            self._rollback()
-            self._fail_transaction("A statement was interrupted. The transaction was rolled back, and nothing was written")
+            if functions or self._migration or not all(is_query(one["sql"]) for one in statements):
+                self._rollback()
+                self._fail_transaction("A statement was interrupted. The transaction was rolled back, and nothing was written")
             raise
         self._session, self._unsent_session = response["session"], {}
         return response["results"]
@@ -603,6 +614,7 @@ class Connection(BaseConnection):
         outermost = verb == "savepoint" and not self._tx
         if outermost:
             self._begin()
+        self._defers_keys &= verb == "pragma"
         try:
             used = self._functions.used_by(statement.text)
             step = (
@@ -630,6 +642,12 @@ class Connection(BaseConnection):
             return EMPTY_RESULT if value else {**EMPTY_RESULT, "columns": [name], "rows": [[0]]}
         if not self._tx and (name, value) == ("foreign_keys", None) and statement.last == name:
             return {**EMPTY_RESULT, "columns": [name], "rows": [[int(self._session.get("foreign_keys", True))]]}
+        if not self._tx and not self._migration and name == "defer_foreign_keys":
+            if on is not None:
+                self._defers_keys = on
+                return EMPTY_RESULT
+            if statement.last == name:
+                return {**EMPTY_RESULT, "columns": [name], "rows": [[int(self._defers_keys)]]}
         if (name, value) == ("case_sensitive_like", None) and statement.last == name:
             return EMPTY_RESULT  # SQLite does not report this flag.
         if self._daemon_tx or on is None or name not in SESSION_FLAGS:
@@ -672,11 +690,8 @@ class Connection(BaseConnection):
                 lambda: self._functions.run(
                     functions,
                     writes=True,
-                    send=lambda declared: self._timeouts.call(
-                        self._client.sql.exec,
-                        self._channel,
+                    send=lambda declared: self._transactions.exec_alone(
                         statements,
-                        partition=self._partition,
                         request=request,
                         session=self._with_types(self._session),
                         functions=declared,
