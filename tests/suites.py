@@ -33,6 +33,7 @@ def live(names):
 QUICK = live("""
     advice author backup_monitor backup_quick bulk bulk_cells bulk_tables changes changes_compaction changes_fleet changes_replicas
     children client_api client_outages clients clock_jump clocks ctl ctl_csv cut_off data dbapi disconnect documents findings first_sync
+    connections
     gateway gateway_writes http http_headers keep kv_cache last_copy limits lock long_work manual many_lists members mirror_model_quick
     mirror_quick names networks node own_schema owned page_quick past paths query query_random raft raft_snapshot raft_wait released
     released_programs repair restore retention rpc sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_scripts sql_shell

@@ -158,6 +158,7 @@ class Django(Blocks):
 
         if not django.conf.settings.configured:
             django.conf.settings.configure()
+            django.setup()
         engine = "django.db.backends.sqlite3" if self.file else "ptwop.django"
         settings = {"ENGINE": engine, "NAME": self.file or self.channel, "OPTIONS": self.options, "CONN_MAX_AGE": None}
         self.db = django.db.connections["default"] = django.db.utils.ConnectionHandler({"default": settings})["default"]

@@ -110,11 +110,15 @@ func (a *agent) open(ctx context.Context, c command) (err error) {
 	return err
 }
 
-// close leaves an open transaction to the driver. Conn.Close would wait for its end.
+// close ends the transaction first, because database/sql would wait for it.
 func (a *agent) close() error {
 	for _, rows := range a.streams {
 		rows.Close()
 	}
+	if a.tx != nil {
+		a.tx.Rollback()
+	}
+	a.conn.Close()
 	return a.db.Close()
 }
 
