@@ -32,7 +32,7 @@ def names(clients):
 
 
 def applies(entry, client, target):
-    """Whether a scenario or a difference concerns this run."""
+    """Whether a scenario, a step or a difference concerns this run."""
     return client in names(entry.get("clients", ["all"])) and target in entry.get("on", TARGETS)
 
 
@@ -129,6 +129,8 @@ class Run:
     def play(self, scenario, name):
         self.create_database(name, scenario.get("daemon_options", []))
         for number, step in enumerate(scenario["steps"], 1):
+            if not applies(step, self.client, self.target):
+                continue
             ((who, action),) = [(who, step[who]) for who in ("a", "b", "daemon") if who in step]
             expected = expectation(step, self.client, self.target)
             try:

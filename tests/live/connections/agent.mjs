@@ -68,7 +68,7 @@ async function kyselyAgents() {
 
     async exec({ sql }) {
       const { numAffectedRows, insertId } = await this.runner.executeQuery(CompiledQuery.raw(sql));
-      return { changed: Number(numAffectedRows), last_id: Number(insertId) };
+      return { changed: Number(numAffectedRows), last_id: Number(insertId ?? 0) };
     }
 
     async query({ sql }) { return { rows: (await this.runner.executeQuery(CompiledQuery.raw(sql))).rows.map(Object.values) }; }
