@@ -35,8 +35,8 @@ QUICK = live("""
     children client_api client_outages clients clock_jump clocks ctl ctl_csv cut_off data dbapi disconnect documents findings first_sync
     gateway gateway_writes http http_headers keep kv_cache last_copy limits lock long_work manual many_lists members mirror_model_quick
     mirror_quick names networks node own_schema owned page_quick past paths query query_random raft raft_snapshot raft_wait released
-    released_programs repair restore retention rpc sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_scripts sql_shell
-    sql_split sql_timeouts sqlite_oracle start streams sync silent_members sync_state go_client tables tables_import taking_turns typed
+    released_programs repair restore retention rpc sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_read_only sql_scripts
+    sql_shell sql_split sql_timeouts sqlite_oracle start streams sync silent_members sync_state go_client tables tables_import taking_turns typed
     generated_sensors voters waiting
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).
@@ -49,7 +49,7 @@ DEEP = live("conversions mirror_patch mirror_restore node_adapters older_sql own
 }
 DEEP |= {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
 # These also run with the daemon of each sanitized build, in --deep.
-THREADED = live("cut_off gateway gateway_writes repair rpc sql_functions sql_lock streams sync tables")
+THREADED = live("cut_off gateway gateway_writes repair rpc sql_cursors sql_functions sql_lock sql_read_only streams sync tables")
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.
 DEEP_ASAN = {f"unit {name}" for name in ("access", "sync", "lane", "net", "kubo", "sql", "tables", "rpc", "ctl")} | {
     f"sim {name}" for name in ("short", "sql", "owned", "tables")

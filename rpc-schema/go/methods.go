@@ -1770,6 +1770,10 @@ type SQLBeginParams struct {
 	// In a `tables` channel with `schema=own`: run as a migration, which may change the schema freely.
 	// Every device repeats it, and each value is converted once.
 	Migration bool `json:"migration,omitzero"`
+	// Run only queries, on one snapshot and without the lock.
+	ReadOnly bool `json:"read_only,omitzero"`
+	// Roll back at once if the socket connection closes before the transaction's next request.
+	CancelOnClose bool `json:"cancel_on_close,omitzero"`
 }
 
 type SQLCommitParams struct {
@@ -1809,6 +1813,9 @@ type SQLExecParams struct {
 	// In a `tables` channel with `schema=own`: run as a migration, which may change the schema freely.
 	// Every device repeats it, and each value is converted once. With `tx`, sql.begin decides.
 	Migration bool `json:"migration,omitzero"`
+	// Stop the statements and roll back their transaction if the connection closes while they wait or
+	// run.
+	CancelOnClose bool `json:"cancel_on_close,omitzero"`
 }
 
 type SQLExecStatements struct {
@@ -1946,7 +1953,7 @@ type SQLQueryParams struct {
 	Cursor bool `json:"cursor,omitzero"`
 	// SQL functions and collations that the client implements.
 	Functions []Functions `json:"functions,omitzero"`
-	// A shorter timeout for each wait for the write lock or a quorum.
+	// A shorter timeout for each wait for a quorum or a cursor.
 	BusyTimeoutMs int64 `json:"busy_timeout_ms,omitzero"`
 }
 

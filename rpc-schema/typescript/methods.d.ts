@@ -1470,11 +1470,11 @@ export interface Methods<Long = bigint> {
   };
   sql: {
     /** Begin an interactive transaction. */
-    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean; split?: boolean; migration?: boolean }): Promise<SqlBeginResult>;
+    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean; split?: boolean; migration?: boolean; read_only?: boolean; cancel_on_close?: boolean }): Promise<SqlBeginResult>;
     /** Commit a transaction. */
     commit(tx: string, more?: { timeout_ms?: number; busy_timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run SQL statements in one atomic transaction. */
-    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number; split?: boolean; migration?: boolean }): Promise<SqlExecResult<ResultValue>>;
+    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number; split?: boolean; migration?: boolean; cancel_on_close?: boolean }): Promise<SqlExecResult<ResultValue>>;
     /** Export a database to a plain SQLite file. */
     export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */

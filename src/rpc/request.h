@@ -14,7 +14,7 @@
 
 namespace ptwop::rpc {
 
-inline constexpr size_t kParamsMax = 12;
+inline constexpr size_t kParamsMax = 13;
 /// The index of `channel` in every method that has it.
 inline constexpr size_t kChannelParam = 0;
 

@@ -29,9 +29,10 @@ tables_lib = static_library('tables',
 tables_dep = declare_dependency(link_with: tables_lib, dependencies: [engine_dep, sql_dep])
 
 sqldb_lib = static_library('sqldb',
-  'common/attempts.cpp', 'common/callbacks.cpp', 'common/cursors.cpp', 'common/database_writer.cpp',
+  'common/attempts.cpp', 'common/callbacks.cpp', 'common/cursor_places.cpp', 'common/cursors.cpp', 'common/database_writer.cpp',
   'databases/databases.cpp', 'derived/deriver.cpp', 'remote/forwarding.cpp', 'common/integrity.cpp', 'partitions/write_arbiter.cpp',
-  'common/migrations.cpp', 'common/pages.cpp', 'databases/readers.cpp', 'common/rows_now.cpp',
+  'common/migrations.cpp', 'common/pages.cpp', 'databases/readers.cpp',
+  'databases/read_transactions.cpp', 'common/rows_now.cpp',
   'remote/served_rows.cpp', 'partitions/staging.cpp',
   'common/statements.cpp', 'remote/table_kind.cpp', 'derived/tables_writer.cpp', 'partitions/advisory_lock.cpp',
   'partitions/writer.cpp', 'partitions/writer_interactive.cpp', 'partitions/writer_proposals.cpp',

@@ -57,6 +57,30 @@ class Disconnect(HttpCase):
         wait_until(lambda: self.daemon.call("count.get", channel="count", key="sent")["value"] == 300)
         wait_until(lambda: self.daemon.call("sql.query", channel="sql", sql="SELECT count(*) FROM t")["rows"] == [[7]])
 
+    def test_cancel_on_close_stops_a_write(self):
+        self.daemon.call("sql.exec", channel="sql", statements=[{"sql": "CREATE TABLE stopped(n)"}])
+        statements = [{"sql": "INSERT INTO stopped VALUES (1)"}, {"sql": ENDLESS}]
+        params = {"channel": "sql", "statements": statements, "timeout_ms": 600_000, "cancel_on_close": True}
+        one = self.client(request("sql.exec", params, id=1))
+        self.wait_for(in_flight=1)
+        one.close()
+        done = self.daemon.call("sql.exec", channel="sql", statements=[{"sql": "SELECT count(*) FROM stopped"}], timeout_ms=60_000)
+        self.assertEqual(done["results"][0]["rows"], [[0]])
+
+    def test_cancel_on_close_ends_a_transaction_until_its_next_request(self):
+        def begin(is_used, **params):
+            with self.daemon.connect() as one:
+                tx = one.call("sql.begin", channel="sql", cancel_on_close=True, wait_ms=60_000, **params)["tx"]
+                if is_used:
+                    one.call("sql.exec", channel="sql", tx=tx, statements=[{"sql": "SELECT 1"}])
+            self.wait_for(connections=1)
+            return tx
+
+        for mode in ({"immediate": True}, {"read_only": True}):
+            cancelled = begin(False, **mode)
+            self.daemon.call("sql.commit", tx=begin(True, **mode))
+            self.assertEqual(self.daemon.refusal("sql.commit", tx=cancelled).data["kind"], "not_found")
+
     def test_half_closed_socket_gets_its_response(self):
         one = self.client(request(*CHANGES, id=1))
         one.shut_down_sending()

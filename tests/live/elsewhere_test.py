@@ -46,6 +46,33 @@ class Elsewhere(ThreeCase):
     def entry(self, daemon):
         return next((one for one in daemon.call("sql.partitions", channel="shop")["entries"] if one["partition"] == "paris"), {})
 
+    def test_cancel_on_close_stops_a_forwarded_write(self):
+        endless = "with recursive n(i) as (select 1 union all select i + 1 from n) update stock set left_over = (select max(i) from n)"
+        params = {"channel": "shop", "partition": "paris", "statements": [{"sql": endless}], "timeout_ms": 600_000, "cancel_on_close": True}
+
+        def is_blocked(holder):
+            try:
+                self.write(holder, "select 1", busy_timeout_ms=1000)
+            except RpcError as error:
+                return error.data.get("locked")
+
+        with self.guest.connect() as client:
+            client.send(json.dumps({"jsonrpc": "2.0", "id": 1, "method": "sql.exec", "params": params}).encode() + b"\n")
+            wait_until(lambda: is_blocked(self.one) or is_blocked(self.two))
+        wait_until(lambda: not is_blocked(self.one) and not is_blocked(self.two))
+
+    def test_forwarded_cursors_beyond_the_places_are_stored(self):
+        params = {"channel": "shop", "partition": "paris", "sql": "select item from stock", "limit": 1, "timeout_ms": 30_000}
+        cursors = [self.guest.call("sql.query", **params, cursor=True, busy_timeout_ms=30_000)["cursor"] for _ in range(70)]
+        for cursor in cursors:
+            self.assertEqual(len(self.guest.call("query.next", cursor=cursor, timeout_ms=30_000)["rows"]), 999)
+
+    def test_a_read_only_transaction_fetches_the_partition(self):
+        tx = self.guest.call("sql.begin", channel="shop", partition="paris", read_only=True, wait_ms=60_000)["tx"]
+        self.write(self.one, "delete from stock")
+        wait_until(lambda: self.ask(self.guest, "select count(*) from stock") == [[0]])
+        self.assertEqual(self.write(self.guest, "select count(*) from stock", tx=tx)["results"][0]["rows"], [[1000]])
+
     def test_a_write_that_calls_its_client_runs_here_and_again_after_a_conflict(self):
         client = self.stack.enter_context(self.guest.connect())
         response = client.call(

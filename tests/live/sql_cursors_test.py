@@ -2,7 +2,8 @@
 
 Results that take several responses come from one execution and snapshot, also in a transaction, in the shell and in a dump.
 
-Run it when you change `sql/common/cursors`, `sql/databases/readers`, `sql/sqlite/spool`, `ctl/sql/shell`, `ctl/sql/dump`.
+Run it when you change `sql/common/cursors`, `sql/common/cursor_places`, `sql/databases/readers`, `sql/sqlite/spool`,
+`ctl/sql/shell`, `ctl/sql/dump`.
 """
 
 import json
@@ -10,7 +11,7 @@ import subprocess
 import unittest
 
 import fixtures
-from daemon import PATIENCE_S, PTWOPCTL
+from daemon import PATIENCE_S, PTWOPCTL, wait_until
 
 
 def numbers(count, columns="n"):
@@ -82,6 +83,32 @@ class Cursors(fixtures.FolderCase):
         self.assertIn("Run the query again", str(self.one.refusal("query.next", cursor=cursors[0])))
         self.assertEqual(self.one.call("query.next", cursor=cursors[-8], limit=1)["rows"][0][0], 299)
 
+    def test_a_query_with_a_busy_timeout_waits_its_turn(self):
+        def endless(**params):
+            """It can be neither stored nor finished, so it returns only with a place."""
+            return self.query(numbers(1 << 60), busy_timeout_ms=60_000, **params)["cursor"]
+
+        cursors = [endless() for _ in range(32)]
+        for partition in ("main", "*"):
+            client = self.stack.enter_context(self.one.connect())
+            params = {"channel": "shop", "partition": partition, "sql": numbers(1 << 60), "limit": 1, "cursor": True}
+            params |= {"timeout_ms": 60_000, "busy_timeout_ms": 60_000}
+            client.send(json.dumps({"jsonrpc": "2.0", "id": 1, "method": "sql.query", "params": params}).encode() + b"\n")
+            wait_until(lambda: self.one.call("system.stats")["queues"]["in_flight"] == 1)
+            self.assertEqual(self.query("select 1", busy_timeout_ms=60_000)["rows"], [[1]])
+            self.one.call("query.close", cursor=cursors.pop(0))
+            cursors.append(client.read_reply()["result"]["cursor"])
+        for _ in range(40):
+            self.query("select n from t")
+        for cursor in cursors:
+            self.assertEqual(self.one.call("query.next", cursor=cursor, limit=1)["rows"], [[2]])
+
+    def test_nested_cursors_beyond_the_places_are_stored(self):
+        pages = [self.query("select n from t", busy_timeout_ms=100) for _ in range(80)]
+        self.execute("delete from t")
+        for page in pages:
+            self.assertEqual(read_all(self.one, page["rows"], page["cursor"]), [[n] for n in range(1, 501)])
+
     def test_a_transaction_goes_on_while_its_rows_are_read(self):
         tx = self.one.call("sql.begin", channel="shop")["tx"]
         wide = "printf('%.*c', 20000, 'é'), char(10)"
@@ -108,7 +135,9 @@ class Cursors(fixtures.FolderCase):
     def test_the_daemon_stops_with_open_cursors(self):
         self.query("select n from t")
         self.query("select n from t", partition="*")
-        self.execute(numbers(100_001), tx=self.one.call("sql.begin", channel="shop")["tx"], cursor=True)
+        self.query("select n from t", busy_timeout_ms=100)
+        for read_only in (False, True):
+            self.execute(numbers(100_001), tx=self.one.call("sql.begin", channel="shop", read_only=read_only)["tx"], cursor=True)
         self.one.call("system.stop")
         self.assertEqual(self.one.process.wait(PATIENCE_S), 0)
 

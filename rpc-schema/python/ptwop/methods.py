@@ -1687,17 +1687,17 @@ class Sql:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None) -> SqlBeginResult:
+    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None, read_only: bool | None = None, cancel_on_close: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration}))
+        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration, "read_only": read_only, "cancel_on_close": cancel_on_close}))
 
     def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
         return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None) -> SqlExecResult:
+    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None, cancel_on_close: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration}))
+        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration, "cancel_on_close": cancel_on_close}))
 
     def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
@@ -2225,17 +2225,17 @@ class AsyncSql:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None) -> SqlBeginResult:
+    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None, read_only: bool | None = None, cancel_on_close: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration}))
+        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration, "read_only": read_only, "cancel_on_close": cancel_on_close}))
 
     async def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
         return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None) -> SqlExecResult:
+    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None, cancel_on_close: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration}))
+        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration, "cancel_on_close": cancel_on_close}))
 
     async def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""

@@ -122,6 +122,11 @@ Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, 
   set(params, "limit", integer_value(kQueryRowsMax));
   if (!state_.members.empty() && partition_ != "*") set(params, "session", state_);
   if (cursor) set(params, "cursor", boolean_value(true));
+  constexpr uint64_t kBusyTimeoutMsMax = 600'000;
+  // With it, the query waits its turn for a cursor.
+  if (cursor && has_busy_timeout_)
+    set(params, "busy_timeout_ms",
+        integer_value(static_cast<int64_t>(std::min(timeout_ms_, kBusyTimeoutMsMax))));
   if (options_.stale) set(params, "stale", boolean_value(true));
   add_timeout(params);
   const bool first = !connection_;
@@ -131,6 +136,9 @@ Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, 
   if (!answer && !first && !interrupted && answer.error().code == Code::internal)
     answer = call("sql.query", params);
   if (cursor && lacks_parameter(answer, "sql.query", "cursor")) return query(sql, args);
+  if (lacks_parameter(answer, "sql.query", "busy_timeout_ms") &&
+      std::exchange(has_busy_timeout_, false))
+    return query(sql, args, cursor);
   return answer;
 }
 

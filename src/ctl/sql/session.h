@@ -85,6 +85,7 @@ class SqlSession {
   std::string channel_, partition_;
   std::string written_;
   uint64_t timeout_ms_;
+  bool has_busy_timeout_ = true;  ///< False once the daemon has refused that parameter.
   bool split_ = false;
   std::optional<Connection> connection_;
   json::Value state_{.kind = json::Kind::object};

@@ -20,8 +20,8 @@ struct ForwardRequest {
   /// Allows a retry on another daemon, even if the first may have executed the request.
   bool again = true;
   std::optional<list::PublicKey> only;  ///< If set, send the request to this daemon only.
-  /// If set, polled on the engine thread. Once it returns true, the request fails with timed_out,
-  /// and the daemon that has it is told to stop. Only for requests that do not write.
+  /// If set, polled on the engine thread. Once it returns true, the daemon that has the request is
+  /// told to stop. The request fails with timed_out, or with outcome_unknown if it writes.
   std::function<bool()> abandoned = {};
   /// Send it to the partition's leader, if that is another daemon with an open stream.
   bool to_leader = false;

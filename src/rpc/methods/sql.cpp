@@ -93,17 +93,22 @@ Result<void> check_busy_timeout(std::optional<int64_t> ms) {
 
 /// Creates a task whose result becomes the response to `request`.
 SqlTask task_of(Request& request, SqlTask::Kind kind, const Database& database, uint64_t timeout_ms,
-                std::optional<int64_t> busy_ms = {}) {
+                std::optional<int64_t> busy_ms = {}, bool cancels_on_close = false) {
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   SqlTask task{.kind = kind, .channel = database.channel, .partition = database.partition};
   task.until_ms = backend.clock->mono_ms() + timeout_ms;
   if (busy_ms) task.busy_ms = static_cast<uint64_t>(*busy_ms);
   task.start_waiting(backend.clock->mono_ms());
-  // A write completes even if its client closed the socket after sending it.
-  const bool writes = kind != SqlTask::Kind::query && kind != SqlTask::Kind::begin;
-  task.abandoned = [&backend, later, writes] {
-    return backend.ending() || (writes ? later.cancelled() : later.left());
+  task.cancels_on_close = cancels_on_close;
+  // By default, a write completes even if its client closed the socket after sending it.
+  const bool completes =
+      kind != SqlTask::Kind::query && kind != SqlTask::Kind::begin && !cancels_on_close;
+  task.abandoned = [&backend, later, completes] {
+    return backend.ending() || (completes ? later.cancelled() : later.left());
+  };
+  task.dispatch = [&backend, guest = !request.on_socket()](std::function<void()> job) {
+    return backend.ask(std::move(job), guest);
   };
   task.client_left = [later] { return later.left(); };
   task.probe_client = later.probe();
@@ -148,7 +153,7 @@ void catch_up_all(Backend& backend, const engine::ChannelRef& channel, uint64_t 
 }
 
 /// Runs a query over all partitions of the channel.
-void query_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
+void query_all(Backend& backend, const SqlTask& task) {
   const auto answer = [&backend, task](const std::string& at) -> Result<std::string> {
     // By reference: a cursor keeps these bounds until its next page, and must not keep the request.
     const sql::Bounds bounds{task.rows, sqldb::kPageOfRowsBytes, task.until_ms,
@@ -162,7 +167,8 @@ void query_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
                                       one.find("args"), bounds, *backend.clock, out));
     out.back() = ',';
     out += fmt::format(R"("at":"{}"}})", at);
-    if (rest && task.cursor) backend.databases->cursors().add(*task.cursor, std::move(rest), out);
+    if (rest && task.cursor)
+      PTWOP_CHECK(backend.databases->cursors().add_in_turn(task, std::move(rest), out));
     return out;
   };
   const auto done = [task, answer](const Result<std::string>& at) {
@@ -170,7 +176,8 @@ void query_all(Backend& backend, const SqlTask& task, uint64_t timeout_ms) {
     if (!task.dispatch([task, answer, at = *at] { task.done(answer(at)); }))
       task.done(fail(Code::overloaded, "Too many queries are waiting. Retry later."));
   };
-  if (!task.stale) return catch_up_all(backend, task.channel, timeout_ms, done);
+  if (!task.stale)
+    return catch_up_all(backend, task.channel, task.wait_left_ms(backend.clock->mono_ms()), done);
   backend.submit([channel = task.channel->address, done](engine::Engine& engine) {
     engine.applied(channel, done);
   });
@@ -256,8 +263,8 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
                 "\"cursor\" requires \"tx\". Outside a transaction, use sql.query. The statements "
                 "were not run.");
   PTWOP_TRY(auto functions, functions_of(params.functions));
-  SqlTask task =
-      task_of(request, SqlTask::Kind::exec, database, params.timeout_ms, params.busy_timeout_ms);
+  SqlTask task = task_of(request, SqlTask::Kind::exec, database, params.timeout_ms,
+                         params.busy_timeout_ms, params.cancel_on_close);
   if (params.tx && request.on_socket()) task.client_closed = request.ended();
   if (params.cursor) task.cursor = cursor_owner(request);
   task.tx = params.tx.value_or("");
@@ -274,20 +281,26 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
 
 Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
   PTWOP_TRY(const Database database, database_of(request, params.partition));
-  // Catch up first: an interactive transaction cannot be rerun if it read outdated pages.
+  if (params.read_only && (params.immediate || params.migration))
+    return fail(Code::invalid_params,
+                "A \"read_only\" transaction takes no lock, so it cannot be \"immediate\" or a "
+                "\"migration\". No transaction was begun.");
   Backend& backend = request.backend;
   const auto wait_ms = static_cast<uint64_t>(params.wait_ms);
-  SqlTask task = task_of(request, SqlTask::Kind::begin, database, wait_ms);
+  SqlTask task =
+      task_of(request, SqlTask::Kind::begin, database, wait_ms, {}, params.cancel_on_close);
   task.is_migration = params.migration && database.channel->has(types::Feature::own_schema);
   task.is_immediate = params.immediate || task.is_migration;
   task.splits = params.split;
   task.client = request.client();
   task.yields_when_idle = params.yield_when_idle;
   if (request.on_socket()) task.client_closed = request.ended();
-  if (database.channel->is_derived()) {
+  task.is_read_only = task.local = params.read_only;  // The snapshot must be on this daemon.
+  if (database.channel->is_derived() || task.is_read_only) {
     backend.databases->run(std::move(task));
     return {};
   }
+  // Catch up first: an interactive transaction cannot be rerun if it read outdated pages.
   backend.submit([&backend, wait_ms, task = std::move(task)](engine::Engine& engine) {
     engine.read_barrier(sqldb::group_of(task.channel, task.partition), wait_ms,
                         [&backend, task](const Result<std::string>& there) {
@@ -400,9 +413,6 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   task.rows = static_cast<size_t>(params.limit);
   task.stale = params.stale;
   task.local = depends_on_flags(task.kind, params.session);
-  task.dispatch = [&backend, guest = !request.on_socket()](std::function<void()> job) {
-    return backend.ask(std::move(job), guest);
-  };
   json::Writer w(task.statements);
   w.array().object().key("sql").string(params.sql).key("args");
   w.raw(params.args ? json::to_json(*params.args) : "null");
@@ -414,7 +424,8 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   w.end_object().end_array();
   attach_functions(request, std::move(functions), task);
   if (partition == kAllPartitions)
-    query_all(backend, task, task.wait_left_ms(backend.clock->mono_ms()));
+    backend.databases->cursors().run_in_turn(
+        std::move(task), [&backend](const SqlTask& one) { query_all(backend, one); });
   else
     backend.databases->run(std::move(task));
   return {};

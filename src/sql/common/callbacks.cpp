@@ -22,7 +22,7 @@ Error callback_timeout() {
 void Callbacks::attach(SqlTask& task, std::vector<sql::FunctionSpec> functions,
                        const CursorOwner& owner, std::function<bool()> disconnected) {
   const auto conversation = std::make_shared<Conversation>(
-      *this, std::move(functions), owner, task.kind == SqlTask::Kind::query,
+      *this, std::move(functions), owner,
       PendingRequest{std::move(task.done), std::move(task.abandoned), disconnected});
   task.conversation = conversation;
   task.local = true;
@@ -64,9 +64,9 @@ Result<json::Value> Conversation::call(std::string_view calls, const std::functi
   lock.unlock();
   request->respond(fmt::format(R"({{{}"callback":{{"continuation":"{}","calls":{}}}}})", members,
                                continuation, calls));
-  if (is_query_) all_.ports_.wait(true);
+  if (on_query_thread_) all_.ports_.wait(true);
   auto result = await_result(continuation, [&] { return late() || request->disconnected(); });
-  if (is_query_) all_.ports_.wait(false);
+  if (on_query_thread_) all_.ports_.wait(false);
   return result;
 }
 

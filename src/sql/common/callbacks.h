@@ -47,11 +47,10 @@ class Callbacks {
 class Conversation final : public sql::FunctionHost {
  public:
   Conversation(Callbacks& all, std::vector<sql::FunctionSpec> functions, CursorOwner owner,
-               bool is_query, PendingRequest request)
+               PendingRequest request)
       : all_(all),
         functions_(std::move(functions)),
         owner_(std::move(owner)),
-        is_query_(is_query),
         request_(std::move(request)) {}
 
   const std::vector<sql::FunctionSpec>& functions() const override { return functions_; }
@@ -60,6 +59,8 @@ class Conversation final : public sql::FunctionHost {
 
   /// Sets the members that the first response has besides `callback`: those of an empty result.
   void set_empty_result(std::string members) { empty_result_ = std::move(members); }
+  /// Makes the statement free its slot among the queries while it waits for the client.
+  void use_query_thread() { on_query_thread_ = true; }
 
  private:
   friend class Callbacks;
@@ -71,9 +72,9 @@ class Conversation final : public sql::FunctionHost {
   Callbacks& all_;
   const std::vector<sql::FunctionSpec> functions_;
   const CursorOwner owner_;
-  const bool is_query_;
   // These belong to the thread that runs the statement.
   uint64_t instances_ = 0;
+  bool on_query_thread_ = false;
   std::string empty_result_ = R"("results":[])";
   /// Empty while the client evaluates calls.
   std::optional<PendingRequest> request_ PTWOP_GUARDED_BY(all_.mutex_);

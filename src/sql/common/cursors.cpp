@@ -8,7 +8,8 @@ namespace ptwop::sqldb {
 namespace {
 
 constexpr size_t kCursorBytes = 16;
-constexpr size_t kCursorsMax = 32;  ///< For each kind of owner.
+constexpr size_t kCursorsMax = 32;  ///< Suspended ones without a place, for each kind of owner.
+constexpr size_t kStoredCursorsMax = 256;  ///< Each may have an open file.
 /// A sorted query holds about 2 MiB of SQLite's heap. Above kScarceHeapBytes fewer cursors stay
 /// open, so that abandoned ones do not make other queries fail.
 constexpr size_t kCursorsMaxIfScarce = 8;
@@ -18,6 +19,10 @@ constexpr uint64_t kCursorIdleMs = 60'000, kCursorSweepMs = 5'000;
 size_t cursors_max() {
   return sqlite3_memory_used() > kScarceHeapBytes ? kCursorsMaxIfScarce : kCursorsMax;
 }
+
+constexpr std::string_view kNoPlaceData = R"("no_place":true)";
+
+bool takes_place(const SqlTask& task) { return task.cursor && task.busy_ms && !task.conversation; }
 
 /// Returns what replaces the closing brace of a response.
 std::string ending_with(const std::string& cursor) { return R"(,"cursor":")" + cursor + R"("})"; }
@@ -32,7 +37,43 @@ void Cursors::add(const CursorOwner& owner, std::unique_ptr<OpenQuery> query,
   const std::string cursor = hex(ports_.entropy.bytes(kCursorBytes));
   response.pop_back();
   response += ending_with(cursor);
-  open_.add({owner, cursor}, std::move(query), cursors_max, static_cast<int>(owner.kind));
+  enum Use : uint8_t { placed, suspended, stored };
+  const Use use = query->place ? placed : query->is_suspended() ? suspended : stored;
+  const auto limit = [use] {
+    return use == placed ? SIZE_MAX : use == suspended ? cursors_max() : kStoredCursorsMax;
+  };
+  open_.add({owner, cursor}, std::move(query), limit,
+            use * CursorOwner::kKinds + static_cast<size_t>(owner.kind));
+}
+
+void Cursors::run_in_turn(SqlTask task, std::function<void(SqlTask)> run) {
+  if (!takes_place(task)) return run(std::move(task));
+  const auto again = std::make_shared<const SqlTask>(task);
+  task.done = [this, again, run](const Result<std::string>& response) {
+    if (response || response.error().data != kNoPlaceData) return again->done(response);
+    places_.wait(*again, [this, again, run](CursorPlace place) {
+      SqlTask next = *again;
+      next.cursor_place = std::move(place);
+      next.start_waiting(ports_.clock.mono_ms());
+      run(std::move(next));
+    });
+  };
+  run(std::move(task));
+}
+
+Result<void> Cursors::add_in_turn(const SqlTask& task, std::unique_ptr<OpenQuery> query,
+                                  std::string& response) {
+  const CursorOwner owner = task.cursor.value_or(CursorOwner());
+  if (task.cursor_place) {
+    query->place = *task.cursor_place;
+  } else if (takes_place(task)) {
+    query->place = places_.try_take(owner.kind);
+    if (!query->place)
+      return Error{Code::overloaded, "Too many cursors are open. Retry later.",
+                   std::string(kNoPlaceData)};
+  }
+  add(owner, std::move(query), response);
+  return {};
 }
 
 std::string Cursors::remove_from(std::string& response) {
@@ -50,7 +91,7 @@ Result<std::unique_ptr<OpenQuery>> Cursors::take(const CursorOwner& owner,
   if (auto query = open_.take({owner, cursor})) return query;
   return fail(Code::not_found,
               "This cursor is not open. A cursor works once, and closes after 60 s without use, "
-              "when 32 newer ones are open (8 if memory is short), or when the daemon stops. "
+              "when too many newer ones are open, or when the daemon stops. "
               "Run the query again.");
 }
 

@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "sql/common/cursor_places.h"
 #include "sql/common/suspended_queries.h"
 #include "sql/sqlite/bounds.h"
 #include "sql/sqlite/spool.h"
@@ -21,10 +22,14 @@ class OpenQuery {
   virtual Result<bool> append_page(const sql::Bounds& bounds, std::string& out) = 0;
   /// Called when the client closes the cursor before its last row. Does not block.
   virtual void close() {}
+  /// Whether it holds a SQLite statement of this daemon, and so a snapshot and memory.
+  virtual bool is_suspended() const { return true; }
+
+  CursorPlace place;  ///< If set, no other cursor displaces it.
 };
 
-/// The remaining rows of a statement that has run to its end: one in an interactive transaction, or
-/// a query that calls functions in its client.
+/// The remaining rows of a statement that has run to its end: one in an interactive transaction, a
+/// query that calls functions in its client, or one that has waited in vain for a place.
 struct SpooledCursor final : OpenQuery {
   /// `callback`, if set, is called before each page.
   explicit SpooledCursor(std::string folder, std::function<void()> callback = {})
@@ -34,6 +39,7 @@ struct SpooledCursor final : OpenQuery {
     if (on_page) on_page();
     return spool.append_page(bounds, out);
   }
+  bool is_suspended() const override { return false; }
 
   sql::Spool spool;
   const std::function<void()> on_page;
@@ -46,8 +52,16 @@ class Cursors {
   explicit Cursors(const SqlPorts& ports);
 
   /// Keeps `query` for a minute, and adds a new, random `cursor` as the last member of the JSON
-  /// object `response`. At the limit, closes the oldest cursors of the same kind of owner.
+  /// object `response`. At the limit, closes the oldest cursors of the same kind that have no
+  /// place.
   void add(const CursorOwner& owner, std::unique_ptr<OpenQuery> query, std::string& response);
+  /// Passes the query `task` to `run`. If that fails in add_in_turn(), waits for a place, and
+  /// passes it again with SqlTask::cursor_place. It holds no snapshot and no thread meanwhile.
+  void run_in_turn(SqlTask task, std::function<void(SqlTask)> run);
+  /// Like add(), for the suspended query of a task of run_in_turn(). Fails if the task must wait
+  /// for a place first. Only a task with `busy_ms` takes a place.
+  Result<void> add_in_turn(const SqlTask& task, std::unique_ptr<OpenQuery> query,
+                           std::string& response);
   /// Removes the cursor and returns its query, or not_found. A cursor works once, so a client that
   /// repeats a call after a lost response cannot skip a page unnoticed.
   Result<std::unique_ptr<OpenQuery>> take(const CursorOwner& owner, const std::string& cursor);
@@ -63,6 +77,7 @@ class Cursors {
 
  private:
   const SqlPorts& ports_;
+  CursorPlaces places_{ports_};
   SuspendedQueries<std::pair<CursorOwner, std::string>, OpenQuery> open_;
 };
 

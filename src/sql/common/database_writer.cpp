@@ -9,8 +9,8 @@ Error no_tx() {
               "This transaction is not open. Its uncommitted changes are discarded. A transaction "
               "expires after 60 s or, if other writers are waiting, after 5 s in total or 1 s "
               "without a statement. One that changes the schema or more than 1 MiB may take 10 "
-              "minutes in total. An IMMEDIATE one lasts until its client is gone, or for the "
-              "daemon's transaction-limit.");
+              "minutes in total. An IMMEDIATE or read-only one lasts until its client is gone, "
+              "or for the daemon's transaction-limit.");
 }
 
 void DatabaseWriter::add(SqlTask task) {

@@ -16,6 +16,28 @@ struct LockHolder {
   uint64_t held_ms = 0;
 };
 
+/// The connection of a transaction's latest request.
+class TransactionClient {
+ public:
+  explicit TransactionClient(const SqlTask& begin)
+      : closed_(begin.client_closed), may_cancel_(begin.cancels_on_close) {}
+
+  void on_request(const SqlTask& task) {
+    closed_ = task.client_closed;
+    may_cancel_ = false;
+  }
+  /// Unknown over HTTP.
+  std::optional<bool> is_closed() const {
+    return closed_ ? std::optional(closed_->load()) : std::nullopt;
+  }
+  /// Whether the client has cancelled its `begin`. It may never have read the transaction's ID.
+  bool has_cancelled() const { return may_cancel_ && is_closed().value_or(false); }
+
+ private:
+  engine::ClosedFlag closed_;
+  bool may_cancel_;
+};
+
 class OpenTransaction {
  public:
   /// See SqlPorts::transaction_limit_ms.
@@ -30,7 +52,7 @@ class OpenTransaction {
   /// kIdleMs without a statement. For a bulk transaction, kBulkMs replaces both kOpenMsMax and
   /// kOpenMs.
   bool is_expired(uint64_t now_ms, bool is_running, bool others_wait) const {
-    if (is_ended) return true;
+    if (is_ended || client.has_cancelled()) return true;
     const bool is_idle = !is_running && now_ms >= used_ms_ + kIdleMs;
     if (begun_by.is_immediate)
       return (limit_ms_ && age_ms(now_ms) >= limit_ms_) ||
@@ -52,11 +74,11 @@ class OpenTransaction {
   bool has_blocked = false;  ///< Another writer has waited for it.
   bool is_ended = false;     ///< By sql.unlock.
   bool has_yielded = false;  ///< It gave up the lease, so it must not commit.
-  engine::ClosedFlag client_closed = begun_by.client_closed;  ///< Of the latest request.
+  TransactionClient client{begun_by};
 
  private:
   bool is_client_gone(uint64_t now_ms, bool is_running) const {
-    return now_ms >= used_ms_ + kSilentMs && (client_closed ? client_closed->load() : !is_running);
+    return now_ms >= used_ms_ + kSilentMs && client.is_closed().value_or(!is_running);
   }
 
   static constexpr uint64_t kSilentMs = 3'000;

@@ -19,7 +19,7 @@ class SuspendedQueries {
 
   /// First closes the oldest queries of `group`, until it has fewer than `limit()`.
   void add(Key key, std::unique_ptr<Query> query, const std::function<size_t()>& limit,
-           int group = 0) {
+           size_t group = 0) {
     const MutexLock lock(mutex_);
     while (close_oldest_if_full(group, limit())) continue;
     open_[std::move(key)] = {std::move(query), group, ports_.clock.mono_ms() + idle_ms_, ++added_};
@@ -41,12 +41,12 @@ class SuspendedQueries {
  private:
   struct Entry {
     std::unique_ptr<Query> query;
-    int group = 0;
+    size_t group = 0;
     uint64_t expires_ms = 0;  ///< On the monotonic clock.
     uint64_t sequence = 0;
   };
 
-  bool close_oldest_if_full(int group, size_t limit) PTWOP_REQUIRES(mutex_) {
+  bool close_oldest_if_full(size_t group, size_t limit) PTWOP_REQUIRES(mutex_) {
     size_t count = 0;
     auto oldest = open_.end();
     for (auto at = open_.begin(); at != open_.end(); ++at) {

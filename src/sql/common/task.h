@@ -21,6 +21,11 @@ class Conversation;
 
 /// Keeps a partition's AdvisoryLock while a copy exists.
 using LockClaim = std::shared_ptr<const void>;
+/// Keeps one of the CursorPlaces while a copy exists.
+using CursorPlace = std::shared_ptr<const void>;
+
+/// The random bytes in the ID of an interactive transaction, which is in hexadecimal.
+inline constexpr size_t kTxBytes = 16;
 
 /// Whether a proposal or read barrier failed only because no quorum responded in time.
 inline bool is_timeout(const Error& error) {
@@ -33,6 +38,7 @@ inline constexpr std::string_view kLockedData = R"("locked":true)";
 /// The client that may read a cursor. Each kind has its own limit on open cursors.
 struct CursorOwner {
   enum class Kind : uint8_t { socket, token, daemon };
+  static constexpr size_t kKinds = 3;
   Kind kind = Kind::socket;
   std::string name;  ///< Identifies the access token or the daemon.
   auto operator<=>(const CursorOwner&) const = default;
@@ -71,6 +77,9 @@ struct SqlTask {
   bool is_immediate = false;  ///< The transaction holds the write lease from its beginning.
   /// An immediate transaction expires like any other if it is idle while others wait.
   bool yields_when_idle = false;
+  bool is_read_only = false;  ///< For `begin`: see ReadTransactions.
+  /// The client wants a write to stop, also on another daemon, once it is `abandoned`.
+  bool cancels_on_close = false;
   bool splits = false;          ///< In a `tables` channel, the transaction may take several nodes.
   bool is_migration = false;    ///< See tables::Migration.
   bool skips_triggers = false;  ///< In a `tables` channel, for rows that include their effects.
@@ -86,11 +95,13 @@ struct SqlTask {
   uint64_t busy_ms = 0, busy_until_ms = UINT64_MAX;
   bool holder_is_older = false;  ///< The daemon that it was forwarded to knows no `busy_ms`.
 
-  // For Kind::query only.
+  // For queries and read-only transactions.
   size_t rows = 0;
   bool stale = false;  ///< Skip the read barrier and read the replica's current state.
   /// Runs a job on a query thread. Returns false, without running it, if the queue is full.
   std::function<bool(std::function<void()>)> dispatch;
+  /// Set once the query has waited for a place for its cursor: that place, or null.
+  std::optional<CursorPlace> cursor_place = {};
 
   // Set by the Writer.
   LockClaim claim = nullptr;  ///< If set, the task starts only once this daemon holds the lock.
@@ -99,6 +110,17 @@ struct SqlTask {
   bool found_mark = false;                       ///< See WriteArbiter::requires_lease().
   uint64_t lease = 0;                            ///< See WriteArbiter::cover().
 
+  /// Sets the database to that of the task's transaction, unless the client has named another.
+  Result<void> join_database(const engine::ChannelRef& its_channel,
+                             const std::string& its_partition) {
+    if ((channel && channel->number != its_channel->number) ||
+        (!partition.empty() && partition != its_partition))
+      return fail(Code::invalid_params,
+                  "\"tx\" was begun on another channel or partition. The statements were not run.");
+    channel = its_channel;
+    partition = its_partition;
+    return {};
+  }
   bool needs_lease() const { return is_immediate || found_mark; }
   void start_waiting(uint64_t now_ms) { busy_until_ms = busy_ms ? now_ms + busy_ms : UINT64_MAX; }
   uint64_t left_ms(uint64_t now_ms) const { return until_ms - std::min(now_ms, until_ms); }

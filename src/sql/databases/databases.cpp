@@ -1,7 +1,6 @@
 #include "sql/databases/databases.h"
 
 #include <algorithm>
-#include <tuple>
 
 #include "access/identity.h"
 #include "base/answers.h"
@@ -20,13 +19,6 @@ constexpr size_t kBegunKept = 10'000;
 void dispatch_query(const SqlTask& task, std::function<void()> job) {
   if (!task.dispatch(std::move(job)))
     task.done(fail(Code::overloaded, "Too many queries are waiting. Retry later."));
-}
-
-/// Within an open transaction, a request need not name the channel or the partition.
-bool names_other_database(const SqlTask& task, const engine::ChannelView& channel,
-                          const std::string& partition) {
-  return (task.channel && task.channel->number != channel.number) ||
-         (!task.partition.empty() && task.partition != partition);
 }
 
 }  // namespace
@@ -104,11 +96,28 @@ void Databases::query_via_engine(SqlTask task) {
 }
 
 void Databases::run(SqlTask task) {
-  if (task.kind == SqlTask::Kind::query) return query(std::move(task));
+  if (task.kind == SqlTask::Kind::query || task.is_read_only)
+    return cursors_.run_in_turn(std::move(task), [this](SqlTask one) { query(std::move(one)); });
+  if (run_if_read_only(task)) return;
   if (task.client_left && task.tx.empty() && !task.request.empty())
     return run_attempts(ports_, std::move(task), [this](SqlTask one) { run(std::move(one)); });
   const auto writer = writer_for(task);
   writer ? (*writer)->add(std::move(task)) : task.done(writer.error());
+}
+
+/// Returns false unless `task` continues or ends a read-only transaction.
+bool Databases::run_if_read_only(SqlTask& task) {
+  if (task.tx.empty() || task.kind == SqlTask::Kind::recall) return false;
+  const auto snapshot = read_transactions_.use(task);
+  if (!snapshot) return false;
+  if (!*snapshot)
+    task.done(snapshot->error());
+  else if (task.kind == SqlTask::Kind::exec)
+    dispatch_query(task, [this, task, its = **snapshot] { task.done(readers_.exec(task, its)); });
+  else
+    task.done(task.kind == SqlTask::Kind::commit ? with_token("{", (*snapshot)->at)
+                                                 : R"({"ended":true})");
+  return true;
 }
 
 /// Also completes `task`: a `begin` gets its `tx`, and a task of a transaction its database.
@@ -120,10 +129,7 @@ Result<std::shared_ptr<DatabaseWriter>> Databases::writer_for(SqlTask& task) {
     return fail(Code::not_permitted,
                 "An admin has ended this transaction with sql.unlock. Nothing was written.");
   if (const auto begun = begun_.find(task.tx); begun != begun_.end()) {
-    if (names_other_database(task, *begun->second.first, begun->second.second))
-      return fail(Code::invalid_params,
-                  "\"tx\" was begun on another channel or partition. The statements were not run.");
-    std::tie(task.channel, task.partition) = begun->second;
+    PTWOP_CHECK(task.join_database(begun->second.first, begun->second.second));
   } else if (!task.tx.empty() && task.kind != SqlTask::Kind::recall) {
     return no_tx();
   }
@@ -160,6 +166,7 @@ void Databases::forget_oldest_tx() {
 
 void Databases::release_snapshots() {
   cursors_.clear();
+  read_transactions_.clear();
   forwarding_.served_rows().clear();
   {
     const MutexLock lock(mutex_);

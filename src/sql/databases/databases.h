@@ -17,8 +17,6 @@ namespace ptwop::sqldb {
 
 /// The subfolder of the data folder in which sql.import keeps its temporary copy of a file.
 inline constexpr const char* kImportFolder = "import";
-/// The random bytes in the ID of an interactive transaction, which is in hexadecimal.
-inline constexpr size_t kTxBytes = 16;
 
 class Databases {
  public:
@@ -57,6 +55,7 @@ class Databases {
   void query(SqlTask task);
   void query_via_engine(SqlTask task);
   void query_derived(SqlTask task);
+  bool run_if_read_only(SqlTask& task);
   Result<std::shared_ptr<DatabaseWriter>> writer_for(SqlTask& task);
   void forget_oldest_tx() PTWOP_REQUIRES(mutex_);
 
@@ -64,7 +63,8 @@ class Databases {
   Cursors cursors_{ports_};
   Callbacks callbacks_{ports_};
   Forwarding forwarding_{ports_, cursors_, [this](SqlTask task) { run(std::move(task)); }};
-  Readers readers_{ports_, cursors_};
+  ReadTransactions read_transactions_{ports_};
+  Readers readers_{ports_, cursors_, read_transactions_};
   Mutex derivers_mutex_;
   std::map<uint32_t, std::shared_ptr<Deriver>> derivers_ PTWOP_GUARDED_BY(derivers_mutex_);
   Mutex mutex_;

@@ -7,6 +7,8 @@
 #include "base/json_lazy.h"
 #include "engine/consensus/stored_position.h"
 #include "sql/common/callbacks.h"
+#include "sql/common/statements.h"
+#include "sql/sqlite/statement.h"
 #include "sql/tables/conflicts_table.h"
 
 namespace ptwop::sqldb {
@@ -46,10 +48,17 @@ Readers::Reader Readers::take(const SqlTask& task) {
   const MutexLock lock(mutex_);
   const auto found =
       std::ranges::find_if(idle_, [&](const Reader& reader) { return reader.serves(task); });
-  if (found == idle_.end())
+  if (found == idle_.end()) {
+    auto connection = std::make_unique<sql::Connection>(ports_.clock, false);
+    if (task.channel->is_derived())
+      connection->set_setup([&its = *connection](sqlite3* handle) {
+        tables::add_conflicts_table(handle, its);
+        return Result<void>();
+      });
     return {.channel = task.channel->number,
             .partition = task.partition,
-            .connection = std::make_unique<sql::Connection>(ports_.clock, false)};
+            .connection = std::move(connection)};
+  }
   Reader reader = std::move(*found);
   idle_.erase(found);
   return reader;
@@ -74,17 +83,12 @@ Result<std::string> Readers::query(const SqlTask& task, const std::string& at,
     reader.linearizable_until_ms =
         position && position->is_latest ? now_ms + kLinearizableWithoutEngineMs : 0;
   }
-  return run_on(std::move(reader), pages, pages->head().id, at, task);
+  return run_on(std::move(reader), {pages, pages->head().id, at}, task);
 }
 
 Result<std::string> Readers::query(const SqlTask& task,
                                    const std::shared_ptr<const tables::View>& view) {
-  Reader reader = take(task);
-  reader.connection->set_setup([&connection = *reader.connection](sqlite3* handle) {
-    tables::add_conflicts_table(handle, connection);
-    return Result<void>();
-  });
-  return run_on(std::move(reader), view, be64(view->head().version), view->head().at, task);
+  return run_on(take(task), {view, be64(view->head().version), view->head().at}, task);
 }
 
 bool Readers::may_skip_engine(const SqlTask& task) {
@@ -101,46 +105,83 @@ std::optional<Result<std::string>> Readers::query_without_engine(const SqlTask& 
     const auto position = position_in(*store, task, reader.me);
     const auto pages = stored_pages(store, task.channel->number, task.partition);
     if (pages && position && *position && (task.stale || (*position)->is_latest))
-      return run_on(std::move(reader), *pages, (*pages)->head().id, (*position)->applied.token(),
+      return run_on(std::move(reader), {*pages, (*pages)->head().id, (*position)->applied.token()},
                     task);
   }
   if (!reader.seen.empty()) keep(std::move(reader));  // A new one would displace a useful one.
   return std::nullopt;
 }
 
-/// `last` identifies the content of `pages`.
-Result<std::string> Readers::run_on(Reader reader, std::shared_ptr<const sql::Pages> pages,
-                                    const Bytes& last, const std::string& at, const SqlTask& task) {
+Result<void> Readers::begin(Reader& reader, const Snapshot& snapshot, const SqlTask& task) const {
+  if (task.conversation) task.conversation->use_query_thread();
+  reader.connection->set_capacity(task.cursor ? sql::Capacity::for_cursors(ports_.temp_folder)
+                                              : sql::Capacity());
+  return reader.connection->begin(snapshot.pages,
+                                  !snapshot.content.empty() && snapshot.content == reader.seen);
+}
+
+/// Keeps a reader that has read `snapshot` without an error, and releases the store's snapshot.
+void Readers::release(Reader reader, const Snapshot& snapshot) {
+  reader.connection->rollback();
+  reader.seen = snapshot.content;
+  keep(std::move(reader));
+}
+
+Result<std::string> Readers::run_on(Reader reader, const Snapshot& snapshot, const SqlTask& task) {
+  if (task.kind == SqlTask::Kind::begin) {
+    keep(std::move(reader));
+    return transactions_.open(task, snapshot);
+  }
   PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
   const json::Value& one = statements.items.front();
   sql::Bounds bounds{task.rows, kPageOfRowsBytes, task.until_ms, task.abandoned};
-  std::unique_ptr<SpooledCursor> rest;
   if (task.conversation) {
     task.conversation->set_empty_result(
-        fmt::format(R"("columns":[],"rows":[],"more":true,"at":"{}")", at));
+        fmt::format(R"("columns":[],"rows":[],"more":true,"at":"{}")", snapshot.at));
     bounds.functions = task.conversation.get();
-    // query.next cannot call the client, so the query runs to its end now.
-    if (task.cursor) rest = std::make_unique<SpooledCursor>(ports_.temp_folder);
-    if (rest) bounds.spool = &rest->spool;
   }
-  reader.connection->set_capacity(task.cursor ? sql::Capacity::for_cursors(ports_.temp_folder)
-                                              : sql::Capacity());
-  PTWOP_CHECK(reader.connection->begin(std::move(pages), !last.empty() && last == reader.seen));
+  // The query runs to its end now if it cannot stay suspended. query.next cannot call the client.
+  const bool spools = task.cursor && (task.conversation || task.cursor_place == CursorPlace());
+  auto rest = spools ? std::make_unique<SpooledCursor>(ports_.temp_folder) : nullptr;
+  if (rest) bounds.spool = &rest->spool;
+  PTWOP_CHECK(begin(reader, snapshot, task));
   if (const json::Value* const session = one.find("session")) reader.connection->resume(*session);
   std::string out;
   PTWOP_CHECK(reader.connection->run_query(one.find("sql")->text, one.find("args"), bounds, out,
                                            task.cursor && !rest));
   out.back() = ',';
-  out += fmt::format(R"("at":"{}"}})", at);
+  out += fmt::format(R"("at":"{}"}})", snapshot.at);
   if (rest && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
-  if (task.cursor && reader.connection->has_open_query()) {
-    cursors_.add(*task.cursor, std::make_unique<PartitionCursor>(std::move(reader.connection)),
-                 out);
+  if (reader.connection->has_open_query()) {
+    PTWOP_CHECK(cursors_.add_in_turn(
+        task, std::make_unique<PartitionCursor>(std::move(reader.connection)), out));
     return out;
   }
-  reader.connection->rollback();  // releases the store's snapshot
-  reader.seen = last;
-  keep(std::move(reader));
+  release(std::move(reader), snapshot);
+  return out;
+}
+
+Result<std::string> Readers::exec(const SqlTask& task, const Snapshot& snapshot) {
+  Reader reader = take(task);
+  sql::Connection& connection = *reader.connection;
+  PTWOP_CHECK(begin(reader, snapshot, task));
+  const auto run = [&](std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
+                       std::string& results) -> Result<void> {
+    std::string rows;
+    if (const auto done = connection.run_query(sql, args, bounds, rows); !done)
+      return done.error().message != sql::not_read_only().message
+                 ? done.error()
+                 : fail(Code::invalid_params,
+                        "The transaction is read-only and runs only queries, so this statement "
+                        "was not run.");
+    results.append(R"({"changed":0,"last_id":null,)").append(rows, 1);
+    return {};
+  };
+  auto rest = std::make_unique<SpooledCursor>(ports_.temp_folder);
+  PTWOP_TRY(std::string out, run_all(task, connection, run, task.cursor ? &rest->spool : nullptr));
+  out += '}';
+  if (task.cursor && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
+  release(std::move(reader), snapshot);
   return out;
 }
 

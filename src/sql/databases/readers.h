@@ -10,15 +10,17 @@
 #include "sql/common/cursors.h"
 #include "sql/common/pages.h"
 #include "sql/common/task.h"
+#include "sql/databases/read_transactions.h"
 #include "sql/sqlite/connection.h"
 #include "sql/tables/view.h"
 
 namespace ptwop::sqldb {
 
-/// Thread-safe.
+/// Thread-safe. In place of a query, a task may be the `begin` of a read-only transaction.
 class Readers {
  public:
-  Readers(const SqlPorts& ports, Cursors& cursors) : ports_(ports), cursors_(cursors) {}
+  Readers(const SqlPorts& ports, Cursors& cursors, ReadTransactions& transactions)
+      : ports_(ports), cursors_(cursors), transactions_(transactions) {}
 
   /// Runs the query on the store's current state, after the engine has given the position token
   /// `at` for it. `me` is this daemon's key.
@@ -30,6 +32,8 @@ class Readers {
   std::optional<Result<std::string>> query_without_engine(const SqlTask& task);
   /// Runs the query on a `tables` channel.
   Result<std::string> query(const SqlTask& task, const std::shared_ptr<const tables::View>& view);
+  /// Runs the statements of an `exec` in a read-only transaction.
+  Result<std::string> exec(const SqlTask& task, const Snapshot& snapshot);
 
  private:
   struct Reader {
@@ -50,11 +54,13 @@ class Readers {
   };
   Reader take(const SqlTask& task);
   void keep(Reader reader);
-  Result<std::string> run_on(Reader reader, std::shared_ptr<const sql::Pages> pages,
-                             const Bytes& last, const std::string& at, const SqlTask& task);
+  void release(Reader reader, const Snapshot& snapshot);
+  Result<void> begin(Reader& reader, const Snapshot& snapshot, const SqlTask& task) const;
+  Result<std::string> run_on(Reader reader, const Snapshot& snapshot, const SqlTask& task);
 
   const SqlPorts& ports_;
   Cursors& cursors_;
+  ReadTransactions& transactions_;
   Mutex mutex_;
   std::list<Reader> idle_ PTWOP_GUARDED_BY(mutex_);  ///< Most recently used first.
 };

@@ -83,7 +83,7 @@ class TablesWriter final : public DatabaseWriter {
     if (std::deque<SqlTask>& queue = tx_ ? tx_->queued : waiting_; !task_ && !queue.empty()) {
       task_ = std::move(queue.front());
       queue.pop_front();
-      if (tx_) tx_->client_closed = task_->client_closed;
+      if (tx_) tx_->client.on_request(*task_);
       ports_.run([self, in_tx = tx_.has_value()] { in_tx ? self->run_in_tx() : self->catch_up(); });
     }
     if (tx_ || !waiting_.empty()) arm_timer();
@@ -115,12 +115,16 @@ class TablesWriter final : public DatabaseWriter {
   }
 
   // The others run `task_`, and end with a call of finish().
-  void catch_up() {
+  /// `is_repeated`: the task has run, but its rows changed before it could commit.
+  void catch_up(bool is_repeated = false) {
     const uint64_t now_ms = ports_.clock.mono_ms();
     if (running_task().abandoned() || now_ms >= running_task().until_ms)
       return finish(Error{Code::timed_out,
-                          "The transaction timed out, possibly because other members kept changing "
-                          "its rows. Nothing was written.",
+                          is_repeated
+                              ? "The transaction timed out, because its rows changed before "
+                                "it could commit. Nothing was written. Run it again."
+                              : "The transaction timed out behind other transactions of "
+                                "this daemon. Nothing was written. Run it again.",
                           std::string(kLockedData)});
     if (const SharedView view = deriver_->current()) return begin(view);
     deriver_->catch_up(running_task().until_ms, [self = shared()](const Result<SharedView>& view) {
@@ -175,7 +179,7 @@ class TablesWriter final : public DatabaseWriter {
         self->transaction_.rollback();
         const bool repeats =
             stored.error().code == Code::other_version && self->running_task().tx.empty();
-        repeats ? self->catch_up() : self->finish(stored);
+        repeats ? self->catch_up(true) : self->finish(stored);
       });
     };
     ports_.submit(
@@ -201,7 +205,8 @@ class TablesWriter final : public DatabaseWriter {
     const auto self = shared();
     const auto respond = [self, response](const Result<std::string>& at) {
       if (!at && at.error().code == Code::other_version) {
-        if (self->running_task().tx.empty()) return self->ports_.run([self] { self->catch_up(); });
+        if (self->running_task().tx.empty())
+          return self->ports_.run([self] { self->catch_up(true); });
         self->transaction_.repeat_keys();
       }
       if (!at || !response) return self->finish(at ? response : at);

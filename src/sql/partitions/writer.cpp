@@ -93,7 +93,7 @@ void Writer::run() {
     if (tx_ && !tx_->queued.empty()) {
       SqlTask next = std::move(tx_->queued.front());
       tx_->queued.pop_front();
-      tx_->client_closed = next.client_closed;
+      tx_->client.on_request(next);
       tx_->keep_alive(ports_.clock.mono_ms());
       lock.unlock();
       run_in_tx(std::move(next));

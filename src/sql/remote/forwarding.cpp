@@ -160,6 +160,8 @@ class RemoteCursor final : public OpenQuery {
     return more;
   }
 
+  bool is_suspended() const override { return false; }
+
   /// If the request is lost, the holder's cursor expires.
   void close() override {
     const engine::ForwardRequest request{.partition = partition_,
@@ -193,7 +195,7 @@ engine::ForwardRequest Forwarding::request_for(const SqlTask& task) const {
           .timeout_ms = sends_busy_ms(task) ? task.left_ms(now_ms) : task.response_ms(now_ms),
           .writes = writes,
           .again = !writes || !task.request.empty(),
-          .abandoned = writes ? nullptr : task.abandoned};
+          .abandoned = writes && !task.cancels_on_close ? nullptr : task.abandoned};
 }
 
 void Forwarding::run(SqlTask task) const {
