@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
+	"regexp"
+	"sync"
 	"time"
 
 	"ptwopdb/ptwop"
@@ -13,15 +15,39 @@ import (
 // write without the idempotency key.
 type conn struct {
 	*connector
-	client  *ptwop.Client
-	session *ptwop.Session // SQLite's per-connection state, which travels with the requests.
-	tx      *tx            // The open transaction, if any.
+	client    *ptwop.Client
+	session   *ptwop.Session // SQLite's per-connection state, which travels with the requests.
+	tx        *tx            // The open transaction, if any.
+	releasing sync.WaitGroup // Rollbacks that run in the background.
+	isOlder   bool           // The daemon has neither cancel_on_close nor read_only.
+}
+
+// withFallback calls send, and once more with isOlder set if the daemon lacks a parameter.
+func withFallback[Result any](c *conn, send func() (Result, error)) (Result, error) {
+	result, err := send()
+	var refusal *ptwop.Error
+	if !c.isOlder && errors.As(err, &refusal) && lacksParameter.MatchString(refusal.Message) {
+		c.isOlder = true
+		return send()
+	}
+	return result, err
+}
+
+var lacksParameter = regexp.MustCompile(`^sql\.\w+ has no parameter "(cancel_on_close|read_only)"`)
+
+// exec has the daemon stop the statements if ctx ends, which closes the call's socket.
+func (c *conn) exec(ctx context.Context, params ptwop.SQLExecParams) (ptwop.SQLExecResult, error) {
+	return withFallback(c, func() (ptwop.SQLExecResult, error) {
+		params.CancelOnClose = !c.isOlder
+		return c.client.SQL.Exec(ctx, params)
+	})
 }
 
 func (c *conn) Close() error {
 	if c.tx != nil {
 		c.tx.Rollback()
 	}
+	c.releasing.Wait() // Closing the client would cancel them, and leave the lock held.
 	return c.client.Close()
 }
 
@@ -70,7 +96,7 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 	} else {
 		params.Partition, params.Split, params.Migration = c.partition, c.split, c.migration
 		params.BusyTimeoutMs = c.busyTimeout.Milliseconds()
-		reply, err = c.client.SQL.Exec(ctx, params)
+		reply, err = c.exec(ctx, params)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -86,7 +112,7 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 		changed += one.Changed
 	}
 	last := reply.Results[len(bound)-1]
-	rows := newRows(ctx, c.client, last.Columns, last.DeclaredTypes)
+	rows := newRows(ctx, c, last.Columns, last.DeclaredTypes)
 	return rows, changed, rows.add(ptwop.QueryNextResult{Rows: last.Rows, More: last.More, Cursor: reply.Cursor})
 }
 
@@ -98,12 +124,12 @@ func (c *conn) query(ctx context.Context, s ptwop.SQLExecStatements) (*rows, err
 	if err != nil {
 		return nil, err
 	}
-	rows := newRows(ctx, c.client, reply.Columns, reply.DeclaredTypes)
+	rows := newRows(ctx, c, reply.Columns, reply.DeclaredTypes)
 	return rows, rows.add(ptwop.QueryNextResult{Rows: reply.Rows, More: reply.More, Cursor: reply.Cursor, Omitted: reply.Omitted})
 }
 
-// timeoutMs lets the daemon end a statement just after the deadline of ctx. The daemon finishes a
-// write even if its client has left, and other writers would wait for it.
+// timeoutMs lets the daemon end a statement just after the deadline of ctx. An older daemon finishes
+// a write even if its client has left, and other writers would wait for it.
 func timeoutMs(ctx context.Context) int64 {
 	const margin = 100 * time.Millisecond
 	deadline, ok := ctx.Deadline()

@@ -52,6 +52,10 @@ func (Driver) OpenConnector(name string) (driver.Connector, error) {
 		switch value := values[len(values)-1]; {
 		case texts[option] != nil:
 			*texts[option] = value
+		case option == "loc":
+			if c.location, err = time.LoadLocation(value); err != nil {
+				return nil, fmt.Errorf("ptwop: the option loc must be Local, UTC or a zone such as Europe/Paris: %w", err)
+			}
 		case flags[option] != nil:
 			if *flags[option], err = strconv.ParseBool(value); err != nil {
 				return nil, fmt.Errorf("ptwop: the option %s must be true or false", option)
@@ -74,6 +78,7 @@ type connector struct {
 	channel, partition      string
 	stale, split, migration bool
 	busyTimeout             time.Duration
+	location                *time.Location // If set, every time that is read is converted to it.
 }
 
 func (*connector) Driver() driver.Driver { return Driver{} }

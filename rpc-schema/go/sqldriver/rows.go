@@ -20,7 +20,7 @@ const (
 // rows holds one page of a result, and fetches the others through a cursor.
 type rows struct {
 	ctx            context.Context
-	client         *ptwop.Client
+	conn           *conn
 	columns, types []string
 	page           [][]any
 	more           bool
@@ -28,8 +28,8 @@ type rows struct {
 	fetched        time.Time
 }
 
-func newRows(ctx context.Context, client *ptwop.Client, columns []string, declared []*string) *rows {
-	r := &rows{ctx: ctx, client: client, columns: columns, types: make([]string, len(columns))}
+func newRows(ctx context.Context, c *conn, columns []string, declared []*string) *rows {
+	r := &rows{ctx: ctx, conn: c, columns: columns, types: make([]string, len(columns))}
 	for i := range min(len(columns), len(declared)) {
 		if declared[i] != nil {
 			name, _, _ := strings.Cut(*declared[i], "(")
@@ -57,7 +57,7 @@ func (r *rows) Next(into []driver.Value) error {
 		if len(r.page) > 0 {
 			params.Limit = 1 // Only keep the cursor open for a slow reader.
 		}
-		page, err := r.client.Query.Next(r.ctx, params)
+		page, err := r.conn.client.Query.Next(r.ctx, params)
 		if err == nil {
 			err = r.add(page)
 		}
@@ -71,7 +71,7 @@ func (r *rows) Next(into []driver.Value) error {
 		return io.EOF
 	}
 	for i, value := range r.page[0][:min(len(into), len(r.page[0]))] {
-		into[i] = fromColumn(value, r.types[i])
+		into[i] = fromColumn(value, r.types[i], r.conn.location)
 	}
 	r.page = r.page[1:]
 	return nil
@@ -81,7 +81,7 @@ func (r *rows) Close() error {
 	if r.cursor != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 		defer cancel()
-		r.client.Query.Close(ctx, ptwop.QueryCloseParams{Cursor: r.cursor})
+		r.conn.client.Query.Close(ctx, ptwop.QueryCloseParams{Cursor: r.cursor})
 		r.cursor = ""
 	}
 	return nil

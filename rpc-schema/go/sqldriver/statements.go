@@ -89,7 +89,8 @@ func (s statement) isReadOnly() bool {
 	return s.is(0, "select", "values")
 }
 
-// parameters returns the statement's parameters as SQLite numbers them. One without a name is "?".
+// parameters returns the statement's parameters as SQLite numbers them. One without a name is "?",
+// and one that has only a number, or that a higher number skips, is "?N".
 func (s statement) parameters() (names []string) {
 	seen := map[string]bool{}
 	for _, token := range s.tokens {
@@ -99,7 +100,7 @@ func (s statement) parameters() (names []string) {
 		case token[0] == '?':
 			number, _ := strconv.ParseUint(token[1:], 10, 18) // SQLite refuses larger numbers.
 			for len(names) < int(number) {
-				names = append(names, "?")
+				names = append(names, "?"+strconv.Itoa(len(names)+1))
 			}
 		case len(token) > 1 && strings.Contains(":@$", token[:1]) && !seen[token]:
 			names, seen[token] = append(names, token), true
@@ -109,8 +110,30 @@ func (s statement) parameters() (names []string) {
 }
 
 // bind gives each statement its arguments. A parameter takes the argument with its name, $N takes
-// the Nth, and any other takes the one at its position in the script.
-func bind(statements []statement, args []driver.NamedValue) (bound []ptwop.SQLExecStatements, err error) {
+// the Nth, and any other takes the one at its position in the script. If that needs more arguments
+// than there are, and no parameter depends on its position, ?N takes the Nth too.
+func bind(statements []statement, args []driver.NamedValue) ([]ptwop.SQLExecStatements, error) {
+	bound, err := bindNumbered(statements, args, "$")
+	if err != nil && !slices.ContainsFunc(statements, statement.hasUnnumbered) {
+		return bindNumbered(statements, args, "$?")
+	}
+	return bound, err
+}
+
+func (s statement) hasUnnumbered() bool {
+	return slices.ContainsFunc(s.parameters(), func(name string) bool { return numberOf(name, "$?") < 0 })
+}
+
+// numberOf returns N if name is one of the prefixes and a number N, and otherwise -1.
+func numberOf(name, prefixes string) int {
+	if number, err := strconv.Atoi(name[1:]); err == nil && strings.Contains(prefixes, name[:1]) {
+		return number
+	}
+	return -1
+}
+
+// bindNumbered gives the Nth argument to a parameter that is one of the prefixes and N.
+func bindNumbered(statements []statement, args []driver.NamedValue, prefixes string) (bound []ptwop.SQLExecStatements, err error) {
 	used, byName := make([]bool, len(args)), map[string]int{}
 	for i, arg := range args {
 		byName[arg.Name] = i
@@ -120,9 +143,9 @@ func bind(statements []statement, args []driver.NamedValue) (bound []ptwop.SQLEx
 		var values []any
 		for _, name := range s.parameters() {
 			i, isNamed := byName[name[1:]]
-			if !isNamed || name == "?" {
+			if !isNamed || name[0] == '?' {
 				i = position
-				if number, err := strconv.Atoi(name[1:]); err == nil && name[0] == '$' {
+				if number := numberOf(name, prefixes); number >= 0 {
 					i = number - 1
 				}
 				if i < 0 || i >= len(args) || args[i].Name != "" {

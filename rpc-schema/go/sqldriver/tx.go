@@ -16,7 +16,7 @@ import (
 const releaseTimeout = 5 * time.Second
 
 // tx holds the partition's write lock, as BEGIN IMMEDIATE does. database/sql cannot run a
-// transaction again, so it must not lose to other writers.
+// transaction again, so it must not lose to other writers. A read-only one has a snapshot instead.
 type tx struct {
 	conn     *conn
 	ctx      context.Context
@@ -34,9 +34,15 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	if sql.IsolationLevel(options.Isolation) > sql.LevelSerializable {
 		return nil, errors.New("ptwop: the highest isolation level is sql.LevelSerializable")
 	}
-	begun, err := c.client.SQL.Begin(ctx, ptwop.SQLBeginParams{
-		Channel: c.channel, Partition: c.partition, Immediate: true, WaitMs: c.busyTimeout.Milliseconds(),
-		Split: c.split, Migration: c.migration,
+	begun, err := withFallback(c, func() (ptwop.SQLBeginResult, error) {
+		params := ptwop.SQLBeginParams{
+			Channel: c.channel, Partition: c.partition, WaitMs: c.busyTimeout.Milliseconds(),
+			ReadOnly: options.ReadOnly && !c.isOlder, CancelOnClose: !c.isOlder,
+		}
+		if !params.ReadOnly {
+			params.Immediate, params.Split, params.Migration = true, c.split, c.migration
+		}
+		return c.client.SQL.Begin(ctx, params)
 	})
 	if err != nil {
 		return nil, err
@@ -53,10 +59,14 @@ func (t *tx) exec(ctx context.Context, statements []statement, params ptwop.SQLE
 		return reply, errors.New("ptwop: the transaction is read-only, so the statement was not run")
 	}
 	params.Tx, params.Cursor = t.id, true
-	reply, err = t.conn.client.SQL.Exec(ctx, params)
+	reply, err = t.conn.exec(ctx, params)
 	var unknown *ptwop.OutcomeUnknownError
 	if errors.As(err, &unknown) { // The statement may have run, so the transaction must not commit.
-		go t.release() // The rollback waits for the statement, and the caller must not.
+		t.conn.releasing.Add(1)
+		go func() { // The rollback waits for the statement, and the caller must not.
+			defer t.conn.releasing.Done()
+			t.release()
+		}()
 		t.failure = notCommitted(unknown.Cause)
 		return reply, t.failure
 	}
@@ -82,6 +92,10 @@ func (t *tx) Commit() error {
 	t.conn.tx = nil
 	if t.failure != nil {
 		return t.failure
+	}
+	if t.readOnly {
+		t.release()
+		return nil
 	}
 	_, err := t.conn.client.SQL.Commit(t.ctx, ptwop.SQLCommitParams{
 		Tx: t.id, TimeoutMs: timeoutMax.Milliseconds(), BusyTimeoutMs: t.conn.busyTimeout.Milliseconds(),

@@ -1,6 +1,7 @@
 package sqldriver
 
 import (
+	"cmp"
 	"database/sql/driver"
 	"strings"
 	"time"
@@ -24,13 +25,14 @@ func toArgument(value driver.Value) any {
 	return value
 }
 
-// fromColumn converts text to a time if the column is declared to hold one.
-func fromColumn(value any, declaredType string) driver.Value {
+// fromColumn converts text to a time if the column is declared to hold one. Without a
+// location, the time keeps the text's offset. Text without an offset is in UTC.
+func fromColumn(value any, declaredType string, location *time.Location) driver.Value {
 	text, isText := value.(string)
 	if isText && (declaredType == "DATE" || declaredType == "DATETIME" || declaredType == "TIMESTAMP") {
 		for _, layout := range timeLayouts {
-			if moment, err := time.Parse(layout, strings.Replace(text, "T", " ", 1)); err == nil {
-				return moment.UTC()
+			if moment, err := time.ParseInLocation(layout, strings.Replace(text, "T", " ", 1), time.UTC); err == nil {
+				return moment.In(cmp.Or(location, moment.Location()))
 			}
 		}
 	}

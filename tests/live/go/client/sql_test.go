@@ -82,7 +82,7 @@ func TestSQLTimes(t *testing.T) {
 		Must(db.Exec("CREATE TABLE event(id INTEGER PRIMARY KEY, at datetime, day DATE, made TIMESTAMP(6))"))
 		early := time.Date(2026, 1, 2, 9, 4, 5, 0, time.FixedZone("", 6*3600)).UTC()
 		late := early.Add(123456789)
-		Must(db.Exec("INSERT INTO event VALUES (1, ?, '2026-01-02', '2026-01-02T04:04:05+01:00'), (2, ?, 'never', datetime(?))",
+		Must(db.Exec("INSERT INTO event VALUES (1, ?, '2026-01-02', '2026-01-02T03:04:05Z'), (2, ?, 'never', datetime(?))",
 			late, early.In(time.FixedZone("", 6*3600)), late))
 		want := []any{early, "never", early, late, time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC), early}
 		const query = "SELECT at, day, made FROM event ORDER BY at"
@@ -93,6 +93,27 @@ func TestSQLTimes(t *testing.T) {
 		rows := Must(tx.Query(query))
 		Equal(t, Must(rows.ColumnTypes())[2].DatabaseTypeName(), "TIMESTAMP")
 	})
+}
+
+func TestSQLTimesKeepTheirDay(t *testing.T) {
+	name := "sql?socket=" + Start(t, "sql").Socket
+	db, tokyo := withTable(t, name), Must(time.LoadLocation("Asia/Tokyo"))
+	Must(db.Exec("CREATE TABLE person(born DATE)"))
+	Must(db.Exec("INSERT INTO person VALUES (?), ('1990-05-01T00:00:00+02:00')", time.Date(1990, 5, 1, 0, 0, 0, 0, tokyo)))
+	expect(t, db, "SELECT born || '' FROM person", "[1990-04-30 15:00:00+00:00 1990-05-01T00:00:00+02:00]")
+	expect(t, db, "SELECT born FROM person", "[1990-04-30 15:00:00 +0000 UTC 1990-05-01 00:00:00 +0200 +0200]")
+	expect(t, Open(t, name+"&loc=Asia/Tokyo"), "SELECT born FROM person", "[1990-05-01 00:00:00 +0900 JST 1990-05-01 07:00:00 +0900 JST]")
+	Fails(t, Err(sql.Open("ptwop", name+"&loc=Nowhere")))
+}
+
+func TestSQLNumberedParametersInAScript(t *testing.T) {
+	db := withTable(t, "sql?socket="+Start(t, "sql").Socket)
+	const script = "DELETE FROM t; INSERT INTO t(v) VALUES (?1); INSERT INTO t(v) VALUES (?2), (?1); SELECT v FROM t"
+	expect(t, db, script, "[a b a]", "a", "b")
+	expect(t, db, script, "[a c b]", "a", "b", "c")
+	Fails(t, Err(db.Exec(script, "a")))
+	Fails(t, Err(db.Exec(script, "a", "b", "c", "d")))
+	Fails(t, Err(db.Exec("SELECT ?1; SELECT ?1, ?", "a", "b")))
 }
 
 func TestSQLParametersAndScripts(t *testing.T) {
@@ -161,7 +182,7 @@ func TestSQLOptions(t *testing.T) {
 func TestSQLResultsOfSeveralPages(t *testing.T) {
 	eachType(t, func(t *testing.T, db *sql.DB) {
 		check := func(db querier) {
-			values := Must(all(db, numbers(100_001)+"SELECT i FROM n"))
+			values := Must(all(db, twoPages))
 			Equal(t, len(values), 100_001)
 			for i, value := range values {
 				Equal[any](t, value, int64(i+1))
@@ -169,6 +190,9 @@ func TestSQLResultsOfSeveralPages(t *testing.T) {
 		}
 		check(db)
 		tx := Must(db.Begin())
+		check(tx)
+		Check(tx.Commit())
+		tx = Must(db.BeginTx(Context(t), &sql.TxOptions{ReadOnly: true}))
 		check(tx)
 		Check(tx.Commit())
 	})
@@ -199,6 +223,26 @@ func TestSQLCursors(t *testing.T) {
 	Equal(t, len(Must(all(tx, returning))), 20)
 	Check(tx.Commit())
 	expect(t, db, "SELECT count(*) FROM t", "[40]")
+}
+
+// It fills two responses, and costs little.
+var twoPages = numbers(100_001) + "SELECT i FROM n"
+
+func TestSQLResultsWaitForACursor(t *testing.T) {
+	Slow(t)
+	db := Open(t, "sql?socket="+Start(t, "sql").Socket)
+	var nested []*sql.Rows
+	for range 40 {
+		nested = append(nested, Must(db.Query(twoPages)))
+	}
+	for _, rows := range nested {
+		read := 0
+		for rows.Next() {
+			read++
+		}
+		Check(rows.Err())
+		Equal(t, read, 100_001)
+	}
 }
 
 func TestSQLASlowReaderKeepsItsCursor(t *testing.T) {
@@ -234,4 +278,20 @@ func TestSQLADeadlineEndsAWriteInTheDaemon(t *testing.T) {
 	Is(t, err, context.DeadlineExceeded)
 	Must(db.Exec("INSERT INTO t(v) VALUES ('next')"))
 	expect(t, db, "SELECT v FROM t", "[next]")
+}
+
+func TestSQLCancellingEndsAWriteInTheDaemon(t *testing.T) {
+	type executor interface {
+		ExecContext(context.Context, string, ...any) (sql.Result, error)
+	}
+	eachType(t, func(t *testing.T, db *sql.DB) {
+		for _, open := range []func() executor{func() executor { return db }, func() executor { return insertOne(db) }} {
+			writer := open()
+			ctx, cancel := context.WithCancel(context.Background())
+			time.AfterFunc(100*time.Millisecond, cancel)
+			Is(t, Err(writer.ExecContext(ctx, numbers(math.MaxInt64)+"INSERT INTO t(v) SELECT count(*) FROM n")), context.Canceled)
+			Must(db.Exec("INSERT INTO t(v) VALUES ('next')"))
+		}
+		expect(t, db, "SELECT v FROM t", "[next next]")
+	})
 }

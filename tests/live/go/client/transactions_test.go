@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"sync"
 	"testing"
 
@@ -48,6 +49,52 @@ func TestTransactions(t *testing.T) {
 		Check(insertOne(db).Commit())
 		expect(t, db, "SELECT count(*) FROM t", "[3]")
 	})
+}
+
+func TestAReadOnlyTransactionHasASnapshotAndNoLock(t *testing.T) {
+	eachType(t, func(t *testing.T, db *sql.DB) {
+		writer := insertOne(db)
+		report := Must(db.BeginTx(Context(t), &sql.TxOptions{ReadOnly: true}))
+		Check(writer.Commit())
+		Must(db.Exec("INSERT INTO t(v) VALUES (2)"))
+		expect(t, db, "SELECT v FROM t ORDER BY v", "[1 2]")
+		Fails(t, Err(report.Exec("SELECT missing")))
+		expect(t, report, "SELECT v FROM t", "[]")
+		Check(report.Commit())
+	})
+}
+
+func TestACancelledTransactionEndsInTheDaemon(t *testing.T) {
+	d := Start(t, "sql")
+	proxy := NewProxy(t, d)
+	db := withTable(t, "sql?busy_timeout=2m&socket="+proxy.Socket)
+	ctx, cancel := context.WithCancel(Context(t))
+	tx := Must(db.BeginTx(ctx, nil))
+	proxy.Script("sql.exec", func(_ Request, forward func() []byte) []byte {
+		forward()
+		cancel()
+		return nil
+	})
+	Is(t, Err(tx.ExecContext(ctx, "INSERT INTO t(v) VALUES (1)")), ptwop.ErrNoResponse)
+	Must(db.Exec("INSERT INTO t(v) VALUES (2)"))
+	Equal(t, proxy.Calls("sql.rollback"), 1)
+	expect(t, db, "SELECT v FROM t", "[2]")
+}
+
+func TestTransactionsOnADaemonWithoutTheNewParameters(t *testing.T) {
+	proxy := NewProxy(t, Start(t, "sql"))
+	lacks := func(parameter string) Step {
+		return func(request Request, _ func() []byte) []byte {
+			const refusal = `{"id":%d,"error":{"code":-32602,"message":"sql.x has no parameter \"%s\".","data":{"kind":"invalid_params"}}}`
+			return fmt.Appendf(nil, refusal+"\n", request.ID, parameter)
+		}
+	}
+	proxy.Script("sql.exec", lacks("cancel_on_close"))
+	withTable(t, "sql?socket="+proxy.Socket)
+	proxy.Script("sql.begin", lacks("read_only"))
+	report := Must(Open(t, "sql?socket="+proxy.Socket).BeginTx(Context(t), &sql.TxOptions{ReadOnly: true}))
+	expect(t, report, "SELECT count(*) FROM t", "[0]")
+	Check(report.Commit())
 }
 
 func TestConcurrentTransactionsLoseNoUpdate(t *testing.T) {
