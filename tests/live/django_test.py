@@ -11,7 +11,7 @@ import subprocess
 import fixtures
 import voters
 from daemon import REPO
-from web_sites import LIMIT_S, Sites
+from web_sites import LIMIT_S, PYTEST, Sites
 
 REBUILD = """
 from django.db import migrations, models
@@ -139,3 +139,55 @@ class Commands(fixtures.FolderCase):
         stale = json.dumps({"stale": True, "socket": str(b.socket_path), "partition": "main"})
         self.assertEqual(self.shell(a, ORDERS, SITE_OPTIONS=stale), "['ada']\n")
         self.assertEqual(manage(a, "dbshell", "--", "--raw", "SELECT count(*) FROM shop_order", SITE_OPTIONS=stale), "1\n")
+
+
+class OwnSchema(fixtures.FolderCase):
+    """The test databases of a project whose channel has `schema=own`."""
+
+    TESTS, HINT = ("shop.tests", "shop.own_schema"), 'Add "TEST": {"SCHEMA": "own"} to DATABASES["default"]'
+
+    def setUp(self):
+        super().setUp()
+        self.sites, self.device = Sites(self.folder), self.daemon("d", None)
+        self.device.call("channel.create", name="shop", type="tables", schema="own")
+
+    def run_tests(self, *arguments, fails=False, **test):
+        return self.sites.manage(self.device, "test", "--noinput", *arguments, fails=fails, SITE_TEST=json.dumps(test))
+
+    def run_pytest(self, *arguments, **test):
+        self.sites.python = fixtures.python_with(*PYTEST)
+        return self.sites.run(self.device, "-m", "pytest", "-Werror", *arguments, SITE_TEST=json.dumps(test))
+
+    def channels(self):
+        return {channel["name"]: channel["type"] for channel in self.device.call("channel.list")["channels"]}
+
+    def test_with_migrations(self):
+        self.sites.manage(self.device, "makemigrations", "shop")
+        for options in (["--keepdb"], ["--keepdb", "--parallel=2"], ["--parallel=2"]):
+            output = self.run_tests(*self.TESTS, *options, SCHEMA="own")
+            self.assertIn("Ran 14 tests", output)
+            self.assertNotIn(self.HINT, output)
+            self.assertEqual(self.channels().get("test_shop"), "tables" if "--keepdb" in options else None)
+        self.assertEqual(self.channels(), {"shop": "tables"})
+        self.assertEqual(self.device.call("sql.query", channel="shop", sql="SELECT name FROM sqlite_master")["rows"], [])
+
+    def test_without_migrations(self):
+        for test in ({}, {"MIGRATE": False}):
+            self.assertIn("Ran 6 tests", self.run_tests("shop.own_schema", SCHEMA="own", **test))
+
+    def test_pytest(self):
+        self.sites.manage(self.device, "makemigrations", "shop")
+        for options in (["--reuse-db"], ["--create-db", "--no-migrations"]):
+            self.assertIn("6 passed", self.run_pytest("shop/own_schema.py", *options, SCHEMA="own"))
+        self.assertEqual(self.channels(), {"shop": "tables"})
+        self.assertIn(self.HINT, self.run_pytest("shop/tests.py::Transactions"))
+
+    def test_the_hint_and_the_refusals(self):
+        one = "shop.tests.Transactions.test_savepoints"
+        self.assertIn(self.HINT, self.run_tests(one, "--keepdb"))
+        self.assertNotIn(self.HINT, self.run_tests(one, "--keepdb", SCHEMA=None))
+        self.assertIn("once without --keepdb", self.run_tests(one, "--keepdb", fails=True, SCHEMA="own"))
+        self.assertIn('must be "own" or None', self.run_tests(one, fails=True, SCHEMA="shared"))
+        self.assertEqual(self.channels(), {"shop": "tables", "test_shop": "sql"})
+        self.device.call("channel.leave", channel="shop")
+        self.assertNotIn(self.HINT, self.run_tests(one, "--keepdb"))

@@ -10,6 +10,7 @@ import fixtures
 from daemon import PTWOPCTL, REPO
 
 PACKAGES = ("django==5.2.20", "flask==3.1.3", "flask-caching==2.5.1", "gunicorn==27.0.1")
+PYTEST = (PACKAGES[0], "pytest==8.4.2", "pytest-django==4.11.1")
 LIMIT_S = 300
 
 

@@ -1,4 +1,4 @@
-"""A Django site for `live cache` and `live django`. SITE_OPTIONS holds the database's OPTIONS as JSON."""
+"""A Django site for `live cache` and `live django`. SITE_OPTIONS and SITE_TEST hold the database's OPTIONS and TEST as JSON."""
 
 import json
 import os
@@ -34,6 +34,7 @@ TEMPLATES = [
 DATABASES = {
     "default": {"ENGINE": "ptwop.django", "NAME": "shop", "OPTIONS": {"timeout": 60, **json.loads(os.environ.get("SITE_OPTIONS", "{}"))}}
 }
+DATABASES["default"]["TEST"] = json.loads(os.environ.get("SITE_TEST", "{}"))
 CACHES = {
     name: {
         "BACKEND": "ptwop.django.cache.Cache",

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Self
 
 from django.core.management import CommandError
+from django.db import NotSupportedError
 from django.db.backends.base.client import BaseDatabaseClient
 from django.db.backends.sqlite3 import base, features, operations, schema
 from django.utils.asyncio import async_unsafe
@@ -89,7 +90,14 @@ class DatabaseOperations(operations.DatabaseOperations):
         if tables and allow_cascade:
             with self.connection.cursor() as cursor:
                 tables = [name for (name,) in cursor.execute(REFERRING_TABLES, [json.dumps(list(tables))]).fetchall()]
-        return super().sql_flush(style, tables, reset_sequences=reset_sequences)
+        resets = super().sequence_reset_by_name_sql(style, [{"table": table} for table in tables]) if reset_sequences else []
+        return super().sql_flush(style, tables) + resets
+
+    def sequence_reset_by_name_sql(self, style: Any, sequences: Any) -> Any:
+        """Django calls this for a test with `reset_sequences`."""
+        if self.connection.creation.wants_own_schema:
+            raise NotSupportedError("With schema=own, keys do not start at 1. Remove reset_sequences, and read keys from the objects.")
+        return super().sequence_reset_by_name_sql(style, sequences)
 
     def _quote_params_for_last_executed_query(self, params: Sequence[Any]) -> tuple[str, ...]:
         """Quotes locally. The inherited method would send a second query for each one that DEBUG logs."""

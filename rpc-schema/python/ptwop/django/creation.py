@@ -3,10 +3,12 @@
 # mypy: disable-error-code="import-not-found,misc"
 import contextlib
 import sys
+import warnings
 from typing import Any
 
 import django
 from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
 from django.db.backends.base.creation import BaseDatabaseCreation
 
 from ptwop import dbapi, errors
@@ -17,6 +19,14 @@ CONNECTION_OPTIONS = ("socket", "url", "token", "partition", "timeout", "stateme
 
 
 class DatabaseCreation(BaseDatabaseCreation):
+    @property
+    def wants_own_schema(self) -> bool:
+        """Whether the settings ask for a `tables` channel with `schema=own`, instead of a `sql` channel."""
+        schema = self.connection.settings_dict["TEST"].get("SCHEMA")
+        if schema not in ("own", None):
+            raise ImproperlyConfigured(f'TEST["SCHEMA"] of the database {self.connection.alias!r} must be "own" or None, not {schema!r}.')
+        return schema is not None
+
     def test_db_signature(self) -> tuple[Any, ...]:
         return (*super().test_db_signature(), *(self._options.get(name) for name in ("socket", "url", "partition")))
 
@@ -31,8 +41,11 @@ class DatabaseCreation(BaseDatabaseCreation):
         return f"{name}_{partition}" if partition and not self.connection.settings_dict["TEST"]["NAME"] else name
 
     def _create_test_db(self, verbosity: int, autoclobber: bool, keepdb: bool = False) -> str:
-        name = self._get_test_db_name()
-        if not self._create(name) and not keepdb:
+        name, database = self._get_test_db_name(), self.connection.settings_dict
+        if self.wants_own_schema and not database["OPTIONS"].get("transaction_mode"):
+            # A TestCase is one transaction. Any other kind is replayed after a minute, which fails because it generates other keys.
+            database["OPTIONS"] = {**database["OPTIONS"], "transaction_mode": "IMMEDIATE"}
+        if not self._create(name, keepdb) and not keepdb:
             if (
                 not autoclobber
                 and input(f"The channel '{name}' exists. Type 'yes' to delete it and run the tests, or 'no' to cancel: ") != "yes"
@@ -40,16 +53,26 @@ class DatabaseCreation(BaseDatabaseCreation):
                 self.log("Tests cancelled.")
                 sys.exit(1)
             self._recreate(name, verbosity)
+        if "SCHEMA" not in database["TEST"] and self._has_own_schema(database["NAME"]) and not self._has_own_schema(name):
+            self._suggest_own_schema()
         return name
+
+    def _suggest_own_schema(self) -> None:
+        with warnings.catch_warnings(action="always"):  # A hint must not fail a project that turns warnings into errors.
+            warnings.warn(
+                f"The channel '{self.connection.settings_dict['NAME']}' has schema=own, but its tests run on a `sql` channel, which has "
+                f"""other keys and rules, and no conflicts. Add "TEST": {{"SCHEMA": "own"}} to DATABASES["{self.connection.alias}"].""",
+                stacklevel=2,
+            )
 
     def _clone_test_db(self, suffix: str, verbosity: int, keepdb: bool = False) -> None:
         name = self.get_test_db_clone_settings(suffix)["NAME"]
-        if not self._create(name):
+        if not self._create(name, keepdb):
             if keepdb:
                 return
             self._recreate(name, verbosity)
         with self._connect(self.connection.settings_dict["NAME"]) as source, self._connect(name) as target:
-            if clone.can_copy(source):
+            if not self.wants_own_schema and clone.can_copy(source):  # A copy would turn default rows into a user's rows.
                 clone.copy(source, target)
             else:
                 self._migrate(name)
@@ -70,14 +93,26 @@ class DatabaseCreation(BaseDatabaseCreation):
         with self._client() as client:
             client.channel.leave(test_database_name)
 
-    def _create(self, name: str) -> bool:
+    def _create(self, name: str, keepdb: bool = False) -> bool:
         """Creates the channel. Returns False if it exists."""
-        with self._client() as client:
-            try:
+        with self._client() as client, contextlib.suppress(errors.Exists):
+            if self.wants_own_schema:
+                client.channel.create(name, "tables", schema="own")
+            else:
                 client.channel.create(name, "sql")
-            except errors.Exists:
-                return False
-        return True
+            return True
+        if keepdb and self.wants_own_schema and not self._has_own_schema(name):
+            raise ImproperlyConfigured(
+                f"""The kept test database '{name}' does not have schema=own, as TEST["SCHEMA"] demands. It was not changed. """
+                "To replace it, run the tests once without --keepdb, or with pytest's --create-db."
+            )
+        return False
+
+    def _has_own_schema(self, name: str) -> bool:
+        """Returns False also if the channel is missing, as a project's own channel often is where its tests run."""
+        with self._client() as client, contextlib.suppress(errors.Error):
+            return "own_schema" in client.channel.info(name).get("features", ())
+        return False
 
     def _recreate(self, name: str, verbosity: int) -> None:
         if verbosity >= 1:
