@@ -61,7 +61,7 @@ class Readme(voters.ThreeCase):
         """Follows the README, with a clone of the last commit."""
         clone, project = self.folder / "clone", self.folder / "orders"
         subprocess.run(["git", "clone", "--quiet", "--shared", REPO, clone], check=True)
-        blocks = dict(re.findall(r"```(\w+)\n(.*?)```", (clone / "rpc-schema/go/README.md").read_text(), re.DOTALL))
+        blocks = dict(re.findall(r"```(\w+)\n(.*?)```", (clone / "rpc-schema/go/README.md").read_text(), re.DOTALL)[:2])
         project.mkdir()
         (project / "main.go").write_text(blocks["go"])
         for line in [*blocks["sh"].splitlines(), "go vet", "go build"]:

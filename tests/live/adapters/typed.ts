@@ -8,6 +8,7 @@ import { drizzle, migrate } from "ptwop/drizzle";
 import { PtwopStore } from "ptwop/express-session";
 import { KeyvPtwop } from "ptwop/keyv";
 import { PtwopDialect } from "ptwop/kysely";
+import { startDaemon, startPair } from "ptwop/testing";
 
 const client = new Client();
 
@@ -30,3 +31,10 @@ new Keyv({ store: new KeyvPtwop(client, "cache"), namespace: "n" });
 session({ secret: "s", store: new PtwopStore(client, "cache", { ttlMs: 1 }) });
 // @ts-expect-error The channel is missing.
 new PtwopStore(client);
+
+const pair = await startPair("shop", "tables", { schema: "own" });
+new PtwopDialect(pair.a, "shop");
+await pair.b.kv.put("notes", "socket", (await startDaemon()).socket);
+await pair.sync();
+// @ts-expect-error There is no such schema.
+await startPair("shop", "tables", { schema: "mine" });
