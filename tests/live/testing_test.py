@@ -98,10 +98,12 @@ class Helper:
     def test_a_sync_includes_the_merge_of_duplicates(self):
         self.run_to_end(self.program, SCENARIO="pair", TYPE="tables")
 
+    @slow
     def test_a_pair_that_cannot_be_created(self):
         self.assertIn("two disconnected devices", self.run_to_end(self.program, fails=True, SCENARIO="pair", TYPE="sql"))
         self.assertIn("schema", self.run_to_end(self.program, fails=True, SCENARIO="pair", TYPE="kv"))
 
+    @slow
     def test_a_missing_program(self):
         self.assertIn("ptwopd was not found. Put ptwopd on the PATH", self.run_to_end(self.program, fails=True, PATH=str(self.folder)))
         self.assertIn("./absent was not found", self.run_to_end(self.program, fails=True, PTWOPD="./absent"))
@@ -121,6 +123,7 @@ class Helper:
         self.assertEqual(process.returncode, 0, output)
         self.wait_until_gone(folder)
 
+    @slow
     def test_a_failing_test(self):
         process, folder = self.start_daemon()
         process.communicate("fail\n", PATIENCE_S)
@@ -210,6 +213,7 @@ class Pairs(unittest.TestCase):
                 pair.sync()
                 self.assertEqual((count(pair.a), count(pair.b)), (2, 2))
 
+    @slow
     def test_a_conflict_through_the_driver(self):
         for schema in ("shared", "own"):
             with self.subTest(schema), testing.start_pair("shop", "tables", schema=schema) as pair:
@@ -238,6 +242,7 @@ class Pairs(unittest.TestCase):
             a, b = (device.sql.query("shop", sql, timeout_ms=60_000)["rows"][0] for device in (pair.a, pair.b))
             self.assertEqual((a, a[0], a[2]), (b, 15000, 0))
 
+    @slow
     def test_a_revoked_device(self):
         with testing.start_pair("c", "kv") as pair:
             pair.a.channel.revoke("c", pair.b.identity.show()["id"])

@@ -36,5 +36,5 @@ const pair = await startPair("shop", "tables", { schema: "own" });
 new PtwopDialect(pair.a, "shop");
 await pair.b.kv.put("notes", "socket", (await startDaemon()).socket);
 await pair.sync();
-// @ts-expect-error There is no such schema.
-await startPair("shop", "tables", { schema: "mine" });
+// @ts-expect-error There is no such option.
+await startPair("shop", "tables", { scheme: "own" });
