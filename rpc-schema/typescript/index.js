@@ -49,8 +49,10 @@ export class Client {
     }
   }
 
-  /** Calls any method, including one that is newer than this client. */
-  call(method, params = {}) { return (this.#transactions.callerOf(params?.tx) ?? this.#caller).call(method, params); }
+  /** Calls any method, including one that is newer than this client. `options` is for adapters/breaker.js, and is not public. */
+  call(method, params = {}, options) {
+    return (this.#transactions.callerOf(params?.tx) ?? this.#caller)[options?.once ? "callOnce" : "call"](method, params, options?.signal);
+  }
 
   /**
    * Yields the channel's content, then each change; with `since: "now"`, only new changes. After

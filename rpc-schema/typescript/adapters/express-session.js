@@ -40,7 +40,8 @@ export class PtwopStore extends expressSession.Store {
   get(id, callback) {
     settle(this.#sessions.read(id).then((stored) => {
       const session = this.#sessions.toSession(stored);
-      if (session) this.#known.set(session, { id, stored: Promise.resolve(toStored(session)) });
+      // A cookie without an expiry does not show when it was renewed.
+      if (session) this.#known.set(session, { id, stored: Promise.resolve(toStored(session).set("renewed", stored.get("renewed"))) });
       return session;
     }), callback);
   }

@@ -1,6 +1,9 @@
 import type { Client } from "../index.js";
 
-/** A Keyv store for a `kv` channel. Give each Keyv instance its own. Disconnecting Keyv leaves the client open. */
+/**
+ * A Keyv store for a `kv` channel. Give each Keyv instance its own. Disconnecting Keyv leaves the client open.
+ * While the daemon is away, reads reject after at most 5 s, and then at once. Writes wait for the client's `timeoutMs`.
+ */
 export class KeyvPtwop {
   constructor(client: Client, channel: string);
   opts: { dialect: string };

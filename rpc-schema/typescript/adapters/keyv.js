@@ -5,6 +5,7 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 
+import { Breaker } from "./breaker.js";
 import { entriesOf } from "./entries.js";
 
 /** @import { Client } from "../index.js" */
@@ -18,12 +19,14 @@ export class KeyvPtwop extends EventEmitter {
   namespace;
   #client;
   #channel;
+  #breaker;
 
   /** @param {Client} client @param {string} channel */
   constructor(client, channel) {
     super();
     this.#client = client;
     this.#channel = channel;
+    this.#breaker = Breaker.of(client);
   }
 
   /** @param {string} key */
@@ -35,7 +38,8 @@ export class KeyvPtwop extends EventEmitter {
     /** @type {Map<string, any>} */
     const found = new Map();
     for (let done = 0; done < names.length;) {
-      const { entries, next } = await this.#client.kv.get_many(this.#channel, names.slice(done, done + KEYS_PER_CALL));
+      const params = { channel: this.#channel, keys: names.slice(done, done + KEYS_PER_CALL) };
+      const { entries, next } = await this.#breaker.read("kv.get_many", params);
       for (const { key, value } of entries) found.set(key, value);
       done += next ?? KEYS_PER_CALL;
     }
@@ -46,6 +50,7 @@ export class KeyvPtwop extends EventEmitter {
   async set(key, value, ttl) {
     if (ttl && ttl < 0) await this.delete(key);
     else await this.#client.kv.put(this.#channel, this.#nameOf(key), { key, value }, { ttl_ms: ttl ? Math.ceil(ttl) : undefined });
+    this.#breaker.reset();
     return true;
   }
 
@@ -60,7 +65,7 @@ export class KeyvPtwop extends EventEmitter {
   }
 
   async * iterator() {
-    for await (const { value: entry } of entriesOf(this.#client, this.#channel, this.#prefix)) {
+    for await (const { value: entry } of entriesOf((method, params) => this.#breaker.read(method, params), this.#channel, this.#prefix)) {
       if (typeof entry?.key === "string") yield [entry.key, entry.value];
     }
   }

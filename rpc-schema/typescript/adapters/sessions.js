@@ -20,11 +20,14 @@ const MARK_MS_MIN = 31 * DAY_MS, REPLICATION_MS = DAY_MS;
 const SYNC_MS = 5000, CUT_OFF_MS = 31 * DAY_MS;
 const DRIFT_MS = 1000;  // express-session recomputes `originalMaxAge` from the clock in each request.
 
+/** express-session copies `expires = false` into `originalMaxAge`. @param {unknown} maxAge */
+const durationOf = (maxAge) => (typeof maxAge === "number" ? maxAge : null);
+
 /** Converts a session to the keys that hold it. @param {Record<string, any>} session @returns {Stored} */
 export function toStored(session) {
   const { cookie: { expires, maxAge, ...cookie } = /** @type {any} */ ({}), ...fields } = JSON.parse(JSON.stringify(session));
   const now = Date.now(), end = expires ? Date.parse(expires) : undefined;
-  cookie.originalMaxAge ??= end === undefined ? maxAge ?? null : end - now;
+  cookie.originalMaxAge = durationOf(cookie.originalMaxAge) ?? (end === undefined ? durationOf(maxAge) : end - now);
   const stored = new Map([["cookie", cookie], ["renewed", end === undefined ? now : end - cookie.originalMaxAge]]);
   for (const [name, value] of Object.entries(fields)) stored.set(`f/${name}`, JSON.stringify(value));
   return stored;
@@ -54,7 +57,7 @@ export class Sessions {
   /** Yields the ID and the keys of each session below `prefix`, including ended ones. @returns {AsyncGenerator<[string, Stored]>} */
   async * scan(prefix = this.#root) {
     let id = "", stored = new Map();
-    for await (const { key, value } of entriesOf(this.#client, this.#channel, prefix)) {
+    for await (const { key, value } of entriesOf((method, params) => this.#client.call(method, params), this.#channel, prefix)) {
       const [owner, ...name] = key.slice(this.#root.length).split("/");
       if (owner !== id && stored.size) {
         yield [decodeURIComponent(id), stored];
@@ -77,7 +80,7 @@ export class Sessions {
     const expiry = this.#expiryOf(stored), cookie = stored.get("cookie");
     if (stored.has("ended") || expiry <= Date.now()) return null;
     const fields = [...stored].filter(([name]) => name.startsWith("f/")).map(([name, json]) => [name.slice(2), JSON.parse(json)]);
-    const expires = cookie.originalMaxAge === null ? null : new Date(expiry).toISOString();
+    const expires = durationOf(cookie.originalMaxAge) === null ? null : new Date(expiry).toISOString();
     return { ...Object.fromEntries(fields), cookie: { ...cookie, expires } };
   }
 
@@ -123,7 +126,7 @@ export class Sessions {
   #prefixOf(id) { return `${this.#root}${encodeURIComponent(id)}/`; }
 
   /** @param {Stored} stored @returns {number} */
-  #lifetimeOf(stored) { return stored.get("cookie")?.originalMaxAge ?? this.#ttlMs; }
+  #lifetimeOf(stored) { return durationOf(stored.get("cookie")?.originalMaxAge) ?? this.#ttlMs; }
 
   /** @param {Stored} stored */
   #expiryOf(stored) { return stored.has("cookie") && stored.has("renewed") ? stored.get("renewed") + this.#lifetimeOf(stored) : 0; }

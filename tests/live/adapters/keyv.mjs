@@ -1,11 +1,16 @@
 // What Keyv's own suite leaves out.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { symlinkSync } from "node:fs";
+import { createServer } from "node:net";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 
 import Keyv from "keyv";
+import { Client } from "ptwop";
 import { KeyvPtwop } from "ptwop/keyv";
 
-import { a, create } from "./support.mjs";
+import { a, create, folder, sockets } from "./support.mjs";
 
 const open = (channel, namespace) => new Keyv({ store: new KeyvPtwop(a, channel), namespace, throwOnErrors: true });
 
@@ -44,6 +49,38 @@ test("the daemon expires entries", async () => {
   const { entries } = await a.kv.list(channel);
   assert.equal(entries.length, 1);
   assert.ok((await a.kv.get(channel, entries[0].key)).expires_ms);
+});
+
+// These clients would retry for longer than a test may take.
+const PATIENT = { timeoutMs: 3_600_000 };
+
+test("while the daemon is away, reads give up and writes wait", async (t) => {
+  const channel = await create("kv"), path = `${folder}/away.sock`, client = new Client(path, PATIENT);
+  const store = new KeyvPtwop(client, channel), other = new KeyvPtwop(client, channel);
+  await new KeyvPtwop(a, channel).set("old", 1);
+  const writes = Promise.all([store.set("new", 2), store.delete("old")]);
+  await assert.rejects(store.get("old"), { name: "Disconnected" });
+  const { mock } = t.mock.method(client, "call");
+  for (const read of [() => other.get("old"), () => store.getMany(["old"]), () => store.iterator().next()]) {
+    await assert.rejects(read, { name: "Disconnected" });
+  }
+  assert.ok(mock.calls.every((call) => call.arguments[2].once), "only probes were sent, which are not retried");
+  symlinkSync(sockets[0], path);
+  assert.equal(await store.get("absent").catch(() => writes.then(() => store.get("absent"))), undefined);
+  assert.deepEqual([await writes, await other.getMany(["old", "new"])], [[true, true], [undefined, 2]]);
+});
+
+test("reads give up on a daemon that hangs, and resume after it", async (t) => {
+  const channel = await create("kv"), path = `${folder}/hung.sock`, store = new KeyvPtwop(new Client(path, PATIENT), channel);
+  const connections = [], server = createServer((connection) => connections.push(connection)).listen(path);
+  await once(server, "listening");
+  t.after(() => server.close());
+  await new KeyvPtwop(a, channel).set("key", 1);
+  for (let i = 0; i < 3; i++) await assert.rejects(store.get("key"), { name: "Disconnected" });
+  for (const connection of connections) connection.destroy();
+  await once(server.close(), "close");
+  symlinkSync(sockets[0], path);
+  while (await store.get("key").catch(() => pause(10)) !== 1);
 });
 
 test("a missing channel is an error", () => assert.rejects(new KeyvPtwop(a, "none").delete("key"), { kind: "no_channel" }));

@@ -86,6 +86,26 @@ for (const resave of [false, true]) describe(`resave: ${resave}`, () => {
     assert.equal((await onA()).user, "ada");
   });
 
+  test("a cookie may last until the browser closes", async (t) => {
+    const { onA } = await loggedIn(t);
+    await onA((s) => { s.cookie.expires = false; });
+    skip(t, 20 * HOUR_MS);
+    assert.equal((await onA((s) => assert.ok(!s.cookie.expires))).user, "ada");
+    skip(t, DAY_MS + 1000);
+    assert.deepEqual(await onA(), {});
+  });
+
+  test("a request that takes no time renews a session without an expiry", async (t) => {
+    const { onA } = await loggedIn(t);
+    let now = Date.now();
+    t.mock.method(Date, "now", () => now);
+    await onA((s) => { s.cookie.maxAge = null; });
+    for (let i = 0; i < 3; i++) {
+      now += 20 * HOUR_MS;
+      assert.equal((await onA()).user, "ada");
+    }
+  });
+
   test("requests keep a session alive", async (t) => {
     const { onA } = await loggedIn(t);
     for (let i = 0; i < 3; i++) {
