@@ -3,14 +3,14 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 
 import { PtwopError } from "../index.js";
-import { withChanges } from "./flags.js";
+import { Migration } from "./migration.js";
 import { Transaction } from "./replay.js";
-import { joinPages, pagesFrom, ROWS_MAX } from "./results.js";
-import { isQuery } from "./statements.js";
+import { joinPages, pagesFrom, rowByRow, ROWS_MAX } from "./results.js";
+import { ConnectionState } from "./state.js";
+import { isQuery, keywordsOf } from "./statements.js";
 
 /**
  * @import { Client } from "../index.js"
- * @import { Flags } from "./flags.js"
  * @import { SqlOptions } from "./options.js"
  * @import { Call, Result } from "./results.js"
  */
@@ -24,12 +24,7 @@ export class Database {
   #client;
   #channel;
   #options;
-  /** @type {Flags} */
-  #flags = {};
-  /** @param {Flags} before @param {Record<string, unknown> | undefined} session */
-  #keepFlags = (before, session) => { this.#flags = withChanges(this.#flags, before, session); };
-  /** @type {Call} */
-  #call = (method, params) => this.#client.call(method, params);
+  #state = new ConnectionState();
 
   /** @param {Client} client @param {string} channel @param {SqlOptions} options */
   constructor(client, channel, { partition, split, timeoutMs = TIMEOUT_MS }) {
@@ -38,12 +33,48 @@ export class Database {
     this.#options = { partition, split, timeoutMs };
   }
 
+  /** The caller must release the connection. */
+  connect() { return new Connection(this.#client, this.#channel, this.#options, new ConnectionState(this.#state)); }
+
+  /** Runs one statement on a connection of its own. @type {Connection["run"]} */
+  async run(sql, args) {
+    const connection = this.connect();
+    return connection.run(sql, args).finally(() => connection.release(true));
+  }
+
+  /** Runs a transaction on a connection of its own. @type {Connection["transaction"]} */
+  async transaction(work, migration) {
+    const connection = this.connect();
+    return connection.transaction(work, migration).finally(() => connection.release(false));
+  }
+}
+
+/** Holds no socket, only SQLite's per-connection state. */
+export class Connection {
+  #client;
+  #channel;
+  #options;
+  #state;
+  /** @type {Call} */
+  #call = (method, params) => this.#client.call(method, params);
+
+  /** @param {Client} client @param {string} channel @param {SqlOptions & { timeoutMs: number }} options @param {ConnectionState} state */
+  constructor(client, channel, options, state) {
+    this.#client = client;
+    this.#channel = channel;
+    this.#options = options;
+    this.#state = state;
+  }
+
+  /** Later connections start from this one's state. @param {boolean} withForeignKeys whether that includes `PRAGMA foreign_keys` */
+  release(withForeignKeys) { this.#state.merge(withForeignKeys); }
+
   /** Runs one statement as a transaction of its own, and returns all its rows. @param {string} sql @param {readonly unknown[]} args */
   async run(sql, args = []) {
     if (!isQuery(sql)) return this.#write(sql, args);
     for (let tries = CURSOR_TRIES; ; tries--) {
       try {
-        return await joinPages(this.stream(sql, args, ROWS_MAX));
+        return await joinPages(await this.#query(sql, args, ROWS_MAX));
       } catch (error) {
         if (kindOf(error) !== "not_found" || tries <= 1) throw error;  // Otherwise the daemon has closed the cursor.
       }
@@ -51,27 +82,24 @@ export class Database {
   }
 
   /**
-   * Like `run`, but yields a query's result in pages of up to `rows`.
+   * Like `run`, but yields a query's rows one by one, and reads up to `rows` at a time.
    * @param {string} sql @param {readonly unknown[]} args @param {number} rows @returns {AsyncGenerator<Result>}
    */
   async * stream(sql, args, rows) {
-    if (!isQuery(sql)) return yield await this.#write(sql, args);
-    const { partition, timeoutMs } = this.#options, paging = { limit: Math.min(rows, ROWS_MAX), timeout_ms: timeoutMs };
-    const session = Object.keys(this.#flags).length ? this.#flags : undefined;  // The partition "*" takes none.
-    const first = await this.#call("sql.query", { channel: this.#channel, partition, sql, args, session, cursor: true, ...paging });
-    yield* pagesFrom(this.#call, first, paging);
+    if (isQuery(sql)) yield* rowByRow(await this.#query(sql, args, rows));
+    else yield await this.#write(sql, args);
   }
 
   /** A migration has foreign keys off and a longer timeout. On a channel with `schema=own`, it may change the schema freely. */
   begin(migration = false) {
-    const flags = this.#flags;
-    const settings = migration ? { migration, timeoutMs: MIGRATION_MS, flags: { ...flags, foreign_keys: false } } : { flags };
-    return new Transaction(this.#client, this.#channel, { ...this.#options, ...settings, keepFlags: this.#keepFlags });
+    const settings = { ...this.#options, state: this.#state, ...(migration && { migration, timeoutMs: MIGRATION_MS }) };
+    const transaction = new Transaction(this.#client, this.#channel, settings);
+    return migration && this.#state.hasForeignKeys ? new Migration(transaction, this) : transaction;
   }
 
   /**
    * Calls `work` once. Commits when it returns, and rolls back if it throws.
-   * @template T @param {(transaction: Transaction) => Promise<T>} work
+   * @template T @param {(transaction: Transaction | Migration) => Promise<T>} work
    */
   async transaction(work, migration = false) {
     const transaction = this.begin(migration);
@@ -84,11 +112,36 @@ export class Database {
     }
   }
 
+  /** Returns the session for a statement, or throws if the statement cannot run with it. @param {string} sql */
+  #sessionFor(sql) {
+    const refusal = this.#state.refusalOf(sql);
+    if (refusal) throw refusal;
+    return this.#state.session;
+  }
+
+  /** Starts a query, and returns its pages. @param {string} sql @param {readonly unknown[]} args @param {number} rows */
+  async #query(sql, args, rows) {
+    const { partition, timeoutMs } = this.#options, paging = { limit: Math.min(rows, ROWS_MAX), timeout_ms: timeoutMs };
+    const state = this.#sessionFor(sql), session = Object.keys(state).length ? state : undefined;  // The partition "*" takes none.
+    const params = { channel: this.#channel, partition, sql, args, session, cursor: true, ...paging };
+    // With `busy_timeout_ms`, a query waits for a free cursor instead of displacing another. Older daemons refuse it.
+    const first = await this.#call("sql.query", { ...params, busy_timeout_ms: timeoutMs }).catch((error) => {
+      if (!error.message.includes('has no parameter "busy_timeout_ms"')) throw error;
+      return this.#call("sql.query", params);
+    });
+    return pagesFrom(this.#call, first, paging);
+  }
+
   /** @param {string} sql @param {readonly unknown[]} args @returns {Promise<Result>} */
   async #write(sql, args) {
-    const { partition, split, timeoutMs: timeout_ms } = this.#options, session = this.#flags;
-    const response = await this.#execOnce({ channel: this.#channel, partition, statements: [{ sql, args }], split, timeout_ms, session });
-    this.#keepFlags(session, response.session);
+    if (/^savepoint\b/.test(keywordsOf(sql))) throw new Error("The savepoint was not set. Set it within a transaction.");
+    const { partition, split, timeoutMs: timeout_ms } = this.#options, session = this.#sessionFor(sql);
+    const params = { channel: this.#channel, partition, statements: [{ sql, args }], split, timeout_ms, session };
+    const response = await this.#execOnce(params).catch((error) => {
+      this.#state.fail(error);
+      throw error;
+    });
+    this.#state.update(sql, session, response);
     const [result] = response.results;
     if (result.more) throw new RangeError("The statement was committed, but its result is too large. Use a transaction for such results.");
     return { columns: [], rows: [], ...result };

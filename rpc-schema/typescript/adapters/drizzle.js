@@ -1,26 +1,44 @@
 // The Drizzle driver and its migrator: `drizzle(client, "shop", { schema })`. It extends Drizzle's `sqlite-proxy`.
 import { createTableRelationsHelpers, DefaultLogger, extractTablesRelationalConfig } from "drizzle-orm";
-import { readMigrationFiles } from "drizzle-orm/migrator";
 import { SQLiteAsyncDialect } from "drizzle-orm/sqlite-core";
 import { RemotePreparedQuery, SqliteRemoteDatabase, SQLiteProxyTransaction, SQLiteRemoteSession } from "drizzle-orm/sqlite-proxy";
 
 import { Database } from "./database.js";
+import { readMigrations } from "./drizzle-kit.js";
+import { quoteName, withUsualNames } from "./names.js";
 import { namedRows } from "./results.js";
-import { keywordsOf } from "./statements.js";
 
 /**
- * @import { DrizzleConfig, RelationalSchemaConfig } from "drizzle-orm"
+ * @import { DrizzleConfig, RelationalSchemaConfig, SQL } from "drizzle-orm"
  * @import { MigrationConfig } from "drizzle-orm/migrator"
  * @import { SQLiteRemoteSessionOptions } from "drizzle-orm/sqlite-proxy"
  * @import { Client } from "../index.js"
  * @import { SqlOptions } from "./options.js"
- * @import { Transaction } from "./replay.js"
  * @import { Result } from "./results.js"
- * @typedef {{ database: Database, dialect: SQLiteAsyncDialect, schema?: RelationalSchemaConfig<any> } & SQLiteRemoteSessionOptions} Setup
+ * @typedef {{ database: Database, dialect: Dialect, schema?: RelationalSchemaConfig<any> } & SQLiteRemoteSessionOptions} Setup
  */
 
 /** @type {WeakMap<object, Database>} */
 const databases = new WeakMap();
+
+class Dialect extends SQLiteAsyncDialect {
+  #usual;
+
+  /** @param {Pick<DrizzleConfig, "casing">} config */
+  constructor(config) {
+    super(config);
+    this.#usual = new SQLiteAsyncDialect(config);
+  }
+
+  /** @param {string} name */
+  escapeName(name) { return quoteName(name); }
+
+  /** @param {any} result a raw query's rows, or its first row if any @param {SQL} query */
+  withUsualNames(result, query) {
+    const rename = (/** @type {unknown[]} */ rows) => withUsualNames(rows, () => this.#usual.sqlToQuery(query).sql);
+    return Array.isArray(result) ? rename(result) : rename([result])[0];
+  }
+}
 
 /**
  * Returns `result` in the form that `sqlite-proxy` expects for `method`. Drizzle maps no rows of a raw query, so they become objects here.
@@ -59,7 +77,7 @@ class Session extends SQLiteRemoteSession {
   #setup;
   #raw;
 
-  /** @param {Setup} setup @param {Database | Transaction} runner */
+  /** @param {Setup} setup @param {Pick<Database, "run">} runner */
   constructor(setup, runner) {
     /** @type {(isRaw: boolean) => ConstructorParameters<typeof SQLiteRemoteSession<any, any>>} */
     const parameters = (isRaw) => [
@@ -75,6 +93,12 @@ class Session extends SQLiteRemoteSession {
     const [, fields, , , mapper] = parameters;
     return fields || mapper ? super.prepareQuery(...parameters) : this.#raw.prepareQuery(...parameters);
   }
+
+  /** @param {SQL} query */
+  async all(query) { return this.#setup.dialect.withUsualNames(await super.all(query), query); }
+
+  /** @param {SQL} query */
+  async get(query) { return this.#setup.dialect.withUsualNames(await super.get(query), query); }
 
   /** @template T @param {(tx: SQLiteProxyTransaction<any, any>) => Promise<T>} work @returns {Promise<T>} */
   transaction(work) {
@@ -92,7 +116,8 @@ class Session extends SQLiteRemoteSession {
         const { sql, params, method } = prepared.getQuery(), isRaw = !(prepared instanceof RemotePreparedQuery);
         this.#setup.logger?.logQuery(sql, params);
         const result = toDrizzle(await transaction.run(sql, params), method, isRaw);
-        results.push(method === "run" ? result : isRaw ? result.rows : prepared.mapResult(result, true));
+        if (method === "run") results.push(result);
+        else results.push(isRaw ? this.#setup.dialect.withUsualNames(result.rows, prepared.getSQL()) : prepared.mapResult(result, true));
       }
       return results;
     });
@@ -107,7 +132,7 @@ function relationsOf(fullSchema) {
 
 /** @param {Client} client @param {string} channel @param {DrizzleConfig<any> & SqlOptions} config */
 export function drizzle(client, channel, config = {}) {
-  const database = new Database(client, channel, config), dialect = new SQLiteAsyncDialect({ casing: config.casing });
+  const database = new Database(client, channel, config), dialect = new Dialect({ casing: config.casing });
   const schema = config.schema && relationsOf(config.schema), { cache } = config;
   const logger = config.logger === true ? new DefaultLogger() : config.logger || undefined;
   const db = new SqliteRemoteDatabase("async", dialect, new Session({ database, dialect, schema, logger, cache }, database), schema);
@@ -123,13 +148,13 @@ export function drizzle(client, channel, config = {}) {
 export async function migrate(db, config) {
   const database = databases.get(db);
   if (!database) throw new TypeError('Nothing was migrated. Pass a database that drizzle() of "ptwop/drizzle" has returned.');
-  const migrations = readMigrationFiles(config), journal = `"${(config.migrationsTable ?? "__drizzle_migrations").replaceAll('"', '""')}"`;
+  const migrations = readMigrations(config), journal = `"${(config.migrationsTable ?? "__drizzle_migrations").replaceAll('"', '""')}"`;
   await database.transaction(async (transaction) => {
     await transaction.run(`CREATE TABLE IF NOT EXISTS ${journal} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric)`);
     const [[latest]] = (await transaction.run(`SELECT max(created_at) FROM ${journal}`)).rows;
-    for (const { sql: statements, hash, folderMillis } of migrations) {
+    for (const { statements, hash, folderMillis } of migrations) {
       if (latest !== null && Number(latest) >= folderMillis) continue;
-      for (const sql of statements.filter(keywordsOf)) await transaction.run(sql);
+      for (const sql of statements()) await transaction.run(sql);
       await transaction.run(`INSERT INTO ${journal} (id, hash, created_at) VALUES (?, ?, ?)`, [folderMillis, hash, folderMillis]);
     }
   }, true);

@@ -5,18 +5,16 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { PtwopError } from "../index.js";
-import { withChanges } from "./flags.js";
 import { joinPages, pagesFrom, ROWS_MAX } from "./results.js";
 import { setsForeignKeys } from "./statements.js";
 
 /**
  * @import { Client } from "../index.js"
- * @import { Flags } from "./flags.js"
  * @import { Call, Result } from "./results.js"
+ * @import { ConnectionState, Session } from "./state.js"
  * @typedef {{ sql: string, args: unknown[] }} Statement
  * @typedef {{ tx: string, call: Call }} Attempt
- * @typedef {(before: Flags, session: Record<string, unknown>) => void} KeepFlags
- * @typedef {{ partition?: string, split?: boolean, migration?: boolean, timeoutMs: number, flags: Flags, keepFlags: KeepFlags }} Settings
+ * @typedef {{ partition?: string, split?: boolean, migration?: boolean, timeoutMs: number, state: ConnectionState }} Settings
  */
 
 const OTHER_VERSION = 603;
@@ -41,9 +39,7 @@ export class Transaction {
   #client;
   #channel;
   #settings;
-  /** @type {Flags} those of the current attempt */
-  #flags = {};
-  /** @type {Array<{ statement: Statement, outcome: Result | string }>} */
+  /** @type {Array<{ statement: Statement, session: Session, outcome: Result | string }>} */
   #recorded = [];
   /** @type {Array<{ statement: Statement, resolve: (result: Result) => void, reject: (error: unknown) => void }>} */
   #pending = [];
@@ -105,16 +101,14 @@ export class Transaction {
 
   /** The client's callback. A statement stays pending until it has a result, so the next attempt takes it over. @param {Attempt} attempt */
   async #serve(attempt) {
-    this.#flags = this.#settings.flags;
-    for (const { statement, outcome } of this.#recorded) {
-      if (!isDeepStrictEqual(comparable(await this.#execute(attempt, statement)), outcome)) throw conflict();
+    for (const { statement, session, outcome } of this.#recorded) {
+      if (!isDeepStrictEqual(comparable(await this.#execute(attempt, statement, session)), outcome)) throw conflict();
     }
     while (this.#end !== "rollback") {
       if (this.#pending.length) {
         const [{ statement, resolve, reject }] = this.#pending;
-        const outcome = await this.#execute(attempt, statement);
+        const outcome = this.#settings.state.refusalOf(statement.sql) || await this.#executeFirst(attempt, statement);
         this.#pending.shift();
-        if (!this.#settings.migration) this.#recorded.push({ statement, outcome: comparable(outcome) });
         if (outcome instanceof Error) reject(outcome);
         else resolve(outcome);
       } else if (this.#end) return;
@@ -123,18 +117,28 @@ export class Transaction {
     throw new Error("The transaction was rolled back, and nothing was written.");
   }
 
+  /** Like `#execute`, and records the statement and its effect on the connection. @param {Attempt} attempt @param {Statement} statement */
+  async #executeFirst(attempt, statement) {
+    const { migration, state } = this.#settings, session = migration ? { ...state.session, foreign_keys: false } : state.session;
+    let response;
+    const outcome = await this.#execute(attempt, statement, session, (received) => { response = received; });
+    if (response) state.update(statement.sql, session, response);
+    else state.fail(outcome);
+    if (!migration) this.#recorded.push({ statement, session, outcome: comparable(outcome) });
+    return outcome;
+  }
+
   /**
    * Returns the statement's result or its own error. Throws an error that ends the attempt.
-   * @param {Attempt} attempt @param {Statement} statement
+   * @param {Attempt} attempt @param {Statement} statement @param {Session} session @param {(response: any) => void} [onResponse]
    * @returns {Promise<Result | Error>}
    */
-  async #execute({ tx, call }, statement) {
-    const { timeoutMs: timeout_ms, keepFlags } = this.#settings, session = this.#flags;
+  async #execute({ tx, call }, statement, session, onResponse) {
+    const { timeoutMs: timeout_ms } = this.#settings;
     const params = { channel: this.#channel, statements: [statement], tx, timeout_ms, session, cursor: true };
     const response = await call("sql.exec", params).catch((error) => (isStatementError(error) ? error : Promise.reject(error)));
     if (response instanceof Error) return response;
-    this.#flags = withChanges(session, session, response.session);
-    keepFlags(session, response.session);  // As in SQLite, a flag outlasts its transaction, even after a rollback.
+    onResponse?.(response);
     const first = { columns: [], rows: [], ...response.results[0], cursor: response.cursor };
     return joinPages(pagesFrom(call, first, { limit: ROWS_MAX, timeout_ms }));
   }

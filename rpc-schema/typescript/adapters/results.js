@@ -1,6 +1,7 @@
 // The results of SQL statements: following their cursors, and naming their columns.
 
 export const ROWS_MAX = 100_000;  // Per response.
+const REFRESH_MS = 10_000;  // The daemon closes a cursor that is idle for 20 s or 60 s.
 
 /**
  * @typedef {{ columns: string[], rows: unknown[][], changed?: number, last_id?: number | bigint | null }} Result
@@ -13,19 +14,46 @@ export const ROWS_MAX = 100_000;  // Per response.
  * @param {Call} call
  * @param {Page} page
  * @param {{ limit: number, timeout_ms: number }} options
- * @returns {AsyncGenerator<Result>}
+ * @returns {AsyncGenerator<Result, void, number | undefined>} `next` may pass a limit for one page
  */
 export async function* pagesFrom(call, page, options) {
   try {
     for (;;) {
       if (page.omitted?.length) throw new Error(`The result is incomplete: ${page.omitted.join(", ")} cannot be reached. Retry later.`);
       if (page.more && !page.cursor) throw new RangeError("The result needs a cursor. Upgrade the daemon that holds the partition.");
-      yield page;
+      const limit = (yield page) ?? options.limit;
       if (!page.more) return;
-      page = await call("query.next", { cursor: page.cursor, ...options });
+      page = await call("query.next", { cursor: page.cursor, ...options, limit });
     }
   } finally {
     if (page.cursor) await call("query.close", { cursor: page.cursor }).catch(() => {});  // The daemon expires it anyway.
+  }
+}
+
+/**
+ * Yields one result for each row. While the consumer keeps taking rows, it keeps the cursor open by reading one row ahead.
+ * It uses no timer, so the cursor of an abandoned stream expires.
+ * @param {ReturnType<typeof pagesFrom>} pages @returns {AsyncGenerator<Result>}
+ */
+export async function* rowByRow(pages) {
+  try {
+    /** @type {Result[]} */
+    const ready = [];
+    let fetched = 0;
+    const fetch = async (/** @type {number | undefined} */ limit) => {
+      const { value: page } = await pages.next(limit);
+      fetched = performance.now();
+      return page && ready.push(page);
+    };
+    while (ready.length || await fetch(undefined)) {
+      const [{ columns, rows }] = ready.splice(0, 1);
+      for (const row of rows) {
+        yield { columns, rows: [row] };
+        if (performance.now() - fetched > REFRESH_MS) await fetch(1);
+      }
+    }
+  } finally {
+    await pages.return();
   }
 }
 

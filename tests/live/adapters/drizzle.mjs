@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { describe, test } from "node:test";
 
-import { eq, relations, sql, TransactionRollbackError } from "drizzle-orm";
+import { eq, isNotNull, relations, sql, TransactionRollbackError } from "drizzle-orm";
 import { blob, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { drizzle, migrate } from "ptwop/drizzle";
 
@@ -38,12 +38,16 @@ const REBUILD = [
   "CREATE UNIQUE INDEX `item_name` ON `item` (`name`);",
 ];
 
+/** A version is a list of statements. Its property `tables` becomes drizzle-kit's snapshot. */
 function upgrade(db, ...versions) {
   const migrationsFolder = mkdtempSync(`${folder}/drizzle`);
   const entries = versions.map((_, i) => ({ tag: `v${i}`, when: 1_700_000_000_000 + i, breakpoints: true }));
   mkdirSync(`${migrationsFolder}/meta`);
   writeFileSync(`${migrationsFolder}/meta/_journal.json`, JSON.stringify({ entries }));
   versions.forEach((statements, i) => writeFileSync(`${migrationsFolder}/v${i}.sql`, statements.join("\n--> statement-breakpoint\n")));
+  for (const [i, { tables }] of versions.entries()) {
+    if (tables) writeFileSync(`${migrationsFolder}/meta/v${i}_snapshot.json`, JSON.stringify({ tables }));
+  }
   return migrate(db, { migrationsFolder });
 }
 
@@ -123,6 +127,58 @@ for (const [name, kind] of Object.entries(KINDS)) describe(name, () => {
     assert.deepEqual(await rowsOf(a, channel, "select count(label), (select count(*) from __drizzle_migrations) from item"), [[0, 2]]);
   });
 
+  test("a builder's name is never a string", async () => {
+    const wrong = sqliteTable("item", { id: integer().primaryKey(), nmae: text("nmae") }), typo = sql.identifier("nmae");
+    const { db } = await shop(kind, { schema: { wrong } });
+    await db.insert(item).values({ name: "tea" });
+    for (const query of [
+      db.select().from(wrong), db.query.wrong.findMany(), db.delete(item).where(isNotNull(typo)),
+      db.update(item).set({ name: sql`${typo}` }),
+      db.insert(item).values({ name: "rice" }).returning({ n: sql`${typo}` }), db.all(sql`select ${typo} from item`),
+    ]) await assert.rejects(async () => query, (error) => /no such column: nmae/.test((error.cause ?? error).message));
+    await db.run(sql`update ${item} set name = "rice"`);
+    const raw = sql`select max(${item.name}) from ${item}`, row = { 'max("item"."name")': "rice" };
+    assert.deepEqual([await db.all(raw), await db.get(raw), await db.batch([db.all(raw), db.get(raw)])], [[row], row, [[row], row]]);
+    assert.deepEqual([await db.get(sql`select 1 where 0`), await db.values(raw)], [undefined, [["rice"]]]);
+  });
+
+  test("the counters follow sequential use", async () => {
+    const { db } = await shop(kind), last = sql`last_insert_rowid()`;
+    await db.insert(item).values({ id: 4, name: "tea" });
+    await db.transaction((tx) => tx.insert(part).values({ id: 7, item: last }));
+    assert.deepEqual(await db.values(sql`select ${last}, changes(), item from part`), [[7, 1, 4]]);
+    await Promise.all([db.insert(item).values({ name: "a" }), db.insert(item).values({ name: "b" })]);
+    await assert.rejects(db.insert(part).values({ item: last }), (error) => /ambiguous/.test(error.cause.message));
+  });
+
+  test("a migration leaves no new orphans", async () => {
+    const { db } = await shop(kind);
+    await db.batch([db.insert(item).values({ id: 1, name: "tea" }), db.insert(part).values({ item: 1 })]);
+    await assert.rejects(upgrade(db, FIRST, ["DELETE FROM item"]), /FOREIGN KEY.*Nothing was written/);
+    assert.deepEqual(await names(db), ["tea"]);
+    await upgrade(db, FIRST, ["DELETE FROM item", "DELETE FROM part"]);
+  });
+
+  if (name !== "tables") test("drizzle-kit's names are never strings, and a program's strings stay", async () => {
+    const { db, channel } = await shop(kind), tables = { item: { columns: { id: {}, name: {}, label: {} } } };
+    await db.insert(item).values({ id: 1, name: "tea" });
+    for (const statements of [
+      ["CREATE TABLE `__new_item` (`id` integer PRIMARY KEY, `label` text);",
+        '-- Copy.\nINSERT INTO `__new_item`("id", "label") SELECT "id", "label" FROM `item`;'],
+      ['CREATE INDEX `some` ON `item` (lower("label"));'],
+      ['CREATE INDEX `some` ON `item` (`name`) WHERE "label" IS NULL;'],
+      ['CREATE TABLE `__new_item` (`id` integer PRIMARY KEY, CONSTRAINT "c" CHECK("label" > 0));'],
+      ['ALTER TABLE `item` ADD `loud` text GENERATED ALWAYS AS (upper("label")) VIRTUAL;'],
+      ['CREATE VIEW `shown` AS select "id", "label" from "item";', "SELECT * FROM shown"],
+    ]) await assert.rejects(upgrade(db, FIRST, Object.assign(statements, { tables })), /no such column: label/, statements[0]);
+    await upgrade(db, FIRST, Object.assign([
+      'CREATE TABLE `tag` (`id` integer PRIMARY KEY, `kind` text CHECK("tag"."kind" in ("label", "tag", "new")));',
+      'INSERT INTO `tag`("id", "kind") SELECT "id", "new" FROM `item`;',
+      'INSERT INTO `item`("id", "name") VALUES (2, "name");',
+    ], { tables }));
+    assert.deepEqual([await rowsOf(a, channel, "select kind from tag"), await names(db)], [[["new"]], ["name", "tea"]]);
+  });
+
   if (name !== "tables") test("a rebuild keeps the rows that refer to its table", async () => {
     const { db } = await shop(kind);
     await db.batch([db.insert(item).values({ id: 1, name: "tea" }), db.insert(part).values({ item: 1 })]);
@@ -144,6 +200,19 @@ test("devices with their own schemas migrate when they like", async () => {
   await upgrade(van, FIRST, REBUILD);
   await sync(channel);
   assert.deepEqual([await names(till), await names(van)], [["rice", "tea"], ["rice", "tea"]]);
+});
+
+test("old orphans do not change what a late device's migration inserts", async () => {
+  const channel = await share("tables", { schema: "own" }), [till, van] = [open(channel), open(channel, b)];
+  for (const db of [till, van]) await upgrade(db, FIRST);
+  await till.run("pragma foreign_keys = off");
+  await till.insert(part).values({ id: 1, item: 9 });
+  await till.run("pragma foreign_keys = on");
+  const defaults = (name) => ["CREATE TABLE `tag` (`name` text PRIMARY KEY)", `INSERT INTO tag VALUES ('${name}')`];
+  await upgrade(till, FIRST, defaults("till"));
+  await sync(channel);
+  await upgrade(van, FIRST, defaults("van"));
+  assert.deepEqual([await rowsOf(b, channel, "select name from tag order by 1"), await van.$count(part)], [[["till"], ["van"]], 1]);
 });
 
 test("devices that share a schema may both migrate offline", async () => {
