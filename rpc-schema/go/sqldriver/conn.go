@@ -88,6 +88,9 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 		rows, err := c.query(ctx, bound[0])
 		return rows, 0, err
 	}
+	if c.tx == nil && hasVerb(statements, "savepoint") && !hasVerb(statements, "release") {
+		return nil, 0, errors.New("ptwop: the savepoint was not set, and nothing was run; set it within a transaction from BeginTx")
+	}
 
 	params := ptwop.SQLExecParams{Channel: c.channel, Statements: bound, Session: c.session, TimeoutMs: timeoutMs(ctx)}
 	var reply ptwop.SQLExecResult
@@ -99,6 +102,10 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 		reply, err = c.exec(ctx, params)
 	}
 	if err != nil {
+		var refusal *ptwop.Error
+		if c.session != nil && errors.As(err, &refusal) && refusal.Data["constraint"] != nil { // An error carries no session.
+			c.session.Changes = ptwop.Ptr(int64(0))
+		}
 		return nil, 0, err
 	}
 	if len(reply.Results) != len(bound) {

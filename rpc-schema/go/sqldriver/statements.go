@@ -55,6 +55,10 @@ func (s statement) is(i int, words ...string) bool {
 	return i >= 0 && i < len(s.tokens) && slices.Contains(words, strings.ToLower(s.tokens[i]))
 }
 
+func hasVerb(statements []statement, verb string) bool {
+	return slices.ContainsFunc(statements, func(s statement) bool { return s.is(0, verb) })
+}
+
 func (s statement) isInTrigger() bool {
 	isTrigger := s.is(0, "create") && (s.is(1, "trigger") || s.is(1, "temp", "temporary") && s.is(2, "trigger"))
 	return isTrigger && !(s.is(len(s.tokens)-2, ";") && s.is(len(s.tokens)-1, "end"))

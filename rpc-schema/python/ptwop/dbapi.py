@@ -504,6 +504,7 @@ class Connection(BaseConnection):
         except (errors.Error, Disconnected, NotSupportedError):
             raise
         except BaseException:  # Such as KeyboardInterrupt: the statements may have run, but are not recorded for replay.
+            # As in SQLite, a query leaves the transaction open. The daemon has rolled it back, so the next statement replays it.
             if functions or self._migration or not all(is_query(one["sql"]) for one in statements):
                 self._rollback()
                 self._fail_transaction("A statement was interrupted. The transaction was rolled back, and nothing was written")
