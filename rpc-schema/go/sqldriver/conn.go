@@ -103,8 +103,8 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 	}
 	if err != nil {
 		var refusal *ptwop.Error
-		if c.session != nil && errors.As(err, &refusal) && refusal.Data["constraint"] != nil { // An error carries no session.
-			c.session.Changes = ptwop.Ptr(int64(0))
+		if c.session != nil && errors.As(err, &refusal) && refusal.Data["constraint"] != nil {
+			c.noteViolation(ctx)
 		}
 		return nil, 0, err
 	}
@@ -121,6 +121,22 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 	last := reply.Results[len(bound)-1]
 	rows := newRows(ctx, c, last.Columns, last.DeclaredTypes)
 	return rows, changed, rows.add(ptwop.QueryNextResult{Rows: last.Rows, More: last.More, Cursor: reply.Cursor})
+}
+
+// noteViolation updates the counters after a violated constraint, because an error carries no
+// session. In a transaction, OR FAIL may have kept rows, so the daemon is asked.
+func (c *conn) noteViolation(ctx context.Context) {
+	c.session.Changes = ptwop.Ptr(int64(0))
+	if c.tx == nil {
+		return
+	}
+	params := ptwop.SQLExecParams{
+		Channel: c.channel, Statements: []ptwop.SQLExecStatements{{SQL: "SELECT 1"}},
+		Session: &ptwop.Session{DeclaredTypes: c.session.DeclaredTypes}, TimeoutMs: timeoutMs(ctx),
+	}
+	if reply, err := c.tx.exec(ctx, nil, params); err == nil && reply.Session != nil {
+		c.session = reply.Session
+	}
 }
 
 func (c *conn) query(ctx context.Context, s ptwop.SQLExecStatements) (*rows, error) {

@@ -402,7 +402,7 @@ class Connection(BaseConnection):
             try:
                 return work(*arguments)
             except (errors.Error, Disconnected) as error:
-                if isinstance(error, errors.Error) and "constraint" in error.data:  # An error carries no session.
+                if isinstance(error, errors.Error) and "constraint" in error.data and not self._tx:  # An error carries no session.
                     self._session = {**self._session, "changes": 0}
                 raise as_sqlite3(error) from error
 
@@ -500,6 +500,8 @@ class Connection(BaseConnection):
             if cursor := response.get("cursor"):
                 self._fetch_rest_in_transaction(response["results"][-1], cursor)
         except errors.InvalidParams as error:
+            if "constraint" in error.data:  # The statement ran, so the daemon's session is the newer one.
+                self._unsent_session = {}
             return self._attempt(statements, functions) if self._gives_up_cursors(error) else error
         except (errors.Error, Disconnected, NotSupportedError):
             raise

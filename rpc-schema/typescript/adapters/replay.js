@@ -121,9 +121,11 @@ export class Transaction {
   async #executeFirst(attempt, statement) {
     const { migration, state } = this.#settings, session = migration ? { ...state.session, foreign_keys: false } : state.session;
     let response;
-    const outcome = await this.#execute(attempt, statement, session, (received) => { response = received; });
+    const keep = (/** @type {any} */ received) => { response = received; };
+    const outcome = await this.#execute(attempt, statement, session, keep);
+    // An error carries no session, but OR FAIL may have changed the counters.
+    if (outcome instanceof PtwopError && outcome.data.constraint) await this.#execute(attempt, { sql: "SELECT 1", args: [] }, {}, keep);
     if (response) state.update(statement.sql, session, response);
-    else state.fail(outcome);
     if (!migration) this.#recorded.push({ statement, session, outcome: comparable(outcome) });
     return outcome;
   }

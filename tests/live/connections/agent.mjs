@@ -57,7 +57,7 @@ class Agent {
 }
 
 async function kyselyAgents() {
-  const { CompiledQuery, Kysely, SqliteDialect } = await import("kysely"), { PtwopDialect } = await import("ptwop/kysely");
+  const { Kysely, sql: { raw }, SqliteDialect } = await import("kysely"), { PtwopDialect } = await import("ptwop/kysely");
 
   class Root extends Agent {
     connect(channel, options) {
@@ -67,15 +67,15 @@ async function kyselyAgents() {
     transact(work) { return this.db.transaction().execute(work); }
 
     async exec({ sql }) {
-      const { numAffectedRows, insertId } = await this.runner.executeQuery(CompiledQuery.raw(sql));
+      const { numAffectedRows, insertId } = await raw(sql).execute(this.runner);
       return { changed: Number(numAffectedRows), last_id: Number(insertId ?? 0) };
     }
 
-    async query({ sql }) { return { rows: (await this.runner.executeQuery(CompiledQuery.raw(sql))).rows.map(Object.values) }; }
+    async query({ sql }) { return { rows: (await raw(sql).execute(this.runner)).rows.map(Object.values) }; }
 
     /** SqliteDialect streams only what a builder has made. */
     async stream({ sql, count = 1 }) {
-      const query = this.runner.selectFrom((await import("kysely")).sql.raw(`(${sql})`).as("result")).selectAll();
+      const query = this.runner.selectFrom(raw(`(${sql})`).as("result")).selectAll();
       this.streams = Array.from({ length: count }, () => query.stream(1));
       return this.read({ count: 1 });
     }
