@@ -61,7 +61,8 @@ async function kyselyAgents() {
 
   class Root extends Agent {
     connect(channel, options) {
-      return new Kysely({ dialect: channel ? new PtwopDialect(this.client, channel, options) : new SqliteDialect({ database: this.sqlite }) });
+      const dialect = channel ? new PtwopDialect(this.client, channel, options) : new SqliteDialect({ database: this.sqlite });
+      return new Kysely({ dialect });
     }
 
     transact(work) { return this.db.transaction().execute(work); }
