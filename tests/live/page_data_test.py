@@ -87,6 +87,20 @@ class Filters(DataCase):
             }
         )
 
+    def test_a_field_that_no_document_has_is_pointed_out(self):
+        self.put_documents(TICKETS)
+        self.choose("doc")
+        for text, found, names in (
+            ("staus != open", "abcde", ["staus"]),
+            ("Status = open or (owner.nmae = x and Status = y)", "", ["Status", "owner.nmae"]),
+            ("score > 50 or 'the score' > 50", "ad", ["the score"]),
+            ("status = closed or owner.name = x or key = z or 'staus'", "", []),
+        ):
+            with self.subTest(text):
+                self.check_filters({text: found})
+                notices = self.page.run("[...document.querySelectorAll('.grid .notice')].map((one) => one.innerText)")
+                self.assertEqual([notice.split("“")[1].split("”")[0] for notice in notices], names)
+
     def test_and_or_and_parentheses(self):
         self.put_documents(TICKETS | {"f": {"title": "Report (draft)", "size(kb)": 7, "state": "OR", "note": "a || b"}})
         self.choose("doc")

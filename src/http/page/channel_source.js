@@ -2,6 +2,7 @@
 import {call, callAll, NOT_FOUND, Refused} from "./daemon.js";
 import {CURSOR} from "./export.js";
 import {conditions, containing, queryArguments, where} from "./filter.js";
+import {namesIn, unquoted} from "./filter_syntax.js";
 import {isRecord, parse, same, stringify} from "./json.js";
 import {entryTime} from "./log_time.js";
 import {quoted, TIMEOUT_MS} from "./sql_source.js";
@@ -96,6 +97,18 @@ export async function readPage(channel, view, offset, limit, signal) {
 export async function countEntries(channel, view, signal) {
   const {args, rows} = selected(channel, view);
   return (await run({sql: `SELECT count(*) FROM ${rows}`, args}, signal)).rows[0][0];
+}
+
+/** Resolves to the fields in the view's filter that are null or missing in every entry of its time range. */
+export async function emptyFields(channel, view, signal) {
+  const finds = async (filter) => {
+    const {args, rows} = selected(channel, {...view, filter});
+    return (await run({sql: `SELECT 1 FROM ${rows} LIMIT 1`, args}, signal)).rows.length > 0;
+  };
+  const empty = new Set();
+  for (const name of new Set(view.filter ? namesIn(view.filter) : []))
+    if (!await finds({name, operator: "!=", value: "null"})) empty.add(unquoted(name));
+  return empty.size && await finds(undefined) ? [...empty] : [];
 }
 
 export const readAllEntries = (channel, view, signal) => run({...CURSOR, ...statement(channel,

@@ -1,6 +1,7 @@
 // The data tab of every type but sql: a live table of the channel's entries, which open editors.
 import {allNumbers, cell, expiry} from "./cells.js";
-import {countEntries, fieldOf, fieldsOf, readAllEntries, readPage, shapeForExport} from "./channel_source.js";
+import {countEntries, emptyFields, fieldOf, fieldsOf, readAllEntries, readPage, shapeForExport}
+  from "./channel_source.js";
 import {call, follow} from "./daemon.js";
 import {editDocument} from "./documents.js";
 import {h} from "./dom.js";
@@ -84,6 +85,16 @@ function addForm(channel, openKey) {
     action("Add", add, {type: "submit", class: "main"}));
 }
 
+/** A misspelt field is null in every entry, so `!=` would match all of them and `=` none. */
+async function spellingWarnings(channel, view, signal) {
+  // The rows are worth showing even if this scan times out.
+  const names = await emptyFields(channel, view, signal).catch(() => []);
+  const scope = (view.from ?? view.until) === undefined ? "" : " in this time range";
+  return names.map((name) => h("p", {class: "notice behind"},
+    `No ${viewOf(channel.has).noun[0]}${scope} has a value for “${name}”, so the filter treats it as null. `
+    + "Check the field's spelling and case."));
+}
+
 export function entries(channel, signal) {
   const {has, name, address} = channel;
   let changed = new Set(), changedAt = 0, fields = [];
@@ -97,7 +108,7 @@ export function entries(channel, signal) {
       const {entries: rows, more} = await readPage(channel, view, offset, limit, loading);
       const columns = columnsOf(channel, rows, view.sort);
       if (rows.length) fields = columns.filter((column) => "name" in column && !column.optional);
-      return {columns, rows, more};
+      return {columns, rows, more, notes: await spellingWarnings(channel, view, loading)};
     },
     opener: ({key, time_ms: time}) => h("button",
       {class: isNew(key) ? "open new" : "open", "data-key": `open ${key}`, title: key},

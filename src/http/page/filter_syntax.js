@@ -63,6 +63,9 @@ export function parseFilter(filter) {
   return !tree || (tree.text && !isQuoted(tree.text)) ? {text: filter.trim()} : tree;
 }
 
+/** Lists the names that the conditions of `tree` compare, with their quotes. */
+export const namesIn = ({terms, name}) => terms?.flatMap(namesIn) ?? (name === undefined ? [] : [name]);
+
 /**
  * Lists the unquoted parts of `tree` that may be mistakes, as {part, probe}. `probe` is a leaf that
  * selects the rows which have that part literally. If there are none, the filter must be refused.
