@@ -2319,6 +2319,8 @@ type ChannelInviteResult struct {
 	Invitation string `json:"invitation,omitzero"`
 	ID         string `json:"id"`
 	At         string `json:"at"`
+	// Present if the invitation has no address, or if Kubo is unreachable. Says what to do.
+	Warning string `json:"warning,omitzero"`
 }
 
 type ChannelLeaveResult struct {

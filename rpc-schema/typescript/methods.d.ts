@@ -172,6 +172,7 @@ export interface ChannelInviteResult {
   invitation?: string;
   id: string;
   at: string;
+  warning?: string;
 }
 
 export interface ChannelLeaveResult {

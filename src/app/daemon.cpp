@@ -546,6 +546,7 @@ class Daemon {
     engine_.reset();
     asio::post(loop_, [this] {
       http_server_.reset();
+      if (!restarts_) server_.keep_stop_requesters_connected();
       server_.close();
       kubo_.stop();
       if (store_) (void)store_->flush();  // If that fails, the log still has everything.

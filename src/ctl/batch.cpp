@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <deque>
 #include <map>
@@ -13,6 +14,7 @@
 #include "base/limits.h"
 #include "ctl/batch_lines.h"
 #include "ctl/confirm.h"
+#include "ctl/daemon_exit.h"
 #include "ctl/schemas.h"
 #include "ctl/values.h"
 #include "rpc/reply.h"
@@ -89,6 +91,14 @@ class Batch {
       : connection_(connection), in_(in), out_(out) {}
 
   int run() {
+    const int code = run_lines();
+    if (!daemon_exits_) return code;
+    out_.flush();
+    return std::max(code, wait_for_exit(connection_));
+  }
+
+ private:
+  int run_lines() {
     for (;;) {
       take_lines();
       print();
@@ -99,7 +109,6 @@ class Batch {
     }
   }
 
- private:
   bool may_take() const {
     return !pending_ && slots_.size() < limits::kInFlightMax &&
            connection_.client().unsent_bytes() < limits::kUnreadReplyBytesMax;
@@ -206,6 +215,7 @@ class Batch {
       slot.line = fmt::format(R"({{"jsonrpc":"2.0","id":{},"{}":{}}})", slot.id,
                               answer.ok ? "result" : "error", to_json(answer.body));
       failed_ |= !answer.ok;
+      daemon_exits_ |= announces_exit(answer);
     }
     return {};
   }
@@ -242,6 +252,7 @@ class Batch {
   BatchLines lines_;
   bool end_of_input_ = false;
   bool failed_ = false;
+  bool daemon_exits_ = false;
   std::map<const rpc::Param*, size_t> stray_words_;  ///< How many filled each parameter.
   std::optional<Pending> pending_;  ///< Read, and waits for its lane. Its id counts on being next.
   Lane lane_ = Lane::alone;         ///< Of those under way.

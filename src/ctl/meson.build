@@ -4,7 +4,7 @@ configure_file(input: 'help.txt', output: 'help.inc', capture: true,
 
 ctl_lib = static_library('ctl',
   'arguments.cpp', 'batch.cpp', 'checks.cpp', 'client.cpp', 'command.cpp', 'completion.cpp',
-  'confirm.cpp', 'connection.cpp', 'decode.cpp', 'doctor.cpp', 'extras.cpp', 'help.cpp', 'input.cpp', 'keep.cpp',
+  'confirm.cpp', 'connection.cpp', 'daemon_exit.cpp', 'decode.cpp', 'doctor.cpp', 'extras.cpp', 'help.cpp', 'input.cpp', 'keep.cpp',
   'lock.cpp', 'man.cpp', 'nearest.cpp', 'options.cpp', 'output.cpp', 'progress.cpp',
   'remarks.cpp', 'render.cpp', 'repair.cpp', 'requests.cpp', 'schemas.cpp',
   'scratch_file.cpp', 'socket_path.cpp', 'status.cpp', 'sync.cpp', 'sync_summary.cpp', 'text.cpp', 'times.cpp', 'typed_value.cpp',

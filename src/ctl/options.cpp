@@ -171,7 +171,9 @@ constexpr std::array kFlags = {
          "Wait up to SEC seconds (default 30) for the daemon to start; with lock: also for the "
          "lock",
          set_seconds<&Options::wait_ms>},
-    Flag{"--timeout", Takes::required, "SEC", "Wait up to SEC seconds (default 30) for a response",
+    Flag{"--timeout", Takes::required, "SEC",
+         "Wait up to SEC seconds (default 30) for a response, and for a stopping daemon to exit "
+         "(at least 10)",
          set_seconds<&Options::timeout_ms>},
     Flag{"--socket", Takes::required, "PATH", "The daemon's socket (also PTWOP_SOCKET)",
          set_filled<&Options::socket>},

@@ -11,6 +11,7 @@
 #include "ctl/confirm.h"
 #include "ctl/connection.h"
 #include "ctl/csv/writer.h"
+#include "ctl/daemon_exit.h"
 #include "ctl/entry_points.h"
 #include "ctl/name_book.h"
 #include "ctl/progress.h"
@@ -25,10 +26,12 @@
 namespace ptwop::ctl {
 namespace {
 
-/// People should pass on the invitation, which is the ticket with addresses.
+/// People should pass on the invitation, which is the ticket with addresses. A warning about it
+/// goes to standard error.
 json::Value without_plain_ticket(json::Value result) {
   if (result.find("invitation"))
-    std::erase_if(result.members, [](const auto& member) { return member.name == "ticket"; });
+    std::erase_if(result.members,
+                  [](const auto& one) { return one.name == "ticket" || one.name == "warning"; });
   return result;
 }
 
@@ -78,7 +81,9 @@ class Request {
       return verify_after_repair();
     // With --json, standard error holds nothing but the error object if the request fails.
     if (options_.json) std::ranges::for_each(warnings, warn);
+    if (options_.sync && call_.method == "channel.join") return finish_join(answer->body);
     show(answer->body);
+    if (announces_exit(*answer)) return wait_for_exit(connection_);
     if (const std::string more = remark(call_, answer->body, connection_); !more.empty())
       note(more);
     // channel.verify: what is amiss, and is not mended, is a failure to whoever runs it in a
@@ -86,11 +91,6 @@ class Request {
     if (const json::Value* ok = answer->body.find("ok");
         ok && ok->is(json::Kind::boolean) && !ok->boolean)
       return kFailed;
-    if (options_.sync && call_.method == "channel.join") {
-      const int code = wait_for_members(options_, connection_, member_text(answer->body, "name"));
-      if (code != kDone) note("The channel is joined. To wait again, use ptwopctl channel sync.");
-      return code;
-    }
     if (options_.sync && answer->body.find("at"))
       return wait_for_peer(options_, connection_, *call_.params.find("channel"),
                            member_text(answer->body, "at"));
@@ -111,6 +111,23 @@ class Request {
     }
     return takes_long(call_) ? show_progress(socket, "system.info", "{}", work_line)
                              : std::jthread();
+  }
+
+  /// Shows the result of channel.join after the sync, which brings the channel's type.
+  int finish_join(json::Value joined) {
+    const std::string name(member_text(joined, "name"));
+    const int code = wait_for_members(options_, connection_, name);
+    if (code != kUnreachable) {
+      const auto info =
+          connection_.call("channel.info", object_value({{"channel", text_value(name)}}));
+      if (info && info->ok) set(joined, "type", member(info->body, "type"));
+    }
+    show(joined);
+    if (code != kDone)
+      note("The channel is joined. To wait again, use ptwopctl channel sync.");
+    else if (!options_.json && !options_.raw && !call_.direct)
+      note(fmt::format("Joined {}, and caught up with its reachable members.", clean(name)));
+    return code;
   }
 
   int verify_after_repair() {
@@ -165,7 +182,7 @@ class Request {
       show_raw(result);
     } else if (table) {
       json::Value shown = without_plain_ticket(result);
-      NameBook(connection_).label_result(call_.method, shown);
+      if (!member_true(result, "stopping")) NameBook(connection_).label_result(call_.method, shown);
       out_.write(render_human(shown, out_.columns(), call_.method));
     } else {
       out_.line(clean_json(to_json(result)));
@@ -173,6 +190,8 @@ class Request {
     out_.flush();  // what is said about it stands below it
     if (options_.raw && result.find("invitation") && ::isatty(STDERR_FILENO) == 1)
       note("This ticket has no addresses to connect to. Omit --raw to get the whole invitation.");
+    if (!options_.raw && result.find("invitation") && result.find("warning"))
+      warn(member_text(result, "warning"));
     if (member_true(result, "more") && result.find("rows"))
       note(fmt::format("There are more rows: narrow the query, or set a larger limit=.{}",
                        !call_.direct ? " --csv writes all rows." : ""));

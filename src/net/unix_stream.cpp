@@ -1,5 +1,6 @@
 #include "net/unix_stream.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/socket.h>
 
@@ -150,7 +151,7 @@ struct UnixStream::Io {
     shut = true;
     if (ended) return stream.close();
     error_code ignored;
-    socket.shutdown(Socket::shutdown_send, ignored);
+    if (!kept_open) socket.shutdown(Socket::shutdown_send, ignored);
     linger.expires_after(kLingerTime);
     linger.async_wait([this, self = stream.shared_from_this()](error_code cancelled) {
       if (!cancelled) stream.close();
@@ -166,7 +167,7 @@ struct UnixStream::Io {
   size_t lingered = 0;
   bool reading = false, paused = false, waiting = false;
   bool ended = false, shut = false, closed = false;
-  bool watching = false, hung_up = false;
+  bool watching = false, hung_up = false, kept_open = false;
 };
 
 UnixStream::UnixStream(asio::io_context& loop, int fd)
@@ -192,6 +193,11 @@ void UnixStream::pause_reading(bool paused) {
 
 bool UnixStream::other_side_ended() const { return io_->ended || io_->reports(POLLRDHUP); }
 void UnixStream::watch_for_hang_up() { io_->watch_for_hang_up(); }
+
+void UnixStream::keep_open_until_exit() {
+  // The duplicate is never closed.
+  io_->kept_open = ::fcntl(io_->socket.native_handle(), F_DUPFD_CLOEXEC, 0) >= 0;
+}
 
 void UnixStream::finish() {
   if (!open_.exchange(false)) return;

@@ -26,6 +26,8 @@ class UnixStream : public Connection {
   void finish() override;  ///< The other side can still read what was sent.
   void close();            ///< At once.
   bool closed() const;
+  /// After this call, the other side sees the end of the stream only when this process exits.
+  void keep_open_until_exit();
 
  protected:
   virtual void on_input() = 0;   ///< More input. A flush follows by itself.

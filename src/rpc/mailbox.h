@@ -61,6 +61,9 @@ class Caller {
   /// The client's process, or 0 if that is unknown.
   int pid() const { return pid_; }
   void set_pid(int pid) { pid_ = pid; }
+  /// Whether it has sent a request that can stop the daemon.
+  bool awaits_exit() const { return awaits_exit_; }
+  void set_awaits_exit() { awaits_exit_ = true; }
   /// Call before any request.
   void set_probe(std::shared_ptr<const ClientProbe> probe) { probe_ = std::move(probe); }
 
@@ -79,6 +82,7 @@ class Caller {
   ClientRole role_ = ClientRole::read;
   std::shared_ptr<const AccessToken> token_;
   int pid_ = 0;
+  bool awaits_exit_ = false;
   bool answered_ = false;  ///< In this turn.
   std::shared_ptr<const ClientProbe> probe_;
   std::shared_ptr<std::atomic<bool>> ended_;

@@ -126,6 +126,8 @@ class Request {
   std::string client() const;
   /// See Caller::ended.
   auto ended() const { return call_.caller->ended(); }
+  /// Call in a method that can stop the daemon. See Server::keep_stop_requesters_connected.
+  void may_stop_daemon() const { call_.caller->set_awaits_exit(); }
 
   /// Whether the request names a channel whose first sync has not ended.
   bool is_in_first_sync() const;

@@ -254,6 +254,10 @@ void Server::together(const std::function<void()>& answering) {
   impl_->mailbox->together(answering);
 }
 void Server::stop_listening() { impl_->listener.close(); }
+void Server::keep_stop_requesters_connected() {
+  for (const auto& connection : impl_->connections)
+    if (connection->session.awaits_exit()) connection->keep_open_until_exit();
+}
 void Server::close() { impl_->close(); }
 SessionPart Server::part() const {
   return {impl_->dispatcher, impl_->stats, impl_->pending_of_all, impl_->after_tick};

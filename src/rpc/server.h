@@ -42,6 +42,9 @@ class Server {
 
   /// Takes no new connections and removes the socket.
   void stop_listening();
+  /// Call before `close` if the process is about to exit. The clients that have requested the stop
+  /// then stay connected until the exit, which tells them that the data folder is free.
+  void keep_stop_requesters_connected();
   /// Ends every connection once what was answered is sent, within a second: who has not read it by
   /// then is cut off. Answers that come later are dropped.
   void close();

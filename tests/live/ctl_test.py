@@ -126,7 +126,10 @@ class EveryMethod(Live):
         self.assertEqual([e["role"] for e in ctl("channel", "members", "other", "history=true")["history"]],
                          ["admin", "write", None])
         ctl("channel", "rekey", "notes")
-        ticket = ctl("channel", "invite", "notes", "read", "once=true")["ticket"]
+        invited = run(self.daemon.socket_path, "channel", "invite", "notes", "read", "once=true")
+        self.assertEqual(invited.returncode, DONE)
+        self.assertIn(b"has no address", invited.stderr)
+        ticket = json.loads(invited.stdout)["ticket"]
         self.assertEqual(json.loads(self.ctl("channel", "join", "-", stdin=ticket.encode()))["name"], "notes")
         self.ctl("channel", "settle", "notes", "0" * 32, code=NOT_FOUND)
         self.assertTrue(ctl("channel", "verify", "other")["ok"])

@@ -1,5 +1,6 @@
 """A new member can tell data that does not exist from data that has not arrived."""
 
+import json
 import unittest
 
 import fixtures
@@ -45,6 +46,13 @@ class FirstSync(unittest.TestCase):
                     self.b.call("channel.join", address=invited["invitation"])
                 wait(name, invited)
                 self.assert_complete(self.b, name)
+
+    def test_join_with_sync_prints_the_type_and_confirms(self):
+        for name, flags, note in (("plain", [], "Joined plain, and caught up with its reachable members.\n"), ("json", ["--json"], "")):
+            created = self.a.call("channel.create", name=name, type="doc")
+            invitation = self.a.call("channel.invite", channel=name, role="read")["invitation"]
+            done = self.b.ctl(*flags, "channel", "join", invitation, "--sync")
+            self.assertEqual((done.returncode, json.loads(done.stdout), done.stderr), (0, created, note))
 
     def test_a_sync_waits_for_the_writes_of_an_absence(self):
         fixtures.share("later", "kv", self.a, self.b, self.c)

@@ -19,7 +19,7 @@ import time
 
 import fixtures
 import voters
-from daemon import PATIENCE_S, PTWOPCTL, PTWOPD, REPO, STOP_LIMIT_S
+from daemon import PATIENCE_S, PTWOPCTL, PTWOPD, REPO
 
 MANUAL = REPO / "src/manual"
 PLACEHOLDER = re.compile(r"<([a-z-]+)>")
@@ -48,7 +48,6 @@ class Machine:
         self.case = case
         self.assignments = []
         self.daemon = daemon = daemon or case.daemon(name, node)
-        self.daemon_process = daemon.process
         self.environment = {key: value for key, value in os.environ.items() if not key.startswith("PTWOP_")} | {
             "PATH": f"{PTWOPCTL.parent.resolve()}:{PTWOPD.parent.resolve()}:{case.folder / 'bin'}:{os.environ['PATH']}",
             "HOME": str(daemon.folder),
@@ -72,8 +71,6 @@ class Machine:
         process = self.spawn(f"exec {command}", stderr=subprocess.DEVNULL)
         self.case.stack.callback(process.wait)
         self.case.stack.callback(process.kill)
-        if command.startswith("ptwopd"):
-            self.daemon_process = process
 
     def run(self, command):
         """Returns the exit code, the output and the standard error."""
@@ -87,8 +84,6 @@ class Machine:
             errors = process.stderr.read()
         if re.fullmatch(r'\w+=("[^"]*"|\S*)', command):  # and not `NAME=VALUE COMMAND`
             self.assignments.append(command)
-        if "system stop" in command or ("identity import" in command and process.returncode == 0):  # the daemon responds before it exits
-            self.daemon_process.wait(STOP_LIMIT_S)
         return process.returncode, output.decode().replace("\r", "").rstrip("\n"), errors
 
 

@@ -184,6 +184,7 @@ class ChannelInviteResult(TypedDict):
     invitation: NotRequired[str]
     id: str
     at: str
+    warning: NotRequired[str]
 
 
 class ChannelLeaveResult(TypedDict):

@@ -171,7 +171,8 @@ std::vector<std::string> Contacts::for_invitation() const {
   for (size_t i = 0; i < std::min(entries_.size(), kInvitedHubsMax); ++i) {
     const std::vector<std::string> its = entries_[i].merged().addresses;
     for (size_t j = 0; j < std::min(its.size(), kHubAddressesMax); ++j)
-      if ((j < entries_[i].confirmed.size() && scope_of(its[j]) != AddressScope::loopback) ||
+      if (world_.own_contact.addresses.empty() ||
+          (j < entries_[i].confirmed.size() && scope_of(its[j]) != AddressScope::loopback) ||
           is_global(its[j]))
         addresses.push_back(its[j]);
   }

@@ -24,7 +24,8 @@ class Contacts : ChannelPart {
   void add(const std::vector<std::string>& invited, const std::vector<std::string>& given);
   /// Call when our Kubo has opened a connection to `address`.
   void on_dialled(const std::string& address);
-  /// Returns this Kubo's addresses, and those of a few members that anybody can reach.
+  /// Returns this Kubo's addresses, and those of a few members that anybody can reach. If this
+  /// Kubo's are unknown, the members' private addresses are included.
   std::vector<std::string> for_invitation() const;
 
   /// Call for a message from a member, with the ID of its Kubo if that is known.

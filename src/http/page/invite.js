@@ -36,9 +36,10 @@ export function invite({address: channel, name, not_for_older: needsUpdate}) {
   const role = select(ROLES, {id: "role"}), lifetime = select(LIFETIMES);
   const once = input({type: "checkbox"});
   const create = async () => {
-    const {invitation} = await change("channel.invite",
+    const {invitation, warning} = await change("channel.invite",
       {channel, role: role.value, ttl_ms: Number(lifetime.value), once: once.checked});
     const ticket = h("div", {class: "flow", tabindex: "-1"},
+      warning && h("p", {class: "notice behind"}, warning),
       h("p", {}, `Anyone who has this invitation can get the role ${role.value}, so keep it secret. `
         + "Paste it into Join a channel on the other machine, or run it there."),
       await qrCode(invitation), copyable(`ptwopctl channel join ${invitation}`),

@@ -38,6 +38,22 @@ void render_set(json::Writer& w, const engine::RetentionResult& set) {
   render_unready(w, set.unready);
 }
 
+/// Returns why a newcomer may fail to reach this daemon with an invitation, or an empty string.
+std::string invitation_warning(const KuboSnapshot& kubo, bool has_addresses) {
+  if (kubo.connected)
+    return has_addresses ? ""
+                         : "The invitation has no address, because Kubo reports none or ptwopd "
+                           "runs with --no-connect. If the newcomer does not find this machine, "
+                           "connect the two Kubo nodes with ipfs swarm connect.";
+  return fmt::format(
+      "{}, so {}, and this daemon cannot admit a newcomer yet. {}, then create a new invitation{}.",
+      kubo.is_used ? "Kubo is unreachable" : "This daemon runs with --kubo none",
+      has_addresses ? "the invitation has only previously known addresses"
+                    : "the invitation has no address",
+      kubo.is_used ? "Run ptwopctl doctor to get Kubo running" : "Restart it with Kubo",
+      has_addresses ? " if this one does not connect" : "");
+}
+
 void render_stays(json::Writer& w, const std::vector<engine::RetainedList>& lists) {
   if (lists.empty()) return;
   w.key("stays").array();
@@ -360,8 +376,11 @@ Result<void> channel_invite(Request& request, const ChannelInviteParams& params)
   PTWOP_CHECK(check_role(role));
   if (ttl_ms < 1 || ttl_ms > kTicketTtlMsMax)
     return fail(Code::invalid_params, "\"ttl_ms\" must be from 1 ms to ten years.");
-  const auto render = [](json::Writer& w, const engine::Invited& made) {
+  const auto render = [kubo = request.backend.kubo()](json::Writer& w,
+                                                      const engine::Invited& made) {
     w.members("ticket", made.ticket, "id", made.id, "at", made.at, "invitation", made.invitation);
+    const std::string warning = invitation_warning(kubo, made.invitation != made.ticket);
+    if (!warning.empty()) w.members("warning", warning);
   };
   return with_channel(request, [=, once = params.once](Engine& engine, const ChannelCall& call) {
     engine.invite(call.channel, role, static_cast<uint64_t>(ttl_ms), once,

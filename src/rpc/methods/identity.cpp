@@ -35,6 +35,7 @@ Result<void> identity_export(Request& request, const IdentityExportParams& param
 
 Result<void> identity_import(Request& request, const IdentityImportParams& params) {
   PTWOP_CHECK(check_path(params.from));
+  request.may_stop_daemon();
   request.backend.work(
       [&backend = request.backend, later = request.later(), from = std::string(params.from)] {
         backend.files.import_identity(
@@ -50,6 +51,7 @@ Result<void> identity_rotate(Request& request, const IdentityRotateParams& param
   Backend& backend = request.backend;
   PTWOP_TRY(const list::PublicKey me, access::key_from_did(backend.identity));
   const CatchUp catch_up{me, params.now, params.only_if_safe};
+  if (!params.dry_run) request.may_stop_daemon();
   const Later later = request.later();
   const auto rotate = [&backend, later](const std::string& warning) {
     const auto next = backend.files.rotate_identity();

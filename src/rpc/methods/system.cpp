@@ -108,6 +108,7 @@ Result<void> system_stats(Request& request, const SystemStatsParams&) {
 
 Result<void> system_stop(Request& request, const SystemStopParams&) {
   json::Writer(request.result()).object().key("stopping").boolean(true).end_object();
+  request.may_stop_daemon();
   request.backend.stop();
   return {};
 }
