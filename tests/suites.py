@@ -38,6 +38,7 @@ QUICK = live("""
     released_programs repair restore retention rpc sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_scripts sql_shell
     sql_split sql_timeouts sqlite_oracle start streams sync silent_members sync_state go_client tables tables_import taking_turns typed
     generated_sensors voters waiting
+    examples first_minutes
 """) | {"crash damage", "crash kill", "crash order"}
 # The Python suites of --deep, besides those that have a short form (support/slow.py).
 DEEP = live("conversions mirror_patch mirror_restore node_adapters older_sql own_schema_tools upgrade") | {
