@@ -84,6 +84,10 @@ func (c *Client) retry(ctx context.Context, r *request) (any, error) {
 	inDoubt := false // An attempt may have taken effect.
 	for {
 		reply, sent, err := c.attempt(ctx, r)
+		down := err != nil || reply.err != nil && isAny(reply.err, ErrStarting, ErrShuttingDown)
+		if !down {
+			endOutage(c.socket.address)
+		}
 		var transient bool
 		switch {
 		case err != nil:
@@ -100,10 +104,14 @@ func (c *Client) retry(ctx context.Context, r *request) (any, error) {
 			tooManyConnections := !reply.hasID && errors.Is(err, ErrOverloaded)
 			transient = isAny(err, ErrStarting, ErrShuttingDown) || tooManyConnections || inDoubt && reply.err.Retryable
 		}
-		if deadline.IsZero() {
+		isFirst := deadline.IsZero()
+		if isFirst {
 			deadline = time.Now().Add(c.retryFor)
 		}
 		if transient && (!inDoubt || r.repeatable) && time.Now().Before(deadline) {
+			if down && !isFirst { // A single failure may be a stale connection.
+				reportOutage(c.socket.address, err)
+			}
 			if sleep(ctx, retryPause) {
 				continue
 			}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"sync"
 )
 
@@ -16,6 +17,8 @@ const idleMax = 16
 // socket pools connections to the daemon's unix socket. A call has a connection to itself, and
 // cancelling the call closes that connection, which ends the daemon's wait or query.
 type socket struct {
+	address string // Names the daemon in messages. It never changes.
+
 	mutex  sync.Mutex
 	paths  []string
 	idle   map[bool][]*connection // By whether they are for ephemeral documents; oldest first.
@@ -34,6 +37,7 @@ func newSocket(path string) *socket {
 		state := cmp.Or(os.Getenv("XDG_STATE_HOME"), os.Getenv("HOME")+"/.local/state")
 		s.paths = []string{run + "/ptwop/rpc.sock", "/run/ptwop/rpc.sock", state + "/ptwop/rpc.sock", "/var/lib/ptwop/rpc.sock"}
 	}
+	s.address = strings.Join(s.paths, " or ")
 	return s
 }
 

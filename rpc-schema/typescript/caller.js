@@ -96,7 +96,7 @@ export class Caller {
   async call(method, params, signal) {
     const { reads, once } = METHODS[method] ?? {};
     const given = encode(method, params);
-    const { transport, crypto } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
+    const { transport, crypto, outages } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
     // A statement inside a transaction has no idempotency key, and an ephemeral (`held`) document
     // is deleted with its connection.
     const idempotent = once && (given.tx ?? null) === null && !given.held;
@@ -104,12 +104,14 @@ export class Caller {
     const harmless = reads || method === "sql.begin";  // An unused transaction expires.
     const limitMs = this.#timeoutMs + Math.max(Number(given.wait_ms) || 0, Number(given.timeout_ms) || 0);
     const until = performance.now() + limitMs;
-    for (let unresolved = false; ; await pause(RETRY_PAUSE_MS, signal)) {
+    for (let unresolved = false, attempts = 1; ; attempts++, await pause(RETRY_PAUSE_MS, signal)) {
       try {
         const result = await this.#attempt(transport, method, given, limitMs, signal);
+        outages?.end();
         // A write has taken effect by now, so its result must not turn into an error.
         return fromJson(result, this.#bigint || !reads ? BigInt : longToNumber);
       } catch (error) {
+        if (error instanceof PtwopError && !isUnavailable(error)) outages?.end();
         const retry = isUnavailable(error) && !error.final && (harmless || idempotent || !mayHaveRun(error));
         if (!retry || signal?.aborted || performance.now() > until) {
           if (unresolved && !mayHaveRun(error) && (isUnavailable(error) || isInconclusive(error)))
@@ -117,6 +119,7 @@ export class Caller {
           throw error;
         }
         unresolved ||= !harmless && mayHaveRun(error);
+        if (attempts > 1) outages?.report(error, limitMs > this.#timeoutMs);  // A single failure may be a stale connection.
       }
     }
   }
@@ -135,7 +138,7 @@ export class Caller {
     const node = globalThis.process?.versions?.node ? await import("./node.js") : {};
     const transport = node.transportTo?.(this.#where, this.#http, this.#timeoutMs) ?? this.#http, crypto = globalThis.crypto ?? node.crypto;
     if (!transport || !crypto) throw new TypeError('The unix socket needs Node. In a browser, give a URL: new Client("https://host", { token }).');
-    return { transport, crypto };
+    return { transport, crypto, outages: node.OutageLog && new node.OutageLog(this.#where) };
   }
 
   async #attempt(transport, method, params, limitMs, signal) {

@@ -191,5 +191,27 @@ class Watchdog {
   }
 }
 
+/** The addresses whose current outage has been reported. */
+const outages = new Set();
+
+/** Warns that calls are waiting for a daemon: once per outage, however many clients a process has. */
+export class OutageLog {
+  #address;
+
+  constructor(where) { this.#address = where || defaultPaths().join(" or "); }
+
+  /** Call before a retry. `isLongPoll` marks a request that a proxy may have cut short. */
+  report(error, isLongPoll) {
+    if (outages.has(this.#address) || (isLongPoll && error.sent)) return;
+    outages.add(this.#address);
+    const remedy = "Start ptwopd. If it runs elsewhere, set PTWOP_SOCKET or correct the client's address.";
+    const isNamed = error instanceof Disconnected && !error.sent;  // Its message lists the addresses that were tried.
+    console.warn(`ptwop: Waiting for the daemon${isNamed ? "" : ` at ${this.#address}`}. ${error.message}${error instanceof Disconnected ? `. ${remedy}` : ""}`);
+  }
+
+  /** Call when the daemon has served a request. */
+  end() { outages.delete(this.#address); }
+}
+
 /** `http` is the transport for a URL; without it, `path` names the socket. */
 export const transportTo = (path, http, timeoutMs) => new Watchdog(http ?? new Socket(path), timeoutMs);

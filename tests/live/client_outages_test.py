@@ -7,6 +7,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -140,6 +141,34 @@ class Outcomes(Case):
             db = self.connect(isolation_level=None)
             self.unconfirmed(db, "exec", [error(errors.OutcomeUnknown), *failures])
             self.assertRaisesRegex(dbapi.OperationalError, "not known", db.execute, INSERT)
+
+
+class MissingDaemon(Case):
+    def test_it_is_reported_once_per_outage(self):
+        for _ in range(2):
+            self.one.stop()
+            with self.assertLogs("ptwop", "WARNING") as logged:
+                clients = [
+                    self.stack.enter_context(ptwop.Client(where, token=token, timeout_s=PATIENCE_S)) for where, token in self.ways * 2
+                ]
+                calls = [in_thread(client.channel.list) for client in clients]
+                wait_until(lambda: len(logged.output) >= 2)
+                self.one.start()
+                for call in calls:
+                    call.result(PATIENCE_S)
+            on_socket, over_http = sorted(logged.output, reverse=True)
+            self.assertRegex(on_socket, f"(?s){self.one.socket_path}.*Start ptwopd")
+            self.assertRegex(over_http, "(?s)127.0.0.1, port.*Start ptwopd")
+
+    def test_a_program_shows_that_without_any_setup(self):
+        self.one.stop()
+        program = "import sys, ptwop.dbapi; ptwop.dbapi.connect('shop', socket=sys.argv[1]).execute('select * from t')"
+        command = [sys.executable, "-Bc", program, self.one.socket_path]
+        with subprocess.Popen(command, cwd=REPO / "rpc-schema/python", stderr=subprocess.PIPE, text=True) as process:
+            first_line = process.stderr.readline()
+            self.one.start()
+            self.assertIn("Waiting for the daemon", first_line)
+            self.assertEqual(process.wait(PATIENCE_S), 0)
 
 
 if __name__ == "__main__":

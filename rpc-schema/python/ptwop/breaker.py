@@ -31,6 +31,10 @@ class BreakerClient(Client):
     _probe: threading.Thread | None = None
     _wait_until = 0.0
 
+    def __init__(self, where: str = "", *, token: str = "", timeout_s: float = 30) -> None:
+        super().__init__(where, token=token, timeout_s=timeout_s)
+        self._session.reports_outages = False  # `call` reports them.
+
     def call(self, method: str, params: dict[str, Any]) -> Any:
         request, started = Request(method, params), time.monotonic()
         with self._slot(request):  # An outage may begin while the call is queued here.

@@ -101,6 +101,7 @@ class Http:
             raise ValueError("The URL needs a host, and takes no user or password: pass token=… instead.")
         if not re.fullmatch("[ -~]*", token):
             raise ValueError("The token contains a line break or another invalid character.")
+        self.address = f"{parts.scheme}://{parts.netloc}{parts.path}"
         self._host = parts.hostname
         self._port = parts.port or (443 if parts.scheme == "https" else 80)
         # The context that `http.client` uses, which programs may replace (PEP 476).

@@ -1,12 +1,13 @@
 """Sends requests over pooled connections, and retries them when that is safe."""
 
 import contextlib
+import itertools
 import math
 import time
 import weakref
 from typing import Any
 
-from ptwop import errors
+from ptwop import errors, outages
 from ptwop.request import Lane, Request
 from ptwop.runtime import Runtime
 from ptwop.stream import Broken, Stream, Unresponsive
@@ -57,6 +58,7 @@ class Session:
         self._shared, self._held = Pool(), Pool()
         self.outage_s = math.inf
         """Ends the retries this long after a call's first failure, however long the call itself may run."""
+        self.reports_outages = True
         self._answered: weakref.WeakSet[Stream] = weakref.WeakSet()
 
     async def call(self, request: Request, timeout_s: float, started: float) -> Any:
@@ -66,10 +68,10 @@ class Session:
         retry_until = started + limit_s
         patience_s = max(timeout_s, PATIENCE_MIN_S)
         in_doubt = False  # An attempt may have taken effect.
-        while True:
+        for retries in itertools.count():
             failure: errors.Error | Disconnected
             pool = self._held if request.lane is Lane.HELD else self._shared
-            stream = None
+            stream, unavailable = None, False
             try:
                 stream = pool.take() or await self.wire.connect(self.runtime, min(limit_s, patience_s) if request.watched else limit_s)
                 stream.probe, stream.patience_s = self._probe if request.watched else None, patience_s
@@ -78,13 +80,18 @@ class Session:
                 failure, transient = Disconnected(error.reason, in_doubt), False
             except Broken as error:
                 in_doubt = in_doubt or stream is not None
+                unavailable = stream is None or not request.wait_s  # A proxy may cut every long poll short.
                 failure, transient = Disconnected(str(error), in_doubt), not isinstance(error, Unresponsive)
                 failure.__cause__ = error.__cause__
             else:
                 if "error" not in response:
+                    outages.end(self.wire.address)
                     return response["result"]
                 failure = errors.BY_CODE.get(response["error"]["code"], errors.Error)(response["error"])
-                transient = isinstance(failure, (errors.Starting, errors.ShuttingDown)) or self._connection_refused(failure, response)
+                unavailable = isinstance(failure, (errors.Starting, errors.ShuttingDown))
+                if not unavailable:
+                    outages.end(self.wire.address)
+                transient = unavailable or self._connection_refused(failure, response)
                 if in_doubt and request.key and failure.retryable and not isinstance(failure, (errors.LockHeld, errors.OutcomeUnknown)):
                     # "Nothing was written" holds only for this attempt, not for the earlier one.
                     cause, failure = failure, Disconnected(f"The first attempt got no result, and a retry failed ({failure})", sent=True)
@@ -95,6 +102,8 @@ class Session:
             if not transient or (in_doubt and not request.repeatable) or now > retry_until:
                 failure.request = request.key
                 raise failure
+            if unavailable and retries and self.reports_outages:  # A single failure may be a stale connection.
+                outages.report(self.wire.address, failure, connected=stream is not None)
             await self.runtime.sleep(PAUSE_S)
 
     def close(self) -> None:

@@ -17,6 +17,9 @@ from ptwop.stream import Broken, Stream
 class Wire(Protocol):
     """Both methods raise Broken if another attempt may succeed, and Disconnected if not."""
 
+    address: str
+    """Names the daemon in messages. It never changes."""
+
     async def connect(self, runtime: Runtime, timeout_s: float) -> Stream: ...
 
     async def exchange(self, stream: Stream, request: bytes) -> Any:
@@ -35,6 +38,7 @@ def socket_paths() -> list[str]:
 class Socket:
     def __init__(self, path: str = "") -> None:
         self._paths = [path] if path else socket_paths()
+        self.address = " or ".join(self._paths)
 
     async def connect(self, runtime: Runtime, timeout_s: float) -> Stream:
         tried = ""

@@ -17,6 +17,21 @@ async function faked(respond) {
 }
 
 await run({
+  async a_missing_daemon_is_reported_once_per_outage() {
+    const warnings = [];
+    let warned;
+    console.warn = (text) => warnings.push(text) === 2 && warned();
+    for (let outage = 0; outage < 2; outage++) {
+      await daemon("stop");
+      const calls = [...clients({ timeoutMs: 90_000 }), ...clients({ timeoutMs: 90_000 })].map((db) => db.channel.list());
+      await new Promise((resolve) => { warned = resolve; });
+      await daemon("start");
+      await Promise.all(calls);
+      assert.deepEqual([socket, url].map((where) => warnings.filter((text) => text.includes(where) && /Start ptwopd/.test(text)).length), [1, 1]);
+      assert.equal(warnings.splice(0).length, 2);
+    }
+  },
+
   async slow_a_frozen_daemon_is_noticed() {
     await daemon("freeze");
     try {
