@@ -1,4 +1,4 @@
-"""Three voters of each of the last two releases are upgraded one at a time, while clients write to all of them.
+"""Three voters of each of the last three releases are upgraded one at a time, while clients write to all of them.
 
 Run it when you change formats, peer messages, `engine/consensus`.
 """
@@ -17,14 +17,14 @@ TIME_LIMIT_S = 3600  # The release may have to be built.
 RUNS_ALONE = True  # Its clients write as fast as they can, so the daemons need the whole machine.
 WRITES_PER_STEP = 40  # By each client.
 PAUSE_S = 0.005
-# By channel type, which is also the channel's name: the call that writes a new key.
+# By the channel's name: the call that writes a new key. The name is the type, but `own` is `tables` with schema=own.
 WRITES = {
     "raft": lambda key: ("raft.put", {"key": key, "value": key}),
     "sql": lambda key: ("sql.exec", {"statements": [{"sql": "INSERT INTO t VALUES (?1, ?1)", "args": [key]}]}),
     "kv": lambda key: ("kv.put", {"key": key, "value": key}),
     "doc": lambda key: ("doc.put", {"id": key, "value": {"key": key}}),
 }
-WRITES["tables"] = WRITES["sql"]
+WRITES["tables"] = WRITES["own"] = WRITES["sql"]
 CREATE_TABLE = [{"sql": "CREATE TABLE t(key PRIMARY KEY, value)"}]
 
 
@@ -57,7 +57,7 @@ class Client:
 
 def keys_of(daemon, channel):
     """Returns the keys that have the value that was written."""
-    if channel in ("sql", "tables", "new"):
+    if channel in ("sql", "tables", "own", "new"):
         return {
             key for (key,) in daemon.call("sql.query", channel=channel, sql="SELECT key FROM t WHERE value = key", limit=100_000)["rows"]
         }
@@ -66,9 +66,9 @@ def keys_of(daemon, channel):
 
 
 class FromLastRelease(fixtures.FolderCase):
-    RELEASE = older.LastDaemon
-    CRDTS = ("kv", "doc", "tables")
-    NEW_SCHEMA = "own"  # The kind of `tables` channel that the release does not know.
+    RELEASE = older.OlderGoDaemon
+    CRDTS = ("kv", "doc", "tables", "own")
+    NEW_SCHEMA = "own"  # The newest kind of `tables` channel, which an earlier release does not know.
 
     @classmethod
     def setUpClass(cls):
@@ -81,7 +81,12 @@ class FromLastRelease(fixtures.FolderCase):
         for kind in ("raft", "sql"):
             voters.begin(daemons, kind, kind)
         for kind in self.CRDTS:
-            fixtures.share(kind, kind, *daemons)
+            if kind == "own":
+                fixtures.share(kind, "tables", *daemons, schema="own")
+                for daemon in daemons:
+                    daemon.call("sql.exec", channel=kind, statements=CREATE_TABLE)
+            else:
+                fixtures.share(kind, kind, *daemons)
         channels = ("raft", "sql", *self.CRDTS)
         for channel in {"sql", "tables"}.intersection(channels):
             daemons[0].call("sql.exec", channel=channel, statements=CREATE_TABLE)
@@ -159,6 +164,11 @@ class FromLastRelease(fixtures.FolderCase):
 
 
 class SkippingARelease(FromLastRelease):
+    RELEASE = older.OlderTablesDaemon
+    CRDTS = ("kv", "doc", "tables")
+
+
+class SkippingTwoReleases(FromLastRelease):
     RELEASE = older.OlderOwnedDaemon
     CRDTS = ("kv", "doc")
     NEW_SCHEMA = "shared"

@@ -11,9 +11,9 @@ import unittest
 
 from daemon import REPO, Daemon, Schemas
 
-RELEASED, RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_LAST = "34ecff3", "9542e76", "77dcc7f", "2e5300a"
-RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_LAST)
-RELEASED_WITH_GO = "71d24cb"
+RELEASED, RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_WITH_TABLES = "34ecff3", "9542e76", "77dcc7f", "2e5300a"
+RELEASED_LAST = RELEASED_WITH_GO = "71d24cb"
+RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_WITH_TABLES, RELEASED_WITH_GO)
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
 
 
@@ -71,5 +71,5 @@ class OlderGoDaemon(OlderDaemon):
     COMMIT = RELEASED_WITH_GO
 
 
-class LastDaemon(OlderDaemon):
-    COMMIT = RELEASED_LAST
+class OlderTablesDaemon(OlderDaemon):
+    COMMIT = RELEASED_WITH_TABLES
