@@ -12,8 +12,9 @@ add_project_arguments(
   cpp.get_supported_arguments('-Wshadow', '-Wnon-virtual-dtor', '-Wno-missing-field-initializers',
     # g++ 12 reports these falsely on std::string, std::variant and fmt at -O2
     '-Wno-restrict', '-Wno-maybe-uninitialized', '-Wno-stringop-overflow'),
-  # Keeps the checkout's path out of __FILE__, so that ccache serves every checkout.
-  '-fmacro-prefix-map=@0@/='.format(meson.project_source_root()),
+  # A unity build includes its sources by way of the build folder. This gives them the same __FILE__
+  # in every checkout and build folder, so that ccache serves them all.
+  '-fmacro-prefix-map=@0@/=build/'.format(meson.project_build_root()),
   '-DPTWOP_VERSION="@0@"'.format(meson.project_version()),
   language: 'cpp')
 
