@@ -74,6 +74,7 @@ inline rpc::KuboSnapshot to_rpc(kubo::Snapshot kubo, bool is_used, const Inbox& 
           .streams = known ? std::optional(kubo.streams == kubo::Pubsub::ok) : std::nullopt,
           .refuses_messages = kubo.pubsub == kubo::Pubsub::refusing,
           .is_used = is_used,
+          .is_missing = kubo.is_missing,
           .trouble = std::move(kubo.last_error),
           .relayed_channels = kubo.relayed_channels,
           .streams_open = kubo.streams_open,

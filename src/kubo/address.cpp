@@ -119,6 +119,19 @@ std::optional<std::string> authorization_of(std::string_view secret) {
   return "Basic " + (encoded ? std::string(value) : base64_padded(value));
 }
 
+std::optional<std::string> users_repository() {
+  if (const char* repo = std::getenv("IPFS_PATH"); repo && *repo) return repo;
+  if (const char* home = std::getenv("HOME"); home && *home) return std::string(home) + "/.ipfs";
+  return std::nullopt;
+}
+
+bool has_ipfs_on_path() {
+  const char* path = std::getenv("PATH");
+  for (std::string_view rest = path ? path : ""; !rest.empty();)
+    if (::access((std::string(take_until(rest, ':')) + "/ipfs").c_str(), X_OK) == 0) return true;
+  return false;
+}
+
 }  // namespace
 
 Result<ApiAddress> parse_api_address(std::string_view text) {
@@ -130,21 +143,25 @@ Result<ApiAddress> parse_api_address(std::string_view text) {
 }
 
 Result<ApiAddress> discover_api_address() {
-  const char* repo = std::getenv("IPFS_PATH");
-  const char* home = std::getenv("HOME");
-  std::string path;
-  if (repo && *repo) {
-    path = std::string(repo) + "/api";
-  } else if (home && *home) {
-    path = std::string(home) + "/.ipfs/api";
-  } else {
+  const auto repository = users_repository();
+  if (!repository)
     return fail(Code::kubo_offline, "no Kubo found: neither IPFS_PATH nor HOME is set");
-  }
+  const std::string path = *repository + "/api";
   auto file = read_small_file(path);
   if (!file)
     return fail(Code::kubo_offline,
                 "no running Kubo found: there is no " + path + " (start `ipfs daemon`)");
   return parse_api_address(file->text);
+}
+
+bool seems_missing(std::string_view address) {
+  if (!address.empty()) {
+    const auto given = parse_api_address(address);
+    if (!given || given->url != "http://127.0.0.1:5001") return false;
+  }
+  const auto repository = users_repository();
+  if (repository && ::access((*repository + "/config").c_str(), F_OK) == 0) return false;
+  return !has_ipfs_on_path();
 }
 
 Result<std::string> read_authorization(const std::string& path) {

@@ -25,6 +25,10 @@ Result<ApiAddress> parse_api_address(std::string_view text);
 /// there is no such file, invalid_params when it holds no address.
 Result<ApiAddress> discover_api_address();
 
+/// Whether nothing suggests that there is a Kubo to start: PATH has no `ipfs`, this user has no
+/// repository, and the configured `address` is empty or the default that the system service sets.
+bool seems_missing(std::string_view address);
+
 /// The value of the Authorization header for a file that holds a secret in one of the forms that
 /// Kubo's API.Authorizations takes: `bearer:TOKEN`, `basic:USER:PASSWORD`, `basic:BASE64` (of the
 /// same), or a token alone. Refused with not_permitted: a file that is not the reader's

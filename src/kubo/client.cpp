@@ -179,6 +179,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
     const std::string trouble = pubsub_on && refusing ? refusal_remedy(own.peer) : probe_trouble;
     status->change([&](Snapshot& shown) {
       shown.connected = true;
+      shown.is_missing = false;
       shown.pubsub = can_publish() ? Pubsub::ok : pubsub_on ? Pubsub::refusing : Pubsub::off;
       shown.streams = streams_on ? Pubsub::ok : Pubsub::off;
       shown.version = kubo_version;
@@ -200,16 +201,20 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
   void went_down(const Error& error) {
     probing = false;
     connected = pubsub_on = refusing = streams_on = alone = false;
+    const bool is_missing =
+        error.code == Code::kubo_offline && kubo_version.empty() && seems_missing(options.address);
+    const std::string why = is_missing ? "no Kubo was found on this machine" : error.message;
     status->change([&](Snapshot& shown) {
       shown.connected = false;
+      shown.is_missing = is_missing;
       shown.pubsub = shown.streams = Pubsub::unknown;
       shown.version.clear();
       shown.peer_id.clear();
       shown.relayed_channels = 0;
       shown.connectivity = {};
-      shown.last_error = error.message;
+      shown.last_error = why;
     });
-    tell_once("offline, trying again: " + error.message);
+    tell_once("offline, trying again: " + why);
     api.clear_forbidden();
     pins.set_ready(false);
     subscriptions.set_ready(false);

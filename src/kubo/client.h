@@ -45,6 +45,7 @@ enum class Pubsub : uint8_t { unknown, ok, off, refusing };
 /// For system.info, doctor and the log.
 struct Snapshot {
   bool connected = false;
+  bool is_missing = false;  ///< Kubo has never responded, and does not seem to be installed.
   Pubsub pubsub = Pubsub::unknown;
   Pubsub streams = Pubsub::unknown;
   uint64_t streams_open = 0;

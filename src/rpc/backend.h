@@ -45,6 +45,7 @@ struct KuboSnapshot {
   std::optional<bool> streams;    ///< The same.
   bool refuses_messages = false;  ///< Pubsub is on, and takes nothing from us.
   bool is_used = true;            ///< False with --kubo none.
+  bool is_missing = false;        ///< Kubo does not seem to be installed.
   /// What keeps Kubo or its pubsub from working, for a person; empty if nothing does.
   std::string trouble = {};
   uint64_t relayed_channels = 0;  ///< Their members are connected only through relays.

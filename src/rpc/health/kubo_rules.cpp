@@ -25,6 +25,16 @@ void check_connection(const Facts& facts, const Report& report) {
   if (!facts.kubo.is_used)
     return report.note("Kubo is disabled (--kubo none), so nothing is replicated",
                        "To replicate, start ptwopd without that setting.");
+  if (facts.kubo.is_missing)
+    return report.problem(
+        Kind::kubo_unreachable,
+        fmt::format("no Kubo was found on this machine, so nothing is replicated. Local writes "
+                    "are kept ({} queued) and are sent once Kubo runs",
+                    counted(facts.stats.outbox, "batch")),
+        "Install Kubo (manual/install.md, \"Set up Kubo\"). In a checkout, stop this daemon and "
+        "run scripts/run --with-kubo, or make a package with scripts/package kubo. If you have a "
+        "Kubo elsewhere, such as in a container, start it and give ptwopd its address with --kubo "
+        "or PTWOP_KUBO.");
   if (!facts.kubo.connected)
     return report.problem(
         Kind::kubo_unreachable,
@@ -32,7 +42,8 @@ void check_connection(const Facts& facts, const Report& report) {
                     "queued) and are sent when Kubo is back",
                     facts.kubo.trouble.empty() ? "" : " (" + facts.kubo.trouble + ")",
                     counted(facts.stats.outbox, "batch")),
-        "Start Kubo (ipfs daemon). If it is running, give ptwopd its address with --kubo or "
+        "Start Kubo (systemctl start ipfs, or ipfs daemon). If it is running, give ptwopd its "
+        "address with --kubo or "
         "PTWOP_KUBO (see ipfs config Addresses.API). If API.Authorizations is set, pass the "
         "secret with --kubo-auth-file.");
   report.ok("connected to Kubo " + facts.kubo.version);
