@@ -18,9 +18,10 @@ namespace fs = std::filesystem;
 
 constexpr size_t kNamedMax = 10;
 
-/// False for the names that a restore leaves where they are.
+/// False for the names that a restore leaves where they are. `kubo` is the repository of
+/// `scripts/run --with-kubo`, which holds the machine's peer ID.
 bool is_content(std::string_view name) {
-  return name != "LOCK" && name != kReplaced && !is_system_file(name);
+  return name != "LOCK" && name != "kubo" && name != kReplaced && !is_system_file(name);
 }
 
 /// Removes every file that a restore has created in an empty folder.

@@ -15,7 +15,7 @@ import kubo_nodes
 import record_vectors
 import web_sites
 from console import MANUAL, Machine, Step, StepsCase, steps_of
-from daemon import REPO
+from daemon import BUILD, REPO
 from slow import slow
 
 PLAIN = [REPO / "README.md", *(MANUAL / f"{name}.md" for name in ("start", "data", "members", "start-sql", "voters", "load"))]
@@ -38,6 +38,7 @@ class Reader(StepsCase):
     def setUp(self):
         super().setUp()
         self.machines, self.nodes = [], []
+        (self.folder / "build").symlink_to(BUILD.resolve())  # The README's reader is in a checkout.
 
     def machine(self, number):
         while len(self.machines) <= number:

@@ -1,0 +1,94 @@
+"""Kubo's package has its licences, serves our system and user units, and keeps its repository through upgrades and removal.
+
+Run it when you change `scripts/package`, `scripts/debian/kubo`, `scripts/kubo-init` or the pinned Kubo.
+"""
+
+import contextlib
+import json
+import re
+import shutil
+import unittest
+
+import booted
+import fixtures
+import packages
+from daemon import REPO, wait_until
+from debian_root import output_of
+
+TIME_LIMIT_S = 3600  # The first run may build Kubo, and makes a root.
+
+
+class KuboPackage(fixtures.FolderCase):
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.programs = fixtures.temporary_folder(stack)
+        booted.install_into(cls.programs)
+        cls.deb = packages.newest([file for file in packages.build("kubo") if file.name.startswith("ptwopdb-kubo_")], ".deb")
+        shutil.copy(cls.deb, cls.programs / "kubo.deb")
+        cls.root = booted.cached_root(packages=",".join([booted.PACKAGES, *packages.dependencies(cls.deb)]))
+
+    def boot(self):
+        self.machine = booted.Machine(self.folder, self.programs, self.root)
+        self.stack.callback(self.machine.stop)
+        return self.machine.run
+
+    def peer_id(self, prefix="", user="root"):
+        """Of the daemon's Kubo, once it is connected with both transports."""
+
+        def connected():
+            kubo = json.loads(self.machine.run(f"{prefix} ptwopctl --wait system info", user).stdout)["kubo"]
+            return kubo["state"] == "connected" and kubo
+
+        kubo = wait_until(connected, interval_s=0.5)
+        self.assertEqual((kubo["pubsub"], kubo["streams"]), (True, True))
+        return kubo["peer_id"]
+
+    def test_the_system_service(self):
+        run = self.boot()
+        run("systemd-sysusers && systemd-tmpfiles --create && systemctl enable --now ptwopd")
+        wait_until(lambda: "Install Kubo" in run("ptwopctl doctor", check=False).stdout, interval_s=0.5)
+        run("dpkg -i /kubo.deb")
+        peer_id = self.peer_id()
+        ipfs = re.search(r"`(sudo -u ipfs .*ipfs) id`", (REPO / "src/manual/install.md").read_text())[1]
+        cid = run(f"{ipfs} add --quieter", stdin="kept").stdout.strip()
+        run(f"{ipfs} config Datastore.StorageMax 7GB")
+        for change in (
+            "dpkg -i /kubo.deb",
+            "dpkg --remove ptwopdb-kubo && ! pgrep -x ipfs && dpkg -i /kubo.deb",
+            "systemctl enable ipfs && dpkg --purge ptwopdb-kubo && ! find /etc/systemd | grep ipfs && dpkg -i /kubo.deb",
+            "systemctl stop ptwopd ipfs && systemctl start ptwopd",
+        ):
+            before = run("pgrep -x ipfs").stdout
+            run(change)
+            self.assertNotEqual(run("pgrep -x ipfs").stdout, before, change)
+            self.assertEqual(self.peer_id(), peer_id, change)
+            self.assertEqual(run(f"{ipfs} cat {cid} && {ipfs} config Datastore.StorageMax").stdout, "kept7GB\n", change)
+        run("systemctl stop ipfs")
+        wait_until(lambda: "Start Kubo" in run("ptwopctl doctor", check=False).stdout, interval_s=0.5)
+
+    def test_a_users_service_beside_the_systems(self):
+        run = self.boot()
+        run("dpkg -i /kubo.deb && systemctl start ipfs && useradd --create-home --uid 1234 ann && systemctl start user@1234")
+        session = "XDG_RUNTIME_DIR=/run/user/1234"
+        run(f"{session} systemctl --user enable --now ptwopd", "ann")
+        self.assertEqual(self.peer_id(session, "ann"), run("ipfs id -f '<id>'", "ann").stdout)
+        self.assertEqual(len(run("pgrep -x ipfs").stdout.split()), 2)
+
+    def test_every_module_has_its_licence(self):
+        output_of("dpkg-deb", "--extract", self.deb, self.folder)
+        go = output_of(REPO / "scripts/kubo", "--go").strip()
+        linked = output_of(go, "version", "-m", self.folder / "usr/bin/ipfs")
+        modules = [f"{name}@{version}" for name, version in re.findall(r"^\t(?:mod|dep)\t(\S+)\t(\S+)", linked, re.MULTILINE)]
+        self.assertGreater(len(modules), 100)
+        licences = self.folder / "usr/share/doc/ptwopdb-kubo/licenses"
+        for folder in (*(licences / module for module in modules), next(licences.glob("go@*"))):
+            self.assertTrue(any(file.is_file() for file in folder.iterdir()), folder)
+
+    def test_lintian(self):
+        self.assertEqual(packages.lintian(self.deb), "")
+
+
+if __name__ == "__main__":
+    unittest.main()
