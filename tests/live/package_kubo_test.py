@@ -25,12 +25,11 @@ class KuboPackage(fixtures.FolderCase):
         cls.addClassCleanup(stack.close)
         cls.programs = fixtures.temporary_folder(stack)
         booted.install_into(cls.programs)
-        cls.deb = packages.newest([file for file in packages.build("kubo") if file.name.startswith("ptwopdb-kubo_")], ".deb")
+        cls.deb = packages.newest(packages.build("kubo"), ".deb")
         shutil.copy(cls.deb, cls.programs / "kubo.deb")
-        cls.root = booted.cached_root(packages=",".join([booted.PACKAGES, *packages.dependencies(cls.deb)]))
 
     def boot(self):
-        self.machine = booted.Machine(self.folder, self.programs, self.root)
+        self.machine = booted.Machine(self.folder, self.programs)
         self.stack.callback(self.machine.stop)
         return self.machine.run
 
@@ -84,10 +83,12 @@ class KuboPackage(fixtures.FolderCase):
         self.assertGreater(len(modules), 100)
         licences = self.folder / "usr/share/doc/ptwopdb-kubo/licenses"
         for folder in (*(licences / module for module in modules), next(licences.glob("go@*"))):
-            self.assertTrue(any(file.is_file() for file in folder.iterdir()), folder)
+            self.assertTrue(any(file.is_file() for file in folder.rglob("*")), folder)  # p2p-forge licenses only the folder that Kubo uses
 
     def test_lintian(self):
-        self.assertEqual(packages.lintian(self.deb), "")
+        """Go's programs are not position-independent by default, and Kubo has no man page."""
+        upstreams = [f"W: ptwopdb-kubo: {tag} [usr/bin/ipfs]" for tag in ("hardening-no-pie", "no-manual-page")]
+        self.assertEqual(packages.lintian(self.deb).splitlines(), upstreams)
 
 
 if __name__ == "__main__":

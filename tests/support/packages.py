@@ -13,10 +13,10 @@ from debian_root import output_of
 
 
 def build(*kinds):
-    """Returns the files in build/packages."""
+    """Returns the files in build/packages: Kubo's packages if it is among the kinds, and otherwise ours."""
     made = subprocess.run([REPO / "scripts/package", *kinds], capture_output=True, text=True, cwd=REPO)
     assert made.returncode == 0, made.stderr[-3000:]
-    return [REPO / "build/packages" / name for name in made.stdout.split()]
+    return [REPO / "build/packages" / name for name in made.stdout.split() if name.startswith("ptwopdb-kubo_") == ("kubo" in kinds)]
 
 
 def released(commit):
