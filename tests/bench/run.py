@@ -413,7 +413,7 @@ class Bench:
     def growth(self):
         """Each kind of work on 200,000 entries, or 1,000 channels or partitions, and on a tenth. A cell has the time, the peak memory,
         and the longest request of a client that meanwhile uses another channel. At the larger size, RocksDB's compaction competes
-        with the writes. src/engine/README.md, "Long work", names what is still done in one step."""
+        with the writes. src/engine/README.md, "Fair turns", names what is still done in one step."""
         values = [value_of(number) for number in range(growth.SIZE // self.scale)]
         for what, small, large in growth.measure_all(self.fresh, values, self.growth_rounds):
             time_ratio, memory_ratio = large.seconds / small.seconds, large.mebibytes / small.mebibytes

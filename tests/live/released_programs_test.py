@@ -2,7 +2,7 @@
 
 Every file in tests/released/programs/COMMIT/ is one test. It may use only what that release had, and
 passes if it exits with 0. Add programs freely, but change one only for a deliberate correction that
-src/manual/upgrade.md and src/COMPATIBILITY.md list.
+src/manual/upgrade.md and src/manual/reference/compatibility.md list.
 
   *.py            can import `ptwop`.
   *.mts           can import "ptwop". It is compiled with `tsc --strict`, and then run by Node.

@@ -6,8 +6,8 @@ import re
 import unittest
 
 REPO = pathlib.Path(__file__).resolve().parents[2]
-NOTE = (REPO / "src/rpc/README.md").read_text()
-TABLE = "\n".join(line for line in NOTE.partition("\n## All limits\n")[2].partition("\n## ")[0].splitlines() if line.startswith("|"))
+PAGE = "src/manual/reference/limits.md"
+TABLE = "\n".join(line for line in (REPO / PAGE).read_text().splitlines() if line.startswith("|"))
 REFUSAL = re.compile(r"(?:fail\(|refuse\(|Error\{)\s*Code::(?:too_large|overloaded|overflow)\b")
 
 # For each source file, words from the rows that describe its refusals.
@@ -91,7 +91,7 @@ class Table(unittest.TestCase):
             if REFUSAL.search(path.read_text())
         }
         refusing = {name for name in sources if not name.startswith(NOT_REQUESTS)}
-        self.assertEqual(refusing, set(ROWS), "Add the limit to src/rpc/README.md, and name its row in ROWS.")
+        self.assertEqual(refusing, set(ROWS), f"Add the limit to {PAGE}, and name its row in ROWS.")
         for name, rows in ROWS.items():
             for row in rows:
                 self.assertTrue(row in TABLE, f"{name}: no row has the words {row}")

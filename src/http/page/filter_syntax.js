@@ -1,4 +1,4 @@
-// Parses the text of a table's filter. The rules are in ../CONSOLE.md, under "Filters".
+// Parses the text of a table's filter. manual/reference/console.md has the rules.
 
 const QUOTED = String.raw`"[^"]*"|'[^']*'|“[^”]*”|‘[^’]*’`;  // Phones type the curved quotes.
 const COMPARED = String.raw`(${QUOTED}|[^\s"'!=<>~:?]+)\s*(!=|<>|<=|>=|==|[=<>~])\s*`;

@@ -1,5 +1,5 @@
 // The SQL functions that Django's SQLite backend uses for dates, times, durations and random
-// numbers. They are listed in sql/sqlite/README.md.
+// numbers. They are listed in manual/reference/sql.md.
 #pragma once
 #include <string_view>
 
