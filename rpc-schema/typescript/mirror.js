@@ -1,4 +1,4 @@
-// A local copy of a channel with a queue of writes, shared by the tabs of one origin. README.md maps its parts.
+// A local copy of a channel with a queue of writes, shared by the tabs of one origin. ../README.md maps its parts.
 import { storeAgain } from "./author.js";
 import { toBase64 } from "./bases.js";
 import { randomId } from "./caller.js";
