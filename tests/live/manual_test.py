@@ -81,7 +81,7 @@ class Pages(Reader):
             self.follow(page.read_text())
 
     def test_no_page_is_left_out(self):
-        with_steps = {page for page in MANUAL.glob("*.md") if steps_of(page.read_text())}
+        with_steps = {page for page in MANUAL.rglob("*.md") if steps_of(page.read_text())}
         self.assertEqual(with_steps - {*PLAIN, *FURTHER}, {MANUAL / "recover.md"})  # which the suite recover runs
 
 

@@ -17,6 +17,7 @@ import fixtures
 import kubo_nodes
 import older
 import packages
+import page_links
 import released
 from daemon import REPO
 from debian_root import output_of
@@ -218,6 +219,10 @@ class Package(fixtures.FolderCase):
             {name.rstrip("/") for name in re.findall(r"/usr/share/doc/ptwopdb/manual/(\S+)", listed)},
             {str(path.relative_to(manual)) for path in manual.rglob("*")},
         )
+
+    def test_no_link_leaves_the_installed_manual(self):
+        subprocess.run(["dpkg-deb", "--extract", self.packages["deb"], self.folder / "unpacked"], check=True)
+        self.assertEqual(page_links.broken_in(self.folder / "unpacked/usr/share/doc/ptwopdb/manual"), [])
 
     def test_lintian(self):
         self.assertEqual(packages.lintian(self.packages["deb"]), "")

@@ -2,12 +2,16 @@
 
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
 
+import page_links
+
 REPO = pathlib.Path(__file__).resolve().parents[2]
-LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
+MANUAL = REPO / "src/manual"
 NAMED = re.compile(r"`([\w.-]+(?:/[\w.-]+)+)`")
 PAGE_IN_COMMENT = re.compile(r'([\w./-]*\b[\w-]+\.md)(?:, "([^"]+)")?')
 
@@ -23,12 +27,6 @@ def files(*patterns):
     return [REPO / name for name in listed.splitlines() if (REPO / name).exists()]
 
 
-def anchors(page):
-    """As GitHub makes them of headings."""
-    headings = re.findall(r"^#+ (.*)", page.read_text(), re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
-
-
 def exists(name):
     """Pages name a file of src/ by its room, and a pair of files without their ending."""
     return any((REPO / folder / (name + ending)).exists() for folder in ("", "src") for ending in ("", ".h", ".cpp", ".py"))
@@ -38,24 +36,25 @@ class Pages(unittest.TestCase):
     def test_links_lead_somewhere(self):
         pages = files("*.md")
         self.assertIn(REPO / "README.md", pages)
-        for page in pages:
-            for link in LINK.findall(page.read_text()):
-                if link.startswith(("http://", "https://")):
-                    continue
-                path, _, anchor = link.partition("#")
-                target = (page.parent / path).resolve() if path else page
-                with self.subTest(page=page.relative_to(REPO), link=link):
-                    self.assertTrue(target.exists())
-                    if anchor:
-                        self.assertIn(anchor, anchors(target))
+        self.assertEqual(page_links.broken(pages, REPO), [])
+
+    def test_no_link_leaves_the_installed_manual(self):
+        """Meson installs the folder as it is, without the rest of the source tree."""
+        with tempfile.TemporaryDirectory() as folder:
+            installed = shutil.copytree(MANUAL, pathlib.Path(folder) / "manual")
+            self.assertEqual(page_links.broken_in(installed), [])
+
+            (installed.parent / "outside.md").touch()
+            wrong = ["../../outside.md", "missing.md", "limits.md#missing"]
+            (installed / "reference/new.md").write_text(" ".join(f"[text]({link})" for link in wrong))
+            self.assertEqual(page_links.broken_in(installed), [("reference/new.md", link) for link in wrong])
 
     def test_generated_pages_are_current(self):
         subprocess.run([sys.executable, "-B", REPO / "rpc-schema/reference.py", "--check"], check=True)
 
     def test_the_manual_lists_all_its_pages(self):
-        manual = REPO / "src/manual"
-        listed = set(LINK.findall((manual / "README.md").read_text()))
-        self.assertEqual({page.name for page in manual.glob("*.md")} - listed, {"README.md"})
+        listed = set(page_links.LINK.findall((MANUAL / "README.md").read_text()))
+        self.assertEqual({page.relative_to(MANUAL).as_posix() for page in MANUAL.rglob("*.md")} - listed, {"README.md"})
 
     def test_files_that_pages_name_are_there(self):
         ours = {path.name for folder in (REPO, REPO / "src") for path in folder.iterdir() if path.is_dir()}
