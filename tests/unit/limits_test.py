@@ -41,6 +41,8 @@ ROWS = {
     "sql/sqlite/plain.cpp": ["row, text or blob", "pages of an imported file"],
     "sql/sqlite/statement.cpp": ["memory shared", "row, text or blob", "one row in a response"],
     "sql/databases/databases.cpp": ["queries waiting"],
+    "sql/databases/read_transactions.cpp": ["open read-only transactions"],
+    "sql/common/cursors.cpp": ["cursors that wait their turn"],
     "sql/common/statements.cpp": ["results of all statements"],
     "sql/derived/tables_writer.cpp": ["kept for a retry"],
     "sql/partitions/writer_proposals.cpp": ["kept for a retry"],
