@@ -15,7 +15,7 @@ import kubo_nodes
 import record_vectors
 import web_sites
 from console import MANUAL, Machine, Step, StepsCase, steps_of
-from daemon import REPO
+from daemon import BUILD, REPO
 from slow import slow
 
 PLAIN = [REPO / "README.md", *(MANUAL / f"{name}.md" for name in ("start", "data", "members", "start-sql", "voters", "load"))]
@@ -38,6 +38,7 @@ class Reader(StepsCase):
     def setUp(self):
         super().setUp()
         self.machines, self.nodes = [], []
+        (self.folder / "build").symlink_to(BUILD.resolve())  # The README's reader is in a checkout.
 
     def machine(self, number):
         while len(self.machines) <= number:
@@ -81,7 +82,7 @@ class Pages(Reader):
             self.follow(page.read_text())
 
     def test_no_page_is_left_out(self):
-        with_steps = {page for page in MANUAL.glob("*.md") if steps_of(page.read_text())}
+        with_steps = {page for page in MANUAL.rglob("*.md") if steps_of(page.read_text())}
         self.assertEqual(with_steps - {*PLAIN, *FURTHER}, {MANUAL / "recover.md"})  # which the suite recover runs
 
 

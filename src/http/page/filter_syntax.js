@@ -1,4 +1,4 @@
-// Parses the text of a table's filter. The rules are in ../CONSOLE.md, under "Filters".
+// Parses the text of a table's filter. manual/reference/console.md has the rules.
 
 const QUOTED = String.raw`"[^"]*"|'[^']*'|“[^”]*”|‘[^’]*’`;  // Phones type the curved quotes.
 const COMPARED = String.raw`(${QUOTED}|[^\s"'!=<>~:?]+)\s*(!=|<>|<=|>=|==|[=<>~])\s*`;
@@ -62,6 +62,9 @@ export function parseFilter(filter) {
   const tree = treeOf(filter);
   return !tree || (tree.text && !isQuoted(tree.text)) ? {text: filter.trim()} : tree;
 }
+
+/** Lists the names that the conditions of `tree` compare, with their quotes. */
+export const namesIn = ({terms, name}) => terms?.flatMap(namesIn) ?? (name === undefined ? [] : [name]);
 
 /**
  * Lists the unquoted parts of `tree` that may be mistakes, as {part, probe}. `probe` is a leaf that
