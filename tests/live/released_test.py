@@ -122,6 +122,8 @@ class Released(fixtures.FolderCase):
                 daemon.call("channel.import", **{"from": str(file)}, name=file.stem)
             if folder.name.startswith("own-schema"):  # An export has no schema.
                 released.migrate(daemon, released.MIGRATIONS)
+                if folder.name != "own-schema":  # That state's count already includes the version that this publishes.
+                    expected["channels"]["stock"]["nodes"] += 1
             channels = {file.stem: expected["channels"][file.stem] for file in files}
             self.shows_and_writes_on(daemon, {"identity": expected["identity"], "channels": channels})
 
