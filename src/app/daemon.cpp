@@ -443,8 +443,8 @@ class Daemon {
       one.push_back(std::move(job));
       run_on_engine(std::move(one));
     };
-    backend_.databases =
-        sql_.open(clock_, entropy_, *store_, submit, config_.data, config_.transaction_limit_ms);
+    backend_.databases = sql_.open(clock_, entropy_, *store_, submit, config_.data,
+                                   config_.transaction_limit_ms, files_.cursors());
     backend_.phase = rpc::Phase::ready;
     backend_.reason.clear();
     if (!announce("serving")) return stop();

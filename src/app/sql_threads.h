@@ -48,7 +48,8 @@ class SqlThreads {
   /// returns.
   sqldb::Databases* open(const Clock& clock, Entropy& entropy, const engine::StateStore& store,
                          std::function<void(std::function<void(engine::Engine&)>)> submit,
-                         std::string temp_folder, uint64_t transaction_limit_ms) {
+                         std::string temp_folder, uint64_t transaction_limit_ms,
+                         size_t stored_cursors_max) {
     const auto run = [this](std::function<void()> job) {
       boost::asio::post(transactions_, unless_stopping(std::move(job)));
     };
@@ -65,7 +66,7 @@ class SqlThreads {
     };
     databases_ = std::make_unique<sqldb::Databases>(
         sqldb::Databases::Ports{clock, entropy, store, std::move(submit), run, serve, wait, after,
-                                std::move(temp_folder), transaction_limit_ms});
+                                std::move(temp_folder), transaction_limit_ms, stored_cursors_max});
     databases_->start();
     return databases_.get();
   }

@@ -7,6 +7,7 @@ Run it when you change `sql/common/cursors`, `sql/common/cursor_places`, `sql/da
 """
 
 import json
+import resource
 import subprocess
 import unittest
 
@@ -104,7 +105,8 @@ class Cursors(fixtures.FolderCase):
             self.assertEqual(self.one.call("query.next", cursor=cursor, limit=1)["rows"], [[2]])
 
     def test_nested_cursors_beyond_the_places_are_stored(self):
-        pages = [self.query("select n from t", busy_timeout_ms=100) for _ in range(80)]
+        count = 300 if resource.getrlimit(resource.RLIMIT_NOFILE)[1] >= 4096 else 60
+        pages = [self.query("select n from t", busy_timeout_ms=100) for _ in range(count)]
         self.execute("delete from t")
         for page in pages:
             self.assertEqual(read_all(self.one, page["rows"], page["cursor"]), [[n] for n in range(1, 501)])

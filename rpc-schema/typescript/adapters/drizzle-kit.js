@@ -42,7 +42,7 @@ function copiedColumns(tokens) {
   return values.items.filter((value, i) => value.length === 1 && value[0][0] === columns.items[i]?.[0]?.[0]).flat();
 }
 
-/** Returns the tokens that name a column of a table in the statement. @param {RegExpExecArray[]} tokens @param {Tables} tables */
+/** Returns the tokens that name a column of a table or view in the statement. @param {RegExpExecArray[]} tokens @param {Tables} tables */
 function knownColumns(tokens, tables) {
   const quoted = tokens.filter(([text]) => /^["`]/.test(text)), names = quoted.map(([text]) => unquote(text).replace(/^__new_/, ""));
   const columns = Object.entries(tables).flatMap(([name, table]) => (names.includes(name) ? Object.keys(table.columns) : []));
@@ -64,10 +64,11 @@ export function readMigrations(config) {
   return migrations.map(({ sql, hash, folderMillis }, i) => ({
     hash,
     folderMillis,
+    file: `${entries[i].tag}.sql`,
     statements() {
       const snapshot = `${meta}/${String(entries[i].tag).split("_")[0]}_snapshot.json`;
-      const { tables = {} } = existsSync(snapshot) ? JSON.parse(readFileSync(snapshot, "utf8")) : {};
-      return sql.filter(keywordsOf).map((statement) => withStrictNames(statement, tables));
+      const { tables, views } = existsSync(snapshot) ? JSON.parse(readFileSync(snapshot, "utf8")) : {};
+      return sql.filter(keywordsOf).map((statement) => withStrictNames(statement, { ...tables, ...views }));
     },
   }));
 }

@@ -152,9 +152,14 @@ export async function migrate(db, config) {
   await database.transaction(async (transaction) => {
     await transaction.run(`CREATE TABLE IF NOT EXISTS ${journal} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric)`);
     const [[latest]] = (await transaction.run(`SELECT max(created_at) FROM ${journal}`)).rows;
-    for (const { statements, hash, folderMillis } of migrations) {
+    for (const { statements, hash, folderMillis, file } of migrations) {
       if (latest !== null && Number(latest) >= folderMillis) continue;
-      for (const sql of statements()) await transaction.run(sql);
+      try {
+        for (const sql of statements()) await transaction.run(sql);
+      } catch (error) {
+        if (error instanceof Error) error.message += `\nThe migration ${file} failed, and nothing was migrated.`;
+        throw error;
+      }
       await transaction.run(`INSERT INTO ${journal} (id, hash, created_at) VALUES (?, ?, ?)`, [folderMillis, hash, folderMillis]);
     }
   }, true);

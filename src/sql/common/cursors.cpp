@@ -9,7 +9,6 @@ namespace {
 
 constexpr size_t kCursorBytes = 16;
 constexpr size_t kCursorsMax = 32;  ///< Suspended ones without a place, for each kind of owner.
-constexpr size_t kStoredCursorsMax = 256;  ///< Each may have an open file.
 /// A sorted query holds about 2 MiB of SQLite's heap. Above kScarceHeapBytes fewer cursors stay
 /// open, so that abandoned ones do not make other queries fail.
 constexpr size_t kCursorsMaxIfScarce = 8;
@@ -39,8 +38,8 @@ void Cursors::add(const CursorOwner& owner, std::unique_ptr<OpenQuery> query,
   response += ending_with(cursor);
   enum Use : uint8_t { placed, suspended, stored };
   const Use use = query->place ? placed : query->is_suspended() ? suspended : stored;
-  const auto limit = [use] {
-    return use == placed ? SIZE_MAX : use == suspended ? cursors_max() : kStoredCursorsMax;
+  const auto limit = [this, use] {
+    return use == placed ? SIZE_MAX : use == suspended ? cursors_max() : ports_.stored_cursors_max;
   };
   open_.add({owner, cursor}, std::move(query), limit,
             use * CursorOwner::kKinds + static_cast<size_t>(owner.kind));

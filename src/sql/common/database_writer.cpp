@@ -6,7 +6,8 @@ namespace ptwop::sqldb {
 
 Error no_tx() {
   return fail(Code::not_found,
-              "This transaction is not open. Its uncommitted changes are discarded. A transaction "
+              "This transaction is not open. Its uncommitted changes are discarded. A restart of "
+              "the daemon ends a transaction, and so does a statement with OR ROLLBACK. It also "
               "expires after 60 s or, if other writers are waiting, after 5 s in total or 1 s "
               "without a statement. One that changes the schema or more than 1 MiB may take 10 "
               "minutes in total. An IMMEDIATE or read-only one lasts until its client is gone, "

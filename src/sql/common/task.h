@@ -155,6 +155,8 @@ struct SqlPorts {
   std::string temp_folder = {};
   /// An immediate transaction ends after this time. 0 is no limit.
   uint64_t transaction_limit_ms = 0;
+  /// For each kind of owner. Each such cursor may have an open file.
+  size_t stored_cursors_max = 32;
   /// A transaction that writes more than this is committed through Staging.
   size_t staged_above_bytes = 32 << 20;
   /// The size of a Deriver's steps, and of the parts in which it stores them.

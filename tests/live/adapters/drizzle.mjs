@@ -45,8 +45,8 @@ function upgrade(db, ...versions) {
   mkdirSync(`${migrationsFolder}/meta`);
   writeFileSync(`${migrationsFolder}/meta/_journal.json`, JSON.stringify({ entries }));
   versions.forEach((statements, i) => writeFileSync(`${migrationsFolder}/v${i}.sql`, statements.join("\n--> statement-breakpoint\n")));
-  for (const [i, { tables }] of versions.entries()) {
-    if (tables) writeFileSync(`${migrationsFolder}/meta/v${i}_snapshot.json`, JSON.stringify({ tables }));
+  for (const [i, { tables, views }] of versions.entries()) {
+    if (tables) writeFileSync(`${migrationsFolder}/meta/v${i}_snapshot.json`, JSON.stringify({ tables, views }));
   }
   return migrate(db, { migrationsFolder });
 }
@@ -171,6 +171,8 @@ for (const [name, kind] of Object.entries(KINDS)) describe(name, () => {
       ['ALTER TABLE `item` ADD `loud` text GENERATED ALWAYS AS (upper("label")) VIRTUAL;'],
       ['CREATE VIEW `shown` AS select "id", "label" from "item";', "SELECT * FROM shown"],
     ]) await assert.rejects(upgrade(db, FIRST, Object.assign(statements, { tables })), /no such column: label/, statements[0]);
+    const view = ['CREATE VIEW `shown` AS select "nmae" from "item";', "SELECT * FROM shown"], views = { shown: { columns: { nmae: {} } } };
+    await assert.rejects(upgrade(db, FIRST, Object.assign(view, { tables, views })), /no such column: nmae[^]*migration v1.sql failed/);
     await upgrade(db, FIRST, Object.assign([
       'CREATE TABLE `tag` (`id` integer PRIMARY KEY, `kind` text CHECK("tag"."kind" in ("label", "tag", "new")));',
       'INSERT INTO `tag`("id", "kind") SELECT "id", "new" FROM `item`;',
