@@ -14,16 +14,16 @@ from collections.abc import Callable, Iterable
 SECTIONS = (
     "reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order",
     "databases", "tables", "own_schema", "owned", "crowd", "space", "compacted", "mirror", "bulk", "repair", "worst_cases", "django", "django_tests",
-    "readings", "busy", "fleet", "postgres", "orbitdb",
+    "readings", "busy", "fleet", "postgres", "admin", "orbitdb",
 )  # fmt: skip
 ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # They need root.
 # The sections that the page shows, each with a pattern that selects its rows.
 PUBLISHED = {
     "memory": "^(?!the same)", "reads": "p50", "writes": "", "orbitdb": "", "order": "(p50|clients)$|kill", "databases": "INSERT",
     "postgres": "", "django_tests": "", "tables": "inserts|replica", "mirror": "", "networks": "invitation|one call|time$",
-    "traffic": "idle", "device_wear": "", "device_traffic": "", "fleet": "",
+    "traffic": "idle", "device_wear": "", "device_traffic": "", "fleet": "", "admin": "",
 }  # fmt: skip
-HEADLINES = ("orbitdb", "order", "databases", "postgres", "memory")
+HEADLINES = ("orbitdb", "order", "databases", "postgres", "admin", "memory")
 PAGES = ("tests/bench/README.md", "README.md")
 PLACE = re.compile(r"(<!-- figures: ([\w ]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 HEAD = ("what", "PtwopDB", "yardstick", "ratio", "goal", "met")

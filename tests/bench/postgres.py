@@ -1,4 +1,4 @@
-"""Small statements through Python's DB-API, on our channels and on PostgreSQL."""
+"""Small statements through Python's DB-API, and pages of Django's admin, on our channels and on PostgreSQL."""
 
 import contextlib
 import json
@@ -16,6 +16,9 @@ SIZES = (10_000, 100_000)
 KINDS = ("sql", "tables")
 GOAL = 1.5
 PSYCOPG = ("psycopg==3.3.11", "psycopg-binary==3.3.11")
+USERS = (2_000, 20_000)
+PAGE_GOAL = 1
+DJANGO = "django==5.2.20"
 
 
 def programs():
@@ -36,6 +39,7 @@ def cluster(parent):
         initdb = [programs() / "initdb", "-D", "data", "--username=bench", "--auth=trust", "--no-locale", "--encoding=UTF8"]
         subprocess.run(initdb, stdout=subprocess.DEVNULL, check=True, **options)
         settings = ["--listen_addresses=", f"--unix_socket_directories={folder}", "--fsync=on", "--synchronous_commit=on"]
+        settings.append("--timezone=UTC")  # Otherwise Django sets it on each connection.
         log = pathlib.Path(folder, "log")
         with log.open("wb") as file:
             server = subprocess.Popen([programs() / "postgres", "-D", "data", *settings], stderr=file, **options)
@@ -51,7 +55,15 @@ def cluster(parent):
 
 def measure(python, daemons, address, rows, rounds, scale):
     """Returns {what: [the median microseconds on each daemon's channel `bench`, and then on PostgreSQL]}."""
-    arguments = [rows, rounds, 2_000 // scale, 300 // scale, address, *(daemon.socket_path for daemon in daemons)]
-    command = [python, REPO / "tests/bench/postgres_client.py", *map(str, arguments)]
+    return run_client(python, "postgres_client.py", daemons, rows, rounds, 2_000 // scale, 300 // scale, address)
+
+
+def measure_pages(python, daemons, address, users, rounds, scale):
+    """Like `measure`, for pages of Django's admin."""
+    return run_client(python, "admin_client.py", daemons, users, rounds, 10 // scale, 50 // scale, address)
+
+
+def run_client(python, program, daemons, *arguments):
+    command = [python, REPO / "tests/bench" / program, *map(str, arguments), *(daemon.socket_path for daemon in daemons)]
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "PTWOP_"))}
     return json.loads(subprocess.check_output(command, env=environment | {"PYTHONPATH": str(REPO / "rpc-schema/python")}))

@@ -268,13 +268,18 @@ class Bench:
 
     # --- beside PostgreSQL --------------------------------------------------------------------------------------------
 
-    def postgres(self):
+    def python_for_postgres(self, *packages):
+        """Returns a Python with psycopg and `packages`, or None if the section must be skipped."""
         if not postgres.programs():
             return say("  skipped: PostgreSQL is not installed: scripts/setup --for postgres --packages-only")
         try:
-            python = fixtures.python_with(*postgres.PSYCOPG)
+            return fixtures.python_with(*postgres.PSYCOPG, *packages)
         except unittest.SkipTest as reason:
             return say(f"  skipped: {reason}")
+
+    def postgres(self):
+        if not (python := self.python_for_postgres()):
+            return
         for rows in (size // self.scale for size in postgres.SIZES):
             with contextlib.ExitStack() as stack:
                 daemons = [stack.enter_context(self.offline(kind, kind=kind)) for kind in postgres.KINDS]
@@ -284,6 +289,18 @@ class Bench:
                         is_headline = kind == "sql" and rows == postgres.SIZES[0]
                         self.table.compare(f"`{kind}`, {rows:,} rows: {what}, p50", (figure, theirs), "PostgreSQL", us,
                                            at_most=postgres.GOAL, headline=is_headline * f"SQL from Python, {rows:,} rows: {what}")
+
+    def admin(self):
+        if not (python := self.python_for_postgres(postgres.DJANGO)):
+            return
+        for users in (size // self.scale for size in postgres.USERS):
+            with self.offline("sql", kind="sql") as sql, ptwop.Daemon(self.fresh("own")) as own, postgres.cluster(self.folder.parent) as address:
+                own.call("channel.create", name="bench", type="tables", schema="own")
+                for what, (*ours, theirs) in postgres.measure_pages(python, (sql, own), address, users, self.rounds, self.scale).items():
+                    for kind, figure in zip(("sql", "schema=own"), ours):
+                        is_headline = (kind, users, what) == ("sql", postgres.USERS[0], "a saved form, persistent connections")
+                        self.table.compare(f"`{kind}`, {users:,} users: {what}, p50", (figure, theirs), "PostgreSQL", us,
+                                           at_most=postgres.PAGE_GOAL, headline=is_headline * f"Django's admin, {users:,} users: {what}")
 
     # --- beside OrbitDB -----------------------------------------------------------------------------------------------
 
