@@ -5,6 +5,7 @@ NAME is the channel. OPTIONS are keyword arguments of `dbapi.connect`.
 
 # mypy: disable-error-code="import-not-found,misc,untyped-decorator"
 import contextlib
+import functools
 import itertools
 import json
 import sqlite3
@@ -33,6 +34,12 @@ REFERRING_TABLES = """
 migrate.install()
 
 
+@functools.lru_cache(maxsize=128)
+def with_sqlite_placeholders(sql: str, names: tuple[str, ...] | None) -> str:
+    """Cached, because a site repeats its statements, and Django's regular expression is slow on long ones."""
+    return str(base.SQLiteCursorWrapper.convert_query(None, sql, param_names=names))
+
+
 class Cursor(dbapi.Cursor):
     """Accepts Django's placeholders, `%s` and `%(name)s`."""
 
@@ -45,8 +52,7 @@ class Cursor(dbapi.Cursor):
         return super().executemany(self._convert(sql, first[0] if first else ()), itertools.chain(first, rest))
 
     def _convert(self, sql: str, parameters: Any) -> str:
-        names = list(parameters) if isinstance(parameters, Mapping) else None
-        return str(base.SQLiteCursorWrapper.convert_query(self, sql, param_names=names))
+        return with_sqlite_placeholders(sql, tuple(parameters) if isinstance(parameters, Mapping) else None)
 
 
 class DatabaseClient(BaseDatabaseClient):
