@@ -53,7 +53,9 @@ class ReadOnly(fixtures.FolderCase):
             for sql in ("delete from t", "delete from t returning id", "drop table t", "pragma user_version = 1", "savepoint s"):
                 self.assertRaisesRegex(RpcError, "is read-only", self.execute, channel, sql, tx=tx)
             self.assertRaisesRegex(RpcError, "another channel", self.execute, other, "select 1", tx=tx)
-            self.assertEqual(self.rows(channel, "select count(*), last_insert_rowid() from t", tx=tx, session={"last_insert_rowid": 7}), [[2, 7]])
+            self.assertEqual(
+                self.rows(channel, "select count(*), last_insert_rowid() from t", tx=tx, session={"last_insert_rowid": 7}), [[2, 7]]
+            )
             self.one.call("sql.commit", tx=tx)
             self.assertEqual(self.rows(channel, "select count(*) from t"), [[2]])
             self.assertIn("takes no lock", str(self.one.refusal("sql.begin", channel=channel, read_only=True, immediate=True)))
