@@ -92,8 +92,8 @@ export class Caller {
     this.#bigint = bigint;
   }
 
-  /** Calls `method` and returns its result. Aborting `signal` makes the call fail at once. */
-  async call(method, params, signal) {
+  /** Calls `method` and returns its result. Aborting `signal` makes the call fail at once. If `quiet`, an outage is not logged. */
+  async call(method, params, signal, quiet) {
     const { reads, once } = METHODS[method] ?? {};
     const given = encode(method, params);
     const { transport, crypto, outages } = await (this.#loaded ??= this.#load());  // Every call waits here, so calls stay in order.
@@ -119,7 +119,8 @@ export class Caller {
           throw error;
         }
         unresolved ||= !harmless && mayHaveRun(error);
-        if (attempts > 1) outages?.report(error, limitMs > this.#timeoutMs);  // A single failure may be a stale connection.
+        // A single failure may be a stale connection.
+        if (attempts > 1 && !quiet) outages?.report(error, limitMs > this.#timeoutMs);
       }
     }
   }

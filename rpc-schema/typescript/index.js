@@ -51,7 +51,8 @@ export class Client {
 
   /** Calls any method, including one that is newer than this client. `options` is for adapters/breaker.js, and is not public. */
   call(method, params = {}, options) {
-    return (this.#transactions.callerOf(params?.tx) ?? this.#caller)[options?.once ? "callOnce" : "call"](method, params, options?.signal);
+    const caller = this.#transactions.callerOf(params?.tx) ?? this.#caller;
+    return caller[options?.once ? "callOnce" : "call"](method, params, options?.signal, options?.quiet);
   }
 
   /**

@@ -60,7 +60,8 @@ export class Breaker {
   async #attempt(method, params, once) {
     const limit = new AbortController(), timer = setTimeout(() => limit.abort(new Error(`No response within ${READ_MS} ms`)), READ_MS);
     try {
-      const result = await this.#client.call(method, params, { signal: limit.signal, once });
+      // Keyv reports a failed read by its `error` event.
+      const result = await this.#client.call(method, params, { signal: limit.signal, once, quiet: true });
       this.reset();
       return result;
     } catch (error) {
