@@ -137,9 +137,13 @@ class Cursors(fixtures.FolderCase):
     def test_the_daemon_stops_with_open_cursors(self):
         self.query("select n from t")
         self.query("select n from t", partition="*")
-        self.query("select n from t", busy_timeout_ms=100)
         for read_only in (False, True):
             self.execute(numbers(100_001), tx=self.one.call("sql.begin", channel="shop", read_only=read_only)["tx"], cursor=True)
+        params = {"channel": "shop", "sql": "select n from t", "limit": 1, "cursor": True, "timeout_ms": 60_000, "busy_timeout_ms": 60_000}
+        for _ in range(32):
+            self.one.call("sql.query", **params)
+        waiter = self.stack.enter_context(self.one.connect())
+        waiter.send(json.dumps({"jsonrpc": "2.0", "id": 1, "method": "sql.query", "params": params}).encode() + b"\n")
         self.one.call("system.stop")
         self.assertEqual(self.one.process.wait(PATIENCE_S), 0)
 

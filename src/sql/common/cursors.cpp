@@ -47,17 +47,21 @@ void Cursors::add(const CursorOwner& owner, std::unique_ptr<OpenQuery> query,
 
 void Cursors::run_in_turn(SqlTask task, std::function<void(SqlTask)> run) {
   if (!takes_place(task)) return run(std::move(task));
-  const auto again = std::make_shared<const SqlTask>(task);
-  task.done = [this, again, run](const Result<std::string>& response) {
-    if (response || response.error().data != kNoPlaceData) return again->done(response);
-    places_.wait(*again, [this, again, run](CursorPlace place) {
-      SqlTask next = *again;
-      next.cursor_place = std::move(place);
-      next.start_waiting(ports_.clock.mono_ms());
-      run(std::move(next));
+  struct Query {
+    SqlTask task;
+    std::function<void(SqlTask)> run;
+  };
+  const auto query = std::make_shared<const Query>(Query{task, std::move(run)});
+  task.done = [this, query](const Result<std::string>& response) {
+    if (response || response.error().data != kNoPlaceData) return query->task.done(response);
+    places_.wait(query->task, [this, query](CursorPlace place) {
+      SqlTask again = query->task;
+      again.cursor_place = std::move(place);
+      again.start_waiting(ports_.clock.mono_ms());
+      query->run(std::move(again));
     });
   };
-  run(std::move(task));
+  query->run(std::move(task));
 }
 
 Result<void> Cursors::add_in_turn(const SqlTask& task, std::unique_ptr<OpenQuery> query,
