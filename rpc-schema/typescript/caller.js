@@ -120,7 +120,7 @@ export class Caller {
         }
         unresolved ||= !harmless && mayHaveRun(error);
         // A single failure may be a stale connection.
-        if (attempts > 1 && !quiet) outages?.report(error, limitMs > this.#timeoutMs);
+        if (attempts > 1 && !quiet) outages?.report(error);
       }
     }
   }

@@ -200,13 +200,13 @@ export class OutageLog {
 
   constructor(where) { this.#address = where || defaultPaths().join(" or "); }
 
-  /** Call before a retry. `isLongPoll` marks a request that a proxy may have cut short. */
-  report(error, isLongPoll) {
-    if (outages.has(this.#address) || (isLongPoll && error.sent)) return;
+  /** Call before a retry. A request that was sent says nothing about the daemon: a proxy may have cut it short. */
+  report(error) {
+    if (outages.has(this.#address) || error.sent) return;
     outages.add(this.#address);
     const remedy = "Start ptwopd. If it runs elsewhere, set PTWOP_SOCKET or correct the client's address.";
-    const isNamed = error instanceof Disconnected && !error.sent;  // Its message lists the addresses that were tried.
-    console.warn(`ptwop: Waiting for the daemon${isNamed ? "" : ` at ${this.#address}`}. ${error.message}${error instanceof Disconnected ? `. ${remedy}` : ""}`);
+    const state = error instanceof Disconnected ? `. ${error.message}. ${remedy}` : ` at ${this.#address}. ${error.message}`;
+    console.warn(`ptwop: Waiting for the daemon${state}`);
   }
 
   /** Call when the daemon has served a request. */
