@@ -69,9 +69,13 @@ class FirstSync(unittest.TestCase):
         address = self.a.call("channel.create", name="prices", type="kv")["address"]
         for member in (self.c, self.b):
             self.a.call("channel.grant", channel="prices", id=member.call("identity.show")["id"], role="read")
-        at = self.a.call("kv.put", channel="prices", key="tea", value=450)["at"]
+        at = self.a.call("kv.put", channel="prices", key="tea", value=400)["at"]
         self.b.call("channel.join", address=address, name="prices")
         fixtures.wait_for(self.b, "prices", at)
+        # `b` needs a report that arrives once it knows `a` as a member. Only such a report can name this write.
+        at = self.a.call("kv.put", channel="prices", key="tea", value=450)["at"]
+        fixtures.wait_for(self.b, "prices", at)
+        fixtures.wait_for(self.b, "prices", at, peer=fixtures.identity(self.a))
         self.b.stop()
         self.a.stop()
         self.addCleanup(self.a.start)
