@@ -26,6 +26,8 @@ NO_OUTCOME = {
 }
 # The client's README now also has an example of Kysely's `db.transaction`.
 FIRST_EXAMPLE = {'"db.transaction" in block': """'db.transaction("shop"' in block"""}
+# As in SQLite, an interrupted query keeps its transaction. An interrupted write still ends it.
+INTERRUPTED_WRITE = {r"KeyboardInterrupt, Book.objects.count": 'KeyboardInterrupt, Book.objects.update, text=""'}
 # The deliberate differences, as edits of the released tests: {pattern: replacement}.
 EDITS = {
     ("9542e76", "dbapi_test.py"): {
@@ -52,6 +54,10 @@ EDITS = {
     },
     ("77dcc7f", "bundle_test.py"): {"20_000": "28_000"},  # The mirror has grown.
     ("2e5300a", "bundle_test.py"): {"25_000": "28_000"},
+    ("71d24cb", "bundle_test.py"): {"25_000": "28_000"},
+    ("71d24cb", "dbapi_test.py"): {r'\("case_sensitive_like", "ignore': '("ignore'},  # That pragma is available now.
+    ("2e5300a", "../support/sites/library/test_foreign_keys.py"): INTERRUPTED_WRITE,
+    ("71d24cb", "../support/sites/library/test_foreign_keys.py"): INTERRUPTED_WRITE,
     # This release refused input that 9542e76 accepted, and that is accepted again.
     ("77dcc7f", "typed_test.py"): {
         r'\(\{1: "a"\}.*?has the key None"\), ': "",

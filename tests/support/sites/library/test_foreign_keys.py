@@ -75,7 +75,7 @@ class ForeignKeys(TransactionTestCase):
         with self.assertRaises(OperationalError), transaction.atomic():
             connection.disable_constraint_checking()
             with mock.patch.object(Sql, "exec", side_effect=KeyboardInterrupt):
-                self.assertRaises(KeyboardInterrupt, Book.objects.count)
+                self.assertRaises(KeyboardInterrupt, Book.objects.update, text="")
             connection.enable_constraint_checking()
 
     def test_a_migration_that_cannot_begin(self):
