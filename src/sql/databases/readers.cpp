@@ -27,6 +27,11 @@ Result<std::optional<engine::StoredPosition>> position_in(const engine::StoreRea
                                  group_of(task.channel, task.partition).partition, me);
 }
 
+Error write_in_read_only_transaction() {
+  return fail(Code::invalid_params,
+              "The transaction is read-only and runs only queries, so this statement was not run.");
+}
+
 /// A query that keeps its connection, and with it the snapshot, until its last row.
 class PartitionCursor final : public OpenQuery {
  public:
@@ -148,7 +153,7 @@ Result<std::string> Readers::run_on(Reader reader, const Snapshot& snapshot, con
   if (const json::Value* const session = one.find("session")) reader.connection->resume(*session);
   std::string out;
   PTWOP_CHECK(reader.connection->run_query(one.find("sql")->text, one.find("args"), bounds, out,
-                                           task.cursor && !rest));
+                                           {.keep_open = task.cursor && !rest}));
   out.back() = ',';
   out += fmt::format(R"("at":"{}"}})", snapshot.at);
   if (rest && rest->spool.used()) cursors_.add(*task.cursor, std::move(rest), out);
@@ -168,12 +173,8 @@ Result<std::string> Readers::exec(const SqlTask& task, const Snapshot& snapshot)
   const auto run = [&](std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                        std::string& results) -> Result<void> {
     std::string rows;
-    if (const auto done = connection.run_query(sql, args, bounds, rows); !done)
-      return done.error().message != sql::not_read_only().message
-                 ? done.error()
-                 : fail(Code::invalid_params,
-                        "The transaction is read-only and runs only queries, so this statement "
-                        "was not run.");
+    PTWOP_CHECK(connection.run_query(sql, args, bounds, rows,
+                                     {.write_error = write_in_read_only_transaction}));
     results.append(R"({"changed":0,"last_id":null,)").append(rows, 1);
     return {};
   };

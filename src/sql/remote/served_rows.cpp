@@ -72,7 +72,7 @@ Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
     return out.take();
   }
   PTWOP_TRY(its->rows, its->connection.prepare_query(text, its->bounds));
-  PTWOP_CHECK(sql::check_query(its->rows.get()));
+  if (!sql::is_query(its->rows.get())) return sql::not_read_only();
   const size_t given = in.array();
   for (size_t i = 1; in.ok() && i <= given; ++i)
     read_value(in).bind(its->rows.get(), static_cast<int>(i));

@@ -361,7 +361,8 @@ Result<void> Connection::run(std::string_view sql, const json::Value* args, cons
 }
 
 Result<void> Connection::run_query(std::string_view sql, const json::Value* args,
-                                   const Bounds& bounds, std::string& out, bool keep_open) {
+                                   const Bounds& bounds, std::string& out,
+                                   const QueryOptions& options) {
   return guarded(bounds, out, [&](std::string& its) -> Result<void> {
     if (bounds.functions) cached_query_.reset();  // it may call an overridden function
     PTWOP_CHECK(flags_.begin_statement(handle_.get(), sql));
@@ -372,14 +373,14 @@ Result<void> Connection::run_query(std::string_view sql, const json::Value* args
     }
     // The authorizer cannot enforce this: virtual tables prepare writes even when they are only
     // read.
-    PTWOP_CHECK(check_query(statement.get()));
+    if (!is_query(statement.get())) return options.write_error();
     PTWOP_CHECK(bind(statement.get(), args, true));
     bound_glob(statement.get());
     its += '{';
     PTWOP_CHECK(append_rows(its, statement.get(), bounds));
     if (declared_types_) append_declared_types(its, statement.get());
     its += '}';
-    if (keep_open && sqlite3_data_count(statement.get()) > 0) {
+    if (options.keep_open && sqlite3_data_count(statement.get()) > 0) {
       suspend(std::move(statement));
       return {};
     }

@@ -13,8 +13,14 @@
 #include "sql/sqlite/dangling_rows.h"
 #include "sql/sqlite/files.h"
 #include "sql/sqlite/flag_state.h"
+#include "sql/sqlite/statement.h"
 
 namespace ptwop::sql {
+
+struct QueryOptions {
+  bool keep_open = false;  ///< A query that has rows left stays open until the transaction ends.
+  Error (*write_error)() = not_read_only;  ///< Refuses a statement that is not a query.
+};
 
 /// Runs one transaction at a time. Not thread-safe. The SQLite connection opens with the first
 /// transaction. While idle, it holds up to 2 MiB of the 64 MiB heap that all connections share.
@@ -71,9 +77,8 @@ class Connection {
   /// authorizer, so they must not evaluate untrusted expressions. Errors are handled as in run().
   Result<void> use(const Bounds& bounds, const std::function<Result<void>(sqlite3*)>& work);
   /// Like run(), for a read-only statement. Appends `{"columns":[…],"rows":[[…],…],"more":…}`.
-  /// With `keep_open`, a query that has rows left stays open until the transaction ends.
   Result<void> run_query(std::string_view sql, const json::Value* args, const Bounds& bounds,
-                         std::string& out, bool keep_open = false);
+                         std::string& out, const QueryOptions& options = {});
   bool has_open_query() const { return open_query_ != nullptr; }
   /// Appends the next rows of the open query as `"columns":[…],"rows":[[…],…],"more":…`. The query
   /// closes after its last row or an error.

@@ -185,9 +185,8 @@ Result<Statement> prepare(sqlite3* connection, std::string_view sql) {
   return statement;
 }
 
-Result<void> check_query(sqlite3_stmt* statement) {
-  const bool is_query = !writes_database(statement) && sqlite3_column_count(statement) > 0;
-  return is_query ? Result<void>() : not_read_only();
+bool is_query(sqlite3_stmt* statement) {
+  return !writes_database(statement) && sqlite3_column_count(statement) > 0;
 }
 
 Result<bool> next_row(sqlite3_stmt* statement) {

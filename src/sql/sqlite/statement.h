@@ -46,8 +46,8 @@ std::string quote_name(std::string_view name);
 /// Prepares `sql`. Fails unless it contains exactly one statement.
 Result<Statement> prepare(sqlite3* connection, std::string_view sql);
 
-/// Fails with not_read_only() unless the statement only reads, and has result columns.
-Result<void> check_query(sqlite3_stmt* statement);
+/// True if the statement only reads, and has result columns.
+bool is_query(sqlite3_stmt* statement);
 /// Steps a statement. Returns false at its end.
 Result<bool> next_row(sqlite3_stmt* statement);
 /// Runs a bound statement to its end, and resets it. Calls `visit`, if set, for each row until it
