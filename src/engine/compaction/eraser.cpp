@@ -187,6 +187,11 @@ Result<bool> Eraser::erase_list(const Job& job) {
   ListState* const list = lists_.find(id);
   const bool had_nodes = list && !list->record.is_gone();
   assert(membership_->compactions().contains(id));
+  // Unproven nodes that are set aside stop applying, so they must outlast what they hide.
+  if (list && job.trusted && !job.is_summed && job.voids_unproven(list->record)) {
+    PTWOP_TRY(const bool done, erase_proven(job, *list, job.proven));
+    if (!done) return false;
+  }
   if (list) {
     PTWOP_TRY(const bool done, erase_unproven(job, *list));
     if (!done) return false;
@@ -197,7 +202,8 @@ Result<bool> Eraser::erase_list(const Job& job) {
     if (progress == Sums::Progress::differs) stalls_[id] = {retained::kSumDiffers};
     if (progress != Sums::Progress::done) return false;
   } else if (list) {
-    PTWOP_TRY(const bool done, erase_proven(job, *list));
+    PTWOP_TRY(const bool done,
+              erase_proven(job, *list, std::min(list->record.held.number, op.number)));
     if (!done) return false;
   }
   note_skipped(job);
@@ -237,9 +243,8 @@ Result<bool> Eraser::erase_unproven(const Job& job, ListState& state) {
 }
 
 // Oldest first, so that a deletion outlasts what it hides.
-Result<bool> Eraser::erase_proven(const Job& job, ListState& state) {
+Result<bool> Eraser::erase_proven(const Job& job, ListState& state, uint64_t last) {
   const ListRecord& list = state.record;
-  const uint64_t last = std::min(list.held.number, job.entry.op.number);
   while (list.compacted.number < last) {
     if (!throttle_.has_budget()) return false;
     PTWOP_TRY(const list::Node node, lists_.node(job.entry.list, list.compacted.number + 1));
@@ -260,9 +265,7 @@ Result<bool> Eraser::retire(const Job& job, const ListRecord& list, const list::
   auto ops = applied || membership_->readable() ? applier_.open_ops(node) : std::nullopt;
   const auto parts = ops && !applied ? applier_.parts_of(node, *ops) : NodeCheck::Parts{};
   if (!parts) ops.reset();  // A part's key is missing.
-  // A revocation covers only the branch that its admin held.
-  const bool invalid =
-      proven || job.has_last_valid ? node.number > list.limit : list.limit != UINT64_MAX;
+  const bool invalid = node.number > list.limit || (!proven && job.voids_unproven(list));
   using enum Retirement;
   const Retirement fate = retirement_of({.is_invalid = invalid,
                                          .is_readable = ops.has_value(),

@@ -62,6 +62,11 @@ class Eraser : WritingPart {
     bool resets_followers = false;
     uint64_t horizon_ms = 0;
     uint64_t unapplied_ms = 0;  ///< PendingCompactions::unapplied_ms, in this turn.
+
+    /// A revocation covers only the branch that its admin held.
+    bool voids_unproven(const ListRecord& list) const {
+      return list.limit != UINT64_MAX && !has_last_valid;
+    }
   };
   /// Why a list cannot be erased further, and the numbers of the nodes that are next, in order.
   struct Stall {
@@ -75,7 +80,7 @@ class Eraser : WritingPart {
   /// These return true when they are done, and false if they have stalled or run out of budget.
   Result<bool> erase_list(const Job& job);
   Result<bool> erase_unproven(const Job& job, ListState& list);
-  Result<bool> erase_proven(const Job& job, ListState& list);
+  Result<bool> erase_proven(const Job& job, ListState& list, uint64_t last);
   /// Checks one node and calls `erase`, unless it needs a receipt: then it returns false.
   Result<bool> retire(const Job& job, const ListRecord& list, const list::Node& node, bool proven,
                       const std::function<void()>& erase);

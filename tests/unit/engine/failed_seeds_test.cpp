@@ -2196,6 +2196,28 @@ TEST_CASE("tombstones: a document that is held, released and deleted in one node
   CHECK(net.holders().empty());
 }
 
+// From the seed 1799067265. The admin has dropped both the hold and the put that ended it.
+TEST_CASE("compaction: a revoked writer's unproven put outlasts the hold that it has ended") {
+  Erasing net(1, 1, "doc", true);
+  Puppet writer(net, 'w', "write"), holder(net, 'h', "write"), admin(net, 'a', "admin");
+  const Bytes hold = types::doc_put_op("a", "\xa0", {}, true),
+              release = types::doc_ephemeral_rules().free_op("a", holder.me.key());
+  const list::Node held = writer.node({hold}),
+                   put = writer.node({types::doc_put_op("a", "\xa0", {})}, &held),
+                   missing = writer.node({types::doc_put_op("a", "\xa0", {})}, &put);
+  net.run_ms(1'000);
+  net.import(0,
+             {list::encode(held), list::encode(put), list::encode(holder.node({hold, release}))});
+  access::CompactOp compact = admin.compaction(held, missing);
+  compact.known = {held.position()};
+  admin.govern(
+      {access::encode(access::RevokeOp{writer.me.key(), {{missing.id, missing.position()}}}),
+       access::encode(compact)});
+
+  CHECK_FALSE(becomes(net, 3 * kOneMinuteMs, [&] { return !net.values(0).empty(); }));
+  CHECK(net.erased(0) > 0);
+}
+
 // From the seed 8900000756. A restored writer has made a second excerpt of a node.
 TEST_CASE("compaction: a document that only the next excerpt of a node writes is rebuilt") {
   const auto object = [](std::string_view field) {
