@@ -28,6 +28,8 @@ NO_OUTCOME = {
 FIRST_EXAMPLE = {'"db.transaction" in block': """'db.transaction("shop"' in block"""}
 # As in SQLite, an interrupted query keeps its transaction. An interrupted write still ends it.
 INTERRUPTED_WRITE = {r"KeyboardInterrupt, Book.objects.count": 'KeyboardInterrupt, Book.objects.update, text=""'}
+# This pragma was refused, and is available now.
+CASE_SENSITIVE_LIKE = {r'\("case_sensitive_like", "ignore': '("ignore'}
 # The deliberate differences, as edits of the released tests: {pattern: replacement}.
 EDITS = {
     ("9542e76", "dbapi_test.py"): {
@@ -43,7 +45,7 @@ EDITS = {
     ("2e5300a", "node_test.py"): FIRST_EXAMPLE,
     ("77dcc7f", "node_test.py"): FIRST_EXAMPLE,
     ("9542e76", "node_test.py"): FIRST_EXAMPLE,
-    ("77dcc7f", "dbapi_test.py"): NO_OUTCOME,
+    ("77dcc7f", "dbapi_test.py"): NO_OUTCOME | CASE_SENSITIVE_LIKE,
     ("77dcc7f", "mirror_test.py"): {
         # `status` has more fields.
         '"queued": 0, "loaded": True': '"queued": 0, "loaded": True, "failed": 0, "synced": True',
@@ -55,7 +57,8 @@ EDITS = {
     ("77dcc7f", "bundle_test.py"): {"20_000": "28_000"},  # The mirror has grown.
     ("2e5300a", "bundle_test.py"): {"25_000": "28_000"},
     ("71d24cb", "bundle_test.py"): {"25_000": "28_000"},
-    ("71d24cb", "dbapi_test.py"): {r'\("case_sensitive_like", "ignore': '("ignore'},  # That pragma is available now.
+    ("71d24cb", "dbapi_test.py"): CASE_SENSITIVE_LIKE,
+    ("2e5300a", "dbapi_test.py"): CASE_SENSITIVE_LIKE,
     ("2e5300a", "../support/sites/library/test_foreign_keys.py"): INTERRUPTED_WRITE,
     ("71d24cb", "../support/sites/library/test_foreign_keys.py"): INTERRUPTED_WRITE,
     # This release refused input that 9542e76 accepted, and that is accepted again.
