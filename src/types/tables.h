@@ -13,7 +13,7 @@ const CrdtType& tables_type();
 const CrdtType& own_tables_type();
 
 /// With `schema=own`, a member whose name begins with this holds weak values
-/// (sql/tables/weak_values.h). If it has a member of just this name, it is a seed.
+/// (sql/tables/documents/weak_values.h). If it has a member of just this name, it is a seed.
 inline constexpr std::string_view kWeakPrefix = "\x01";
 /// Returns the name of the document's oldest seed, or an empty string.
 std::string_view first_seed(BytesView object);

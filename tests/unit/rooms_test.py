@@ -8,7 +8,8 @@ import unittest
 SRC = pathlib.Path(__file__).resolve().parents[2] / "src"
 INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]', re.MULTILINE)
 ROW = re.compile(r"^\| `([\w/]+)/` \| (\w+|–) \|.*\| ([^|]+) \|$", re.MULTILINE)
-INNER = re.compile(r"^\| `(engine)/(\w+)/` \|.*\| ([^|]+) \|$", re.MULTILINE)
+LAYERED = "engine|sql/tables"  # The modules whose subfolders have a table of their own.
+INNER = re.compile(rf"^\| `({LAYERED})/(\w+)/` \|.*\| ([^|]+) \|$", re.MULTILINE)
 
 # Which rooms may include what is not ours.
 LIBRARY_HOMES = {"rocksdb/": {"store"}, "curl/": {"net", "kubo"}, "sqlite3.h": {"sql/common", "sql/query", "sql/remote", "sql/sqlite", "sql/tables"}}
@@ -107,15 +108,15 @@ class Rooms(unittest.TestCase):
         for room, inner, cell in INNER.findall((SRC / "README.md").read_text()):
             below = {f"{room}/{name}" for name in re.findall(r"`(\w+)`", cell)}
             may_use[f"{room}/{inner}"] = below.union(*(may_use[name] for name in below))
-        folders = {path.parent.as_posix() for path in self.files() if len(path.parts) == 3 and path.parts[0] == "engine"}
+        folders = {path.parent.as_posix() for path in self.files() if re.match(rf"({LAYERED})/\w+/", path.as_posix())}
         self.assertEqual(folders, set(may_use))
         for path in self.files():
             own = path.parent.as_posix()
             if own not in may_use:
                 continue
             for include in INCLUDE.findall((SRC / path).read_text()):
-                target, room = include.rpartition("/")[0], own.split("/")[0]
-                if target in may_use and target != own:
+                target, room = include.rpartition("/")[0], room_of(own)
+                if target in may_use and target != own and room_of(target) == room:
                     self.assertIn(target, may_use[own], f"{path}: {include}")
                 self.assertNotEqual(target, room, f"{path}: {include} is part of the facade")
 

@@ -21,7 +21,7 @@ enum class Meta : char {
   feed_journal = 'J',
   request = 'r',     ///< channel sha256(request)[0:16] → RequestRecord
   pins = 'p',        ///< channel → CIDs of the blocks that may be pinned, newest last
-  own_schema = 'T',  ///< channel → this replica's SQL schema (sql/tables/own_schema.h)
+  own_schema = 'T',  ///< channel → this replica's SQL schema (sql/tables/schema/own_schema.h)
   /// channel entry → an operation dated by a guess; without an entry, the correction in progress
   /// (channel/redating.h)
   guessed_date = 'G',

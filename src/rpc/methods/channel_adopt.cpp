@@ -1,8 +1,8 @@
 // channel.adopt. On the files' thread, because it takes many turns of the engine.
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
-#include "sql/tables/row.h"
-#include "sql/tables/schema.h"
+#include "sql/tables/schema/row.h"
+#include "sql/tables/schema/schema.h"
 
 namespace ptwop::rpc {
 namespace {

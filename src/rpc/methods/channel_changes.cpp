@@ -10,7 +10,7 @@
 #include "rpc/methods/reads.h"
 #include "sql/common/rows_now.h"
 #include "sql/databases/databases.h"
-#include "sql/tables/feed.h"
+#include "sql/tables/documents/feed.h"
 
 namespace ptwop::rpc {
 namespace {

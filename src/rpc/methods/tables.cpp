@@ -7,9 +7,9 @@
 #include "base/json_value.h"
 #include "rpc/methods/work.h"
 #include "sql/databases/databases.h"
-#include "sql/tables/backfill.h"
-#include "sql/tables/import_plan.h"
-#include "sql/tables/starting_schema.h"
+#include "sql/tables/derivation/starting_schema.h"
+#include "sql/tables/import/import_plan.h"
+#include "sql/tables/migration/backfill.h"
 
 namespace ptwop::rpc {
 namespace {

@@ -11,7 +11,7 @@ namespace ptwop::rpc {
 struct ImportOptions {
   /// Existing definitions stay, and rows replace those with the same key.
   bool replace = false;
-  bool share_schema = false;  ///< See sql/tables/starting_schema.h.
+  bool share_schema = false;  ///< See sql/tables/derivation/starting_schema.h.
 };
 /// Creates the schema of the database `file` in one transaction, and then inserts its rows in
 /// batches. See tables::plan_import(). Blocks until it is done, and returns the response.

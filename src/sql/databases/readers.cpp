@@ -9,7 +9,7 @@
 #include "sql/common/callbacks.h"
 #include "sql/common/statements.h"
 #include "sql/sqlite/statement.h"
-#include "sql/tables/conflicts_table.h"
+#include "sql/tables/conflicts/conflicts_table.h"
 
 namespace ptwop::sqldb {
 namespace {

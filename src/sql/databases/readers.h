@@ -12,7 +12,7 @@
 #include "sql/common/task.h"
 #include "sql/databases/read_transactions.h"
 #include "sql/sqlite/connection.h"
-#include "sql/tables/view.h"
+#include "sql/tables/documents/view.h"
 
 namespace ptwop::sqldb {
 

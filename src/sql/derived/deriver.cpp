@@ -3,8 +3,8 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/engine.h"
-#include "sql/tables/conflicts.h"
-#include "sql/tables/upkeep.h"
+#include "sql/tables/conflicts/conflicts.h"
+#include "sql/tables/derivation/upkeep.h"
 
 namespace ptwop::sqldb {
 namespace {

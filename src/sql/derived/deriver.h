@@ -4,7 +4,7 @@
 
 #include "base/mutex.h"
 #include "sql/common/task.h"
-#include "sql/tables/derivation.h"
+#include "sql/tables/derivation/derivation.h"
 
 namespace ptwop::sqldb {
 

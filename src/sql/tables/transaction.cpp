@@ -2,10 +2,10 @@
 
 #include <sqlite3.h>
 
-#include "sql/tables/admission.h"
-#include "sql/tables/own_schema.h"
-#include "sql/tables/triggers.h"
-#include "sql/tables/weak_values.h"
+#include "sql/tables/documents/admission.h"
+#include "sql/tables/documents/weak_values.h"
+#include "sql/tables/schema/own_schema.h"
+#include "sql/tables/schema/triggers.h"
 
 namespace ptwop::tables {
 namespace {

@@ -1,11 +1,11 @@
 // Runs a client's transaction on a derived database, and turns it into operations.
 #pragma once
 #include "sql/sqlite/connection.h"
-#include "sql/tables/conflicts_table.h"
-#include "sql/tables/key_generator.h"
-#include "sql/tables/migration.h"
-#include "sql/tables/resolutions.h"
-#include "sql/tables/row_changes.h"
+#include "sql/tables/conflicts/conflicts_table.h"
+#include "sql/tables/migration/migration.h"
+#include "sql/tables/writes/key_generator.h"
+#include "sql/tables/writes/resolutions.h"
+#include "sql/tables/writes/row_changes.h"
 
 namespace ptwop::tables {
 

@@ -1,5 +1,5 @@
 // The part of Transaction that runs and commits the statements of a migration.
-#include "sql/tables/admission.h"
+#include "sql/tables/documents/admission.h"
 #include "sql/tables/transaction.h"
 
 namespace ptwop::tables {

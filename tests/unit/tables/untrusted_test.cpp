@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "ipld/dag_json.h"
 #include "shop.h"
-#include "sql/tables/row.h"
+#include "sql/tables/schema/row.h"
 #include "types/doc.h"
 #include "types/tables.h"
 

@@ -2,7 +2,7 @@
 #include <fmt/format.h>
 
 #include "devices.h"
-#include "sql/tables/own_schema.h"
+#include "sql/tables/schema/own_schema.h"
 
 using namespace ptwop;
 using namespace ptwop::test;

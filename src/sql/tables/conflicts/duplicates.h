@@ -1,0 +1,25 @@
+// Merges a hidden duplicate (hidden_rows.h) into the row that is shown. README.md has the rules.
+//
+// A merge deletes the duplicate, and moves the declared references to the survivor. It also writes
+// a redirect, by which any device moves the references that arrive later.
+#pragma once
+#include "sql/tables/documents/op_batch.h"
+#include "sql/tables/versions/cell_versions.h"
+
+namespace ptwop::tables {
+
+using Merges = std::map<std::string, std::string>;  ///< The survivor's id, by the duplicate's.
+
+/// Returns some of the duplicates that are the same thing as the row that hides them. Of each pair,
+/// the smaller id survives, because devices can disagree on which one is older.
+Result<Merges> find_equal_duplicates(const View& view, const Schema& schema);
+/// Whether add_merge_ops() may have something to move without new merges.
+Result<bool> may_follow_redirects(const View& view, const Schema& schema);
+
+/// `connection` must have a transaction on the view's pages. `name` is a weak_name(). Once `batch`
+/// has `bytes_max`, further references are left to their redirects.
+Result<void> add_merge_ops(const View& view, const Schema& schema, CellVersions& versions,
+                           sqlite3* connection, const Merges& merges, const std::string& name,
+                           OpBatch& batch, size_t bytes_max = SIZE_MAX);
+
+}  // namespace ptwop::tables

@@ -1,0 +1,27 @@
+// Keeps the lists (flagged_rows.h) of the rows with a value that has missed a conversion.
+#pragma once
+#include "sql/tables/documents/flagged_rows.h"
+
+namespace ptwop::tables {
+
+/// Lives for one step of derivation, in a channel with `schema=own`.
+class UnconvertedRows {
+ public:
+  /// All must outlive this object.
+  UnconvertedRows(const View& view, const Schema& schema, Notes& notes)
+      : view_(view), schema_(schema), notes_(notes) {}
+
+  /// Call for each document that the journal names.
+  void note_document(const std::string& id);
+  /// Call at the end of the step. More steps follow unless `is_last`.
+  Result<void> finish(bool is_last);
+
+ private:
+  const View& view_;
+  const Schema& schema_;
+  Notes& notes_;
+  bool has_new_versions_ = false;
+  std::map<std::string, std::set<std::string>, std::less<>> changed_;  ///< By prefix.
+};
+
+}  // namespace ptwop::tables

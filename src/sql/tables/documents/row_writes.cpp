@@ -1,0 +1,109 @@
+#include "sql/tables/documents/row_writes.h"
+
+#include "engine/common/roster.h"
+#include "ipld/json_pointer.h"
+
+namespace ptwop::tables {
+namespace {
+
+constexpr size_t kRowBatchBytes = 256 << 10;
+
+Result<std::optional<RowWrites>> writes_of(const types::StateReader& state, std::string id,
+                                           BytesView stored, bool has_seeds) {
+  PTWOP_TRY(types::DocRow row, types::doc_row_from(stored));
+  PTWOP_TRY(auto object, types::row_object(state, id, row, has_seeds));
+  if (!object) return std::optional<RowWrites>();
+  PTWOP_TRY(auto patches, types::Document::patch_ranks(state, id, row));
+  return std::optional(
+      RowWrites{std::move(id), std::move(row), std::move(*object), std::move(patches)});
+}
+
+types::Path path_of(std::string_view outer, std::string_view inner) {
+  return types::member_path(types::member_path({}, outer), inner);
+}
+
+}  // namespace
+
+Result<std::optional<RowWrites>> RowWrites::read(const types::StateReader& state, std::string id,
+                                                 bool has_seeds) {
+  PTWOP_TRY(const auto stored, state.get(types::Space::state, id));
+  if (!stored) return std::optional<RowWrites>();
+  return writes_of(state, std::move(id), *stored, has_seeds);
+}
+
+types::Rank RowWrites::insertion() const {
+  if (types::has_put(stored)) return stored.root;
+  const auto seed = patches.find(path_of(types::first_seed(object), types::kWeakPrefix));
+  return seed == patches.end() ? stored.shown : seed->second;
+}
+
+types::Rank RowWrites::of_cell(const Column& column, const StoredCell& cell) const {
+  const auto patch = patches.find(cell.shows_weak(column) ? path_of(cell.weak_name, column.member)
+                                                          : types::member_path({}, column.member));
+  return patch == patches.end() ? insertion() : patch->second;
+}
+
+std::set<types::Rank> RowWrites::edits() const {
+  std::set<types::Rank> out{insertion()};
+  // A patch of a whole weak value withdraws a seed, and leaves nothing of its own in the row.
+  for (const auto& [path, rank] : patches)
+    if (const std::string member = member_at(path);
+        !member.empty() && !is_weak(member) && !member.starts_with(types::kKeepPrefix))
+      out.insert(rank);
+  return out;
+}
+
+bool RowWrites::is_move(const types::Rank& write) const {
+  const size_t head = path_of(kMarksMember, "").size();
+  const types::Path marks = types::member_path({}, kMarksMember);
+  for (auto at = patches.upper_bound(marks); at != patches.end() && at->first.starts_with(marks);
+       ++at)
+    if (at->second == write && at->first.size() >= head &&
+        BytesView(at->first).substr(head).starts_with(mark_name(Mark::moved)))
+      return true;
+  return false;
+}
+
+bool RowWrites::is_mixed(const types::Rank& write, std::string_view member) const {
+  const types::Path path = path_of(kMarksMember, mark_name(Mark::mixed).append(member));
+  if (const auto mark = patches.find(path); mark != patches.end() && mark->second == write)
+    return true;
+  return write == stored.root && ipld::at_pointer(object, types::pointer_to(path));
+}
+
+Result<void> each_row_writes(const types::StateReader& state, std::string_view prefix,
+                             std::string_view from,
+                             const std::function<Result<bool>(const RowWrites&)>& visit) {
+  for (Bytes next(std::max(prefix, from));;) {
+    std::vector<std::pair<Bytes, Bytes>> rows;
+    size_t bytes = 0;
+    PTWOP_CHECK(state.scan(types::Space::state, next, types::after_prefix(prefix), false,
+                           [&](BytesView id, BytesView stored) {
+                             rows.emplace_back(id, stored);
+                             return (bytes += stored.size()) < kRowBatchBytes;
+                           }));
+    for (const auto& [id, stored] : rows) {
+      PTWOP_TRY(const auto row, writes_of(state, id, stored, true));
+      PTWOP_TRY(const bool more, row ? visit(*row) : true);
+      if (!more) return {};
+    }
+    if (bytes < kRowBatchBytes) return {};
+    next = rows.back().first + '\0';
+  }
+}
+
+Result<list::PublicKey> Writers::of(const types::DocRow& row, const types::OpId& op) {
+  if (op.list == row.last.id.list) return row.last_writer;
+  if (const auto known = known_.find(op.list); known != known_.end()) return known->second;
+  const engine::ChannelView& channel = *view_.channel();
+  PTWOP_TRY(const auto list, engine::read_list_record(*view_.documents(), channel.number, op.list));
+  if (list) return known_[op.list] = list->name.writer;
+  // Compaction has erased the list, and kept a copy of the node.
+  const auto roster = channel.roster();
+  const engine::DecryptingSource source(engine::load_from(view_.documents(), channel.number),
+                                        roster ? roster->epochs : engine::Epochs());
+  PTWOP_TRY(const types::SourceNode node, source.node(op));
+  return known_[op.list] = node.writer;
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,51 @@
+// Tells which operation has written each value of a row, and who has written that operation.
+#pragma once
+#include "engine/channel/source.h"
+#include "sql/tables/documents/view.h"
+#include "sql/tables/documents/weak_values.h"
+#include "types/document.h"
+
+namespace ptwop::tables {
+
+/// A row that exists, whether or not it is shown.
+struct RowWrites {
+  std::string id;
+  types::DocRow stored;
+  Bytes object;
+  types::Document::PatchRanks patches;
+
+  /// Returns nullopt if the row does not exist.
+  static Result<std::optional<RowWrites>> read(const types::StateReader& state, std::string id,
+                                               bool has_seeds = true);
+
+  /// Returns the write that has created the row.
+  types::Rank insertion() const;
+  /// Returns the write whose value the column shows. That is insertion() if it shows its default.
+  types::Rank of_cell(const Column& column, const StoredCell& cell) const;
+  /// Returns insertion(), and the updates that are in effect, without the backfills.
+  std::set<types::Rank> edits() const;
+  /// Whether the write has Mark::moved, and whether it has Mark::mixed for the member.
+  bool is_move(const types::Rank& write) const;
+  bool is_mixed(const types::Rank& write, std::string_view member) const;
+};
+
+/// Visits the rows whose id begins with `prefix` and is not below `from`, until `visit` returns
+/// false. It may read the state.
+Result<void> each_row_writes(const types::StateReader& state, std::string_view prefix,
+                             std::string_view from,
+                             const std::function<Result<bool>(const RowWrites&)>& visit);
+
+/// Not thread-safe.
+class Writers {
+ public:
+  /// `view` must outlive this object.
+  explicit Writers(const View& view) : view_(view) {}
+  /// `op` must be in effect for the document `row`.
+  Result<list::PublicKey> of(const types::DocRow& row, const types::OpId& op);
+
+ private:
+  const View& view_;
+  std::map<list::ListId, list::PublicKey> known_;
+};
+
+}  // namespace ptwop::tables

@@ -1,0 +1,108 @@
+// A snapshot of a `tables` channel: the pages of its derived database, and its merged documents.
+#pragma once
+#include "engine/common/derived.h"
+#include "engine/common/directory.h"
+#include "engine/common/meta_rows.h"
+#include "sql/sqlite/pages.h"
+#include "sql/tables/schema/schema.h"
+#include "types/keys.h"
+
+namespace ptwop::tables {
+
+/// What derivation keeps beside the pages. A key is one of these, followed by:
+using Notes = std::map<Bytes, Bytes>;
+/// a row's id → the id of the row that hides it, or a zero byte and SQLite's error
+inline constexpr char kHiddenNote = 'h';
+inline constexpr char kTableNote = 't';  ///< Definition::prefix → a hash of the table's definition
+/// Definition::prefix → an unknown member of a row that also lacks a column
+inline constexpr char kMemberNote = 'm';
+/// Definition::prefix and a Flag → the flagged rows, and the rule that they follow (flagged_rows.h)
+inline constexpr char kFlaggedNote = 'f', kTestedNote = 'g';
+inline constexpr char kRepairNote = 'r';    ///< a row's id → "1": see moved_references.h
+inline constexpr char kVersionsNote = 'v';  ///< → a value that changes with the VersionLog
+using engine::kSchemaNote;
+
+class View final : public sql::Pages {
+ public:
+  using Store = std::shared_ptr<const engine::StoreReader>;
+
+  /// Reads both the pages and the documents from `store`.
+  static Result<View> open(Store store, engine::ChannelRef channel,
+                           std::shared_ptr<SchemaCache> schemas) {
+    using engine::Table;
+    View view;
+    PTWOP_CHECK(engine::check_joined(*store, channel->number));
+    PTWOP_TRY(const auto head, store->get(Table::index, engine::derived_head_key(channel->number)));
+    PTWOP_TRY(view.head_, engine::decode_derived_head(head));
+    PTWOP_TRY(const auto end, store->get(Table::index, engine::journal_end_key(channel->number)));
+    PTWOP_TRY(view.journal_end_, engine::decode_journal_end(end));
+    view.pages_ = view.documents_ = std::move(store);
+    view.channel_ = std::move(channel);
+    view.schemas_ = std::move(schemas);
+    return view;
+  }
+
+  /// Takes the documents from an earlier view instead.
+  void use_documents_of(const View& earlier) {
+    documents_ = earlier.documents_;
+    journal_end_ = earlier.journal_end_;
+  }
+  /// Makes the pages count as an empty, invalid database.
+  void discard_pages() { head_.status = {}; }
+
+  const engine::ChannelRef& channel() const { return channel_; }
+  const engine::DerivedHead& head() const { return head_; }
+  bool is_complete() const { return head_.status.stage == engine::DerivedStatus::Stage::complete; }
+  /// Whether the pages match the documents.
+  bool is_current() const { return is_complete() && head_.status.position == journal_end_; }
+  uint32_t count() const override { return head_.status.count; }
+
+  Result<Bytes> page(uint32_t number) const override {
+    PTWOP_TRY(auto page, pages_->get(engine::Table::index,
+                                     engine::derived_page_key(channel_->number, number)));
+    return page ? std::move(*page) : Bytes(sql::kPageBytes, '\0');
+  }
+
+  const Store& documents() const { return documents_; }
+  uint64_t journal_end() const { return journal_end_; }
+  engine::StateView state() const { return {*documents_, channel_->number}; }
+
+  Result<std::shared_ptr<const Schema>> schema() const {
+    if (!channel_->has(types::Feature::own_schema)) return schemas_->get(state());
+    const Bytes key = engine::meta_key(engine::Meta::own_schema, channel_->number);
+    PTWOP_TRY(auto record, documents_->get(engine::Table::meta, key));
+    return schemas_->get_own(std::move(record).value_or(Bytes()));
+  }
+
+  SchemaCache& schemas() const { return *schemas_; }
+
+  /// Returns an empty string if there is no such note.
+  Result<Bytes> note(BytesView key) const {
+    if (count() == 0) return Bytes();
+    PTWOP_TRY(auto note,
+              pages_->get(engine::Table::index, engine::derived_note_key(channel_->number, key)));
+    return std::move(note).value_or(Bytes());
+  }
+  /// Returns the notes that begin with `prefix`.
+  Result<Notes> notes(BytesView prefix, size_t limit = SIZE_MAX) const {
+    Notes out;
+    if (count() == 0) return out;
+    const Bytes from = engine::derived_note_key(channel_->number, prefix);
+    PTWOP_CHECK(pages_->scan(engine::Table::index, from, types::after_prefix(from), false,
+                             [&](BytesView key, BytesView note) {
+                               out.emplace_hint(out.end(), key.substr(from.size() - prefix.size()),
+                                                note);
+                               return out.size() < limit;
+                             }));
+    return out;
+  }
+
+ private:
+  Store pages_, documents_;
+  engine::ChannelRef channel_;
+  std::shared_ptr<SchemaCache> schemas_;
+  engine::DerivedHead head_;
+  uint64_t journal_end_ = 0;
+};
+
+}  // namespace ptwop::tables

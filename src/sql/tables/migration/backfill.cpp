@@ -1,0 +1,274 @@
+#include "sql/tables/migration/backfill.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/mutant.h"
+#include "sql/tables/documents/weak_values.h"
+#include "types/doc.h"
+#include "types/keys.h"
+#include "types/tables.h"
+
+namespace ptwop::tables {
+namespace {
+
+constexpr size_t kPartBytes = 2 << 20;
+
+/// Decides, without versions, on a value that differs from the one that the document would show.
+/// `was_shown` is false for a new column, in which the migration could not see what other devices
+/// have written.
+Verdict judge_value(const Column& column, const StoredCell& stored, BytesView value, bool was_shown,
+                    const MigrationHistory& history) {
+  const bool is_null = stored.strong == kNullCell || stored.strong == kUnsetCell;
+  const bool is_gap = stored.strong.empty() || (is_null && column.not_null) ||
+                      (stored.strong == kUnsetCell && was_shown);
+  if (is_gap && (stored.weak.empty() || stored.weak == kNullCell)) return Verdict::fill;
+  // Another device's weak value may stem from this very migration, but not one of this device's.
+  if (is_gap && was_shown && history.runs.contains(stored.weak_name)) return Verdict::refuse;
+  const bool repeats_backfill = stored.weak == value || stored.erased_weak == erased_cell(value);
+  return !was_shown || is_null || repeats_backfill ? Verdict::keep_stored : Verdict::refuse;
+}
+
+/// Whether the row's column holds `cell`, once its affinity has converted that.
+Result<bool> holds_converted(sqlite3* connection, const Definition& table, Cells key,
+                             const Column& column, BytesView cell) {
+  bool is_equal = false;
+  key.emplace_back(cell);
+  PTWOP_CHECK(run_with(connection,
+                       fmt::format("SELECT 1 FROM {} WHERE {} AND {} = ? COLLATE BINARY",
+                                   sql::quote_name(table.name()), table.key_condition(),
+                                   sql::quote_name(column.name)),
+                       key, [&](sqlite3_stmt*) { return is_equal = true; }));
+  return is_equal;
+}
+
+}  // namespace
+
+Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its,
+                                           const Cells& row) {
+  const Definition& table = *its.now;
+  Change change{.key = key_in_row(table, row)};
+  PTWOP_TRY(change.id, row_id(table, change.key));
+  PTWOP_TRY(auto stored, types::Document::row(state_, change.id));
+  if (!stored) stored.emplace();
+  PTWOP_TRY(auto object, types::row_object(state_, change.id, *stored, true));
+  change.upon = stored->upon();
+  PTWOP_TRY(const bool is_seed,
+            object || change.upon == 0 ? !object : conversions_.may_seed_again(*stored));
+  PTWOP_TRY(const bool is_repeated, is_seed ? repeats_.is_repeated(table, row) : false);
+  if (is_seed && !is_repeated) {
+    change.patches = {weak_patch(
+        weak_name_, object_of(table, row, [&](size_t i) { return !table.columns[i].in_key; }),
+        true)};
+    change.written = row;
+  }
+  if (!object || !(its.old || conversions_.has_revived(table))) return change;
+  change.is_old = its.old && (!seeds_.has_seed(change.id) || seeds_.has_deleted(change.id));
+  RowWrites writes{change.id, std::move(*stored), std::move(*object), {}};
+  PTWOP_CHECK(compare_cells(connection, its, row, writes, change));
+  return change;
+}
+
+/// Reads the patches of `stored` only if a value differs.
+Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, const Cells& row,
+                                     RowWrites& stored, Change& change) {
+  const Definition& table = *its.now;
+  const std::vector<StoredCell> cells = stored_cells(table, stored.object);
+  std::vector<Verdict> verdicts(row.size(), Verdict::keep_stored);
+  std::set<std::string_view> changed;
+  const std::set<const Column*> kept_references = references_to_spared(table, stored);
+  for (size_t i = 0; i < row.size(); ++i) {
+    const Column& column = table.columns[i];
+    const BytesView shown = cells[i].shown(column);
+    if (column.in_key || shown == row[i]) continue;
+    // Without an affinity nothing is converted, although 1 = 1.0.
+    if (shown != kNullCell && row[i] != kNullCell && column.affinity != Affinity::blob &&
+        value_of(shown).kind != value_of(row[i]).kind) {
+      PTWOP_TRY(const bool is_equal, holds_converted(connection, table, change.key, column, shown));
+      if (is_equal) continue;
+    }
+    const bool was_shown =
+        change.is_old && std::ranges::count(its.old->columns, column.member, &Column::member) > 0;
+    if (stored.patches.empty()) {
+      PTWOP_TRY(stored.patches, types::Document::patch_ranks(state_, change.id, stored.stored));
+    }
+    PTWOP_TRY(verdicts[i],
+              conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old,
+                                  seeds_.yields(change.id)},
+                                 judge_value(column, cells[i], row[i], was_shown, history_)));
+    if (kept_references.contains(&column)) verdicts[i] = Verdict::keep_stored;
+    if (verdicts[i] == Verdict::change) changed.insert(column.member);
+    // A weak value stays weak, so that it loses to an edit which has not arrived.
+    if (verdicts[i] == Verdict::change && cells[i].shows_weak(column)) verdicts[i] = Verdict::fill;
+    if (PTWOP_MUTANT(backfill_overwrites)) verdicts[i] = Verdict::change;
+    if (verdicts[i] == Verdict::keep_stored) continue;
+    change.written.resize(row.size());
+    change.written[i] = row[i];
+  }
+  const auto cells_with = [&](Verdict verdict) {
+    return object_of(table, row, [&](size_t i) { return verdicts[i] == verdict; });
+  };
+  if (std::ranges::count(verdicts, Verdict::fill) > 0)
+    change.patches.push_back(weak_patch(weak_name_, cells_with(Verdict::fill), false));
+  if (std::ranges::count(verdicts, Verdict::change) > 0)
+    change.patches.push_back(cells_with(Verdict::change));
+  change.overwrites = !changed.empty();
+  if (Bytes patch = erasing_patch(stored.object, changed); !patch.empty())
+    change.patches.push_back(std::move(patch));
+  return {};
+}
+
+Result<void> Backfill::scan(sqlite3* connection, const Table& table, const Cells& after,
+                            const std::function<Result<bool>(Change&)>& visit) {
+  const std::string key = table.now->key_list();
+  const std::string condition =
+      after.empty()
+          ? "1"
+          : fmt::format("({}) > ({})", key, fmt::join(std::string(after.size(), '?'), ", "));
+  Result<bool> more = true;
+  PTWOP_CHECK(
+      run_with(connection,
+               fmt::format("SELECT {} FROM {} WHERE {} ORDER BY {}", table.now->column_list(),
+                           sql::quote_name(table.now->name()), condition, key),
+               after, [&](sqlite3_stmt* row) {
+                 auto change = compare(connection, table, cells_of(row));
+                 more = change ? visit(*change) : change.error();
+                 return more && *more;
+               }));
+  return more ? Result<void>() : more.error();
+}
+
+// A new device replays old migrations. Their deletion would also hit the row that a user of another
+// device has since written with that key.
+Bytes Backfill::withdrawing_patch(const RowWrites& row) const {
+  if (!conversions_.is_alone()) return {};
+  std::vector<types::PatchedPlace> removed;
+  bool is_own_seed = !types::has_put(row.stored);
+  each_member(row.object, [&](std::string_view name, BytesView) {
+    is_own_seed &= history_.runs.contains(name);
+    removed.push_back({types::member_path({}, name), "\xf6"});
+  });
+  return is_own_seed ? types::apply_paths({}, removed) : Bytes();
+}
+
+Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition& table) {
+  int64_t deleted = 0;
+  if (!conversions_.affects(table) && !seeds_.has_deleted_in(table.prefix)) return deleted;
+  PTWOP_TRY(const auto find, sql::prepare(connection, fmt::format("SELECT 1 FROM {} WHERE {}",
+                                                                  sql::quote_name(table.name()),
+                                                                  table.key_condition())));
+  const auto visit = [&](const RowWrites& row) -> Result<bool> {
+    const auto key = key_of(table, row.id);
+    if (!key) return true;
+    bool is_present = false;
+    PTWOP_CHECK(run_with(find.get(), *key, [&](sqlite3_stmt*) { return !(is_present = true); }));
+    if (!is_present && seeds_.has_deleted(row.id)) {
+      ++deleted;
+      PTWOP_TRY(const bool is_due, conversions_.judge_deletion(table, row));
+      if (is_due) {
+        deleted_[row.id] = {withdrawing_patch(row), row.stored.upon()};
+        return true;
+      }
+      spared_.insert(row.id);
+    }
+    PTWOP_CHECK(conversions_.examine(table, row, is_present));
+    return true;
+  };
+  PTWOP_CHECK(each_row_writes(state_, table.prefix, {}, visit));
+  return deleted;
+}
+
+Result<void> Backfill::check(sqlite3* connection, const Table& table) {
+  int64_t missing = table.rows;
+  bool has_ops = false;
+  const auto visit = [&](const Change& change) -> Result<bool> {
+    missing -= change.is_old;
+    has_ops |= !change.patches.empty();
+    overwrites_ |= change.overwrites;
+    for (size_t i = 0; i < change.written.size(); ++i)
+      PTWOP_CHECK(references_.check(connection, table.now->columns[i], change.written[i]));
+    return true;
+  };
+  PTWOP_CHECK(scan(connection, table, {}, visit));
+  if (table.old || conversions_.has_revived(*table.now)) {
+    PTWOP_TRY(const int64_t deleted, check_documents(connection, *table.now));
+    missing -= deleted;
+  }
+  if (missing > 0)
+    return fail(Code::invalid_params,
+                "This migration deletes {} rows of {} without a DELETE statement, or changes their "
+                "keys, so nothing was written. Devices identify a row by its key. Keep the keys, "
+                "and remove rows with DELETE before a rebuild.",
+                missing, table.now->name());
+  if (has_ops) pending_.push_back(table);
+  return {};
+}
+
+std::set<const Column*> Backfill::references_to_spared(const Definition& table,
+                                                       const RowWrites& row) const {
+  std::set<const Column*> columns;
+  const auto key = spared_.empty() ? std::nullopt : key_of(table, row.id);
+  if (!key) return columns;
+  const Cells cells = row_from(table, *key, row.object);
+  for (const Reference& reference : references_of(table, schema_.finder()))
+    if (spared_.contains(reference.parent_id(cells)))
+      for (const std::string& name : reference.from) columns.insert(table.column_named(name));
+  return columns;
+}
+
+Result<void> Backfill::spare_children() {
+  for (size_t before = 0; std::exchange(before, spared_.size()) != spared_.size();)
+    for (auto next = deleted_.begin(); next != deleted_.end();) {
+      const auto at = next++;
+      const Definition& table = *schema_.table_of(at->first);
+      PTWOP_TRY(const auto row, RowWrites::read(state_, at->first));
+      if (references_to_spared(table, *row).empty()) continue;
+      PTWOP_CHECK(conversions_.examine(table, *row, false));
+      spared_.insert(std::move(deleted_.extract(at).key()));
+    }
+  return {};
+}
+
+Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
+                               std::vector<std::string>& overwritten) {
+  const size_t part_bytes = overwrites_ || !deleted_.empty() ? SIZE_MAX : kPartBytes;
+  const auto add = [&](Change& change) -> Result<bool> {
+    if (change.patches.empty()) return true;
+    for (Bytes& patch : change.patches) patch = batch.patch_op(change.id, patch, change.upon);
+    PTWOP_CHECK(batch.add(std::move(change.patches)));
+    if (change.overwrites) overwritten.push_back(change.id);
+    if (batch.bytes() >= part_bytes) written_key_ = std::move(change.key);
+    return written_key_.empty();
+  };
+  for (; !pending_.empty(); pending_.pop_front()) {
+    PTWOP_CHECK(scan(connection, pending_.front(), std::exchange(written_key_, {}), add));
+    if (!written_key_.empty()) return true;
+  }
+  for (const auto& [id, deletion] : std::exchange(deleted_, {})) {
+    const auto& [patch, upon] = deletion;
+    PTWOP_CHECK(
+        batch.add({patch.empty() ? types::doc_over_op(id) : batch.patch_op(id, patch, upon)}));
+    overwritten.push_back(id);
+  }
+  return false;
+}
+
+Result<std::optional<Bytes>> replace_lost_weak_values(const types::StateReader& state,
+                                                      const Bytes& from, OpBatch& batch) {
+  std::optional<Bytes> next;
+  const auto replace = [&](BytesView id, BytesView stored) -> Result<bool> {
+    if (batch.bytes() >= kPartBytes) {
+      next = id;
+      return false;
+    }
+    PTWOP_TRY(const types::DocRow row, types::doc_row_from(stored));
+    PTWOP_TRY(const auto object, types::row_object(state, id, row, true));
+    const Bytes patch = object ? erasing_patch(*object) : Bytes();
+    if (!patch.empty()) PTWOP_CHECK(batch.add({batch.patch_op(id, patch, row.upon())}));
+    return true;
+  };
+  PTWOP_CHECK(types::try_scan(state, types::Space::state, {from, {}}, false, replace));
+  return next;
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,362 @@
+#include "sql/tables/migration/conversions.h"
+
+#include <fmt/format.h>
+
+#include "access/identity.h"
+#include "engine/common/roster.h"
+
+namespace ptwop::tables {
+namespace {
+
+/// These bound the size of an Upgrade. Values beyond them do not count as examined.
+constexpr size_t kSkippedMax = 200, kExaminedListsMax = 10'000;
+
+/// Whether the statement picks its rows by their key, as an ORM does, or only fills gaps. The
+/// column that it sets is then not known to need a conversion.
+bool is_selective(std::string_view sql, const Definition& table, const Column& assigned) {
+  if (std::string_view verb = sql; !sql::take_verb(verb).is({"update", "with"})) return true;
+  const auto terms = terms_of(sql);
+  std::string_view rest =
+      text_of({std::ranges::find_if(terms, [](const auto& one) { return one.is({"where"}); }),
+               terms.end()});
+  const bool has_subquery = has_token(rest, {"select"});
+  while (const sql::Token token = sql::take_token(rest)) {
+    const Column* const column = table.column_named(name_of(token));
+    std::string_view ahead = rest;
+    const sql::Token next = sql::take_token(ahead);
+    const bool is_key = (column && column->in_key) || table.is_rowid(name_of(token));
+    if (is_key && !has_subquery && next.is({"=", "==", "in"})) return true;
+    if (column == &assigned &&
+        (next.is({"isnull"}) || (next.is({"is"}) && sql::take_token(ahead).is({"null"}))))
+      return true;
+  }
+  return false;
+}
+
+std::string row_text(const RowWrites& row) {
+  std::string key;
+  append_key_json(key, key_in_id(row.id));
+  return key;
+}
+
+}  // namespace
+
+Conversions::Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
+                         const ForeignValues& foreign)
+    : view_(view), schema_(schema), version_(version), foreign_(foreign) {
+  for (const auto& [prefix, table] : schema.base().tables) {
+    for (const Column& column : table.columns) present_.emplace(prefix, column.member);
+    for (const std::string& member : table.known_members) known_.emplace(prefix, member);
+  }
+  for (const std::string& name : schema.history().dropped) {
+    const std::string_view prefix = prefix_of(name);
+    dropped_.emplace(prefix, name.substr(prefix.size()));
+  }
+}
+
+// A column that the step has added has no older values.
+void Conversions::note_statement(std::string_view sql, const sql::Effects& effects) {
+  for (const auto& [name, assigned] : effects.assigned) {
+    const Definition* const table = schema_.named(lower(name));
+    const Column* const column = table ? table->column_named(assigned) : nullptr;
+    if (!column || column->in_key) continue;
+    ColumnId id{table->prefix, column->member};
+    if (present_.contains(id))
+      (is_selective(sql, *table, *column) ? step_.assigned : step_.converted).insert(std::move(id));
+  }
+}
+
+void Conversions::add_conversion(const ColumnId& column, const Steps& steps, bool has_changed) {
+  for (const Step step : steps) converted_[column.first][column.second][step] |= has_changed;
+}
+
+// If a device has run the step without this rule, or this device has before a downgrade, the old
+// values are in use.
+void Conversions::add_revived(const ColumnId& column, const Steps& steps) {
+  const VersionLog& log = version_.log();
+  for (const Step step : steps) {
+    if (!log.steps_of(column.first, column.second).contains(step) && log.has_run(step)) continue;
+    add_conversion(column, {step}, !schema_.base().own->record.empty());
+    revived_.insert(column);
+  }
+}
+
+void Conversions::end_step(const Steps& added) {
+  if (added.empty()) return;
+  last_steps_ = added;
+  all_steps_.insert(added.begin(), added.end());
+  const OpenStep step = std::exchange(step_, {});
+  for (const ColumnId& column : step.converted) add_conversion(column, added, false);
+  for (const ColumnId& column : step.assigned) assigned_[column].insert(added.begin(), added.end());
+  for (const std::string& table : step.rewritten)
+    rewritten_[table].insert(added.begin(), added.end());
+  std::set<ColumnId> before = std::exchange(present_, {});
+  for (const auto& [name, table] : schema_.tables()) {
+    const bool was_dropped = schema_.base().has_dropped(stored_name(table.prefix));
+    for (const Column& column : table.columns) {
+      const ColumnId& id = *present_.emplace(table.prefix, column.member).first;
+      if (before.erase(id) == 0 && (!known_.insert(id).second || was_dropped))
+        add_revived(id, added);
+    }
+  }
+  dropped_.merge(before);
+}
+
+void Conversions::finish() {
+  end_step(Steps(last_steps_));  // Some tools write the journal first.
+  const Version from = version_.from(), to = version_.to();
+  if (!to.includes(from) || from.includes(to)) {
+    converted_.clear();
+    revived_.clear();
+    return;
+  }
+  to_ = to;
+  upgrade_.from = from.recorded();
+  const auto is_new = [&](Step step) { return to.has(step) && !from.has(step); };
+  for (const auto& [name, table] : schema_.tables())
+    if (const TableConversions* const logged = version_.log().conversions(table.prefix))
+      for (const auto& [member, steps] : *logged)
+        for (const auto& [step, has_changed] : steps)
+          if (is_new(step)) add_conversion({table.prefix, member}, {step}, false);
+  MigrationHistory::Names& dropped = schema_.history().dropped;
+  dropped.clear();
+  for (const ColumnId& column : dropped_)
+    if (!present_.contains(column)) dropped.insert(column.first + column.second);
+}
+
+Steps Conversions::converting_steps(const ColumnId& column) const {
+  Steps steps;
+  const auto table = converted_.find(column.first);
+  if (table != converted_.end() && table->second.contains(column.second))
+    for (const auto& [step, has_changed] : table->second.at(column.second)) steps.insert(step);
+  return steps;
+}
+
+bool Conversions::is_done(const Provenance& origin, const std::string& cell, const Steps& steps) {
+  return !steps.empty() && std::ranges::all_of(steps, [&](Step step) {
+    return version_.cells().is_examined(origin, cell, step);
+  });
+}
+
+// A member that may no longer write cannot publish a version, and its writes count as old.
+Conversions::Standing Conversions::standing_of(const Provenance& origin, const std::string& id,
+                                               const std::string& member) {
+  CellVersions& cells = version_.cells();
+  if (origin.version && !cells.is_known(origin)) return Standing::ahead;
+  if (origin.is_mixed || cells.has_missed(origin, id, member)) return Standing::stale;
+  if (is_done(origin, cell_name(id, member), converting_steps({Bytes(prefix_of(id)), member})))
+    return Standing::done;
+  const auto roster = view_.channel()->roster();
+  const bool is_unknown =
+      !origin.version && origin.writer != roster->me && roster->writers.contains(origin.writer);
+  return is_unknown ? Standing::unknown : Standing::due;
+}
+
+void Conversions::attribute(const Difference& difference) {
+  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
+  const ColumnId id{table.prefix, column.member};
+  if (was_shown && stored.shown(column) == kNullCell) return;
+  Steps steps = converting_steps(id);
+  if (const auto assigned = assigned_.find(id); assigned != assigned_.end())
+    steps.insert(assigned->second.begin(), assigned->second.end());
+  const auto rewritten = rewritten_.find(id.first);
+  if (rewritten != rewritten_.end() && (was_shown || (is_seed && stored.shows_weak(column))))
+    steps.insert(rewritten->second.begin(), rewritten->second.end());
+  add_conversion(id, steps.empty() && was_shown ? last_steps_ : steps, was_shown);
+}
+
+// A drop under 0.5.0 may have been a downgrade.
+bool Conversions::resets(const ColumnId& column) const {
+  return revived_.contains(column) && dropped_.contains(column);
+}
+
+Error Conversions::refusal(std::string_view change, const Provenance* origin) const {
+  if (origin)
+    return fail(
+        Code::invalid_params,
+        "This migration {}, which the device {} has written. That device has not published "
+        "its schema version, so the migration may have been applied there already. Nothing "
+        "was written. Upgrade ptwopd on that device and sync with it, or revoke it if it is "
+        "out of use and has never run this migration. Then migrate again.",
+        change, access::did_from(origin->writer));
+  return fail(
+      Code::invalid_params,
+      "This migration {}, but does not advance the schema's version, so other devices "
+      "could apply it a second time. Nothing was written. Raise PRAGMA user_version, or add "
+      "to your tool's journal, in the same transaction. Or make the change once, as an "
+      "ordinary write. A downgrade may only fill gaps.",
+      change);
+}
+
+// Once a writer has run the steps, what is left for them is listed.
+Result<void> Conversions::check_left_to_writers(std::string_view change) const {
+  if (version_.log().has_run_all(all_steps_)) return {};
+  return fail(Code::invalid_params,
+              "This migration {}, but this device may not write to the channel. Nothing was "
+              "written. Upgrade the app on a device that may write, sync, and migrate again.",
+              change);
+}
+
+std::string Conversions::Difference::text() const {
+  return fmt::format("changes {}.{} in the row {}", table.name(), column.name, row_text(row));
+}
+
+Result<Verdict> Conversions::judge(const Difference& difference, Verdict fallback) {
+  if (!to_)
+    return fallback == Verdict::refuse ? Result<Verdict>(refusal(difference.text(), nullptr))
+                                       : fallback;
+  attribute(difference);
+  PTWOP_TRY(const Verdict verdict, judge_by_version(difference, fallback));
+  if (verdict == Verdict::keep_stored) return verdict;
+  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
+  if (verdict == Verdict::change && !view_.channel()->writable)
+    PTWOP_CHECK(check_left_to_writers(difference.text()));
+  PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
+  return is_unsure ? Verdict::keep_stored : verdict;
+}
+
+Result<Verdict> Conversions::judge_by_version(const Difference& difference, Verdict fallback) {
+  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
+  if (fallback == Verdict::fill && (!was_shown || stored.shown(column) == kNullCell))
+    return fallback;
+
+  const ColumnId id{table.prefix, column.member};
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, stored));
+  const Standing standing = standing_of(origin, row.id, column.member);
+  if (standing == Standing::stale || standing == Standing::done) return Verdict::keep_stored;
+  if (fallback == Verdict::fill) return fallback;
+  if (standing == Standing::unknown) {
+    if (fallback == Verdict::refuse && !revived_.contains(id))
+      return refusal(difference.text(), &origin);
+    return Verdict::keep_stored;
+  }
+  // A seed or backfill that this migration has computed afresh replaces that of an earlier step.
+  const bool is_recomputed = !was_shown && stored.shows_weak(column);
+  const bool changes = standing == Standing::due
+                           ? was_shown || resets(id) || (is_recomputed && is_seed && !yields)
+                           : is_recomputed && to_->includes(*origin.version) &&
+                                 std::ranges::any_of(converting_steps(id), [&](Step step) {
+                                   return !origin.version->has(step);
+                                 });
+  return changes ? Verdict::change : Verdict::keep_stored;
+}
+
+Result<bool> Conversions::judge_deletion(const Definition& table, const RowWrites& row) {
+  const auto change = [&] {
+    return fmt::format("deletes the row {} of {}", row_text(row), table.name());
+  };
+  if (!to_) return refusal(change(), nullptr);
+  PTWOP_TRY(const auto unconverted, version_.cells().unconverted(table, row));
+  if (!unconverted.empty()) return false;
+  std::optional<Provenance> unknown;
+  bool is_due = false;
+  for (const types::Rank& write : row.edits()) {
+    PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, write));
+    const Standing standing = standing_of(origin, row.id, {});
+    if (standing == Standing::ahead || standing == Standing::stale) return false;
+    if (standing == Standing::unknown) unknown = origin;
+    is_due |= !is_done(origin, cell_name(row.id, {}), all_steps_);
+  }
+  if (is_due && unknown) return refusal(change(), &*unknown);
+  if (is_due && !view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(change()));
+  return is_due;
+}
+
+Result<bool> Conversions::may_seed_again(const types::DocRow& deleted) {
+  if (!to_ || deleted.over <= deleted.root) return false;
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(deleted, deleted.over));
+  return origin.is_migration && version_.cells().is_known(origin);
+}
+
+bool Conversions::is_alone() const {
+  const auto roster = view_.channel()->roster();
+  return roster && !version_.log().has_other_writer(roster->me);
+}
+
+void Conversions::note_examined(const types::OpId& op) {
+  if (upgrade_.examined.size() >= kExaminedListsMax) return;
+  uint64_t& last = upgrade_.examined[op.list];
+  last = std::max(last, op.number);
+}
+
+Result<void> Conversions::cover(const std::string& prefix) {
+  if (!to_) return {};
+  return each_row_writes(view_.state(), prefix, {}, [this](const RowWrites& row) -> Result<bool> {
+    for (const types::Rank& write : row.edits()) note_examined(write.id);
+    return true;
+  });
+}
+
+void Conversions::leave(const Provenance& origin, const std::string& cell) {
+  if (upgrade_.skipped.size() < kSkippedMax || upgrade_.skipped.contains(cell))
+    return void(upgrade_.skipped.insert(cell));
+  uint64_t& first = first_left_.try_emplace(origin.op.list, UINT64_MAX).first->second;
+  first = std::min(first, origin.op.number);
+}
+
+// Once a device has run the step, all must be able to. The old rows are then listed.
+Result<void> Conversions::check_dropped_row(const Definition& table, const RowWrites& row) {
+  const Steps steps = converting_steps({table.prefix, table.columns[table.key[0]].member});
+  if (std::ranges::any_of(steps, std::bind_front(&VersionLog::has_run, &version_.log()))) return {};
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, row.insertion()));
+  if (!version_.cells().is_known(origin) ||
+      !resets({table.prefix, table.columns[table.key[0]].member}))
+    return {};
+  return fail(
+      Code::invalid_params,
+      "This migration creates the table {0}, but the rows of a dropped table with that name "
+      "still exist, because devices on older versions use them. Nothing was written. Choose "
+      "another name for the new table.",
+      table.name());
+}
+
+Result<void> Conversions::examine(const Definition& table, const RowWrites& row, bool is_present) {
+  const auto conversions = converted_.find(table.prefix);
+  if (conversions == converted_.end()) return {};
+  if (!is_present && has_revived(table)) PTWOP_CHECK(check_dropped_row(table, row));
+  const Definition* const old =
+      has_revived(table) ? nullptr : schema_.base().table_of(table.prefix);
+  const std::vector<StoredCell> cells = stored_cells(table, row.object);
+  for (size_t i = 0; i < cells.size(); ++i) {
+    const Column& column = table.columns[i];
+    if (column.in_key || !conversions->second.contains(column.member)) continue;
+    PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, cells[i]));
+    const Standing standing = standing_of(origin, row.id, column.member);
+    if (standing == Standing::ahead || standing == Standing::done) continue;
+    const ColumnId id{table.prefix, column.member};
+    const bool was_shown = old && std::ranges::count(old->columns, id.second, &Column::member) > 0;
+    const bool has_value = !cells[i].strong.empty() || !cells[i].weak.empty();
+    const bool keeps_dropped_value = has_value && revived_.contains(id) &&
+                                     (standing == Standing::unknown || !(was_shown || resets(id)));
+    PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
+    if (!is_present || standing == Standing::stale || keeps_dropped_value || is_unsure) {
+      leave(origin, cell_name(row.id, column.member));
+    } else {
+      note_examined(origin.op);
+    }
+  }
+  return {};
+}
+
+// Another device may find later that a step converts a column which this one has left unchanged.
+// So the upgrade covers all of this device's own lists.
+Result<std::optional<Upgrade>> Conversions::take_upgrade() {
+  const auto roster = view_.channel()->roster();
+  if (!to_ || !roster) return std::optional<Upgrade>();
+  const Bytes lists = engine::meta_key(engine::Meta::list, view_.channel()->number);
+  const auto add = [&](BytesView key, BytesView stored) -> Result<void> {
+    PTWOP_TRY(const engine::ListRecord list, engine::decode_list(stored));
+    if (list.name.writer == roster->me && !list.name.control &&
+        key.size() == lists.size() + list::ListId::kSize)
+      upgrade_.examined[list::ListId::from(key.substr(lists.size()))] = list.applied.number;
+    return {};
+  };
+  if (!schema_.base().own->record.empty())
+    PTWOP_CHECK(engine::each_row(*view_.documents(), engine::Table::meta, lists, add));
+  for (const auto& [list, first] : first_left_)
+    upgrade_.examined[list] = std::min(upgrade_.examined[list], first - 1);
+  upgrade_.conversions = converted_;
+  return std::optional(std::move(upgrade_));
+}
+
+}  // namespace ptwop::tables

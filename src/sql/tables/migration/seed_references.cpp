@@ -1,0 +1,143 @@
+#include "sql/tables/migration/seed_references.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include "base/parsing.h"
+#include "sql/tables/writes/key_generator.h"
+#include "types/document.h"
+
+namespace ptwop::tables {
+namespace {
+
+/// A column with text affinity stores a key as its digits.
+std::optional<int64_t> integer_in(const Value& value) {
+  if (value.is_integer()) return value.integer;
+  return value.is_text() ? parse_integer<int64_t>(value.bytes) : std::nullopt;
+}
+
+/// Whether SQLite could have generated `key` for the table, and this daemon could not.
+bool is_plain_key(const Definition& table, int64_t key) {
+  const auto follows = [key](int64_t start) { return key > start && key - start < kKeyJumpMin; };
+  return follows(0) || follows(table.start());
+}
+
+std::optional<int64_t> integer_in(const json::Value* argument) {
+  const auto value = argument ? Value::from_json(*argument) : std::nullopt;
+  return value ? integer_in(*value) : std::nullopt;
+}
+
+/// Returns the integers that a statement compares with the rowid of `table`, by = or IN, after the
+/// WHERE of an UPDATE or DELETE.
+std::vector<int64_t> keys_in_condition(std::string_view sql, const json::Value* args,
+                                       const Definition& table) {
+  std::vector<int64_t> keys;
+  size_t position = 0;
+  bool is_condition = false, follows_key = false;
+  while (const sql::Token token = sql::take_token(sql)) {
+    if (token.is({"select"})) return {};
+    is_condition |= token.is({"where"});
+    std::optional<int64_t> key = parse_integer<int64_t>(name_of(token));
+    if (token.type == sql::Token::Type::parameter && args)
+      key = integer_in(position < args->items.size() ? &args->items[position++]
+                                                     : args->find(token.source.substr(1)));
+    if (key && follows_key && is_condition) keys.push_back(*key);
+    follows_key = table.is_rowid(name_of(token)) ||
+                  (follows_key && (key || token.is({"=", "==", "in", "(", ","})));
+  }
+  return keys;
+}
+
+/// Returns the table of an UPDATE or DELETE, or null.
+const Definition* target_of(std::string_view sql, const FindTable& find) {
+  if (!sql::take_verb(sql).is({"update", "delete"})) return nullptr;
+  sql::Token name = sql::take_token(sql);
+  if (name.is({"or"})) sql::take_token(sql);
+  if (name.is({"or", "from"})) name = sql::take_token(sql);
+  return find(lower(name_of(name)));
+}
+
+Error assumed_key(std::string_view use, const Definition& table, int64_t key) {
+  return fail(
+      Code::invalid_params,
+      "This migration {0} the row {1} of {2}, but generated keys are not 1, 2, 3 in a "
+      "tables channel. Nothing was written. Write the key {1} in the INSERT of that row, or "
+      "find the row by its values.",
+      use, key, table.name());
+}
+
+}  // namespace
+
+void SeedReferences::note_statement(std::string_view sql, const json::Value* args) {
+  if (sql::take_verb(sql).is({"create", "alter", "pragma"})) return;
+  while (const sql::Token token = sql::take_token(sql))
+    if (const auto integer = parse_integer<int64_t>(name_of(token))) named_.insert(*integer);
+  if (!args) return;
+  const auto note = [this](const json::Value& argument) {
+    if (const auto integer = integer_in(&argument)) named_.insert(*integer);
+  };
+  for (const json::Value& argument : args->items) note(argument);
+  for (const json::Member& argument : args->members) note(argument.value);
+}
+
+Result<void> SeedReferences::read_foreign_keys(sqlite3* connection, const Definition& table,
+                                               const FindTable& find) {
+  constexpr const char* kSingleColumns =
+      R"(SELECT "from", "table", "to" FROM pragma_foreign_key_list(?) GROUP BY id)"
+      " HAVING count(*) = 1";
+  PTWOP_TRY(const auto rows, read_rows(connection, kSingleColumns, table.name()));
+  table_ = table.name();
+  parents_.clear();
+  for (const TextRow& row : rows) {
+    const Definition* const parent = find(lower(row[1]));
+    if (parent && parent->is_keyed_by_rowid && (row[2].empty() || parent->is_rowid(row[2])))
+      parents_[lower(row[0])] = parent;
+  }
+  return {};
+}
+
+// A row that a user has deleted leaves a tombstone, and must not block an upgrade.
+Result<bool> SeedReferences::is_assumed(sqlite3* connection, const Definition& table, int64_t key,
+                                        bool of_seed) const {
+  if (!table.is_keyed_by_rowid || !is_plain_key(table, key)) return false;
+  PTWOP_TRY(const auto stored, view_.state().get(types::Space::state, row_id(table, key)));
+  if (stored) return false;
+  Result<bool> found = false;
+  const auto visit = [&](sqlite3_stmt* row) {
+    const auto other =
+        types::Document::row(view_.state(), row_id(table, sqlite3_column_int64(row, 0)));
+    found = other ? Result<bool>(!of_seed || !*other || !types::has_put(**other)) : other.error();
+    return found && !*found;
+  };
+  PTWOP_CHECK(execute(connection,
+                      fmt::format("SELECT {1} FROM {0} WHERE {1} >= {2} AND NOT EXISTS "
+                                  "(SELECT 1 FROM {0} WHERE {1} = {3})",
+                                  sql::quote_name(table.name()), kHiddenKey, kKeyJumpMin, key),
+                      visit));
+  return found;
+}
+
+// Only seeds count, because a late device also has rows that the first one lacked.
+Result<void> SeedReferences::check_lookup(sqlite3* connection, std::string_view sql,
+                                          const json::Value* args, const FindTable& find) const {
+  const Definition* const table = target_of(sql, find);
+  if (!table) return {};
+  for (const int64_t key : keys_in_condition(sql, args, *table)) {
+    PTWOP_TRY(const bool assumes, is_assumed(connection, *table, key, true));
+    if (assumes) return assumed_key("looks for", *table, key);
+  }
+  return {};
+}
+
+Result<void> SeedReferences::check(sqlite3* connection, const Column& column, BytesView cell) {
+  const auto found = parents_.empty() ? parents_.end() : parents_.find(lower(column.name));
+  const auto key = found == parents_.end() ? std::nullopt : integer_in(value_of(cell));
+  if (!key || (!named_.contains(*key) && cell != column.fallback)) return {};
+  const Definition& parent = *found->second;
+  if (!accepted_.insert(row_id(parent, *key)).second) return {};
+  PTWOP_TRY(const bool assumes, is_assumed(connection, parent, *key, false));
+  if (!assumes) return {};
+  return assumed_key(fmt::format("makes {}.{} refer to", table_, column.name), parent, *key);
+}
+
+}  // namespace ptwop::tables

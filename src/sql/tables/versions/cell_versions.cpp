@@ -1,0 +1,136 @@
+#include "sql/tables/versions/cell_versions.h"
+
+namespace ptwop::tables {
+
+Provenance CellVersions::origin_of(const list::PublicKey& writer, const types::OpId& op) const {
+  const VersionLog::Dating dating = log_.date(writer, op);
+  return {op, writer, dating.version, dating.is_migration, dating.precedes_entries};
+}
+
+Result<Provenance> CellVersions::origin_of(const types::DocRow& row, const types::Rank& write) {
+  PTWOP_TRY(const list::PublicKey writer, writers_.of(row, write.id));
+  return origin_of(writer, write.id);
+}
+
+Result<Provenance> CellVersions::origin_of(const RowWrites& row, const std::string& member,
+                                           const types::Rank& write) {
+  PTWOP_TRY(Provenance origin, origin_of(row.stored, write));
+  origin.is_mixed = row.is_mixed(write, member);
+  if (!origin.is_mixed && origin.precedes_entries) {
+    PTWOP_TRY(origin.is_mixed, may_reuse_converted(row, member, write));
+  }
+  return origin;
+}
+
+// That takes an increment or a REPLACE, after a device has converted the column.
+Result<bool> CellVersions::may_reuse_converted(const RowWrites& row, const std::string& member,
+                                               const types::Rank& write) const {
+  bool is_later = false;
+  for (const auto& [step, has_changed] : log_.steps_of(prefix_of(row.id), member))
+    for (const VersionLog::Run* const run : log_.runs_of(step))
+      is_later |= has_changed && run->wall_ms <= write.id.time >> 16;
+  if (!is_later) return false;
+  if (write != row.stored.root) {
+    const auto adds = row.patches.find(types::member_path({}, types::kAddsMember));
+    return adds != row.patches.end() && adds->second >= write;
+  }
+  bool has_replaced = false;
+  PTWOP_CHECK(types::Document::operations(state_, row.id, row.stored, write,
+                                          [&](const types::Rank&, types::DocWord word) {
+                                            return !(has_replaced = word != types::DocWord::over);
+                                          }));
+  return has_replaced;
+}
+
+bool CellVersions::includes(const Version& version, const Version& other) const {
+  const auto [known, is_new] = includes_.try_emplace({&version, &other});
+  if (is_new) known->second = version.includes(other);
+  return known->second;
+}
+
+bool CellVersions::is_known(const Provenance& origin) const {
+  return origin.version && includes(own_, *origin.version);
+}
+
+const std::vector<const VersionLog::Run*>& CellVersions::runs_after(const Version* version,
+                                                                    Step step) {
+  const auto [known, is_new] = runs_.try_emplace({version, step});
+  if (!is_new) return known->second;
+  known->second = log_.runs_of(step);
+  std::erase_if(known->second, [&](const VersionLog::Run* run) {
+    return version && !includes(*run->to, *version);
+  });
+  return known->second;
+}
+
+bool CellVersions::is_examined(const Provenance& origin, const std::string& cell, Step step) {
+  return std::ranges::any_of(runs_after(origin.version, step), [&](const VersionLog::Run* run) {
+    const auto list = run->upgrade.examined.find(origin.op.list);
+    return list != run->upgrade.examined.end() && origin.op.number <= list->second &&
+           (!origin.version || includes(*run->from, *origin.version)) &&
+           !run->upgrade.skipped.contains(cell);
+  });
+}
+
+// A version that leads to no upgrade with the step belongs to another history, such as one whose
+// migrations were squashed. A writer without a version cannot have run a step that changes values.
+bool CellVersions::has_missed(const Provenance& origin, const std::string& id,
+                              const std::string& member) {
+  return std::ranges::any_of(log_.steps_of(prefix_of(id), member), [&](const auto& conversion) {
+    const auto& [step, has_changed] = conversion;
+    if (!own_.has(step)) return false;
+    if (origin.is_mixed) return true;
+    const bool lacks_step =
+        origin.version ? !origin.version->has(step) && !runs_after(origin.version, step).empty()
+                       : has_changed;
+    return lacks_step && !is_examined(origin, cell_name(id, member), step);
+  });
+}
+
+Result<std::vector<CellVersions::Unconverted>> CellVersions::unconverted(const Definition& table,
+                                                                         const RowWrites& row) {
+  std::vector<Unconverted> out;
+  const TableConversions* const conversions = log_.conversions(table.prefix);
+  if (!conversions) return out;
+  const std::vector<StoredCell> cells = stored_cells(table, row.object);
+  for (size_t i = 0; i < cells.size(); ++i) {
+    const Column& column = table.columns[i];
+    const BytesView value = cells[i].shown(column);
+    if (column.in_key || value == kNullCell || !conversions->contains(column.member)) continue;
+    PTWOP_TRY(const Provenance origin, origin_of(row, column, cells[i]));
+    if (has_missed(origin, row.id, column.member)) out.push_back({i, origin, Bytes(value)});
+  }
+  return out;
+}
+
+bool CellVersions::is_foreign(const Provenance& origin, const std::string& id,
+                              const std::string& member) {
+  return origin.is_mixed || has_missed(origin, id, member) ||
+         std::ranges::any_of(log_.steps_of(prefix_of(id), member), [&](const auto& one) {
+           return origin.has(one.first) && !own_.has(one.first);
+         });
+}
+
+Result<std::set<std::string>> CellVersions::foreign_members(const Definition& table,
+                                                            const RowWrites& row) {
+  std::set<std::string> members;
+  const TableConversions* const converted = log_.conversions(table.prefix);
+  if (!converted) return members;
+  const std::vector<StoredCell> cells = stored_cells(table, row.object);
+  for (const auto& [member, steps] : *converted) {
+    const auto column = std::ranges::find(table.columns, member, &Column::member);
+    // For a column that this version lacks, any write of the row may be the one.
+    std::set<types::Rank> ranks{row.stored.shown};
+    if (column == table.columns.end())
+      ranks.merge(row.edits());
+    else
+      ranks = {row.of_cell(*column, cells[table.index_of(*column)])};
+    for (const types::Rank& rank : ranks) {
+      PTWOP_TRY(const Provenance origin, origin_of(row, member, rank));
+      if (is_foreign(origin, row.id, member)) members.insert(member);
+    }
+  }
+  return members;
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,48 @@
+#include "sql/tables/versions/version_change.h"
+
+#include "engine/common/roster.h"
+#include "sql/tables/schema/own_schema.h"
+
+namespace ptwop::tables {
+
+CellVersions& VersionChange::cells() {
+  return cells_ ? *cells_ : cells_.emplace(view_, *log_, from());
+}
+
+Result<Steps> VersionChange::observe(sqlite3* connection) {
+  if (!tracker_) tracker_.emplace(own_.steps, log_->links());
+  PTWOP_TRY(const auto objects, read_objects(connection));
+  PTWOP_TRY(const auto state, read_local_state(connection, objects));
+  return tracker_->observe(steps_in(objects, state));
+}
+
+Result<void> VersionChange::add_entry(OpBatch& batch, bool is_migrating,
+                                      std::optional<Upgrade> upgrade) {
+  const auto roster = view_.channel()->roster();
+  if (!roster || !view_.channel()->writable) return {};
+  const auto add = [&](const VersionEntry& entry) {
+    return batch.add({log_->entry_op(roster->me, entry, clock_.wall_ms(), published_++)});
+  };
+  // The first entry also covers what this device has written under 0.5.0.
+  if (published_ == 0 && !log_->has_entry(roster->me) && !own_.record.empty() &&
+      steps() != own_.steps)
+    PTWOP_CHECK(add({own_.steps}));
+  return add(
+      {steps(), tracker_ ? tracker_->new_links() : StepLinks(), is_migrating, std::move(upgrade)});
+}
+
+Result<void> VersionChange::publish(OpBatch& batch) {
+  const auto roster = view_.channel()->roster();
+  if (!roster || log_->is_published(roster->me, steps(), clock_.wall_ms())) return {};
+  return add_entry(batch, false);
+}
+
+Result<void> VersionChange::begin_migration(OpBatch& batch) {
+  return published_ > 0 ? Result<void>() : add_entry(batch, true);
+}
+
+Result<void> VersionChange::end_migration(OpBatch& batch, std::optional<Upgrade> upgrade) {
+  return upgrade || published_ > 0 ? add_entry(batch, false, std::move(upgrade)) : publish(batch);
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,436 @@
+#include "sql/tables/writes/row_changes.h"
+
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include "base/json_value.h"
+#include "base/mutant.h"
+#include "sql/tables/derivation/broken_rows.h"
+#include "sql/tables/documents/weak_values.h"
+#include "types/doc.h"
+
+namespace ptwop::tables {
+namespace {
+
+/// Limits the memory for touched rows, including those that end up unchanged.
+constexpr size_t kTouchBytes = 64, kTouchesBytesMax = 24 << 20, kSplitTouchesBytesMax = 96 << 20;
+
+constexpr BytesView kEmptyRow = "\xa0";
+/// Begins a Touch::id that has a conflict's marker, kSeparator, and the id of its document.
+constexpr char kKeepId = kSchemaId + 1;
+
+bool changes_value(sqlite3* connection) {
+  for (int column = 0; column < sqlite3_preupdate_count(connection); ++column) {
+    sqlite3_value *before = nullptr, *after = nullptr;
+    if (sqlite3_preupdate_old(connection, column, &before) == SQLITE_OK &&
+        sqlite3_preupdate_new(connection, column, &after) == SQLITE_OK &&
+        Value::of(before) != Value::of(after))
+      return true;
+  }
+  return false;
+}
+
+Error is_not_shown(std::string_view id) {
+  return {
+      Code::invalid_params,
+      fmt::format("The row {} exists already, so nothing was written. It is hidden as a "
+                  "duplicate (see ptwop_conflicts), or has arrived before its table. Use INSERT "
+                  "OR IGNORE, or commit CREATE TABLE first.",
+                  describe_row(id)),
+      R"("constraint":"primary_key")"};
+}
+
+}  // namespace
+
+Result<std::string> hooked_row_id(sqlite3* connection, const Definition& table, bool is_new,
+                                  int64_t rowid) {
+  if (table.is_keyed_by_rowid) return row_id(table, rowid);
+  const auto read = is_new ? sqlite3_preupdate_new : sqlite3_preupdate_old;
+  Cells key;
+  for (const size_t column : table.key) {
+    sqlite3_value* value = nullptr;
+    if (const int code = read(connection, static_cast<int>(column), &value))
+      return sql::sqlite_error(nullptr, code);
+    key.push_back(encode_cell(Value::of(value)));
+  }
+  return row_id(table, key);
+}
+
+void RowChanges::note(sqlite3* connection, int action, const Definition& table, int64_t old_rowid,
+                      int64_t new_rowid) {
+  if (failed_) return;
+  const auto add = [&](bool inserts, int64_t rowid) {
+    Result<std::string> id = hooked_row_id(connection, table, inserts, rowid);
+    if (id) id_bytes_ += kTouchBytes + id->size();
+    if (id && id_bytes_ > (batch_.splits() ? kSplitTouchesBytesMax : kTouchesBytesMax))
+      id = batch_.too_large(batch_.splits()
+                                ? "touch about 1,000,000 rows with short keys"
+                                : "touch about 300,000 rows with short keys, and write 940 KiB");
+    if (!id)
+      failed_ = id.error();
+    else if (action != SQLITE_UPDATE || !inserts || *id != touches_.back().id)
+      touches_.push_back({std::move(*id), inserts, sqlite3_preupdate_depth(connection) > 0});
+  };
+  if (action != SQLITE_INSERT) add(false, old_rowid);
+  if (action == SQLITE_UPDATE && !failed_ && view_.channel()->lost_values > 0)
+    touches_.back().changes_value = changes_value(connection);
+  if (action != SQLITE_DELETE && !failed_) add(true, new_rowid);
+  if (action == SQLITE_UPDATE && !failed_ && touches_.back().inserts && version_ &&
+      version_->log().conversions(table.prefix)) {
+    const std::string& former = touches_.end()[-2].id;
+    former_ids_[touches_.back().id] = former_ids_.contains(former) ? former_ids_[former] : former;
+  }
+  if (failed_) sqlite3_interrupt(connection);
+}
+
+// The rows of a failed statement stay recorded, because OR FAIL keeps their changes.
+Result<void> RowChanges::end_statement(const Assigned* assigned) {
+  const size_t from = std::exchange(statement_start_, touches_.size());
+  if (failed_) return *failed_;
+  if (!assigned || from == touches_.size()) return {};
+  std::shared_ptr<const Assigned> shared = from > 0 ? touches_[from - 1].assigned : nullptr;
+  if (!shared || *shared != *assigned) shared = std::make_shared<Assigned>(*assigned);
+  for (Touch& touch : std::span(touches_).subspan(from)) touch.assigned = shared;
+  return {};
+}
+
+// The columns that its triggers and foreign key actions set are unknown.
+Result<void> RowChanges::end_choice(const Assigned& assigned) {
+  const size_t from = statement_start_;
+  PTWOP_CHECK(end_statement(&assigned));
+  for (Touch& touch : std::span(touches_).subspan(from))
+    if (touch.by_trigger && !touch.inserts) touch.assigned = nullptr;
+  return {};
+}
+
+// A hidden row is deleted. Other conflicts are recorded like a row, so that savepoints cover them.
+Result<void> RowChanges::keep(const Conflict& conflict) {
+  touches_.push_back({conflict.marker.empty()
+                          ? conflict.id
+                          : kKeepId + conflict.marker + kSeparator + conflict.id});
+  return end_choice({});
+}
+
+Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) {
+  const Definition* const table = schema_.table_of(conflict.id);
+  if (!table || (!conflict.column.empty() && !table->column_named(conflict.column)))
+    return fail(Code::invalid_params,
+                "This replica lacks the table or the column of a value of {}, so nothing was "
+                "restored. Create that first.",
+                describe_row(conflict.id));
+  if (!conflict.marker.empty()) PTWOP_CHECK(keep(conflict));
+  const std::string name = sql::quote_name(table->name());
+  Result<void> done;
+  PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
+  if (conflict.kind == "unique") {
+    touches_.push_back({conflict.id});
+    done = run_with(connection, "REPLACE " + table->into_values(),
+                    row_from(*table, conflict.key, object.value_or("")));
+  } else if (!object) {
+    PTWOP_TRY(const auto stored, types::doc_conflicts(view_.state(), conflict.id));
+    done = run_with(connection,
+                    fmt::format("INSERT OR ABORT {} ON CONFLICT ({}) DO NOTHING",
+                                table->into_values(), table->key_list()),
+                    row_from(*table, conflict.key, stored.deleted));
+  }
+  if (done && !conflict.column.empty()) {
+    Cells cells = conflict.key;
+    cells.insert(cells.begin(), conflict.value);
+    done = run_with(connection,
+                    fmt::format("UPDATE OR ABORT {} SET {} = ? WHERE {}", name,
+                                sql::quote_name(conflict.column), table->key_condition()),
+                    cells);
+  }
+  Assigned assigned{{{conflict.table, conflict.column}}};
+  PTWOP_TRY(assigned.mixed, foreign_members(conflict, !object));
+  PTWOP_CHECK(end_choice(assigned));
+  return done;
+}
+
+Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
+                                 std::string_view values) {
+  const Definition* const table = schema_.table_of(conflict.id);
+  const auto before = json::parse(value_of(conflict.value).bytes), after = json::parse(values);
+  const Error refusal =
+      fail(Code::invalid_params,
+           "The new lost_value of {} must be a JSON object with SQL values for columns of this "
+           "device's table, and the same key. The statement has changed nothing.",
+           describe_row(conflict.id));
+  if (!table || !before || !after || after->kind != json::Kind::object) return refusal;
+  PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, true));
+  Cells row = row_from(*table, conflict.key, object.value_or(""));
+  for (const json::Member& member : after->members) {
+    const json::Value* const old = before->find(member.name);
+    if (old && json::to_json(*old) == json::to_json(member.value)) continue;
+    const Column* const column = table->column_named(member.name);
+    const auto value = Value::from_json(member.value);
+    if (!column || column->in_key || !value) return refusal;
+    row[table->index_of(*column)] = encode_cell(*value);
+  }
+  touches_.push_back({conflict.id});
+  Result<void> done = run_with(connection, "INSERT OR ABORT " + table->into_values(), row);
+  PTWOP_CHECK(end_choice({}));
+  return done;
+}
+
+Result<std::set<std::string>> RowChanges::foreign_members(const std::string& id) {
+  const bool is_converted = version_ && version_->log().conversions(prefix_of(id));
+  PTWOP_TRY(const auto row,
+            is_converted ? RowWrites::read(view_.state(), id) : std::optional<RowWrites>());
+  if (!row) return std::set<std::string>();
+  return version_->cells().foreign_members(*schema_.table_of(id), *row);
+}
+
+// A deleted row has all values that the conflict's writer had received, also those of later
+// versions.
+Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& conflict,
+                                                          bool is_deleted) {
+  std::set<std::string> members;
+  const TableConversions* const converted =
+      version_ ? version_->log().conversions(prefix_of(conflict.id)) : nullptr;
+  if (!converted) return members;
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(view_.state(), conflict.id));
+  const auto lost = std::ranges::find(conflicts.lost, conflict.marker, &types::DocConflict::marker);
+  if (lost == conflicts.lost.end()) return members;
+  CellVersions& cells = version_->cells();
+  const Provenance origin = cells.origin_of(lost->writer, lost->rank.id);
+  // No migration has seen a lost value, whatever it has examined.
+  const auto differs = [&](const auto& one) {
+    const bool had_step = origin.has(one.first);
+    return cells.own().has(one.first) ? !had_step : had_step || is_deleted;
+  };
+  for (const auto& [member, steps] : *converted)
+    if (std::ranges::any_of(steps, differs)) members.insert(member);
+  return members;
+}
+
+Bytes RowChanges::with_mixed_marks(const Row& row, Bytes written, std::set<std::string> members) {
+  for (const Touch& touch : row.touches)
+    if (touch.assigned) members.insert(touch.assigned->mixed.begin(), touch.assigned->mixed.end());
+  if (members.empty()) return written;
+  each_member(Bytes(written), [&](std::string_view member, BytesView) {
+    if (!members.contains(std::string(member))) return;
+    written = with_mark(written, Mark::mixed, member);
+    is_exact_ = false;
+  });
+  return written;
+}
+
+bool RowChanges::repeats_winner(const Row& row, size_t column,
+                                const std::vector<bool>& in_conflict) {
+  const Touch* writer = nullptr;
+  // Of two such statements, one may have changed the value, and the other changed it back.
+  for (const Touch& touch : row.touches)
+    if (touch.changes_value && touch.sets(*row.table, column) && std::exchange(writer, &touch))
+      return false;
+  if (!writer || !writer->assigned) return false;
+  for (size_t i = 0; i < in_conflict.size(); ++i)
+    if (!in_conflict[i] && writer->sets(*row.table, i)) return false;
+  return true;
+}
+
+void RowChanges::keep_repeated_winners(const Row& row, const Cells& before,
+                                       const types::DocConflicts& conflicts) {
+  const std::vector<Column>& columns = row.table->columns;
+  std::vector<bool> in_conflict(columns.size());
+  std::vector<std::pair<size_t, const types::DocConflict*>> unchanged;
+  for (const types::DocConflict& lost : conflicts.lost) {
+    const auto column = std::ranges::find(columns, member_at(lost.path), &Column::member);
+    if (column == columns.end()) continue;
+    const auto i = static_cast<size_t>(column - columns.begin());
+    in_conflict[i] = true;
+    if (before[i] == (*row.now)[i]) unchanged.emplace_back(i, &lost);
+  }
+  for (const auto& [column, lost] : unchanged)
+    if (repeats_winner(row, column, in_conflict)) kept_.emplace_back(row.id, lost->marker());
+}
+
+// A column that no statement has set can differ from the document, for example in its type.
+Result<RowChanges::Ops> RowChanges::update_ops(const Row& row,
+                                               const types::DocConflicts& conflicts) {
+  enum class Use : uint8_t { none, changed, incremented, confirmed };
+  const Definition& table = *row.table;
+  const Cells before = row_from(table, row.key, *row.object), &now = *row.now;
+  std::vector<Use> uses(now.size());
+  std::set<std::string_view> changed;
+  for (const Touch& touch : row.touches) {
+    bool changes_row = !touch.assigned || touch.changes_value;
+    for (size_t i = 0; i < now.size(); ++i) {
+      if (before[i] == now[i] || !touch.sets(table, i)) continue;
+      changes_row = true;
+      const bool adds =
+          touch.assigned && touch.assigned->incremented.contains(lower(table.columns[i].name));
+      uses[i] = std::max(uses[i], adds ? Use::incremented : Use::changed);
+      if (is_own_) changed.insert(table.columns[i].member);
+    }
+    // A statement that changes nothing in the row confirms the columns that it sets.
+    for (const types::DocConflict& lost : conflicts.lost)
+      for (size_t i = 0; !changes_row && i < now.size(); ++i)
+        if (table.columns[i].member == member_at(lost.path) && touch.sets(table, i))
+          uses[i] = Use::confirmed;
+  }
+  if (!conflicts.lost.empty()) keep_repeated_winners(row, before, conflicts);
+  const bool reuses_values = std::ranges::any_of(uses, [](Use use) { return use > Use::changed; });
+  PTWOP_TRY(auto foreign, reuses_values ? foreign_members(row.id) : std::set<std::string>());
+  for (size_t i = 0; i < now.size() && !foreign.empty(); ++i) {
+    const std::string& member = table.columns[i].member;
+    // To write a foreign winner again would date it with this device's version.
+    if (uses[i] == Use::confirmed && foreign.contains(member)) {
+      uses[i] = Use::none;
+      for (const types::DocConflict& lost : conflicts.lost)
+        if (member_at(lost.path) == member) kept_.emplace_back(row.id, lost.marker());
+    }
+    if (uses[i] != Use::incremented || before[i] == kNullCell) foreign.erase(member);
+  }
+  Ops ops;
+  for (const Use use : {Use::changed, Use::incremented, Use::confirmed}) {
+    if (std::ranges::count(uses, use) == 0) continue;
+    Bytes patch = object_of(table, now, [&](size_t i) { return uses[i] == use; });
+    if (use == Use::incremented)
+      patch = types::apply_paths(patch, {{types::member_path({}, types::kAddsMember), "\xf6"}});
+    ops.push_back(batch_.patch_op(row.id, with_mixed_marks(row, std::move(patch), foreign),
+                                  row.stored.upon()));
+  }
+  if (const Bytes patch = changed.empty() ? "" : erasing_patch(*row.object, changed);
+      !patch.empty())
+    ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
+  return ops;
+}
+
+Result<RowChanges::Ops> RowChanges::insert_ops(const Row& row) {
+  const Definition& table = *row.table;
+  const Cells bare = row_from(table, row.key, kEmptyRow);
+  Cells cells = *row.now;
+  if (is_own_ && !row.object) std::ranges::replace(cells, kNullCell, kUnsetCell);
+  Bytes object = object_of(
+      table, cells, [&](size_t i) { return !table.columns[i].in_key || bare[i] != cells[i]; });
+  if (is_own_ && row.object) object = with_unknown_members(table, object, *row.object);
+  const auto former = former_ids_.find(row.id);
+  PTWOP_TRY(auto foreign, former == former_ids_.end() ? std::set<std::string>()
+                                                      : foreign_members(former->second));
+  object = with_mixed_marks(row, std::move(object), std::move(foreign));
+  Ops ops;
+  if (!PTWOP_MUTANT(insert_without_over)) ops.push_back(types::doc_over_op(row.id));
+  ops.push_back(types::doc_put_op(row.id, object, {}));
+  return ops;
+}
+
+RowChanges::Ops RowChanges::replacing_update_ops(const Row& row) {
+  const Definition& table = *row.table;
+  const Cells before = row_from(table, row.key, *row.object);
+  const Bytes patch =
+      object_of(table, *row.now, [&](size_t i) { return before[i] != (*row.now)[i]; });
+  return patch == kEmptyRow ? Ops() : Ops{batch_.patch_op(row.id, patch, row.stored.upon())};
+}
+
+// Later statements of the transaction are ordinary updates.
+RowChanges::Ops RowChanges::seed_ops(const Row& row) {
+  const Definition& table = *row.table;
+  is_exact_ &= !row.stored.there();
+  const auto is_updated = [&](size_t i) {
+    return !table.columns[i].in_key && std::ranges::any_of(row.touches, [&](const Touch& one) {
+      return one.assigned && !one.assigned->seeds && one.sets(table, i);
+    });
+  };
+  const auto is_weak = [&](size_t i) { return !table.columns[i].in_key && !is_updated(i); };
+  Ops ops;
+  const Bytes seed = weak_patch(weak_name_, object_of(table, *row.now, is_weak), true);
+  if (!row.object) ops.push_back(batch_.patch_op(row.id, seed, row.stored.upon()));
+  if (const Bytes patch = object_of(table, *row.now, is_updated); patch != kEmptyRow)
+    ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
+  return ops;
+}
+
+Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
+  bool is_inserted = false, is_seed = row.touches.front().inserts;
+  for (const Touch& touch : row.touches) {
+    if (!touch.inserts || !touch.assigned) continue;
+    is_inserted = true;
+    is_seed &= touch.assigned->seeds && !touch.by_trigger;
+  }
+  if (row.now && is_inserted && !is_own_) return insert_ops(row);
+
+  const engine::StateView state = view_.state();
+  PTWOP_TRY(const auto stored, state.get(types::Space::state, row.id));
+  PTWOP_TRY(row.object, document_of(state, row.id, stored, is_own_));
+  if (stored) {
+    PTWOP_TRY(row.stored, types::doc_row_from(*stored));
+  }
+  if (row.now && is_inserted && is_seed) return seed_ops(row);
+  if (is_own_ && row.object && row.touches.front().inserts)
+    return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
+  if (row.now && (is_inserted || !row.object)) {
+    // An insert would date all values that it repeats with this device's version.
+    PTWOP_TRY(const auto foreign, foreign_members(row.id));
+    return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);
+  }
+  if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
+  if (row.now) return update_ops(row, conflicts);
+  // Without a tombstone, a hashed key would be used again.
+  const bool reserves_key = row.table && row.table->is_autoincrement && row.table->has_unique;
+  return is_inserted && (reserves_key || !conflicts.lost.empty()) ? Ops{types::doc_over_op(row.id)}
+                                                                  : Ops();
+}
+
+// With a base stamp of 0, a patch to an inserted row is void, so that it leaves nothing behind.
+Result<void> RowChanges::add_keeping_ops() {
+  std::ranges::stable_sort(touches_, {}, &Touch::id);
+  auto touch = touches_.begin();
+  for (; touch != touches_.end() && touch->id.front() <= kKeepId; ++touch) {
+    const std::string_view text = touch->id;
+    const size_t end = text.find(kSeparator);
+    PTWOP_CHECK(batch_.add(
+        {is_dismissal(text) ? types::doc_put_op(text, kEmptyRow, {})
+                            : batch_.patch_op(text.substr(end + 1),
+                                              types::keeping_patch(text.substr(1, end - 1)), 0)}));
+  }
+  touches_.erase(touches_.begin(), touch);
+  return {};
+}
+
+Result<void> RowChanges::add_row_ops(sqlite3* connection) {
+  const Definition* prepared_for = nullptr;
+  sql::Statement select;
+  for (auto from = touches_.begin(), until = from; from != touches_.end(); from = until) {
+    until =
+        std::find_if(from, touches_.end(), [&](const Touch& one) { return one.id != from->id; });
+    const Definition* const table = schema_.table_of(from->id);
+    auto key = table ? key_of(*table, from->id) : Cells();
+    if (!key)
+      return fail(Code::internal,
+                  "A changed row has a key that cannot be replicated. Nothing was written.");
+    if (table && table != std::exchange(prepared_for, table)) {
+      PTWOP_TRY(select,
+                sql::prepare(connection,
+                             fmt::format("SELECT {} FROM {} WHERE {}", table->column_list(),
+                                         sql::quote_name(table->name()), table->key_condition())));
+      // Any change can reveal a hidden row, and the app's triggers may not maintain an FTS5 table.
+      PTWOP_TRY(const Notes hidden,
+                is_own_ ? view_.notes(kHiddenNote + table->prefix, 1) : Notes());
+      is_exact_ &= hidden.empty() && !table->has_full_text;
+    }
+    Row row{from->id, table, {from, until}, std::move(*key)};
+    if (table) {
+      PTWOP_CHECK(run_with(select.get(), row.key, [&](sqlite3_stmt* found) {
+        row.now = cells_of(found);
+        return false;
+      }));
+    }
+    PTWOP_TRY(Ops ops, row_ops(row));
+    PTWOP_CHECK(batch_.add(std::move(ops)));
+  }
+  is_exact_ &= !schema_.has_changed();
+  if (is_exact_ && !touches_.empty()) {
+    const auto has_touched = [this](std::string_view prefix) {
+      const auto found = std::ranges::lower_bound(touches_, prefix, {}, &Touch::id);
+      return found != touches_.end() && found->id.starts_with(prefix);
+    };
+    PTWOP_TRY(is_exact_, keeps_flagged_rows(view_, schema_.base(), connection, has_touched));
+  }
+  for (const auto& [id, marker] : kept_)
+    batch_.add_uncounted(batch_.patch_op(id, types::keeping_patch(marker), 0));
+  return {};
+}
+
+}  // namespace ptwop::tables
