@@ -36,6 +36,7 @@ constexpr std::array kRows = {
     ErrorRow{Code::not_admin, "not_admin", false, 403, 1},
     ErrorRow{Code::not_author, "not_author", false, 403, 1},
     ErrorRow{Code::blocked, "blocked", false, 403, 1},
+    ErrorRow{Code::app_behind, "app_behind", false, 403, 1},
     ErrorRow{Code::disk_full, "disk_full", true, 507, 1},
     ErrorRow{Code::corrupt, "corrupt", false, 500, 1},
     ErrorRow{Code::would_lose_data, "would_lose_data", false, 409, 1},

@@ -40,6 +40,7 @@ enum class Code : int {
   not_admin = 403,
   not_author = 404,
   blocked = 405,
+  app_behind = 406,
   disk_full = 501,
   corrupt = 502,
   would_lose_data = 503,

@@ -39,6 +39,9 @@ struct ChannelView {
   std::atomic<uint64_t> saved_nodes{0};
   /// The conflicts of a `doc` or `tables` channel. Derivation sets the second number.
   std::atomic<uint64_t> lost_values{0}, derived_conflicts{0};
+  /// Derivation sets these with `schema=own`: another device has run a migration that changes data
+  /// and this one has not; and this device's migrations have recorded no version.
+  std::atomic<bool> app_behind{false}, lacks_version{false};
 
   uint64_t conflicts() const { return lost_values + derived_conflicts; }
   /// False until the manifest is here.

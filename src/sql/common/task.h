@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "base/client_probe.h"
@@ -84,6 +85,8 @@ struct SqlTask {
   bool is_migration = false;    ///< See tables::Migration.
   bool skips_triggers = false;  ///< In a `tables` channel, for rows that include their effects.
   std::string client = {};      ///< For `begin`: the sender, such as "process 1234".
+  /// With `schema=own`: the rows come from a file with this schema version (tables::Steps).
+  std::set<uint64_t> file_version = {};
   /// Becomes true when the client's connection closes. Null over HTTP, and outside a transaction.
   engine::ClosedFlag client_closed = nullptr;
   /// Returns true once nobody reads the response. Null unless a client of this daemon sent the

@@ -71,6 +71,8 @@ class Connection {
                    std::string& out);
   /// What the last statement of run() was prepared to do.
   const Effects& last_statement() const { return prepared_; }
+  /// See Rights::record_uses(). Call it before begin().
+  void record_uses(bool on) { rights_.record_uses(on); }
   /// Fails as run() would if `sql` cannot be prepared. Runs nothing.
   Result<void> check(std::string_view sql, const Bounds& bounds);
   /// Calls `work` with the SQLite connection, for the daemon's own statements. They have no

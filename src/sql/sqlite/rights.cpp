@@ -69,8 +69,10 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     return false;
   };
   switch (action) {
-    case SQLITE_SELECT:
     case SQLITE_READ:
+      if (records_uses_) effects_.read.emplace(first, second ? second : "");
+      return true;
+    case SQLITE_SELECT:
     case SQLITE_RECURSIVE:
       return true;
     case SQLITE_SAVEPOINT:
@@ -100,6 +102,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     case SQLITE_DELETE:
       effects_.writes_data = true;
       if (action == SQLITE_UPDATE) effects_.assigned.emplace(first, second);
+      if (action == SQLITE_DELETE && records_uses_) effects_.deleted.insert(first);
       if (!std::string_view(first).starts_with("sqlite_")) effects_.written.insert(first);
       return true;
     case SQLITE_DROP_TABLE:

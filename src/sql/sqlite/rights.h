@@ -15,6 +15,10 @@ struct Effects {
   /// The columns that the statement may update, each as its table's name and its own.
   using Columns = std::set<std::pair<std::string, std::string>>;
   Columns assigned;
+  /// Set only after Rights::record_uses(): the columns that the statement may read, and the tables
+  /// from which it may delete. A column's name is empty if it only counts the table's rows.
+  Columns read;
+  std::set<std::string> deleted;
   /// The savepoint operation (BEGIN, RELEASE or ROLLBACK) and the savepoint's name; both empty for
   /// other statements.
   std::pair<std::string, std::string> savepoint;
@@ -39,6 +43,8 @@ class Rights {
   }
   void trust() { trusted_ = true; }
   bool trusted() const { return trusted_; }
+  /// Turns Effects::read and Effects::deleted on or off. They slow down the preparation.
+  void record_uses(bool on) { records_uses_ = on; }
   /// The reason for the first denial, or empty.
   const std::string& refused() const { return refused_; }
   const Effects& effects() const { return effects_; }
@@ -48,7 +54,7 @@ class Rights {
 
   std::string refused_;
   Effects effects_;
-  bool trusted_ = true;
+  bool trusted_ = true, records_uses_ = false;
 };
 
 }  // namespace ptwop::sql
