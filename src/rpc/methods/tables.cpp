@@ -38,6 +38,7 @@ class RowImport {
     const bool shares = is_own_ && options_.share_schema;
     if (shares) PTWOP_CHECK(tables::check_may_share_schema(*channel_));
     PTWOP_TRY(const tables::ImportPlan plan, checked_plan(file));
+    file_version_ = plan.file_version;
     PTWOP_CHECK(create_schema(plan));
     if (shares) PTWOP_CHECK(share_schema());
     for (const tables::TableImport& table : plan.tables) all_rows_ += table.rows();
@@ -75,7 +76,8 @@ class RowImport {
          .abandoned = backend_.ending,
          .done = [answers](const Result<std::string>& answer) { answers->bring(0, answer); },
          .is_migration = is_migration,
-         .skips_triggers = !is_migration});
+         .skips_triggers = !is_migration,
+         .file_version = file_version_});
     PTWOP_TRY(auto all, answers->wait(backend_.ending));
     PTWOP_TRY(const std::string response, std::move(*all[0]));
     at_ = fmt::format(R"("at":{}}})", json::member_text(response, "at"));
@@ -163,6 +165,7 @@ class RowImport {
   const ImportOptions options_;
   const bool is_own_ = channel_->has(types::Feature::own_schema);
   const std::function<void(uint64_t, uint64_t)> on_progress_;
+  tables::Steps file_version_;
   uint64_t rows_ = 0, all_rows_ = 0;
   std::string at_;  ///< The last response's `at` member, and a closing brace.
 };

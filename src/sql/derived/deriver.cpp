@@ -200,12 +200,23 @@ void Deriver::log_upkeep_failure(const Error& error) const {
             {{"channel", channel_->address}, {"why", error.message}});
 }
 
+// A state that cannot be read keeps its last value.
+void Deriver::report_state(const tables::View& view) const {
+  if (const auto count = tables::count_derived_conflicts(view))
+    channel_->derived_conflicts = *count;
+  if (!channel_->has(types::Feature::own_schema)) return;
+  const auto schema = view.schema();
+  const auto log = tables::versions_of(view);
+  if (!schema || !log) return;
+  const tables::Schema::Own& own = *(*schema)->own;
+  channel_->app_behind = (*log)->is_behind(own.steps);
+  channel_->lacks_version = own.steps.empty() && !own.history.runs.empty();
+}
+
 void Deriver::finish(const Result<SharedView>& outcome) {
   step_.reset();
   upkeep_rounds_ = 0;
-  if (outcome)
-    if (const auto count = tables::count_derived_conflicts(**outcome))
-      channel_->derived_conflicts = *count;
+  if (outcome) report_state(**outcome);
   is_unsettled_ = false;
   has_left_ = !outcome && outcome.error().code == Code::no_channel;
   const bool has_failed = !outcome && !has_left_;

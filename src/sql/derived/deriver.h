@@ -67,6 +67,8 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   /// Makes the writes of upkeep.h, and then finishes with a view that includes them.
   Result<void> settle(tables::View view);
   void end_upkeep(const Result<std::string>& stored);
+  /// Sets what `status` and `doctor` say about the channel.
+  void report_state(const tables::View& view) const;
   void log_upkeep_failure(const Error& error) const;
   void finish(const Result<SharedView>& outcome);
   void expire_waiters();

@@ -141,7 +141,8 @@ class TablesWriter final : public DatabaseWriter {
     splits_ = task.splits || task.channel->has(types::Feature::own_schema);
     is_migration_ = task.is_migration;
     if (const auto begun = transaction_.begin(
-            view, {task.splits, task.is_migration, task.skips_triggers}, bounds_of(task));
+            view, {task.splits, task.is_migration, task.skips_triggers, task.file_version},
+            bounds_of(task));
         !begun)
       return finish(begun.error());
     {

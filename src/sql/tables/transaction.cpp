@@ -59,13 +59,14 @@ void Transaction::on_savepoint(std::string_view action, const std::string& name)
   if (open_->migration) open_->migration->on_savepoint(action, name);
 }
 
-Result<void> Transaction::begin(std::shared_ptr<const View> view, Options options,
+Result<void> Transaction::begin(std::shared_ptr<const View> view, const Options& options,
                                 const sql::Bounds& bounds) {
   PTWOP_TRY(const auto schema, view->schema());
   PTWOP_TRY(auto log, schema->own ? versions_of(*view) : std::shared_ptr<const VersionLog>());
   const uint64_t version = view->head().version;
   // A migration edits sqlite_schema, which a rollback does not tell SQLite's cache.
   const uint64_t cached = std::exchange(cached_version_, options.is_migration ? 0 : version);
+  connection_.record_uses(options.is_migration);
   PTWOP_CHECK(connection_.begin(view, cached == version));
   if (!schema->own) {
     open_.emplace(std::move(view), shared_schema_change(schema), options.splits);
@@ -74,11 +75,15 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, Options option
   }
   auto change = std::make_unique<OwnSchemaChange>(schema, options.is_migration);
   OwnSchemaChange& own = *change;
-  auto versions = std::make_unique<VersionChange>(*view, *schema->own, std::move(log), clock_);
+  const auto roster = view->channel()->roster();
+  const bool is_behind = roster && roster->requires_upgrade && log->is_behind(schema->own->steps);
+  auto versions = std::make_unique<VersionChange>(*view, *schema, std::move(log), clock_);
+  if (!options.file_version.empty()) versions->import_from(options.file_version);
   open_
       .emplace(std::move(view), std::move(change), true, std::move(versions),
                weak_name(clock_, entropy_))
       .own = &own;
+  open_->is_behind = is_behind;
   keys_.begin(*open_->view, own, clock_, entropy_, options.is_migration);
   if (!options.is_migration && schema->own->triggers.empty()) return {};
   auto begun = connection_.use(bounds, [&](sqlite3* handle) {
@@ -154,8 +159,9 @@ Result<void> Transaction::define(std::string_view sql, const json::Value* args,
                                  : connection_.run(sql, args, bounds, out));
     PTWOP_CHECK(tell(&SchemaChange::update));
     if (!open_->migration) return {};
-    return connection_.use(
-        bounds, [&](sqlite3* handle) { return open_->migration->end_definition(handle, sql); });
+    return connection_.use(bounds, [&](sqlite3* handle) {
+      return open_->migration->end_definition(handle, sql, connection_.last_statement());
+    });
   });
 }
 
@@ -179,9 +185,23 @@ Result<void> Transaction::resolve(const sql::Bounds& bounds) {
   });
 }
 
+Result<void> Transaction::check_writes_no_rows(std::string_view sql, const sql::Bounds& bounds) {
+  if (first_word(sql).is({"explain"})) return {};
+  PTWOP_CHECK(connection_.check(sql, bounds));
+  const auto is_shared = [this](const std::string& table) {
+    return table == "ptwop_conflicts" || open_->schema->named(lower(table));
+  };
+  if (std::ranges::none_of(connection_.last_statement().written, is_shared)) return {};
+  return fail(Code::app_behind,
+              "This device's app is behind: another device has run a migration that changes data, "
+              "and the channel has require_upgrade. Nothing was written. Upgrade the app on this "
+              "device, and run its migrations.");
+}
+
 Result<void> Transaction::manipulate(std::string_view sql, const json::Value* args,
                                      const sql::Bounds& bounds, std::string& out) {
   Open& open = *open_;
+  if (open.is_behind) PTWOP_CHECK(check_writes_no_rows(sql, bounds));
   if (sql != open.last_sql || sql.empty()) {
     open.last_sql = sql;
     open.assigned.reset();
@@ -221,7 +241,7 @@ Result<void> Transaction::end_statement(std::string_view sql, const sql::Bounds&
     PTWOP_TRY(const bool writes_settings,
               open_->own->note_write(sql, statement, !open_->rows.is_empty(),
                                      connection_.has_flag("case_sensitive_like")));
-    if (sets_header(sql) || std::ranges::any_of(statement.written, is_journal))
+    if (sets_header(sql) || open_->own->journals().contains_any(statement.written))
       PTWOP_CHECK(connection_.use(bounds, std::bind_front(&Transaction::observe_version, this)));
     if (!writes_settings) return {};
     keys_.note_sequence_write();
@@ -267,8 +287,8 @@ Result<engine::RowCommit> Transaction::commit_rows(const sql::Bounds& bounds) {
         (open.version->has_changed() || !open.rows.is_empty() || !open.resolutions.empty()))
       PTWOP_CHECK(open.version->publish(open.batch));
     if (!open.resolutions.empty())
-      PTWOP_CHECK(open.resolutions.add_ops(*open.view, open.schema->base(), open.version->cells(),
-                                           handle, open.weak_name, open.batch));
+      PTWOP_CHECK(open.resolutions.add_ops(*open.view, open.schema->base(), *open.version, handle,
+                                           open.weak_name, open.batch));
     // A dismissal comes first, because the transaction may also change that definition.
     PTWOP_CHECK(open.rows.add_keeping_ops());
     PTWOP_CHECK(open.schema->finish(handle, open.batch));

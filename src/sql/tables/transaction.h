@@ -36,9 +36,11 @@ class Transaction {
     bool splits = false;          ///< Other replicas may see the transaction in parts.
     bool is_migration = false;    ///< Only with `schema=own`.
     bool skips_triggers = false;  ///< Only for a transaction that changes no schema.
+    Steps file_version = {};      ///< Of the file that it imports, with `schema=own`.
   };
   /// `view` must be current.
-  Result<void> begin(std::shared_ptr<const View> view, Options options, const sql::Bounds& bounds);
+  Result<void> begin(std::shared_ptr<const View> view, const Options& options,
+                     const sql::Bounds& bounds);
   /// Like sql::Connection::run. It also refuses statements whose effect cannot be replicated.
   Result<void> run(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                    std::string& out);
@@ -77,8 +79,9 @@ class Transaction {
     RowChanges rows;  ///< Unused in a migration.
     Resolutions resolutions;
     std::optional<Migration> migration;
-    bool is_checked = false;                       ///< The migration has begun to commit.
-    std::string last_sql, rewritten;               ///< A cache for with_generated_keys()...
+    bool is_behind = false;           ///< It may not write rows until the app is upgraded.
+    bool is_checked = false;          ///< The migration has begun to commit.
+    std::string last_sql, rewritten;  ///< A cache for with_generated_keys()...
     std::optional<RowChanges::Assigned> assigned;  ///< ...and the columns that it sets.
   };
 
@@ -89,6 +92,8 @@ class Transaction {
   void on_savepoint(std::string_view action, const std::string& name);
   /// Undoes `work` if it fails.
   Result<void> atomically(const sql::Bounds& bounds, const std::function<Result<void>()>& work);
+  /// Fails with app_behind if the statement would write replicated rows.
+  Result<void> check_writes_no_rows(std::string_view sql, const sql::Bounds& bounds);
   Result<void> resolve(const sql::Bounds& bounds);
   Result<void> define(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                       std::string& out);
@@ -103,8 +108,7 @@ class Transaction {
   // The rest is for migrations, and is defined in transaction_migration.cpp.
   Result<void> migrate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                        std::string& out);
-  /// Runs `rewritten` for the client's `sql`. See Migration::skip_duplicates() and
-  /// Migration::begin_replacing().
+  /// Runs `rewritten` for the client's `sql`. See Migration::begin_retry().
   Result<void> run_tolerantly(std::string_view sql, std::string_view rewritten,
                               const json::Value* args, const sql::Bounds& bounds, std::string& out);
   Result<void> run_unchecked(std::string_view sql, const json::Value* args,

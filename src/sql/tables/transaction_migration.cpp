@@ -38,25 +38,27 @@ Result<void> Transaction::run_tolerantly(std::string_view sql, std::string_view 
   }
   Result<void> done = connection_.run(rewritten, args, bounds, out);
   if (done || !connection_.in_transaction()) return done;
-  bool has_run = false, skips_checks = false;
-  std::optional<std::string> replacing;
-  const auto prepare_again = [&](sqlite3* handle) -> Result<void> {
-    replacing = migration.begin_replacing(handle, rewritten, connection_.last_statement());
-    skips_checks = migration.begin_unchecked(handle, connection_.last_statement());
-    if (replacing || skips_checks) return {};
-    PTWOP_TRY(has_run, migration.skip_duplicates(handle, sql, args));
-    return {};
-  };
-  PTWOP_CHECK(connection_.use(bounds, prepare_again));
-  if (replacing) {
-    const FlagOff single(connection_, "recursive_triggers");  // It would fire DELETE triggers.
-    keys_.rewind(false);
-    return run_sparing_own_rows(*replacing, args, bounds, done.error(), out);
+  Retry retry = Retry::none;
+  PTWOP_CHECK(connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
+    PTWOP_TRY(retry, migration.begin_retry(handle, sql, rewritten, connection_.last_statement()));
+    return retry == Retry::without_duplicates ? migration.skip_duplicates(handle, sql, args)
+                                              : Result<void>();
+  }));
+  switch (retry) {
+    case Retry::none:
+      break;
+    case Retry::replacing: {
+      const FlagOff single(connection_, "recursive_triggers");  // It would fire DELETE triggers.
+      keys_.rewind(false);
+      return run_sparing_own_rows(*or_replace(rewritten), args, bounds, done.error(), out);
+    }
+    case Retry::unchecked:
+      return run_unchecked(rewritten, args, bounds, out);
+    case Retry::without_duplicates:
+      out += R"({"changed":0,"last_id":null})";
+      return {};
   }
-  if (skips_checks) return run_unchecked(rewritten, args, bounds, out);
-  if (!has_run) return done;
-  out += R"({"changed":0,"last_id":null})";
-  return {};
+  return done;
 }
 
 Result<void> Transaction::run_unchecked(std::string_view sql, const json::Value* args,

@@ -4,10 +4,8 @@
 
 #include "base/limits.h"
 #include "ipld/json_pointer.h"
-#include "sql/tables/documents/flagged_rows.h"
 #include "sql/tables/schema/own_schema.h"
 #include "sql/tables/schema/row.h"
-#include "sql/tables/versions/cell_versions.h"
 #include "types/document.h"
 #include "types/tables.h"
 
@@ -68,10 +66,11 @@ Result<std::vector<Conflict>> ConflictSearch::next() {
     } else if (stage_ == Stage::former) {
       PTWOP_TRY(const bool more, wants("rejected") ? find_former_rows() : false);
       if (!more) stage_ = Stage::unconverted;
+    } else if (stage_ == Stage::unconverted) {
+      PTWOP_TRY(const bool more, wants("unconverted") ? find_unconverted() : false);
+      if (!more) stage_ = Stage::constraints;
     } else if (table_ == schema_->tables.end()) {
-      stage_ = stage_ == Stage::values   ? Stage::orphans
-               : stage_ == Stage::hidden ? Stage::former
-                                         : Stage::constraints;
+      stage_ = stage_ == Stage::values ? Stage::orphans : Stage::former;
       table_ = schema_->tables.begin();
     } else {
       PTWOP_TRY(const bool more, wants(table_->second) ? find_in_table(table_->second) : false);
@@ -83,7 +82,6 @@ Result<std::vector<Conflict>> ConflictSearch::next() {
 
 Result<bool> ConflictSearch::find_in_table(const Definition& table) {
   if (stage_ == Stage::values) return wants("value") ? find_lost_values(table) : false;
-  if (stage_ == Stage::unconverted) return wants("unconverted") ? find_unconverted(table) : false;
   return wants("unique") || wants("rejected") ? find_hidden_rows(table) : false;
 }
 
@@ -204,41 +202,66 @@ Result<bool> ConflictSearch::find_former_rows() {
   return false;
 }
 
-Result<bool> ConflictSearch::find_unconverted(const Definition& table) {
-  PTWOP_TRY(const Bytes note, view_.note(flagged_key(table.prefix, Flag::unconverted)));
-  if (note.empty()) return false;
+Result<bool> ConflictSearch::find_unconverted() {
+  const std::string from = after_ ? *std::exchange(after_, {}) + '\0' : "";
+  PTWOP_TRY(const Notes lists, view_.notes({&kFlaggedNote, 1}));
+  if (lists.empty()) return false;
   PTWOP_TRY(const auto log, versions_of(view_));
   CellVersions cells(view_, *log, {schema_->own->steps, log->links()});
-  const std::string from = after_ ? *std::exchange(after_, {}) + '\0' : "";
+  Doubts doubts(view_, *schema_, cells);
+  for (auto list = lists.begin(); list != lists.end() && !after_; ++list) {
+    const std::string prefix(prefix_of(BytesView(list->first).substr(1)));
+    if (list->first == flagged_key(prefix, Flag::unconverted) && prefix >= prefix_of(from))
+      PTWOP_CHECK(find_unconverted(doubts, prefix, decode_flagged(list->second), from));
+  }
+  return after_.has_value();
+}
+
+Result<void> ConflictSearch::find_unconverted(Doubts& doubts, const std::string& prefix,
+                                              FlaggedRows listed, const std::string& from) {
+  const Definition* const table = schema_->table_of(prefix);
+  if (table && !wants(*table)) return {};
   size_t visited = 0;
   const auto add = [&](const RowWrites& row) -> Result<bool> {
     if (++visited % kRowsPerConflictPage == 1)
       PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
-    const auto key = key_of(table, row.id);
-    if (!key) return true;
-    PTWOP_TRY(const auto values, cells.unconverted(table, row));
-    for (const auto& [column, origin, value] : values)
-      found_.push_back({"unconverted", table.name(), *key, table.columns[column].name, value,
-                        origin.is_mixed
-                            ? "It stems from a value of another version of the app."
-                            : "An older version of the app wrote it, and no migration has "
-                              "converted it. Upgrade that device, or correct or accept the value.",
-                        origin.writer, origin.op.time >> 16, row.id});
+    PTWOP_CHECK(add_unconverted(doubts, row));
     if (found_.size() >= kRowsPerConflictPage) after_ = row.id;
     return !after_;
   };
-  FlaggedRows listed = decode_flagged(note);
-  if (const auto key = key_in(table)) {
-    const auto id = row_id(table, *key);
+  if (const auto key = table ? key_in(*table) : std::nullopt) {
+    const auto id = row_id(*table, *key);
     listed = id ? FlaggedRows{{*id, 1}} : FlaggedRows();
   }
-  if (listed.size() >= kFlaggedMax) PTWOP_CHECK(each_row_writes(state_, table.prefix, from, add));
-  for (auto at = listed.lower_bound(from);
-       listed.size() < kFlaggedMax && at != listed.end() && !after_; ++at) {
+  if (listed.size() >= kFlaggedMax) return each_row_writes(state_, prefix, from, add);
+  for (auto at = listed.lower_bound(from); at != listed.end() && !after_; ++at) {
     PTWOP_TRY(const auto row, RowWrites::read(state_, at->first));
     if (row) PTWOP_CHECK(add(*row));
   }
-  return after_.has_value();
+  return {};
+}
+
+// A dropped table or column is named as in storage. A dropped table's row has its values as JSON.
+Result<void> ConflictSearch::add_unconverted(Doubts& doubts, const RowWrites& row) {
+  PTWOP_TRY(auto listings, doubts.listings_of(row));
+  const Definition* const table = schema_->table_of(row.id);
+  for (Listing& listing : listings) {
+    const Column* const column =
+        table ? column_at(*table, types::member_path({}, listing.member)) : nullptr;
+    if (!table && listing.member.empty())
+      listing.value = encode_cell(Value::of_text(members_json(row.object)));
+    found_.push_back({.kind = "unconverted",
+                      .table = table ? table->name() : stored_name(row.id),
+                      .key = key_in_id(row.id),
+                      .column = column ? column->name : listing.member,
+                      .value = std::move(listing.value),
+                      .detail = std::string(listing.detail),
+                      .writer = listing.origin.writer,
+                      .time_ms = listing.origin.op.time >> 16,
+                      .id = row.id,
+                      .is_doubt = listing.is_doubt});
+  }
+  return {};
 }
 
 Result<void> ConflictSearch::find_in_schema() {
@@ -293,12 +316,12 @@ Result<void> ConflictSearch::find_broken_constraints() {
   PTWOP_TRY(const auto objects, read_objects(connection_));
   NamedTables tables;
   for (const SchemaObject& object : objects) {
-    if (!(schema_->own ? is_replicated(object) : object.type == "table")) continue;
+    if (!schema_->replicates(object)) continue;
     const auto same = known.find(object.sql);
-    PTWOP_TRY(tables[lower(object.name)],
-              same != known.end() ? *same->second
-                                  : describe_table(object.sql, schema_->own ? SchemaKind::own
-                                                                            : SchemaKind::shared));
+    Definition& table = tables[lower(object.name)];
+    PTWOP_TRY(table,
+              same != known.end() ? *same->second : describe_table(object.sql, schema_->kind()));
+    if (schema_->own) ignore_journal_references(table, schema_->own->history.journals);
   }
   for (const auto& [name, table] : tables)
     if (wants(table))

@@ -1,8 +1,9 @@
 // Finds what merging has done to a `tables` channel: lost values, broken constraints, and
 // definitions that have not taken effect.
 #pragma once
-#include "sql/tables/documents/view.h"
+#include "sql/tables/documents/flagged_rows.h"
 #include "sql/tables/schema/constraints.h"
+#include "sql/tables/versions/doubts.h"
 #include "types/doc_conflicts.h"
 
 namespace ptwop::tables {
@@ -19,6 +20,7 @@ struct Conflict {
   std::string id = {};      ///< The document to write in order to end it. Empty if there is none.
   std::string marker = {};  ///< Of a lost value: types::DocConflict::marker().
   std::string rival = {};   ///< Of a duplicate: the id of the row that hides it.
+  bool is_doubt = false;    ///< Of an unconverted row: see Listing.
 };
 
 /// Narrows a search. It may still return other conflicts.
@@ -74,8 +76,12 @@ class ConflictSearch {
   Result<bool> find_hidden_rows(const Definition& table);
   /// The same for the rows that have a table's former primary key.
   Result<bool> find_former_rows();
-  /// The same for the values that have missed a conversion.
-  Result<bool> find_unconverted(const Definition& table);
+  /// The same for the unconverted and doubtful rows of all tables...
+  Result<bool> find_unconverted();
+  /// ...and for those of one table, from the id `from` on. `listed` is its list of flagged rows.
+  Result<void> find_unconverted(Doubts& doubts, const std::string& prefix, FlaggedRows listed,
+                                const std::string& from);
+  Result<void> add_unconverted(Doubts& doubts, const RowWrites& row);
   /// Calls the one of these that belongs to the present stage.
   Result<bool> find_in_table(const Definition& table);
   Result<void> find_broken_constraints();

@@ -49,9 +49,11 @@ bool is_surrogate(const Definition& table, const Cells& key) {
 }
 
 /// Returns the row's values without its key. Returns none if it may differ from an equal row: in a
-/// column of a later version, or because its values are a migration's placeholders.
+/// column of a later version, or because its values are a migration's placeholders. A later version
+/// may also allow equal rows.
 Result<std::optional<Cells>> comparable_values(const types::StateReader& state,
-                                               const Definition& table, const std::string& id) {
+                                               CellVersions& versions, const Definition& table,
+                                               const std::string& id) {
   PTWOP_TRY(const auto row, RowWrites::read(state, id));
   const auto key = key_of(table, id);
   if (!row || !key || !is_surrogate(table, *key)) return std::optional<Cells>();
@@ -61,6 +63,10 @@ Result<std::optional<Cells>> comparable_values(const types::StateReader& state,
   for (size_t i = 0; i < cells.size(); ++i)
     is_comparable &= !cells[i].shows_weak(table.columns[i]) ||
                      cells[i].weak_name == types::first_seed(row->object);
+  for (const types::Rank& write : row->edits()) {
+    PTWOP_TRY(const Provenance origin, versions.origin_of(row->stored, write));
+    is_comparable &= !origin.version || !versions.is_later(*origin.version);
+  }
   Cells values = row_from(table, *key, cells);
   values[table.key[0]].clear();
   return is_comparable ? std::optional(std::move(values)) : std::nullopt;
@@ -223,7 +229,7 @@ class ReferenceMover {
       const Bytes object =
           object_of(table, row.after, [&](size_t i) { return !table.columns[i].in_key; });
       ops.push_back(
-          batch_.patch_op(*new_id, weak_patch(name_, object, true), target ? target->upon() : 0));
+          batch_.patch_op(*new_id, seed_patch(name_, object), target ? target->upon() : 0));
     }
     return batch_.add(std::move(ops));
   }
@@ -241,7 +247,8 @@ class ReferenceMover {
 
 }  // namespace
 
-Result<Merges> find_equal_duplicates(const View& view, const Schema& schema) {
+Result<Merges> find_equal_duplicates(const View& view, const Schema& schema,
+                                     CellVersions& versions) {
   Merges merges;
   const engine::StateView state = view.state();
   PTWOP_TRY(const Notes hidden, view.notes({&kHiddenNote, 1}));
@@ -254,8 +261,8 @@ Result<Merges> find_equal_duplicates(const View& view, const Schema& schema) {
     if (!table || !rival.starts_with(table->prefix) ||
         !std::ranges::all_of(table->columns, is_identifying))
       continue;
-    PTWOP_TRY(const auto values, comparable_values(state, *table, id));
-    PTWOP_TRY(const auto others, comparable_values(state, *table, rival));
+    PTWOP_TRY(const auto values, comparable_values(state, versions, *table, id));
+    PTWOP_TRY(const auto others, comparable_values(state, versions, *table, rival));
     if (values && values == others) merges[std::max(id, rival)] = std::min(id, rival);
     if (merges.size() == kMergesMax) break;
   }

@@ -12,7 +12,8 @@ using Merges = std::map<std::string, std::string>;  ///< The survivor's id, by t
 
 /// Returns some of the duplicates that are the same thing as the row that hides them. Of each pair,
 /// the smaller id survives, because devices can disagree on which one is older.
-Result<Merges> find_equal_duplicates(const View& view, const Schema& schema);
+Result<Merges> find_equal_duplicates(const View& view, const Schema& schema,
+                                     CellVersions& versions);
 /// Whether add_merge_ops() may have something to move without new merges.
 Result<bool> may_follow_redirects(const View& view, const Schema& schema);
 

@@ -189,7 +189,8 @@ class Derivation {
     if (schema_.own) PTWOP_CHECK(drop_outdated_full_texts(kept));
     std::erase_if(notes_, [&](const auto& note) {
       const Definition* const table = schema_.table_of(BytesView(note.first).substr(1));
-      return note.first.size() > 1 && !(table && kept.contains(lower(table->name())));
+      return note.first.size() > 1 && !unconverted_.keeps_note(note.first) &&
+             !(table && kept.contains(lower(table->name())));
     });
     for (const auto& [sql, table] : missing) {
       if (!table) continue;
@@ -324,6 +325,7 @@ class Derivation {
     if (is_tested) PTWOP_CHECK(broken_.note_row(table, id, *key, !object));
     if (!object) return run_with(delete_.get(), *key);
     bytes_ += object->size();
+    if (table.is_own) unconverted_.note_row(table, *object);
     std::string_view unknown;
     const auto cells = stored_cells(table, *object, table.is_own ? &unknown : nullptr);
     if (!unknown.empty() && lacks_column(table, cells))

@@ -2,54 +2,71 @@
 
 #include "ipld/cid.h"
 #include "sql/tables/documents/metadata.h"
-#include "sql/tables/versions/cell_versions.h"
+#include "sql/tables/versions/doubts.h"
 
 namespace ptwop::tables {
 namespace {
 
-/// Returns a hash of all that can make a value unconverted without a write to its row. Other new
-/// entries can only end that. It is empty if no step of this version converts a column.
-Bytes conversion_rule(const CellVersions& cells, const Definition& table) {
-  const TableConversions* const conversions = cells.log().conversions(table.prefix);
-  if (!conversions) return {};
-  const auto first_versions = cells.log().first_versions();
+/// Returns a hash of all that can list a row without a write to it. Other new entries can only end
+/// a listing. It is empty if no row of the table can be listed.
+Bytes listing_rule(const CellVersions& cells, const Steps& steps, const std::string& prefix,
+                   bool has_marks) {
+  const VersionLog& log = cells.log();
+  const size_t writing_runs = log.runs_writing(prefix).size();
+  if (steps.empty() && !has_marks && writing_runs < 2) return {};
   ipld::CborWriter out;
-  for (const auto& [member, steps] : *conversions)
-    for (const auto& [step, has_changed] : steps) {
-      if (!cells.own().has(step)) continue;
-      out.bytes(member).unsigned_integer(step).boolean(has_changed);
-      for (const auto& [writer, version] : first_versions)
-        if (!version->has(step)) out.bytes(writer.view());
-    }
-  return out.out().empty() ? Bytes() : ipld::sha256(out.out());
+  // Marks and the results of concurrent runs are listed once this device has their version.
+  if (has_marks || writing_runs >= 2) {
+    out.unsigned_integer(writing_runs);
+    for (const Step step : cells.own().recorded()) out.unsigned_integer(step);
+  }
+  const auto add = [&](const auto& columns) {
+    for (const auto& [member, its_steps] : columns)
+      for (const auto& [step, how] : its_steps)
+        if (steps.contains(step)) out.bytes(member).unsigned_integer(step).unsigned_integer(how);
+  };
+  if (const TableConversions* const conversions = log.conversions(prefix)) add(*conversions);
+  if (const auto uses = log.uses().find(prefix); uses != log.uses().end()) add(uses->second);
+  for (const auto& [writer, version] : log.first_versions())
+    if (!std::ranges::all_of(steps, std::bind_front(&Version::has, version)))
+      out.bytes(writer.view());
+  return ipld::sha256(out.out());
 }
 
-RowTest unconverted_row_test(const types::StateReader& state, CellVersions& cells,
-                             const Definition& table) {
-  const auto count_in = [&cells, &table](const RowWrites& row) -> Result<uint64_t> {
-    if (!key_of(table, row.id)) return uint64_t{0};
-    PTWOP_TRY(const auto values, cells.unconverted(table, row));
-    return uint64_t{values.size()};
+RowTest listed_row_test(const types::StateReader& state, Doubts& doubts, const std::string& prefix,
+                        Bytes rule) {
+  const auto count_in = [&doubts](const RowWrites& row) -> Result<uint64_t> {
+    PTWOP_TRY(const auto listings, doubts.listings_of(row));
+    return uint64_t{listings.size()};
   };
   const auto count = [&state, count_in](const std::string& id) -> Result<uint64_t> {
     PTWOP_TRY(const auto row, RowWrites::read(state, id));
     return row ? count_in(*row) : uint64_t{0};
   };
-  const auto scan = [&state, &table, count_in](FlaggedRows& rows) {
-    return each_row_writes(state, table.prefix, {}, [&](const RowWrites& row) -> Result<bool> {
+  const auto scan = [&state, &prefix, count_in](FlaggedRows& rows) {
+    return each_row_writes(state, prefix, {}, [&](const RowWrites& row) -> Result<bool> {
       PTWOP_TRY(const uint64_t values, count_in(row));
       if (values > 0) rows[row.id] = values;
       return rows.size() < kFlaggedMax;
     });
   };
-  return {conversion_rule(cells, table), count, scan};
+  return {std::move(rule), count, scan};
 }
 
 }  // namespace
 
+bool UnconvertedRows::keeps_note(BytesView key) const {
+  return (key.starts_with(kFlaggedNote) || key.starts_with(kTestedNote)) &&
+         key.ends_with(static_cast<char>(Flag::unconverted)) && !schema_.table_of(key.substr(1));
+}
+
 void UnconvertedRows::note_document(const std::string& id) {
   has_new_versions_ |= id.starts_with(metadata_id(Metadata::version));
   changed_[Bytes(prefix_of(id))].insert(id);
+}
+
+void UnconvertedRows::note_row(const Definition& table, BytesView object) {
+  if (has_doubt_mark(object)) notes_[kDoubtNote + table.prefix] = "1";
 }
 
 Result<void> UnconvertedRows::finish(bool is_last) {
@@ -57,18 +74,30 @@ Result<void> UnconvertedRows::finish(bool is_last) {
   if (has_new_versions_ || key.empty()) key = be64(view_.journal_end());
   PTWOP_TRY(const auto log,
             view_.schemas().get_versions(key, [this] { return VersionLog::load(view_); }));
+  // A step may have copied a table before it dropped it.
+  std::set<std::string, std::less<>> prefixes;
+  for (const auto& [prefix, table] : schema_.tables) prefixes.insert(prefix);
+  for (const auto& [prefix, uses] : log->uses())
+    if (schema_.has_dropped(stored_name(prefix))) prefixes.insert(prefix);
+  std::erase_if(notes_, [&](const auto& note) {
+    return keeps_note(note.first) && !prefixes.contains(prefix_of(BytesView(note.first).substr(1)));
+  });
+
   const engine::StateView state = view_.state();
   CellVersions cells(view_, *log, {schema_.own->steps, log->links()});
-  for (const auto& [prefix, table] : schema_.tables) {
+  Doubts doubts(view_, schema_, cells);
+  for (const std::string& prefix : prefixes) {
     FlaggedList list(notes_, prefix, Flag::unconverted);
-    const RowTest test = unconverted_row_test(state, cells, table);
+    const Bytes rule = listing_rule(cells, doubts.steps_using(prefix), prefix,
+                                    notes_.contains(kDoubtNote + prefix));
     const bool has_changed = has_new_versions_ || changed_.contains(prefix);
-    if (test.rule.empty())
+    if (rule.empty())
       list.clear();
     else if (!is_last && has_changed)
       list.invalidate();
-    else if (is_last && (has_changed || !list.follows(test.rule)))
-      PTWOP_CHECK(list.update(test, std::move(changed_[prefix])));
+    else if (is_last && (has_changed || !list.follows(rule)))
+      PTWOP_CHECK(
+          list.update(listed_row_test(state, doubts, prefix, rule), std::move(changed_[prefix])));
   }
   return {};
 }

@@ -1,4 +1,4 @@
-// Keeps the lists (flagged_rows.h) of the rows with a value that has missed a conversion.
+// Keeps the lists (flagged_rows.h) of the rows that are unconverted or doubtful (doubts.h).
 #pragma once
 #include "sql/tables/documents/flagged_rows.h"
 
@@ -11,8 +11,12 @@ class UnconvertedRows {
   UnconvertedRows(const View& view, const Schema& schema, Notes& notes)
       : view_(view), schema_(schema), notes_(notes) {}
 
+  /// Whether the note belongs to the list of a table that the schema lacks. finish() erases those.
+  bool keeps_note(BytesView key) const;
   /// Call for each document that the journal names.
   void note_document(const std::string& id);
+  /// Call for each row that is derived.
+  void note_row(const Definition& table, BytesView object);
   /// Call at the end of the step. More steps follow unless `is_last`.
   Result<void> finish(bool is_last);
 

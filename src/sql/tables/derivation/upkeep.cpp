@@ -17,7 +17,7 @@ constexpr size_t kUpkeepBytes = 4 << 20;
 Result<void> merge_duplicates(const std::shared_ptr<const View>& view, const Schema& schema,
                               CellVersions& versions, const Clock& clock, Entropy& entropy,
                               OpBatch& batch) {
-  PTWOP_TRY(const Merges merges, find_equal_duplicates(*view, schema));
+  PTWOP_TRY(const Merges merges, find_equal_duplicates(*view, schema, versions));
   PTWOP_TRY(const bool has_work, merges.empty() ? may_follow_redirects(*view, schema) : true);
   if (!has_work) return {};
   sql::Connection connection(clock, false);
@@ -34,7 +34,7 @@ Result<void> add_upkeep_ops(const std::shared_ptr<const View>& view, const Schem
   PTWOP_TRY(const auto log, versions_of(*view));
   const auto roster = view->channel()->roster();
   if (!roster || log->is_migrating(roster->me)) return {};
-  VersionChange version(*view, *schema.own, log, clock);
+  VersionChange version(*view, schema, log, clock);
   PTWOP_CHECK(version.publish(batch));
   const size_t entries = batch.commit.ops.size();
   PTWOP_TRY(const Notes repairs, view->notes({&kRepairNote, 1}, kFlaggedMax));

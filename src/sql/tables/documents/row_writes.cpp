@@ -43,6 +43,11 @@ types::Rank RowWrites::of_cell(const Column& column, const StoredCell& cell) con
   return patch == patches.end() ? insertion() : patch->second;
 }
 
+types::Rank RowWrites::of_weak(std::string_view name, std::string_view member) const {
+  const auto patch = patches.find(path_of(name, member));
+  return patch == patches.end() ? insertion() : patch->second;
+}
+
 std::set<types::Rank> RowWrites::edits() const {
   std::set<types::Rank> out{insertion()};
   // A patch of a whole weak value withdraws a seed, and leaves nothing of its own in the row.

@@ -22,6 +22,8 @@ struct RowWrites {
   types::Rank insertion() const;
   /// Returns the write whose value the column shows. That is insertion() if it shows its default.
   types::Rank of_cell(const Column& column, const StoredCell& cell) const;
+  /// Returns the write of one member of a weak value, or of a mark.
+  types::Rank of_weak(std::string_view name, std::string_view member) const;
   /// Returns insertion(), and the updates that are in effect, without the backfills.
   std::set<types::Rank> edits() const;
   /// Whether the write has Mark::moved, and whether it has Mark::mixed for the member.

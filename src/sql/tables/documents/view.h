@@ -3,6 +3,7 @@
 #include "engine/common/derived.h"
 #include "engine/common/directory.h"
 #include "engine/common/meta_rows.h"
+#include "engine/common/roster.h"
 #include "sql/sqlite/pages.h"
 #include "sql/tables/schema/schema.h"
 #include "types/keys.h"
@@ -18,6 +19,8 @@ inline constexpr char kTableNote = 't';  ///< Definition::prefix → a hash of t
 inline constexpr char kMemberNote = 'm';
 /// Definition::prefix and a Flag → the flagged rows, and the rule that they follow (flagged_rows.h)
 inline constexpr char kFlaggedNote = 'f', kTestedNote = 'g';
+/// Definition::prefix → "1": a row of the table has had Mark::doubt
+inline constexpr char kDoubtNote = 'd';
 inline constexpr char kRepairNote = 'r';    ///< a row's id → "1": see moved_references.h
 inline constexpr char kVersionsNote = 'v';  ///< → a value that changes with the VersionLog
 using engine::kSchemaNote;
@@ -71,7 +74,8 @@ class View final : public sql::Pages {
     if (!channel_->has(types::Feature::own_schema)) return schemas_->get(state());
     const Bytes key = engine::meta_key(engine::Meta::own_schema, channel_->number);
     PTWOP_TRY(auto record, documents_->get(engine::Table::meta, key));
-    return schemas_->get_own(std::move(record).value_or(Bytes()));
+    const auto roster = channel_->roster();
+    return schemas_->get_own(std::move(record).value_or(Bytes()), roster ? roster->journal : "");
   }
 
   SchemaCache& schemas() const { return *schemas_; }

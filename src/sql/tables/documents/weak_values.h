@@ -29,20 +29,34 @@ inline Result<bool> is_own_seed(const types::StateReader& state, const Schema::O
   return object && own.history.runs.contains(types::first_seed(*object));
 }
 
-/// Returns a patch that adds the cells of `object` as weak values. A seed also creates the row.
-inline Bytes weak_patch(const std::string& name, BytesView object, bool is_seed) {
-  const Bytes marked =
-      is_seed ? types::apply_paths(object, {{types::member_path({}, types::kWeakPrefix), "\xf5"}})
-              : Bytes(object);
-  return ipld::CborWriter().map(1).key(name).raw(marked).take();
+/// Returns a patch that adds the cells of `object` as weak values.
+inline Bytes weak_patch(const std::string& name, BytesView object) {
+  return ipld::CborWriter().map(1).key(name).raw(object).take();
+}
+
+/// Returns a weak_patch() that also creates the row. `step` is that of its migration, if any.
+inline Bytes seed_patch(const std::string& name, BytesView object, std::optional<Step> step = {}) {
+  const Bytes marker = step ? ipld::CborWriter().bytes(be64(*step)).take() : "\xf5";
+  return weak_patch(
+      name, types::apply_paths(object, {{types::member_path({}, types::kWeakPrefix), marker}}));
+}
+
+/// Takes the value of a weak_patch(). Returns nullopt unless it is a seed that has a step.
+inline std::optional<Step> step_of_seed(BytesView values) {
+  ipld::CborReader in(values);
+  in.map();
+  const BytesView step = in.expect_key(types::kWeakPrefix).bytes(sizeof(Step));
+  return in.ok() ? std::optional(read_be64(step)) : std::nullopt;
 }
 
 /// A write can carry a mark, which says how its values came about. Marks are members of this weak
 /// value, so they are no cells, and cannot be lost in a conflict.
 inline constexpr std::string_view kMarksMember = "\x01\x01";
 enum class Mark : char {
-  moved = 'm',  ///< The daemon has moved a reference (duplicates.h).
-  mixed = 'x',  ///< An app has computed the value from one of another version (cell_versions.h).
+  moved = 'm',     ///< The daemon has moved a reference (duplicates.h).
+  mixed = 'x',     ///< An app has computed the value from one of another version (cell_versions.h).
+  doubt = 'd',     ///< A migration or an import may have left the row wrong (doubts.h).
+  accepted = 'a',  ///< A user has written or accepted a doubtful row.
 };
 inline std::string mark_name(Mark mark) {
   return Bytes(types::kWeakPrefix) + static_cast<char>(mark);
@@ -53,6 +67,18 @@ inline Bytes with_mark(BytesView patch, Mark mark, std::string_view suffix) {
       types::member_path(types::member_path({}, kMarksMember), mark_name(mark).append(suffix));
   return types::apply_paths(
       patch, {{path, mark == Mark::moved ? encode_cell(Value::of_blob(patch)) : "\xf5"}});
+}
+
+/// Calls `visit` with the suffix of each such mark in a document.
+template <class Visit>
+void each_mark(BytesView object, Mark mark, Visit visit) {
+  each_member(object, [&](std::string_view member, BytesView marks) {
+    if (member != kMarksMember) return;
+    const std::string start = mark_name(mark);
+    each_member(marks, [&](std::string_view name, BytesView) {
+      if (name.starts_with(start)) visit(name.substr(start.size()));
+    });
+  });
 }
 
 /// An update replaces a column's weak values with this checksum of one byte, so that a purge can

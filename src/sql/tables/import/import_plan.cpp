@@ -40,7 +40,9 @@ class ImportPlanner {
                   taken->name);
     std::vector<std::string> state;
     if (schema_.own) {
-      PTWOP_TRY(state, read_local_state(file_, objects_));
+      const Journals& journals = schema_.own->history.journals;
+      PTWOP_TRY(state, read_local_state(file_, objects_, journals));
+      plan_.file_version = steps_in(objects_, state, journals);
       compare_versions(schema_version(state), schema_version(schema_.own->local_state));
     }
     // After a rebuild, a table can follow a trigger that writes to it.
@@ -48,7 +50,7 @@ class ImportPlanner {
                                   [](const SchemaObject& one) { return one.type != "trigger"; });
     for (const SchemaObject& object : objects_) {
       const std::string subject = fmt::format("{} {}", object.type, object.name);
-      if (schema_.own ? is_replicated(object) : object.type == "table")
+      if (schema_.replicates(object))
         if (const auto added = add_table(object); !added)
           return refuse_import(subject, added.error());
       if (present_.contains(name_key(object))) continue;
@@ -88,7 +90,7 @@ class ImportPlanner {
     bool has_known_table = false, has_new_table = false;
     size_t equal = 0, different = 0;  // Definitions that both have.
     for (const SchemaObject& object : objects_) {
-      if (is_replicated(object))
+      if (schema_.replicates(object))
         (knows_table(lower(object.name)) ? has_known_table : has_new_table) = true;
       if (const auto found = present_.find(name_key(object)); found != present_.end())
         ++(found->second == object.sql ? equal : different);
@@ -130,8 +132,7 @@ class ImportPlanner {
   }
 
   Result<void> add_table(const SchemaObject& object) {
-    PTWOP_TRY(Definition source,
-              describe_table(object.sql, schema_.own ? SchemaKind::own : SchemaKind::shared));
+    PTWOP_TRY(Definition source, describe_table(object.sql, schema_.kind()));
     PTWOP_TRY(const uint64_t rows, count_rows(file_, object.name));
     const auto found = tables_.find(lower(object.name));
     const Definition* const target = found == tables_.end() ? nullptr : found->second;

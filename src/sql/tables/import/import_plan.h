@@ -16,6 +16,7 @@ struct ImportPlan {
   std::vector<TableImport> tables;   ///< Those that have rows.
   std::vector<std::string> omitted;  ///< The subjects that the channel lacks, and will not get.
   bool is_first_schema = false;      ///< With `schema=own`, the steps give the device its first.
+  Steps file_version;                ///< With `schema=own`. Empty if the file records none.
 };
 
 /// Fails with `exists` if `schema` has one of the file's names, unless `replace` is set. Fails with

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <cassert>
+
 #include "base/mutant.h"
 #include "sql/tables/documents/weak_values.h"
 #include "types/doc.h"
@@ -27,6 +29,10 @@ Verdict judge_value(const Column& column, const StoredCell& stored, BytesView va
   if (is_gap && was_shown && history.runs.contains(stored.weak_name)) return Verdict::refuse;
   const bool repeats_backfill = stored.weak == value || stored.erased_weak == erased_cell(value);
   return !was_shown || is_null || repeats_backfill ? Verdict::keep_stored : Verdict::refuse;
+}
+
+bool has_member(const Definition& table, const std::string& member) {
+  return std::ranges::count(table.columns, member, &Column::member) > 0;
 }
 
 /// Whether the row's column holds `cell`, once its affinity has converted that.
@@ -55,21 +61,46 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
   change.upon = stored->upon();
   PTWOP_TRY(const bool is_seed,
             object || change.upon == 0 ? !object : conversions_.may_seed_again(*stored));
-  PTWOP_TRY(const bool is_repeated, is_seed ? repeats_.is_repeated(table, row) : false);
-  if (is_seed && !is_repeated) {
-    change.patches = {weak_patch(
-        weak_name_, object_of(table, row, [&](size_t i) { return !table.columns[i].in_key; }),
-        true)};
-    change.written = row;
-  }
+  if (is_seed) add_seed(table, row, change);
+  if (object && pass_ == Pass::check && (!its.old || log_.has_seed(change.id)))
+    seeds_.note_repeated(table, change.id);
   if (!object || !(its.old || conversions_.has_revived(table))) return change;
-  change.is_old = its.old && (!seeds_.has_seed(change.id) || seeds_.has_deleted(change.id));
+  change.is_old = its.old && (!log_.has_seed(change.id) || log_.has_deleted(change.id));
   RowWrites writes{change.id, std::move(*stored), std::move(*object), {}};
   PTWOP_CHECK(compare_cells(connection, its, row, writes, change));
   return change;
 }
 
-/// Reads the patches of `stored` only if a value differs.
+void Backfill::add_seed(const Definition& table, const Cells& row, Change& change) {
+  const Flow* const flow = conversions_.is_upgrade() ? seeds_.flow_of(table, change.id) : nullptr;
+  if (flow && flow->is_repeat) {
+    if (pass_ == Pass::check) return seeds_.add_candidate(table, change.id, row, *flow);
+    if (!seeds_.is_accepted(change.id)) return;
+  }
+  if (flow && !flow->steps.empty()) change.step = *flow->steps.rbegin();
+  const Bytes object = object_of(table, row, [&](size_t i) { return !table.columns[i].in_key; });
+  change.patches = {seed_patch(weak_name_, object, change.step)};
+  change.written = row;
+}
+
+Result<Verdict> Backfill::judge_cell(const Table& its, const ListedRows::Row& row, size_t i,
+                                     const StoredCell& stored, const Change& change) {
+  const Column& column = row.table.columns[i];
+  const bool was_shown = change.is_old && has_member(*its.old, column.member);
+  PTWOP_TRY(const auto judgement,
+            conversions_.judge({row.table, column, row.stored, stored, was_shown, !change.is_old,
+                                log_.yields(change.id)},
+                               judge_value(column, stored, row.now[i], was_shown, history_)));
+  const auto& [verdict, origin, standing] = judgement;
+  if (pass_ == Pass::write || !origin) return verdict;
+  if (verdict == Verdict::change)
+    PTWOP_CHECK(listed_.note_overwritten(row.stored, column, *origin));
+  if (verdict == Verdict::keep_stored && change.is_old)
+    PTWOP_CHECK(listed_.note_kept(row, column, *origin, standing, was_shown));
+  return verdict;
+}
+
+/// Reads the patches of `stored` only if they are needed.
 Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, const Cells& row,
                                      RowWrites& stored, Change& change) {
   const Definition& table = *its.now;
@@ -77,25 +108,27 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
   std::vector<Verdict> verdicts(row.size(), Verdict::keep_stored);
   std::set<std::string_view> changed;
   const std::set<const Column*> kept_references = references_to_spared(table, stored);
+  const auto read_patches = [&]() -> Result<void> {
+    if (!stored.patches.empty()) return {};
+    PTWOP_TRY(stored.patches, types::Document::patch_ranks(state_, change.id, stored.stored));
+    return {};
+  };
   for (size_t i = 0; i < row.size(); ++i) {
     const Column& column = table.columns[i];
     const BytesView shown = cells[i].shown(column);
-    if (column.in_key || shown == row[i]) continue;
+    if (column.in_key) continue;
+    if (shown == row[i]) {
+      if (cells[i].shows_weak(column)) listed_.note_repeated(column);
+      continue;
+    }
     // Without an affinity nothing is converted, although 1 = 1.0.
     if (shown != kNullCell && row[i] != kNullCell && column.affinity != Affinity::blob &&
         value_of(shown).kind != value_of(row[i]).kind) {
       PTWOP_TRY(const bool is_equal, holds_converted(connection, table, change.key, column, shown));
       if (is_equal) continue;
     }
-    const bool was_shown =
-        change.is_old && std::ranges::count(its.old->columns, column.member, &Column::member) > 0;
-    if (stored.patches.empty()) {
-      PTWOP_TRY(stored.patches, types::Document::patch_ranks(state_, change.id, stored.stored));
-    }
-    PTWOP_TRY(verdicts[i],
-              conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old,
-                                  seeds_.yields(change.id)},
-                                 judge_value(column, cells[i], row[i], was_shown, history_)));
+    PTWOP_CHECK(read_patches());
+    PTWOP_TRY(verdicts[i], judge_cell(its, {table, stored, row}, i, cells[i], change));
     if (kept_references.contains(&column)) verdicts[i] = Verdict::keep_stored;
     if (verdicts[i] == Verdict::change) changed.insert(column.member);
     // A weak value stays weak, so that it loses to an edit which has not arrived.
@@ -105,11 +138,17 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
     change.written.resize(row.size());
     change.written[i] = row[i];
   }
+  for (const Column* const column : exposed_) {
+    PTWOP_CHECK(read_patches());
+    const bool is_written = verdicts[table.index_of(*column)] != Verdict::keep_stored;
+    PTWOP_CHECK(listed_.note_exposed({table, stored, row}, *column, is_written));
+  }
   const auto cells_with = [&](Verdict verdict) {
     return object_of(table, row, [&](size_t i) { return verdicts[i] == verdict; });
   };
-  if (std::ranges::count(verdicts, Verdict::fill) > 0)
-    change.patches.push_back(weak_patch(weak_name_, cells_with(Verdict::fill), false));
+  change.has_weak_values = std::ranges::count(verdicts, Verdict::fill) > 0;
+  if (change.has_weak_values)
+    change.patches.push_back(weak_patch(weak_name_, cells_with(Verdict::fill)));
   if (std::ranges::count(verdicts, Verdict::change) > 0)
     change.patches.push_back(cells_with(Verdict::change));
   change.overwrites = !changed.empty();
@@ -153,7 +192,8 @@ Bytes Backfill::withdrawing_patch(const RowWrites& row) const {
 
 Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition& table) {
   int64_t deleted = 0;
-  if (!conversions_.affects(table) && !seeds_.has_deleted_in(table.prefix)) return deleted;
+  if (!conversions_.affects(table) && !log_.has_deleted_in(table.prefix)) return deleted;
+  examined_.insert(table.prefix);
   PTWOP_TRY(const auto find, sql::prepare(connection, fmt::format("SELECT 1 FROM {} WHERE {}",
                                                                   sql::quote_name(table.name()),
                                                                   table.key_condition())));
@@ -162,16 +202,18 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
     if (!key) return true;
     bool is_present = false;
     PTWOP_CHECK(run_with(find.get(), *key, [&](sqlite3_stmt*) { return !(is_present = true); }));
-    if (!is_present && seeds_.has_deleted(row.id)) {
+    const bool was_deleted = !is_present && log_.has_deleted(row.id);
+    if (was_deleted) {
       ++deleted;
-      PTWOP_TRY(const bool is_due, conversions_.judge_deletion(table, row));
-      if (is_due) {
+      PTWOP_TRY(const Deletion deletion, conversions_.judge(table, row));
+      if (deletion == Deletion::remove) {
         deleted_[row.id] = {withdrawing_patch(row), row.stored.upon()};
         return true;
       }
       spared_.insert(row.id);
+      if (deletion == Deletion::spare_as_before) PTWOP_CHECK(listed_.note_spared(row));
     }
-    PTWOP_CHECK(conversions_.examine(table, row, is_present));
+    PTWOP_CHECK(conversions_.examine(table, row, is_present, was_deleted));
     return true;
   };
   PTWOP_CHECK(each_row_writes(state_, table.prefix, {}, visit));
@@ -185,11 +227,16 @@ Result<void> Backfill::check(sqlite3* connection, const Table& table) {
     missing -= change.is_old;
     has_ops |= !change.patches.empty();
     overwrites_ |= change.overwrites;
+    seeds_.note_written(*table.now, change.written);
     for (size_t i = 0; i < change.written.size(); ++i)
       PTWOP_CHECK(references_.check(connection, table.now->columns[i], change.written[i]));
     return true;
   };
+  if (conversions_.is_upgrade()) {
+    PTWOP_TRY(exposed_, listed_.exposed_columns(*table.now));
+  }
   PTWOP_CHECK(scan(connection, table, {}, visit));
+  exposed_.clear();
   if (table.old || conversions_.has_revived(*table.now)) {
     PTWOP_TRY(const int64_t deleted, check_documents(connection, *table.now));
     missing -= deleted;
@@ -200,7 +247,7 @@ Result<void> Backfill::check(sqlite3* connection, const Table& table) {
                 "keys, so nothing was written. Devices identify a row by its key. Keep the keys, "
                 "and remove rows with DELETE before a rebuild.",
                 missing, table.now->name());
-  if (has_ops) pending_.push_back(table);
+  has_ops ? pending_.push_back(table) : unchanged_.push_back(table);
   return {};
 }
 
@@ -223,17 +270,47 @@ Result<void> Backfill::spare_children() {
       const Definition& table = *schema_.table_of(at->first);
       PTWOP_TRY(const auto row, RowWrites::read(state_, at->first));
       if (references_to_spared(table, *row).empty()) continue;
-      PTWOP_CHECK(conversions_.examine(table, *row, false));
+      PTWOP_CHECK(conversions_.examine(table, *row, false, true));
       spared_.insert(std::move(deleted_.extract(at).key()));
     }
   return {};
 }
 
+Result<void> Backfill::examine_other_tables(const std::set<std::string>& unseen) {
+  const auto examine = [&](const RowWrites& row) -> Result<bool> {
+    PTWOP_CHECK(conversions_.examine_reads(row, !unseen.contains(row.id)));
+    return true;
+  };
+  for (const auto& [prefix, uses] : flows_.uses()) {
+    const Definition* const table = schema_.base().table_of(prefix);
+    if (!table || examined_.contains(prefix)) continue;
+    PTWOP_CHECK(each_row_writes(state_, prefix, {}, examine));
+  }
+  return {};
+}
+
+Result<void> Backfill::finish(const std::set<std::string>& unseen) {
+  PTWOP_CHECK(spare_children());
+  if (conversions_.is_upgrade()) PTWOP_CHECK(examine_other_tables(unseen));
+  PTWOP_TRY(const auto seeded, seeds_.decide());
+  for (const Table& table : unchanged_)
+    if (seeded.contains(table.now)) pending_.push_back(table);
+  listed_.finish();
+  pass_ = Pass::write;
+  return {};
+}
+
 Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
                                std::vector<std::string>& overwritten) {
+  assert(pass_ == Pass::write);
+  // Only an upgrade overwrites or deletes, and only in a single part.
+  assert(conversions_.is_upgrade() || (!overwrites_ && deleted_.empty()));
   const size_t part_bytes = overwrites_ || !deleted_.empty() ? SIZE_MAX : kPartBytes;
   const auto add = [&](Change& change) -> Result<bool> {
     if (change.patches.empty()) return true;
+    assert(!change.overwrites || overwrites_);
+    if (change.has_weak_values) results_.try_emplace(pending_.front().now->prefix);
+    if (change.step) ++results_[pending_.front().now->prefix][*change.step];
     for (Bytes& patch : change.patches) patch = batch.patch_op(change.id, patch, change.upon);
     PTWOP_CHECK(batch.add(std::move(change.patches)));
     if (change.overwrites) overwritten.push_back(change.id);
@@ -246,10 +323,12 @@ Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
   }
   for (const auto& [id, deletion] : std::exchange(deleted_, {})) {
     const auto& [patch, upon] = deletion;
+    assert(log_.has_deleted(id) && !spared_.contains(id));
     PTWOP_CHECK(
         batch.add({patch.empty() ? types::doc_over_op(id) : batch.patch_op(id, patch, upon)}));
     overwritten.push_back(id);
   }
+  PTWOP_CHECK(listed_.add_ops(batch));
   return false;
 }
 

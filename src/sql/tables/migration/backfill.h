@@ -7,25 +7,35 @@
 
 #include "sql/tables/documents/op_batch.h"
 #include "sql/tables/migration/conversions.h"
-#include "sql/tables/migration/repeated_seeds.h"
 #include "sql/tables/migration/seed_log.h"
 #include "sql/tables/migration/seed_references.h"
+#include "sql/tables/migration/seeds.h"
 
 namespace ptwop::tables {
 
 class Backfill {
  public:
-  /// All must outlive this object. The values of a row in `seeds` may differ from its document's.
+  /// The other parts of the migration.
+  struct Parts {
+    const DataFlow& flows;
+    const SeedLog& log;  ///< The values of one of its seeds may differ from its document's.
+    SeedReferences& references;
+    Conversions& conversions;
+    Seeds& seeds;
+    ListedRows& listed;
+  };
+  /// All must outlive this object.
   Backfill(const View& view, const OwnSchemaChange& schema, const std::string& weak_name,
-           const SeedLog& seeds, SeedReferences& references, Conversions& conversions,
-           RepeatedSeeds& repeats)
+           const Parts& parts)
       : state_(view.state()),
         schema_(schema),
         weak_name_(weak_name),
-        seeds_(seeds),
-        references_(references),
-        conversions_(conversions),
-        repeats_(repeats) {}
+        flows_(parts.flows),
+        log_(parts.log),
+        references_(parts.references),
+        conversions_(parts.conversions),
+        seeds_(parts.seeds),
+        listed_(parts.listed) {}
 
   struct Table {
     const Definition* now;
@@ -34,10 +44,12 @@ class Backfill {
   };
   /// Fails if the migration has assumed a key, or has changed or removed what it may not.
   Result<void> check(sqlite3* connection, const Table& table);
-  /// Call after all tables have passed. A row that stays although the migration has deleted it
-  /// keeps the rows that refer to it.
-  Result<void> spare_children();
-  bool has_ops() const { return !pending_.empty() || !deleted_.empty(); }
+  /// Call after all tables have passed. `unseen` are the ids of the rows that the migration's
+  /// tables have lacked from the start.
+  Result<void> finish(const std::set<std::string>& unseen);
+  bool has_ops() const { return !pending_.empty() || !deleted_.empty() || !listed_.empty(); }
+  /// Once add_ops() has returned false: see Report::results.
+  const decltype(Report::results)& results() const { return results_; }
   /// Adds some operations for the tables that have passed, and the ids of the rows that get
   /// ordinary writes to `overwritten`. Returns false once there are no more.
   Result<bool> add_ops(sqlite3* connection, OpBatch& batch, std::vector<std::string>& overwritten);
@@ -51,11 +63,19 @@ class Backfill {
     std::vector<Bytes> patches = {};
     uint64_t upon = 0;
     Cells written = {};  ///< The row, with empty cells where the patches leave it as it is.
+    bool has_weak_values = false;
+    std::optional<Step> step = {};  ///< Of a seed, if it has one.
   };
+  /// The tables are compared twice: first to check and decide, and then to write.
+  enum class Pass : uint8_t { check, write };
   /// Visits the rows after the key `after`, until `visit` returns false.
   Result<void> scan(sqlite3* connection, const Table& table, const Cells& after,
                     const std::function<Result<bool>(Change&)>& visit);
   Result<Change> compare(sqlite3* connection, const Table& table, const Cells& row);
+  void add_seed(const Definition& table, const Cells& row, Change& change);
+  /// Returns what becomes of a cell that differs from its document's.
+  Result<Verdict> judge_cell(const Table& table, const ListedRows::Row& row, size_t column,
+                             const StoredCell& stored, const Change& change);
   Result<void> compare_cells(sqlite3* connection, const Table& table, const Cells& row,
                              RowWrites& stored, Change& change);
   /// Returns the columns in which the stored row refers to one in `spared_`.
@@ -64,21 +84,32 @@ class Backfill {
   Bytes withdrawing_patch(const RowWrites& row) const;
   /// Visits the table's documents. Returns how many of them the migration has deleted.
   Result<int64_t> check_documents(sqlite3* connection, const Definition& table);
+  /// Visits the documents of the tables that the migration has only read.
+  Result<void> examine_other_tables(const std::set<std::string>& unseen);
+  /// A row that stays although the migration has deleted it keeps the rows that refer to it.
+  Result<void> spare_children();
 
   const engine::StateView state_;
   const OwnSchemaChange& schema_;
   const MigrationHistory& history_ = schema_.base().own->history;
   const std::string& weak_name_;
-  const SeedLog& seeds_;
+  const DataFlow& flows_;
+  const SeedLog& log_;
   SeedReferences& references_;
   Conversions& conversions_;
-  RepeatedSeeds& repeats_;
-  struct Deletion {
+  Seeds& seeds_;
+  ListedRows& listed_;
+  Pass pass_ = Pass::check;
+  std::vector<const Column*> exposed_;  ///< Of the table that is being checked. See ListedRows.
+  struct Removal {
     Bytes patch;  ///< See withdrawing_patch().
     uint64_t upon;
   };
-  std::map<std::string, Deletion> deleted_;  ///< By id.
-  std::set<std::string> spared_;             ///< The other rows that the migration has deleted.
+  std::map<std::string, Removal> deleted_;  ///< By id.
+  std::set<std::string> spared_;            ///< The other rows that the migration has deleted.
+  std::set<std::string> examined_;          ///< The prefixes that check_documents() has visited.
+  std::vector<Table> unchanged_;            ///< The tables that have passed without operations.
+  decltype(Report::results) results_;
   bool overwrites_ = false;
   std::deque<Table> pending_;  ///< The tables that need operations...
   Cells written_key_;          ///< ...and the last row of the first one that has them.

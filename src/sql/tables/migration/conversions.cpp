@@ -2,14 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <cassert>
+
 #include "access/identity.h"
-#include "engine/common/roster.h"
+#include "sql/tables/migration/upgrade_report.h"
 
 namespace ptwop::tables {
 namespace {
-
-/// These bound the size of an Upgrade. Values beyond them do not count as examined.
-constexpr size_t kSkippedMax = 200, kExaminedListsMax = 10'000;
 
 /// Whether the statement picks its rows by their key, as an ORM does, or only fills gaps. The
 /// column that it sets is then not known to need a conversion.
@@ -42,8 +41,13 @@ std::string row_text(const RowWrites& row) {
 }  // namespace
 
 Conversions::Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
-                         const ForeignValues& foreign)
-    : view_(view), schema_(schema), version_(version), foreign_(foreign) {
+                         const DataFlow& flows, const ForeignValues& foreign, LateWrites& late)
+    : view_(view),
+      schema_(schema),
+      version_(version),
+      flows_(flows),
+      foreign_(foreign),
+      late_(late) {
   for (const auto& [prefix, table] : schema.base().tables) {
     for (const Column& column : table.columns) present_.emplace(prefix, column.member);
     for (const std::string& member : table.known_members) known_.emplace(prefix, member);
@@ -67,7 +71,12 @@ void Conversions::note_statement(std::string_view sql, const sql::Effects& effec
 }
 
 void Conversions::add_conversion(const ColumnId& column, const Steps& steps, bool has_changed) {
-  for (const Step step : steps) converted_[column.first][column.second][step] |= has_changed;
+  for (const Step step : steps) {
+    bool& is_known_to_change = converted_[column.first][column.second][step];
+    if (has_changed && !is_known_to_change)
+      found_[column.first][column.second].try_emplace(step, false);
+    is_known_to_change |= has_changed;
+  }
 }
 
 // If a device has run the step without this rule, or this device has before a downgrade, the old
@@ -86,7 +95,10 @@ void Conversions::end_step(const Steps& added) {
   last_steps_ = added;
   all_steps_.insert(added.begin(), added.end());
   const OpenStep step = std::exchange(step_, {});
-  for (const ColumnId& column : step.converted) add_conversion(column, added, false);
+  for (const ColumnId& column : step.converted) {
+    add_conversion(column, added, false);
+    for (const Step one : added) found_[column.first][column.second][one] = true;
+  }
   for (const ColumnId& column : step.assigned) assigned_[column].insert(added.begin(), added.end());
   for (const std::string& table : step.rewritten)
     rewritten_[table].insert(added.begin(), added.end());
@@ -111,7 +123,6 @@ void Conversions::finish() {
     return;
   }
   to_ = to;
-  upgrade_.from = from.recorded();
   const auto is_new = [&](Step step) { return to.has(step) && !from.has(step); };
   for (const auto& [name, table] : schema_.tables())
     if (const TableConversions* const logged = version_.log().conversions(table.prefix))
@@ -139,8 +150,8 @@ bool Conversions::is_done(const Provenance& origin, const std::string& cell, con
 }
 
 // A member that may no longer write cannot publish a version, and its writes count as old.
-Conversions::Standing Conversions::standing_of(const Provenance& origin, const std::string& id,
-                                               const std::string& member) {
+Standing Conversions::standing_of(const Provenance& origin, const std::string& id,
+                                  const std::string& member) {
   CellVersions& cells = version_.cells();
   if (origin.version && !cells.is_known(origin)) return Standing::ahead;
   if (origin.is_mixed || cells.has_missed(origin, id, member)) return Standing::stale;
@@ -201,65 +212,108 @@ std::string Conversions::Difference::text() const {
   return fmt::format("changes {}.{} in the row {}", table.name(), column.name, row_text(row));
 }
 
-Result<Verdict> Conversions::judge(const Difference& difference, Verdict fallback) {
-  if (!to_)
-    return fallback == Verdict::refuse ? Result<Verdict>(refusal(difference.text(), nullptr))
-                                       : fallback;
-  attribute(difference);
-  PTWOP_TRY(const Verdict verdict, judge_by_version(difference, fallback));
-  if (verdict == Verdict::keep_stored) return verdict;
-  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
-  if (verdict == Verdict::change && !view_.channel()->writable)
-    PTWOP_CHECK(check_left_to_writers(difference.text()));
-  PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
-  return is_unsure ? Verdict::keep_stored : verdict;
-}
-
-Result<Verdict> Conversions::judge_by_version(const Difference& difference, Verdict fallback) {
-  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
-  if (fallback == Verdict::fill && (!was_shown || stored.shown(column) == kNullCell))
-    return fallback;
-
-  const ColumnId id{table.prefix, column.member};
-  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, stored));
-  const Standing standing = standing_of(origin, row.id, column.member);
-  if (standing == Standing::stale || standing == Standing::done) return Verdict::keep_stored;
-  if (fallback == Verdict::fill) return fallback;
-  if (standing == Standing::unknown) {
-    if (fallback == Verdict::refuse && !revived_.contains(id))
-      return refusal(difference.text(), &origin);
-    return Verdict::keep_stored;
+// Without a flow, any step may have caused the difference.
+Result<GapFacts> Conversions::gap_facts(const Difference& difference) {
+  const RowWrites& row = difference.row;
+  PTWOP_TRY(
+      const Provenance origin,
+      version_.cells().origin_of(row.stored, row.of_cell(difference.column, difference.stored)));
+  const auto flows = flows_.into(updates_of(difference.table, difference.column));
+  if (flows.empty())
+    return GapFacts{.writer_has_run_step = origin.has_all(all_steps_), .is_row_late = true};
+  GapFacts facts{.writer_has_run_step = true};
+  for (const Flow& flow : flows) {
+    if (origin.has_all(flow.steps)) continue;
+    facts.writer_has_run_step = false;
+    PTWOP_TRY(const Findings own,
+              flow.is_repeat ? late_.in_row(row, flow) : Findings{.lateness = Lateness::certain});
+    facts.is_row_late |= own.lateness != Lateness::none;
+    facts.has_newer_input |= own.has_newer;
+    if (facts.is_row_late) break;
+    PTWOP_TRY(const Findings any, late_.in_tables(flow));
+    facts.is_other_row_late |= any.lateness != Lateness::none;
   }
-  // A seed or backfill that this migration has computed afresh replaces that of an earlier step.
-  const bool is_recomputed = !was_shown && stored.shows_weak(column);
-  const bool changes = standing == Standing::due
-                           ? was_shown || resets(id) || (is_recomputed && is_seed && !yields)
-                           : is_recomputed && to_->includes(*origin.version) &&
-                                 std::ranges::any_of(converting_steps(id), [&](Step step) {
-                                   return !origin.version->has(step);
-                                 });
-  return changes ? Verdict::change : Verdict::keep_stored;
+  return facts;
 }
 
-Result<bool> Conversions::judge_deletion(const Definition& table, const RowWrites& row) {
+ValueFacts Conversions::value_facts(const Difference& difference, const Provenance& origin,
+                                    Verdict unversioned) {
+  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
+  const ColumnId id{table.prefix, column.member};
+  const Standing standing = standing_of(origin, row.id, column.member);
+  return {.standing = standing,
+          .unversioned = unversioned,
+          .was_shown = was_shown,
+          .is_revived = revived_.contains(id),
+          .resets = resets(id),
+          .is_weak = stored.shows_weak(column),
+          .replaces_seed = is_seed && !yields,
+          .precedes_conversion = standing == Standing::ahead && to_->includes(*origin.version) &&
+                                 !origin.has_all(converting_steps(id))};
+}
+
+Result<Conversions::Judgement> Conversions::judge(const Difference& difference,
+                                                  Verdict unversioned) {
+  if (!to_ && unversioned == Verdict::refuse) return refusal(difference.text(), nullptr);
+  if (!to_) return Judgement{unversioned};
+  attribute(difference);
+  const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
+  Judgement out{unversioned};
+  if (unversioned != Verdict::fill || (was_shown && stored.shown(column) != kNullCell)) {
+    PTWOP_TRY(out.origin, version_.cells().origin_of(row, column, stored));
+    const ValueFacts facts = value_facts(difference, *out.origin, unversioned);
+    out.standing = facts.standing;
+    out.verdict = judge_by_version(facts);
+  }
+  if (out.verdict == Verdict::refuse) return refusal(difference.text(), &*out.origin);
+  if (out.verdict == Verdict::fill) {
+    PTWOP_TRY(const GapFacts facts, gap_facts(difference));
+    if (!fills_gap(facts)) out.verdict = Verdict::keep_stored;
+  }
+  if (out.verdict == Verdict::keep_stored) return out;
+  if (out.verdict == Verdict::change) {
+    // A user's value is overwritten only if it is old, and has missed no conversion.
+    assert(stored.shows_weak(column) || (out.standing == Standing::due && !out.origin->is_mixed));
+    assert(!out.origin->version || to_->includes(*out.origin->version));
+    if (!view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(difference.text()));
+  }
+  PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
+  if (is_unsure) out.verdict = Verdict::keep_stored;
+  return out;
+}
+
+Result<Deletion> Conversions::judge(const Definition& table, const RowWrites& row) {
   const auto change = [&] {
     return fmt::format("deletes the row {} of {}", row_text(row), table.name());
   };
   if (!to_) return refusal(change(), nullptr);
   PTWOP_TRY(const auto unconverted, version_.cells().unconverted(table, row));
-  if (!unconverted.empty()) return false;
+  DeletionFacts facts{.has_unconverted_value = !unconverted.empty()};
   std::optional<Provenance> unknown;
-  bool is_due = false;
   for (const types::Rank& write : row.edits()) {
     PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, write));
     const Standing standing = standing_of(origin, row.id, {});
-    if (standing == Standing::ahead || standing == Standing::stale) return false;
+    facts.is_ahead |= standing == Standing::ahead;
+    facts.is_stale |= standing == Standing::stale;
+    facts.is_late |= !is_done(origin, cell_name(row.id, {}), deleting_steps(table));
     if (standing == Standing::unknown) unknown = origin;
-    is_due |= !is_done(origin, cell_name(row.id, {}), all_steps_);
   }
-  if (is_due && unknown) return refusal(change(), &*unknown);
-  if (is_due && !view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(change()));
-  return is_due;
+  facts.is_unknown = unknown.has_value();
+  const Deletion deletion = judge_deletion(facts);
+  if (deletion == Deletion::refuse) return refusal(change(), &*unknown);
+  if (deletion != Deletion::remove) return deletion;
+  assert(!facts.is_ahead && !facts.is_unknown && unconverted.empty());
+  if (!view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(change()));
+  return deletion;
+}
+
+// A REPLACE deletes rows without a flow.
+Steps Conversions::deleting_steps(const Definition& table) const {
+  Steps steps;
+  for (const Flow& flow : flows_.into({Target::Action::remove, table.prefix}))
+    steps.insert(flow.steps.begin(), flow.steps.end());
+  const bool inserts = !flows_.into({Target::Action::insert, table.prefix}).empty();
+  return steps.empty() || inserts ? all_steps_ : steps;
 }
 
 Result<bool> Conversions::may_seed_again(const types::DocRow& deleted) {
@@ -271,27 +325,6 @@ Result<bool> Conversions::may_seed_again(const types::DocRow& deleted) {
 bool Conversions::is_alone() const {
   const auto roster = view_.channel()->roster();
   return roster && !version_.log().has_other_writer(roster->me);
-}
-
-void Conversions::note_examined(const types::OpId& op) {
-  if (upgrade_.examined.size() >= kExaminedListsMax) return;
-  uint64_t& last = upgrade_.examined[op.list];
-  last = std::max(last, op.number);
-}
-
-Result<void> Conversions::cover(const std::string& prefix) {
-  if (!to_) return {};
-  return each_row_writes(view_.state(), prefix, {}, [this](const RowWrites& row) -> Result<bool> {
-    for (const types::Rank& write : row.edits()) note_examined(write.id);
-    return true;
-  });
-}
-
-void Conversions::leave(const Provenance& origin, const std::string& cell) {
-  if (upgrade_.skipped.size() < kSkippedMax || upgrade_.skipped.contains(cell))
-    return void(upgrade_.skipped.insert(cell));
-  uint64_t& first = first_left_.try_emplace(origin.op.list, UINT64_MAX).first->second;
-  first = std::min(first, origin.op.number);
 }
 
 // Once a device has run the step, all must be able to. The old rows are then listed.
@@ -310,7 +343,8 @@ Result<void> Conversions::check_dropped_row(const Definition& table, const RowWr
       table.name());
 }
 
-Result<void> Conversions::examine(const Definition& table, const RowWrites& row, bool is_present) {
+Result<void> Conversions::examine_conversions(const Definition& table, const RowWrites& row,
+                                              bool is_present) {
   const auto conversions = converted_.find(table.prefix);
   if (conversions == converted_.end()) return {};
   if (!is_present && has_revived(table)) PTWOP_CHECK(check_dropped_row(table, row));
@@ -330,33 +364,49 @@ Result<void> Conversions::examine(const Definition& table, const RowWrites& row,
                                      (standing == Standing::unknown || !(was_shown || resets(id)));
     PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
     if (!is_present || standing == Standing::stale || keeps_dropped_value || is_unsure) {
-      leave(origin, cell_name(row.id, column.member));
+      coverage_.leave(origin.op, cell_name(row.id, column.member));
     } else {
-      note_examined(origin.op);
+      coverage_.add(origin.op);
     }
   }
   return {};
 }
 
-// Another device may find later that a step converts a column which this one has left unchanged.
-// So the upgrade covers all of this device's own lists.
+// The step has computed nothing from a value that has missed a conversion, so a later run must.
+Result<void> Conversions::examine_reads(const RowWrites& row, bool was_seen) {
+  const Definition* const old = schema_.base().table_of(row.id);
+  if (!old || !flows_.uses().contains(old->prefix)) return {};
+  coverage_.add(row);
+  PTWOP_TRY(const auto unconverted, version_.cells().unconverted(*old, row));
+  for (const CellVersions::Unconverted& value : unconverted)
+    coverage_.leave(value.origin.op, cell_name(row.id, old->columns[value.column].member));
+  if (was_seen) return {};
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, row.insertion()));
+  if (!origin.version || version_.cells().is_known(origin))
+    coverage_.leave(origin.op, cell_name(row.id, {}));
+  return {};
+}
+
+Result<void> Conversions::examine(const Definition& table, const RowWrites& row, bool is_present,
+                                  bool was_deleted) {
+  PTWOP_CHECK(examine_conversions(table, row, is_present));
+  return examine_reads(row, is_present || was_deleted);
+}
+
+// Another device may find later that a step uses a table which this run has not, because an ORM's
+// statements depend on the rows. So the upgrade covers whole lists.
 Result<std::optional<Upgrade>> Conversions::take_upgrade() {
   const auto roster = view_.channel()->roster();
   if (!to_ || !roster) return std::optional<Upgrade>();
-  const Bytes lists = engine::meta_key(engine::Meta::list, view_.channel()->number);
-  const auto add = [&](BytesView key, BytesView stored) -> Result<void> {
-    PTWOP_TRY(const engine::ListRecord list, engine::decode_list(stored));
-    if (list.name.writer == roster->me && !list.name.control &&
-        key.size() == lists.size() + list::ListId::kSize)
-      upgrade_.examined[list::ListId::from(key.substr(lists.size()))] = list.applied.number;
-    return {};
-  };
   if (!schema_.base().own->record.empty())
-    PTWOP_CHECK(engine::each_row(*view_.documents(), engine::Table::meta, lists, add));
-  for (const auto& [list, first] : first_left_)
-    upgrade_.examined[list] = std::min(upgrade_.examined[list], first - 1);
-  upgrade_.conversions = converted_;
-  return std::optional(std::move(upgrade_));
+    PTWOP_CHECK(coverage_.add_lists(
+        view_, flows_.uses().empty() ? std::optional(roster->me) : std::nullopt));
+  Upgrade upgrade{version_.from().recorded(), converted_};
+  coverage_.move_into(upgrade);
+  if (!version_.is_import()) {
+    PTWOP_TRY(upgrade.report, make_report(view_, version_, flows_, found_));
+  }
+  return std::optional(std::move(upgrade));
 }
 
 }  // namespace ptwop::tables

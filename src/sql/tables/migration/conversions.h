@@ -1,18 +1,17 @@
 // Decides which old values and rows a migration may change or delete, so that each is converted
 // once although every device repeats the migration. README.md has the rules.
 #pragma once
+#include "sql/tables/migration/coverage.h"
 #include "sql/tables/migration/foreign_values.h"
+#include "sql/tables/migration/listed_rows.h"
 
 namespace ptwop::tables {
-
-/// What becomes of a value that a migration has left different from its document's.
-enum class Verdict : uint8_t { fill, change, keep_stored, refuse };
 
 class Conversions {
  public:
   /// All must outlive this object.
   Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
-              const ForeignValues& foreign);
+              const DataFlow& flows, const ForeignValues& foreign, LateWrites& late);
 
   /// Call after each statement that has succeeded, other than CREATE, ALTER and DROP.
   void note_statement(std::string_view sql, const sql::Effects& effects);
@@ -24,7 +23,9 @@ class Conversions {
   /// Call after the last statement, and before the methods below.
   void finish();
 
-  /// Whether the table's documents must be passed to examine().
+  /// Whether the migration advances the version.
+  bool is_upgrade() const { return to_.has_value(); }
+  /// Whether it converts a column of the table.
   bool affects(const Definition& table) const { return converted_.contains(table.prefix); }
   /// Whether an earlier step has dropped the table, and this migration has created it again.
   bool has_revived(const Definition& table) const {
@@ -41,54 +42,58 @@ class Conversions {
     bool yields;     ///< ...by an INSERT that was not meant to replace it.
     std::string text() const;
   };
-  /// `fallback` is the verdict that needs no versions. Fails if that is `refuse` and stands.
-  Result<Verdict> judge(const Difference& difference, Verdict fallback);
-  /// Returns whether a row that the migration has deleted is to be deleted for all devices.
-  Result<bool> judge_deletion(const Definition& table, const RowWrites& row);
+  struct Judgement {
+    Verdict verdict;
+    /// These two are set if the stored value is no gap, and the migration is an upgrade.
+    std::optional<Provenance> origin = {};
+    Standing standing = Standing::due;
+  };
+  /// `unversioned` is the verdict that needs no versions. Fails instead of returning `refuse`.
+  Result<Judgement> judge(const Difference& difference, Verdict unversioned);
+  /// Takes a row that the migration has deleted. Fails instead of returning `refuse`.
+  Result<Deletion> judge(const Definition& table, const RowWrites& row);
   /// Whether the row may become a seed, because an earlier migration has deleted it, and no user.
   Result<bool> may_seed_again(const types::DocRow& deleted);
   /// Whether no other writer's version has reached this device, as before its first sync.
   bool is_alone() const;
-  /// Records which of the row's values the migration has covered. `is_present` is false if its
-  /// table lacks the row.
-  Result<void> examine(const Definition& table, const RowWrites& row, bool is_present);
-  /// Records that the migration has seen all rows of the table with this prefix.
-  Result<void> cover(const std::string& prefix);
+  /// Records which of the row's values the migration has covered. Call it for each row of the
+  /// tables that it converts or deletes from. `is_present` is false if the migration has not seen
+  /// the row, or `was_deleted`.
+  Result<void> examine(const Definition& table, const RowWrites& row, bool is_present,
+                       bool was_deleted);
+  /// The same for a row of a table that it neither converts nor deletes from.
+  Result<void> examine_reads(const RowWrites& row, bool was_seen);
 
   /// Returns nullopt unless the migration advances the version.
   Result<std::optional<Upgrade>> take_upgrade();
 
  private:
-  /// How a value's version relates to this migration.
-  enum class Standing : uint8_t {
-    unknown,  ///< Its writer has published no version.
-    ahead,    ///< Its writer had run a step that this device had not.
-    stale,    ///< It lacks an earlier conversion.
-    done,     ///< Another device has run these steps on it, and left it unchanged.
-    due,
-  };
   Standing standing_of(const Provenance& origin, const std::string& id, const std::string& member);
-  Result<Verdict> judge_by_version(const Difference& difference, Verdict fallback);
+  Result<GapFacts> gap_facts(const Difference& difference);
+  ValueFacts value_facts(const Difference& difference, const Provenance& origin,
+                         Verdict unversioned);
+  Result<void> examine_conversions(const Definition& table, const RowWrites& row, bool is_present);
   /// Takes a change that is due on a device that may not write.
   Result<void> check_left_to_writers(std::string_view change) const;
   bool is_done(const Provenance& origin, const std::string& cell, const Steps& steps);
   /// Records that the migration converts the column, if it can tell in which steps.
   void attribute(const Difference& difference);
   Steps converting_steps(const ColumnId& column) const;
+  Steps deleting_steps(const Definition& table) const;
   void add_conversion(const ColumnId& column, const Steps& steps, bool has_changed);
   void add_revived(const ColumnId& column, const Steps& steps);
   /// Whether the old values of a column that was dropped and added again are replaced.
   bool resets(const ColumnId& column) const;
   /// Takes a row from before a table was dropped and created again.
   Result<void> check_dropped_row(const Definition& table, const RowWrites& row);
-  void note_examined(const types::OpId& op);
-  void leave(const Provenance& origin, const std::string& cell);
   Error refusal(std::string_view change, const Provenance* origin) const;
 
   const View& view_;
   OwnSchemaChange& schema_;
   VersionChange& version_;
+  const DataFlow& flows_;
   const ForeignValues& foreign_;
+  LateWrites& late_;
 
   /// What the statements since the last write to the journal have done.
   struct OpenStep {
@@ -104,10 +109,11 @@ class Conversions {
   std::map<std::string, Steps> rewritten_;
   std::set<ColumnId> revived_;
   ConversionMap converted_;
+  /// Those of them that this migration has found itself. Each is true if it is of a whole column.
+  ConversionMap found_;
 
   std::optional<Version> to_;  ///< Set by finish(), if the migration advances the version.
-  Upgrade upgrade_;
-  std::map<list::ListId, uint64_t> first_left_;  ///< Of the values that `upgrade_` has no room for.
+  Coverage coverage_;
 };
 
 }  // namespace ptwop::tables

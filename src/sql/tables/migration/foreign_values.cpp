@@ -19,40 +19,6 @@ bool ForeignValues::is_behind(const Definition& table) const {
          });
 }
 
-// It goes by names, so it may find more columns than the statement reads.
-ForeignValues::Inputs ForeignValues::inputs_of(std::string_view sql) const {
-  std::set<std::string> names;
-  bool has_star = false;
-  for (sql::Token before; const sql::Token token = sql::take_token(sql); before = token) {
-    has_star |= token.is({"*"}) && before.is({"select", "distinct", ",", "."});
-    names.insert(lower(name_of(token)));
-  }
-  Inputs inputs;
-  for (const std::string& name : names) {
-    const Definition* const table = schema_.named(name);
-    if (!table || !version_.log().conversions(table->prefix)) continue;
-    for (const Column& column : table->columns)
-      if ((has_star || names.contains(lower(column.name))) &&
-          !version_.log().steps_of(table->prefix, column.member).empty())
-        inputs[{table->prefix, column.member}] = pending_steps({table->prefix, column.member});
-  }
-  return inputs;
-}
-
-void ForeignValues::note_statement(std::string_view sql, const sql::Effects& effects) {
-  Inputs inputs = inputs_of(sql);
-  if (effects.written.empty()) return step_.selected.merge(inputs);
-  inputs.insert(step_.selected.begin(), step_.selected.end());
-  if (inputs.empty()) return;
-  for (const std::string& name : effects.written)
-    step_.written[lower(name)].insert(inputs.begin(), inputs.end());
-  for (const auto& [name, assigned] : effects.assigned) {
-    const Definition* const table = schema_.named(lower(name));
-    if (const Column* const column = table ? table->column_named(assigned) : nullptr)
-      inputs_[{table->prefix, column->member}].insert(inputs.begin(), inputs.end());
-  }
-}
-
 Result<void> ForeignValues::put_back(sqlite3* connection, const Definition& table,
                                      const RowWrites& row) {
   const auto key = key_of(table, row.id);
@@ -102,24 +68,19 @@ Result<void> ForeignValues::check_converted(const ColumnId& input, const Definit
 }
 
 // Once a device has run a step, all must be able to.
-Result<void> ForeignValues::end_step(sqlite3* connection) {
-  const OpenStep step = std::exchange(step_, {});
+Result<void> ForeignValues::end_step(sqlite3* connection, const std::vector<Target>& targets) {
   const Version reached = version_.to();
-  const bool is_first_run =
-      !step.written.empty() && !version_.log().has_run_all(reached.recorded());
+  const VersionLog& log = version_.log();
+  const bool is_first_run = !targets.empty() && !log.has_run_all(reached.recorded());
   std::set<ColumnId> checked;
-  for (const auto& [name, inputs] : step.written) {
-    const Definition* const target = schema_.named(name);
-    for (const auto& [input, pending] : inputs) {
-      const Definition* const source = schema_.table_of(input.first);
-      if (target && target->prefix != input.first && is_first_run && checked.insert(input).second)
-        PTWOP_CHECK(check_converted(input, *target));
-      if (source && step.rewritten.contains(input.first))
-        for (const Column& column : source->columns)
-          inputs_[{input.first, column.member}].emplace(input, pending);
-    }
+  for (const Target& target : is_first_run ? targets : std::vector<Target>()) {
+    const Definition* const table = schema_.table_of(target.prefix);
+    for (const ColumnId& input : flows_.into(target).back().inputs)
+      if (table && input.first != target.prefix &&
+          !log.steps_of(input.first, input.second).empty() && checked.insert(input).second)
+        PTWOP_CHECK(check_converted(input, *table));
   }
-  for (const std::string& prefix : step.rewritten) {
+  for (const std::string& prefix : std::exchange(rewritten_, {})) {
     const Definition* const table = schema_.table_of(prefix);
     const auto visit = [&](const RowWrites& row) -> Result<bool> {
       PTWOP_CHECK(put_back(connection, *table, row));
@@ -134,23 +95,23 @@ Result<void> ForeignValues::end_step(sqlite3* connection) {
 
 Result<bool> ForeignValues::has_foreign_input(const Definition& table, const Column& column,
                                               const RowWrites& row) const {
-  const auto inputs = inputs_.find({table.prefix, column.member});
-  if (inputs == inputs_.end()) return false;
   // The input may be a column that the migration has dropped.
   const Definition* const old = schema_.base().table_of(table.prefix);
-  if (!old) return false;
-  const std::vector<StoredCell> cells = stored_cells(*old, row.object);
-  for (size_t i = 0; i < cells.size(); ++i) {
-    const Column& other = old->columns[i];
-    const auto input = inputs->second.find({table.prefix, other.member});
-    if (input == inputs->second.end() || other.member == column.member ||
-        cells[i].shown(other) == kNullCell)
-      continue;
-    PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, other, cells[i]));
-    if (origin.is_mixed || version_.cells().has_missed(origin, row.id, other.member) ||
-        origin.has_any(input->second))
-      return true;
-  }
+  const TableConversions* const converted = version_.log().conversions(table.prefix);
+  if (!old || !converted) return false;
+  for (const Flow& flow : flows_.into(updates_of(table, column)))
+    for (const Column& other : old->columns) {
+      const ColumnId input{table.prefix, other.member};
+      if (other.member == column.member || !converted->contains(other.member) ||
+          !flow.inputs.contains(input))
+        continue;
+      const StoredCell cell = stored_cells(*old, row.object)[old->index_of(other)];
+      if (cell.shown(other) == kNullCell) continue;
+      PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, other, cell));
+      if (version_.cells().is_foreign_input(origin, row.id, other.member,
+                                            flow.pending(version_.log(), input)))
+        return true;
+    }
   return false;
 }
 

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include <cassert>
+
 #include "sql/tables/documents/weak_values.h"
 #include "sql/tables/schema/own_schema.h"
 #include "sql/tables/schema/triggers.h"
@@ -31,12 +33,29 @@ Result<bool> shows_same_values(sqlite3* connection, const Definition& old, const
   return is_same;
 }
 
+Violation last_violation(sqlite3* connection) {
+  switch (sqlite3_extended_errcode(connection)) {
+    case SQLITE_CONSTRAINT:  // FTS5 reports a duplicate rowid without an extended code.
+    case SQLITE_CONSTRAINT_PRIMARYKEY:
+    case SQLITE_CONSTRAINT_ROWID:
+      return Violation::key;
+    case SQLITE_CONSTRAINT_UNIQUE:
+      return Violation::unique;
+    case SQLITE_CONSTRAINT_CHECK:
+      return Violation::check;
+    default:
+      return Violation::other;
+  }
+}
+
 }  // namespace
 
 Result<void> Migration::begin(sqlite3* connection) {
   PTWOP_CHECK(use_triggers(connection, {}));
   PTWOP_CHECK(remove_violations(connection));
   PTWOP_CHECK(restore_not_null(connection));
+  PTWOP_TRY(const Notes hidden, view_.notes({&kHiddenNote, 1}));
+  for (const auto& [key, rival] : hidden) unseen_.insert(key.substr(1));
   for (const auto& [prefix, table] : schema_.base().tables) {
     PTWOP_TRY(rows_[prefix], count_rows(connection, table.name()));
   }
@@ -56,6 +75,7 @@ Result<void> Migration::remove_violations(sqlite3* connection) {
         if (!table || one.key.empty()) continue;
         PTWOP_CHECK(run_with(connection, table->delete_by_key(), one.key));
         is_done &= sqlite3_changes64(connection) == 0;
+        if (const auto id = row_id(*table, one.key)) unseen_.insert(*id);
       }
     }
   return {};
@@ -86,6 +106,7 @@ std::string Migration::rewrite(sqlite3* connection, std::string_view sql) {
   if (has_term(sql, {"pragma"}) && has_term(sql, {"foreign_key_check"}))
     return "SELECT * FROM pragma_foreign_key_check LIMIT 0";
   const Insert insert = parse_insert(terms, find);
+  statement_.ignores = insert.ignores;
   copy_ = parse_copy(connection, sql, find);
   is_muted_ = copy_ && schema_.names().has_copy(lower(copy_->source->name())) &&
               dropped_.contains(copy_->target->prefix);
@@ -97,7 +118,7 @@ std::string Migration::rewrite(sqlite3* connection, std::string_view sql) {
       replaces_ && insert.table->has_unique && insert.table->is_keyed_by_rowid &&
       (insert.into[-1].is({"replace"}) || has_token(insert.table->sql, {"replace"}));
   std::string out = with_generated_keys(sql, find, InsertKind::seed);
-  // A first attempt that fails could not be repeated. See begin_replacing().
+  // A first attempt that fails could not be repeated. See Retry::replacing.
   if (replaces_ && has_token(insert.table->sql, {"rollback", "fail"}))
     return or_replace(out).value_or(out);
   return out;
@@ -105,47 +126,41 @@ std::string Migration::rewrite(sqlite3* connection, std::string_view sql) {
 
 void Migration::begin_statement(std::string_view sql, const json::Value* args) {
   references_.note_statement(sql, args);
-  statement_ = {seeds_.size()};
+  statement_ = {log_.size()};
 }
 
-std::optional<std::string> Migration::begin_replacing(sqlite3* connection, std::string_view sql,
-                                                      const sql::Effects& effects) {
-  const int code = sqlite3_extended_errcode(connection);
-  // FTS5 reports a duplicate rowid without an extended code.
-  const bool is_duplicate = code == SQLITE_CONSTRAINT || code == SQLITE_CONSTRAINT_UNIQUE ||
-                            code == SQLITE_CONSTRAINT_PRIMARYKEY || code == SQLITE_CONSTRAINT_ROWID;
-  const auto is_old = [this](const std::string& name) {
-    const Definition* const table = schema_.named(lower(name));
-    return table && schema_.base().table_of(table->prefix);
-  };
-  if (!is_duplicate || is_muted_ || std::ranges::none_of(effects.written, is_old))
-    return std::nullopt;
-  auto replacing = or_replace(sql);
-  if (!replacing) return std::nullopt;
-  seeds_.truncate(statement_.seeds_before);
-  statement_ = {.seeds_before = seeds_.size(), .is_repeated = true};
-  return replacing;
+const Definition* Migration::indexed_table(std::string_view sql) const {
+  if (copy_) return copy_->whole_table.empty() ? nullptr : copy_->source;
+  const std::string name = table_of_index(sql);
+  return sql::take_verb(sql).is({"create"}) ? schema_.named(lower(name)) : nullptr;
 }
 
-bool Migration::begin_unchecked(sqlite3* connection, const sql::Effects& effects) {
-  const auto is_behind = [this](const std::string& name) {
+// Duplicates that one device has written are a fault of the app, and fail as in SQLite.
+Result<Retry> Migration::begin_retry(sqlite3* connection, std::string_view sql,
+                                     std::string_view rewritten, const sql::Effects& effects) {
+  FailureFacts facts{last_violation(connection)};
+  for (const std::string& name : effects.written) {
     const Definition* const table = schema_.named(lower(name));
-    return table && foreign_.is_behind(*table);
-  };
-  if (sqlite3_extended_errcode(connection) != SQLITE_CONSTRAINT_CHECK ||
-      !(copy_ ? foreign_.is_behind(*copy_->source)
-              : std::ranges::any_of(effects.written, is_behind)))
-    return false;
-  seeds_.truncate(statement_.seeds_before);
-  statement_ = {seeds_.size()};
-  return true;
+    facts.can_replace |= table && schema_.base().table_of(table->prefix);
+    facts.meets_converted |= table && foreign_.is_behind(*table);
+  }
+  facts.can_replace &= !is_muted_ && or_replace(rewritten).has_value();
+  if (copy_) facts.meets_converted = foreign_.is_behind(*copy_->source);
+  if (const Definition* const table = indexed_table(sql)) {
+    PTWOP_TRY(facts.adds_unique, has_several_writers(*table));
+  }
+  const Retry retry = choose_retry(facts);
+  if (retry == Retry::replacing || retry == Retry::unchecked) {
+    log_.truncate(statement_.seeds_before);
+    statement_ = {.seeds_before = log_.size(), .is_repeated = retry == Retry::replacing};
+  }
+  return retry;
 }
 
 Result<void> Migration::note_steps(sqlite3* connection, const Steps& added) {
   conversions_.end_step(added);
   if (added.empty()) return {};
-  repeats_.end_step();
-  return foreign_.end_step(connection);
+  return foreign_.end_step(connection, flows_.end_step(added));
 }
 
 Result<bool> Migration::has_several_writers(const Definition& table) const {
@@ -160,15 +175,10 @@ Result<bool> Migration::has_several_writers(const Definition& table) const {
   return writers.size() > 1;
 }
 
-// Duplicates that one device has written are a fault of the app, and fail as in SQLite.
-Result<bool> Migration::skip_duplicates(sqlite3* connection, std::string_view sql,
+Result<void> Migration::skip_duplicates(sqlite3* connection, std::string_view sql,
                                         const json::Value* args) {
-  if (sqlite3_extended_errcode(connection) != SQLITE_CONSTRAINT_UNIQUE) return false;
-  const Definition* const table = copy_ ? copy_->source : schema_.named(lower(table_of_index(sql)));
-  std::string_view rest = sql;
-  const bool applies = copy_ ? !copy_->whole_table.empty() : sql::take_verb(rest).is({"create"});
-  PTWOP_TRY(const bool is_merged, table&& applies ? has_several_writers(*table) : false);
-  if (!is_merged) return false;
+  const Definition* const table = indexed_table(sql);
+  assert(table);
   PTWOP_TRY(const int64_t before, count_rows(connection, table->name()));
   constexpr const char* kSkip = " WHERE 1 ON CONFLICT DO NOTHING";
   int64_t kept = 0;
@@ -193,14 +203,14 @@ Result<bool> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
     PTWOP_TRY(kept, count_rows(connection, table->name()));
   }
   rows_[table->prefix] -= before - kept;
-  return true;
+  return {};
 }
 
 /// Whether this migration or an earlier one of this device has inserted the row. If the store
 /// cannot be read, check() fails.
 bool Migration::is_own_row(const std::string& id) const {
   const Schema& base = schema_.base();
-  if (!base.table_of(id) || seeds_.has_seed(id)) return true;
+  if (!base.table_of(id) || log_.has_seed(id)) return true;
   const auto is_own = is_own_seed(view_.state(), *base.own, id);
   return is_own && *is_own;
 }
@@ -211,6 +221,8 @@ void Migration::note(sqlite3* connection, int action, const Definition& table, i
   if (!copy_ || !copy_->is_plain || replaces_) plainly_copied_.reset();
   if (action != SQLITE_INSERT && table.has_full_text)
     schema_.full_text_writes().note_stale_row(schema_.full_texts(), table, rowid);
+  if (action == SQLITE_INSERT && !is_muted_ && seeds_.needs_inserts(table))
+    if (const auto id = hooked_row_id(connection, table, true, rowid)) seeds_.note_insert(*id);
   const bool is_old = schema_.base().table_of(table.prefix) != nullptr;
   if (is_muted_ || (!is_old && !statement_.is_repeated)) return;
   written_.insert(table.prefix);
@@ -226,16 +238,16 @@ void Migration::note(sqlite3* connection, int action, const Definition& table, i
     // A trigger can also delete a row with a statement of its own.
     const bool is_displaced = depth == 0 || statement_.is_repeated || other == *id;
     if (!is_displaced || !other.starts_with(table.prefix)) {
-      seeds_.add_deleted(other);
+      log_.add_deleted(other);
       continue;
     }
     const bool is_own = is_own_row(other);
     (is_own ? statement_.has_displaced_own_row : statement_.has_displaced_other_row) = true;
-    is_own ? seeds_.add_deleted(other) : seeds_.add_displaced(other);
+    is_own ? log_.add_deleted(other) : log_.add_displaced(other);
   }
   if (is_own_row(*id)) return;
-  seeds_.add_seed(*id);
-  if (statement_.is_repeated) seeds_.add_yielding(*id);
+  log_.add_seed(*id);
+  if (statement_.is_repeated) log_.add_yielding(*id);
 }
 
 // A column that is dropped and added again loses its values without a write.
@@ -247,31 +259,40 @@ void Migration::note_dropped_columns() {
           absent_.emplace(prefix, column.member);
 }
 
-Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql) {
+Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql,
+                                       const sql::Effects& effects) {
   note_dropped_columns();
-  repeats_.note_definition(sql);
-  copy_ = parse_copy(connection, as_insert(sql), schema_.finder());
-  const sql::Effects none;
-  return end_statement(connection, {}, nullptr, &none);
+  const std::string insert = as_insert(sql);
+  copy_ = parse_copy(connection, insert, schema_.finder());
+  sql::Effects filling;  // Of a CREATE TABLE … AS.
+  if (!insert.empty())
+    filling = {
+        .written = {parse_insert(terms_of(insert)).name}, .read = effects.read, .inserts = true};
+  return end_statement(connection, {}, nullptr, &filling);
 }
 
 Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
                                       const json::Value* args, const sql::Effects* effects) {
-  replaces_ = is_muted_ = false;
+  replaces_ = false;
+  const bool is_rebuild = std::exchange(is_muted_, false);
   auto copy = std::exchange(copy_, std::nullopt);
   if (!effects) {
-    seeds_.truncate(statement_.seeds_before);
+    log_.truncate(statement_.seeds_before);
     return {};
   }
   for (const auto& [depth, ids] : std::exchange(statement_.deleted, {}))
-    for (const std::string& id : ids) seeds_.add_deleted(id);
+    for (const std::string& id : ids) log_.add_deleted(id);
   conversions_.note_statement(sql, *effects);
   if (sqlite3_changes64(connection) == 0)
     PTWOP_CHECK(references_.check_lookup(connection, sql, args, schema_.finder()));
-  foreign_.note_statement(sql, *effects);
-  repeats_.note_statement(sql, *effects);
+  flows_.note_statement({*effects, copy ? &*copy : nullptr, is_rebuild, statement_.ignores});
   PTWOP_CHECK(foreign_.end_statement(connection));
-  if (std::ranges::any_of(effects->written, is_journal)) return end_step(connection);
+  if (schema_.journals().contains_any(effects->written)) return end_step(connection);
+  return track_copies(connection, sql, args, std::move(copy));
+}
+
+Result<void> Migration::track_copies(sqlite3* connection, std::string_view sql,
+                                     const json::Value* args, std::optional<CopyStatement> copy) {
   if (copy) {
     written_.insert(copy->source->prefix);
     if (!copy->is_plain) conversions_.note_rewrite(*copy->source);
@@ -326,9 +347,8 @@ Result<void> Migration::check_defaults(sqlite3* connection, const Definition& ta
 }
 
 Result<void> Migration::check(sqlite3* connection) {
-  PTWOP_CHECK(foreign_.end_step(connection));
+  PTWOP_CHECK(foreign_.end_step(connection, flows_.finish()));
   conversions_.finish();
-  for (const std::string& prefix : repeats_.finish()) PTWOP_CHECK(conversions_.cover(prefix));
   for (const auto& [name, table] : schema_.tables()) {
     const Definition* const former = schema_.names().was_dropped(name)
                                          ? nullptr
@@ -347,7 +367,7 @@ Result<void> Migration::check(sqlite3* connection) {
 
     PTWOP_CHECK(references_.read_foreign_keys(connection, table, schema_.finder()));
     if (old) PTWOP_CHECK(check_defaults(connection, table, *old));
-    const int64_t old_rows = old ? rows_[table.prefix] - seeds_.count_displaced(table.prefix) : 0;
+    const int64_t old_rows = old ? rows_[table.prefix] - log_.count_displaced(table.prefix) : 0;
     if (old && !is_converted && plainly_copied_ && plainly_copied_->contains(table.prefix)) {
       PTWOP_TRY(const bool is_same, shows_same_values(connection, *old, table));
       PTWOP_TRY(const int64_t rows, count_rows(connection, table.name()));
@@ -355,8 +375,13 @@ Result<void> Migration::check(sqlite3* connection) {
     }
     if (!old || is_written) PTWOP_CHECK(backfill_.check(connection, {&table, old, old_rows}));
   }
-  PTWOP_CHECK(backfill_.spare_children());
-  if (backfill_.has_ops() && view_.channel()->writable) schema_.history().runs.insert(weak_name_);
+  PTWOP_CHECK(backfill_.finish(unseen_));
+  // `doctor` reports a device that has run a migration, and has no version.
+  MigrationHistory::Names& runs = schema_.history().runs;
+  const bool is_first_unversioned =
+      runs.empty() && version_.to().recorded().empty() && !version_.is_import();
+  if ((backfill_.has_ops() && view_.channel()->writable) || is_first_unversioned)
+    runs.insert(weak_name_);
   return {};
 }
 
@@ -369,6 +394,7 @@ Result<bool> Migration::add_ops(sqlite3* connection, OpBatch& batch,
   PTWOP_TRY(const bool has_more, backfill_.add_ops(connection, batch, overwritten));
   if (has_more) return true;
   PTWOP_TRY(auto upgrade, conversions_.take_upgrade());
+  if (upgrade && upgrade->report) upgrade->report->results = backfill_.results();
   PTWOP_CHECK(version_.end_migration(batch, std::move(upgrade)));
   return false;
 }

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "sql/tables/schema/constraints.h"
+
 namespace ptwop::tables {
 namespace {
 
@@ -63,6 +65,15 @@ bool keeps_key(const CopyStatement& statement) {
   });
 }
 
+/// Returns the words in `text` that name a column of the table, in lower case.
+std::set<std::string> columns_named_in(std::string_view text, const Definition& table) {
+  std::set<std::string> names;
+  while (const sql::Token token = sql::take_token(text))
+    if (token.type != Type::string && declares_column(table, name_of(token)))
+      names.insert(lower(name_of(token)));
+  return names;
+}
+
 std::vector<std::string> declared_columns(const Definition& table) {
   std::vector<std::string> names;
   names.reserve(table.columns.size());
@@ -119,11 +130,16 @@ std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sq
                     column->affinity == target->affinity && items[i].find('(') == std::string::npos;
     if (!constant.empty()) out.copy.constants[lower(target->name)] = constant;
     if (column) out.copy.renamed[lower(target->name)] = lower(column->name);
+    out.computed[lower(target->name)] = columns_named_in(items[i], *source);
   }
   // A column that also stays under its name is the source of a backfill.
   std::erase_if(out.copy.renamed, [all = out.copy.renamed](const auto& one) {
     const auto same = all.find(one.second);
     return one.first != one.second && same != all.end() && same->second == one.second;
+  });
+  std::erase_if(out.computed, [&out](const auto& one) {
+    return out.copy.renamed.contains(one.first) && one.second.size() == 1 &&
+           !out.copy.constants.contains(one.first);
   });
   std::set<std::string> copied;
   for (const auto& [to, column] : out.copy.renamed) copied.insert(column);

@@ -16,6 +16,9 @@ struct CopyStatement {
   /// row stems from one row.
   std::string with_hidden_key = {};
   std::string whole_table = {};  ///< The statement, if it ends with the source's name.
+  /// The target's columns that do not get one source column as it is, each with the source's
+  /// columns that it may depend on. The names are in lower case.
+  std::map<std::string, std::set<std::string>> computed = {};
 };
 std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sql,
                                         const FindTable& find);

@@ -3,18 +3,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "sql/tables/schema/own_schema.h"
 #include "sql/tables/schema/row.h"
 
 namespace ptwop::tables {
 namespace {
-
-/// Unlike Definition::column_named(), this also finds generated columns.
-bool declares_column(const Definition& table, const std::string& name) {
-  return std::ranges::any_of(table.text.columns, [&](std::string_view text) {
-    return lower(name_of(sql::take_token(text))) == lower(name);
-  });
-}
 
 std::optional<Reference> resolve(const Definition& table, const ForeignKey& key,
                                  const FindTable& find) {
@@ -39,6 +31,12 @@ std::string has_values(const Definition& table, const std::vector<std::string>& 
 
 }  // namespace
 
+bool declares_column(const Definition& table, const std::string& name) {
+  return std::ranges::any_of(table.text.columns, [&](std::string_view text) {
+    return lower(name_of(sql::take_token(text))) == lower(name);
+  });
+}
+
 std::string quoted_names(const std::vector<std::string>& names, std::string_view after,
                          std::string_view between) {
   std::string out;
@@ -53,7 +51,6 @@ bool Reference::is_to_key() const {
   });
 }
 
-// As in SQLite, the parent's affinity and collation apply.
 std::string Reference::parent_id(const Cells& row) const {
   const Cells key = cells_in(*child, row, from);
   if (!is_to_key() || key.size() != from.size()) return {};
@@ -61,6 +58,7 @@ std::string Reference::parent_id(const Cells& row) const {
   return id ? std::move(*id) : std::string();
 }
 
+// As in SQLite, the parent's affinity and collation apply.
 std::string Reference::is_dangling() const {
   std::string matches = "1";
   for (size_t i = 0; i < from.size(); ++i)
@@ -93,7 +91,6 @@ std::vector<Constraint> constraints_of(const Definition& table, const TableText&
   for (const std::string& column : text.columns) add_checks(column, true);
   for (const std::string& constraint : text.constraints) add_checks(constraint, false);
   for (const ForeignKey& key : table.foreign_keys) {
-    if (table.is_own && is_journal(key.parent)) continue;  // Its rows differ between devices.
     const auto reference = resolve(table, key, find);
     out.push_back({"foreign_key", fmt::format("{}", fmt::join(key.from, ", ")),
                    "REFERENCES " + key.parent,

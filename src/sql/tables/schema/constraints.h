@@ -7,6 +7,9 @@ namespace ptwop::tables {
 /// Names the CHECK that replaces a column's NOT NULL while merged rows have NULL there.
 inline constexpr std::string_view kRelaxedName = "ptwop_not_null";
 
+/// Unlike Definition::column_named(), this also finds generated columns.
+bool declares_column(const Definition& table, const std::string& name);
+
 /// A foreign key whose parent table has the columns that it names.
 struct Reference {
   const Definition *child, *parent;

@@ -55,13 +55,6 @@ Result<Bytes> constant_of(const std::string& expression, Affinity affinity) {
   return cell;
 }
 
-void order_members(Definition& table) {
-  table.member_order.resize(table.columns.size());
-  std::iota(table.member_order.begin(), table.member_order.end(), 0);
-  std::ranges::sort(table.member_order, ipld::key_in_order,
-                    [&](size_t index) -> std::string_view { return table.columns[index].member; });
-}
-
 Result<void> read_columns(sqlite3* scratch, Definition& table) {
   std::map<int, size_t> key;
   std::map<size_t, std::string> defaults;
@@ -193,6 +186,13 @@ std::string joined_names(const Definition& table, const std::vector<size_t>& ind
 }
 
 }  // namespace
+
+void order_members(Definition& table) {
+  table.member_order.resize(table.columns.size());
+  std::iota(table.member_order.begin(), table.member_order.end(), 0);
+  std::ranges::sort(table.member_order, ipld::key_in_order,
+                    [&](size_t index) -> std::string_view { return table.columns[index].member; });
+}
 
 Result<void> check_name(const std::string& name) {
   if (!name.empty() && name.size() <= kNameBytesMax && valid_utf8(name) &&

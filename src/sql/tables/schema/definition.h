@@ -88,6 +88,8 @@ Result<Definition> describe_table(std::string_view sql, SchemaKind kind = Schema
 /// Gives a table of SchemaKind::own the names that it has in storage. `stored` must have all its
 /// columns.
 void apply_names(Definition& table, const StoredTable& stored);
+/// Sets Definition::member_order.
+void order_members(Definition& table);
 /// Takes a CREATE INDEX statement as sqlite_schema stores it, and notes it in the index's table.
 void add_index(Definition& table, const std::string& sql);
 /// Fails if the name is reserved, or cannot be stored.

@@ -5,7 +5,6 @@
 
 #include "base/parsing.h"
 #include "ipld/dag_cbor.h"
-#include "sql/sqlite/journals.h"
 #include "sql/tables/schema/triggers.h"
 
 namespace ptwop::tables {
@@ -13,7 +12,8 @@ namespace {
 
 constexpr size_t kRecordBytesMax = 2 * kSchemaBytesMax;
 
-constexpr const char *kRunMember = "run", *kKeyMember = "key", *kDropMember = "drop";
+constexpr const char *kRunMember = "run", *kKeyMember = "key", *kDropMember = "drop",
+                     *kJournalMember = "journal";
 
 Result<void> try_full_text(sqlite3* scratch, const FullText& index) {
   if (!index.has_content)  // FTS5 reads its columns from the content table.
@@ -44,15 +44,18 @@ Result<sql::Handle> try_objects(const std::vector<SchemaObject>& objects,
 }
 
 /// Whether the statement has one of the forms in the record's last array, with literals only.
-bool is_local_state(std::string_view sql, const std::vector<FullText>& full_texts) {
+bool is_local_state(std::string_view sql, const Schema::Own& own) {
+  const Journals& journals = own.history.journals;
   for (const std::string_view pragma : {"PRAGMA user_version = ", "PRAGMA application_id = "})
     if (sql.starts_with(pragma))
       return parse_integer<int32_t>(sql.substr(pragma.size())).has_value();
   const auto terms = terms_of(sql);
   if (terms.size() < 3 || has_token(sql, {"select", "with", ";"})) return false;
-  if (sql.starts_with("DELETE FROM ")) return terms.size() == 3 && is_journal(name_of(terms[2]));
+  if (sql.starts_with("DELETE FROM "))
+    return terms.size() == 3 && journals.contains(name_of(terms[2]));
   const std::string table = parse_insert(terms).name;
-  return is_journal(table) || std::ranges::any_of(full_texts, [&table](const FullText& index) {
+  return journals.contains(table) ||
+         std::ranges::any_of(own.full_texts, [&table](const FullText& index) {
            return table == index.object.name;
          });
 }
@@ -76,21 +79,27 @@ bool has_valid_names(const StorageNames& names) {
   return true;
 }
 
-}  // namespace
-
-bool is_journal(const std::string& name) {
-  return std::ranges::count(sql::kJournals, lower(name)) > 0;
+void read_history(const StoredTable& entries, MigrationHistory& history) {
+  for (const auto& [name, entry] : entries.columns) {
+    if (entry.member == kRunMember) history.runs.insert(name);
+    if (entry.member == kKeyMember) history.former_keys.insert(name);
+    if (entry.member == kDropMember) history.dropped.insert(name);
+    if (entry.member == kJournalMember) history.journals.named = name;
+  }
 }
 
+}  // namespace
+
 Result<std::vector<std::string>> read_local_state(sqlite3* connection,
-                                                  const std::vector<SchemaObject>& objects) {
+                                                  const std::vector<SchemaObject>& objects,
+                                                  const Journals& journals) {
   std::vector<std::string> out;
   for (const char* const pragma : {"PRAGMA user_version", "PRAGMA application_id"}) {
     PTWOP_TRY(const auto value, read_rows(connection, pragma));
     for (const TextRow& row : value) out.push_back(fmt::format("{} = {}", pragma, row[0]));
   }
   for (const SchemaObject& object : objects) {
-    if (object.type != "table" || !is_journal(object.name)) continue;
+    if (object.type != "table" || !journals.contains(object.name)) continue;
     const std::string name = sql::quote_name(object.name);
     PTWOP_TRY(const auto columns, read_rows(connection, kColumnNames, object.name));
     std::string values;
@@ -114,7 +123,7 @@ Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> o
     return std::tuple(one.type == "trigger", one.type != "table", one.is_virtual());
   });
   PTWOP_CHECK(try_objects(objects, full_texts));
-  PTWOP_TRY(auto state, read_local_state(connection, objects));
+  PTWOP_TRY(auto state, read_local_state(connection, objects, history.journals));
   for (const FullText& index : full_texts) {
     PTWOP_TRY(auto settings, read_full_text_settings(connection, index.object.name));
     std::ranges::move(settings, std::back_inserter(state));
@@ -122,6 +131,8 @@ Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> o
   for (const std::string& run : history.runs) names[""].columns[run].member = kRunMember;
   for (const std::string& key : history.former_keys) names[""].columns[key].member = kKeyMember;
   for (const std::string& column : history.dropped) names[""].columns[column].member = kDropMember;
+  if (!history.journals.named.empty())
+    names[""].columns[history.journals.named].member = kJournalMember;
   ipld::CborWriter out;
   size_t tokens = 0;
   out.array(3 * objects.size());
@@ -141,9 +152,11 @@ Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> o
   return out.take();
 }
 
-Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried) {
+Result<Schema> decode_own_schema(Bytes record, const std::string& journal,
+                                 TriedDefinitions& tried) {
   Schema schema{.own = Schema::Own{std::move(record)}};
   Schema::Own& own = *schema.own;
+  own.history.journals.named = journal;
   if (own.record.empty()) return schema;
   ipld::CborReader in(own.record);
   const auto text = [&in] { return std::string(in.bytes()); };
@@ -160,19 +173,16 @@ Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried) {
   for (size_t left = in.array(); left > 0; --left) own.local_state.push_back(text());
   PTWOP_CHECK(in.finish("the replica's schema", Code::corrupt));
 
-  if (const auto history = own.names.extract(""))
-    for (const auto& [name, entry] : history.mapped().columns)
-      (entry.member == kRunMember   ? own.history.runs
-       : entry.member == kKeyMember ? own.history.former_keys
-                                    : own.history.dropped)
-          .insert(name);
-  own.steps = steps_in(schema.objects, own.local_state);
+  if (own.names.contains(journal)) own.history.journals = {};
+  if (const auto history = own.names.extract("")) read_history(history.mapped(), own.history);
+  const Journals& journals = own.history.journals;
+  own.steps = steps_in(schema.objects, own.local_state, journals);
 
   NameTracker names(own.names);
-  PTWOP_TRY(auto tables, describe_own_tables(schema.objects, names, tried));
+  PTWOP_TRY(auto tables, describe_own_tables(schema.objects, journals, names, tried));
   PTWOP_TRY(own.full_texts, describe_full_texts(schema.objects, tables));
   for (const auto& [name, table] : tables) schema.tables.emplace(table.prefix, table);
-  std::erase_if(schema.objects, is_replicated);
+  std::erase_if(schema.objects, std::bind_front(&Journals::replicates, &journals));
   own.triggers = copy_triggers(schema.objects, tables, false);
   return schema;
 }
@@ -180,7 +190,7 @@ Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried) {
 Result<void> check_foreign_record(const Bytes& record) {
   const Error malformed = fail(Code::invalid_params, "The shared schema is malformed.");
   TriedDefinitions tried;
-  PTWOP_TRY(const Schema schema, decode_own_schema(record, tried));
+  PTWOP_TRY(const Schema schema, decode_own_schema(record, {}, tried));
   std::vector<SchemaObject> objects;
   objects.reserve(schema.tables.size() + schema.objects.size());
   for (const auto& [prefix, table] : schema.tables)
@@ -198,18 +208,24 @@ Result<void> check_foreign_record(const Bytes& record) {
   if (!std::ranges::is_permutation(created, objects)) return malformed;
   sqlite3_db_config(scratch.get(), SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
   for (const std::string& sql : schema.own->local_state) {
-    if (!is_local_state(sql, schema.own->full_texts)) return malformed;
+    if (!is_local_state(sql, *schema.own)) return malformed;
     if (!sql.starts_with("PRAGMA")) PTWOP_CHECK(execute(scratch.get(), sql));
   }
   return {};
 }
 
+void ignore_journal_references(Definition& table, const Journals& journals) {
+  std::erase_if(table.foreign_keys,
+                [&](const ForeignKey& key) { return journals.contains(key.parent); });
+}
+
 Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects,
-                                        NameTracker& names, TriedDefinitions& tried) {
+                                        const Journals& journals, NameTracker& names,
+                                        TriedDefinitions& tried) {
   NamedTables out;
   auto earlier = std::exchange(tried.tables, {});
   for (const SchemaObject& object : objects) {
-    if (!is_replicated(object)) continue;
+    if (!journals.replicates(object)) continue;
     if (!tried.tables.insert(earlier.extract(object.sql)).inserted) {
       PTWOP_TRY(Definition described, describe_table(object.sql, SchemaKind::own));
       tried.tables.emplace(object.sql, std::move(described));
@@ -219,6 +235,7 @@ Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects
     columns.reserve(table.columns.size());
     for (const Column& column : table.columns) columns.push_back(column.member);
     apply_names(table, names.declare(lower(object.name), columns));
+    ignore_journal_references(table, journals);
   }
   for (const SchemaObject& object : objects) {
     const auto table =

@@ -4,32 +4,32 @@
 // The record is a sequence of DAG-CBOR arrays:
 //   [type, name, sql]…   [name, stored name, [column, member, constant]…]…   [statement]…
 // A MigrationHistory is an entry of the second array with empty names, so that 0.5.0 can read it.
-// Each of its names is a `column`, whose `member` is "run", "key" or "drop".
+// Each of its names is a `column`, whose `member` is "run", "key", "drop" or "journal".
 #pragma once
 #include "sql/tables/schema/schema.h"
 
 namespace ptwop::tables {
 
-/// Whether a migration tool keeps its journal in a table of this name. Its rows do not replicate.
-bool is_journal(const std::string& name);
-/// Whether the object is a table whose rows replicate.
-inline bool is_replicated(const SchemaObject& object) {
-  return object.type == "table" && !object.is_virtual() && !is_journal(object.name);
-}
 /// Returns statements that reproduce the rows of the journals, `user_version` and `application_id`.
 /// The record's statements are these, followed by those for the settings of FTS5 tables.
 Result<std::vector<std::string>> read_local_state(sqlite3* connection,
-                                                  const std::vector<SchemaObject>& objects);
+                                                  const std::vector<SchemaObject>& objects,
+                                                  const Journals& journals);
 
 /// Describes the replicated tables among `objects`, and declares their names.
 Result<NamedTables> describe_own_tables(const std::vector<SchemaObject>& objects,
-                                        NameTracker& names, TriedDefinitions& tried);
+                                        const Journals& journals, NameTracker& names,
+                                        TriedDefinitions& tried);
+/// Removes the table's foreign keys to journals, whose rows differ between devices.
+void ignore_journal_references(Definition& table, const Journals& journals);
 
 /// Returns the record for the database of `connection`. Fails if derivation could not create it.
 Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> objects,
                                 const std::vector<FullText>& full_texts, StorageNames names,
                                 const MigrationHistory& history);
-Result<Schema> decode_own_schema(Bytes record, TriedDefinitions& tried);
+/// `journal` is the one that the channel names. It applies unless the record has a journal of its
+/// own, or a replicated table with that name.
+Result<Schema> decode_own_schema(Bytes record, const std::string& journal, TriedDefinitions& tried);
 /// Fails unless derivation can follow a record that another device has made.
 Result<void> check_foreign_record(const Bytes& record);
 

@@ -290,10 +290,12 @@ Result<std::shared_ptr<const Schema>> SchemaCache::get(const types::StateReader&
   return schema_ = std::make_shared<const Schema>(std::move(schema));
 }
 
-Result<std::shared_ptr<const Schema>> SchemaCache::get_own(Bytes record) {
+Result<std::shared_ptr<const Schema>> SchemaCache::get_own(Bytes record,
+                                                           const std::string& journal) {
   const MutexLock lock(mutex_);
-  if (schema_ && schema_->own->record == record) return schema_;
-  PTWOP_TRY(Schema schema, decode_own_schema(std::move(record), tried_));
+  if (schema_ && schema_->own->record == record && journal_ == journal) return schema_;
+  PTWOP_TRY(Schema schema, decode_own_schema(std::move(record), journal, tried_));
+  journal_ = journal;
   return schema_ = std::make_shared<const Schema>(std::move(schema));
 }
 

@@ -53,6 +53,7 @@ struct MigrationHistory {
   Names runs;         ///< The names of the weak values that they have written.
   Names former_keys;  ///< The Definition::prefix that a table had before it got another key.
   Names dropped;      ///< The columns that upgrades have dropped, each as its prefix and member.
+  Journals journals;
 };
 
 struct Schema {
@@ -75,6 +76,11 @@ struct Schema {
   };
   std::optional<Own> own;
 
+  SchemaKind kind() const { return own ? SchemaKind::own : SchemaKind::shared; }
+  /// Whether the object is a table whose rows replicate.
+  bool replicates(const SchemaObject& object) const {
+    return own ? own->history.journals.replicates(object) : object.type == "table";
+  }
   /// Returns the table that a row's id belongs to, or null.
   const Definition* table_of(std::string_view id) const;
   /// The same for a table's name in storage, whatever its key.
@@ -100,8 +106,9 @@ class VersionLog;
 class SchemaCache {
  public:
   Result<std::shared_ptr<const Schema>> get(const types::StateReader& state);
-  /// The same for `schema=own`. `record` is empty if the replica has no schema yet.
-  Result<std::shared_ptr<const Schema>> get_own(Bytes record);
+  /// The same for `schema=own`. `record` is empty if the replica has no schema yet. `journal` is
+  /// the one that the channel names.
+  Result<std::shared_ptr<const Schema>> get_own(Bytes record, const std::string& journal);
   /// Returns the result of `load`, or the last one if that had the same `key`, which is not empty.
   using Versions = Result<std::shared_ptr<const VersionLog>>;
   Versions get_versions(const Bytes& key, const std::function<Versions()>& load);
@@ -111,6 +118,7 @@ class SchemaCache {
   std::vector<SchemaEntry> entries_ PTWOP_GUARDED_BY(mutex_);
   std::shared_ptr<const Schema> schema_ PTWOP_GUARDED_BY(mutex_);
   TriedDefinitions tried_ PTWOP_GUARDED_BY(mutex_);
+  std::string journal_ PTWOP_GUARDED_BY(mutex_);
   Bytes versions_key_ PTWOP_GUARDED_BY(mutex_);
   std::shared_ptr<const VersionLog> versions_ PTWOP_GUARDED_BY(mutex_);
 };

@@ -7,7 +7,6 @@
 #include "base/parsing.h"
 #include "ipld/cid.h"
 #include "sql/tables/schema/generated_keys.h"
-#include "sql/tables/schema/own_schema.h"
 
 namespace ptwop::tables {
 namespace {
@@ -32,20 +31,21 @@ std::vector<size_t> naming_columns(const SchemaObject& journal) {
 
 }  // namespace
 
-Steps steps_in(const std::vector<SchemaObject>& objects, const std::vector<std::string>& state) {
+Steps steps_in(const std::vector<SchemaObject>& objects, const std::vector<std::string>& state,
+               const Journals& journals) {
   constexpr std::string_view kPragma = "PRAGMA user_version = ";
-  std::map<std::string, std::vector<size_t>> journals;
+  std::map<std::string, std::vector<size_t>> columns;
   for (const SchemaObject& object : objects)
-    if (object.type == "table" && is_journal(object.name))
-      journals[object.name] = naming_columns(object);
+    if (object.type == "table" && journals.contains(object.name))
+      columns[object.name] = naming_columns(object);
   Steps steps;
   for (const std::string_view sql : state) {
     if (sql.starts_with(kPragma))
       if (const auto number = parse_integer<uint32_t>(sql.substr(kPragma.size())); number > 0U)
         steps.insert(*number);
     const auto terms = terms_of(sql);
-    const auto journal = journals.find(parse_insert(terms).name);
-    if (journal == journals.end() || journal->second.empty() || !is_group(terms.back())) continue;
+    const auto journal = columns.find(parse_insert(terms).name);
+    if (journal == columns.end() || journal->second.empty() || !is_group(terms.back())) continue;
     const auto values = items_of(terms.back());
     std::string name = lower(journal->first);
     for (const size_t i : journal->second)

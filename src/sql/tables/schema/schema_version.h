@@ -3,7 +3,7 @@
 #pragma once
 #include <set>
 
-#include "sql/tables/text/sqlite.h"
+#include "sql/tables/schema/journals.h"
 
 namespace ptwop::tables {
 
@@ -15,7 +15,8 @@ using Steps = std::set<Step>;
 using StepLinks = std::set<std::pair<Step, Step>>;
 
 /// Takes the result of read_local_state(), and the objects that include its journals.
-Steps steps_in(const std::vector<SchemaObject>& objects, const std::vector<std::string>& state);
+Steps steps_in(const std::vector<SchemaObject>& objects, const std::vector<std::string>& state,
+               const Journals& journals);
 
 class Version {
  public:

@@ -4,7 +4,7 @@ namespace ptwop::tables {
 
 Provenance CellVersions::origin_of(const list::PublicKey& writer, const types::OpId& op) const {
   const VersionLog::Dating dating = log_.date(writer, op);
-  return {op, writer, dating.version, dating.is_migration, dating.precedes_entries};
+  return {op, writer, dating.version, dating.is_migration, dating.precedes_entries, dating.run};
 }
 
 Result<Provenance> CellVersions::origin_of(const types::DocRow& row, const types::Rank& write) {
@@ -27,7 +27,7 @@ Result<bool> CellVersions::may_reuse_converted(const RowWrites& row, const std::
                                                const types::Rank& write) const {
   bool is_later = false;
   for (const auto& [step, has_changed] : log_.steps_of(prefix_of(row.id), member))
-    for (const VersionLog::Run* const run : log_.runs_of(step))
+    for (const Run* const run : log_.runs_of(step))
       is_later |= has_changed && run->wall_ms <= write.id.time >> 16;
   if (!is_later) return false;
   if (write != row.stored.root) {
@@ -52,37 +52,41 @@ bool CellVersions::is_known(const Provenance& origin) const {
   return origin.version && includes(own_, *origin.version);
 }
 
-const std::vector<const VersionLog::Run*>& CellVersions::runs_after(const Version* version,
-                                                                    Step step) {
+const std::vector<const Run*>& CellVersions::runs_after(const Version* version, Step step) {
   const auto [known, is_new] = runs_.try_emplace({version, step});
   if (!is_new) return known->second;
   known->second = log_.runs_of(step);
-  std::erase_if(known->second, [&](const VersionLog::Run* run) {
-    return version && !includes(*run->to, *version);
-  });
+  std::erase_if(known->second,
+                [&](const Run* run) { return version && !includes(*run->to, *version); });
   return known->second;
 }
 
 bool CellVersions::is_examined(const Provenance& origin, const std::string& cell, Step step) {
-  return std::ranges::any_of(runs_after(origin.version, step), [&](const VersionLog::Run* run) {
-    const auto list = run->upgrade.examined.find(origin.op.list);
-    return list != run->upgrade.examined.end() && origin.op.number <= list->second &&
+  return std::ranges::any_of(runs_after(origin.version, step), [&](const Run* run) {
+    return run->has_received(origin.op) &&
            (!origin.version || includes(*run->from, *origin.version)) &&
            !run->upgrade.skipped.contains(cell);
   });
 }
 
-// A version that leads to no upgrade with the step belongs to another history, such as one whose
-// migrations were squashed. A writer without a version cannot have run a step that changes values.
+Lateness CellVersions::lateness_of(const Provenance& origin, const std::string& cell, Step step) {
+  if (origin.has(step) || is_examined(origin, cell, step)) return Lateness::none;
+  const auto [unreported_ms, is_new] = unreported_ms_.try_emplace(step);
+  if (is_new) unreported_ms->second = log_.unreported_ms(step);
+  if (!origin.version || origin.op.time >> 16 <= unreported_ms->second) return Lateness::unknown;
+  const auto has_received = [&origin](const Run* run) { return run->has_received(origin.op); };
+  return std::ranges::any_of(runs_after(origin.version, step), has_received) ? Lateness::received
+                                                                             : Lateness::certain;
+}
+
+// A writer without a version cannot have run a step that changes values.
 bool CellVersions::has_missed(const Provenance& origin, const std::string& id,
                               const std::string& member) {
   return std::ranges::any_of(log_.steps_of(prefix_of(id), member), [&](const auto& conversion) {
     const auto& [step, has_changed] = conversion;
     if (!own_.has(step)) return false;
     if (origin.is_mixed) return true;
-    const bool lacks_step =
-        origin.version ? !origin.version->has(step) && !runs_after(origin.version, step).empty()
-                       : has_changed;
+    const bool lacks_step = origin.version ? precedes(origin, step) : has_changed;
     return lacks_step && !is_examined(origin, cell_name(id, member), step);
   });
 }

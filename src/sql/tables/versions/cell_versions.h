@@ -12,6 +12,7 @@ struct Provenance {
   const Version* version;  ///< Null if the writer has published none.
   bool is_migration;
   bool precedes_entries;  ///< Its writer had not published a version yet.
+  const Run* run;         ///< The upgrade that has written it, or null.
   bool is_mixed = false;  ///< See Mark::mixed.
 
   /// Whether the writer is known to have run the step.
@@ -19,6 +20,17 @@ struct Provenance {
   bool has_any(const Steps& steps) const {
     return std::ranges::any_of(steps, std::bind_front(&Provenance::has, this));
   }
+  bool has_all(const Steps& steps) const {
+    return std::ranges::all_of(steps, std::bind_front(&Provenance::has, this));
+  }
+};
+
+/// Whether a write has missed the runs of a step so far, in the order of certainty.
+enum class Lateness : uint8_t {
+  none,      ///< Its writer had run the step, or a run has read it.
+  unknown,   ///< Its writer has no version, or a run without a Report may have read it.
+  received,  ///< A run had it, but started on an earlier version or could not see its row.
+  certain,
 };
 
 /// Not thread-safe.
@@ -42,10 +54,27 @@ class CellVersions {
 
   /// Whether this device has run all steps that the writer had.
   bool is_known(const Provenance& origin) const;
+  /// Whether `version` has all steps of this device, and more.
+  bool is_later(const Version& version) const {
+    return includes(version, own_) && !includes(own_, version);
+  }
   /// Whether an upgrade that has run the step has seen the value, and has left it as it is.
   bool is_examined(const Provenance& origin, const std::string& cell, Step step);
+  Lateness lateness_of(const Provenance& origin, const std::string& cell, Step step);
+  /// Whether the write's version leads to an upgrade with the step. Otherwise it belongs to another
+  /// history, such as one whose migrations were squashed.
+  bool precedes(const Provenance& origin, Step step) {
+    return origin.version && !origin.has(step) && !runs_after(origin.version, step).empty();
+  }
   /// Whether the value lacks a conversion that this device's version has.
   bool has_missed(const Provenance& origin, const std::string& id, const std::string& member);
+
+  /// Whether a step that reads the value finds it in another form than its own version has.
+  /// `pending` are the conversions of the column that have not run by then.
+  bool is_foreign_input(const Provenance& origin, const std::string& id, const std::string& member,
+                        const Steps& pending) {
+    return origin.is_mixed || origin.has_any(pending) || has_missed(origin, id, member);
+  }
 
   struct Unconverted {
     size_t column;
@@ -61,7 +90,7 @@ class CellVersions {
  private:
   bool is_foreign(const Provenance& origin, const std::string& id, const std::string& member);
   /// Returns the upgrades that have run the step, and to whose result `version` leads.
-  const std::vector<const VersionLog::Run*>& runs_after(const Version* version, Step step);
+  const std::vector<const Run*>& runs_after(const Version* version, Step step);
 
   /// Whether a write of 0.5.0, which sets no marks, may have taken a converted value as its input.
   Result<bool> may_reuse_converted(const RowWrites& row, const std::string& member,
@@ -71,7 +100,8 @@ class CellVersions {
   const VersionLog& log_;
   const Version own_;
   Writers writers_;
-  std::map<std::pair<const Version*, Step>, std::vector<const VersionLog::Run*>> runs_;
+  std::map<std::pair<const Version*, Step>, std::vector<const Run*>> runs_;
+  std::map<Step, uint64_t> unreported_ms_;  ///< A cache.
   /// Caches Version::includes().
   mutable std::map<std::pair<const Version*, const Version*>, bool> includes_;
   bool includes(const Version& version, const Version& other) const;

@@ -9,11 +9,20 @@ CellVersions& VersionChange::cells() {
   return cells_ ? *cells_ : cells_.emplace(view_, *log_, from());
 }
 
+// Rows of an unrelated version would be spared by all migrations, so they count as this device's.
+void VersionChange::import_from(const Steps& steps) {
+  is_import_ = true;
+  const Version file(steps, log_->links()), own = from();
+  const bool is_older = own.includes(file), is_newer = file.includes(own);
+  if (is_older != is_newer) file_steps_ = steps;
+  lists_imported_rows_ = !is_newer && !(is_older && log_->has_reports_between(file, own));
+}
+
 Result<Steps> VersionChange::observe(sqlite3* connection) {
   if (!tracker_) tracker_.emplace(own_.steps, log_->links());
   PTWOP_TRY(const auto objects, read_objects(connection));
-  PTWOP_TRY(const auto state, read_local_state(connection, objects));
-  return tracker_->observe(steps_in(objects, state));
+  PTWOP_TRY(const auto state, read_local_state(connection, objects, own_.history.journals));
+  return tracker_->observe(steps_in(objects, state, own_.history.journals));
 }
 
 Result<void> VersionChange::add_entry(OpBatch& batch, bool is_migrating,

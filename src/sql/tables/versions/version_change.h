@@ -2,20 +2,29 @@
 #pragma once
 #include "base/clock.h"
 #include "sql/tables/documents/op_batch.h"
-#include "sql/tables/versions/cell_versions.h"
+#include "sql/tables/versions/doubts.h"
 
 namespace ptwop::tables {
 
 class VersionChange {
  public:
-  /// `own` is the view's schema. All must outlive this object.
-  VersionChange(const View& view, const Schema::Own& own, std::shared_ptr<const VersionLog> log,
+  /// `schema` is the view's. All must outlive this object.
+  VersionChange(const View& view, const Schema& schema, std::shared_ptr<const VersionLog> log,
                 const Clock& clock)
-      : view_(view), own_(own), log_(std::move(log)), clock_(clock) {}
+      : view_(view), schema_(schema), log_(std::move(log)), clock_(clock) {}
 
   const VersionLog& log() const { return *log_; }
   /// Judges values by the version on which the transaction began.
   CellVersions& cells();
+  Doubts& doubts() { return doubts_ ? *doubts_ : doubts_.emplace(view_, schema_, cells()); }
+
+  /// Call first if the transaction's rows come from a file with this version. They are then dated
+  /// by it, or listed if the steps between the two versions are unknown.
+  void import_from(const Steps& file);
+  bool is_import() const { return is_import_; }
+  /// Whether the file's version differs from this device's.
+  bool imports_other_version() const { return file_steps_ || lists_imported_rows_; }
+  bool lists_imported_rows() const { return lists_imported_rows_; }
 
   /// Call after a write to a journal or `user_version`, and before the commit if there was one.
   /// Returns the steps that it has added.
@@ -33,15 +42,23 @@ class VersionChange {
   Result<void> end_migration(OpBatch& batch, std::optional<Upgrade> upgrade);
 
  private:
-  const Steps& steps() const { return tracker_ ? tracker_->steps() : own_.steps; }
+  /// Returns the version of the transaction's writes.
+  const Steps& steps() const {
+    if (tracker_) return tracker_->steps();
+    return file_steps_ ? *file_steps_ : own_.steps;
+  }
   Result<void> add_entry(OpBatch& batch, bool is_migrating, std::optional<Upgrade> upgrade = {});
 
   const View& view_;
-  const Schema::Own& own_;
+  const Schema& schema_;
+  const Schema::Own& own_ = *schema_.own;
   const std::shared_ptr<const VersionLog> log_;
   const Clock& clock_;
   std::optional<CellVersions> cells_;
+  std::optional<Doubts> doubts_;
   std::optional<StepTracker> tracker_;
+  std::optional<Steps> file_steps_;
+  bool is_import_ = false, lists_imported_rows_ = false;
   uint32_t published_ = 0;
 };
 

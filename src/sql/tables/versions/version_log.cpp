@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "base/limits.h"
+#include "ipld/cid.h"
 #include "sql/tables/documents/metadata.h"
 #include "sql/tables/schema/row.h"
 #include "types/doc.h"
@@ -15,77 +16,6 @@ namespace {
 
 constexpr size_t kNumberDigits = 8, kTimeDigits = 12;
 
-void write_steps(ipld::CborWriter& out, const Steps& steps) {
-  out.array(steps.size());
-  for (const Step step : steps) out.unsigned_integer(step);
-}
-
-Steps read_steps(ipld::CborReader& in) {
-  Steps steps;
-  for (size_t left = in.array(); left > 0; --left) steps.insert(in.unsigned_integer());
-  return steps;
-}
-
-void write_upgrade(ipld::CborWriter& out, const Upgrade& upgrade) {
-  write_steps(out, upgrade.from);
-  size_t count = 0;
-  for (const auto& [prefix, columns] : upgrade.conversions)
-    for (const auto& [member, steps] : columns) count += steps.size();
-  out.array(4 * count);
-  for (const auto& [prefix, columns] : upgrade.conversions)
-    for (const auto& [member, steps] : columns)
-      for (const auto& [step, has_changed] : steps)
-        out.bytes(prefix).bytes(member).unsigned_integer(step).boolean(has_changed);
-  out.array(2 * upgrade.examined.size());
-  for (const auto& [list, number] : upgrade.examined)
-    out.bytes(list.view()).unsigned_integer(number);
-  out.array(upgrade.skipped.size());
-  for (const std::string& cell : upgrade.skipped) out.bytes(cell);
-}
-
-Upgrade read_upgrade(ipld::CborReader& in) {
-  Upgrade upgrade{read_steps(in)};
-  for (size_t left = in.array() / 4; left > 0; --left) {
-    TableConversions& table = upgrade.conversions[Bytes(in.bytes())];
-    ColumnSteps& column = table[Bytes(in.bytes())];
-    const Step step = in.unsigned_integer();
-    column[step] = in.boolean();
-  }
-  for (size_t left = in.array() / 2; left > 0; --left) {
-    const BytesView list = in.bytes(list::ListId::kSize);
-    const uint64_t number = in.unsigned_integer();
-    if (in.ok()) upgrade.examined[list::ListId::from(list)] = number;
-  }
-  for (size_t left = in.array(); left > 0; --left) upgrade.skipped.emplace(in.bytes());
-  return upgrade;
-}
-
-Bytes entry_document(const VersionEntry& entry) {
-  ipld::CborWriter out;
-  write_steps(out, entry.steps);
-  out.array(2 * entry.links.size());
-  for (const auto& [step, earlier] : entry.links)
-    out.unsigned_integer(step).unsigned_integer(earlier);
-  out.boolean(entry.is_migrating);
-  if (entry.upgrade) write_upgrade(out, *entry.upgrade);
-  return ipld::CborWriter().map(1).key("v").bytes(out.out()).take();
-}
-
-/// Ignores what a later release may append.
-std::optional<VersionEntry> read_entry(BytesView document) {
-  ipld::CborReader outer(document);
-  outer.map();
-  ipld::CborReader in(outer.expect_key("v").bytes());
-  VersionEntry entry{read_steps(in)};
-  for (size_t left = in.array() / 2; left > 0; --left) {
-    const Step step = in.unsigned_integer();
-    entry.links.emplace(step, in.unsigned_integer());
-  }
-  entry.is_migrating = in.boolean();
-  if (!in.at_end()) entry.upgrade = read_upgrade(in);
-  return in.ok() ? std::optional(std::move(entry)) : std::nullopt;
-}
-
 uint64_t hex_number(std::string_view digits) {
   uint64_t number = 0;
   std::from_chars(digits.begin(), digits.end(), number, 16);
@@ -94,39 +24,72 @@ uint64_t hex_number(std::string_view digits) {
 
 }  // namespace
 
+const SeedCounts& Run::seeds_in(std::string_view prefix) const {
+  static const SeedCounts kNoSeeds;
+  if (!upgrade.report) return kNoSeeds;
+  const auto table = upgrade.report->results.find(prefix);
+  return table == upgrade.report->results.end() ? kNoSeeds : table->second;
+}
+
 const Version* VersionLog::intern(const Steps& steps) {
   return &versions_.try_emplace(steps, steps, links_).first->second;
 }
 
+// Without a report, only conversions are known to change data.
+const Run& VersionLog::add_run(Run run) {
+  std::optional<Report>& report = run.upgrade.report;
+  for (const auto& [prefix, columns] : std::exchange(run.upgrade.conversions, {}))
+    for (const auto& [member, steps] : columns)
+      for (const auto& [step, has_changed] : steps) {
+        conversions_[prefix][member][step] |= has_changed;
+        if (!report) data_steps_[step].insert(run.to);
+      }
+  if (!report) return runs_.emplace_back(std::move(run));
+  for (const auto& [prefix, columns] : std::exchange(report->uses, {}))
+    for (const auto& [member, steps] : columns)
+      for (const auto& [step, uses] : steps) uses_[prefix][member][step] |= uses;
+  for (const Step step : report->data_steps) data_steps_[step].insert(run.to);
+  const Run& added = runs_.emplace_back(std::move(run));
+  for (const auto& [prefix, seeds] : added.upgrade.report->results)
+    writing_runs_[prefix].push_back(&added);
+  return added;
+}
+
 Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
   const auto log = std::make_shared<VersionLog>();
-  std::vector<std::tuple<list::PublicKey, Entry, VersionEntry>> found;
+  std::vector<std::tuple<list::PublicKey, Entry, RunId, VersionEntry>> found;
   const auto add = [&](BytesView id, const types::DocRow& row, BytesView document) {
     const std::string prefix = metadata_id(Metadata::version, hex(row.shown_writer.view()));
     auto entry = read_entry(document);
     if (!entry || row.root != row.shown || !id.starts_with(prefix) ||
         id.size() != prefix.size() + kNumberDigits + kTimeDigits)
       return true;
+    const RunId run_id = read_be64(ipld::sha256(id));
     id.remove_prefix(prefix.size());
     log->links_.merge(entry->links);
     found.emplace_back(
         row.shown_writer,
         Entry{row.root.id, static_cast<uint32_t>(hex_number(id.substr(0, kNumberDigits))),
               hex_number(id.substr(kNumberDigits)), entry->is_migrating},
-        std::move(*entry));
+        run_id, std::move(*entry));
     return true;
   };
   PTWOP_CHECK(each_stored_row(view.state(), metadata_id(Metadata::version), {}, add));
-  for (auto& [writer, entry, content] : found) {
+  for (auto& [writer, entry, run_id, content] : found) {
     entry.version = log->intern(content.steps);
-    log->entries_[writer].push_back(entry);
-    if (!content.upgrade) continue;
-    for (const auto& [prefix, columns] : std::exchange(content.upgrade->conversions, {}))
-      for (const auto& [member, steps] : columns)
-        for (const auto& [step, has_changed] : steps)
-          log->conversions_[prefix][member][step] |= has_changed;
-    const Version* const from = log->intern(std::exchange(content.upgrade->from, {}));
-    log->runs_.push_back({from, entry.version, entry.wall_ms, std::move(*content.upgrade)});
+    std::vector<Entry>& earlier = log->entries_[writer];
+    if (!entry.is_migrating) log->completed_.insert(entry.version);
+    // A first entry that is no migration's may stand for the runs of 0.5.0.
+    const bool is_unreported =
+        content.upgrade ? !content.upgrade->report : earlier.empty() && !entry.is_migrating;
+    const Version* const from = log->intern(content.upgrade ? content.upgrade->from : Steps());
+    if (is_unreported) log->unreported_.push_back({from, entry.version, entry.wall_ms});
+    if (content.upgrade) {
+      const Run& run =
+          log->add_run({{from, entry.version, entry.wall_ms}, run_id, std::move(*content.upgrade)});
+      if (!earlier.empty() && earlier.back().is_migrating) earlier.back().run = &run;
+    }
+    earlier.push_back(entry);
   }
   PTWOP_TRY(const auto restored,
             view.documents()->get(engine::Table::meta, engine::meta_key(engine::Meta::restored)));
@@ -147,7 +110,7 @@ VersionLog::Dating VersionLog::date(const list::PublicKey& writer, const types::
     }
   }
   const Entry* const entry = in_list ? in_list : by_time;
-  return entry ? Dating{entry->version, false, entry->is_migrating}
+  return entry ? Dating{entry->version, false, entry->is_migrating, entry->run}
                : Dating{entries->second.front().version};
 }
 
@@ -157,15 +120,64 @@ std::map<list::PublicKey, const Version*> VersionLog::first_versions() const {
   return out;
 }
 
-Steps VersionLog::all_steps() const {
-  Steps all;
-  for (const auto& [steps, version] : versions_) all.insert(steps.begin(), steps.end());
-  return all;
-}
-
 bool VersionLog::has_run(Step step) const {
   return std::ranges::any_of(versions_ | std::views::values,
                              [step](const Version& version) { return version.has(step); });
+}
+
+bool VersionLog::has_completed(Step step) const {
+  return std::ranges::any_of(completed_,
+                             [step](const Version* version) { return version->has(step); });
+}
+
+uint64_t VersionLog::unreported_ms(Step step) const {
+  uint64_t last_ms = 0;
+  for (const Advance& advance : unreported_)
+    if (advance.includes(step)) last_ms = std::max(last_ms, advance.wall_ms);
+  return last_ms;
+}
+
+// A new device never runs a step that was squashed away. No run of that step leads to its version.
+bool VersionLog::is_behind(const Steps& steps) const {
+  if (steps.empty()) return false;
+  std::optional<Version> own;
+  for (const auto& [step, versions] : data_steps_) {
+    if (steps.contains(step)) continue;
+    if (!own) own.emplace(steps, links_);
+    const auto follows = [&own](const Version* later) { return later->includes(*own); };
+    if (!own->has(step) && std::ranges::any_of(versions, follows)) return true;
+  }
+  return false;
+}
+
+bool VersionLog::has_reports_between(const Version& earlier, const Version& later) const {
+  const auto is_reported = [](const Run& run) { return run.upgrade.report.has_value(); };
+  auto reported = runs_ | std::views::filter(is_reported);
+  // A value of `user_version` stands for all smaller ones, which may have been imported.
+  const auto leaves_earlier = [&](const Run& run) {
+    return earlier.includes(*run.from) && !earlier.includes(*run.to);
+  };
+  const auto is_known = [&](Step step) {
+    return earlier.has(step) ||
+           std::ranges::any_of(reported, [step](const Run& run) { return run.includes(step); });
+  };
+  return std::ranges::any_of(reported, leaves_earlier) &&
+         std::ranges::all_of(later.recorded(), is_known);
+}
+
+std::span<const Run* const> VersionLog::runs_writing(std::string_view prefix) const {
+  const auto found = writing_runs_.find(prefix);
+  if (found == writing_runs_.end()) return {};
+  return found->second;
+}
+
+Uses VersionLog::uses_of(std::string_view prefix, std::string_view member, Step step) const {
+  const auto table = uses_.find(prefix);
+  if (table == uses_.end()) return 0;
+  const auto column = table->second.find(member);
+  if (column == table->second.end()) return 0;
+  const auto use = column->second.find(step);
+  return use == column->second.end() ? 0 : use->second;
 }
 
 const TableConversions* VersionLog::conversions(std::string_view prefix) const {
@@ -181,10 +193,10 @@ const ColumnSteps& VersionLog::steps_of(std::string_view prefix, std::string_vie
   return column == table->end() ? kNoSteps : column->second;
 }
 
-std::vector<const VersionLog::Run*> VersionLog::runs_of(Step step) const {
+std::vector<const Run*> VersionLog::runs_of(Step step) const {
   std::vector<const Run*> out;
   for (const Run& run : runs_)
-    if (run.to->has(step) && !run.from->has(step)) out.push_back(&run);
+    if (run.includes(step)) out.push_back(&run);
   return out;
 }
 

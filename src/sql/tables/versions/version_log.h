@@ -1,41 +1,38 @@
-// With `schema=own`, each writer publishes its schema version before it writes under it. Devices
-// can then tell which migrations a value has been through. README.md has the rules.
-//
-// An entry is a document whose id ends with its writer, a sequence number and its time. Its member
-// "v" is a sequence of DAG-CBOR values, of which the last four are present only for an upgrade:
-//   [step]…   [step, earlier step]…   whether a migration begins
-//   [step before]…   [prefix, member, step, has changed]…   [list, number]…   [cell]…
+// The entries (version_entry.h) of all writers tell which migrations a value has been through.
+// README.md has the rules. An entry's id ends with its writer, a sequence number and its time.
 #pragma once
+#include <deque>
+
 #include "sql/tables/documents/view.h"
-#include "sql/tables/schema/schema_version.h"
+#include "sql/tables/versions/version_entry.h"
 
 namespace ptwop::tables {
 
-using ColumnId = std::pair<std::string, std::string>;  ///< A prefix and a member.
-/// The steps that convert a column's values. Each is true if it is known to have changed one.
-using ColumnSteps = std::map<Step, bool>;
-using TableConversions = std::map<std::string, ColumnSteps, std::less<>>;    ///< By member.
-using ConversionMap = std::map<std::string, TableConversions, std::less<>>;  ///< By prefix.
+/// One device's change from one version to a later one.
+struct Advance {
+  const Version *from, *to;
+  uint64_t wall_ms;
 
-/// What a migration that has committed has done to the old values.
-struct Upgrade {
-  Steps from;
-  ConversionMap conversions = {};
-  /// It has seen the values that each list has written up to this node, and has left those as they
-  /// are that needed no change...
-  std::map<list::ListId, uint64_t> examined = {};
-  std::set<std::string> skipped = {};  ///< ...except for these, by cell_name().
+  bool includes(Step step) const { return to->has(step) && !from->has(step); }
 };
 
-inline std::string cell_name(std::string_view id, std::string_view member) {
-  return std::string(id).append(1, '\0').append(member);
-}
+/// An upgrade that has committed.
+struct Run : Advance {
+  RunId id;
+  Upgrade upgrade;  ///< Without its conversions and uses, which the log has.
 
-struct VersionEntry {
-  Steps steps;
-  StepLinks links = {};       ///< Those that its writer has found.
-  bool is_migrating = false;  ///< The operations up to the writer's next entry are a migration's.
-  std::optional<Upgrade> upgrade = {};
+  /// Whether the operation had reached the device before this run. It may be false if the run has
+  /// not read the operation's table.
+  bool has_received(const types::OpId& op) const {
+    const auto list = upgrade.examined.find(op.list);
+    return list != upgrade.examined.end() && op.number <= list->second;
+  }
+  /// Returns none without a Report.
+  const SeedCounts& seeds_in(std::string_view prefix) const;
+  /// Whether it had received a run that has results, and shares a step with it.
+  bool knows(const Run& other) const {
+    return upgrade.report && upgrade.report->known_runs.contains(other.id);
+  }
 };
 
 /// All entries of a channel. Immutable.
@@ -50,29 +47,37 @@ class VersionLog {
     const Version* version = nullptr;
     bool precedes_entries = true;
     bool is_migration = false;
+    const Run* run = nullptr;  ///< Of that migration, if it is an upgrade and has committed.
   };
   /// Tells under which version an operation was written.
   Dating date(const list::PublicKey& writer, const types::OpId& op) const;
   /// Returns the first version of each writer that has published one.
   std::map<list::PublicKey, const Version*> first_versions() const;
-  /// Returns the steps that any device has ever recorded.
-  Steps all_steps() const;
   /// Whether any device has ever run the step.
   bool has_run(Step step) const;
   bool has_run_all(const Steps& steps) const {
     return std::ranges::all_of(steps, std::bind_front(&VersionLog::has_run, this));
   }
+  /// Like has_run(), but a migration that has not committed does not count.
+  bool has_completed(Step step) const;
+  /// Returns when a device last took the step without a Report, or 0.
+  uint64_t unreported_ms(Step step) const;
+  /// Whether each step from one version to the other has a Report.
+  bool has_reports_between(const Version& earlier, const Version& later) const;
+  /// Whether a device with these steps lacks one that has changed data on another device.
+  bool is_behind(const Steps& steps) const;
+
+  const std::deque<Run>& runs() const { return runs_; }
+  const UseMap& uses() const { return uses_; }
+  Uses uses_of(std::string_view prefix, std::string_view member, Step step) const;
   /// Returns null if no step is known to convert a column of the table.
   const TableConversions* conversions(std::string_view prefix) const;
   const ColumnSteps& steps_of(std::string_view prefix, std::string_view member) const;
 
-  struct Run {
-    const Version *from, *to;
-    uint64_t wall_ms;
-    Upgrade upgrade;
-  };
   /// Returns the upgrades that have run the step.
   std::vector<const Run*> runs_of(Step step) const;
+  /// Returns the upgrades whose Report has results in the table.
+  std::span<const Run* const> runs_writing(std::string_view prefix) const;
 
   bool has_entry(const list::PublicKey& writer) const { return entries_.contains(writer); }
   bool has_other_writer(const list::PublicKey& me) const {
@@ -96,14 +101,22 @@ class VersionLog {
     uint64_t wall_ms;
     bool is_migrating;
     const Version* version = nullptr;
+    const Run* run = nullptr;  ///< See Dating.
   };
   const Version* intern(const Steps& steps);
+  const Run& add_run(Run run);
 
   StepLinks links_;
   std::map<Steps, Version> versions_;
   std::map<list::PublicKey, std::vector<Entry>> entries_;  ///< In the order of their numbers.
-  std::vector<Run> runs_;
+  std::set<const Version*> completed_;
+  std::deque<Run> runs_;
+  std::vector<Advance> unreported_;
+  std::map<std::string, std::vector<const Run*>, std::less<>> writing_runs_;  ///< By prefix.
   ConversionMap conversions_;
+  UseMap uses_;
+  /// The steps that change data, each with the versions on which its runs have ended.
+  std::map<Step, std::set<const Version*>> data_steps_;
   uint64_t restored_ms_ = 0;  ///< When this replica last came from a backup.
 };
 

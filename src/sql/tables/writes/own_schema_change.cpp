@@ -76,7 +76,7 @@ Result<void> OwnSchemaChange::edit(sqlite3* connection,
   change(names);
   PTWOP_TRY(auto objects, read_objects(connection));
   PTWOP_CHECK(check_objects(objects));
-  PTWOP_TRY(NamedTables tables, describe_own_tables(objects, names, tried_));
+  PTWOP_TRY(NamedTables tables, describe_own_tables(objects, journals(), names, tried_));
   PTWOP_TRY(auto indexes, describe_full_texts(objects, tables));
   PTWOP_CHECK(use_triggers(connection, copy_triggers(objects, tables, is_migration_)));
   names_ = std::make_shared<NameTracker>(std::move(names));
@@ -110,7 +110,7 @@ bool OwnSchemaChange::has_object(const std::string& name) const {
 
 Result<bool> OwnSchemaChange::note_write(std::string_view sql, const sql::Effects& effects,
                                          bool changes_rows, bool is_like_exact) {
-  const bool writes_version = sets_header(sql) || std::ranges::any_of(effects.written, is_journal);
+  const bool writes_version = sets_header(sql) || journals().contains_any(effects.written);
   has_written_version_ |= writes_version;
   if (!is_migration_) {
     // Such a transaction is the step of a migration tool that runs without migration=true.

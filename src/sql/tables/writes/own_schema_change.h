@@ -35,6 +35,7 @@ class OwnSchemaChange final : public SchemaChange {
   }
   FullTextWrites& full_text_writes() { return full_text_writes_; }
   MigrationHistory& history() { return history_; }
+  const Journals& journals() const { return history_.journals; }
 
   /// Changes the names, and describes the database's tables again.
   Result<void> edit(

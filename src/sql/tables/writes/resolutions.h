@@ -1,16 +1,18 @@
 // The choices in ptwop_conflicts that change no row of the transaction's pages. They become
 // operations at its commit.
 #pragma once
+#include <cassert>
+
 #include "sql/sqlite/savepoints.h"
 #include "sql/tables/conflicts/conflicts.h"
 #include "sql/tables/conflicts/duplicates.h"
-#include "sql/tables/documents/row_writes.h"
+#include "sql/tables/versions/version_change.h"
 
 namespace ptwop::tables {
 
 class Resolutions {
  public:
-  /// Takes a duplicate to merge, or an unconverted value to accept as it is.
+  /// Takes a duplicate to merge, or an unconverted value or doubtful row to accept as it is.
   void add(const Conflict& conflict) { chosen_.push_back(conflict); }
   /// See sql::Savepoints::apply().
   void on_savepoint(std::string_view action, const std::string& name) {
@@ -20,22 +22,32 @@ class Resolutions {
 
   /// Call before the operations for the transaction's rows are added, which then prevail. `name` is
   /// a weak_name().
-  Result<void> add_ops(const View& view, const Schema& schema, CellVersions& versions,
+  Result<void> add_ops(const View& view, const Schema& schema, VersionChange& version,
                        sqlite3* connection, const std::string& name, OpBatch& batch) const {
     Merges merges;
     for (const Conflict& conflict : chosen_) {
       if (conflict.kind == "unique") merges[conflict.id] = conflict.rival;
-      if (conflict.kind != "unconverted") continue;
-      PTWOP_TRY(const auto row, types::Document::row(view.state(), conflict.id));
-      const Column& column = *schema.table_of(conflict.id)->column_named(conflict.column);
-      const Bytes patch = ipld::CborWriter().map(1).key(column.member).raw(conflict.value).take();
-      PTWOP_CHECK(batch.add({batch.patch_op(conflict.id, patch, row->upon())}));
+      if (conflict.kind == "unconverted")
+        PTWOP_CHECK(accept(view, schema, version.doubts(), conflict, batch));
     }
-    return merges.empty() ? Result<void>()
-                          : add_merge_ops(view, schema, versions, connection, merges, name, batch);
+    if (merges.empty()) return {};
+    return add_merge_ops(view, schema, version.cells(), connection, merges, name, batch);
   }
 
  private:
+  /// A value that has missed a conversion is written again, which gives it this device's version.
+  static Result<void> accept(const View& view, const Schema& schema, Doubts& doubts,
+                             const Conflict& conflict, OpBatch& batch) {
+    PTWOP_TRY(const auto row, RowWrites::read(view.state(), conflict.id));
+    assert(row);  // The conflict was found in the same view.
+    PTWOP_TRY(Bytes patch, doubts.accepting_patch(*row));
+    if (!conflict.is_doubt) {
+      const Column& column = *schema.table_of(conflict.id)->column_named(conflict.column);
+      patch = types::apply_paths(patch, {{types::member_path({}, column.member), conflict.value}});
+    }
+    return batch.add({batch.patch_op(conflict.id, patch, row->stored.upon())});
+  }
+
   std::vector<Conflict> chosen_;
   sql::Savepoints savepoints_;
 };

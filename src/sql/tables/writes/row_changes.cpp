@@ -204,7 +204,8 @@ Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& confli
   return members;
 }
 
-Bytes RowChanges::with_mixed_marks(const Row& row, Bytes written, std::set<std::string> members) {
+Bytes RowChanges::with_marks(const Row& row, Bytes written, std::set<std::string> members) {
+  if (version_ && version_->lists_imported_rows()) written = with_doubt(written, Reason::imported);
   for (const Touch& touch : row.touches)
     if (touch.assigned) members.insert(touch.assigned->mixed.begin(), touch.assigned->mixed.end());
   if (members.empty()) return written;
@@ -288,8 +289,8 @@ Result<RowChanges::Ops> RowChanges::update_ops(const Row& row,
     Bytes patch = object_of(table, now, [&](size_t i) { return uses[i] == use; });
     if (use == Use::incremented)
       patch = types::apply_paths(patch, {{types::member_path({}, types::kAddsMember), "\xf6"}});
-    ops.push_back(batch_.patch_op(row.id, with_mixed_marks(row, std::move(patch), foreign),
-                                  row.stored.upon()));
+    ops.push_back(
+        batch_.patch_op(row.id, with_marks(row, std::move(patch), foreign), row.stored.upon()));
   }
   if (const Bytes patch = changed.empty() ? "" : erasing_patch(*row.object, changed);
       !patch.empty())
@@ -297,7 +298,8 @@ Result<RowChanges::Ops> RowChanges::update_ops(const Row& row,
   return ops;
 }
 
-Result<RowChanges::Ops> RowChanges::insert_ops(const Row& row) {
+Result<RowChanges::Ops> RowChanges::insert_ops(Row& row) {
+  row.is_replaced = true;
   const Definition& table = *row.table;
   const Cells bare = row_from(table, row.key, kEmptyRow);
   Cells cells = *row.now;
@@ -308,7 +310,7 @@ Result<RowChanges::Ops> RowChanges::insert_ops(const Row& row) {
   const auto former = former_ids_.find(row.id);
   PTWOP_TRY(auto foreign, former == former_ids_.end() ? std::set<std::string>()
                                                       : foreign_members(former->second));
-  object = with_mixed_marks(row, std::move(object), std::move(foreign));
+  object = with_marks(row, std::move(object), std::move(foreign));
   Ops ops;
   if (!PTWOP_MUTANT(insert_without_over)) ops.push_back(types::doc_over_op(row.id));
   ops.push_back(types::doc_put_op(row.id, object, {}));
@@ -320,7 +322,8 @@ RowChanges::Ops RowChanges::replacing_update_ops(const Row& row) {
   const Cells before = row_from(table, row.key, *row.object);
   const Bytes patch =
       object_of(table, *row.now, [&](size_t i) { return before[i] != (*row.now)[i]; });
-  return patch == kEmptyRow ? Ops() : Ops{batch_.patch_op(row.id, patch, row.stored.upon())};
+  if (patch == kEmptyRow) return {};
+  return {batch_.patch_op(row.id, with_marks(row, patch), row.stored.upon())};
 }
 
 // Later statements of the transaction are ordinary updates.
@@ -334,7 +337,7 @@ RowChanges::Ops RowChanges::seed_ops(const Row& row) {
   };
   const auto is_weak = [&](size_t i) { return !table.columns[i].in_key && !is_updated(i); };
   Ops ops;
-  const Bytes seed = weak_patch(weak_name_, object_of(table, *row.now, is_weak), true);
+  const Bytes seed = seed_patch(weak_name_, object_of(table, *row.now, is_weak));
   if (!row.object) ops.push_back(batch_.patch_op(row.id, seed, row.stored.upon()));
   if (const Bytes patch = object_of(table, *row.now, is_updated); patch != kEmptyRow)
     ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
@@ -373,6 +376,16 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
                                                                   : Ops();
 }
 
+Result<void> RowChanges::accept_doubts(const Row& row, Ops& ops) {
+  if (ops.empty() || !row.now || !row.object || row.is_replaced) return {};
+  PTWOP_TRY(const auto writes, RowWrites::read(view_.state(), row.id));
+  PTWOP_TRY(const Bytes patch, version_->doubts().accepting_patch(*writes));
+  if (patch.empty()) return {};
+  ops.push_back(batch_.patch_op(row.id, patch, row.stored.upon()));
+  is_exact_ = false;
+  return {};
+}
+
 // With a base stamp of 0, a patch to an inserted row is void, so that it leaves nothing behind.
 Result<void> RowChanges::add_keeping_ops() {
   std::ranges::stable_sort(touches_, {}, &Touch::id);
@@ -392,6 +405,7 @@ Result<void> RowChanges::add_keeping_ops() {
 Result<void> RowChanges::add_row_ops(sqlite3* connection) {
   const Definition* prepared_for = nullptr;
   sql::Statement select;
+  bool has_doubts = false;
   for (auto from = touches_.begin(), until = from; from != touches_.end(); from = until) {
     until =
         std::find_if(from, touches_.end(), [&](const Touch& one) { return one.id != from->id; });
@@ -409,6 +423,10 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
       PTWOP_TRY(const Notes hidden,
                 is_own_ ? view_.notes(kHiddenNote + table->prefix, 1) : Notes());
       is_exact_ &= hidden.empty() && !table->has_full_text;
+      const bool may_accept = version_ && !version_->imports_other_version();
+      PTWOP_TRY(const Bytes listed,
+                may_accept ? view_.note(flagged_key(table->prefix, Flag::unconverted)) : Bytes());
+      has_doubts = !listed.empty();
     }
     Row row{from->id, table, {from, until}, std::move(*key)};
     if (table) {
@@ -418,9 +436,10 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
       }));
     }
     PTWOP_TRY(Ops ops, row_ops(row));
+    if (has_doubts) PTWOP_CHECK(accept_doubts(row, ops));
     PTWOP_CHECK(batch_.add(std::move(ops)));
   }
-  is_exact_ &= !schema_.has_changed();
+  is_exact_ &= !schema_.has_changed() && !(version_ && version_->imports_other_version());
   if (is_exact_ && !touches_.empty()) {
     const auto has_touched = [this](std::string_view prefix) {
       const auto found = std::ranges::lower_bound(touches_, prefix, {}, &Touch::id);

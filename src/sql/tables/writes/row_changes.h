@@ -85,12 +85,13 @@ class RowChanges {
     std::optional<Cells> now = {};
     std::optional<Bytes> object = {};  ///< Its document.
     types::DocRow stored = {};
+    bool is_replaced = false;  ///< Its operations discard that document.
   };
   /// Like end_statement(), for the statements that carry out a choice in ptwop_conflicts.
   Result<void> end_choice(const Assigned& assigned);
   /// These return the operations for one document.
   Result<Ops> row_ops(Row& row);
-  Result<Ops> insert_ops(const Row& row);
+  Result<Ops> insert_ops(Row& row);
   Ops replacing_update_ops(const Row& row);
   Ops seed_ops(const Row& row);
   Result<Ops> update_ops(const Row& row, const types::DocConflicts& conflicts);
@@ -98,8 +99,11 @@ class RowChanges {
   /// (cell_versions.h), and those for which that holds of the values that a conflict restores.
   Result<std::set<std::string>> foreign_members(const std::string& id);
   Result<std::set<std::string>> foreign_members(const Conflict& conflict, bool is_deleted);
-  /// Adds Mark::mixed for the members of `written` that are in `members` or in Assigned::mixed.
-  Bytes with_mixed_marks(const Row& row, Bytes written, std::set<std::string> members);
+  /// Adds Mark::mixed for the members of `written` that are in `members` or in Assigned::mixed,
+  /// and Mark::doubt if the import lists its rows.
+  Bytes with_marks(const Row& row, Bytes written, std::set<std::string> members = {});
+  /// Adds the operation that ends the doubts of a row which `ops` update.
+  Result<void> accept_doubts(const Row& row, Ops& ops);
   /// Whether a statement has set only columns that are in conflict, and has left `column`, which is
   /// one of them, as it was before the transaction.
   static bool repeats_winner(const Row& row, size_t column, const std::vector<bool>& in_conflict);

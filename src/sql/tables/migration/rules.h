@@ -1,0 +1,110 @@
+// The decisions of a migration, as pure functions. Other files find the facts, and act on the
+// verdicts. README.md gives the reasons for each rule.
+#pragma once
+#include <cstdint>
+
+#include "sql/tables/versions/cell_versions.h"
+
+namespace ptwop::tables {
+
+/// How a stored write relates to the running migration.
+enum class Standing : uint8_t {
+  unknown,  ///< Its writer has published no version.
+  ahead,    ///< Its writer had run a step that this device had not.
+  stale,    ///< It lacks an earlier conversion.
+  done,     ///< Another device has run these steps on it, and left it unchanged.
+  due,
+};
+
+/// What becomes of a value that a migration has left different from its document's.
+enum class Verdict : uint8_t { fill, change, keep_stored, refuse };
+
+struct GapFacts {
+  bool writer_has_run_step;  ///< The step that fills the column.
+  bool is_row_late;          ///< No run of that step is known to have read the row's inputs.
+  bool is_other_row_late;    ///< The same for another row that the step reads.
+  bool has_newer_input;      ///< A version that has the step has changed one of the row's inputs.
+};
+/// Whether a step fills a gap: a NULL that was inserted, or a column that the row lacks.
+bool fills_gap(const GapFacts& facts);
+
+struct ValueFacts {
+  Standing standing;
+  Verdict unversioned;  ///< The verdict of a migration that records no version.
+  bool was_shown;       ///< The migration has computed its value from the stored one.
+  bool is_revived;      ///< The migration has added the column again...
+  bool resets;          ///< ...after an upgrade had dropped it.
+  bool is_weak;         ///< The stored value is a seed's or a backfill.
+  bool replaces_seed;   ///< The migration has inserted the row again, and meant to replace it.
+  /// The writer's version lies within this migration, before a step that converts the column.
+  bool precedes_conversion;
+};
+/// Judges a value that is no gap, or is a default which the migration has read.
+Verdict judge_by_version(const ValueFacts& facts);
+
+struct ResultFacts {
+  Lateness near;         ///< Of the inputs in the row and in those that it refers to.
+  Lateness far;          ///< Of the inputs in any row.
+  bool has_newer_input;  ///< In the near rows. It explains another result.
+};
+enum class ResultDoubt : uint8_t {
+  none,
+  unless_random,  ///< The row is listed if the run has repeated some result in that column.
+  certain,
+};
+/// Judges a result that differs from that of an earlier run, which stands.
+ResultDoubt judge_differing_result(const ResultFacts& facts);
+
+struct DeletionFacts {
+  bool has_unconverted_value = false;
+  /// Whether any write of the row has this standing.
+  bool is_ahead = false, is_stale = false, is_unknown = false;
+  bool is_late = false;  ///< One of them has not been read by a run of these steps.
+};
+enum class Deletion : uint8_t {
+  remove,
+  spare,
+  spare_as_before,  ///< An earlier run has read the row, and kept it.
+  refuse,
+};
+Deletion judge_deletion(const DeletionFacts& facts);
+
+/// Of a seed that no device has written, from a step that has completed elsewhere.
+struct SeedFacts {
+  /// The rows from before the migration that it refers to: none, one that the step has not read,
+  /// or else one whose writer had run the step, or else only others.
+  enum class Parent : uint8_t { none, late, newer, read } parent;
+  bool is_referred_to;  ///< By a value that this migration writes.
+  bool has_inputs;      ///< The step has read rows before it inserted the seed.
+  /// Of its late parents, or else of the inputs in the tables that have none of its parents.
+  Lateness lateness;
+  bool has_newer_inputs;  ///< Those tables have writes of a version that has the step.
+  /// An earlier run has inserted a row for that parent, and this run has not repeated it.
+  bool has_unrepeated;
+  bool counts_differ;  ///< The number of those rows is not that of the new seeds.
+  bool repeats_some;   ///< This run has repeated some seed of the table.
+};
+struct SeedVerdict {
+  bool inserts, lists;
+  bool operator==(const SeedVerdict&) const = default;
+};
+SeedVerdict judge_seed(const SeedFacts& facts);
+
+enum class Violation : uint8_t { other, key, unique, check };
+/// Of a statement that has failed. Merged rows can make it fail where one database would not.
+struct FailureFacts {
+  Violation violation;
+  bool can_replace;  ///< It is a plain INSERT into a table from before the migration.
+  bool
+      meets_converted;  ///< It writes or copies a table that a device which is ahead has converted.
+  bool adds_unique;     ///< It indexes or copies a whole table that several devices have written.
+};
+enum class Retry : uint8_t {
+  none,
+  replacing,  ///< With OR REPLACE, because another device's run may have sent its rows.
+  unchecked,  ///< Without CHECK, because it may have converted a value a second time.
+  without_duplicates,
+};
+Retry choose_retry(const FailureFacts& facts);
+
+}  // namespace ptwop::tables

@@ -1,0 +1,310 @@
+#include "sql/tables/versions/doubts.h"
+
+#include <fmt/format.h>
+
+#include "ipld/cid.h"
+
+namespace ptwop::tables {
+namespace {
+
+constexpr std::string_view kMixedDetail = "It stems from a value of another version of the app.",
+                           kMissedDetail =
+                               "An older version of the app wrote it, and no migration has "
+                               "converted it. Upgrade that device, or correct or accept the value.";
+
+std::string_view detail_of(Reason reason) {
+  switch (reason) {
+    case Reason::late:
+      return "An older version of the app wrote it, and a migration that uses it has not read it. "
+             "Upgrade that device, or correct or accept the row.";
+    case Reason::differs:
+      return "A migration had another result for this row on a device with other writes. The first "
+             "result is shown. Correct or accept the row.";
+    case Reason::extra_seed:
+      return "A migration inserted other rows on another device, so this row, or one that refers "
+             "to it, may be outdated, missing or a duplicate. Correct, delete or accept it.";
+    case Reason::other_version:
+      return "A migration computed it from another table, in which a later version of the app had "
+             "changed or deleted rows. Correct or accept the row.";
+    case Reason::overwritten:
+      return "A migration converted this value while it was in conflict. Correct or accept the "
+             "row.";
+    case Reason::imported:
+      return "It was imported from a file of another version of the app, and no migration has read "
+             "it. Correct or accept the row.";
+  }
+  return "A migration may have left this row wrong. Correct or accept it.";  // A later release's.
+}
+
+/// Returns a table that has only these columns, in order to read their cells.
+Definition table_with(const std::vector<std::string>& members) {
+  Definition table{.is_own = true};
+  for (const std::string& member : members) table.columns.push_back({.member = member});
+  order_members(table);
+  return table;
+}
+
+uint64_t seeds_of(const Run& run, std::string_view prefix, Step step) {
+  const SeedCounts& counts = run.seeds_in(prefix);
+  const auto count = counts.find(step);
+  return count == counts.end() ? 0 : count->second;
+}
+
+bool are_concurrent(const Run& one, const Run& other) {
+  return &one != &other && !one.knows(other) && !other.knows(one);
+}
+
+/// Returns the weak values of a document by name, oldest first.
+std::vector<std::pair<std::string_view, BytesView>> weak_values_in(BytesView object) {
+  std::vector<std::pair<std::string_view, BytesView>> out;
+  each_member(object, [&out](std::string_view name, BytesView values) {
+    if (is_weak(name) && name != kMarksMember) out.emplace_back(name, values);
+  });
+  return out;
+}
+
+}  // namespace
+
+Bytes with_doubt(BytesView patch, Reason reason, std::string_view member) {
+  return with_mark(patch, Mark::doubt, static_cast<char>(reason) + std::string(member));
+}
+
+bool has_doubt_mark(BytesView object) {
+  bool is_found = false;
+  each_mark(object, Mark::doubt, [&is_found](std::string_view) { is_found = true; });
+  return is_found;
+}
+
+std::string Doubts::Doubt::name() const {
+  constexpr size_t kHashBytes = 6;
+  const types::OpId& op = origin.op;
+  const Bytes hash = ipld::sha256(fmt::format("{}{} {} {} {}", static_cast<char>(reason),
+                                              op.list.view(), op.number, op.index, step));
+  return hex(BytesView(hash).substr(0, kHashBytes));
+}
+
+Steps Doubts::steps_using(const std::string& prefix) const {
+  Steps steps;
+  const auto add = [&](const auto& columns) {
+    for (const auto& [member, its_steps] : columns)
+      for (const auto& [step, how] : its_steps)
+        if (versions_.own().has(step)) steps.insert(step);
+  };
+  const VersionLog& log = versions_.log();
+  if (const auto uses = log.uses().find(prefix); uses != log.uses().end()) add(uses->second);
+  if (const TableConversions* const conversions = log.conversions(prefix)) add(*conversions);
+  return steps;
+}
+
+const Doubts::UsedTable& Doubts::used(std::string_view prefix) {
+  if (const auto known = used_.find(prefix); known != used_.end()) return known->second;
+  UsedTable& table = used_[std::string(prefix)];
+  if (const Definition* const own = schema_.table_of(prefix))
+    table.parents = references_of(*own, schema_.finder());
+  const auto logged = versions_.log().uses().find(prefix);
+  if (logged == versions_.log().uses().end()) return table;
+  std::vector<std::string> members;
+  for (auto [member, uses] : logged->second) {
+    std::erase_if(uses, [this](const auto& use) { return !versions_.own().has(use.first); });
+    for (const auto& [step, how] : uses)
+      if (how != kDropped) table.row_steps.insert(step);
+    if (member.empty() || uses.empty()) continue;
+    members.push_back(member);
+    table.uses.push_back(std::move(uses));
+  }
+  table.columns = table_with(members);
+  return table;
+}
+
+Result<std::vector<Doubts::UsedWrite>> Doubts::used_writes(const RowWrites& row) {
+  std::vector<UsedWrite> writes;
+  const UsedTable& table = used(prefix_of(row.id));
+  if (table.row_steps.empty() && table.uses.empty()) return writes;
+  const types::Rank insertion = row.insertion();
+  PTWOP_TRY(const Provenance inserted, versions_.origin_of(row.stored, insertion));
+  for (const Step step : table.row_steps)
+    if (!inserted.has(step)) writes.push_back({inserted, {}, step});
+  const std::vector<StoredCell> cells = stored_cells(table.columns, row.object);
+  for (size_t i = 0; i < cells.size(); ++i) {
+    const Column& column = table.columns.columns[i];
+    const types::Rank write = row.of_cell(column, cells[i]);
+    const bool is_inserted = write == insertion;
+    // An insertion matters to a dropped column only if it has a value there.
+    if (is_inserted && cells[i].shown(column) == kNullCell) continue;
+    PTWOP_TRY(const Provenance origin,
+              is_inserted ? inserted : versions_.origin_of(row.stored, write));
+    for (const auto& [step, how] : table.uses[i])
+      if (!origin.has(step) && !(is_inserted && table.row_steps.contains(step)))
+        writes.push_back({origin, column.member, step});
+  }
+  return writes;
+}
+
+bool Doubts::has_missed_step(const UsedWrite& write, const std::string& id) {
+  return versions_.precedes(write.origin, write.step) &&
+         versions_.lateness_of(write.origin, cell_name(id, write.member), write.step) >=
+             Lateness::received;
+}
+
+bool Doubts::is_late(const Provenance& origin, const std::string& id, const std::string& member) {
+  const UsedTable& table = used(prefix_of(id));
+  const auto column = std::ranges::find(table.columns.columns, member, &Column::member);
+  if (column == table.columns.columns.end()) return false;
+  return std::ranges::any_of(table.uses[table.columns.index_of(*column)], [&](const auto& use) {
+    return has_missed_step({origin, member, use.first}, id);
+  });
+}
+
+Result<std::vector<RowWrites>> Doubts::parents_of(const RowWrites& row) {
+  std::vector<RowWrites> parents;
+  for (const Reference& reference : used(prefix_of(row.id)).parents) {
+    const auto key = key_of(*reference.child, row.id);
+    if (!key) break;
+    const std::string id = reference.parent_id(row_from(*reference.child, *key, row.object));
+    PTWOP_TRY(auto parent, RowWrites::read(state_, id));
+    if (parent) parents.push_back(std::move(*parent));
+  }
+  return parents;
+}
+
+Result<void> Doubts::add_marks(const RowWrites& row, std::vector<Doubt>& doubts) {
+  std::vector<std::string_view> marks;
+  each_mark(row.object, Mark::doubt, [&marks](std::string_view mark) { marks.push_back(mark); });
+  for (const std::string_view mark : marks) {
+    const types::Rank write = row.of_weak(kMarksMember, mark_name(Mark::doubt).append(mark));
+    PTWOP_TRY(const Provenance origin, versions_.origin_of(row.stored, write));
+    if (!mark.empty() && origin.version && !versions_.is_later(*origin.version))
+      doubts.push_back({static_cast<Reason>(mark.front()), std::string(mark.substr(1)), origin});
+  }
+  return {};
+}
+
+Result<bool> Doubts::has_read_more(const Run& run, const Run& other, const RowWrites& row) {
+  PTWOP_TRY(std::vector<RowWrites> sources, parents_of(row));
+  sources.push_back(row);
+  for (const RowWrites& source : sources) {
+    PTWOP_TRY(const auto writes, used_writes(source));
+    for (const UsedWrite& write : writes)
+      if (run.includes(write.step) && run.has_received(write.origin.op) &&
+          !other.has_received(write.origin.op))
+        return true;
+  }
+  return false;
+}
+
+// Results also differ if they are random. They are in doubt only if the losing run has read more.
+Result<void> Doubts::add_lost_results(const RowWrites& row, std::vector<Doubt>& doubts) {
+  const auto weak_values = weak_values_in(row.object);
+  const Definition* const table = schema_.table_of(row.id);
+  if (weak_values.size() < 2 || !table) return {};
+  const std::vector<StoredCell> cells = stored_cells(*table, row.object);
+  for (const auto& [name, values] : weak_values) {
+    std::vector<size_t> lost;
+    each_cell(*table, values, [&](std::string_view, BytesView cell, std::optional<size_t> i) {
+      if (i && cells[*i].shows_weak(table->columns[*i]) && cell != cells[*i].weak &&
+          decode_cell(cell))
+        lost.push_back(*i);
+    });
+    for (const size_t i : lost) {
+      const Column& column = table->columns[i];
+      PTWOP_TRY(const Provenance winner,
+                versions_.origin_of(row.stored, row.of_cell(column, cells[i])));
+      PTWOP_TRY(const Provenance loser,
+                versions_.origin_of(row.stored, row.of_weak(name, column.member)));
+      if (!winner.run || !loser.run || !winner.run->upgrade.report) continue;
+      PTWOP_TRY(const bool is_outdated, has_read_more(*loser.run, *winner.run, row));
+      if (is_outdated) doubts.push_back({Reason::differs, column.member, loser});
+    }
+  }
+  return {};
+}
+
+// A seed that refers to no old row may stem from any. A run with fewer seeds has lacked some.
+Result<bool> Doubts::had_sources(const Run& other, const Run& maker, const RowWrites& seed,
+                                 Step step) {
+  PTWOP_TRY(const std::vector<RowWrites> parents, parents_of(seed));
+  bool has_old_parent = false;
+  for (const RowWrites& parent : parents) {
+    PTWOP_TRY(const Provenance origin, versions_.origin_of(parent.stored, parent.insertion()));
+    if (origin.has(step)) continue;
+    if (!other.has_received(origin.op)) return false;
+    has_old_parent = true;
+  }
+  const std::string_view prefix = prefix_of(seed.id);
+  return has_old_parent || seeds_of(other, prefix, step) >= seeds_of(maker, prefix, step);
+}
+
+Result<void> Doubts::add_extra_seed(const RowWrites& row, std::vector<Doubt>& doubts) {
+  const std::string_view prefix = prefix_of(row.id);
+  const auto runs = versions_.log().runs_writing(prefix);
+  if (runs.size() < 2 || types::has_put(row.stored)) return {};
+  std::vector<Provenance> makers;
+  std::optional<Step> step;
+  for (const auto& [name, values] : weak_values_in(row.object)) {
+    const std::optional<Step> its_step = step_of_seed(values);
+    if (!its_step) continue;
+    PTWOP_TRY(const Provenance maker,
+              versions_.origin_of(row.stored, row.of_weak(name, types::kWeakPrefix)));
+    if (!maker.run) return {};
+    makers.push_back(maker);
+    step = step.value_or(*its_step);
+  }
+  if (!step || !versions_.own().has(*step)) return {};
+  for (const Run* const other : runs) {
+    const auto is_concurrent = [other](const Provenance& maker) {
+      return are_concurrent(*maker.run, *other);
+    };
+    if (seeds_of(*other, prefix, *step) == 0 || !std::ranges::all_of(makers, is_concurrent))
+      continue;
+    PTWOP_TRY(const bool is_extra, had_sources(*other, *makers.front().run, row, *step));
+    if (!is_extra) continue;
+    doubts.push_back({Reason::extra_seed, {}, makers.front(), *step});
+    break;
+  }
+  return {};
+}
+
+Result<std::vector<Doubts::Doubt>> Doubts::doubts_of(const RowWrites& row) {
+  std::vector<Doubt> doubts;
+  PTWOP_CHECK(add_marks(row, doubts));
+  PTWOP_CHECK(add_lost_results(row, doubts));
+  PTWOP_CHECK(add_extra_seed(row, doubts));
+  PTWOP_TRY(const auto writes, used_writes(row));
+  for (const UsedWrite& write : writes)
+    if (has_missed_step(write, row.id))
+      doubts.push_back({Reason::late, std::string(write.member), write.origin, write.step});
+  if (doubts.empty()) return doubts;
+  each_mark(row.object, Mark::accepted, [&doubts](std::string_view name) {
+    std::erase_if(doubts, [name](const Doubt& doubt) { return doubt.name() == name; });
+  });
+  return doubts;
+}
+
+Result<std::vector<Listing>> Doubts::listings_of(const RowWrites& row) {
+  std::vector<Listing> listings;
+  if (const Definition* const table = schema_.table_of(row.id)) {
+    if (!key_of(*table, row.id)) return listings;
+    PTWOP_TRY(const auto values, versions_.unconverted(*table, row));
+    for (const auto& [column, origin, value] : values)
+      listings.push_back({table->columns[column].member, value, origin,
+                          origin.is_mixed ? kMixedDetail : kMissedDetail, false});
+  }
+  if (!listings.empty()) return listings;
+  PTWOP_TRY(const auto doubts, doubts_of(row));
+  if (doubts.empty()) return listings;
+  const Doubt& doubt = doubts.front();
+  const Definition column = table_with({doubt.member});
+  listings.push_back({doubt.member,
+                      Bytes(stored_cells(column, row.object)[0].shown(column.columns[0])),
+                      doubt.origin, detail_of(doubt.reason), true});
+  return listings;
+}
+
+Result<Bytes> Doubts::accepting_patch(const RowWrites& row) {
+  PTWOP_TRY(const auto doubts, doubts_of(row));
+  Bytes patch;
+  for (const Doubt& doubt : doubts) patch = with_mark(patch, Mark::accepted, doubt.name());
+  return patch;
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,96 @@
+// Finds the rows that ptwop_conflicts lists as `unconverted`: those with a value that has missed a
+// conversion (cell_versions.h), and the doubtful ones, which an upgrade may have left wrong.
+//
+// A doubt only lists its row. It changes no value, and no decision of a later migration.
+#pragma once
+#include "sql/tables/schema/constraints.h"
+#include "sql/tables/versions/cell_versions.h"
+
+namespace ptwop::tables {
+
+/// The letters are stored in Mark::doubt.
+enum class Reason : char {
+  late = 'l',        ///< No run of a step has read a write that the step uses.
+  differs = 'd',     ///< Two runs of a step had different results.
+  extra_seed = 's',  ///< Only some runs of a step have inserted this row, or one that refers to it.
+  other_version = 'o',  ///< A result may stem from another version's value in another table.
+  overwritten = 'w',    ///< A migration has replaced a value that was listed.
+  imported = 'i',       ///< It comes from a file whose version cannot be related to the channel's.
+};
+
+/// Returns `patch` with the mark that lists its row. `member` may be empty.
+Bytes with_doubt(BytesView patch, Reason reason, std::string_view member = {});
+bool has_doubt_mark(BytesView object);
+
+/// A row of ptwop_conflicts.
+struct Listing {
+  std::string member;  ///< Empty if it is about the whole row.
+  Bytes value;
+  Provenance origin;
+  std::string_view detail;
+  bool is_doubt;  ///< Otherwise the value has missed a conversion.
+};
+
+/// Not thread-safe.
+class Doubts {
+ public:
+  /// All must outlive this object. `versions` must judge by the version of `schema`.
+  Doubts(const View& view, const Schema& schema, CellVersions& versions)
+      : state_(view.state()), schema_(schema), versions_(versions) {}
+
+  /// Returns the steps of this device's version that use or convert the table.
+  Steps steps_using(const std::string& prefix) const;
+  /// Returns the row's values that have missed a conversion, or else its first doubt. This device
+  /// may have dropped the row's table.
+  Result<std::vector<Listing>> listings_of(const RowWrites& row);
+  /// Returns the patch that ends all doubts of the row, or an empty string if it has none.
+  Result<Bytes> accepting_patch(const RowWrites& row);
+  /// Whether a step of this device's version uses the column, and has not read this write of it.
+  bool is_late(const Provenance& origin, const std::string& id, const std::string& member);
+
+ private:
+  struct Doubt {
+    Reason reason;
+    std::string member;
+    Provenance origin;
+    Step step = 0;
+    /// Identifies it in Mark::accepted.
+    std::string name() const;
+  };
+  /// How the steps of this device's version use a table.
+  struct UsedTable {
+    Definition columns;              ///< The used ones, including those that were dropped.
+    std::vector<ColumnUses> uses;    ///< For each of those.
+    Steps row_steps;                 ///< Those that read or write any.
+    std::vector<Reference> parents;  ///< The table's references.
+  };
+  /// A write that is in effect, and a step that uses it and that its writer had not run.
+  struct UsedWrite {
+    Provenance origin;
+    std::string_view member;  ///< Empty for the row's insertion.
+    Step step;
+  };
+
+  const UsedTable& used(std::string_view prefix);
+  Result<std::vector<UsedWrite>> used_writes(const RowWrites& row);
+  bool has_missed_step(const UsedWrite& write, const std::string& id);
+  Result<std::vector<RowWrites>> parents_of(const RowWrites& row);
+
+  /// Returns those that nobody has accepted.
+  Result<std::vector<Doubt>> doubts_of(const RowWrites& row);
+  Result<void> add_marks(const RowWrites& row, std::vector<Doubt>& doubts);
+  /// These two compare the results of runs that did not know of each other.
+  Result<void> add_lost_results(const RowWrites& row, std::vector<Doubt>& doubts);
+  Result<void> add_extra_seed(const RowWrites& row, std::vector<Doubt>& doubts);
+  /// Whether only the first run has received some write to the row or its parents.
+  Result<bool> has_read_more(const Run& run, const Run& other, const RowWrites& row);
+  /// Whether `other` had what `maker` may have computed a seed from.
+  Result<bool> had_sources(const Run& other, const Run& maker, const RowWrites& seed, Step step);
+
+  const engine::StateView state_;
+  const Schema& schema_;
+  CellVersions& versions_;
+  std::map<std::string, UsedTable, std::less<>> used_;  ///< A cache, by prefix.
+};
+
+}  // namespace ptwop::tables

@@ -1,0 +1,72 @@
+// With `schema=own`, each writer publishes its schema version before it writes under it, and what
+// each of its upgrades has done. This file has the format of one such entry.
+//
+// The entry's member "v" is a sequence of DAG-CBOR values. Only an upgrade has the second line, and
+// releases up to 0.6.0 neither write nor read the third:
+//   [step]…   [step, earlier step]…   whether a migration begins
+//   [step before]…   [prefix, member, step, has changed]…   [list, number]…   [cell]…
+//   [prefix, [member, step, use]…]…   [data step]…   [prefix, [step, seeds]…]…   [known run]…
+#pragma once
+#include <map>
+
+#include "list/node.h"
+#include "sql/tables/schema/schema_version.h"
+
+namespace ptwop::tables {
+
+using ColumnId = std::pair<std::string, std::string>;  ///< A prefix and a member.
+/// The steps that convert a column's values. Each is true if it is known to have changed one.
+using ColumnSteps = std::map<Step, bool>;
+using TableConversions = std::map<std::string, ColumnSteps, std::less<>>;    ///< By member.
+using ConversionMap = std::map<std::string, TableConversions, std::less<>>;  ///< By prefix.
+
+/// The ways in which a step uses a column, as bits.
+using Uses = uint8_t;
+inline constexpr Uses kRead = 1, kWritten = 2, kDropped = 4;
+using ColumnUses = std::map<Step, Uses>;
+/// By member. The empty member stands for the rows, which a step can count or delete.
+using TableUses = std::map<std::string, ColumnUses, std::less<>>;
+using UseMap = std::map<std::string, TableUses, std::less<>>;  ///< By prefix.
+
+/// Identifies an upgrade: a hash of its entry's id.
+using RunId = uint64_t;
+using SeedCounts = std::map<Step, uint64_t>;
+
+/// What the steps of an upgrade have read and written.
+struct Report {
+  UseMap uses;            ///< It may omit those that another entry has.
+  Steps data_steps = {};  ///< Those that convert, copy or delete users' values.
+  /// The tables in which it has written weak values, each with the number of seeds by step.
+  std::map<std::string, SeedCounts, std::less<>> results = {};
+  std::set<RunId> known_runs = {};  ///< The later runs with results that its device had received.
+};
+
+/// What a migration that has committed has done to the old values.
+struct Upgrade {
+  Steps from;
+  ConversionMap conversions = {};
+  /// It has seen the values that each list has written up to this node, and has left those as they
+  /// are that needed no change...
+  std::map<list::ListId, uint64_t> examined = {};
+  std::set<std::string> skipped = {};  ///< ...except for these, by cell_name().
+  /// Missing for an upgrade by 0.6.0, and for an import, which takes steps without running them.
+  std::optional<Report> report = {};
+};
+
+/// An empty `member` names the row.
+inline std::string cell_name(std::string_view id, std::string_view member) {
+  return std::string(id).append(1, '\0').append(member);
+}
+
+struct VersionEntry {
+  Steps steps;
+  StepLinks links = {};       ///< Those that its writer has found.
+  bool is_migrating = false;  ///< The operations up to the writer's next entry are a migration's.
+  std::optional<Upgrade> upgrade = {};
+};
+
+Bytes entry_document(const VersionEntry& entry);
+/// Returns nullopt if the document is malformed. Ignores what a later release may append.
+std::optional<VersionEntry> read_entry(BytesView document);
+
+}  // namespace ptwop::tables
