@@ -13,6 +13,7 @@ from daemon import REPO, Daemon, Schemas
 
 RELEASED, RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_WITH_TABLES = "34ecff3", "9542e76", "77dcc7f", "2e5300a"
 RELEASED_LAST = RELEASED_WITH_GO = "71d24cb"
+RELEASED_WITH_CONVERSIONS = "51160e41"
 RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_WITH_TABLES, RELEASED_WITH_GO)
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
 
@@ -73,3 +74,7 @@ class OlderGoDaemon(OlderDaemon):
 
 class OlderTablesDaemon(OlderDaemon):
     COMMIT = RELEASED_WITH_TABLES
+
+
+class OlderConvertingDaemon(OlderDaemon):
+    COMMIT = RELEASED_WITH_CONVERSIONS
