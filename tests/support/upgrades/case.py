@@ -1,0 +1,34 @@
+"""The base class of the suites that play histories."""
+
+import contextlib
+import unittest
+
+from .checks import ALL_CHECKS, faults_of
+from .histories import play
+from .report import ALL_CURRENT, replay_command, start_fleet
+from .scoring import Score
+
+
+class HistoriesCase(unittest.TestCase):
+    DAEMONS = ALL_CURRENT
+
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.fleet = start_fleet(stack, cls.DAEMONS)
+
+    def play_all(self, scenarios, checks=ALL_CHECKS):
+        """Returns the scores. Each history that fails a check is reported with the command that replays it."""
+        scores = []
+        for scenario in scenarios:
+            replay = f"To replay: {replay_command(scenario, self.DAEMONS)}"
+            try:
+                score = Score(play(self.fleet, scenario))
+            except Exception as error:
+                raise AssertionError(f"{error}\n{replay}") from error
+            with self.subTest(shape=scenario.shape.name, seed=scenario.seed):
+                if faults := faults_of(score, checks):
+                    self.fail("\n".join((*faults, replay)))
+            scores.append(score)
+        return scores
