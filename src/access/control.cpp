@@ -142,6 +142,12 @@ struct Encoder {
   void operator()(const TombstonesOp& op) {
     w.map(2).key("op").text("tombstones").key("keep").unsigned_integer(op.keep_ms);
   }
+  void operator()(const UpgradeOp& op) {
+    w.map(2).key("op").text("upgrade").key("require").boolean(op.is_required);
+  }
+  void operator()(const JournalOp& op) {
+    w.map(3).key("op").text("journal").key("nonce").bytes(op.nonce).key("table").text(op.table);
+  }
 };
 
 Role read_role(ipld::CborReader& r) {
@@ -203,6 +209,14 @@ SumsOp read_sums(ipld::CborReader& r) {
   return op;
 }
 
+JournalOp read_journal(ipld::CborReader& r) {
+  JournalOp op;
+  op.nonce = Bytes(r.expect_key("nonce").bytes(JournalOp::kNonceSize));
+  op.table = std::string(r.expect_key("table").text());
+  if (!is_journal_name(op.table) || op.table != lower(op.table)) r.fail();
+  return op;
+}
+
 ControlOp read_rest(ipld::CborReader& r) {
   const std::string_view kind = r.text();
   if (kind == "keep") return read_keep(r);
@@ -211,6 +225,8 @@ ControlOp read_rest(ipld::CborReader& r) {
   if (kind == "purge") return PurgeOp{r.expect_key("before").unsigned_integer()};
   if (kind == "quote") return QuoteOp{Bytes(r.expect_key("node").bytes())};
   if (kind == "tombstones") return TombstonesOp{r.expect_key("keep").unsigned_integer()};
+  if (kind == "upgrade") return UpgradeOp{r.expect_key("require").boolean()};
+  if (kind == "journal") return read_journal(r);
   if (kind == "sealed") {
     SealedOp op;
     op.key = Bytes(r.expect_key("key").bytes(32));
@@ -248,6 +264,22 @@ std::optional<Role> role_from(std::string_view name) {
   for (size_t index = 1; index < kRoles.size(); ++index)  // "none" cannot be granted
     if (kRoles[index] == name) return static_cast<Role>(index);
   return std::nullopt;
+}
+
+Bytes JournalOp::salt() const { return commitment_of(encode(*this)).substr(0, 16); }
+
+bool is_journal_name(std::string_view name) {
+  constexpr size_t kBytesMax = 200;
+  if (name.empty() || name.size() > kBytesMax || !valid_utf8(name)) return false;
+  uint8_t previous = 0;
+  for (const char c : name) {
+    const auto byte = static_cast<uint8_t>(c);
+    const bool is_c1 = previous == 0xc2 && byte < 0xa0;  // U+0080 to U+009F
+    if (byte < 0x20 || byte == 0x7f || is_c1) return false;
+    previous = byte;
+  }
+  const std::string folded = lower(std::string(name));
+  return !folded.starts_with("ptwop_") && !folded.starts_with("sqlite_");
 }
 
 Bytes encode(const ControlOp& op) {

@@ -19,7 +19,9 @@
 //   {"op": "purge", "before": ms}
 //   {"op": "tombstones", "keep": ms}
 //   {"op": "quote", "node": block of a control node}
-// Versions that do not know one of the latter six take its node for void: so each has one of its
+//   {"op": "upgrade", "require": bool}
+//   {"op": "journal", "nonce": 16 bytes, "table": text in lower case}
+// Versions that do not know one of the latter eight take its node for void: so each has one of its
 // own. Boxes: boxes.h. A predecessor's secret is XChaCha20-Poly1305 under a key derived from the
 // new one, its nonce the first 24 bytes of the predecessor's public key. A sealed operation is a
 // grant of `read`, the revocation of a reader, an invitation, or sums, under a key derived from the
@@ -132,8 +134,25 @@ struct SumsOp {
 struct QuoteOp {
   Bytes block;
 };
-using ControlOp = std::variant<GrantOp, RevokeOp, SucceedOp, EpochOp, ShareOp, SealedOp, InviteOp,
-                               KeepOp, CompactOp, SumsOp, PurgeOp, TombstonesOp, QuoteOp>;
+/// With `schema=own`: whether a device whose app is behind may not write.
+struct UpgradeOp {
+  bool is_required = false;
+};
+/// With `schema=own`: names the app's table of applied migrations. It applies only if the
+/// manifest's salt is salt(), so nobody can add or change it once the channel exists.
+struct JournalOp {
+  static constexpr size_t kNonceSize = 16;
+  Bytes nonce;        ///< Random, so that the salt is too.
+  std::string table;  ///< In lower case, and valid by is_journal_name().
+  Bytes salt() const;
+};
+/// True for 1 to 200 bytes of UTF-8 without control characters, unless they begin with `ptwop_` or
+/// `sqlite_` in any case.
+bool is_journal_name(std::string_view name);
+
+using ControlOp =
+    std::variant<GrantOp, RevokeOp, SucceedOp, EpochOp, ShareOp, SealedOp, InviteOp, KeepOp,
+                 CompactOp, SumsOp, PurgeOp, TombstonesOp, QuoteOp, UpgradeOp, JournalOp>;
 
 Bytes encode(const ControlOp& op);
 Result<ControlOp> read_control(BytesView op);

@@ -10,7 +10,7 @@ struct Manifest {
   std::string type;  ///< "kv"; a type that this version does not know is kept.
   bool is_public = false;
   PublicKey creator;
-  Bytes salt;               ///< 16 random bytes
+  Bytes salt;               ///< 16 random bytes, or JournalOp::salt()
   uint64_t created_ms = 0;  ///< Unix time
   ipld::Cid cid;            ///< Of the block; set by the two functions below.
 };

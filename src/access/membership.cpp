@@ -275,6 +275,8 @@ void Membership::take_seats() {
   invites_.clear();
   kept_.reset();
   tombstones_.reset();
+  upgrade_.reset();
+  journal_.clear();
   purges_.clear();
   compactions_.clear();
   copies_.clear();
@@ -383,6 +385,10 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
     } else if (const auto* tombstones = std::get_if<TombstonesOp>(&op)) {
       if (!tombstones_ || order(tombstones_->place) < order(place))
         tombstones_ = {place, *tombstones};
+    } else if (const auto* upgrade = std::get_if<UpgradeOp>(&op)) {
+      if (!upgrade_ || order(upgrade_->place) < order(place)) upgrade_ = {place, *upgrade};
+    } else if (const auto* journal = std::get_if<JournalOp>(&op)) {
+      if (journal->salt() == manifest_.salt) journal_ = journal->table;
     } else if (const auto* quote = std::get_if<QuoteOp>(&op)) {
       quoted_.insert(ipld::Cid::of(quote->block));
     } else if (const auto* purge = std::get_if<PurgeOp>(&op)) {

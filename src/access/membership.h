@@ -180,6 +180,9 @@ class Membership {
   /// How long what is there stays.
   KeepOp kept() const { return kept_ ? kept_->op : KeepOp(); }
   uint64_t tombstone_ms() const { return (tombstones_ ? tombstones_->op : TombstonesOp()).keep_ms; }
+  bool requires_upgrade() const { return upgrade_ && upgrade_->op.is_required; }
+  /// See JournalOp. Empty if the channel has none, or its node has not arrived.
+  const std::string& journal() const { return journal_; }
   /// The time of each purge (PurgeOp::before_ms), and the admin that ordered it.
   const std::map<uint64_t, PublicKey>& purges() const { return purges_; }
   /// Entries of a `log` from before that are not shown any more.
@@ -359,6 +362,8 @@ class Membership {
   };
   std::optional<Setting<KeepOp>> kept_;
   std::optional<Setting<TombstonesOp>> tombstones_;
+  std::optional<Setting<UpgradeOp>> upgrade_;
+  std::string journal_;
   std::map<uint64_t, PublicKey> purges_;
   std::multimap<list::ListId, Compacted> compactions_;
   std::map<list::ListId, uint64_t> copies_;  ///< Up to where these name copies.

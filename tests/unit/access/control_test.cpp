@@ -47,7 +47,10 @@ std::vector<ControlOp> one_of_each() {
           access::PurgeOp{1'700'000'000'000},
           access::QuoteOp{"block"},
           access::TombstonesOp{},
-          access::TombstonesOp{0}};
+          access::TombstonesOp{0},
+          access::UpgradeOp{true},
+          access::UpgradeOp{false},
+          access::JournalOp{Bytes(16, 'n'), "applied"}};
 }
 
 bool refused(const std::function<void(ipld::CborWriter&)>& write) {
@@ -117,6 +120,37 @@ TEST_CASE("purge and tombstones have the documented encodings") {
     CHECK(refused([&, key = key](auto& w) { start(w, 2).key(key).null(); }));
     CHECK(refused([&](auto& w) { start(w, 2).key("other").unsigned_integer(1); }));
   }
+}
+
+TEST_CASE("upgrade and journal have the documented encodings") {
+  ipld::CborWriter upgrade, journal;
+  upgrade.map(2).key("op").text("upgrade").key("require").boolean(true);
+  journal.map(3).key("op").text("journal").key("nonce").bytes(Bytes(16, 'n'));
+  journal.key("table").text("applied");
+  const access::JournalOp op{Bytes(16, 'n'), "applied"};
+  CHECK(access::encode(access::UpgradeOp{true}) == upgrade.out());
+  CHECK(access::encode(op) == journal.out());
+  CHECK(hex(op.salt()) == "a1c490eb1e94619977ebe1ff8984baa1");
+  CHECK(refused([](auto& w) { w.map(2).key("op").text("upgrade").key("require").null(); }));
+}
+
+TEST_CASE("a journal operation is void unless it has a valid table name in lower case") {
+  const auto is_read = [](const std::string& table, size_t nonce_size = 16) {
+    const access::JournalOp op{Bytes(nonce_size, 'n'), table};
+    return access::read_control(access::encode(op)).ok();
+  };
+  for (const std::string& name :
+       std::vector<std::string>{"a", "my \"log\"", "Änderung", "£", "ptwop", std::string(200, 'x')})
+    CHECK(is_read(name));
+  for (const std::string& name :
+       std::vector<std::string>{"", std::string(201, 'x'), std::string("a\0b", 3), "a\n", "\x7f",
+                                "\xc2\x9b", "\xff", "ptwop_conflicts", "SQLite_schema"}) {
+    CHECK_FALSE(access::is_journal_name(name));
+    CHECK_FALSE(is_read(name));
+  }
+  CHECK(access::is_journal_name("Applied"));
+  CHECK_FALSE(is_read("Applied"));
+  CHECK_FALSE(is_read("applied", 15));
 }
 
 // Released versions read strictly, so the horizon must look like something that they know.

@@ -30,10 +30,10 @@ struct Person {
 
 /// A channel of several admins who write control nodes by hand.
 struct World {
-  explicit World(bool is_public = false) {
+  explicit World(bool is_public = false, Bytes salt = Bytes(16, 's')) {
     manifest.type = "kv";
     manifest.is_public = is_public;
-    manifest.salt = Bytes(16, 's');
+    manifest.salt = std::move(salt);
     manifest.created_ms = 1'000;
     const auto creator = std::move(*access::Identity::from_seed(Bytes(32, 'c')));
     manifest.creator = creator.key();
@@ -1551,6 +1551,44 @@ TEST_CASE("purges add up, the last tombstone window wins, and both end with thei
   w.hear_all("x");
   CHECK(w.of('x').tombstone_ms() == 5);
   CHECK(w.of('x').purges() == Purges{{10, w.key('c')}});
+}
+
+TEST_CASE("the last require_upgrade of an admin applies") {
+  World w;
+  w.grant('c', 'a', Role::admin);
+  w.grant('c', 'w', Role::write);
+  CHECK_FALSE(w.of('c').requires_upgrade());
+  w.say('c', {access::encode(access::UpgradeOp{true})});
+  w.hear_all();
+  w.say('w', {access::encode(access::UpgradeOp{false})});  // It is no admin.
+  w.hear_all();
+  CHECK(w.of('x').requires_upgrade());
+  w.say('a', {access::encode(access::UpgradeOp{false})});
+  w.hear_all("x");
+  CHECK_FALSE(w.of('x').requires_upgrade());
+  w.revoke('c', 'a');
+  w.hear_all("x");
+  CHECK(w.of('x').requires_upgrade());
+}
+
+TEST_CASE("only the journal that the manifest commits to applies") {
+  const access::JournalOp journal{Bytes(16, 'n'), "applied"}, other{journal.nonce, "item"};
+  World w(false, journal.salt());
+  w.say('c', {access::encode(other)});
+  CHECK(w.of('c').journal().empty());
+  w.say('c', {access::encode(journal)});
+  w.grant('c', 'a', Role::admin);
+  w.hear_all();
+  for (const char admin : {'a', 'c'}) w.say(admin, {access::encode(other)});
+  w.say('c', *access::make_succession(w.of('c'), w.key('b'), {}, w.chance));
+  w.hear_all();
+  w.say('b', {access::encode(other)});
+  w.hear_all("x");
+  CHECK(w.of('x').journal() == "applied");
+
+  World without;
+  without.say('c', {access::encode(journal)});
+  CHECK(without.of('c').journal().empty());
 }
 
 // From the seeds 9010304 and 9110330 of `sim`.
