@@ -68,6 +68,9 @@ const (
 	ErrNotAuthor Kind = "not_author"
 	// An admin of the channel has blocked this author. Nothing was written.
 	ErrBlocked Kind = "blocked"
+	// This device's app is behind: the channel has require_upgrade, and another device has run a
+	// migration that changes data. Upgrade the app.
+	ErrAppBehind Kind = "app_behind"
 	// The disk is full. Nothing was written.
 	ErrDiskFull Kind = "disk_full"
 	// Stored data is corrupt.
@@ -306,7 +309,7 @@ func (m ChannelMethods) Revoke(ctx context.Context, params ChannelRevokeParams) 
 	return call[ChannelRevokeResult](ctx, m.client, "channel.revoke", params)
 }
 
-// Set calls channel.set: Set a channel's history retention.
+// Set calls channel.set: Set a channel's history retention, or require app upgrades.
 func (m ChannelMethods) Set(ctx context.Context, params ChannelSetParams) (ChannelSetResult, error) {
 	return call[ChannelSetResult](ctx, m.client, "channel.set", params)
 }
@@ -830,6 +833,12 @@ type ChannelCreateParams struct {
 	TombstoneMs *int64 `json:"tombstone_ms,omitzero"`
 	// For tables channels: with `own`, only rows replicate, and each device migrates its own schema.
 	Schema string `json:"schema,omitzero"`
+	// With `schema=own`: a device cannot write until its app has run each migration that has changed
+	// data on another device.
+	RequireUpgrade bool `json:"require_upgrade,omitzero"`
+	// With `schema=own`: the app's own table of applied migrations, which then stays local to each
+	// device; it can never change.
+	Journal string `json:"journal,omitzero"`
 }
 
 type ChannelExportParams struct {
@@ -960,6 +969,11 @@ type ChannelSetParams struct {
 	// For kv, doc, log and tables channels: how long a deletion is remembered without its value; a
 	// year by default.
 	TombstoneMs *int64 `json:"tombstone_ms,omitzero"`
+	// With `schema=own`: a device cannot write until its app has run each migration that has changed
+	// data on another device.
+	RequireUpgrade *bool `json:"require_upgrade,omitzero"`
+	// Always refused: only channel.create takes it.
+	Journal string `json:"journal,omitzero"`
 }
 
 type ChannelSettleParams struct {
@@ -2201,6 +2215,13 @@ type ChannelInfoResult struct {
 	// How long a deletion is remembered without its value. Present only for a kv, doc or log channel
 	// with retention.
 	TombstoneMs *int64 `json:"tombstone_ms,omitzero"`
+	// Whether a device whose app is behind is kept from writing. Present only with `schema=own`.
+	RequireUpgrade bool `json:"require_upgrade,omitzero"`
+	// The app's table of applied migrations, in lower case. Present only if channel.create named one.
+	Journal string `json:"journal,omitzero"`
+	// Present only if another device has run a migration that changes data, and this device has not.
+	// Upgrade the app.
+	AppBehind bool `json:"app_behind,omitzero"`
 	// The writes that a revocation or key rotation has cut off, by writer; absent if there are none.
 	CutOff []ChannelInfoResultCutOff `json:"cut_off,omitzero"`
 	// Compacted lists that never arrived here, and whose copies no member had; absent if there are
@@ -2445,7 +2466,8 @@ type ChannelRevokeResult struct {
 type ChannelSetResult struct {
 	At string `json:"at"`
 	// Members whose daemons do not report support for this version's compaction; absent if there are
-	// none. Upgrade them: until then, less is compacted on this replica too.
+	// none. Upgrade them: until then, less is compacted on this replica too. With
+	// `require_upgrade=true`, it lists all members whose daemons ignore that setting.
 	Older []string `json:"older,omitzero"`
 	// Members whose daemons have not been heard from since this one started, and so may also be older;
 	// absent if there are none.
@@ -3338,7 +3360,8 @@ type SystemHealthResult struct {
 }
 
 type SystemHealthResultFindings struct {
-	// The topic, such as `kubo`, `disk`, `peers`, `sync` or `channel`.
+	// The topic, such as `kubo`, `disk`, `peers`, `sync` or `channel`. The note `app_behind` says that
+	// this device's app needs an upgrade.
 	Check string `json:"check"`
 	// A `pending` check is decided within 15 seconds: call again.
 	Verdict string  `json:"verdict"`

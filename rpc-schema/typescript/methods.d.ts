@@ -102,6 +102,9 @@ export interface ChannelInfoResult {
   history_ms?: number;
   keep_ms?: number;
   tombstone_ms?: number;
+  require_upgrade?: boolean;
+  journal?: string;
+  app_behind?: boolean;
   cut_off?: Array<ChannelInfoResultCutOff>;
   lost?: Array<ChannelInfoResultLost>;
   noun?: string;
@@ -1279,7 +1282,7 @@ export interface Methods<Long = bigint> {
     /** Get this replica's version vector as position tokens. */
     clock(channel: string): Promise<ChannelClockResult>;
     /** Create a channel. */
-    create(name: string, type: string, more?: { public?: boolean; history_ms?: number; keep_ms?: number; tombstone_ms?: number; schema?: string }): Promise<ChannelOpened>;
+    create(name: string, type: string, more?: { public?: boolean; history_ms?: number; keep_ms?: number; tombstone_ms?: number; schema?: string; require_upgrade?: boolean; journal?: string }): Promise<ChannelOpened>;
     /** Export a channel to a CAR file. */
     export(channel: string, to: string, more?: { list?: string; since?: string | Array<string> }): Promise<ChannelExportResult>;
     /** Grant a role in a channel. */
@@ -1306,8 +1309,8 @@ export interface Methods<Long = bigint> {
     revert(channel: string, to: number, more?: { prefix?: string; dry_run?: boolean; request?: string }): Promise<ChannelRevertResult<ResultValue>>;
     /** Revoke a member's roles, or a ticket. */
     revoke(channel: string, id: string, more?: { now?: boolean; only_if_safe?: boolean }): Promise<ChannelRevokeResult>;
-    /** Set a channel's history retention. */
-    set(channel: string, more?: { history_ms?: number; keep_ms?: number; tombstone_ms?: number }): Promise<ChannelSetResult>;
+    /** Set a channel's history retention, or require app upgrades. */
+    set(channel: string, more?: { history_ms?: number; keep_ms?: number; tombstone_ms?: number; require_upgrade?: boolean; journal?: string }): Promise<ChannelSetResult>;
     /** Resolve a forked list by accepting one branch. */
     settle(channel: string, list: string, more?: { upto?: number }): Promise<ChannelSettleResult>;
     /** Wait until this replica has what its reachable members have. */

@@ -85,7 +85,7 @@ Channel& Engine::Impl::add_channel(ChannelRecord record) {
 }
 
 void Engine::create(std::string name, std::string type, bool is_public, Done<ChannelRef> done,
-                    const Retention& kept) {
+                    const Retention& kept, const UpgradeSettings& upgrades) {
   Impl& e = *impl_;
   World& world = e.world;
   if (!valid_name(name)) return e.refuse(done, bad_name());
@@ -98,6 +98,12 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   manifest.is_public = is_public;
   manifest.creator = world.me.key();
   manifest.salt = world.ports.entropy.bytes(16);
+  std::optional<access::JournalOp> journal;
+  if (!upgrades.journal.empty()) {
+    assert(access::is_journal_name(upgrades.journal));
+    journal = {std::move(manifest.salt), lower(upgrades.journal)};
+    manifest.salt = journal->salt();
+  }
   manifest.created_ms = world.wall_ms();
   ChannelRecord record;
   record.name = std::move(name);
@@ -105,6 +111,8 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   record.cid = manifest.cid;
   Channel& channel = e.add_channel(std::move(record));
   channel.begin(std::move(manifest));
+  // The first node, so that a replica that has the key or a role also knows the journal.
+  if (journal) channel.govern({access::encode(*journal)});
   if (!is_public) {
     auto epoch = access::make_epoch(*channel.membership(), world.ports.entropy);
     if (!epoch) return e.refuse(done, epoch.error());
@@ -113,6 +121,7 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   if (const access::KeepOp op{kept.history_ms, kept.keep_ms.value_or(0)}; op.forgets())
     channel.govern({access::encode(op)});
   if (kept.tombstone_ms) channel.govern({access::encode(access::TombstonesOp{*kept.tombstone_ms})});
+  if (upgrades.is_required) channel.govern({access::encode(access::UpgradeOp{true})});
   world.turn.reply(std::move(done), channel.view());
 }
 

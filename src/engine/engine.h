@@ -57,7 +57,7 @@ class Engine {
   // --- use cases; errors in the order of manual/protocol.md
   // ---------------------------------------------------------
   void create(std::string name, std::string type, bool is_public, Done<ChannelRef> done,
-              const Retention& kept = {});
+              const Retention& kept = {}, const UpgradeSettings& upgrades = {});
   /// `address`: /ptwop/…, or a ticket (access/ticket.h), which may have a name for an empty `name`
   /// and may be for a channel that is here already.
   void join(std::string address, std::string name, Done<ChannelRef> done, JoinOptions options = {});
@@ -101,7 +101,9 @@ class Engine {
   /// `upto`.
   void settle(const std::string& channel, const std::string& list, uint64_t upto,
               Done<Settled> done);
-  void keep(const std::string& channel, const Retention& kept, Done<RetentionResult> done);
+  /// Changes the settings that are given. At least one must be.
+  void keep(const std::string& channel, const Retention& kept, Done<RetentionResult> done,
+            std::optional<bool> require_upgrade = {});
   /// Erases all superseded values on every replica, whatever the retention. Responds when this
   /// replica has done so, except for the lists in ChannelInfo::staying, or after `timeout_ms`.
   /// Errors: not_admin, wrong_type (not kv, doc or log), no_read_key, and overloaded during a clock

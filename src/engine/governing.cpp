@@ -22,7 +22,7 @@ Result<Channel*> Engine::Impl::governed(const std::string& name) {
   PTWOP_TRY(Channel* const channel, with_manifest(channels.find(name), name));
   if (!channel->membership()->is_admin(world.me.key()))
     return fail(Code::not_admin,
-                "only an admin of the channel may change its members, keys or retention");
+                "only an admin of the channel may change its members, keys or settings");
   return channel;
 }
 
@@ -140,25 +140,28 @@ void Engine::adopt(const std::string& name, const AdoptRequest& request, Adopted
   e.world.turn.reply(std::move(done), std::move(state));
 }
 
-void Engine::keep(const std::string& name, const Retention& kept, Done<RetentionResult> done) {
-  if (impl_->queues(&Engine::keep, name, kept, done)) return;
+void Engine::keep(const std::string& name, const Retention& kept, Done<RetentionResult> done,
+                  std::optional<bool> require_upgrade) {
+  if (impl_->queues(&Engine::keep, name, kept, done, require_upgrade)) return;
   Impl& e = *impl_;
   const auto channel = e.governed(name);
   if (!channel) return e.refuse(done, channel.error());
   access::KeepOp op = (*channel)->membership()->kept();
   if (kept.history_ms) op.history_ms = kept.history_ms;
   op.keep_ms = kept.keep_ms.value_or(op.keep_ms);
-  std::vector<Bytes> ops{access::encode(op)};
+  std::vector<Bytes> ops;
+  if (kept.history_ms || kept.keep_ms) ops.push_back(access::encode(op));
+  if (kept.tombstone_ms) ops.push_back(access::encode(access::TombstonesOp{*kept.tombstone_ms}));
+  if (require_upgrade) ops.push_back(access::encode(access::UpgradeOp{*require_upgrade}));
+  if (ops.empty()) return e.refuse(done, fail(Code::invalid_params, "there is nothing to set"));
   // Each goes into a node of its own, because a version that does not know one skips its node.
-  if (kept.tombstone_ms) {
-    if (kept.history_ms || kept.keep_ms) e.touch(**channel).govern(ops);
-    ops = {access::encode(access::TombstonesOp{*kept.tombstone_ms})};
-  }
-  e.govern(
-      **channel, ops,
-      [unready = (*channel)->unready(), done = std::move(done)](const Result<std::string>& at) {
-        done(at ? Result<RetentionResult>({*at, unready}) : at.error());
-      });
+  for (size_t i = 0; i + 1 < ops.size(); ++i) e.touch(**channel).govern({ops[i]});
+  const UnreadyMembers unready = (*channel)->unready(
+      require_upgrade.value_or(false) ? sync::since::kUpgradeSettings : sync::since::kCompaction);
+  e.govern(**channel, std::vector{ops.back()},
+           [unready, done = std::move(done)](const Result<std::string>& at) {
+             done(at ? Result<RetentionResult>({*at, unready}) : at.error());
+           });
 }
 
 void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResult> done) {

@@ -757,7 +757,7 @@ class Shells(Live):
         environment["PATH"] = f"{pathlib.Path(PTWOPCTL).parent}:{environment['PATH']}"
         out = subprocess.run(["bash", "-c", script], capture_output=True, timeout=LIMIT_S, env=environment, text=True)
         lines = out.stdout.splitlines()
-        self.assertEqual(lines[:4], ["put,", "notes,", "notes,", "count,doc,history_ms=,keep_ms=,kv,log,owned,public=,raft,schema=,sql,tables,tombstone_ms=,"], out.stderr)
+        self.assertEqual(lines[:4], ["put,", "notes,", "notes,", "count,doc,history_ms=,journal=,keep_ms=,kv,log,owned,public=,raft,require_upgrade=,schema=,sql,tables,tombstone_ms=,"], out.stderr)
         for line, file in zip(lines[4:7], ("@/etc/hosts", "@/etc/hosts", "/etc/hosts")):
             self.assertIn(file, line.split(","), out.stderr)
         self.assertEqual(lines[7], ",")

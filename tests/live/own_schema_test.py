@@ -11,7 +11,7 @@ import sqlite3
 import sys
 import unittest
 
-from daemon import REPO
+from daemon import REPO, wait_until
 from own_schema_case import DevicesCase
 
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
@@ -209,6 +209,66 @@ class Migrations(DevicesCase):
         self.carry(self.till, van)
         self.assertNotIn(b"a secret", plain_text(file))
         self.assertEqual(self.rows(self.till, "SELECT pin FROM item"), [["none"]])
+
+
+def settings(daemon, channel: str = "shop") -> tuple:
+    info = daemon.call("channel.info", channel=channel)
+    return info.get("require_upgrade"), info.get("journal")
+
+
+class Settings(DevicesCase):
+    """The parameters `require_upgrade` and `journal`."""
+
+    def recreate(self, **more: object) -> None:
+        self.till.call("channel.leave", channel="shop", force=True)
+        self.till.call("channel.create", name="shop", type="tables", schema="own", **more)
+
+    def test_they_replicate_and_only_an_admin_changes_require_upgrade(self) -> None:
+        self.assertEqual(settings(self.till), (False, None))
+        for public in (False, True):
+            self.recreate(require_upgrade=True, journal="Applied Ä", public=public)
+            van = self.device(f"van-{public}")
+            self.assertEqual(settings(van), (True, "applied Ä"))
+            self.assertEqual(van.refusal("channel.set", channel="shop", require_upgrade=False).data["kind"], "not_admin")
+            self.till.ctl("channel", "set", "shop", "require_upgrade=false", "history_ms=5", "tombstone_ms=7").check_returncode()
+            self.carry(self.till, van)
+            self.assertEqual(settings(van), (False, "applied Ä"))
+            info = van.call("channel.info", channel="shop")
+            self.assertEqual((info["history_ms"], info["tombstone_ms"]), (5, 7))
+
+    def test_they_outlast_a_rotation_of_the_creators_key(self) -> None:
+        self.recreate(require_upgrade=True, journal="applied")
+        self.till.call("identity.rotate", now=True)
+        wait_until(lambda: not self.till.running())
+        self.till.start()
+        self.assertEqual([settings(one) for one in (self.till, self.device("van"))], [(True, "applied")] * 2)
+        self.till.call("channel.set", channel="shop", require_upgrade=False)
+        self.assertEqual(settings(self.till), (False, "applied"))
+
+    def test_other_channels_refuse_them(self) -> None:
+        for kind in ("tables", "sql", "kv"):
+            wrong = ({"require_upgrade": True}, {"journal": "a"})
+            refusals = [self.till.refusal("channel.create", name=kind, type=kind, **one) for one in wrong]
+            self.till.call("channel.create", name=kind, type=kind, require_upgrade=False)
+            refusals += [self.till.refusal("channel.set", channel=kind, require_upgrade=on) for on in (True, False)]
+            for refusal in refusals:
+                self.assertEqual(refusal.data["kind"], "wrong_type")
+                self.assertIn("schema=own", str(refusal))
+            self.assertEqual(settings(self.till, kind), (None, None))
+
+    def test_the_journal_is_a_table_name_that_only_create_takes(self) -> None:
+        for name in ("", "ä" * 101, "a\nb", "PTWOP_conflicts", "sqlite_schema"):
+            refusal = self.till.refusal("channel.create", name="other", type="tables", schema="own", journal=name)
+            self.assertEqual(refusal.data["kind"], "invalid_params")
+        self.assertIn("Only channel.create", self.till.ctl("channel", "set", "shop", "journal=a", "require_upgrade=true").stderr)
+        self.assertEqual(settings(self.till), (False, None))
+
+    def test_a_dump_has_the_journal_in_its_migration(self) -> None:
+        self.recreate(journal="applied")
+        script = "CREATE TABLE Applied(name TEXT PRIMARY KEY); INSERT INTO Applied VALUES ('v1'); CREATE TABLE item(id INTEGER PRIMARY KEY)"
+        self.till.ctl("sql", "shop", "--migration", script).check_returncode()
+        rows, migration = self.till.ctl("sql", "shop", ".dump").stdout.split("PRAGMA ptwop_migration")
+        self.assertEqual([("item" in part, "'v1'" in part) for part in (rows, migration)], [(True, False), (False, True)])
 
 
 if __name__ == "__main__":

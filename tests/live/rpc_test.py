@@ -183,7 +183,7 @@ class Methods(OfflineCase):
     # What cannot be provoked on a healthy daemon without Kubo. sync_test.py has those of roles.
     TESTED_IN_OTHER_SUITES = {"starting", "shutting_down", "no_read_key", "no_write_role", "not_admin", "disk_full", "forgotten", "overloaded",
                               "corrupt", "unreachable", "no_majority", "outcome_unknown", "outdated",
-                              "not_author", "blocked", "future_time", "rate_limited", "would_lose_data"}
+                              "not_author", "blocked", "future_time", "rate_limited", "would_lose_data", "app_behind"}
 
     def test_every_error_of_every_method(self):
         self.daemon.call("channel.create", name="errors", type="count")

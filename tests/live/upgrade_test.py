@@ -12,6 +12,7 @@ import fixtures
 import older
 import voters
 from daemon import Daemon, RpcError, wait_until
+from own_schema_case import DevicesCase
 
 TIME_LIMIT_S = 3600  # The release may have to be built.
 RUNS_ALONE = True  # Its clients write as fast as they can, so the daemons need the whole machine.
@@ -161,6 +162,23 @@ class FromLastRelease(fixtures.FolderCase):
 
     def test_leader_last(self):
         self.upgrade(leader_first=False)
+
+
+class NewSettings(DevicesCase):
+    def test_a_release_that_ignored_them_applies_them_after_its_upgrade(self):
+        self.till.call("channel.leave", channel="shop", force=True)
+        self.till.call("channel.create", name="shop", type="tables", schema="own", require_upgrade=True, journal="applied")
+        van = self.device("van", kind=FromLastRelease.RELEASE)
+        for key, daemon in enumerate((self.till, van)):
+            self.write(daemon, CREATE_TABLE[0]["sql"])
+            self.write(daemon, f"INSERT INTO t VALUES ({key}, 0)")
+        self.sync(van)
+        self.assertEqual([self.rows(daemon, "SELECT count(*) FROM t") for daemon in (self.till, van)], [[[2]]] * 2)
+        van.stop()
+        van.binary, van.schemas = self.till.binary, self.till.schemas
+        van.start()
+        info = van.call("channel.info", channel="shop")
+        self.assertEqual((info["require_upgrade"], info["journal"]), (True, "applied"))
 
 
 class SkippingARelease(FromLastRelease):

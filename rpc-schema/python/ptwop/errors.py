@@ -140,6 +140,10 @@ class Blocked(Error):
     """An admin of the channel has blocked this author. Nothing was written."""
 
 
+class AppBehind(Error):
+    """This device's app is behind: the channel has require_upgrade, and another device has run a migration that changes data. Upgrade the app."""
+
+
 class DiskFull(Error):
     """The disk is full. Nothing was written."""
 
@@ -172,4 +176,4 @@ class NotHolder(Error):
     """The caller no longer holds the lock."""
 
 
-BY_CODE: dict[int, type[Error]] = {-32700: ParseError, -32600: InvalidRequest, -32601: MethodNotFound, -32602: InvalidParams, -32603: Internal, -32000: ShuttingDown, -32001: TimedOut, -32002: Starting, -32003: NotPermitted, -32004: Overloaded, -32005: RateLimited, 101: NoChannel, 102: NotFound, 103: WrongType, 104: Exists, 105: TooLarge, 106: Overflow, 107: Forgotten, 108: FutureTime, 201: KuboOffline, 202: KuboRefused, 301: NoManifest, 302: NotReached, 303: Unreachable, 304: Outdated, 401: NoReadKey, 402: NoWriteRole, 403: NotAdmin, 404: NotAuthor, 405: Blocked, 501: DiskFull, 502: Corrupt, 503: WouldLoseData, 601: NoMajority, 602: OutcomeUnknown, 603: OtherVersion, 604: LockHeld, 605: NotHolder}
+BY_CODE: dict[int, type[Error]] = {-32700: ParseError, -32600: InvalidRequest, -32601: MethodNotFound, -32602: InvalidParams, -32603: Internal, -32000: ShuttingDown, -32001: TimedOut, -32002: Starting, -32003: NotPermitted, -32004: Overloaded, -32005: RateLimited, 101: NoChannel, 102: NotFound, 103: WrongType, 104: Exists, 105: TooLarge, 106: Overflow, 107: Forgotten, 108: FutureTime, 201: KuboOffline, 202: KuboRefused, 301: NoManifest, 302: NotReached, 303: Unreachable, 304: Outdated, 401: NoReadKey, 402: NoWriteRole, 403: NotAdmin, 404: NotAuthor, 405: Blocked, 406: AppBehind, 501: DiskFull, 502: Corrupt, 503: WouldLoseData, 601: NoMajority, 602: OutcomeUnknown, 603: OtherVersion, 604: LockHeld, 605: NotHolder}

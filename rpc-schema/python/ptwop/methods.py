@@ -114,6 +114,9 @@ class ChannelInfoResult(TypedDict):
     history_ms: NotRequired[int]
     keep_ms: NotRequired[int]
     tombstone_ms: NotRequired[int]
+    require_upgrade: NotRequired[bool]
+    journal: NotRequired[str]
+    app_behind: NotRequired[bool]
     cut_off: NotRequired[List[ChannelInfoResultCutOff]]
     lost: NotRequired[List[ChannelInfoResultLost]]
     noun: NotRequired[str]
@@ -1292,9 +1295,9 @@ class Channel:
         """Get this replica's version vector as position tokens."""
         return cast("ChannelClockResult", self._call("channel.clock", {"channel": channel}))
 
-    def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None, schema: str | None = None) -> ChannelOpened:
+    def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None, schema: str | None = None, require_upgrade: bool | None = None, journal: str | None = None) -> ChannelOpened:
         """Create a channel."""
-        return cast("ChannelOpened", self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "schema": schema}))
+        return cast("ChannelOpened", self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "schema": schema, "require_upgrade": require_upgrade, "journal": journal}))
 
     def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
         """Export a channel to a CAR file."""
@@ -1348,9 +1351,9 @@ class Channel:
         """Revoke a member's roles, or a ticket."""
         return cast("ChannelRevokeResult", self._call("channel.revoke", {"channel": channel, "id": id, "now": now, "only_if_safe": only_if_safe}))
 
-    def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelSetResult:
-        """Set a channel's history retention."""
-        return cast("ChannelSetResult", self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms}))
+    def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None, require_upgrade: bool | None = None, journal: str | None = None) -> ChannelSetResult:
+        """Set a channel's history retention, or require app upgrades."""
+        return cast("ChannelSetResult", self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "require_upgrade": require_upgrade, "journal": journal}))
 
     def settle(self, channel: str, list: str, *, upto: int | None = None) -> ChannelSettleResult:
         """Resolve a forked list by accepting one branch."""
@@ -1830,9 +1833,9 @@ class AsyncChannel:
         """Get this replica's version vector as position tokens."""
         return cast("ChannelClockResult", await self._call("channel.clock", {"channel": channel}))
 
-    async def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None, schema: str | None = None) -> ChannelOpened:
+    async def create(self, name: str, type: str, *, public: bool | None = None, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None, schema: str | None = None, require_upgrade: bool | None = None, journal: str | None = None) -> ChannelOpened:
         """Create a channel."""
-        return cast("ChannelOpened", await self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "schema": schema}))
+        return cast("ChannelOpened", await self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "schema": schema, "require_upgrade": require_upgrade, "journal": journal}))
 
     async def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
         """Export a channel to a CAR file."""
@@ -1886,9 +1889,9 @@ class AsyncChannel:
         """Revoke a member's roles, or a ticket."""
         return cast("ChannelRevokeResult", await self._call("channel.revoke", {"channel": channel, "id": id, "now": now, "only_if_safe": only_if_safe}))
 
-    async def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None) -> ChannelSetResult:
-        """Set a channel's history retention."""
-        return cast("ChannelSetResult", await self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms}))
+    async def set(self, channel: str, *, history_ms: int | None = None, keep_ms: int | None = None, tombstone_ms: int | None = None, require_upgrade: bool | None = None, journal: str | None = None) -> ChannelSetResult:
+        """Set a channel's history retention, or require app upgrades."""
+        return cast("ChannelSetResult", await self._call("channel.set", {"channel": channel, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "require_upgrade": require_upgrade, "journal": journal}))
 
     async def settle(self, channel: str, list: str, *, upto: int | None = None) -> ChannelSettleResult:
         """Resolve a forked list by accepting one branch."""

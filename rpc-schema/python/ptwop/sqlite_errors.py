@@ -28,6 +28,7 @@ CODES: dict[type[Exception], str] = {
     errors.Internal: "SQLITE_INTERNAL",
     errors.DiskFull: "SQLITE_FULL",
     errors.NoWriteRole: "SQLITE_READONLY",
+    errors.AppBehind: "SQLITE_READONLY",
 }
 CONSTRAINTS = {"unique": "UNIQUE", "not_null": "NOTNULL", "check": "CHECK", "foreign_key": "FOREIGNKEY", "trigger": "TRIGGER"}
 

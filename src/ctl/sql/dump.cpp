@@ -246,11 +246,15 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   // Only a migration may write the local state of a channel with `schema=own`. The other rows stay
   // outside it, because they would become seeds.
   const bool is_own = has_feature(info->body, "own_schema");
+  const std::string_view journal = member_text(info->body, "journal");
+  const auto is_journal = [&](const std::string& name) {
+    return std::ranges::count(sql::kJournals, name) > 0 || (!journal.empty() && name == journal);
+  };
   for (const bool local : {false, true}) {
     if (local && is_own)
       print_sql(fmt::format("COMMIT;\n{};\nBEGIN TRANSACTION;", kMigrationPragma));
     for (DumpedTable& table : tables) {
-      if (local != (is_own && std::ranges::count(sql::kJournals, lower(table.name)) > 0)) continue;
+      if (local != (is_own && is_journal(lower(table.name)))) continue;
       table.indexes = std::move(indexes[lower(table.name)]);
       code = dump_table(table, progress);
       if (code != kDone) return code;

@@ -138,7 +138,7 @@ std::vector<Member> Channel::members() const {
   return out;
 }
 
-UnreadyMembers Channel::unready() const {
+UnreadyMembers Channel::unready(sync::Release needed) const {
   UnreadyMembers out;
   const auto& peers = core_.talk.replicator().peers();
   std::set<list::PublicKey> known{core_.world.me.key()};
@@ -147,7 +147,7 @@ UnreadyMembers Channel::unready() const {
     const auto peer = peers.find(member.id);
     if (peer == peers.end())
       out.unheard.push_back(access::did_from(member.id));
-    else if (peer->second.release < sync::since::kCompaction)
+    else if (peer->second.release < needed)
       out.older.push_back(access::did_from(member.id));
   }
   return out;
@@ -206,6 +206,10 @@ ChannelInfo Channel::info(ShownLists shown) const {
     if (kept.forgets() && core_.rules().drops_tombstones)
       out.kept.tombstone_ms = core_.membership->tombstone_ms();
     if (kept.forgets()) out.older = unready().older;
+    if (core_.view->has(types::Feature::own_schema))
+      out.upgrades = {core_.membership->requires_upgrade(), core_.membership->journal()};
+    if (out.upgrades.is_required || !out.upgrades.journal.empty())
+      out.ignoring_upgrades = unready(sync::since::kUpgradeSettings).older;
     out.not_for_older = has_new_forms();
     const auto all = core_.membership->members();
     out.only_admin = all.size() > 1 && core_.membership->is_admin(core_.world.me.key()) &&

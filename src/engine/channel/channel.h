@@ -136,8 +136,8 @@ class Channel {
   virtual uint64_t only_here() const;
   ChannelInfo info(ShownLists shown) const;
   std::vector<Member> members() const;  ///< Empty without the manifest.
-  /// Returns the members that may not support retention. Requires the manifest.
-  UnreadyMembers unready() const;
+  /// Returns the members that may run a release before `needed`. Requires the manifest.
+  UnreadyMembers unready(sync::Release needed = sync::since::kCompaction) const;
   void add_space(ChannelInfo& to) const;
   bool has_new_forms() const;
   /// With retention enabled, returns the lists that are due for removal but cannot be removed yet.

@@ -180,6 +180,10 @@ bool Roles::refresh() {
 std::shared_ptr<const Roster> Roles::take_roster() {
   if (!membership_ || !std::exchange(has_new_roster_, false)) return nullptr;
   Roster roster{.me = world_.me.key(), .epochs = membership_->epochs()};
+  if (core_.view->has(types::Feature::own_schema)) {
+    roster.requires_upgrade = membership_->requires_upgrade();
+    roster.journal = membership_->journal();
+  }
   for (const access::Member& member : membership_->members()) {
     if (membership_->may_write(member.id)) roster.writers.insert(member.id);
     if (membership_->is_admin(member.id)) roster.admins.insert(member.id);

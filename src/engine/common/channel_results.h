@@ -67,9 +67,15 @@ struct Retention {
   std::optional<uint64_t> history_ms, keep_ms, tombstone_ms;
 };
 
-/// Members (did:key) whose daemons may keep data that retention erases.
+/// The settings of a channel with `schema=own`. See access::UpgradeOp and access::JournalOp.
+struct UpgradeSettings {
+  bool is_required = false;
+  std::string journal = {};  ///< Empty if there is none.
+};
+
+/// Members (did:key) whose daemons may ignore a setting, and so keep data that retention erases.
 struct UnreadyMembers {
-  std::vector<std::string> older;    ///< Their version reports no support for compaction.
+  std::vector<std::string> older;    ///< Their version does not support the setting.
   std::vector<std::string> unheard;  ///< They have sent no message since this daemon started.
 };
 
@@ -161,6 +167,8 @@ struct ChannelInfo {
   uint64_t state_bytes = 0, nodes_bytes = 0;  ///< Approximate sizes on disk.
   uint64_t kubo_bytes = 0;                    ///< The size of the nodes that are in Kubo.
   std::vector<RetainedList> staying;          ///< Only the largest retained lists.
+  UpgradeSettings upgrades;
+  std::vector<std::string> ignoring_upgrades;  ///< Members whose daemons are too old for these.
   LateWrites late;
   CutOffReport cut_off;
   std::vector<LostList> lost;

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "access/control.h"
 #include "access/identity.h"
 #include "access/ticket.h"
 #include "base/json_lazy.h"
@@ -123,6 +124,10 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.kept.history_ms) w.key("history_ms").number(*info.kept.history_ms);
   if (info.kept.keep_ms) w.key("keep_ms").number(*info.kept.keep_ms);
   if (info.kept.tombstone_ms) w.key("tombstone_ms").number(*info.kept.tombstone_ms);
+  if (info.channel->has(types::Feature::own_schema))
+    w.key("require_upgrade").boolean(info.upgrades.is_required);
+  if (!info.upgrades.journal.empty()) w.key("journal").string(info.upgrades.journal);
+  if (info.channel->app_behind) w.key("app_behind").boolean(true);
   if (info.late.nodes > 0)
     w.key("late").object_of("nodes", info.late.nodes, "writer", access::did_from(info.late.writer),
                             "seen_ms", info.late.seen_ms);
@@ -180,6 +185,23 @@ Result<void> check_keeping(const engine::Retention& kept, const types::Type& typ
   return {};
 }
 
+Result<void> check_own_schema(std::string_view parameter, const types::Type& type) {
+  if (type.has(types::Feature::own_schema)) return {};
+  return fail(Code::wrong_type, "\"{}\" applies only to tables channels with schema=own.",
+              parameter);
+}
+
+Result<engine::UpgradeSettings> upgrades_of(const ChannelCreateParams& params,
+                                            const types::Type& type) {
+  if (params.require_upgrade) PTWOP_CHECK(check_own_schema("require_upgrade", type));
+  if (params.journal) PTWOP_CHECK(check_own_schema("journal", type));
+  if (params.journal && !access::is_journal_name(*params.journal))
+    return fail(Code::invalid_params,
+                "\"journal\" must be a table name of 1 to 200 bytes, without control characters, "
+                "that does not begin with ptwop_ or sqlite_. Nothing was created.");
+  return engine::UpgradeSettings{params.require_upgrade, std::string(params.journal.value_or(""))};
+}
+
 void render_members(bool history, bool only_silent, json::Writer& w,
                     const engine::Members& members) {
   w.key("members").array();
@@ -232,23 +254,34 @@ Result<void> channel_create(Request& request, const ChannelCreateParams& params)
   engine::Retention kept = keeping_of(params);
   if (!kept.history_ms && forgets(*types::find_type(type))) kept.history_ms = kHistoryMs;
   PTWOP_CHECK(check_keeping(kept, *types::find_type(type)));
+  PTWOP_TRY(const auto upgrades, upgrades_of(params, *types::find_type(type)));
   request.backend.submit([name = std::string(params.name), type = std::string(type),
-                          is_public = params.public_, kept,
+                          is_public = params.public_, kept, upgrades,
                           later = request.later()](Engine& engine) {
-    engine.create(name, type, is_public, done_opened(later), kept);
+    engine.create(name, type, is_public, done_opened(later), kept, upgrades);
   });
   return {};
 }
 
 Result<void> channel_set(Request& request, const ChannelSetParams& params) {
-  const engine::Retention kept = keeping_of(params);
-  if (!kept.history_ms && !kept.keep_ms && !kept.tombstone_ms)
+  if (params.journal)
     return fail(Code::invalid_params,
-                "Nothing to set: pass \"history_ms\", \"keep_ms\" or \"tombstone_ms\".");
+                "Only channel.create takes \"journal\", because a channel's journal can never "
+                "change. Nothing was set.");
+  const engine::Retention kept = keeping_of(params);
+  const std::optional<bool> require_upgrade = params.require_upgrade;
+  if (!kept.history_ms && !kept.keep_ms && !kept.tombstone_ms && !require_upgrade)
+    return fail(Code::invalid_params,
+                "Nothing to set: pass \"history_ms\", \"keep_ms\", \"tombstone_ms\" or "
+                "\"require_upgrade\".");
   if (const auto channel = request.backend.directory->find(params.channel))
-    if (const types::Type* type = channel->type) PTWOP_CHECK(check_keeping(kept, *type));
-  return with_channel(request, [kept](Engine& engine, const ChannelCall& call) {
-    engine.keep(call.channel, kept, call.later.done<engine::RetentionResult>(render_set));
+    if (const types::Type* type = channel->type) {
+      PTWOP_CHECK(check_keeping(kept, *type));
+      if (require_upgrade) PTWOP_CHECK(check_own_schema("require_upgrade", *type));
+    }
+  return with_channel(request, [kept, require_upgrade](Engine& engine, const ChannelCall& call) {
+    engine.keep(call.channel, kept, call.later.done<engine::RetentionResult>(render_set),
+                require_upgrade);
   });
 }
 
