@@ -113,8 +113,8 @@ std::string findings_text(const std::vector<Finding>& findings, size_t columns) 
     const std::string_view mark = finding.verdict == Verdict::good   ? "ok"
                                   : finding.verdict == Verdict::note ? "note"
                                                                      : "PROBLEM";
-    out += fmt::format("{:<8}{:<10}{}\n", mark, finding.check,
-                       wrapped(finding.text, columns, kIndent));
+    const std::string start = fmt::format("{:<8}{:<9} ", mark, finding.check);
+    out += start + wrapped(finding.text, columns, start.size()) + '\n';
     if (!finding.remedy.empty())
       out += fmt::format("{:>{}}{}\n", "-> ", kIndent, wrapped(finding.remedy, columns, kIndent));
   }

@@ -219,6 +219,10 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
   for (const json::Value& one : member(overview.health, "conflicts").items)
     out += fmt::format("Conflicts {} open in {} (run ptwopctl doctor)\n",
                        member_integer(one, "count"), clean(member_text(one, "channel")));
+  for (const json::Value& one : member(overview.health, "findings").items)
+    if (member_text(one, "check") == "app_behind")
+      out += fmt::format("App       behind in {}: upgrade it on this device\n",
+                         clean(member_text(one, "channel")));
   out += sync_summary(overview.is_listed ? &overview.channels : nullptr, overview.channels_left,
                       columns);
   out += silent_text(overview.channels, columns);

@@ -4,14 +4,20 @@ Run it when you change `rpc/health`.
 """
 
 import json
+import sqlite3
+import sys
 import unittest
 
 import advice
 import fixtures
 import health
 import voters
-from daemon import Daemon, wait_until
+from daemon import REPO, Daemon, wait_until
 from kubo_nodes import free_port
+from own_schema_case import DevicesCase
+
+sys.path.insert(0, str(REPO / "rpc-schema/python"))
+from ptwop import dbapi  # noqa: E402
 
 
 class Findings(fixtures.FolderCase):
@@ -65,6 +71,63 @@ class Findings(fixtures.FolderCase):
         follow_advice("revoked")
         nodes[1].kill()
         wait_until(lambda: "not connected to Kubo" in member.call("raft.status", channel="another name").get("why", ""))
+
+
+class AppNotes(DevicesCase):
+    TABLE = "CREATE TABLE item(id INTEGER PRIMARY KEY, price)"
+
+    def migrate(self, daemon, script):
+        daemon.ctl("sql", "shop", "--migration", script).check_returncode()
+
+    def reports(self, daemon):
+        """Whether channel.info, system.health, doctor and status each say that the app is behind."""
+        doctor = daemon.ctl("--json", "doctor")
+        self.assertEqual(doctor.returncode, 0, doctor.stdout)
+        return [
+            "app_behind" in daemon.call("channel.info", channel="shop"),
+            *(
+                any((one["check"], one["verdict"]) == ("app_behind", "note") for one in findings)
+                for findings in (daemon.call("system.health")["findings"], json.loads(doctor.stdout))
+            ),
+            "behind in shop: upgrade it" in daemon.ctl("status").stdout,
+        ]
+
+    def test_a_device_is_behind_until_it_has_run_a_conversion(self):
+        converts, insert = "UPDATE item SET price = price * 100; PRAGMA user_version = 2", "INSERT INTO item(price) VALUES (5)"
+        van = self.device("van")
+        for daemon in (self.till, van):
+            self.migrate(daemon, f"{self.TABLE}; PRAGMA user_version = 1")
+        self.write(self.till, insert)
+        self.sync(van)
+        self.assertEqual(self.reports(van), [False] * 4)
+        self.migrate(self.till, converts)
+        self.carry(self.till, van)
+        wait_until(lambda: all(self.reports(van)))
+        self.assertEqual(self.reports(self.till), [False] * 4)
+        self.assertIn("misread", advice.note(van, "app is behind")["advice"])
+        self.write(van, insert)
+
+        self.till.call("channel.set", channel="shop", require_upgrade=True)
+        self.carry(self.till, van)
+        self.assertIn("refused", advice.note(van, "app is behind")["advice"])
+        refusal = van.refusal("sql.exec", channel="shop", statements=[{"sql": insert}])
+        self.assertEqual((refusal.data["kind"], refusal.data["retryable"]), ("app_behind", False))
+        connection = dbapi.connect("shop", socket=str(van.socket_path))
+        self.addCleanup(connection.close)
+        with self.assertRaises(sqlite3.OperationalError) as raised, connection:
+            connection.execute(insert)
+        self.assertEqual(raised.exception.sqlite_errorname, "SQLITE_READONLY")
+
+        self.migrate(van, converts)
+        wait_until(lambda: not any(self.reports(van)))
+        self.write(van, insert)
+
+    def test_migrations_without_a_version_are_noted(self):
+        self.migrate(self.till, self.TABLE)
+        self.migrate(self.till, "ALTER TABLE item ADD note")
+        self.assertIn("journal=TABLE", advice.note(self.till, "recorded no version")["advice"])
+        self.migrate(self.till, "PRAGMA user_version = 1")
+        wait_until(lambda: "recorded no version" not in json.dumps(self.till.call("system.health")))
 
 
 if __name__ == "__main__":

@@ -61,6 +61,15 @@ class Sync(BrowserCase):
         self.verdict("only on this machine")
         self.wait_rows([["Has all writes"]], slice(1, 2), "[aria-label=Peers]")
 
+    def test_an_app_that_is_behind_says_so(self):
+        fixtures.share("shop", "tables", self.one, self.two, schema="own")
+        table = "CREATE TABLE item(id INTEGER PRIMARY KEY, price); PRAGMA user_version = 1"
+        for daemon in (self.one, self.two):
+            daemon.ctl("sql", "shop", "--migration", table).check_returncode()
+        self.two.ctl("sql", "shop", "INSERT INTO item VALUES (1, 4)").check_returncode()
+        self.two.ctl("sql", "shop", "--migration", "UPDATE item SET price = price * 100; PRAGMA user_version = 2").check_returncode()
+        self.verdict("app is behind")
+
     def test_a_replica_that_is_behind_says_so(self):
         """The daemon's responses are altered, because a real backlog does not last."""
         fixtures.share("notes", "kv", self.one, self.two)

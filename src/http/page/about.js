@@ -25,12 +25,14 @@ function leave({address, name, only_here: onlyHere}) {
 
 const details = (now) => [
   card("Replication", h("span", {class: "hint"}, "Writes replicate in batches."),
-    findingList(now.findings.filter((one) => one.level !== "problem")), facts([
+    findingList(now.findings.filter((one) => one.level !== "problem" && !one.isUrgent)), facts([
     ["Batches stored", number(now.nodes)], ["Batches missing", number(now.missing)],
     ["Batches not yet applied", number(now.unapplied)],
     ["Batches not yet replicated", number(now.only_here)],
     ["Readable", yesNo(now.readable)], ["Writable", yesNo(now.writable)],
     ["Encrypted", now.type ? yesNo(now.epoch > 0) : undefined],
+    ["Apps must upgrade to write", now.require_upgrade === undefined ? undefined : yesNo(now.require_upgrade)],
+    ["Migration journal", now.journal],
   ])),
   card("Storage", null, facts([
     ["Current state", size(now.space.state)], ["History", size(now.space.nodes)],

@@ -50,7 +50,7 @@ export function channelView(signal, {channel: name, tab}) {
   signal.addEventListener("abort", () => closing.abort());
   onStatus(signal, ({channels}) => {
     const channel = channels.find((one) => one.name === name);
-    const problems = channel?.findings.filter((one) => one.level === "problem") ?? [];
+    const problems = channel?.findings.filter((one) => one.level === "problem" || one.isUrgent) ?? [];
     update(head, h("div", {class: "title"}, h("h1", {}, name), channel && h("div", {class: "row tags"},
       channel.type && h("span", {class: "tag"}, channel.type),
       channel.type && channel.epoch === 0 && h("span", {class: "tag"}, "public"),

@@ -14,8 +14,8 @@ const LABELS = {
 const finding = (level, text, advice = "") => ({level, text, advice});
 const worst = (levels) => LEVELS.find((level) => levels.includes(level)) ?? "good";
 
-/** Converts a finding of system.health, or a problem of raft.status. */
-export function fromHealth({message, advice, channel, verdict = "problem"}) {
+/** Converts a finding of system.health, or a problem of raft.status. `isUrgent` marks a note that every tab shows. */
+export function fromHealth({check, message, advice, channel, verdict = "problem"}) {
   if (verdict === "pending") return finding("checking");
   // A message begins with "CHANNEL: " or "CHANNEL (PARTITIONS): ", and the views name the channel.
   const text = channel && message.startsWith(channel)
@@ -23,6 +23,7 @@ export function fromHealth({message, advice, channel, verdict = "problem"}) {
     : message;
   if (channel && /^\d+ open conflict/.test(text))
     return {...finding(verdict, sentence(text), "Review them on the channel's Conflicts tab."), tab: "conflicts"};
+  if (check === "app_behind") return {...finding(verdict, sentence(text), advice), isUrgent: true};
   const named = sentence(withNames(text));
   if (channel && /^\d+ members? silent/.test(text))
     return {...finding(verdict, named, "The channel's Members tab lists them first."), tab: "members"};

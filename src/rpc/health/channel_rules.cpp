@@ -218,6 +218,41 @@ void check_databases(const Facts& facts, const ChannelFacts& channel, const Repo
 
 }  // namespace
 
+void check_app(const ChannelInfo& info, Findings& out) {
+  const engine::UpgradeSettings& settings = info.upgrades;
+  const Report report{out, "channel", info.channel->name};
+  if (info.channel->app_behind)
+    Report{out, "app_behind", report.channel}.note(
+        "this device's app is behind: another device has run a migration that changes data",
+        settings.is_required
+            ? "Upgrade the app on this device. Until then its writes are refused, because the "
+              "channel has require_upgrade."
+            : "Upgrade the app on this device. Until then the old app can misread or copy "
+              "converted values.");
+  if (info.channel->lacks_version)
+    report.note(
+        "this device's migrations have recorded no version",
+        settings.journal.empty()
+            ? "Set PRAGMA user_version in each migration. If the app records its migrations in a "
+              "table of its own, use a new channel that names it: pass journal=TABLE to channel "
+              "create."
+            : fmt::format("The channel's journal, the table \"{}\", has no rows or does not exist. "
+                          "Check that the app records its migrations there, or set PRAGMA "
+                          "user_version in each migration.",
+                          settings.journal));
+  if (!info.ignoring_upgrades.empty())
+    report.note(
+        fmt::format("older daemons ignore the channel's {}: {}",
+                    settings.journal.empty() ? "require_upgrade"
+                    : settings.is_required   ? "require_upgrade and journal"
+                                             : "journal",
+                    first_names(info.ignoring_upgrades)),
+        settings.journal.empty()
+            ? "Update ptwopd on those machines. Until then, an app that is behind can write there."
+            : "Update ptwopd on those machines before the app runs there. Otherwise they "
+              "replicate the journal's rows.");
+}
+
 void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& out) {
   const ChannelInfo& info = channel.info;
   if (!info.damaged.empty()) return;  // The engine reports it, and its state is incomplete.
@@ -240,6 +275,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
                                                  &engine::HealthProblem::channel) == 0)
     report.ok("");
   check_silent_members(info, {out, "peers", report.channel});
+  check_app(info, out);
   if (const uint64_t open = info.channel->conflicts())
     report.note(
         fmt::format("{} open conflict{}: a write has lost to a concurrent one{}", open,

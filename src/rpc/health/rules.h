@@ -42,6 +42,8 @@ void check_dials(const Facts& facts, const engine::ChannelView& channel, const R
 /// What to do if no other replica of the channel responds.
 std::string connection_advice(const Facts& facts, const engine::ChannelView& channel);
 void check_sync(const engine::ChannelInfo& info, const Report& report);
+/// Adds the notes on the app of a channel with `schema=own`.
+void check_app(const engine::ChannelInfo& info, Findings& out);
 void check_retention(const Facts& facts, const engine::ChannelFacts& channel, const Report& report);
 
 }  // namespace ptwop::rpc::health

@@ -318,5 +318,35 @@ TEST_CASE_FIXTURE(Healthy, "health: a member with an older daemon is named") {
   CHECK(says("may show sums"));
 }
 
+TEST_CASE_FIXTURE(Healthy, "health: an app that is behind is a note") {
+  info.upgrades.is_required = true;
+  CHECK(found().empty());
+  view.app_behind = true;
+  CHECK(found() == "app_behind/note");
+  CHECK(says("its writes are refused"));
+  info.upgrades.is_required = false;
+  CHECK(found() == "app_behind/note");
+  CHECK(says("can misread or copy converted values"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: migrations without a version are a note") {
+  view.lacks_version = true;
+  CHECK(found() == "channel/note");
+  CHECK(says("PRAGMA user_version"));
+  CHECK(says("journal=TABLE"));
+  info.upgrades.journal = "applied";
+  CHECK(says("\"applied\", has no rows or does not exist"));
+  CHECK_FALSE(says("journal=TABLE"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: a member that ignores the upgrade settings is named") {
+  info.upgrades.is_required = true;
+  info.ignoring_upgrades = {"did:key:a"};
+  CHECK(found() == "channel/note");
+  CHECK(says("ignore the channel's require_upgrade: did:key:a"));
+  info.upgrades.journal = "applied";
+  CHECK(says("require_upgrade and journal: did:key:a"));
+}
+
 }  // namespace
 }  // namespace ptwop::rpc::health
