@@ -1,6 +1,6 @@
 // Four devices write one table, on three versions of its schema. The last device starts without a
 // schema. After each round, all must agree with the model and with a rebuild, and list every value
-// that is missing.
+// that is missing. They may list a late write, unless its device has run the step since.
 #include "own_tables.h"
 
 #include <fmt/format.h>
@@ -103,10 +103,15 @@ class OwnTablesWorld {
     for (size_t next = from + 1; next <= version; ++next)
       std::ranges::copy(kVersions[next].migration, std::back_inserter(statements));
     if (statements.empty()) return;
+    std::set<std::string> hidden;  // The migration does not see these rows.
+    for (ModelRow& row : select(i, "SELECT row_key FROM ptwop_conflicts WHERE kind = 'unique'"))
+      hidden.insert(row["row_key"]);
     const json::Value outcome = must(run_once(i, statements, true));
     for (const json::Value& result : outcome.find("results")->items)
       for (ModelRow& row : rows_in(result))
         if (from > 0) filled_.insert(row["born"]);
+    for (auto& [write, devices] : unread_)
+      if (write.second <= version && !hidden.contains(write.first)) devices.erase(i);
   }
 
   /// Returns the list of a SELECT that gives the columns their first names.
@@ -153,6 +158,9 @@ class OwnTablesWorld {
     const auto rows = rows_in(must(outcome).find("results")->items.back());
     if (rows.empty()) return;
     event.born = rows[0].at("born");
+    const bool inserts = event.kind == RowEvent::Kind::insert;
+    if (inserts && versions_[i] < 2) unread_[{event.key, 2}].insert(i);
+    if ((inserts || updated == "old") && versions_[i] < 3) unread_[{event.key, 3}].insert(i);
     if (event.kind == RowEvent::Kind::insert) event.cells = rows[0];
     if (event.kind == RowEvent::Kind::update) event.cells = {{updated, rows[0].at(updated)}};
     const list::At at = *list::At::from_token(outcome->find("at")->text);
@@ -160,6 +168,15 @@ class OwnTablesWorld {
     model_.add(must(list::decode(must(all_.disk(i).get(engine::Table::nodes, key)).value())),
                std::move(event), will_be_revoked);
     ++acknowledged_;
+  }
+
+  /// Whether the conflict names a write that a step of this version uses, and that its device has
+  /// not passed through that step. Step 2 reads all rows, and step 3 drops the column `old`.
+  bool is_late(ModelRow& conflict, size_t version) const {
+    const bool is_of_row = conflict["column_name"] == "null";
+    const size_t step = is_of_row ? 2 : 3;
+    const auto writes = unread_.find({conflict["row_key"], step});
+    return version >= step && writes != unread_.end() && !writes->second.empty();
   }
 
   /// Revokes device `i` while it writes out of the admin's reach, and then grants it a new role.
@@ -214,6 +231,10 @@ class OwnTablesWorld {
     fail_unless(expected.empty(), fmt::format("lacks {}", expected));
     std::set<std::string> missing = model_.missing_values();
     for (ModelRow& row : select(i, "SELECT * FROM ptwop_conflicts")) {
+      if (row["kind"] == R"("unconverted")") {
+        fail_unless(is_late(row, versions_[i]), fmt::format("lists {}", row));
+        continue;
+      }
       missing.erase(row["lost_value"]);
       fail_unless(row["kind"] == R"("value")" || row["kind"] == R"("schema")" ||
                       hidden.erase(row["row_key"]),
@@ -253,6 +274,8 @@ class OwnTablesWorld {
       {{"id", "0"}, {"born", "1"}, {"title", "2"}, {"code", "null"}, {"old", "3"}}};
   std::array<size_t, kDevices> versions_{};
   std::set<std::string> filled_;  ///< The `born` of the rows that a backfill has reached.
+  /// By a row's key and a step: the devices whose writes that step may not have read.
+  std::map<std::pair<std::string, size_t>, std::set<size_t>> unread_;
   uint64_t last_value_ = 1'000, acknowledged_ = 0;
   uint64_t may_have_expired_ = 0;  ///< Conflicts of values up to this one.
 };

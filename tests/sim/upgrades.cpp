@@ -1,6 +1,6 @@
 // Four devices write, sync and upgrade in any order, and their migrations convert values and delete
 // rows. No value may be converted twice or out of order, no newer row may be deleted, and a value
-// that has missed a conversion must be listed.
+// that has missed a conversion must be listed. Any other listing needs a cause in the history.
 //
 // A value records its own history: "17y@2|3" was written under version 2, and step 3 has converted
 // it. Step 3 converts the column b only if it has the letter y.
@@ -45,6 +45,7 @@ class UpgradesWorld {
     if (forgets) all_[0]->keep("c", {60'000, {}, {}}, [](auto kept) { must(kept); });
     // A conversion by key is known only once it has changed a value.
     for (size_t i = 0; i < kUpgradingDevices - (is_by_key_ ? 0 : 1); ++i) upgrade(i, 1);
+    for (size_t i = 0; i < kUpgradingDevices && is_by_key_; ++i) note_write(i + 1, i);
     for (size_t i = 0; i < kUpgradingDevices && is_by_key_; ++i)
       must(run_once(i, {fmt::format("INSERT INTO item VALUES ({}, 'y@1', 'y@1', 0)", i + 1)},
                     false));
@@ -131,11 +132,13 @@ class UpgradesWorld {
       must(run_once(
           i, {fmt::format("INSERT INTO item VALUES ({}, {}, {}, {:d})", id, a, b, is_doomed)},
           false));
+      note_write(id, i);
       if (is_doomed) doomed_.insert(std::to_string(id));
       if (!is_doomed || versions_[i] >= kDeletingStep) must_stay_.insert(std::to_string(id));
       return;
     }
     const uint64_t id = ids_[random_.below(ids_.size())];
+    note_write(id, i);
     must(run_once(i,
                   {dice < 90 ? fmt::format("UPDATE item SET {} = {} WHERE id = {}",
                                            dice % 2 == 0 ? "a" : "b", value(), id)
@@ -149,20 +152,46 @@ class UpgradesWorld {
     return must(json::parse(must(all_.query(i, sql)))).items;
   }
 
+  /// Whether a device on `version` may list the row as doubtful.
+  bool has_cause(const std::string& id, const std::string& detail, int version,
+                 bool is_final) const {
+    const Writes& writes = writes_.at(id);
+    if (detail.find("was in conflict") != std::string::npos) return writes.devices.size() > 1;
+    return detail.find("has not read it") != std::string::npos && writes.oldest_version < version &&
+           !is_final;
+  }
+
+  void note_write(uint64_t id, size_t i) {
+    Writes& writes = writes_[std::to_string(id)];
+    writes.devices.insert(i);
+    writes.oldest_version = std::min(writes.oldest_version, versions_[i]);
+  }
+
   void check_device(size_t i, bool is_final) {
     const auto fail_unless = [i](bool holds, const std::string& problem) {
       if (!holds) throw std::runtime_error(fmt::format("device {} {}", i, problem));
     };
     std::set<std::string> listed, missing = must_stay_;
-    for (const json::Value& row :
-         select(i, "SELECT row_key || column_name FROM ptwop_conflicts WHERE kind = 'unconverted'"))
-      listed.insert(row.items[0].text);
+    size_t doubts = 0;
+    for (const json::Value& row : select(i,
+                                         "SELECT row_key || '', ifnull(column_name, ''), detail "
+                                         "FROM ptwop_conflicts WHERE kind = 'unconverted'")) {
+      const std::string &id = row.items[0].text, &column = row.items[1].text,
+                        &detail = row.items[2].text;
+      if (detail.find("converted it") != std::string::npos || detail.starts_with("It stems")) {
+        listed.insert(id + column);
+        continue;
+      }
+      ++doubts;
+      fail_unless(has_cause(id, detail, versions_[i], is_final),
+                  fmt::format("lists {}{}: {}", id, column, detail));
+    }
     // A migration cannot convert the values of a row that it would have deleted.
     for (const std::string& cell : listed)
       fail_unless(!is_final || doomed_.contains(cell.substr(0, cell.size() - 1)),
                   "still lists " + cell);
     fail_unless(
-        all_.channel(i)->derived_conflicts == listed.size(),
+        all_.channel(i)->derived_conflicts == listed.size() + doubts,
         fmt::format("counts {} and lists {}", all_.channel(i)->derived_conflicts.load(), listed));
     for (const json::Value& row : select(
              i, "SELECT id || '', 'a', a FROM item UNION ALL SELECT id || '', 'b', b FROM item")) {
@@ -195,6 +224,11 @@ class UpgradesWorld {
   TablesReplicas all_;
   std::array<int, kUpgradingDevices> versions_{};
   std::vector<uint64_t> ids_;
+  struct Writes {
+    std::set<size_t> devices;
+    int oldest_version = kLastStep;
+  };
+  std::map<std::string, Writes> writes_;  ///< By the row's key.
   std::set<std::string> must_stay_, doomed_;
   uint64_t last_value_ = 0;
 };

@@ -1,31 +1,11 @@
 // Migrations that change or delete rows, which every device repeats.
 #include <fmt/format.h>
 
-#include "devices.h"
+#include "releases.h"
 #include "sql/tables/schema/own_schema.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
-
-namespace {
-
-/// Returns the statements with the one that records their version.
-Script release(int version, Script script) {
-  script.push_back(fmt::format("PRAGMA user_version = {}", version));
-  return script;
-}
-
-Script operator+(Script first, const Script& second) {
-  first.insert(first.end(), second.begin(), second.end());
-  return first;
-}
-
-const Script kItems = release(1, {"CREATE TABLE item(id INTEGER PRIMARY KEY, name, price)"});
-const Script kCents = release(2, {"UPDATE item SET price = price * 100"});
-const Script kPostage = release(3, {"UPDATE item SET price = price + 5"});
-const std::string kPrices = "SELECT price FROM item ORDER BY id";
-
-}  // namespace
 
 TEST_CASE("upgrades: each value is converted once, and newer writes stay") {
   Devices all(kItems);
