@@ -1,6 +1,6 @@
 """Migrations that change rows, beside a device that may only read and one that runs 0.5.0.
 
-Run it when you change `sql/tables/conversions`, `sql/tables/version_log`, `sql/tables/duplicates`.
+Run it when you change `sql/tables/migration`, `sql/tables/versions`, `sql/tables/conflicts`.
 """
 
 import unittest

@@ -506,6 +506,32 @@ class Corrections(ConflictsCase):
         self.assertEqual(self.select("SELECT price FROM item ORDER BY id"), [[900], [400], [5]])
         self.assertEqual(self.select("SELECT * FROM memo"), [[1, "menu", "{}"]])
 
+    def test_late_writes(self):
+        self.create_own("CREATE TABLE item(id INTEGER PRIMARY KEY, name, colour)", "CREATE TABLE memo(id INTEGER PRIMARY KEY, title)")
+        self.write(self.van, "INSERT INTO item VALUES (1, 'tea', 'red')")
+        self.sync()
+        self.write(
+            self.till,
+            "ALTER TABLE item ADD label",
+            "UPDATE item SET label = upper(name)",
+            "ALTER TABLE item DROP colour",
+            "SELECT title FROM memo",
+            "DROP TABLE memo",
+            "PRAGMA user_version = 2",
+            migration=True,
+        )
+        self.write(self.van, "UPDATE item SET colour = 'blue'", "INSERT INTO item VALUES (2, 'jam', NULL)", "INSERT INTO memo VALUES (7, 'menu')")
+        self.open_conflicts()
+        self.assertRegex(self.card("tea"), r"Not converted .*colour: blue")
+        self.assertRegex(self.card("jam"), r"Not converted .* label ")
+        self.settle("tea", "Accept as it is")
+        self.settle("7", "Dismiss")
+        self.choose("jam", "Correct")
+        self.fill("label", "JAM")
+        self.confirm()
+        self.has("No conflicts.")
+        self.assertEqual(self.select("SELECT label FROM item ORDER BY id"), [["TEA"], ["JAM"]])
+
     def test_a_missing_value(self):
         self.create_own("CREATE TABLE item(id INTEGER PRIMARY KEY, name, unit)")
         self.write(

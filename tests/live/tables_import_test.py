@@ -1,6 +1,6 @@
 """`sql.import` into a `tables` channel that has a schema: it adds rows, or refuses before it changes anything.
 
-Run it when you change `rpc/methods/tables.cpp`, `sql/tables/import_plan`, `sql/tables/table_import`.
+Run it when you change `rpc/methods/tables.cpp`, `sql/tables/import`.
 """
 
 import contextlib
@@ -124,6 +124,58 @@ class Backup(ImportCase):
     def test_another_database_is_added(self) -> None:
         self.load(self.file("CREATE TABLE zip AS SELECT 1 AS code; CREATE VIEW zips AS SELECT * FROM zip"))
         self.assertEqual((self.table("zips"), self.schema()[1:]), ([[1]], [[[1]], [[1]]]))
+
+
+class OtherVersion(ImportCase):
+    """Version 2 converts the prices. The file has row 2, which the channel lacks."""
+
+    TABLE = "CREATE TABLE item(id INTEGER PRIMARY KEY, price);"
+    CENTS = "UPDATE item SET price = price * 100; PRAGMA user_version = 2;"
+
+    def import_price(self, price: int, version: str) -> None:
+        self.load(self.file(f"{self.TABLE} INSERT INTO item VALUES (2, {price}); {version}"))
+
+    def listed(self) -> list:
+        return self.rows(self.till, "SELECT kind, row_key, column_name FROM ptwop_conflicts")
+
+    def test_an_older_files_values_are_listed_and_later_writes_are_not(self) -> None:
+        self.migrate(self.TABLE + "PRAGMA user_version = 1;")
+        self.migrate(self.CENTS)
+        self.import_price(5, "PRAGMA user_version = 1")
+        self.write(self.till, "INSERT INTO item VALUES (3, 600)")
+        self.assertEqual(self.listed(), [["unconverted", 2, "price"]])
+
+    def test_an_older_file_is_not_listed_if_no_step_uses_its_rows(self) -> None:
+        self.migrate(self.TABLE + "PRAGMA user_version = 1;")
+        self.migrate("ALTER TABLE item ADD stock; PRAGMA user_version = 2")
+        self.import_price(5, "PRAGMA user_version = 1")
+        self.assertEqual(self.listed(), [])
+
+    def test_a_newer_files_values_are_not_converted_again(self) -> None:
+        self.migrate(self.TABLE + "PRAGMA user_version = 1;")
+        self.write(self.till, "INSERT INTO item VALUES (1, 4)")
+        self.import_price(500, "PRAGMA user_version = 2")
+        self.write(self.till, "INSERT INTO item VALUES (3, 6)")
+        self.migrate(self.CENTS)
+        self.assertEqual((self.table("item"), self.listed()), ([[1, 400], [2, 500], [3, 600]], []))
+
+    def test_a_file_without_a_version_counts_as_the_devices(self) -> None:
+        self.migrate(self.TABLE + self.CENTS)
+        self.import_price(500, "")
+        self.assertEqual(self.listed(), [])
+
+    def test_all_rows_are_listed_if_the_steps_in_between_are_unknown(self) -> None:
+        self.load(self.file(self.TABLE + "INSERT INTO item VALUES (1, 400); PRAGMA user_version = 2"))
+        self.import_price(5, "PRAGMA user_version = 1")
+        self.assertEqual(self.listed(), [["unconverted", 2, "id"]])
+        self.write(self.till, "UPDATE item SET price = 500 WHERE id = 2")
+        self.assertEqual(self.listed(), [])
+
+    def test_all_rows_of_an_unrelated_version_are_listed(self) -> None:
+        journal = "CREATE TABLE alembic_version(version_num); INSERT INTO alembic_version VALUES ('{}');"
+        self.migrate(self.TABLE + journal.format("a"))
+        self.import_price(500, journal.format("b"))
+        self.assertEqual(self.listed(), [["unconverted", 2, "id"]])
 
 
 class Stopped(ImportCase):

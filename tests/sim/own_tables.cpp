@@ -103,8 +103,11 @@ class OwnTablesWorld {
     for (size_t next = from + 1; next <= version; ++next)
       std::ranges::copy(kVersions[next].migration, std::back_inserter(statements));
     if (statements.empty()) return;
-    std::set<std::string> hidden;  // The migration does not see these rows.
-    for (ModelRow& row : select(i, "SELECT row_key FROM ptwop_conflicts WHERE kind = 'unique'"))
+    // The migration does not see hidden rows.
+    const json::Value conflicts =
+        must(run_once(i, {"SELECT row_key FROM ptwop_conflicts WHERE kind = 'unique'"}, false));
+    std::set<std::string> hidden;
+    for (ModelRow& row : rows_in(conflicts.find("results")->items.back()))
       hidden.insert(row["row_key"]);
     const json::Value outcome = must(run_once(i, statements, true));
     for (const json::Value& result : outcome.find("results")->items)
@@ -112,6 +115,8 @@ class OwnTablesWorld {
         if (from > 0) filled_.insert(row["born"]);
     for (auto& [write, devices] : unread_)
       if (write.second <= version && !hidden.contains(write.first)) devices.erase(i);
+    for (size_t step = version + 1; from == 0 && step < kVersions.size(); ++step)
+      unread_[{"0", step}].insert(i);  // The seed.
   }
 
   /// Returns the list of a SELECT that gives the columns their first names.
@@ -173,8 +178,9 @@ class OwnTablesWorld {
   /// Whether the conflict names a write that a step of this version uses, and that its device has
   /// not passed through that step. Step 2 reads all rows, and step 3 drops the column `old`.
   bool is_late(ModelRow& conflict, size_t version) const {
-    const bool is_of_row = conflict["column_name"] == "null";
-    const size_t step = is_of_row ? 2 : 3;
+    const bool is_dropped = conflict["column_name"] == R"("old")";
+    if (!is_dropped && conflict["column_name"] != R"("slug")") return false;
+    const size_t step = is_dropped ? 3 : 2;
     const auto writes = unread_.find({conflict["row_key"], step});
     return version >= step && writes != unread_.end() && !writes->second.empty();
   }

@@ -66,7 +66,8 @@ OwnTablesModel::Rows OwnTablesModel::rows() const {
 }
 
 std::set<std::string> OwnTablesModel::missing_values() const {
-  std::set<std::string> out, settled;
+  // An insert keeps the seed's value of a dropped column. It stays weak, so it is never listed.
+  std::set<std::string> out, settled{seed_.at("old")};
   for (const auto& [key, history] : histories()) {
     if (const auto now = fold(key, history))
       for (const auto& [column, value] : now->second) settled.insert(value);

@@ -1,5 +1,6 @@
 // The sections of a card (conflict_tables.js) for a shown row that needs a correction: it breaks a
-// constraint, or has a value that a migration has missed.
+// constraint, or a migration may have left it wrong.
+import {plainText} from "./cells.js";
 import {askForParent, askForValues, confirmEffects} from "./conflict_dialogs.js";
 import {areOpen, isDeleted, isHidden, KEEP, resolve, shownWrite} from "./conflict_sql.js";
 import {parse, same} from "./json.js";
@@ -99,11 +100,13 @@ export function brokenReference(conflict, subject) {
   });
 }
 
+// The conflict may name a dropped column. A migration may have left any other one wrong.
 export function unconverted(conflict, subject) {
-  const names = [conflict.column_name];
+  const names = subject.table.columns.map(({name}) => name).filter((name) => name === conflict.column_name);
   return section(subject, names, conflict, {
     label: "Not converted", text: `${conflict.detail} Upgrade the app on all devices before you change it here.`,
-    choices: [correction(conflict, subject, names, "Enter the value as this version of the app expects it."),
+    code: names.length ? undefined : `${conflict.column_name}: ${plainText(conflict.lost_value)}`,
+    choices: [correction(conflict, subject, [], "Enter the values as this version of the app expects them."),
       {label: "Accept as it is", run: () => resolve(subject.reader, KEEP, [conflict])}],
   });
 }

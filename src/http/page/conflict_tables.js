@@ -53,7 +53,8 @@ async function rowCard(reader, table, conflicts, remark) {
   const sections = await Promise.all([
     ...(lost.length ? [(isDeleted(lost[0]) ? deletedRow : overwritten)(lost, subject)] : []),
     ...conflicts.filter(({kind}) => kind !== "value")
-      .map((one) => ((table && SECTIONS[one.kind]) || note)(one, subject)),
+      .map((one) => (table && SECTIONS[one.kind]
+        ? SECTIONS[one.kind](one, subject) : note(one, subject, one.kind === "unconverted"))),
   ]);
   const compared = sections.flatMap(({lines = []}) => lines.map(({name}) => name));
   const rank = ([name, value]) => (value === null ? 2 : table?.key.includes(name) ? 1 : 0);

@@ -48,7 +48,8 @@ TEST_CASE("durations, and the optional parameters of a write by name only") {
   CHECK(after({"channel", "set", "c", "keep_ms=7"}) ==
         Words{"keep_ms=7d", "keep_ms=7h", "keep_ms=7m", "keep_ms=7ms", "keep_ms=7s"});
   CHECK(after({"channel", "create", "x", "kv", ""}) ==
-        Words{"history_ms=", "keep_ms=", "public=", "schema=", "tombstone_ms="});
+        Words{"history_ms=", "journal=", "keep_ms=", "public=", "require_upgrade=", "schema=",
+              "tombstone_ms="});
 }
 
 TEST_CASE("paths") {

@@ -63,7 +63,7 @@ TEST_CASE("late writes: a late row is listed until a run reads it") {
   Devices all(kItems);
   all.upgrade(kTill, kLabels);
   all.write(kVan, "INSERT INTO item VALUES (1, 'jam', 1)");
-  CHECK(all.on(kTill, kListedCells) == R"([["item",1,null]])");
+  CHECK(all.on(kTill, kListedCells) == R"([["item",1,"label"]])");
   CHECK(all.channel(kTill)->conflicts() == 1);
   CHECK(all.on(kVan, kListedCells) == "[]");
   // Ending the listing does not keep the row from its backfill.
@@ -75,7 +75,7 @@ TEST_CASE("late writes: a late row is listed until a run reads it") {
   }
   SUBCASE("an old app's write") {
     all.write(kVan, "UPDATE item SET price = 2");
-    CHECK(all.on(kTill, kListedCells) == R"([["item",1,null]])");
+    CHECK(all.on(kTill, kListedCells) == R"([["item",1,"label"]])");
   }
   all.upgrade(kVan, kLabels);
   CHECK(all.on_both(kLabelValues) == R"([["JAM"]])");
@@ -141,7 +141,7 @@ TEST_CASE("late writes: a rename or a rebuild makes no row late") {
   }
   SUBCASE("but one that they lack") {
     step = rebuild("item", columns + ", stock", " SELECT id, name, price, 0");
-    listed = R"([["item",2,null]])";
+    listed = R"([["item",2,"stock"]])";
   }
   SUBCASE("a default row") { step = {"INSERT INTO item VALUES (9, 'bag', 0)"}; }
   Devices all(kItems);
@@ -179,7 +179,7 @@ TEST_CASE("late writes: a new device lists the rows that it cannot migrate") {
   all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1)");
   all.sync();
   all.upgrade(kPhone, kItems + kLabels);
-  CHECK(all.on(kPhone, kListedCells) == R"([["item",1,null]])");
+  CHECK(all.on(kPhone, kListedCells) == R"([["item",1,"label"]])");
   all.upgrade(kTill, kLabels);
   CHECK(all.on(kPhone, kListedCells) == "[]");
 }
@@ -246,7 +246,7 @@ TEST_CASE("late writes: a result that lacks a late write to another row is liste
   SUBCASE("that would have deleted it") {
     step = {"DELETE FROM item WHERE id NOT IN (SELECT item FROM sale)"};
     late = "UPDATE sale SET item = 1";
-    listed = R"([["item",2,null]])";
+    listed = R"([["item",2,"id"]])";
   }
   Devices all(kSales);
   all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1), (2, 'jam', 2)");
@@ -319,7 +319,7 @@ TEST_CASE(
   all.sync();
   all.upgrade(kTill, kLabels);
   all.write(kTill, "DELETE FROM item WHERE id = 1");
-  CHECK(all.on(kTill, kListedCells) == R"([["item",2,null]])");
+  CHECK(all.on(kTill, kListedCells) == R"([["item",2,"label"]])");
   all.upgrade(kVan, kLabels);
   CHECK(all.on_both(kLabelValues) == R"([["TEA"]])");
   CHECK(all.on_both(kListedCells) == "[]");

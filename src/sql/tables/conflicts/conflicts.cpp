@@ -241,25 +241,32 @@ Result<void> ConflictSearch::find_unconverted(Doubts& doubts, const std::string&
   return {};
 }
 
-// A dropped table or column is named as in storage. A dropped table's row has its values as JSON.
+// Programs expect a column, so the key stands for a whole row. A dropped table or column is named
+// as in storage, and a dropped table's row has its values as JSON.
 Result<void> ConflictSearch::add_unconverted(Doubts& doubts, const RowWrites& row) {
   PTWOP_TRY(auto listings, doubts.listings_of(row));
   const Definition* const table = schema_->table_of(row.id);
   for (Listing& listing : listings) {
-    const Column* const column =
-        table ? column_at(*table, types::member_path({}, listing.member)) : nullptr;
-    if (!table && listing.member.empty())
-      listing.value = encode_cell(Value::of_text(members_json(row.object)));
-    found_.push_back({.kind = "unconverted",
+    Conflict conflict{.kind = "unconverted",
                       .table = table ? table->name() : stored_name(row.id),
                       .key = key_in_id(row.id),
-                      .column = column ? column->name : listing.member,
+                      .column = listing.member.empty() ? kHiddenKey : listing.member,
                       .value = std::move(listing.value),
                       .detail = std::string(listing.detail),
                       .writer = listing.origin.writer,
                       .time_ms = listing.origin.op.time >> 16,
                       .id = row.id,
-                      .is_doubt = listing.is_doubt});
+                      .is_doubt = listing.is_doubt};
+    if (!table) {
+      conflict.value = encode_cell(Value::of_text(members_json(row.object)));
+    } else if (listing.member.empty()) {
+      conflict.column = table->columns[table->key.front()].name;
+      conflict.value = conflict.key.front();
+    } else if (const Column* const column =
+                   column_at(*table, types::member_path({}, listing.member))) {
+      conflict.column = column->name;
+    }
+    found_.push_back(std::move(conflict));
   }
   return {};
 }

@@ -140,6 +140,17 @@ Result<std::vector<Doubts::UsedWrite>> Doubts::used_writes(const RowWrites& row)
   return writes;
 }
 
+std::string Doubts::column_used_by(Step step, std::string_view prefix) {
+  const UsedTable& table = used(prefix);
+  for (const Uses wanted : {kWritten, kRead})
+    for (size_t i = 0; i < table.uses.size(); ++i) {
+      const auto use = table.uses[i].find(step);
+      if (use != table.uses[i].end() && (use->second & wanted))
+        return table.columns.columns[i].member;
+    }
+  return {};
+}
+
 bool Doubts::has_missed_step(const UsedWrite& write, const std::string& id) {
   return versions_.precedes(write.origin, write.step) &&
          versions_.lateness_of(write.origin, cell_name(id, write.member), write.step) >=
@@ -293,10 +304,12 @@ Result<std::vector<Listing>> Doubts::listings_of(const RowWrites& row) {
   PTWOP_TRY(const auto doubts, doubts_of(row));
   if (doubts.empty()) return listings;
   const Doubt& doubt = doubts.front();
-  const Definition column = table_with({doubt.member});
-  listings.push_back({doubt.member,
-                      Bytes(stored_cells(column, row.object)[0].shown(column.columns[0])),
-                      doubt.origin, detail_of(doubt.reason), true});
+  const bool is_late_row = doubt.reason == Reason::late && doubt.member.empty();
+  const std::string member =
+      is_late_row ? column_used_by(doubt.step, prefix_of(row.id)) : doubt.member;
+  const Definition alone = table_with({member});
+  const BytesView value = stored_cells(alone, row.object)[0].shown(alone.columns[0]);
+  listings.push_back({member, Bytes(value), doubt.origin, detail_of(doubt.reason), true});
   return listings;
 }
 

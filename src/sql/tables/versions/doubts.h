@@ -24,7 +24,7 @@ bool has_doubt_mark(BytesView object);
 
 /// A row of ptwop_conflicts.
 struct Listing {
-  std::string member;  ///< Empty if it is about the whole row.
+  std::string member;  ///< Empty if it is about the whole row, and no step names a column.
   Bytes value;
   Provenance origin;
   std::string_view detail;
@@ -73,6 +73,8 @@ class Doubts {
 
   const UsedTable& used(std::string_view prefix);
   Result<std::vector<UsedWrite>> used_writes(const RowWrites& row);
+  /// Returns the column under which a late row is listed: one that the step writes, or else reads.
+  std::string column_used_by(Step step, std::string_view prefix);
   bool has_missed_step(const UsedWrite& write, const std::string& id);
   Result<std::vector<RowWrites>> parents_of(const RowWrites& row);
 

@@ -9,8 +9,8 @@
 #pragma once
 #include <map>
 
-#include "list/node.h"
 #include "sql/tables/schema/schema_version.h"
+#include "types/operation.h"
 
 namespace ptwop::tables {
 
