@@ -136,6 +136,19 @@ Result<void> Document::operations_after(const StateReader& state, std::string_vi
   return {};
 }
 
+Result<void> Document::each_patch(const StateReader& state, std::string_view first,
+                                  std::string_view last, const VisitPatch& visit) {
+  assert(first.size() == last.size());
+  const KeyRange range{index_key('p', first), after_prefix(index_key('p', last))};
+  const auto visit_row = [&](BytesView key, BytesView stored) -> Result<bool> {
+    const auto rank = rank_from(stored.substr(0, kRankBytes));
+    if (!rank || key.size() < range.from.size()) return corrupt_state("doc");
+    visit(key.substr(kIndexHeadBytes, first.size()), key.substr(range.from.size()), *rank);
+    return true;
+  };
+  return try_scan(state, Space::index, range, false, visit_row);
+}
+
 Result<Document::PatchRanks> Document::patch_ranks(const StateReader& state, std::string_view id,
                                                    const Row& row, BytesView path) {
   PatchRanks ranks;

@@ -8,8 +8,8 @@
 #include "rpc/methods/work.h"
 #include "sql/databases/databases.h"
 #include "sql/tables/derivation/starting_schema.h"
+#include "sql/tables/documents/purge.h"
 #include "sql/tables/import/import_plan.h"
-#include "sql/tables/migration/backfill.h"
 
 namespace ptwop::rpc {
 namespace {

@@ -99,8 +99,8 @@ TEST_CASE("parameters come by name or by place") {
   CHECK(member(create(R"(["d","kv",null])"), "name") == "d");
   for (const std::string wrong :
        {R"(["e","kv",false,null,null,null,null,null,null,null])",
-        R"({"name":"e","type":"kv","extra":null})",
-        R"({"name":"e"})", R"({"name":null,"type":"kv"})", R"({"name":1,"type":"kv"})",
+        R"({"name":"e","type":"kv","extra":null})", R"({"name":"e"})",
+        R"({"name":null,"type":"kv"})", R"({"name":1,"type":"kv"})",
         R"({"name":"e","type":"kv","public":1})", R"({"name":"e","type":"nosuch"})", R"([])",
         R"({"name":"/e","type":"kv"})", R"({"name":"","type":"kv"})",
         R"({"name":"a\u0085","type":"kv"})"})

@@ -159,3 +159,52 @@ TEST_CASE("default rows: a late row is copied although no key refers to it") {
   CHECK(all.on_both(kPlanNames) == R"([["late"],["old"]])");
   CHECK(all.on_both(kConflicts) == "[]");
 }
+
+TEST_CASE("default rows: a copy that a late edit changes or removes is listed") {
+  Script copy;
+  std::string edit = "UPDATE item SET name = 'edited' WHERE id = 1";
+  bool syncs = true;
+  const auto with_the_same_key = [&] {
+    copy = {kPlanTable, "INSERT INTO plan(id, name) SELECT id, name FROM item WHERE name NOTNULL"};
+  };
+  const std::string child =
+      "CREATE TABLE plan(id INTEGER PRIMARY KEY, name, item INT REFERENCES item)";
+  SUBCASE("changed") { with_the_same_key(); }
+  SUBCASE("changed in a concurrent run") {
+    with_the_same_key();
+    syncs = false;
+  }
+  SUBCASE("removed") {
+    with_the_same_key();
+    edit = "UPDATE item SET name = NULL WHERE id = 1";
+  }
+  SUBCASE("removed, with a generated key") {
+    copy = {child, "INSERT INTO plan(name, item) SELECT name, id FROM item WHERE name NOTNULL"};
+    edit = "UPDATE item SET name = NULL WHERE id = 1";
+  }
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'first', 1), (2, 'second', 2)");
+  all.sync();
+  all.separate();
+  all.upgrade(kTill, release(2, copy));
+  all.write(kVan, edit);
+  if (syncs) all.sync();
+  all.upgrade(kVan, release(2, copy));
+  CHECK(all.on_both("SELECT name FROM plan JOIN ptwop_conflicts ON row_key = id") ==
+        R"([["first"]])");
+  CHECK(all.on_both(kListedTables) == R"([["plan"]])");
+}
+
+TEST_CASE("default rows: a copy is listed if the app makes none after a late edit") {
+  const Script start = {"CREATE TABLE plan(id INTEGER PRIMARY KEY, name, item INT REFERENCES item)",
+                        "SELECT id, name FROM item"};
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'first', 1)");
+  all.sync();
+  all.upgrade(kTill,
+              release(2, start + Script{"INSERT INTO plan(name, item) VALUES ('first', 1)"}));
+  all.write(kVan, "UPDATE item SET name = NULL");
+  all.sync();
+  all.upgrade(kVan, release(2, start));
+  CHECK(all.on_both(kListedTables) == R"([["plan"]])");
+}

@@ -8,14 +8,29 @@ namespace {
 
 constexpr size_t kRowBatchBytes = 256 << 10;
 
-Result<std::optional<RowWrites>> writes_of(const types::StateReader& state, std::string id,
-                                           BytesView stored, bool has_seeds) {
+/// Leaves RowWrites::patches empty.
+Result<std::optional<RowWrites>> row_of(const types::StateReader& state, std::string id,
+                                        BytesView stored, bool has_seeds) {
   PTWOP_TRY(types::DocRow row, types::doc_row_from(stored));
   PTWOP_TRY(auto object, types::row_object(state, id, row, has_seeds));
   if (!object) return std::optional<RowWrites>();
-  PTWOP_TRY(auto patches, types::Document::patch_ranks(state, id, row));
-  return std::optional(
-      RowWrites{std::move(id), std::move(row), std::move(*object), std::move(patches)});
+  return std::optional(RowWrites{std::move(id), std::move(row), std::move(*object), {}});
+}
+
+/// `rows` must be sorted by id. The store groups their patches by the length of the id.
+Result<void> read_patches(const types::StateReader& state, std::vector<RowWrites>& rows) {
+  std::map<size_t, std::vector<RowWrites*>> by_length;
+  for (RowWrites& row : rows)
+    if (row.stored.places > 0) by_length[row.id.size()].push_back(&row);
+  for (const auto& [length, group] : by_length) {
+    auto next = group.begin();
+    const auto add = [&next](std::string_view id, BytesView path, const types::Rank& write) {
+      while ((*next)->id < id) ++next;
+      if ((*next)->id == id) (*next)->patches.emplace_hint((*next)->patches.end(), path, write);
+    };
+    PTWOP_CHECK(types::Document::each_patch(state, group.front()->id, group.back()->id, add));
+  }
+  return {};
 }
 
 types::Path path_of(std::string_view outer, std::string_view inner) {
@@ -28,7 +43,10 @@ Result<std::optional<RowWrites>> RowWrites::read(const types::StateReader& state
                                                  bool has_seeds) {
   PTWOP_TRY(const auto stored, state.get(types::Space::state, id));
   if (!stored) return std::optional<RowWrites>();
-  return writes_of(state, std::move(id), *stored, has_seeds);
+  PTWOP_TRY(auto row, row_of(state, std::move(id), *stored, has_seeds));
+  if (!row) return row;
+  PTWOP_TRY(row->patches, types::Document::patch_ranks(state, row->id, row->stored));
+  return row;
 }
 
 types::Rank RowWrites::insertion() const {
@@ -87,9 +105,15 @@ Result<void> each_row_writes(const types::StateReader& state, std::string_view p
                              rows.emplace_back(id, stored);
                              return (bytes += stored.size()) < kRowBatchBytes;
                            }));
+    std::vector<RowWrites> batch;
+    batch.reserve(rows.size());
     for (const auto& [id, stored] : rows) {
-      PTWOP_TRY(const auto row, writes_of(state, id, stored, true));
-      PTWOP_TRY(const bool more, row ? visit(*row) : true);
+      PTWOP_TRY(auto row, row_of(state, id, stored, true));
+      if (row) batch.push_back(std::move(*row));
+    }
+    PTWOP_CHECK(read_patches(state, batch));
+    for (const RowWrites& row : batch) {
+      PTWOP_TRY(const bool more, visit(row));
       if (!more) return {};
     }
     if (bytes < kRowBatchBytes) return {};

@@ -8,7 +8,6 @@
 #include "base/mutant.h"
 #include "sql/tables/documents/weak_values.h"
 #include "types/doc.h"
-#include "types/keys.h"
 #include "types/tables.h"
 
 namespace ptwop::tables {
@@ -55,6 +54,7 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
   const Definition& table = *its.now;
   Change change{.key = key_in_row(table, row)};
   PTWOP_TRY(change.id, row_id(table, change.key));
+  if (pass_ == Pass::write && !may_change(change.id)) return change;
   PTWOP_TRY(auto stored, types::Document::row(state_, change.id));
   if (!stored) stored.emplace();
   PTWOP_TRY(auto object, types::row_object(state_, change.id, *stored, true));
@@ -63,12 +63,17 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
             object || change.upon == 0 ? !object : conversions_.may_seed_again(*stored));
   if (is_seed) add_seed(table, row, change);
   if (object && pass_ == Pass::check && (!its.old || log_.has_seed(change.id)))
-    seeds_.note_repeated(table, change.id);
+    PTWOP_CHECK(seeds_.note_repeated(table, change.id, *object, row));
   if (!object || !(its.old || conversions_.has_revived(table))) return change;
   change.is_old = its.old && (!log_.has_seed(change.id) || log_.has_deleted(change.id));
   RowWrites writes{change.id, std::move(*stored), std::move(*object), {}};
   PTWOP_CHECK(compare_cells(connection, its, row, writes, change));
   return change;
+}
+
+bool Backfill::may_change(const std::string& id) const {
+  return std::ranges::binary_search(changed_, std::hash<std::string>()(id)) ||
+         seeds_.is_accepted(id);
 }
 
 void Backfill::add_seed(const Definition& table, const Cells& row, Change& change) {
@@ -226,6 +231,7 @@ Result<void> Backfill::check(sqlite3* connection, const Table& table) {
   const auto visit = [&](const Change& change) -> Result<bool> {
     missing -= change.is_old;
     has_ops |= !change.patches.empty();
+    if (!change.patches.empty()) changed_.push_back(std::hash<std::string>()(change.id));
     overwrites_ |= change.overwrites;
     seeds_.note_written(*table.now, change.written);
     for (size_t i = 0; i < change.written.size(); ++i)
@@ -296,6 +302,7 @@ Result<void> Backfill::finish(const std::set<std::string>& unseen) {
   for (const Table& table : unchanged_)
     if (seeded.contains(table.now)) pending_.push_back(table);
   listed_.finish();
+  std::ranges::sort(changed_);
   pass_ = Pass::write;
   return {};
 }
@@ -330,24 +337,6 @@ Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
   }
   PTWOP_CHECK(listed_.add_ops(batch));
   return false;
-}
-
-Result<std::optional<Bytes>> replace_lost_weak_values(const types::StateReader& state,
-                                                      const Bytes& from, OpBatch& batch) {
-  std::optional<Bytes> next;
-  const auto replace = [&](BytesView id, BytesView stored) -> Result<bool> {
-    if (batch.bytes() >= kPartBytes) {
-      next = id;
-      return false;
-    }
-    PTWOP_TRY(const types::DocRow row, types::doc_row_from(stored));
-    PTWOP_TRY(const auto object, types::row_object(state, id, row, true));
-    const Bytes patch = object ? erasing_patch(*object) : Bytes();
-    if (!patch.empty()) PTWOP_CHECK(batch.add({batch.patch_op(id, patch, row.upon())}));
-    return true;
-  };
-  PTWOP_CHECK(types::try_scan(state, types::Space::state, {from, {}}, false, replace));
-  return next;
 }
 
 }  // namespace ptwop::tables

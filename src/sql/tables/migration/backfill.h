@@ -72,6 +72,8 @@ class Backfill {
   Result<void> scan(sqlite3* connection, const Table& table, const Cells& after,
                     const std::function<Result<bool>(Change&)>& visit);
   Result<Change> compare(sqlite3* connection, const Table& table, const Cells& row);
+  /// False if the first pass has found that the row needs no operation.
+  bool may_change(const std::string& id) const;
   void add_seed(const Definition& table, const Cells& row, Change& change);
   /// Returns what becomes of a cell that differs from its document's.
   Result<Verdict> judge_cell(const Table& table, const ListedRows::Row& row, size_t column,
@@ -110,14 +112,10 @@ class Backfill {
   std::set<std::string> examined_;          ///< The prefixes that check_documents() has visited.
   std::vector<Table> unchanged_;            ///< The tables that have passed without operations.
   decltype(Report::results) results_;
+  std::vector<size_t> changed_;  ///< Hashes of the ids of the rows that need operations.
   bool overwrites_ = false;
   std::deque<Table> pending_;  ///< The tables that need operations...
   Cells written_key_;          ///< ...and the last row of the first one that has them.
 };
-
-/// A purge erases only what a write has replaced. This adds the writes that replace the weak values
-/// which have lost, from the id `from` on. It returns the id at which to continue, or nullopt.
-Result<std::optional<Bytes>> replace_lost_weak_values(const types::StateReader& state,
-                                                      const Bytes& from, OpBatch& batch);
 
 }  // namespace ptwop::tables

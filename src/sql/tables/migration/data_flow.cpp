@@ -132,7 +132,7 @@ void DataFlow::resolve_writes(const std::set<ColumnId>& columns) {
   });
 }
 
-void DataFlow::add_logged_updates(const Steps& steps) {
+void DataFlow::add_logged_writes(const Steps& steps) {
   if (step_.selected.empty()) return;
   const auto is_written = [&steps](const auto& use) {
     return steps.contains(use.first) && (use.second & kWritten);
@@ -141,6 +141,15 @@ void DataFlow::add_logged_updates(const Steps& steps) {
     for (const auto& [member, uses] : columns)
       if (!member.empty() && std::ranges::any_of(uses, is_written))
         step_.writes.try_emplace({Action::update, prefix, member}, Write{step_.selected});
+  for (const auto& [name, table] : schema_.tables()) {
+    const auto has_seeded = [&, &prefix = table.prefix](const Run* run) {
+      return std::ranges::any_of(run->seeds_in(prefix),
+                                 [&](const auto& seeds) { return steps.contains(seeds.first); });
+    };
+    if (std::ranges::any_of(version_.log().runs_writing(table.prefix), has_seeded))
+      step_.writes.try_emplace({Action::insert, table.prefix},
+                               Write{step_.selected, step_.selected.contains({table.prefix, ""})});
+  }
 }
 
 // No write from before the step can be in a table or a column that the step has added.
@@ -178,7 +187,7 @@ void DataFlow::add_moved_tables(const Steps& steps) {
 std::vector<Target> DataFlow::close_step(const Steps& steps, bool is_trailing) {
   std::set<ColumnId> columns = columns_now();
   resolve_writes(columns);
-  if (!is_trailing) add_logged_updates(steps);
+  if (!is_trailing) add_logged_writes(steps);
   const auto is_default_row = [this](const auto& write) {
     return write.first.action == Action::insert &&
            std::ranges::includes(step_.selected, write.second.inputs);

@@ -88,9 +88,9 @@ class DataFlow {
   void note_copy(const Statement& statement, const Inputs& read);
   /// Turns computed columns into updates, and forgets the writes to temporary tables and columns.
   void resolve_writes(const std::set<ColumnId>& columns);
-  /// Adds the updates that other runs of the steps have made. An ORM makes none if no row needs
+  /// Adds the writes that other runs of the steps have made. An ORM makes none if no row needs
   /// one.
-  void add_logged_updates(const Steps& steps);
+  void add_logged_writes(const Steps& steps);
   void add_uses(const Steps& steps, const std::set<ColumnId>& columns);
   void add_moved_tables(const Steps& steps);
   std::vector<Target> close_step(const Steps& steps, bool is_trailing);

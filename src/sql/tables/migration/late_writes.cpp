@@ -83,6 +83,16 @@ Result<Findings> LateWrites::in_parents(const Parents& parents, const Flow& flow
   return found;
 }
 
+Result<Findings> LateWrites::in_sources(const Definition& table, const std::string& id,
+                                        const Cells& seed, const Flow& flow) {
+  Parents sources;
+  add_parents(table, seed, sources);
+  for (const std::string& prefix : flow.input_tables())
+    if (prefix != table.prefix && !sources.contains(prefix))
+      sources[prefix] = {with_prefix(prefix, id)};
+  return in_parents(sources, flow);
+}
+
 Result<Findings> LateWrites::in_table(const std::string& prefix, const Flow& flow) {
   if (const auto known = tables_.find({&flow, prefix}); known != tables_.end())
     return known->second;

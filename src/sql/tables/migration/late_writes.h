@@ -36,6 +36,9 @@ class LateWrites {
   Result<Findings> in_row(const std::string& id, const Flow& flow);
   /// Looks at those of `parents` whose table the flow reads.
   Result<Findings> in_parents(const Parents& parents, const Flow& flow);
+  /// Looks at the rows that a seed may stem from: its parents, and those that have its key.
+  Result<Findings> in_sources(const Definition& table, const std::string& id, const Cells& seed,
+                              const Flow& flow);
   /// Looks at all rows of the tables that the flow reads, except at those for which `skips` holds.
   Result<Findings> in_tables(const Flow& flow,
                              const std::function<bool(const std::string& prefix)>& skips = nullptr);

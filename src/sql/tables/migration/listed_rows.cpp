@@ -38,6 +38,32 @@ Result<void> ListedRows::note_exposed(const Row& row, const Column& column, bool
   return {};
 }
 
+void ListedRows::note_differing(const std::string& id, const Column& column, const Findings& near,
+                                const Findings& far) {
+  const ResultDoubt doubt = judge_differing_result({near.lateness, far.lateness, near.has_newer});
+  if (doubt == ResultDoubt::certain) add(id, Reason::differs, column.member);
+  if (doubt == ResultDoubt::unless_random) differing_[&column].push_back(id);
+}
+
+// Only the seed's own values are compared. A later step or a user may have changed the others.
+Result<void> ListedRows::note_repeated_seed(const Definition& table, const std::string& id,
+                                            BytesView object, const Cells& row, const Flow& flow) {
+  const std::vector<StoredCell> cells = stored_cells(table, object);
+  const std::string_view seed = types::first_seed(object);
+  for (size_t i = 0; i < cells.size(); ++i) {
+    const Column& column = table.columns[i];
+    if (column.in_key || !cells[i].shows_weak(column) || cells[i].weak_name != seed) continue;
+    if (cells[i].weak == row[i]) {
+      repeated_.insert(&column);
+      continue;
+    }
+    PTWOP_TRY(const Findings near, late_.in_sources(table, id, row, flow));
+    PTWOP_TRY(const Findings far, late_.in_tables(flow));
+    note_differing(id, column, near, far);
+  }
+  return {};
+}
+
 Result<void> ListedRows::note_kept(const Row& row, const Column& column, const Provenance& origin,
                                    Standing standing, bool was_shown) {
   const auto flows = flows_.into(updates_of(row.table, column));
@@ -54,9 +80,7 @@ Result<void> ListedRows::note_kept(const Row& row, const Column& column, const P
     near.add(above);
     far.add(any);
   }
-  const ResultDoubt doubt = judge_differing_result({near.lateness, far.lateness, near.has_newer});
-  if (doubt == ResultDoubt::certain) add(row.stored.id, Reason::differs, column.member);
-  if (doubt == ResultDoubt::unless_random) differing_[&column].push_back(row.stored.id);
+  note_differing(row.stored.id, column, near, far);
   if (was_shown) repeated_.insert(&column);  // The earlier run has left this value as it was.
   return {};
 }

@@ -29,6 +29,9 @@ class ListedRows {
   /// Call when it has got another value than the stored one, which stays.
   Result<void> note_kept(const Row& row, const Column& column, const Provenance& origin,
                          Standing standing, bool was_shown);
+  /// Call when it has inserted a row that has a document, in a step that has completed elsewhere.
+  Result<void> note_repeated_seed(const Definition& table, const std::string& id, BytesView object,
+                                  const Cells& row, const Flow& flow);
   /// Call before it overwrites a value.
   Result<void> note_overwritten(const RowWrites& row, const Column& column,
                                 const Provenance& origin);
@@ -46,6 +49,8 @@ class ListedRows {
 
  private:
   Parents parents_of(const Row& row);
+  void note_differing(const std::string& id, const Column& column, const Findings& near,
+                      const Findings& far);
 
   const View& view_;
   const OwnSchemaChange& schema_;

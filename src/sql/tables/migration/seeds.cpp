@@ -20,8 +20,13 @@ void Seeds::add_candidate(const Definition& table, const std::string& id, Cells 
   candidates_.try_emplace(id, Candidate{&table, &flow, std::move(row)});
 }
 
-void Seeds::note_repeated(const Definition& table, const std::string& id) {
-  if (std::ranges::any_of(flows_into(table), &Flow::is_repeat)) repeated_.insert(id);
+Result<void> Seeds::note_repeated(const Definition& table, const std::string& id, BytesView object,
+                                  const Cells& row) {
+  if (std::ranges::none_of(flows_into(table), &Flow::is_repeat)) return {};
+  repeated_.insert(id);
+  const Flow* const flow = flow_of(table, id);
+  if (!flow || !flow->is_repeat) return {};
+  return listed_.note_repeated_seed(table, id, object, row, *flow);
 }
 
 // No other value is likely to equal a generated key.
@@ -150,7 +155,21 @@ Result<void> Seeds::list(const std::string& id, const Candidate& candidate, Seed
   return {};
 }
 
+Result<void> Seeds::list_outdated(const Definition& table, const Flow& flow) {
+  if (!flow.is_repeat || flow.inputs.empty()) return {};
+  PTWOP_TRY(Earlier* const earlier, earlier_seeds(table, flow));
+  for (const std::string& id : earlier->unrepeated[""]) {
+    PTWOP_TRY(const auto seed, document_at(state_, id, true));
+    PTWOP_TRY(const Findings sources,
+              late_.in_sources(table, id, row_from(table, *key_of(table, id), *seed), flow));
+    if (sources.lateness == Lateness::certain) listed_.add(id, Reason::extra_seed);
+  }
+  return {};
+}
+
 Result<std::set<const Definition*>> Seeds::decide() {
+  for (const auto& [name, table] : schema_.tables())
+    for (const Flow& flow : flows_into(table)) PTWOP_CHECK(list_outdated(table, flow));
   for (auto& [id, candidate] : candidates_) {
     PTWOP_CHECK(find_sources(candidate));
     PTWOP_TRY(Earlier* const earlier, earlier_seeds(*candidate.table, *candidate.flow));

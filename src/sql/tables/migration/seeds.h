@@ -31,7 +31,8 @@ class Seeds {
   /// Call for each row without a document whose flow is a repeat.
   void add_candidate(const Definition& table, const std::string& id, Cells row, const Flow& flow);
   /// Call for each row that the migration has inserted, and that has a document.
-  void note_repeated(const Definition& table, const std::string& id);
+  Result<void> note_repeated(const Definition& table, const std::string& id, BytesView object,
+                             const Cells& row);
   /// Call for each row that the migration writes in any case. Its other cells are empty.
   void note_written(const Definition& table, const Cells& row);
   /// Call after those. Returns the tables that have accepted candidates.
@@ -64,6 +65,8 @@ class Seeds {
   std::optional<uint64_t> reported_seeds(const Definition& table, const Flow& flow) const;
   Result<void> compare_with_earlier(Candidate& candidate);
   bool is_referred_to(const std::string& id, const Candidate& candidate) const;
+  /// Lists the earlier seeds that this run has not repeated, and whose sources have late writes.
+  Result<void> list_outdated(const Definition& table, const Flow& flow);
   Result<void> list(const std::string& id, const Candidate& candidate, SeedVerdict verdict);
 
   const engine::StateView state_;

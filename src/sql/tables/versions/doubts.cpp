@@ -193,6 +193,12 @@ Result<void> Doubts::add_marks(const RowWrites& row, std::vector<Doubt>& doubts)
 Result<bool> Doubts::has_read_more(const Run& run, const Run& other, const RowWrites& row) {
   PTWOP_TRY(std::vector<RowWrites> sources, parents_of(row));
   sources.push_back(row);
+  // A seed may be a copy of the row that has its key in another table.
+  for (const auto& [prefix, uses] : versions_.log().uses()) {
+    if (types::has_put(row.stored)) break;
+    PTWOP_TRY(auto original, RowWrites::read(state_, with_prefix(prefix, row.id)));
+    if (original) sources.push_back(std::move(*original));
+  }
   for (const RowWrites& source : sources) {
     PTWOP_TRY(const auto writes, used_writes(source));
     for (const UsedWrite& write : writes)

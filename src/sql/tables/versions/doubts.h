@@ -84,7 +84,7 @@ class Doubts {
   /// These two compare the results of runs that did not know of each other.
   Result<void> add_lost_results(const RowWrites& row, std::vector<Doubt>& doubts);
   Result<void> add_extra_seed(const RowWrites& row, std::vector<Doubt>& doubts);
-  /// Whether only the first run has received some write to the row or its parents.
+  /// Whether only the first run has received some write to the row or its sources.
   Result<bool> has_read_more(const Run& run, const Run& other, const RowWrites& row);
   /// Whether `other` had what `maker` may have computed a seed from.
   Result<bool> had_sources(const Run& other, const Run& maker, const RowWrites& seed, Step step);
