@@ -509,7 +509,7 @@ class Corrections(ConflictsCase):
     def test_late_writes(self):
         self.create_own("CREATE TABLE item(id INTEGER PRIMARY KEY, name, colour)", "CREATE TABLE memo(id INTEGER PRIMARY KEY, title)")
         self.write(self.van, "INSERT INTO item VALUES (1, 'tea', 'red')")
-        self.sync()
+        self.carry(self.van, self.till)
         self.write(
             self.till,
             "ALTER TABLE item ADD label",
@@ -520,11 +520,13 @@ class Corrections(ConflictsCase):
             "PRAGMA user_version = 2",
             migration=True,
         )
-        self.write(self.van, "UPDATE item SET colour = 'blue'", "INSERT INTO item VALUES (2, 'jam', NULL)", "INSERT INTO memo VALUES (7, 'menu')")
+        self.write(
+            self.van, "UPDATE item SET colour = 'blue'", "INSERT INTO item VALUES (2, 'jam', NULL)", "INSERT INTO memo VALUES (7, 'menu')"
+        )
         self.open_conflicts()
-        self.assertRegex(self.card("tea"), r"Not converted .*colour: blue")
+        self.assertRegex(self.card("tea TEA"), r"Not converted .*colour: blue")
         self.assertRegex(self.card("jam"), r"Not converted .* label ")
-        self.settle("tea", "Accept as it is")
+        self.settle("tea TEA", "Accept as it is")
         self.settle("7", "Dismiss")
         self.choose("jam", "Correct")
         self.fill("label", "JAM")

@@ -12,7 +12,11 @@ LAYERED = "engine|sql/tables"  # The modules whose subfolders have a table of th
 INNER = re.compile(rf"^\| `({LAYERED})/(\w+)/` \|.*\| ([^|]+) \|$", re.MULTILINE)
 
 # Which rooms may include what is not ours.
-LIBRARY_HOMES = {"rocksdb/": {"store"}, "curl/": {"net", "kubo"}, "sqlite3.h": {"sql/common", "sql/query", "sql/remote", "sql/sqlite", "sql/tables"}}
+LIBRARY_HOMES = {
+    "rocksdb/": {"store"},
+    "curl/": {"net", "kubo"},
+    "sqlite3.h": {"sql/common", "sql/query", "sql/remote", "sql/sqlite", "sql/tables"},
+}
 # The domain is deterministic: no I/O, no threads, no random source (src/README.md says why).
 DOMAIN_FORBIDDEN = re.compile(r"^(boost/asio|curl/|rocksdb/|systemd/|sys/|unistd\.h|poll\.h|fstream|filesystem|thread|random)")
 
@@ -139,13 +143,27 @@ class TheCheckItself(unittest.TestCase):
         return list(complaints(room, "file.h", f"  #include {include}\n", layers, may_use))
 
     def test_allows(self):
-        for room, include in (("app", '"store/a.h"'), ("rpc", '"base/a.h"'), ("ctl", '"rpc/a.h"'), ("list", '"list/a.h"'),
-                              ("store", "<rocksdb/db.h>"), ("list", "<vector>"), ("rpc", "<sys/socket.h>")):
+        for room, include in (
+            ("app", '"store/a.h"'),
+            ("rpc", '"base/a.h"'),
+            ("ctl", '"rpc/a.h"'),
+            ("list", '"list/a.h"'),
+            ("store", "<rocksdb/db.h>"),
+            ("list", "<vector>"),
+            ("rpc", "<sys/socket.h>"),
+        ):
             self.assertEqual(self.complain(room, include), [], (room, include))
 
     def test_refuses(self):
-        for room, include in (("list", '"rpc/a.h"'), ("ctl", '"list/a.h"'), ("http", '"list/a.h"'), ("base", '"list/a.h"'),
-                              ("app", "<rocksdb/db.h>"), ("store", "<curl/curl.h>"), ("list", "<fstream>")):
+        for room, include in (
+            ("list", '"rpc/a.h"'),
+            ("ctl", '"list/a.h"'),
+            ("http", '"list/a.h"'),
+            ("base", '"list/a.h"'),
+            ("app", "<rocksdb/db.h>"),
+            ("store", "<curl/curl.h>"),
+            ("list", "<fstream>"),
+        ):
             self.assertEqual(len(self.complain(room, include)), 1, (room, include))
 
 

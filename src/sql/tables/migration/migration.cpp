@@ -378,8 +378,7 @@ Result<void> Migration::check(sqlite3* connection) {
   PTWOP_CHECK(backfill_.finish(unseen_));
   // `doctor` reports a device that has run a migration, and has no version.
   MigrationHistory::Names& runs = schema_.history().runs;
-  const bool is_first_unversioned =
-      runs.empty() && version_.to().recorded().empty() && !version_.is_import();
+  const bool is_first_unversioned = runs.empty() && version_.to().recorded().empty();
   if ((backfill_.has_ops() && view_.channel()->writable) || is_first_unversioned)
     runs.insert(weak_name_);
   return {};
