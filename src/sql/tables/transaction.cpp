@@ -291,6 +291,7 @@ Result<engine::RowCommit> Transaction::commit_rows(const sql::Bounds& bounds) {
                                            open.weak_name, open.batch));
     // A dismissal comes first, because the transaction may also change that definition.
     PTWOP_CHECK(open.rows.add_keeping_ops());
+    if (open.own) open.version->note_withdrawn(open.own->history().withdrawn);
     PTWOP_CHECK(open.schema->finish(handle, open.batch));
     needs_derivation = !commit.ops.empty() || !commit.own_schema.empty();
     return open.rows.add_row_ops(handle);

@@ -97,3 +97,19 @@ TEST_CASE("app behind: a device without a version, or with a squashed one, may w
   CHECK_FALSE(is_behind(all, kPhone));
   all.write(kPhone, "INSERT INTO item VALUES (1, 'tea', 100)");
 }
+
+TEST_CASE("app behind: a withdrawn release counts only if it has converted values") {
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1)");
+  bool expected = false;
+  Script step{"ALTER TABLE item ADD label", "UPDATE item SET label = upper(name)"};
+  SUBCASE("a copy") {}
+  SUBCASE("a conversion") {
+    step.push_back(kCents[0]);
+    expected = true;
+  }
+  all.upgrade(kTill, release(2, step));
+  CHECK(is_behind(all, kVan));
+  all.upgrade(kTill, release(1, {"ALTER TABLE item DROP label"}));
+  for (const size_t i : {kTill, kVan}) CHECK(is_behind(all, i) == expected);
+}

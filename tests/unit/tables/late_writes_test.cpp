@@ -340,3 +340,76 @@ TEST_CASE("late writes: all late rows are listed, although the count has a limit
   all.write(kTill, "DELETE FROM ptwop_conflicts");
   CHECK(sim::must(all.query(kTill, kConflicts)) == "[]");
 }
+
+TEST_CASE("late writes: a result in an old column is listed if one of its inputs is late") {
+  Script step;
+  std::string listed = R"([["item",1,"price"]])";
+  SUBCASE("its condition") { step = {"UPDATE item SET price = 0 WHERE name = 'tea'"}; }
+  SUBCASE("its value") { step = {"UPDATE item SET price = price * length(name)"}; }
+  SUBCASE("but not if the app converts the row again") {
+    step = {"SELECT * FROM item", "UPDATE item SET price = 200 WHERE id = 1"};
+    listed = "[]";
+  }
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 2)");
+  all.sync();
+  all.upgrade(kTill, release(2, step));
+  all.write(kVan, "UPDATE item SET name = 'coffee'");
+  all.sync();
+  all.upgrade(kVan, release(2, step));
+  CHECK(all.on_both(kListedCells) == listed);
+}
+
+TEST_CASE("late writes: a default that differs between devices lists no row") {
+  const auto dated = [](int day) {
+    return release(2, rebuild("item", "id INTEGER PRIMARY KEY, name, price, day NOT NULL",
+                              fmt::format(" SELECT id, name, price, {}", day)));
+  };
+  Devices all(kItems);
+  all.write(kVan, "INSERT INTO item VALUES (1, 'tea', 1)");
+  all.sync();
+  all.upgrade(kTill, dated(1));
+  all.sync();
+  all.upgrade(kVan, dated(2));
+  CHECK(all.on_both("SELECT day FROM item") == "[[1]]");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("late writes: a step that was corrected after its first run writes what it has added") {
+  const Script corrected =
+      release(2, {kLabels[0], kLabels[1],
+                  "CREATE TABLE child(id INTEGER PRIMARY KEY, item INT REFERENCES item)",
+                  "INSERT INTO child(item) SELECT id FROM item"});
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1), (2, 'jam', 2)");
+  all.sync();
+  size_t device = kTill;
+  SUBCASE("on another device") {
+    all.upgrade(kTill, release(2, {kLabels[0]}));
+    device = kVan;
+  }
+  SUBCASE("after a downgrade") {
+    all.upgrade(kTill, release(2, {kLabels[0], kLabels[1] + " WHERE id = 1"}));
+    all.upgrade(kTill, release(1, {"ALTER TABLE item DROP label"}));
+  }
+  all.sync();
+  all.upgrade(device, corrected);
+  CHECK(all.on(device, "SELECT label FROM item JOIN child ON item = item.id ORDER BY item") ==
+        R"([["TEA"],["JAM"]])");
+  CHECK(all.on(device, kConflicts) == "[]");
+}
+
+TEST_CASE("late writes: a value from a withdrawn release is listed when another converts it") {
+  const auto record = [](const std::string& step) {
+    return "INSERT INTO schema_migrations VALUES ('" + step + "')";
+  };
+  Devices all({kItems[0], "CREATE TABLE schema_migrations(version)", record("first")});
+  all.upgrade(kTill, {record("withdrawn")});
+  all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 7)");
+  all.upgrade(kTill, {"DELETE FROM schema_migrations WHERE version = 'withdrawn'"});
+  for (const size_t i : {kTill, kVan}) {
+    all.sync();
+    all.upgrade(i, {kCents[0], record("cents")});
+  }
+  CHECK(all.on_both(kConflicts) == R"([["unconverted",1,7]])");
+}

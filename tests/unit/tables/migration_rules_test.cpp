@@ -46,7 +46,7 @@ using Facts = const std::vector<int>&;
 }  // namespace
 
 TEST_CASE("migration rules: gaps") {
-  // The writer has run the step; the row is late; another row is; the row has a newer input.
+  // The writer has run the step; the row is late; another cause; the row has a newer input.
   check_table<bool>({2, 2, 2, 2},
                     {{"1...", false}, {".1..", true}, {"..10", true}, {"....", false}},
                     [](Facts f) {

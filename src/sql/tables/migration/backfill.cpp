@@ -199,6 +199,8 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
   int64_t deleted = 0;
   if (!conversions_.affects(table) && !log_.has_deleted_in(table.prefix)) return deleted;
   examined_.insert(table.prefix);
+  const Definition* const old = schema_.base().table_of(table.prefix);
+  const auto overwrites = old ? listed_.overwrites_in(*old) : std::vector<ListedRows::Overwrite>();
   PTWOP_TRY(const auto find, sql::prepare(connection, fmt::format("SELECT 1 FROM {} WHERE {}",
                                                                   sql::quote_name(table.name()),
                                                                   table.key_condition())));
@@ -218,6 +220,8 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
       spared_.insert(row.id);
       if (deletion == Deletion::spare_as_before) PTWOP_CHECK(listed_.note_spared(row));
     }
+    if (old)
+      PTWOP_CHECK(listed_.note_overwrites(*old, row, overwrites, foreign_.has_updated(row.id)));
     PTWOP_CHECK(conversions_.examine(table, row, is_present, was_deleted));
     return true;
   };
@@ -283,13 +287,15 @@ Result<void> Backfill::spare_children() {
 }
 
 Result<void> Backfill::examine_other_tables(const std::set<std::string>& unseen) {
-  const auto examine = [&](const RowWrites& row) -> Result<bool> {
-    PTWOP_CHECK(conversions_.examine_reads(row, !unseen.contains(row.id)));
-    return true;
-  };
   for (const auto& [prefix, uses] : flows_.uses()) {
     const Definition* const table = schema_.base().table_of(prefix);
     if (!table || examined_.contains(prefix)) continue;
+    const auto overwrites = listed_.overwrites_in(*table);
+    const auto examine = [&](const RowWrites& row) -> Result<bool> {
+      PTWOP_CHECK(listed_.note_overwrites(*table, row, overwrites, false));
+      PTWOP_CHECK(conversions_.examine_reads(row, !unseen.contains(row.id)));
+      return true;
+    };
     PTWOP_CHECK(each_row_writes(state_, prefix, {}, examine));
   }
   return {};

@@ -18,6 +18,7 @@ class Backfill {
   /// The other parts of the migration.
   struct Parts {
     const DataFlow& flows;
+    const ForeignValues& foreign;
     const SeedLog& log;  ///< The values of one of its seeds may differ from its document's.
     SeedReferences& references;
     Conversions& conversions;
@@ -31,6 +32,7 @@ class Backfill {
         schema_(schema),
         weak_name_(weak_name),
         flows_(parts.flows),
+        foreign_(parts.foreign),
         log_(parts.log),
         references_(parts.references),
         conversions_(parts.conversions),
@@ -96,6 +98,7 @@ class Backfill {
   const MigrationHistory& history_ = schema_.base().own->history;
   const std::string& weak_name_;
   const DataFlow& flows_;
+  const ForeignValues& foreign_;
   const SeedLog& log_;
   SeedReferences& references_;
   Conversions& conversions_;

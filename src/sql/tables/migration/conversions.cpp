@@ -194,7 +194,8 @@ Error Conversions::refusal(std::string_view change, const Provenance* origin) co
       Code::invalid_params,
       "This migration {}, but does not advance the schema's version, so other devices "
       "could apply it a second time. Nothing was written. Raise PRAGMA user_version, or add "
-      "to your tool's journal, in the same transaction. Or make the change once, as an "
+      "a row with a new name or version to your tool's journal, in the same transaction. Or make "
+      "the change once, as an "
       "ordinary write. A downgrade may only fill gaps.",
       change);
 }
@@ -223,7 +224,7 @@ Result<GapFacts> Conversions::gap_facts(const Difference& difference) {
     return GapFacts{.writer_has_run_step = origin.has_all(all_steps_), .is_row_late = true};
   GapFacts facts{.writer_has_run_step = true};
   for (const Flow& flow : flows) {
-    if (origin.has_all(flow.steps)) continue;
+    if (origin.has_all(flow.steps) && !flow.is_redo) continue;
     facts.writer_has_run_step = false;
     PTWOP_TRY(const Findings own,
               flow.is_repeat ? late_.in_row(row, flow) : Findings{.lateness = Lateness::certain});
@@ -231,7 +232,7 @@ Result<GapFacts> Conversions::gap_facts(const Difference& difference) {
     facts.has_newer_input |= own.has_newer;
     if (facts.is_row_late) break;
     PTWOP_TRY(const Findings any, late_.in_tables(flow));
-    facts.is_other_row_late |= any.lateness != Lateness::none;
+    facts.has_other_cause |= flow.is_amended || any.lateness != Lateness::none;
   }
   return facts;
 }
@@ -399,8 +400,8 @@ Result<std::optional<Upgrade>> Conversions::take_upgrade() {
   const auto roster = view_.channel()->roster();
   if (!to_ || !roster) return std::optional<Upgrade>();
   if (!schema_.base().own->record.empty())
-    PTWOP_CHECK(coverage_.add_lists(
-        view_, flows_.uses().empty() ? std::optional(roster->me) : std::nullopt));
+    PTWOP_CHECK(
+        coverage_.add_lists(view_, flows_.has_any() ? std::nullopt : std::optional(roster->me)));
   Upgrade upgrade{version_.from().recorded(), converted_};
   coverage_.move_into(upgrade);
   if (!version_.is_import()) {

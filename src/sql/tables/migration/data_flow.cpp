@@ -182,6 +182,28 @@ void DataFlow::add_moved_tables(const Steps& steps) {
   for (const Step step : steps) moved_tables_[step].insert(tables.begin(), tables.end());
 }
 
+bool DataFlow::is_unreported(const Target& target, Step step) const {
+  const VersionLog& log = version_.log();
+  if (target.action != Action::insert)
+    return !(log.uses_of(target.prefix, target.member, step) & kWritten);
+  const auto may_have_seeded = [&target](const Run* run) {
+    return !run->upgrade.report || !run->seeds_in(target.prefix).empty();
+  };
+  const auto runs = log.runs_of(step);
+  return !runs.empty() && std::ranges::none_of(runs, may_have_seeded);
+}
+
+void DataFlow::compare_with_runs(const Target& target, Flow& flow) const {
+  if (flow.steps.empty()) return;
+  const VersionLog& log = version_.log();
+  const Version withdrawn(schema_.base().own->history.withdrawn, log.links());
+  flow.is_redo = std::ranges::all_of(flow.steps, std::bind_front(&Version::has, &withdrawn));
+  flow.is_repeat =
+      !flow.is_redo &&
+      std::ranges::all_of(flow.steps, std::bind_front(&VersionLog::has_completed, &log));
+  flow.is_amended = flow.is_repeat && is_unreported(target, *flow.steps.rbegin());
+}
+
 // Some tools write the journal first, so the statements after the last step belong to it. Default
 // rows that a tool adds there, such as Django's permissions, belong to no step.
 std::vector<Target> DataFlow::close_step(const Steps& steps, bool is_trailing) {
@@ -196,17 +218,19 @@ std::vector<Target> DataFlow::close_step(const Steps& steps, bool is_trailing) {
     add_uses(steps, columns);
     add_moved_tables(steps);
   }
-  const VersionLog& log = version_.log();
-  const bool is_repeat =
-      !steps.empty() &&
-      std::ranges::all_of(steps, std::bind_front(&VersionLog::has_completed, &log));
   std::vector<Target> targets;
   targets.reserve(step_.writes.size());
   for (auto& [target, write] : step_.writes) {
     const bool has_step = !is_trailing || target.action != Action::insert;
-    has_repeats_ |= has_step && is_repeat;
-    flows_[target].push_back({index_, has_step ? steps : Steps(), reached_, std::move(write.inputs),
-                              has_step && is_repeat, write.skips_existing});
+    Flow flow{index_,
+              has_step ? steps : Steps(),
+              reached_,
+              std::move(write.inputs),
+              write.skips_existing,
+              step_.selected.empty()};
+    compare_with_runs(target, flow);
+    has_repeats_ |= flow.is_repeat;
+    flows_[target].push_back(std::move(flow));
     targets.push_back(target);
   }
   step_ = {};

@@ -26,8 +26,13 @@ struct Flow {
   Steps steps;
   std::shared_ptr<const Version> before;  ///< The version on which the step began.
   std::set<ColumnId> inputs;              ///< An empty member stands for the rows.
-  bool is_repeat;                         ///< The step has completed on some device.
   bool skips_existing;                    ///< It may insert only the rows that its table lacks.
+  bool is_direct;  ///< Its statements have read the inputs themselves, and no query has.
+  /// This device has run the step before a downgrade. As in SQLite, it runs like a first run.
+  bool is_redo = false;
+  bool is_repeat = false;  ///< Otherwise: the step has completed on some device.
+  /// No run of that step has reported this target. The app may have corrected the step since.
+  bool is_amended = false;
 
   /// Returns the steps that convert the column, and that had not run when the flow read it.
   Steps pending(const VersionLog& log, const ColumnId& column) const;
@@ -56,6 +61,7 @@ class DataFlow {
   size_t step_index() const { return index_; }
   /// Returns the flows of the steps that have ended, in their order.
   std::span<const Flow> into(const Target& target) const;
+  bool has_any() const { return !flows_.empty() || !uses_.empty(); }
   bool has_repeats() const { return has_repeats_; }
   const UseMap& uses() const { return uses_; }
   /// By step: the tables from which it has deleted, or whose values it has copied.
@@ -93,6 +99,9 @@ class DataFlow {
   void add_logged_writes(const Steps& steps);
   void add_uses(const Steps& steps, const std::set<ColumnId>& columns);
   void add_moved_tables(const Steps& steps);
+  bool is_unreported(const Target& target, Step step) const;
+  /// Sets the flow's relation to the earlier runs of its step.
+  void compare_with_runs(const Target& target, Flow& flow) const;
   std::vector<Target> close_step(const Steps& steps, bool is_trailing);
 
   const OwnSchemaChange& schema_;

@@ -41,12 +41,14 @@ Result<void> ForeignValues::put_back(sqlite3* connection, const Definition& tabl
 }
 
 Result<void> ForeignValues::end_statement(sqlite3* connection) {
-  for (const std::string& id : std::exchange(updated_, {})) {
+  std::set<std::string> updated = std::exchange(updated_, {});
+  for (const std::string& id : updated) {
     PTWOP_TRY(const auto row, RowWrites::read(state_, id));
     const Definition* const table = schema_.table_of(id);
     if (row && table) PTWOP_CHECK(put_back(connection, *table, *row));
   }
   updated_.clear();  // put_back() has updated them again.
+  all_updated_.merge(updated);
   return {};
 }
 

@@ -21,6 +21,7 @@ class ForeignValues {
   bool is_behind(const Definition& table) const;
   /// Call for each row of such a table that a statement updates.
   void note_update(std::string id) { updated_.insert(std::move(id)); }
+  bool has_updated(const std::string& id) const { return all_updated_.contains(id); }
   /// Call after a statement has copied rows of the table, and may have computed values from them.
   void note_rewrite(const Definition& table) { rewritten_.insert(table.prefix); }
 
@@ -44,8 +45,9 @@ class ForeignValues {
   VersionChange& version_;
   const DataFlow& flows_;
   Version reached_;
-  std::set<std::string> updated_;    ///< By the running statement.
-  std::set<std::string> rewritten_;  ///< The prefixes, in the running step.
+  std::set<std::string> updated_;      ///< By the running statement.
+  std::set<std::string> all_updated_;  ///< By those that have ended.
+  std::set<std::string> rewritten_;    ///< The prefixes, in the running step.
 };
 
 }  // namespace ptwop::tables

@@ -73,6 +73,7 @@ Result<void> ListedRows::note_kept(const Row& row, const Column& column, const P
   const Parents parents = parents_of(row);
   Findings near, far;
   for (const Flow& flow : flows) {
+    if (flow.inputs.empty()) continue;  // A constant, such as the time of the run.
     PTWOP_TRY(const Findings own, late_.in_row(row.stored, flow));
     PTWOP_TRY(const Findings above, late_.in_parents(parents, flow));
     PTWOP_TRY(const Findings any, late_.in_tables(flow));
@@ -82,6 +83,37 @@ Result<void> ListedRows::note_kept(const Row& row, const Column& column, const P
   }
   note_differing(row.stored.id, column, near, far);
   if (was_shown) repeated_.insert(&column);  // The earlier run has left this value as it was.
+  return {};
+}
+
+std::vector<ListedRows::Overwrite> ListedRows::overwrites_in(const Definition& old) const {
+  std::vector<Overwrite> overwrites;
+  for (const Column& column : old.columns)
+    for (const Flow& flow : flows_.into(updates_of(old, column))) {
+      const auto is_other_input = [&](const Column& other) {
+        return &other != &column && flow.inputs.contains({old.prefix, other.member});
+      };
+      if (flow.is_repeat && std::ranges::any_of(old.columns, is_other_input))
+        overwrites.push_back({&column, &flow});
+    }
+  return overwrites;
+}
+
+// An app reads more columns than it needs. If it updates the row again, the late one is unlikely to
+// matter.
+Result<void> ListedRows::note_overwrites(const Definition& old, const RowWrites& row,
+                                         std::span<const Overwrite> overwrites, bool was_updated) {
+  if (overwrites.empty() || row.patches.size() < 2) return {};  // It lacks a result or an edit.
+  const std::vector<StoredCell> cells = stored_cells(old, row.object);
+  for (const auto& [column, flow] : overwrites) {
+    if (was_updated && !flow->is_direct) continue;
+    PTWOP_TRY(
+        const Provenance origin,
+        version_.cells().origin_of(row.stored, row.of_cell(*column, cells[old.index_of(*column)])));
+    if (!origin.is_migration || !origin.has_all(flow->steps)) continue;
+    PTWOP_TRY(const Findings own, late_.in_row(row, *flow));
+    if (own.lateness == Lateness::certain) add(row.id, Reason::differs, column->member);
+  }
   return {};
 }
 

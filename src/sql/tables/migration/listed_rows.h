@@ -32,6 +32,17 @@ class ListedRows {
   /// Call when it has inserted a row that has a document, in a step that has completed elsewhere.
   Result<void> note_repeated_seed(const Definition& table, const std::string& id, BytesView object,
                                   const Cells& row, const Flow& flow);
+  /// A repeated step's update of an old column from other columns. Where an earlier run has
+  /// replaced the old value, this run cannot tell whether a late edit of those gives another
+  /// result.
+  struct Overwrite {
+    const Column* column;
+    const Flow* flow;
+  };
+  std::vector<Overwrite> overwrites_in(const Definition& old) const;
+  /// Call for each row of that table. `was_updated` tells whether this run has updated it.
+  Result<void> note_overwrites(const Definition& old, const RowWrites& row,
+                               std::span<const Overwrite> overwrites, bool was_updated);
   /// Call before it overwrites a value.
   Result<void> note_overwritten(const RowWrites& row, const Column& column,
                                 const Provenance& origin);

@@ -376,6 +376,7 @@ Result<void> Migration::check(sqlite3* connection) {
     if (!old || is_written) PTWOP_CHECK(backfill_.check(connection, {&table, old, old_rows}));
   }
   PTWOP_CHECK(backfill_.finish(unseen_));
+  version_.note_withdrawn(schema_.history().withdrawn);
   // `doctor` reports a device that has run a migration, and has no version.
   MigrationHistory::Names& runs = schema_.history().runs;
   const bool is_first_unversioned = runs.empty() && version_.to().recorded().empty();

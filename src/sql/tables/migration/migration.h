@@ -24,7 +24,7 @@ class Migration {
         listed_(view, schema, version, flows_, late_),
         seeds_(view, schema, version, flows_, late_, listed_),
         backfill_(view, schema, weak_name_,
-                  {flows_, log_, references_, conversions_, seeds_, listed_}) {}
+                  {flows_, foreign_, log_, references_, conversions_, seeds_, listed_}) {}
 
   /// Removes the rows that break NOT NULL or CHECK, because a rebuild would fail on them.
   Result<void> begin(sqlite3* connection);

@@ -4,7 +4,7 @@ namespace ptwop::tables {
 
 bool fills_gap(const GapFacts& facts) {
   if (facts.writer_has_run_step) return false;
-  return facts.is_row_late || (facts.is_other_row_late && !facts.has_newer_input);
+  return facts.is_row_late || (facts.has_other_cause && !facts.has_newer_input);
 }
 
 Verdict judge_by_version(const ValueFacts& facts) {

@@ -22,7 +22,7 @@ enum class Verdict : uint8_t { fill, change, keep_stored, refuse };
 struct GapFacts {
   bool writer_has_run_step;  ///< The step that fills the column.
   bool is_row_late;          ///< No run of that step is known to have read the row's inputs.
-  bool is_other_row_late;    ///< The same for another row that the step reads.
+  bool has_other_cause;      ///< Another row that it reads is late, or the step is amended.
   bool has_newer_input;      ///< A version that has the step has changed one of the row's inputs.
 };
 /// Whether a step fills a gap: a NULL that was inserted, or a column that the row lacks.

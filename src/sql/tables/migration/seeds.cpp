@@ -5,6 +5,15 @@
 #include "sql/tables/writes/key_generator.h"
 
 namespace ptwop::tables {
+namespace {
+
+/// An earlier run has read the rows, but perhaps not for this flow.
+Lateness lateness_for(const Flow& flow, const Findings& found) {
+  const bool may_be_unread = flow.is_amended && found.has_rows && !found.has_newer;
+  return may_be_unread ? std::max(found.lateness, Lateness::unknown) : found.lateness;
+}
+
+}  // namespace
 
 const Flow* Seeds::flow_of(const Definition& table, const std::string& id) const {
   const auto flows = flows_into(table);
@@ -65,9 +74,10 @@ Result<void> Seeds::find_sources(Candidate& candidate) {
       PTWOP_TRY(const Provenance origin,
                 version_.cells().origin_of(parent->stored, parent->insertion()));
       PTWOP_TRY(const Findings found, late_.in_row(*parent, flow));
-      Parent kind = found.lateness == Lateness::none ? Parent::read : Parent::late;
+      const Lateness lateness = lateness_for(flow, found);
+      Parent kind = lateness == Lateness::none ? Parent::read : Parent::late;
       if (origin.has_all(flow.steps)) kind = Parent::newer;
-      if (kind == Parent::late) facts.lateness = std::max(facts.lateness, found.lateness);
+      if (kind == Parent::late) facts.lateness = std::max(facts.lateness, lateness);
       by_kind[kind].insert(id);
       explained.insert(prefix);
     }
@@ -80,7 +90,7 @@ Result<void> Seeds::find_sources(Candidate& candidate) {
     return explained.contains(prefix);
   }));
   facts.has_inputs |= others.has_rows;
-  facts.lateness = others.lateness;
+  facts.lateness = lateness_for(flow, others);
   facts.has_newer_inputs = others.has_newer;
   return {};
 }

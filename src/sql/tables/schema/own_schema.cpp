@@ -13,7 +13,7 @@ namespace {
 constexpr size_t kRecordBytesMax = 2 * kSchemaBytesMax;
 
 constexpr const char *kRunMember = "run", *kKeyMember = "key", *kDropMember = "drop",
-                     *kJournalMember = "journal";
+                     *kJournalMember = "journal", *kWithdrawnMember = "withdrawn";
 
 Result<void> try_full_text(sqlite3* scratch, const FullText& index) {
   if (!index.has_content)  // FTS5 reads its columns from the content table.
@@ -84,6 +84,8 @@ void read_history(const StoredTable& entries, MigrationHistory& history) {
     if (entry.member == kRunMember) history.runs.insert(name);
     if (entry.member == kKeyMember) history.former_keys.insert(name);
     if (entry.member == kDropMember) history.dropped.insert(name);
+    if (entry.member == kWithdrawnMember && name.size() == sizeof(Step))
+      history.withdrawn.insert(read_be64(name));
     if (entry.member == kJournalMember) history.journals.named = name;
   }
 }
@@ -131,6 +133,7 @@ Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> o
   for (const std::string& run : history.runs) names[""].columns[run].member = kRunMember;
   for (const std::string& key : history.former_keys) names[""].columns[key].member = kKeyMember;
   for (const std::string& column : history.dropped) names[""].columns[column].member = kDropMember;
+  for (const Step step : history.withdrawn) names[""].columns[be64(step)].member = kWithdrawnMember;
   if (!history.journals.named.empty())
     names[""].columns[history.journals.named].member = kJournalMember;
   ipld::CborWriter out;

@@ -53,6 +53,7 @@ struct MigrationHistory {
   Names runs;         ///< The names of the weak values that they have written.
   Names former_keys;  ///< The Definition::prefix that a table had before it got another key.
   Names dropped;      ///< The columns that upgrades have dropped, each as its prefix and member.
+  Steps withdrawn;    ///< The steps that downgrades have removed, until they run again.
   Journals journals;
 };
 

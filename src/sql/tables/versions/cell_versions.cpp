@@ -69,6 +69,13 @@ bool CellVersions::is_examined(const Provenance& origin, const std::string& cell
   });
 }
 
+bool CellVersions::precedes(const Provenance& origin, Step step) {
+  if (origin.has(step)) return false;
+  for (const Version* version = origin.version; version; version = log_.downgrade_of(version))
+    if (!runs_after(version, step).empty()) return true;
+  return false;
+}
+
 Lateness CellVersions::lateness_of(const Provenance& origin, const std::string& cell, Step step) {
   if (origin.has(step) || is_examined(origin, cell, step)) return Lateness::none;
   const auto [unreported_ms, is_new] = unreported_ms_.try_emplace(step);

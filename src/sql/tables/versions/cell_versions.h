@@ -61,11 +61,9 @@ class CellVersions {
   /// Whether an upgrade that has run the step has seen the value, and has left it as it is.
   bool is_examined(const Provenance& origin, const std::string& cell, Step step);
   Lateness lateness_of(const Provenance& origin, const std::string& cell, Step step);
-  /// Whether the write's version leads to an upgrade with the step. Otherwise it belongs to another
-  /// history, such as one whose migrations were squashed.
-  bool precedes(const Provenance& origin, Step step) {
-    return origin.version && !origin.has(step) && !runs_after(origin.version, step).empty();
-  }
+  /// Whether the write's version leads to an upgrade with the step, if need be by a downgrade.
+  /// Otherwise it belongs to another history, such as one whose migrations were squashed.
+  bool precedes(const Provenance& origin, Step step);
   /// Whether the value lacks a conversion that this device's version has.
   bool has_missed(const Provenance& origin, const std::string& id, const std::string& member);
 

@@ -18,8 +18,8 @@ std::string_view detail_of(Reason reason) {
       return "An older version of the app wrote it, and a migration that uses it has not read it. "
              "Upgrade that device, or correct or accept the row.";
     case Reason::differs:
-      return "A migration had another result for this row on a device with other writes. The first "
-             "result is shown. Correct or accept the row.";
+      return "A migration computed this row without a write of an older version, which may give "
+             "another result. Correct or accept the row.";
     case Reason::extra_seed:
       return "A migration inserted other rows on another device, so this row, or one that refers "
              "to it, may be outdated, missing or a duplicate. Correct, delete or accept it.";

@@ -11,7 +11,7 @@ namespace ptwop::tables {
 /// The letters are stored in Mark::doubt.
 enum class Reason : char {
   late = 'l',        ///< No run of a step has read a write that the step uses.
-  differs = 'd',     ///< Two runs of a step had different results.
+  differs = 'd',     ///< A step's first result may lack a late write.
   extra_seed = 's',  ///< Only some runs of a step have inserted this row, or one that refers to it.
   other_version = 'o',  ///< A result may stem from another version's value in another table.
   overwritten = 'w',    ///< A migration has replaced a value that was listed.

@@ -25,6 +25,12 @@ Result<Steps> VersionChange::observe(sqlite3* connection) {
   return tracker_->observe(steps_in(objects, state, own_.history.journals));
 }
 
+void VersionChange::note_withdrawn(Steps& withdrawn) const {
+  if (!has_changed()) return;
+  withdrawn.insert(own_.steps.begin(), own_.steps.end());
+  std::erase_if(withdrawn, [now = to()](Step step) { return now.has(step); });
+}
+
 Result<void> VersionChange::add_entry(OpBatch& batch, bool is_migrating,
                                       std::optional<Upgrade> upgrade) {
   const auto roster = view_.channel()->roster();

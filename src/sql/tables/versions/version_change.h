@@ -34,6 +34,9 @@ class VersionChange {
   Version from() const { return {own_.steps, tracker_ ? tracker_->links() : log_->links()}; }
   Version to() const { return tracker_ ? Version(tracker_->steps(), tracker_->links()) : from(); }
 
+  /// Updates MigrationHistory::withdrawn. Call it before the commit.
+  void note_withdrawn(Steps& withdrawn) const;
+
   /// Adds the entries that must precede a write under the present version. These three add none on
   /// a device that may not write.
   Result<void> publish(OpBatch& batch);

@@ -55,6 +55,20 @@ const Run& VersionLog::add_run(Run run) {
   return added;
 }
 
+void VersionLog::drop_withdrawn_steps() {
+  Steps converting;
+  for (const auto& [prefix, columns] : conversions_)
+    for (const auto& [member, steps] : columns)
+      for (const auto& [step, has_changed] : steps)
+        if (has_changed) converting.insert(step);
+  std::erase_if(data_steps_, [&](const auto& data_step) {
+    const auto has_step = [&](const auto& writer) {
+      return writer.second.back().version->has(data_step.first);
+    };
+    return !converting.contains(data_step.first) && std::ranges::none_of(entries_, has_step);
+  });
+}
+
 Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
   const auto log = std::make_shared<VersionLog>();
   std::vector<std::tuple<list::PublicKey, Entry, RunId, VersionEntry>> found;
@@ -89,8 +103,12 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
           log->add_run({{from, entry.version, entry.wall_ms}, run_id, std::move(*content.upgrade)});
       if (!earlier.empty() && earlier.back().is_migrating) earlier.back().run = &run;
     }
+    if (!earlier.empty() && !entry.version->includes(*earlier.back().version) &&
+        earlier.back().version->includes(*entry.version))
+      log->downgrades_[earlier.back().version] = entry.version;
     earlier.push_back(entry);
   }
+  if (!log->downgrades_.empty()) log->drop_withdrawn_steps();
   PTWOP_TRY(const auto restored,
             view.documents()->get(engine::Table::meta, engine::meta_key(engine::Meta::restored)));
   if (restored && restored->size() == sizeof(uint64_t)) log->restored_ms_ = read_be64(*restored);
@@ -135,6 +153,11 @@ uint64_t VersionLog::unreported_ms(Step step) const {
   for (const Advance& advance : unreported_)
     if (advance.includes(step)) last_ms = std::max(last_ms, advance.wall_ms);
   return last_ms;
+}
+
+const Version* VersionLog::downgrade_of(const Version* version) const {
+  const auto found = downgrades_.find(version);
+  return found == downgrades_.end() ? nullptr : found->second;
 }
 
 // A new device never runs a step that was squashed away. No run of that step leads to its version.

@@ -64,6 +64,8 @@ class VersionLog {
   uint64_t unreported_ms(Step step) const;
   /// Whether each step from one version to the other has a Report.
   bool has_reports_between(const Version& earlier, const Version& later) const;
+  /// Returns the version to which a writer has gone back from this one, or null.
+  const Version* downgrade_of(const Version* version) const;
   /// Whether a device with these steps lacks one that has changed data on another device.
   bool is_behind(const Steps& steps) const;
 
@@ -105,11 +107,14 @@ class VersionLog {
   };
   const Version* intern(const Steps& steps);
   const Run& add_run(Run run);
+  /// Forgets the data steps that no writer has any more, unless they have converted values.
+  void drop_withdrawn_steps();
 
   StepLinks links_;
   std::map<Steps, Version> versions_;
   std::map<list::PublicKey, std::vector<Entry>> entries_;  ///< In the order of their numbers.
   std::set<const Version*> completed_;
+  std::map<const Version*, const Version*> downgrades_;
   std::deque<Run> runs_;
   std::vector<Advance> unreported_;
   std::map<std::string, std::vector<const Run*>, std::less<>> writing_runs_;  ///< By prefix.
