@@ -81,8 +81,8 @@ Result<void> Seeds::find_sources(Candidate& candidate) {
       by_kind[kind].insert(id);
       explained.insert(prefix);
     }
-  by_kind.try_emplace(by_kind.empty() ? Parent::none : by_kind.begin()->first,
-                      std::set<std::string>{""});
+  if (by_kind.empty()) by_kind[Parent::none] = {""};
+  // The first kind in the order of the enumeration decides.
   std::tie(facts.parent, candidate.owners) = *by_kind.begin();
   facts.has_inputs = facts.parent != Parent::none;
   if (facts.parent == Parent::late) return {};
