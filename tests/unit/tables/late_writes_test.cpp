@@ -318,7 +318,11 @@ TEST_CASE(
   all.write(kVan, "INSERT INTO item VALUES (2, 'tea', 2)");
   all.sync();
   all.upgrade(kTill, kLabels);
+  CHECK(all.on(kTill, "SELECT kind FROM ptwop_conflicts") == R"([["unique"]])");
+  CHECK(all.channel(kTill)->conflicts() == 1);
   all.write(kTill, "DELETE FROM item WHERE id = 1");
+  CHECK(all.query(kTill, kListedCells).ok());
+  CHECK(all.channel(kTill)->conflicts() == 1);
   CHECK(all.on(kTill, kListedCells) == R"([["item",2,"label"]])");
   all.upgrade(kVan, kLabels);
   CHECK(all.on_both(kLabelValues) == R"([["TEA"]])");

@@ -244,7 +244,8 @@ Result<void> ConflictSearch::find_unconverted(Doubts& doubts, const std::string&
 // Programs expect a column, so the key stands for a whole row. A dropped table or column is named
 // as in storage, and a dropped table's row has its values as JSON.
 Result<void> ConflictSearch::add_unconverted(Doubts& doubts, const RowWrites& row) {
-  PTWOP_TRY(auto listings, doubts.listings_of(row));
+  PTWOP_TRY(const Bytes hidden, view_.note(kHiddenNote + row.id));
+  PTWOP_TRY(auto listings, doubts.listings_of(row, !hidden.empty()));
   const Definition* const table = schema_->table_of(row.id);
   for (Listing& listing : listings) {
     Conflict conflict{.kind = "unconverted",

@@ -303,6 +303,7 @@ class Derivation {
     rows_left_ -= rows_left_ > 0;
     PTWOP_CHECK(write_one_row(table, id, stored));
     while (const auto other = hidden_ ? hidden_->take_retry() : std::nullopt) {
+      unconverted_.note_document(*other);
       PTWOP_TRY(const auto its, state_.get(types::Space::state, *other));
       PTWOP_CHECK(write_one_row(table, *other, its));
     }

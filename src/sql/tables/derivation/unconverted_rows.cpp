@@ -33,10 +33,10 @@ Bytes listing_rule(const CellVersions& cells, const Steps& steps, const std::str
   return ipld::sha256(out.out());
 }
 
-RowTest listed_row_test(const types::StateReader& state, Doubts& doubts, const std::string& prefix,
-                        Bytes rule) {
-  const auto count_in = [&doubts](const RowWrites& row) -> Result<uint64_t> {
-    PTWOP_TRY(const auto listings, doubts.listings_of(row));
+RowTest listed_row_test(const types::StateReader& state, const Notes& notes, Doubts& doubts,
+                        const std::string& prefix, Bytes rule) {
+  const auto count_in = [&doubts, &notes](const RowWrites& row) -> Result<uint64_t> {
+    PTWOP_TRY(const auto listings, doubts.listings_of(row, notes.contains(kHiddenNote + row.id)));
     return uint64_t{listings.size()};
   };
   const auto count = [&state, count_in](const std::string& id) -> Result<uint64_t> {
@@ -96,8 +96,8 @@ Result<void> UnconvertedRows::finish(bool is_last) {
     else if (!is_last && has_changed)
       list.invalidate();
     else if (is_last && (has_changed || !list.follows(rule)))
-      PTWOP_CHECK(
-          list.update(listed_row_test(state, doubts, prefix, rule), std::move(changed_[prefix])));
+      PTWOP_CHECK(list.update(listed_row_test(state, notes_, doubts, prefix, rule),
+                              std::move(changed_[prefix])));
   }
   return {};
 }

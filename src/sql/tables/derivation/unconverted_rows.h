@@ -13,7 +13,7 @@ class UnconvertedRows {
 
   /// Whether the note belongs to the list of a table that the schema lacks. finish() erases those.
   bool keeps_note(BytesView key) const;
-  /// Call for each document that the journal names.
+  /// Call for each document that the journal names, or that may be hidden or revealed.
   void note_document(const std::string& id);
   /// Call for each row that is derived.
   void note_row(const Definition& table, BytesView object);

@@ -297,7 +297,7 @@ Result<std::vector<Doubts::Doubt>> Doubts::doubts_of(const RowWrites& row) {
   return doubts;
 }
 
-Result<std::vector<Listing>> Doubts::listings_of(const RowWrites& row) {
+Result<std::vector<Listing>> Doubts::listings_of(const RowWrites& row, bool is_hidden) {
   std::vector<Listing> listings;
   if (const Definition* const table = schema_.table_of(row.id)) {
     if (!key_of(*table, row.id)) return listings;
@@ -306,7 +306,7 @@ Result<std::vector<Listing>> Doubts::listings_of(const RowWrites& row) {
       listings.push_back({table->columns[column].member, value, origin,
                           origin.is_mixed ? kMixedDetail : kMissedDetail, false});
   }
-  if (!listings.empty()) return listings;
+  if (!listings.empty() || is_hidden) return listings;
   PTWOP_TRY(const auto doubts, doubts_of(row));
   if (doubts.empty()) return listings;
   const Doubt& doubt = doubts.front();

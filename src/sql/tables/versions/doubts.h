@@ -40,9 +40,10 @@ class Doubts {
 
   /// Returns the steps of this device's version that use or convert the table.
   Steps steps_using(const std::string& prefix) const;
-  /// Returns the row's values that have missed a conversion, or else its first doubt. This device
-  /// may have dropped the row's table.
-  Result<std::vector<Listing>> listings_of(const RowWrites& row);
+  /// Returns the row's values that have missed a conversion, or else its first doubt. A hidden row
+  /// is listed anyway, so its doubts wait until it is shown. This device may have dropped the
+  /// table.
+  Result<std::vector<Listing>> listings_of(const RowWrites& row, bool is_hidden);
   /// Returns the patch that ends all doubts of the row, or an empty string if it has none.
   Result<Bytes> accepting_patch(const RowWrites& row);
   /// Whether a step of this device's version uses the column, and has not read this write of it.
