@@ -49,8 +49,8 @@ class Document {
   using PatchRanks = std::map<Path, Rank, std::less<>>;
   static Result<PatchRanks> patch_ranks(const StateReader& state, std::string_view id,
                                         const Row& row, BytesView path = {});
-  /// Visits all patched paths of the documents from `first` to `last` whose ids are as long as these
-  /// two. For many documents it is much faster than patch_ranks().
+  /// Visits all patched paths of the documents from `first` to `last` whose ids are as long as
+  /// these two. For many documents it is much faster than patch_ranks().
   using VisitPatch = std::function<void(std::string_view id, BytesView path, const Rank&)>;
   static Result<void> each_patch(const StateReader& state, std::string_view first,
                                  std::string_view last, const VisitPatch& visit);

@@ -157,6 +157,9 @@ class UpgradesWorld {
                  bool is_final) const {
     const Writes& writes = writes_.at(id);
     if (detail.find("was in conflict") != std::string::npos) return writes.devices.size() > 1;
+    // A single database would have deleted the row.
+    if (detail.find("computed this row") != std::string::npos)
+      return doomed_.contains(id) && !must_stay_.contains(id);
     return detail.find("has not read it") != std::string::npos && writes.oldest_version < version &&
            !is_final;
   }
