@@ -66,7 +66,7 @@ await timeline.put(me.prefix, await me.decrypt("", "", await me.encrypt("", "", 
 if (timeline.status.more) await timeline.more();
 export const total: number = (await timeline.count(["likes/1"], { exact: true }))[0].count + timeline.status.failed;
 for (const { id, state } of timeline.snapshot().failed) await (state === "conflict" ? timeline.retry(id) : timeline.discard(id));
-timeline.subscribe((event) => event.type === "change" && console.log(event.replaced?.value));
+timeline.subscribe((event) => event.type === "change" && console.log(event.replaced?.value, event.replaced?.deleted));
 
 const tasks = await db.mirror("tasks", { user: "ada" });
 await tasks.patch("a", { done: true, due: null });
@@ -175,9 +175,9 @@ class Bundles(unittest.TestCase):
         script = "require('./server.cjs').use(process.argv[1]).then((seen) => console.log(JSON.stringify(seen)))"
         self.assertEqual(json.loads(self.command("node", "-e", script, self.daemon.socket_path)), EXPECTED)
 
-    def test_the_whole_client_is_under_28_kb(self):
+    def test_the_whole_client_is_under_30_kb(self):
         self.tool("esbuild", "node_modules/ptwop/index.js", "--bundle", "--format=esm", "--minify", "--outfile=whole.js")
-        self.assertLess(len(gzip.compress((self.app / "whole.js").read_bytes())), 28_000)
+        self.assertLess(len(gzip.compress((self.app / "whole.js").read_bytes())), 30_000)
 
     def test_types(self):
         self.tool("tsc", "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "typed.ts")

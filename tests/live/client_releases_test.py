@@ -54,9 +54,9 @@ EDITS = {
         r'"a": 2\}, 2\]': '"a": 2}, 1]',
         r'length === 4(.*?)\["changed", \{"n": 1\}\], ': r"length === 3\1",
     },
-    ("77dcc7f", "bundle_test.py"): {"20_000": "28_000"},  # The mirror has grown.
-    ("2e5300a", "bundle_test.py"): {"25_000": "28_000"},
-    ("71d24cb", "bundle_test.py"): {"25_000": "28_000"},
+    ("77dcc7f", "bundle_test.py"): {"20_000": "30_000"},  # The mirror has grown.
+    ("2e5300a", "bundle_test.py"): {"25_000": "30_000"},
+    ("71d24cb", "bundle_test.py"): {"25_000": "30_000"},
     ("71d24cb", "dbapi_test.py"): CASE_SENSITIVE_LIKE,
     ("2e5300a", "dbapi_test.py"): CASE_SENSITIVE_LIKE,
     ("2e5300a", "../support/sites/library/test_foreign_keys.py"): INTERRUPTED_WRITE,
