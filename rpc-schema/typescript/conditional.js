@@ -1,9 +1,7 @@
-// Sends a queued write to a `kv` or `doc` channel, only over the value that it was based on. Such a write has these fields:
+// Sends a queued put or deletion to a `kv` or `doc` channel, only over the value that it was based on. It has these fields:
 //
 // base     The fingerprint of that value, or null for any value.
 // version  The key's version, stored before the write is sent. From then on it may have arrived.
-//
-// A patch is sent whatever the key holds. Its `version` is 0, and only marks it as possibly arrived.
 import { toBase64 } from "./bases.js";
 import { encode } from "./cbor.js";
 import { invalidRequest } from "./errors.js";
@@ -14,7 +12,9 @@ const SENT = { state: "sent" }, CONFLICT = { state: "conflict" };
 /** Equal values have equal fingerprints; "" stands for no value. */
 export const fingerprint = (json) => (json === undefined ? "" : toBase64(encode(json)));
 
-const callOn = (gateway, key, verb, params) =>
+export const isSame = (a, b) => fingerprint(a) === fingerprint(b);
+
+export const callOn = (gateway, key, verb, params) =>
   gateway.call(`${gateway.channel.type}.${verb}`, { [gateway.channel.type === "doc" ? "id" : "key"]: key, ...params });
 
 /** Resolves with the result of `get`. A missing key has the version 0. */
@@ -23,19 +23,17 @@ export const readValue = (gateway, key) =>
 
 /** Resolves with the outcome for `settle` and `keepReceipt`, or with nothing if the write has left the queue. */
 export async function sendConditional(store, gateway, write) {
-  const { type } = gateway.channel, { key, json, patch, ttl_ms, request } = write, repeated = write.version !== undefined;
+  const { type } = gateway.channel, { key, json, ttl_ms, request } = write, repeated = write.version !== undefined;
   if (type !== "kv" && type !== "doc") throw invalidRequest(`This mirror of a channel of type ${type} is read-only: nothing was sent.`);
-  if (patch && type !== "doc") throw invalidRequest("Only a doc channel takes patches: nothing was sent. Use put().");
   const accepted = ({ at } = {}) => ({ ...SENT, at, accepted_ms: gateway.now() });
   const send = (verb, params) => callOn(gateway, key, verb, params).then(accepted);
   if (!repeated) {
-    const { value, version } = patch ? { version: 0 } : await readValue(gateway, key);
+    const { value, version } = await readValue(gateway, key);
     if (!version && json === undefined) return SENT;
-    if (!patch && write.base !== null && fingerprint(value) !== write.base) return CONFLICT;
+    if (write.base !== null && fingerprint(value) !== write.base) return CONFLICT;
     write = await store.write((stores) => amend(stores, write, (stored) => ({ version: stored.version ?? version })), "strict");
     if (!write) return undefined;
   }
-  if (patch) return send("patch", { patch, request });
   try {
     const if_version = write.version;
     return await (json === undefined ? send("del", { if_version }) : send("put", { value: json, ttl_ms, request, if_version }));

@@ -139,10 +139,11 @@ export interface MirrorStatus {
 
 /**
  * In "conflict" and "rejected", `value`, `patch` or `deleted` is the write that was not applied, or was lost.
- * `replaced` is a record that this device had not seen, and that one of its writes overwrites.
+ * `replaced` is a record or document that this device had not seen, and that one of its writes overwrites.
+ * If a patch brings a deleted document back, `replaced` has `deleted`, and its `value` is null.
  */
 export type MirrorEvent =
-  | { type: "change"; keys: string[]; replaced?: MirrorEntry }
+  | { type: "change"; keys: string[]; replaced?: MirrorEntry & { deleted?: true } }
   | { type: "status"; status: Mirror["status"] }
   | { type: "conflict"; key: string; value?: Value; patch?: MirrorWrite["patch"]; deleted?: true; private?: true }
   | { type: "rejected"; key: string; value?: Value; patch?: MirrorWrite["patch"]; deleted?: true; private?: true; error: PtwopError }

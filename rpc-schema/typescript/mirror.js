@@ -248,6 +248,7 @@ export class Mirror {
     const { copy } = this.#store, { key } = write, shown = this.#view.latest(key);
     Object.assign(write, copy.stamp(), { state: "queued", request: randomId(), scoped: !failed || failed.scoped });
     if (!write.patch) write.after = shown?.write?.request;
+    else write.seen = covers(this.#options, key) ? [this.#view.row(key)?.json] : failed.seen;
     if (this.#options.author) {
       write.seen_ms = shown?.write?.seen_ms ?? shown?.time_ms ?? 0;
       write.floor_ms = Math.max(copy.rows.get(key)?.time_ms ?? 0, failed?.floor_ms ?? 0);

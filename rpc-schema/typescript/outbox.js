@@ -9,14 +9,17 @@
 // rejected  Refused or lost, with `error`. Kept until the app discards it, or puts or deletes the key. A lost one expires at `until_ms`.
 // conflict  Lost to another write. Kept until the app discards it.
 //
-// `after` is the write that the tab showed for the key; a patch has none. relay.js and conditional.js describe their own fields.
+// `after` is the write that the tab showed for the key; a patch has none. relay.js, conditional.js and unseen.js describe their own fields.
+import { fromBase64 } from "./bases.js";
 import { randomId } from "./caller.js";
+import { Reader } from "./cbor.js";
 import { plainError } from "./errors.js";
-import { combine } from "./patch.js";
+import { applyPatch, combine, undoPatch } from "./patch.js";
 import { covers } from "./selection.js";
 import { resultOf } from "./storage.js";
 
 const SIGNED_TIMES_MAX = 20;
+const SEEN_MAX = 20;
 const SENT_IDS_MAX = 200;  // How long a sent write waits for a copy that no tab has open.
 
 export const isQueued = ({ state }) => state === "queued";
@@ -39,12 +42,16 @@ export async function amend(stores, write, change) {
   return stored;
 }
 
-/** Queues a patch. It absorbs the key's last queued write, if that is a patch that cannot have arrived. */
+/** Queues a patch. It absorbs the key's last queued write, if that is a patch that cannot have arrived, and both have `seen`. */
 async function enqueuePatch(stores, write) {
   const last = (await ofKey(stores, write.key)).findLast(isQueued);
-  const patch = last?.patch && last.version === undefined && write.version === undefined && combine(last.patch, write.patch);
-  if (patch) stores.writes.delete(last.id);
-  await add(stores.writes, patch ? { ...write, patch, base: last.base, first: last.first ?? last.id } : write);
+  const canJoin = ({ seen, version }) => seen && version === undefined;
+  const patch = last?.patch && canJoin(last) && canJoin(write) && combine(last.patch, write.patch);
+  if (!patch) return add(stores.writes, write);
+  stores.writes.delete(last.id);
+  // The earlier patch has hidden all later changes of its fields.
+  const seen = last.seen.map((before) => undoPatch(write.seen[0], last.patch, before));
+  return add(stores.writes, { ...write, patch, seen, base: last.base, first: last.first ?? last.id });
 }
 
 /**
@@ -92,6 +99,15 @@ async function bypass(stores, gone) {
     if (next.after === gone.request) stores.writes.put({ ...next, base: gone.base, after: gone.after });
 }
 
+const seenBy = ({ seen, base }) => seen ?? [base ? new Reader(fromBase64(base)).item() : undefined];
+
+/** Adds `documents`, or else those that `write` was made over, to what the patches that are queued after it have seen. */
+async function addSeen(stores, write, documents) {
+  for (const next of await ofKey(stores, write.key))
+    if (isQueued(next) && next.seen && next.id > write.id)
+      stores.writes.put({ ...next, seen: [...next.seen, ...documents ?? seenBy(write)].slice(0, SEEN_MAX) });
+}
+
 /** Keeps a write that is not queued, and reports it if it has failed. Resolves with its id. */
 export async function addSettled(stores, write) {
   const { state, request, key, json, patch, error, scoped } = write, id = await add(stores.writes, write);
@@ -123,6 +139,8 @@ export async function settle(stores, write, outcome) {
   if (!stored) return undefined;
   stores.writes.delete(stored.id);
   if (outcome.state === "rejected") await bypass(stores, stored);
+  if (!sent) await addSeen(stores, stored);
+  else if (outcome.replaced?.deleted) await addSeen(stores, stored, [applyPatch(undefined, stored.patch)]);  // One report is enough.
   return addSettled(stores, { ...stored, record: undefined, ...outcome });
 }
 
@@ -133,6 +151,7 @@ export async function discard(stores, { key, request }) {
   if (!stored) return false;
   stores.writes.delete(stored.id);
   await bypass(stores, stored);
+  if (isQueued(stored)) await addSeen(stores, stored);
   return true;
 }
 

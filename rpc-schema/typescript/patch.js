@@ -3,6 +3,8 @@
 /** Links, bytes and long integers are single values, although they have the form of an object. */
 export const isObject = (json) => typeof json === "object" && json !== null && !Array.isArray(json) && !Object.hasOwn(json, "/");
 
+export const memberOf = (json, name) => (isObject(json) && Object.hasOwn(json, name) ? json[name] : undefined);
+
 export function applyPatch(json, patch) {
   if (!isObject(patch)) return patch;
   const members = new Map(isObject(json) ? Object.entries(json) : []);
@@ -11,6 +13,15 @@ export function applyPatch(json, patch) {
     else members.set(name, applyPatch(members.get(name), change));
   }
   return Object.fromEntries(members);
+}
+
+/** Returns `json` with the fields that `patch` sets as they were in `before`. */
+export function undoPatch(json, patch, before) {
+  if (!isObject(patch) || !isObject(json)) return before;
+  const members = new Map(Object.entries(json));
+  for (const [name, change] of Object.entries(patch)) members.set(name, undoPatch(members.get(name), change, memberOf(before, name)));
+  const present = [...members].filter(([, value]) => value !== undefined);
+  return present.length || isObject(before) ? Object.fromEntries(present) : before;
 }
 
 /** One patch with the effect of `first` and then `second`. Undefined if there is none: a patch cannot replace an object by another. */

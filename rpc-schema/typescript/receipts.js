@@ -10,13 +10,11 @@
 // due               The URL of a gateway that must be asked whether it has the writes.
 import { fromBase64Url } from "./bases.js";
 import { randomId } from "./caller.js";
-import { fingerprint, readValue } from "./conditional.js";
+import { isSame, readValue } from "./conditional.js";
 import { mirrorError, plainError } from "./errors.js";
 import { addSettled, isQueued, ofKey, withdraw } from "./outbox.js";
-import { applyPatch, combine, isObject } from "./patch.js";
+import { applyPatch, combine, isObject, memberOf } from "./patch.js";
 import { resultOf } from "./storage.js";
-
-const isSame = (a, b) => fingerprint(a) === fingerprint(b);
 
 const save = ({ own }, kept) => (kept.receipts.length ? own.put({ ...kept, revision: randomId() }) : own.delete(kept.key));
 
@@ -26,7 +24,7 @@ const isInEffect = (kept, { patch }, json) => isSame(patch ? applyPatch(json, pa
 function shownPart(patch, json) {
   if (!isObject(patch)) return isSame(patch, json ?? null) ? patch : undefined;
   if (!isObject(json)) return undefined;
-  const all = Object.entries(patch).map(([name, change]) => [name, shownPart(change, Object.hasOwn(json, name) ? json[name] : undefined)]);
+  const all = Object.entries(patch).map(([name, change]) => [name, shownPart(change, memberOf(json, name))]);
   const shown = all.filter(([, change]) => change !== undefined);
   return shown.length || !all.length ? Object.fromEntries(shown) : undefined;
 }

@@ -43,5 +43,6 @@ export function toEntry(row) {
   // A list of many entries decodes only the values that are used.
   const entry = { key, get value() { return value ??= fromJson(json); }, author, writer, time_ms, expires_ms, pending };
   if (row.private) entry.private = true;
+  if (row.deleted) entry.deleted = true;
   return entry;
 }

@@ -4,13 +4,14 @@ import { pause } from "./caller.js";
 import { sendConditional } from "./conditional.js";
 import { Disconnected, isRefusal, plainError } from "./errors.js";
 import { backoff } from "./gateway.js";
-import { find, isQueued, isUnmerged, merge, settle } from "./outbox.js";
+import { find, isQueued, isUnmerged, merge, report, settle } from "./outbox.js";
 import { keepOwn, settleOwn } from "./own.js";
 import { checkReceipts, keepReceipt } from "./receipts.js";
 import { sendSigned } from "./relay.js";
 import { inScope } from "./selection.js";
 import { resultOf } from "./storage.js";
 import { takeTurn } from "./tabs.js";
+import { sendPatch } from "./unseen.js";
 
 const IDLE_MS = 30_000, STORAGE_RETRY_MS = 5000;
 const RESEND_PAUSE_MS = 10_000;  // Between two deliveries of one record to one gateway.
@@ -77,7 +78,7 @@ export class Sender {
   #fairly(items, name) { return items.sort((a, b) => (this.#failed.get(a[name]) ?? -1) - (this.#failed.get(b[name]) ?? -1)); }
 
   async #sendQueued() {
-    const store = this.#store, keys = new Set(), send = this.#author ? sendSigned : sendConditional;
+    const store = this.#store, keys = new Set();
     const unmerged = store.writes.filter(isUnmerged);
     if (unmerged.length) await store.publish((stores) => merge(stores, unmerged));
     const oldest = store.writes.filter((write) =>
@@ -85,6 +86,7 @@ export class Sender {
     for (const queued of this.#fairly(oldest, "request")) {
       const { refusal } = await this.#offer(queued.request, (gateway) => takeTurn(`ptwop send ${queued.request}`, async () => {
         const write = await store.read((stores) => find(stores, queued));
+        const send = this.#author ? sendSigned : queued.patch ? sendPatch : sendConditional;
         const outcome = write && await send(store, gateway, write, this.#author);
         if (!outcome) return store.refresh();
         this.#sync.accepted(gateway);
@@ -92,6 +94,8 @@ export class Sender {
           if (this.#author && outcome.state === "sent") await keepOwn(stores, write);
           const id = await settle(stores, write, { ...outcome, gateway: gateway.url });
           if (!this.#author && outcome.state === "sent") await keepReceipt(stores, gateway, write, { ...outcome, id });
+          if (outcome.replaced)
+            await report(stores, { request: `${write.request} replaced`, key: write.key, row: outcome.replaced, scoped: true });
         });
       }));
       if (refusal) await store.publish((stores) => settle(stores, queued, { state: "rejected", error: plainError(refusal) }));

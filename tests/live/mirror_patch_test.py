@@ -6,6 +6,7 @@ Run it when you change `rpc-schema/typescript`.
 import json
 import random
 import unittest
+from collections.abc import Callable
 
 import mirror_test
 from daemon import wait_until
@@ -100,6 +101,230 @@ class Patches(mirror_test.Case):
         self.open()
         errors = self.do("return Promise.all([null, 1, [], new Uint8Array(1)].map((one) => m.patch('a', one).catch(({ name }) => name)))")
         self.assertEqual((errors, self.do("return m.writes()")), (["TypeError"] * 4, []))
+
+
+class Unseen(mirror_test.Case):
+    """A patch reports the document if it overwrites a part that the mirror did not show."""
+
+    TYPE = "doc"
+
+    def start(self, **fields: object) -> None:
+        self.call("doc.put", id="a", value=fields)
+        self.open()
+        self.do("await m.loaded()")
+
+    def theirs(self, **fields: object) -> None:
+        self.call("doc.patch", id="a", patch=fields)
+
+    def hold(self, method: str) -> None:
+        self.a.faults[method] = mirror_test.refuse("rate_limited", retry_ms=100)
+
+    def attempt(self, patch: str) -> None:
+        """Queues a patch that may have arrived, so that no later one is combined with it."""
+        self.hold("doc.patch")
+        self.do(f"await m.patch('a', {patch})")
+        wait_until(lambda: self.a.sent("doc.patch"))
+
+    def finish(self, value: object, replaced: list[object]) -> None:
+        self.a.faults.clear()
+        self.come_back()
+        self.assertEqual((self.call("doc.get", id="a")["value"], self.replaced()), (value, replaced))
+
+    def test_which_changes_are_reported(self) -> None:
+        seen = {"s": 0, "t": 0, "n": {"x": 0, "y": 0}, "l": [0], "link": LINK}
+        cases = {  # The mirror's patches, the other member's patch, and whether that is reported.
+            "same field": ([{"s": 1}], {"s": 2}, True),
+            "other field": ([{"s": 1, "link": 1, "l": [1]}], {"t": 2}, False),
+            "equal value": ([{"s": 1, "l": [1]}], {"s": 1, "l": [1]}, False),
+            "old value again": ([{"s": 0}], {"s": 2}, True),
+            "new field": ([{"constructor": 1}], {"constructor": 2}, True),
+            "only my new field": ([{"constructor": {"__proto__": 1}}], {"t": 2}, False),
+            "I remove": ([{"s": None}], {"s": 2}, True),
+            "they remove": ([{"s": 1}], {"s": None}, True),
+            "both remove": ([{"s": None}], {"s": None}, False),
+            "array": ([{"l": [1]}], {"l": [0, 2]}, True),
+            "nested": ([{"n": {"x": 1}}], {"n": {"x": 2}}, True),
+            "nested sibling": ([{"n": {"x": 1}}], {"n": {"y": 2}}, False),
+            "both create an object": ([{"o": {"x": 1}}], {"o": {"y": 2}}, False),
+            "I remove the parent": ([{"n": None}], {"n": {"z": 2}}, True),
+            "I remove the rest": ([{"n": None}], {"n": {"x": None}}, False),
+            "they remove the parent": ([{"n": {"z": 1}}], {"n": None}, True),
+            "they replace the parent": ([{"n": {"x": 1}}], {"n": 2}, True),
+            "they make an object": ([{"s": 1}], {"s": {}}, True),
+            "empty patch": ([{"n": {}}], {"n": {"x": 2}}, False),
+            "combined": ([{"s": 1}, {"s": 3}, {"n": {"x": 1}}, {"n": None}], {"t": 2}, False),
+            "combined, first field": ([{"s": 1}, {"t": 1}, {"s": 3}], {"s": 2}, True),
+            "not combined": ([{"n": None}, {"n": {"x": 1}}, {"n": {"x": 3}}], {"t": 2}, False),
+        }
+        for key in cases:
+            self.call("doc.put", id=key, value=seen)
+        self.start()
+        self.a.down = True
+        for key, (mine, theirs, _) in cases.items():
+            self.do(f"for (const patch of fromJson(JSON.parse({json.dumps(json.dumps(mine))}))) await m.patch('{key}', patch)")
+            self.call("doc.patch", id=key, patch=theirs)
+        self.open()
+        self.come_back()
+        keys = self.do("return events.filter(({ replaced }) => replaced).map(({ keys }) => keys[0])")
+        self.assertEqual(sorted(keys), sorted(key for key, (_, _, reported) in cases.items() if reported))
+
+    def test_the_report_has_the_entry_and_waits_for_a_subscriber(self) -> None:
+        self.start(s=0, t=0)
+        self.a.down = True
+        self.do("await m.patch('a', { s: 1 })")
+        self.theirs(s=2)
+        entry = self.call("doc.get", id="a")
+        self.open(listen=False)
+        self.come_back()
+        self.open()
+        self.wait("events.some(({ replaced }) => replaced)")
+        self.assertEqual(
+            self.do("return JSON.parse(JSON.stringify(events.flatMap(({ replaced }) => replaced ?? [])))"),
+            [{"key": "a", "value": {"s": 2, "t": 0}, "writer": entry["writer"], "time_ms": entry["time_ms"], "pending": False}],
+        )
+
+    def test_a_deletion_is_reported_once(self) -> None:
+        self.start(s=0, t=0)
+        self.attempt("{ u: 1 }")
+        self.do("await m.patch('a', { t: 1 })")
+        self.call("doc.del", id="a")
+        self.finish({"u": 1, "t": 1}, [None])
+        self.assertIs(self.do("return events.find(({ replaced }) => replaced).replaced.deleted"), True)
+
+    def test_creating_a_document_replaces_nothing(self) -> None:
+        self.start(s=0)
+        self.a.down = True
+        self.do("await m.delete('a'); await m.patch('a', { n: { x: 1 } }); await m.patch('a', { n: { y: 1 } })")
+        self.finish({"n": {"x": 1, "y": 1}}, [])
+
+    def test_a_mirror_that_has_not_loaded_has_seen_nothing(self) -> None:
+        self.theirs(s=2)
+        self.a.down = True
+        self.open()
+        self.do("await m.patch('a', { s: 1 })")
+        self.finish({"s": 1}, [{"s": 2}])
+
+    def test_a_change_that_was_shown_between_two_patches_is_seen(self) -> None:
+        self.start(s=0, t=0)
+        self.hold("doc.get")
+        self.do("await m.patch('a', { s: 1 })")
+        self.theirs(t=2)
+        self.wait("m.get('a').value.t === 2")
+        self.do("await m.patch('a', { t: 1 })")
+        self.finish({"s": 1, "t": 1}, [])
+
+    def test_a_change_that_a_queued_patch_hides_is_not_seen(self) -> None:
+        self.start(s=0, t=0)
+        self.hold("doc.get")
+        self.do("await m.patch('a', { s: 1 })")
+        self.theirs(s=2, t=2)
+        self.wait("m.get('a').value.t === 2")
+        self.do("await m.patch('a', { s: 3 })")
+        self.finish({"s": 3, "t": 2}, [{"s": 2, "t": 2}])
+
+    def test_the_patch_of_another_tab_is_its_own(self) -> None:
+        self.start(s=0)
+        first, second = self.browser.session, self.new_tab()
+        self.open(before="BroadcastChannel.prototype.addEventListener = () => {}; delete BroadcastChannel.prototype.onmessage")
+        self.browser.session = first
+        self.do("await m.patch('a', { s: 1 }); await m.flush()")
+        self.browser.session = second
+        self.assertEqual(self.do("const { s } = m.get('a').value; await m.patch('a', { s: 2 }); return s"), 0)
+        self.browser.session = first
+        self.wait("m.get('a').value.s === 2")
+        self.finish({"s": 2}, [])
+
+    def test_a_repeated_patch_that_had_arrived_is_reported_once(self) -> None:
+        self.start(s=0)
+        self.a.down = True
+        self.do("await m.patch('a', { s: 1 })")
+        self.theirs(s=2)
+        self.a.faults["doc.patch"], self.a.down = mirror_test.lose_response(self.a), False
+        wait_until(lambda: self.a.down)
+        self.theirs(s=3)
+        self.open()
+        self.finish({"s": 3}, [{"s": 2}])
+
+    def test_a_repeated_patch_that_had_not_arrived_is_checked_again(self) -> None:
+        self.start(s=0)
+        self.attempt("{ s: 1 }")
+        self.theirs(s=2)
+        self.finish({"s": 1}, [{"s": 2}])
+
+    def test_a_value_that_is_gone_when_the_patch_arrives_is_not_reported(self) -> None:
+        self.start(s=0)
+        self.hold("doc.get")
+        self.do("await m.patch('a', { s: 1 })")
+        self.theirs(s=2)
+        self.hold("doc.patch")
+        del self.a.faults["doc.get"]
+        wait_until(lambda: self.a.sent("doc.patch"))
+        self.theirs(s=1)
+        self.finish({"s": 1}, [])
+
+    def test_the_report_outlasts_the_idempotency_key(self) -> None:
+        def forgotten(params: object, forward: Callable[[], object]) -> object:
+            del self.a.faults["doc.patch"]
+            return mirror_test.refuse("other_version")(params, forward)
+
+        self.start(s=0)
+        self.a.down = True
+        self.do("await m.patch('a', { s: 1 })")
+        self.theirs(s=2)
+        self.a.faults["doc.patch"], self.a.down = mirror_test.lose_response(self.a), False
+        wait_until(lambda: self.a.down)
+        self.a.faults["doc.patch"] = forgotten
+        self.a.faults["gateway.describe"] = mirror_test.alter(lambda result: result.update(now_ms=result["now_ms"] + 2 * 86_400_000))
+        self.open()
+        self.come_back()
+        self.assertEqual(self.replaced(), [{"s": 2}])
+
+    def test_a_document_that_keeps_changing_does_not_hold_up_a_patch(self) -> None:
+        def interfere(_params: object, forward: Callable[[], object]) -> object:
+            self.theirs(s=2, t=len(self.a.sent("doc.patch")))
+            return forward()
+
+        self.start(s=0)
+        self.a.faults["doc.patch"] = interfere
+        self.do("await m.patch('a', { s: 1 }); await m.flush()")
+        self.assertEqual((self.call("doc.get", id="a")["value"]["s"], len(self.replaced())), (1, 1))
+
+    def test_a_rejected_patch_replaces_nothing(self) -> None:
+        self.start(s=0, t=0)
+        self.attempt("{ s: 1, t: 1 }")
+        self.do("await m.patch('a', { s: 3 })")
+        self.theirs(t=2)
+        refuse = mirror_test.refuse("too_large")
+        self.a.faults["doc.patch"] = lambda params, forward: refuse(params, forward) if "t" in params["patch"] else forward()
+        self.do("await m.flush()")
+        self.finish({"s": 3, "t": 2}, [])
+
+    def test_the_value_under_a_discarded_patch_was_seen(self) -> None:
+        self.start(s=0)
+        self.attempt("{ s: 1 }")
+        self.do("await m.patch('a', { s: 3 }); await m.discard(m.writes()[0].id)")
+        self.finish({"s": 3}, [])
+
+    def test_the_value_under_a_conflicting_put_was_seen(self) -> None:
+        self.start(s=LINK, t=0)
+        self.a.down = True
+        self.do("await m.put('a', { s: 1 }); await m.patch('a', { s: 3 })")
+        self.theirs(t=2)
+        self.finish({"s": 3, "t": 2}, [])
+
+    def test_a_patch_waits_for_a_read_that_may_succeed_later(self) -> None:
+        self.start(s=0)
+        self.hold("doc.get")
+        self.do("await m.patch('a', { s: 1 })")
+        self.wait("m.status.error?.kind === 'rate_limited'")
+        self.theirs(s=2)
+        self.finish({"s": 1}, [{"s": 2}])
+
+    def test_a_patch_is_sent_if_the_read_is_refused_for_good(self) -> None:
+        self.start(s=0)
+        self.a.faults["doc.get"] = mirror_test.refuse("too_large")
+        self.do("await m.patch('a', { s: 1 }); await m.flush()")
+        self.finish({"s": 1}, [])
 
 
 class Kv(mirror_test.Case):

@@ -225,5 +225,24 @@ class PatchBesideOldTab(Upgrade):
         self.assertEqual(self.call("doc.get", id="a")["value"], {"title": "milk", "done": True})
 
 
+class PatchesOf06(Upgrade):
+    TYPE, RELEASE = "doc", "51160e41"
+
+    def test_only_the_new_patches_report_what_they_replace(self) -> None:
+        for key in "ab":
+            self.call("doc.put", id=key, value={"s": 0, "t": 0})
+        self.open(before=OLD)
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.open(before=OLD)
+        self.do("await m.patch('a', { s: 1 }); await m.patch('b', { s: 1 })")
+        self.open()
+        self.do("await m.patch('a', { s: 3 }); await m.patch('b', { t: 3 })")
+        self.call("doc.patch", id="b", patch={"s": 2, "t": 2})
+        self.come_back()
+        self.assertEqual([self.call("doc.get", id=key)["value"] for key in "ab"], [{"s": 3, "t": 0}, {"s": 1, "t": 3}])
+        self.assertEqual(self.replaced(), [{"s": 1, "t": 2}])
+
+
 if __name__ == "__main__":
     unittest.main()
