@@ -311,6 +311,18 @@ Result<void> Connection::check(std::string_view sql, const Bounds& bounds) {
   });
 }
 
+Result<Effects::Columns> Connection::columns_read_by(std::string_view sql, const Bounds& bounds) {
+  const Effects last = prepared_;
+  const bool recorded = rights_.records_uses();
+  rights_.record_uses(true);
+  cached_write_.reset();
+  const Result<void> checked = check(sql, bounds);
+  rights_.record_uses(recorded);
+  Effects::Columns read = std::exchange(prepared_, last).read;
+  PTWOP_CHECK(checked);
+  return read;
+}
+
 Result<void> Connection::use(const Bounds& bounds,
                              const std::function<Result<void>(sqlite3*)>& work) {
   return guarded(bounds, [&] {

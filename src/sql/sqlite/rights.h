@@ -45,6 +45,7 @@ class Rights {
   bool trusted() const { return trusted_; }
   /// Turns Effects::read and Effects::deleted on or off. They slow down the preparation.
   void record_uses(bool on) { records_uses_ = on; }
+  bool records_uses() const { return records_uses_; }
   /// The reason for the first denial, or empty.
   const std::string& refused() const { return refused_; }
   const Effects& effects() const { return effects_; }

@@ -47,15 +47,15 @@ void Transaction::note_row(sqlite3* handle, int action, const char* name, int64_
     return;
   }
   if (action == SQLITE_UPDATE) keys_.note_row(*table, new_rowid);
-  if (open_->migration)
-    open_->migration->note(handle, action, *table, new_rowid);
-  else
-    open_->rows.note(handle, action, *table, old_rowid, new_rowid);
+  if (open_->migration) return open_->migration->note(handle, action, *table, new_rowid);
+  open_->rows.note(handle, action, *table, old_rowid, new_rowid);
+  open_->duplicates.note(handle, action, *table, old_rowid, new_rowid);
 }
 
 void Transaction::on_savepoint(std::string_view action, const std::string& name) {
   open_->rows.on_savepoint(action, name);
   open_->resolutions.on_savepoint(action, name);
+  if (action == "ROLLBACK") open_->duplicates.on_rollback();
   if (open_->migration) open_->migration->on_savepoint(action, name);
 }
 
@@ -76,8 +76,8 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, const Options&
   auto change = std::make_unique<OwnSchemaChange>(schema, options.is_migration);
   OwnSchemaChange& own = *change;
   const auto roster = view->channel()->roster();
-  const bool is_behind = roster && roster->requires_upgrade && log->is_behind(schema->own->steps);
   auto versions = std::make_unique<VersionChange>(*view, *schema, std::move(log), clock_);
+  const bool is_behind = roster && roster->requires_upgrade && versions->is_behind();
   if (!options.file_version.empty()) versions->import_from(options.file_version);
   open_
       .emplace(std::move(view), std::move(change), true, std::move(versions),
@@ -165,10 +165,8 @@ Result<void> Transaction::define(std::string_view sql, const json::Value* args,
   });
 }
 
-/// Carries out what a statement has done to ptwop_conflicts. Of several lost values, the newest
-/// wins.
+/// Carries out what a statement has done to ptwop_conflicts.
 Result<void> Transaction::resolve(const sql::Bounds& bounds) {
-  std::ranges::stable_sort(choices_.restored, {}, &Conflict::time_ms);
   return atomically(bounds, [&] {
     return connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
       for (const Conflict& one : choices_.merged) open_->resolutions.add(one);
@@ -179,8 +177,9 @@ Result<void> Transaction::resolve(const sql::Bounds& bounds) {
           PTWOP_CHECK(open_->rows.keep(one));
       for (const auto& [one, values] : choices_.corrected)
         PTWOP_CHECK(open_->rows.correct(handle, one, values));
-      for (const Conflict& one : choices_.restored) PTWOP_CHECK(open_->rows.restore(handle, one));
-      return {};
+      for (const Conflict& one : choices_.orphaned)
+        PTWOP_CHECK(open_->rows.restore_parent(handle, one));
+      return open_->rows.restore(handle, choices_.restored);
     });
   });
 }
@@ -200,6 +199,16 @@ Result<void> Transaction::check_writes_no_rows(std::string_view sql, const sql::
 
 Result<void> Transaction::manipulate(std::string_view sql, const json::Value* args,
                                      const sql::Bounds& bounds, std::string& out) {
+  const Result<void> done = run_on_rows(sql, args, bounds, out);
+  if (!connection_.in_transaction()) return done;
+  const auto hidden = open_->duplicates.end_statement(connection_, sql, done.ok(), bounds);
+  const Result<void> removed = hidden ? open_->rows.remove_hidden(*hidden) : hidden.error();
+  if (!removed) connection_.rollback();
+  return removed ? done : removed;
+}
+
+Result<void> Transaction::run_on_rows(std::string_view sql, const json::Value* args,
+                                      const sql::Bounds& bounds, std::string& out) {
   Open& open = *open_;
   if (open.is_behind) PTWOP_CHECK(check_writes_no_rows(sql, bounds));
   if (sql != open.last_sql || sql.empty()) {
@@ -213,15 +222,19 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
   if (done && (!open.assigned || open.assigned->columns != statement.assigned)) {
     open.assigned = {statement.assigned};
     if (!statement.assigned.empty()) open.assigned->incremented = incremented_columns(sql);
-    open.assigned->seeds = statement.inserts && open.schema->base().own &&
-                           parse_insert(terms_of(sql), open.schema->finder()).ignores;
+    if (statement.inserts && open.own) {
+      const auto terms = terms_of(sql);
+      const Insert insert = parse_insert(terms);
+      open.assigned->seeds = insert.ignores;
+      open.assigned->replaces = insert.replaces;
+    }
   }
   Result<void> recorded = open.rows.end_statement(done ? &*open.assigned : nullptr);
   const auto is_choice = [](const auto& column) { return column.first == "ptwop_conflicts"; };
   if (!choices_.empty() && std::ranges::count_if(statement.assigned, is_choice) > 1)
     choices_.refusal =
-        "Only the column restore, merge or lost_value of ptwop_conflicts can be set, one at a "
-        "time.";
+        "Only the column restore, restore_parent, merge or lost_value of ptwop_conflicts can be "
+        "set, one at a time.";
   if (recorded && !choices_.refusal.empty())
     return fail(Code::invalid_params, choices_.refusal + " The statement has changed nothing.");
   if (done && recorded && !choices_.empty()) return resolve(bounds);

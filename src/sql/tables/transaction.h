@@ -3,6 +3,7 @@
 #include "sql/sqlite/connection.h"
 #include "sql/tables/conflicts/conflicts_table.h"
 #include "sql/tables/migration/migration.h"
+#include "sql/tables/writes/hidden_duplicates.h"
 #include "sql/tables/writes/key_generator.h"
 #include "sql/tables/writes/resolutions.h"
 #include "sql/tables/writes/row_changes.h"
@@ -77,6 +78,7 @@ class Transaction {
     const std::string weak_name;
     OpBatch batch;
     RowChanges rows;  ///< Unused in a migration.
+    HiddenDuplicates duplicates{*view, *schema};
     Resolutions resolutions;
     std::optional<Migration> migration;
     bool is_behind = false;           ///< It may not write rows until the app is upgraded.
@@ -95,6 +97,9 @@ class Transaction {
   /// Fails with app_behind if the statement would write replicated rows.
   Result<void> check_writes_no_rows(std::string_view sql, const sql::Bounds& bounds);
   Result<void> resolve(const sql::Bounds& bounds);
+  /// Does the work of manipulate(), except for the removal of hidden duplicates.
+  Result<void> run_on_rows(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
+                           std::string& out);
   Result<void> define(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                       std::string& out);
   Result<void> manipulate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,

@@ -152,6 +152,7 @@ Result<void> ConflictSearch::add_lost_values(const std::string& id,
                       lost.path.empty() ? Bytes(kNullCell) : lost.value,
                       object ? "overwritten" : "row deleted", lost.writer, lost.time_ms(), id,
                       lost.marker()});
+    found_.back().rank = lost.rank;
   }
   return {};
 }

@@ -21,6 +21,7 @@ struct Conflict {
   std::string marker = {};  ///< Of a lost value: types::DocConflict::marker().
   std::string rival = {};   ///< Of a duplicate: the id of the row that hides it.
   bool is_doubt = false;    ///< Of an unconverted row: see Listing.
+  types::Rank rank = {};    ///< Of a lost value: its write.
 };
 
 /// Narrows a search. It may still return other conflicts.

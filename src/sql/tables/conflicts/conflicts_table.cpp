@@ -5,6 +5,7 @@
 #include "access/identity.h"
 #include "sql/sqlite/virtual_table.h"
 #include "sql/tables/conflicts/conflict_context.h"
+#include "sql/tables/conflicts/deleted_rows.h"
 #include "sql/tables/schema/row.h"
 
 namespace ptwop::tables {
@@ -14,10 +15,12 @@ constexpr const char* kConflictColumns =
     "CREATE TABLE x(kind TEXT, table_name TEXT, row_key, column_name TEXT, lost_value, "
     "detail TEXT, writer TEXT, time_ms INTEGER, restore INTEGER HIDDEN, merge INTEGER HIDDEN, "
     "shown_key HIDDEN, row_json TEXT HIDDEN, shown_writer TEXT HIDDEN, "
-    "shown_time_ms INTEGER HIDDEN)";
+    "shown_time_ms INTEGER HIDDEN, restore_parent INTEGER HIDDEN, parent_json TEXT HIDDEN, "
+    "cause TEXT HIDDEN)";
 constexpr int kFilteredColumns = 3, kValueColumn = 4, kDetailColumn = 5, kRestoreColumn = 8,
               kMergeColumn = 9, kShownKeyColumn = 10, kRowColumn = 11, kShownWriterColumn = 12,
-              kShownTimeColumn = 13;
+              kShownTimeColumn = 13, kRestoreParentColumn = 14, kParentColumn = 15,
+              kCauseColumn = 16;
 /// A join reads the table many times, so a cursor keeps up to this many rows.
 constexpr size_t kCachedConflictsMax = 10'000;
 
@@ -55,14 +58,23 @@ struct ConflictsTable : sqlite3_vtab {
     };
     constexpr const char* kUsage =
         "To keep the winners, DELETE from ptwop_conflicts. To restore the lost values, UPDATE it "
-        "with SET restore = 1. To merge duplicates, SET merge = 1. To show a hidden row with other "
-        "values, change them in its lost_value.";
+        "with SET restore = 1. To merge duplicates, SET merge = 1. To restore the deleted row that "
+        "a reference names, SET restore_parent = 1. To show a hidden row with other values, change "
+        "them in its lost_value.";
     if (!choices || Value::of(values[0]).is_null()) return refuse(kUsage);
     const Conflict& conflict = choices->by_rowid.at(sqlite3_value_int64(values[0]));
     const bool updates = values.size() > 1;
     const auto is_set = [&](size_t column) {
       return updates && Value::of(values[2 + column]) == Value::of_integer(1);
     };
+    if (is_set(kRestoreParentColumn)) {
+      if (conflict.kind != "foreign_key")
+        return refuse(
+            "Only a broken reference has a parent to restore. Select those with WHERE kind = "
+            "'foreign_key'.");
+      choices->orphaned.push_back(conflict);
+      return SQLITE_OK;
+    }
     const bool restores = is_set(kRestoreColumn), merges = is_set(kMergeColumn);
     const bool corrects = updates && (conflict.kind == "unique" || conflict.kind == "rejected") &&
                           Value::of(values[2 + kValueColumn]) != value_of(conflict.value);
@@ -75,8 +87,9 @@ struct ConflictsTable : sqlite3_vtab {
           "conflicts with WHERE kind <> 'schema'.");
     if (conflict.id.empty())
       return refuse(
-          "A broken constraint ends only when you correct or delete its row. Select other "
-          "conflicts with WHERE kind = 'value' or 'schema'.");
+          "A broken constraint ends only when you correct or delete its row, or restore its parent "
+          "with SET restore_parent = 1. Select other conflicts with WHERE kind = 'value' or "
+          "'schema'.");
     if (restores && conflict.kind != "value" && conflict.kind != "unique")
       return refuse(
           "A definition, a rejected row or an unconverted value cannot be restored: write it "
@@ -112,6 +125,7 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
     const auto schema = schema_ ? Result<std::shared_ptr<const Schema>>(schema_) : view().schema();
     if (!schema) return table().report(schema.error());
     search_.emplace(view(), schema_ = *schema, table().handle, std::move(wanted));
+    deleted_.emplace(view(), *schema_);
     rows_.clear();
     has_first_ = true;
     return read();
@@ -140,6 +154,11 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
     if (column == 7 && row.writer) sqlite3_result_int64(to, static_cast<int64_t>(row.time_ms));
     if (column == kShownKeyColumn && !row.rival.empty()) key(key_in_id(row.rival));
     if (column < kRowColumn || sqlite3_vtab_nochange(to)) return SQLITE_OK;
+    if (column >= kRestoreParentColumn) {
+      const auto value = deletion_column(row, column);
+      if (value) text(*value);
+      return value ? SQLITE_OK : table().report(value.error());
+    }
     const auto context = context_of(view(), *schema_, row);
     if (!context) return table().report(context.error());
     if (column == kRowColumn) text(context->row);
@@ -165,6 +184,20 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
   ConflictsTable& table() { return *static_cast<ConflictsTable*>(pVtab); }
   const View& view() { return static_cast<const View&>(*table().connection->pages()); }
 
+  /// Returns the text of `parent_json` or `cause`, or an empty string for NULL.
+  Result<std::string> deletion_column(const Conflict& row, int column) {
+    std::string text;
+    if (column == kParentColumn) {
+      PTWOP_TRY(const auto parent, deleted_->parent_of(table().handle, row));
+      if (parent) append_row_json(text, *parent->table, parent->cells());
+    } else if (column == kCauseColumn) {
+      PTWOP_TRY(const Bytes copy, deleted_->copy_of(row));
+      if (const auto cause = cause_in(copy))
+        text = cause == Unseen::duplicate ? "duplicate" : "app_behind";
+    }
+    return text;
+  }
+
   int read() {
     auto more = search_->next();
     if (!more) return table().report(more.error());
@@ -179,6 +212,7 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
 
   std::shared_ptr<const Schema> schema_;
   std::optional<ConflictSearch> search_;
+  std::optional<DeletedRows> deleted_;
   std::vector<Conflict> rows_;
   size_t at_ = 0;
   bool has_first_ = false;  ///< `rows_` begins with the search's first result.

@@ -10,10 +10,12 @@ namespace ptwop::tables {
 struct ConflictChoices {
   std::map<int64_t, Conflict> by_rowid;  ///< Those whose rowid SQLite has read.
   std::vector<Conflict> kept, restored, merged;
+  std::vector<Conflict> orphaned;  ///< Broken references whose parent is to be restored.
   /// Hidden rows, each with the JSON object that has its new values.
   std::vector<std::pair<Conflict, std::string>> corrected;
   bool empty() const {
-    return kept.empty() && restored.empty() && merged.empty() && corrected.empty();
+    return kept.empty() && restored.empty() && merged.empty() && orphaned.empty() &&
+           corrected.empty();
   }
   std::string refusal;  ///< Why the statement has failed, if the table has refused it.
 };

@@ -72,6 +72,29 @@ Result<std::optional<Cells>> comparable_values(const types::StateReader& state,
   return is_comparable ? std::optional(std::move(values)) : std::nullopt;
 }
 
+/// A write ends the conflicts of its row, which only a user may decide.
+Result<bool> has_lost_values(const types::StateReader& state, std::string_view id) {
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, id));
+  return !conflicts.lost.empty();
+}
+
+/// Returns the patch that creates a row under its new key. The seed lets the row give way to
+/// another's insert or deletion. The values are ordinary ones, so they are listed if they lose.
+Bytes moving_patch(const Definition& table, const Cells& row, const RowWrites& former,
+                   const std::string& name) {
+  constexpr size_t kOriginBytes = 8;
+  const auto cells_that = [&](bool are_null) {
+    return object_of(table, row, [&](size_t i) {
+      return !table.columns[i].in_key && (row[i] == kNullCell) == are_null;
+    });
+  };
+  const Bytes origin = ipld::sha256(former.id + be64(former.stored.version()));
+  const Bytes seed = types::apply_paths(
+      cells_that(true), {{types::member_path({}, kOriginMember),
+                          encode_cell(Value::of_blob(BytesView(origin).substr(0, kOriginBytes)))}});
+  return types::apply_merge_patch(cells_that(false), seed_patch(name, seed));
+}
+
 class ReferenceMover {
  public:
   ReferenceMover(const View& view, CellVersions& versions, sqlite3* connection,
@@ -134,17 +157,6 @@ class ReferenceMover {
     return id;
   }
 
-  /// Returns no cells unless the row is shown.
-  Result<Cells> shown_row(const Definition& table, const std::string& id) const {
-    Cells row;
-    const auto key = key_of(table, id);
-    if (key)
-      PTWOP_CHECK(
-          run_with(connection_, select(table, table.key_condition()), *key,
-                   [&row](sqlite3_stmt* found) { return (row = cells_of(found)).empty(); }));
-    return row;
-  }
-
   static std::string select(const Definition& table, std::string_view condition) {
     return fmt::format("SELECT {} FROM {} WHERE {}", table.column_list(),
                        sql::quote_name(table.name()), condition);
@@ -159,7 +171,7 @@ class ReferenceMover {
     } else if (const auto id = row_id(*reference.parent, values); id && reference.is_to_key()) {
       PTWOP_TRY(survivor, follow_redirects(*id));
     }
-    PTWOP_TRY(const Cells row, shown_row(*reference.parent, survivor));
+    PTWOP_TRY(const Cells row, shown_row(connection_, *reference.parent, survivor));
     return row.empty() ? row : cells_in(*reference.parent, row, reference.to);
   }
 
@@ -202,7 +214,7 @@ class ReferenceMover {
   }
 
   /// A row whose key changes gives way to an equal one. Beside a different one, it stays a
-  /// conflict. It becomes a seed, so that a later move by another device undoes no edit of it.
+  /// conflict.
   Result<void> add_ops(const Definition& table, const std::string& id, const Row& row) {
     PTWOP_TRY(const auto old, RowWrites::read(state_, id));
     const auto new_id = row_id(table, key_in_row(table, row.after));
@@ -217,8 +229,11 @@ class ReferenceMover {
     std::string_view unknown;
     stored_cells(table, old->object, &unknown);
     PTWOP_TRY(const auto foreign, versions_.foreign_members(table, *old));
-    if (!unknown.empty() || !foreign.empty()) return {};
+    PTWOP_TRY(const bool is_disputed, has_lost_values(state_, id));
+    if (!unknown.empty() || !foreign.empty() || is_disputed) return {};
     PTWOP_TRY(const auto present, document_at(state_, *new_id, true));
+    PTWOP_TRY(const bool is_taken, present ? false : has_lost_values(state_, *new_id));
+    if (is_taken) return {};
     const Cells key = key_in_row(table, row.after);
     const auto [other, is_first] =
         inserted_.try_emplace(*new_id, present ? row_from(table, key, *present) : row.after);
@@ -226,10 +241,8 @@ class ReferenceMover {
     OpBatch::Ops ops{types::doc_over_op(id), redirect_op(id, *new_id)};
     if (is_first && !present) {
       PTWOP_TRY(const auto target, types::Document::row(state_, *new_id));
-      const Bytes object =
-          object_of(table, row.after, [&](size_t i) { return !table.columns[i].in_key; });
-      ops.push_back(
-          batch_.patch_op(*new_id, seed_patch(name_, object), target ? target->upon() : 0));
+      ops.push_back(batch_.patch_op(*new_id, moving_patch(table, row.after, *old, name_),
+                                    target ? target->upon() : 0));
     }
     return batch_.add(std::move(ops));
   }
@@ -263,7 +276,9 @@ Result<Merges> find_equal_duplicates(const View& view, const Schema& schema,
       continue;
     PTWOP_TRY(const auto values, comparable_values(state, versions, *table, id));
     PTWOP_TRY(const auto others, comparable_values(state, versions, *table, rival));
-    if (values && values == others) merges[std::max(id, rival)] = std::min(id, rival);
+    PTWOP_TRY(const bool is_disputed, has_lost_values(state, std::max(id, rival)));
+    if (values && values == others && !is_disputed)
+      merges[std::max(id, rival)] = std::min(id, rival);
     if (merges.size() == kMergesMax) break;
   }
   return merges;

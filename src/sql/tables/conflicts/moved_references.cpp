@@ -29,15 +29,19 @@ Result<MoveRepairs> find_move_repairs(const types::StateReader& state, const std
   MoveRepairs repairs;
   if (conflicts.lost.empty()) return repairs;
   PTWOP_TRY(const auto row, RowWrites::read(state, id));
+  // Whoever has edited a row that exists only through equal moves has seen the values of them all.
+  const std::set<types::Rank> moves = row ? row->equal_moves() : std::set<types::Rank>();
+  const auto is_move = [&](const types::Rank& write) {
+    return moves.contains(write) || row->is_move(write);
+  };
   std::map<types::Path, std::set<Bytes>> overwritten;
   for (const types::DocConflict& lost : conflicts.lost) {
-    if (row ? row->is_move(lost.rank) : was_moved(conflicts.deleted, lost)) {
+    if (row ? is_move(lost.rank) : was_moved(conflicts.deleted, lost)) {
       repairs.kept.push_back(lost.marker());
     } else if (row && !member_at(lost.path).empty() && decode_cell(lost.value)) {
       const auto winner = row->patches.find(lost.path);
       // A value from before the row was inserted again has not lost to the move.
-      if (winner != row->patches.end() && row->is_move(winner->second) &&
-          lost.rank > row->insertion())
+      if (winner != row->patches.end() && is_move(winner->second) && lost.rank > row->insertion())
         overwritten[lost.path].insert(lost.value);
     }
   }

@@ -5,7 +5,6 @@
 // older row that is shown, and is tried again when that one changes. Only one set of shown rows
 // satisfies this, so the order of arrival does not matter.
 #pragma once
-#include <fmt/format.h>
 #include <sqlite3.h>
 
 #include <set>
@@ -47,10 +46,7 @@ class HiddenRows {
       hidden_by_[notes_[kHiddenNote + id] = note].insert(id);
       return {};
     };
-    // It returns the key of the new row, or of one that is in its way.
-    const std::string insert = fmt::format(
-        "INSERT OR ABORT {0} ON CONFLICT DO UPDATE SET {1} = {1} RETURNING {2}",
-        table.into_values(), sql::quote_name(table.columns[table.key[0]].name), table.key_list());
+    const std::string insert = table.insert_or_find();
     PTWOP_TRY(const Age age, age_of(id));
     for (;;) {
       Cells key;

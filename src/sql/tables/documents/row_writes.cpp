@@ -61,6 +61,14 @@ types::Rank RowWrites::of_cell(const Column& column, const StoredCell& cell) con
   return patch == patches.end() ? insertion() : patch->second;
 }
 
+types::Rank RowWrites::of_member(const Definition& table, std::string_view member) const {
+  const auto column = std::ranges::find(table.columns, member, &Column::member);
+  if (column != table.columns.end())
+    return of_cell(*column, stored_cells(table, object)[table.index_of(*column)]);
+  const auto patch = patches.find(types::member_path({}, member));
+  return patch == patches.end() ? insertion() : patch->second;
+}
+
 types::Rank RowWrites::of_weak(std::string_view name, std::string_view member) const {
   const auto patch = patches.find(path_of(name, member));
   return patch == patches.end() ? insertion() : patch->second;
@@ -74,6 +82,22 @@ std::set<types::Rank> RowWrites::edits() const {
         !member.empty() && !is_weak(member) && !member.starts_with(types::kKeepPrefix))
       out.insert(rank);
   return out;
+}
+
+std::set<types::Rank> RowWrites::equal_moves() const {
+  std::set<types::Rank> moves;
+  std::set<BytesView> origins;
+  each_member(object, [&](std::string_view name, BytesView values) {
+    if (!patches.contains(path_of(name, types::kWeakPrefix))) return;
+    BytesView origin;
+    each_member(values, [&origin](std::string_view member, BytesView value) {
+      if (member == kOriginMember) origin = value;
+    });
+    origins.insert(origin);
+    moves.insert(of_weak(name, types::kWeakPrefix));
+  });
+  if (origins.size() != 1 || origins.begin()->empty()) moves.clear();
+  return moves;
 }
 
 bool RowWrites::is_move(const types::Rank& write) const {
@@ -121,6 +145,12 @@ Result<void> each_row_writes(const types::StateReader& state, std::string_view p
   }
 }
 
+engine::DecryptingSource source_of(const View& view) {
+  const auto roster = view.channel()->roster();
+  return {engine::load_from(view.documents(), view.channel()->number),
+          roster ? roster->epochs : engine::Epochs()};
+}
+
 Result<list::PublicKey> Writers::of(const types::DocRow& row, const types::OpId& op) {
   if (op.list == row.last.id.list) return row.last_writer;
   if (const auto known = known_.find(op.list); known != known_.end()) return known->second;
@@ -128,10 +158,7 @@ Result<list::PublicKey> Writers::of(const types::DocRow& row, const types::OpId&
   PTWOP_TRY(const auto list, engine::read_list_record(*view_.documents(), channel.number, op.list));
   if (list) return known_[op.list] = list->name.writer;
   // Compaction has erased the list, and kept a copy of the node.
-  const auto roster = channel.roster();
-  const engine::DecryptingSource source(engine::load_from(view_.documents(), channel.number),
-                                        roster ? roster->epochs : engine::Epochs());
-  PTWOP_TRY(const types::SourceNode node, source.node(op));
+  PTWOP_TRY(const types::SourceNode node, source_of(view_).node(op));
   return known_[op.list] = node.writer;
 }
 

@@ -22,10 +22,15 @@ struct RowWrites {
   types::Rank insertion() const;
   /// Returns the write whose value the column shows. That is insertion() if it shows its default.
   types::Rank of_cell(const Column& column, const StoredCell& cell) const;
+  /// The same for any member. Of one that is no column of `table`, it ignores the weak values.
+  types::Rank of_member(const Definition& table, std::string_view member) const;
   /// Returns the write of one member of a weak value, or of a mark.
   types::Rank of_weak(std::string_view name, std::string_view member) const;
   /// Returns insertion(), and the updates that are in effect, without the backfills.
   std::set<types::Rank> edits() const;
+  /// Returns the writes that have moved this row here from another key. Returns none unless all
+  /// seeds are such moves, and have the same origin.
+  std::set<types::Rank> equal_moves() const;
   /// Whether the write has Mark::moved, and whether it has Mark::mixed for the member.
   bool is_move(const types::Rank& write) const;
   bool is_mixed(const types::Rank& write, std::string_view member) const;
@@ -36,6 +41,9 @@ struct RowWrites {
 Result<void> each_row_writes(const types::StateReader& state, std::string_view prefix,
                              std::string_view from,
                              const std::function<Result<bool>(const RowWrites&)>& visit);
+
+/// Returns a reader of the nodes in the view.
+engine::DecryptingSource source_of(const View& view);
 
 /// Not thread-safe.
 class Writers {

@@ -41,6 +41,10 @@ inline Bytes seed_patch(const std::string& name, BytesView object, std::optional
       name, types::apply_paths(object, {{types::member_path({}, types::kWeakPrefix), marker}}));
 }
 
+/// A member of the seed of a row that a merge has given another key (duplicates.h). It identifies
+/// the state of the former row.
+inline constexpr std::string_view kOriginMember = "\x01o";
+
 /// Takes the value of a weak_patch(). Returns nullopt unless it is a seed that has a step.
 inline std::optional<Step> step_of_seed(BytesView values) {
   ipld::CborReader in(values);
@@ -57,6 +61,8 @@ enum class Mark : char {
   mixed = 'x',     ///< An app has computed the value from one of another version (cell_versions.h).
   doubt = 'd',     ///< A migration or an import may have left the row wrong (doubts.h).
   accepted = 'a',  ///< A user has written or accepted a doubtful row.
+  copy = 'c',      ///< The write lists a row that was deleted unseen (deleted_rows.h).
+  dated = 's',     ///< A value of such a copy has been through a step.
 };
 inline std::string mark_name(Mark mark) {
   return Bytes(types::kWeakPrefix) + static_cast<char>(mark);

@@ -29,6 +29,12 @@ std::string has_values(const Definition& table, const std::vector<std::string>& 
   return out;
 }
 
+Constraint foreign_key_constraint(const std::vector<std::string>& from, const std::string& parent,
+                                  std::string is_broken = {}) {
+  return {"foreign_key", fmt::format("{}", fmt::join(from, ", ")), "REFERENCES " + parent,
+          std::move(is_broken)};
+}
+
 }  // namespace
 
 bool declares_column(const Definition& table, const std::string& name) {
@@ -49,6 +55,11 @@ bool Reference::is_to_key() const {
   return std::ranges::equal(to, parent->key, [this](const std::string& name, size_t index) {
     return parent->column_named(name) == &parent->columns[index];
   });
+}
+
+bool Reference::is_named(const std::string& column, const std::string& detail) const {
+  const Constraint named = foreign_key_constraint(from, parent->name());
+  return named.column == column && lower(named.detail) == lower(detail);
 }
 
 std::string Reference::parent_id(const Cells& row) const {
@@ -92,9 +103,8 @@ std::vector<Constraint> constraints_of(const Definition& table, const TableText&
   for (const std::string& constraint : text.constraints) add_checks(constraint, false);
   for (const ForeignKey& key : table.foreign_keys) {
     const auto reference = resolve(table, key, find);
-    out.push_back({"foreign_key", fmt::format("{}", fmt::join(key.from, ", ")),
-                   "REFERENCES " + key.parent,
-                   reference ? reference->is_dangling() : has_values(table, key.from)});
+    out.push_back(foreign_key_constraint(
+        key.from, key.parent, reference ? reference->is_dangling() : has_values(table, key.from)));
   }
   return out;
 }

@@ -17,6 +17,8 @@ struct Reference {
 
   /// Whether it names the parent's primary key, in its order.
   bool is_to_key() const;
+  /// Whether its Constraint has this column and detail.
+  bool is_named(const std::string& column, const std::string& detail) const;
   /// Returns the id of the row that a row of `child` refers to, or an empty string unless it does
   /// so by its key.
   std::string parent_id(const Cells& row) const;

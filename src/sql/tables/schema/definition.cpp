@@ -242,6 +242,11 @@ std::string Definition::into_values() const {
                      fmt::join(std::string(columns.size(), '?'), ", "));
 }
 
+std::string Definition::insert_or_find() const {
+  return fmt::format("INSERT OR ABORT {0} ON CONFLICT DO UPDATE SET {1} = {1} RETURNING {2}",
+                     into_values(), sql::quote_name(columns[key[0]].name), key_list());
+}
+
 std::string Definition::delete_by_key() const {
   return fmt::format("DELETE FROM {} WHERE {}", sql::quote_name(name()), key_condition());
 }

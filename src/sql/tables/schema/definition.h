@@ -76,6 +76,8 @@ struct Definition {
   /// Returns `INTO "name" AS t ("a", "b") VALUES (?, ?)`.
   std::string into_values() const;
   std::string delete_by_key() const;
+  /// Returns an INSERT whose result is the key of the new row, or of a row that is in its way.
+  std::string insert_or_find() const;
 };
 
 using NamedTables = std::map<std::string, Definition>;  ///< By name in lower case.

@@ -87,12 +87,13 @@ Insert parse_insert(Terms terms, const FindTable& find) {
   insert.source = terms.subspan(at, end - at);
   insert.ignores = (is(into - 1, {"ignore"}) || is_upsert(end)) &&
                    !has_term(text_of(terms.subspan(end)), {"update"});
+  insert.replaces = is(into - 1, {"replace"});
   return insert;
 }
 
 std::string with_generated_keys(std::string_view sql, const FindTable& find, InsertKind kind) {
   const auto terms = terms_of(sql);
-  const auto [table, into, columns, source, ignores, name] = parse_insert(terms, find);
+  const auto [table, into, columns, source, ignores, replaces, name] = parse_insert(terms, find);
   if (!table || !table->is_keyed_by_rowid) return std::string(sql);
 
   const std::string_view old = text_of(source);
@@ -123,7 +124,7 @@ std::string with_generated_keys(std::string_view sql, const FindTable& find, Ins
   const std::string_view after(old.end(), sql.end());
   // If REPLACE covers the key, SQLite 3.40 may skip the check of a foreign key with SET NULL.
   const bool may_skip_check =
-      kind == InsertKind::ordinary && into[-1].is({"replace"}) && has_token(table->sql, {"set"});
+      kind == InsertKind::ordinary && replaces && has_token(table->sql, {"set"});
   const bool skips_existing = (kind == InsertKind::quiet_seed || may_skip_check) && key == count &&
                               !has_term(after, {"conflict"});
   return fmt::format("{} {} {} {}", before, *rewritten,

@@ -27,6 +27,7 @@ struct Insert {
   const sql::Token* columns = nullptr;  ///< Null if they are not named.
   Terms source = {};                    ///< Up to an upsert clause, RETURNING or the end.
   bool ignores = false;                 ///< It leaves an existing row as it is.
+  bool replaces = false;                ///< It has REPLACE or OR REPLACE.
   std::string name = {};                ///< Of the table, even if that is unknown.
 };
 /// Without `find`, Insert::table stays null.

@@ -150,6 +150,17 @@ std::string describe_row(std::string_view id) {
   return out;
 }
 
+Result<Cells> shown_row(sqlite3* connection, const Definition& table, std::string_view id) {
+  Cells row;
+  if (const auto key = key_of(table, id))
+    PTWOP_CHECK(run_with(connection,
+                         fmt::format("SELECT {} FROM {} WHERE {}", table.column_list(),
+                                     sql::quote_name(table.name()), table.key_condition()),
+                         *key,
+                         [&row](sqlite3_stmt* found) { return (row = cells_of(found)).empty(); }));
+  return row;
+}
+
 Bytes object_of(const Definition& table, const Cells& row,
                 const std::function<bool(size_t)>& wanted) {
   ipld::CborWriter out;

@@ -38,6 +38,9 @@ Cells cells_in(const Definition& table, const Cells& row, const std::vector<std:
 Cells key_in_id(std::string_view id);
 std::string describe_row(std::string_view id);
 
+/// Returns the cells of all columns of a row that `connection` shows, or none.
+Result<Cells> shown_row(sqlite3* connection, const Definition& table, std::string_view id);
+
 /// Returns the document with those of the row's cells for which `wanted` returns true.
 Bytes object_of(const Definition& table, const Cells& row,
                 const std::function<bool(size_t)>& wanted);

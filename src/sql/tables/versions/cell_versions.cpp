@@ -61,9 +61,10 @@ const std::vector<const Run*>& CellVersions::runs_after(const Version* version, 
   return known->second;
 }
 
-bool CellVersions::is_examined(const Provenance& origin, const std::string& cell, Step step) {
+bool CellVersions::is_examined(const Provenance& origin, const std::string& cell, Step step,
+                               const std::optional<types::OpId>& deletion) {
   return std::ranges::any_of(runs_after(origin.version, step), [&](const Run* run) {
-    return run->has_received(origin.op) &&
+    return run->has_received(origin.op) && !(deletion && run->has_received(*deletion)) &&
            (!origin.version || includes(*run->from, *origin.version)) &&
            !run->upgrade.skipped.contains(cell);
   });
@@ -142,6 +143,17 @@ Result<std::set<std::string>> CellVersions::foreign_members(const Definition& ta
     }
   }
   return members;
+}
+
+Result<bool> CellVersions::has_later_value(const Definition& table, const RowWrites& row) {
+  const TableConversions* const converted = log_.conversions(table.prefix);
+  if (!converted) return false;
+  for (const auto& [member, steps] : *converted) {
+    PTWOP_TRY(const Provenance origin, origin_of(row.stored, row.of_member(table, member)));
+    for (const auto& [step, has_changed] : steps)
+      if (origin.has(step) && !own_.has(step)) return true;
+  }
+  return false;
 }
 
 }  // namespace ptwop::tables

@@ -59,7 +59,9 @@ class CellVersions {
     return includes(version, own_) && !includes(own_, version);
   }
   /// Whether an upgrade that has run the step has seen the value, and has left it as it is.
-  bool is_examined(const Provenance& origin, const std::string& cell, Step step);
+  /// One that had received the row's `deletion` has not.
+  bool is_examined(const Provenance& origin, const std::string& cell, Step step,
+                   const std::optional<types::OpId>& deletion = {});
   Lateness lateness_of(const Provenance& origin, const std::string& cell, Step step);
   /// Whether the write's version leads to an upgrade with the step, if need be by a downgrade.
   /// Otherwise it belongs to another history, such as one whose migrations were squashed.
@@ -84,6 +86,8 @@ class CellVersions {
   /// Returns the members of a row whose values a write of this device would misdate: each has
   /// missed a conversion, or has had one that this device's version lacks.
   Result<std::set<std::string>> foreign_members(const Definition& table, const RowWrites& row);
+  /// Whether a value of the row has had a conversion that this device's version lacks.
+  Result<bool> has_later_value(const Definition& table, const RowWrites& row);
 
  private:
   bool is_foreign(const Provenance& origin, const std::string& id, const std::string& member);

@@ -32,6 +32,9 @@ std::string_view detail_of(Reason reason) {
     case Reason::imported:
       return "It was imported from a file of another version of the app, and no migration has read "
              "it. Correct or accept the row.";
+    case Reason::restored:
+      return "It was hidden or deleted when a migration ran, and was restored afterwards. Correct "
+             "or accept the row.";
   }
   return "A migration may have left this row wrong. Correct or accept it.";  // A later release's.
 }

@@ -16,6 +16,7 @@ enum class Reason : char {
   other_version = 'o',  ///< A result may stem from another version's value in another table.
   overwritten = 'w',    ///< A migration has replaced a value that was listed.
   imported = 'i',       ///< It comes from a file whose version cannot be related to the channel's.
+  restored = 'r',       ///< It was restored, and a step could not read it while it was gone.
 };
 
 /// Returns `patch` with the mark that lists its row. `member` may be empty.

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "base/json_value.h"
 #include "base/mutant.h"
 #include "sql/tables/derivation/broken_rows.h"
 #include "sql/tables/documents/weak_values.h"
@@ -16,8 +15,6 @@ namespace {
 constexpr size_t kTouchBytes = 64, kTouchesBytesMax = 24 << 20, kSplitTouchesBytesMax = 96 << 20;
 
 constexpr BytesView kEmptyRow = "\xa0";
-/// Begins a Touch::id that has a conflict's marker, kSeparator, and the id of its document.
-constexpr char kKeepId = kSchemaId + 1;
 
 bool changes_value(sqlite3* connection) {
   for (int column = 0; column < sqlite3_preupdate_count(connection); ++column) {
@@ -77,6 +74,7 @@ void RowChanges::note(sqlite3* connection, int action, const Definition& table, 
   if (action != SQLITE_DELETE && !failed_) add(true, new_rowid);
   if (action == SQLITE_UPDATE && !failed_ && touches_.back().inserts && version_ &&
       version_->log().conversions(table.prefix)) {
+    touches_.end()[-2].changes_key = true;
     const std::string& former = touches_.end()[-2].id;
     former_ids_[touches_.back().id] = former_ids_.contains(former) ? former_ids_[former] : former;
   }
@@ -94,83 +92,9 @@ Result<void> RowChanges::end_statement(const Assigned* assigned) {
   return {};
 }
 
-// The columns that its triggers and foreign key actions set are unknown.
-Result<void> RowChanges::end_choice(const Assigned& assigned) {
-  const size_t from = statement_start_;
-  PTWOP_CHECK(end_statement(&assigned));
-  for (Touch& touch : std::span(touches_).subspan(from))
-    if (touch.by_trigger && !touch.inserts) touch.assigned = nullptr;
-  return {};
-}
-
-// A hidden row is deleted. Other conflicts are recorded like a row, so that savepoints cover them.
-Result<void> RowChanges::keep(const Conflict& conflict) {
-  touches_.push_back({conflict.marker.empty()
-                          ? conflict.id
-                          : kKeepId + conflict.marker + kSeparator + conflict.id});
+Result<void> RowChanges::remove_hidden(const std::vector<std::string>& ids) {
+  for (const std::string& id : ids) touches_.push_back({.id = id, .is_hidden = true});
   return end_choice({});
-}
-
-Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) {
-  const Definition* const table = schema_.table_of(conflict.id);
-  if (!table || (!conflict.column.empty() && !table->column_named(conflict.column)))
-    return fail(Code::invalid_params,
-                "This replica lacks the table or the column of a value of {}, so nothing was "
-                "restored. Create that first.",
-                describe_row(conflict.id));
-  if (!conflict.marker.empty()) PTWOP_CHECK(keep(conflict));
-  const std::string name = sql::quote_name(table->name());
-  Result<void> done;
-  PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
-  if (conflict.kind == "unique") {
-    touches_.push_back({conflict.id});
-    done = run_with(connection, "REPLACE " + table->into_values(),
-                    row_from(*table, conflict.key, object.value_or("")));
-  } else if (!object) {
-    PTWOP_TRY(const auto stored, types::doc_conflicts(view_.state(), conflict.id));
-    done = run_with(connection,
-                    fmt::format("INSERT OR ABORT {} ON CONFLICT ({}) DO NOTHING",
-                                table->into_values(), table->key_list()),
-                    row_from(*table, conflict.key, stored.deleted));
-  }
-  if (done && !conflict.column.empty()) {
-    Cells cells = conflict.key;
-    cells.insert(cells.begin(), conflict.value);
-    done = run_with(connection,
-                    fmt::format("UPDATE OR ABORT {} SET {} = ? WHERE {}", name,
-                                sql::quote_name(conflict.column), table->key_condition()),
-                    cells);
-  }
-  Assigned assigned{{{conflict.table, conflict.column}}};
-  PTWOP_TRY(assigned.mixed, foreign_members(conflict, !object));
-  PTWOP_CHECK(end_choice(assigned));
-  return done;
-}
-
-Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
-                                 std::string_view values) {
-  const Definition* const table = schema_.table_of(conflict.id);
-  const auto before = json::parse(value_of(conflict.value).bytes), after = json::parse(values);
-  const Error refusal =
-      fail(Code::invalid_params,
-           "The new lost_value of {} must be a JSON object with SQL values for columns of this "
-           "device's table, and the same key. The statement has changed nothing.",
-           describe_row(conflict.id));
-  if (!table || !before || !after || after->kind != json::Kind::object) return refusal;
-  PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, true));
-  Cells row = row_from(*table, conflict.key, object.value_or(""));
-  for (const json::Member& member : after->members) {
-    const json::Value* const old = before->find(member.name);
-    if (old && json::to_json(*old) == json::to_json(member.value)) continue;
-    const Column* const column = table->column_named(member.name);
-    const auto value = Value::from_json(member.value);
-    if (!column || column->in_key || !value) return refusal;
-    row[table->index_of(*column)] = encode_cell(*value);
-  }
-  touches_.push_back({conflict.id});
-  Result<void> done = run_with(connection, "INSERT OR ABORT " + table->into_values(), row);
-  PTWOP_CHECK(end_choice({}));
-  return done;
 }
 
 Result<std::set<std::string>> RowChanges::foreign_members(const std::string& id) {
@@ -179,29 +103,6 @@ Result<std::set<std::string>> RowChanges::foreign_members(const std::string& id)
             is_converted ? RowWrites::read(view_.state(), id) : std::optional<RowWrites>());
   if (!row) return std::set<std::string>();
   return version_->cells().foreign_members(*schema_.table_of(id), *row);
-}
-
-// A deleted row has all values that the conflict's writer had received, also those of later
-// versions.
-Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& conflict,
-                                                          bool is_deleted) {
-  std::set<std::string> members;
-  const TableConversions* const converted =
-      version_ ? version_->log().conversions(prefix_of(conflict.id)) : nullptr;
-  if (!converted) return members;
-  PTWOP_TRY(const auto conflicts, types::doc_conflicts(view_.state(), conflict.id));
-  const auto lost = std::ranges::find(conflicts.lost, conflict.marker, &types::DocConflict::marker);
-  if (lost == conflicts.lost.end()) return members;
-  CellVersions& cells = version_->cells();
-  const Provenance origin = cells.origin_of(lost->writer, lost->rank.id);
-  // No migration has seen a lost value, whatever it has examined.
-  const auto differs = [&](const auto& one) {
-    const bool had_step = origin.has(one.first);
-    return cells.own().has(one.first) ? !had_step : had_step || is_deleted;
-  };
-  for (const auto& [member, steps] : *converted)
-    if (std::ranges::any_of(steps, differs)) members.insert(member);
-  return members;
 }
 
 Bytes RowChanges::with_marks(const Row& row, Bytes written, std::set<std::string> members) {
@@ -307,6 +208,11 @@ Result<RowChanges::Ops> RowChanges::insert_ops(Row& row) {
   Bytes object = object_of(
       table, cells, [&](size_t i) { return !table.columns[i].in_key || bare[i] != cells[i]; });
   if (is_own_ && row.object) object = with_unknown_members(table, object, *row.object);
+  if (const Touch& first = row.touches.front(); first.assigned && !first.by_trigger) {
+    object = with_unknown_members(table, object, first.assigned->copy);
+    if (first.assigned->is_doubtful) object = with_doubt(object, Reason::restored);
+    is_exact_ &= first.assigned->copy.empty();
+  }
   const auto former = former_ids_.find(row.id);
   PTWOP_TRY(auto foreign, former == former_ids_.end() ? std::set<std::string>()
                                                       : foreign_members(former->second));
@@ -344,6 +250,25 @@ RowChanges::Ops RowChanges::seed_ops(const Row& row) {
   return ops;
 }
 
+Result<RowChanges::Ops> RowChanges::listed_ops(Row& row, Unseen cause) {
+  assert(version_ && row.table && row.object);
+  is_exact_ = false;
+  PTWOP_TRY(Ops ops, row.now ? insert_ops(row) : Ops{types::doc_over_op(row.id)});
+  PTWOP_TRY(const auto writes, RowWrites::read(view_.state(), row.id));
+  PTWOP_TRY(Bytes listing, listing_op(*row.table, *writes, cause, version_->cells(), batch_));
+  ops.push_back(std::move(listing));
+  return ops;
+}
+
+// A row whose key has changed still has its values.
+Result<bool> RowChanges::may_be_misread(const Row& row) {
+  if (!version_ || !row.table || !version_->log().conversions(row.table->prefix) ||
+      !version_->is_behind() || std::ranges::any_of(row.touches, &Touch::changes_key))
+    return false;
+  PTWOP_TRY(const auto writes, RowWrites::read(view_.state(), row.id));
+  return version_->cells().has_later_value(*row.table, *writes);
+}
+
 Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
   bool is_inserted = false, is_seed = row.touches.front().inserts;
   for (const Touch& touch : row.touches) {
@@ -360,6 +285,7 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
     PTWOP_TRY(row.stored, types::doc_row_from(*stored));
   }
   if (row.now && is_inserted && is_seed) return seed_ops(row);
+  if (row.object && row.is_replaced_unseen()) return listed_ops(row, Unseen::duplicate);
   if (is_own_ && row.object && row.touches.front().inserts)
     return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
   if (row.now && (is_inserted || !row.object)) {
@@ -367,7 +293,10 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
     PTWOP_TRY(const auto foreign, foreign_members(row.id));
     return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);
   }
-  if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
+  if (!row.now && row.object) {
+    PTWOP_TRY(const bool is_misread, may_be_misread(row));
+    return is_misread ? listed_ops(row, Unseen::behind) : Ops{types::doc_over_op(row.id)};
+  }
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
   if (row.now) return update_ops(row, conflicts);
   // Without a tombstone, a hashed key would be used again.

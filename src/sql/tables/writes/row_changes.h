@@ -2,7 +2,7 @@
 #pragma once
 #include "sql/sqlite/rights.h"
 #include "sql/sqlite/savepoints.h"
-#include "sql/tables/conflicts/conflicts.h"
+#include "sql/tables/conflicts/deleted_rows.h"
 #include "sql/tables/documents/op_batch.h"
 #include "sql/tables/versions/version_change.h"
 #include "sql/tables/writes/schema_change.h"
@@ -31,6 +31,13 @@ class RowChanges {
     std::set<std::string> incremented = {};  ///< See incremented_columns().
     bool seeds = false;                ///< It is an INSERT that loses to rows that exist elsewhere.
     std::set<std::string> mixed = {};  ///< The members that get a value of another version.
+    bool replaces = false;             ///< It is a REPLACE.
+    /// If it restores a row: the copy (deleted_rows.h), and whether a step has missed the row.
+    Bytes copy = {};
+    bool is_doubtful = false;
+
+    /// `version` is null unless the channel has `schema=own`.
+    void restore_from(const Definition& table, Bytes its_copy, VersionChange* version);
     bool operator==(const Assigned&) const = default;
   };
 
@@ -40,10 +47,16 @@ class RowChanges {
   /// Call after each statement. `assigned` is null if it has failed. An error means that a changed
   /// row cannot be replicated, so the transaction must be rolled back.
   Result<void> end_statement(const Assigned* assigned);
+  /// Deletes hidden duplicates on behalf of a statement (hidden_duplicates.h), and lists them.
+  Result<void> remove_hidden(const std::vector<std::string>& ids);
+
+  // The choices in ptwop_conflicts are defined in row_changes_choices.cpp.
   /// Ends a conflict in favour of the winner.
   Result<void> keep(const Conflict& conflict);
-  /// Writes the lost value of a conflict, and its row if that was deleted.
-  Result<void> restore(sqlite3* connection, const Conflict& conflict);
+  /// Writes the lost values of conflicts, and their rows if those were deleted.
+  Result<void> restore(sqlite3* connection, const std::vector<Conflict>& conflicts);
+  /// Inserts the deleted row that a broken reference names, and those that it refers to.
+  Result<void> restore_parent(sqlite3* connection, const Conflict& conflict);
   /// Inserts a hidden row, with the values that differ in the JSON object `values`.
   Result<void> correct(sqlite3* connection, const Conflict& conflict, std::string_view values);
 
@@ -62,11 +75,15 @@ class RowChanges {
   bool is_exact() const { return is_exact_; }
 
  private:
+  /// Begins a Touch::id that has a conflict's marker, kSeparator, and the id of its document.
+  static constexpr char kKeepId = kSchemaId + 1;
   struct Touch {
     std::string id;
     bool inserts = false;
     bool by_trigger = false;
     bool changes_value = false;  ///< Set for an update, in a channel that has conflicts.
+    bool changes_key = false;    ///< Set for the former key, in a table that has conversions.
+    bool is_hidden = false;      ///< It is from remove_hidden().
     /// The columns that its statement sets. Null if that statement has failed.
     std::shared_ptr<const Assigned> assigned = nullptr;
 
@@ -86,15 +103,27 @@ class RowChanges {
     std::optional<Bytes> object = {};  ///< Its document.
     types::DocRow stored = {};
     bool is_replaced = false;  ///< Its operations discard that document.
+
+    /// If it has a document: whether that was hidden, and a statement has removed it all the same.
+    bool is_replaced_unseen() const {
+      const Touch& first = touches.front();
+      return table && table->is_own &&
+             (first.is_hidden || (first.inserts && first.assigned && first.assigned->replaces));
+    }
   };
+  Result<void> restore(sqlite3* connection, const Conflict& conflict);
   /// Like end_statement(), for the statements that carry out a choice in ptwop_conflicts.
   Result<void> end_choice(const Assigned& assigned);
   /// These return the operations for one document.
   Result<Ops> row_ops(Row& row);
   Result<Ops> insert_ops(Row& row);
+  /// Deletes or replaces a row, and lists its former values.
+  Result<Ops> listed_ops(Row& row, Unseen cause);
   Ops replacing_update_ops(const Row& row);
   Ops seed_ops(const Row& row);
   Result<Ops> update_ops(const Row& row, const types::DocConflicts& conflicts);
+  /// Whether the app is behind, and a deleted row has a value that a later step has converted.
+  Result<bool> may_be_misread(const Row& row);
   /// Returns the members whose stored values belong to another version of the app
   /// (cell_versions.h), and those for which that holds of the values that a conflict restores.
   Result<std::set<std::string>> foreign_members(const std::string& id);
@@ -117,6 +146,7 @@ class RowChanges {
   VersionChange* const version_;
   const std::string weak_name_;
   const bool is_own_ = schema_.base().own.has_value();
+  DeletedRows deleted_{view_, schema_.base()};
   std::vector<Touch> touches_;
   std::vector<std::pair<std::string, std::string>> kept_;  ///< Rows' ids and conflicts' markers.
   /// The former ids of the rows whose key has changed, in tables that have conversions.

@@ -1,0 +1,249 @@
+#include "sql/tables/conflicts/deleted_rows.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "types/doc.h"
+#include "types/memory_rows.h"
+
+namespace ptwop::tables {
+namespace {
+
+/// Calls `visit` with each member and step that uses or converts it, and whether it converts it.
+/// The empty member stands for the row.
+template <class Visit>
+void each_use(const VersionLog& log, const Definition& table, Visit visit) {
+  const auto visit_all = [&visit](const auto& members, bool converts) {
+    for (const auto& [member, steps] : members)
+      for (const auto& [step, how] : steps) visit(member, step, converts);
+  };
+  if (const auto uses = log.uses().find(table.prefix); uses != log.uses().end())
+    visit_all(uses->second, false);
+  if (const TableConversions* const conversions = log.conversions(table.prefix))
+    visit_all(*conversions, true);
+}
+
+/// Returns the suffix of a Mark::dated, for all members that the step uses, or for one.
+std::string dating(Step step) { return fmt::format("{:016x}", step); }
+std::string dating(Step step, std::string_view member) {
+  return fmt::format("{} {}", dating(step), member);
+}
+
+/// Returns the row's values. NULL becomes a gap, which is not listed. A row without other values
+/// has its key, so that there is something to list.
+Bytes values_of(const Definition& table, const RowWrites& row) {
+  const std::vector<StoredCell> stored = stored_cells(table, row.object);
+  Cells cells = row_from(table, *key_of(table, row.id), stored);
+  bool has_value = false;
+  for (size_t i = 0; i < cells.size(); ++i) {
+    if (table.columns[i].in_key) continue;
+    cells[i] = stored[i].shown(table.columns[i]);
+    has_value |= cells[i] != kNullCell;
+    if (table.is_own && cells[i] == kNullCell) cells[i] = kUnsetCell;
+  }
+  const Bytes object = object_of(table, cells, [&](size_t i) {
+    return !table.columns[i].in_key || !stored[i].strong.empty() || !has_value;
+  });
+  return with_unknown_members(table, object, row.object);
+}
+
+/// `deletion` is set if the row is deleted already. A run that had received it has not read the
+/// row.
+Result<Bytes> dated_copy(const Definition& table, const RowWrites& row, CellVersions& versions,
+                         const std::optional<types::OpId>& deletion) {
+  std::map<Step, std::set<std::string>> used;
+  std::map<std::string, Provenance> origins;
+  each_use(versions.log(), table,
+           [&used](const std::string& member, Step step, bool) { used[step].insert(member); });
+  Bytes copy = values_of(table, row);
+  for (const auto& [step, members] : used) {
+    std::vector<std::string> marks;
+    for (const std::string& member : members) {
+      if (!origins.contains(member)) {
+        PTWOP_TRY(origins[member], versions.origin_of(row, member, row.of_member(table, member)));
+      }
+      const Provenance& origin = origins.at(member);
+      if (origin.has(step) ||
+          versions.is_examined(origin, cell_name(row.id, member), step, deletion))
+        marks.push_back(dating(step, member));
+    }
+    if (marks.size() == members.size()) marks = {dating(step)};
+    for (const std::string& suffix : marks) copy = with_mark(copy, Mark::dated, suffix);
+  }
+  for (const auto& [member, origin] : origins)
+    if (origin.is_mixed) copy = with_mark(copy, Mark::mixed, member);
+  return copy;
+}
+
+/// Returns SQL for the value that SQLite looks up in the parent's column, which has this affinity.
+std::string as_parent_value(const std::string& child_column, Affinity affinity) {
+  const std::string name = sql::quote_name(child_column);
+  if (affinity == Affinity::blob) return name;
+  if (affinity == Affinity::text)
+    return fmt::format("iif(typeof({0}) = 'blob', {0}, CAST({0} AS TEXT))", name);
+  return fmt::format("iif(+{0} = CAST({0} AS NUMERIC), CAST({0} AS NUMERIC), {0})", name);
+}
+
+/// Returns the id of the row that a shown row refers to, or "" unless it does so by primary key.
+Result<std::string> parent_id(sqlite3* connection, const Reference& reference, const Cells& key) {
+  const Definition &parent = *reference.parent, &child = *reference.child;
+  std::vector<std::string> values;
+  for (const size_t index : parent.key)
+    for (size_t i = 0; i < reference.to.size(); ++i)
+      if (parent.column_named(reference.to[i]) == &parent.columns[index])
+        values.push_back(as_parent_value(reference.from[i], parent.columns[index].affinity));
+  if (values.size() != parent.key.size() || values.size() != reference.to.size())
+    return std::string();
+  Cells found;
+  PTWOP_CHECK(run_with(connection,
+                       fmt::format("SELECT {} FROM {} WHERE {}", fmt::join(values, ", "),
+                                   sql::quote_name(child.name()), child.key_condition()),
+                       key,
+                       [&found](sqlite3_stmt* row) { return (found = cells_of(row)).empty(); }));
+  auto id = row_id(parent, found);
+  return id ? std::move(*id) : std::string();
+}
+
+}  // namespace
+
+std::optional<Unseen> cause_in(BytesView copy) {
+  std::optional<Unseen> cause;
+  each_mark(copy, Mark::copy, [&cause](std::string_view letter) {
+    cause = letter.starts_with(static_cast<char>(Unseen::duplicate)) ? Unseen::duplicate
+                                                                     : Unseen::behind;
+  });
+  return cause;
+}
+
+Result<Bytes> listing_op(const Definition& table, const RowWrites& row, Unseen cause,
+                         CellVersions& versions, OpBatch& batch) {
+  PTWOP_TRY(const Bytes copy, dated_copy(table, row, versions, std::nullopt));
+  return batch.patch_op(row.id, with_mark(copy, Mark::copy, Bytes(1, static_cast<char>(cause))), 0);
+}
+
+Misdating misdating_of(const Definition& table, BytesView copy, const CellVersions& versions) {
+  Misdating out;
+  std::set<std::string_view> dated;
+  each_mark(copy, Mark::dated, [&dated](std::string_view suffix) { dated.insert(suffix); });
+  each_mark(copy, Mark::mixed, [&out](std::string_view member) { out.members.emplace(member); });
+  each_use(versions.log(), table, [&](const std::string& member, Step step, bool converts) {
+    const bool had_step = dated.contains(dating(step)) || dated.contains(dating(step, member));
+    const bool has_step = versions.own().has(step);
+    if (converts && had_step != has_step) out.members.insert(member);
+    out.has_missed_step |= has_step && !had_step;
+  });
+  return out;
+}
+
+const types::NodeSource& DeletedRows::source() {
+  return source_ ? *source_ : source_.emplace(source_of(view_));
+}
+
+// A conflict can outlast its operation by a little. Its value then counts as an app's.
+Result<Bytes> DeletedRows::copy_of(const Conflict& conflict) {
+  if (!schema_.own || conflict.kind != "value") return Bytes();
+  PTWOP_TRY(const auto row, types::Document::row(state_, conflict.id));
+  bool is_stored = false;
+  if (row)
+    PTWOP_CHECK(types::Document::operations_after(state_, conflict.id, *row,
+                                                  {conflict.rank.stamp, {}},
+                                                  [&](const types::Rank& rank, types::DocWord) {
+                                                    is_stored = rank == conflict.rank;
+                                                    return rank < conflict.rank;
+                                                  }));
+  if (!is_stored) return Bytes();
+  PTWOP_TRY(const Bytes bytes, source().operation(conflict.rank.id));
+  PTWOP_TRY(const types::Operation op, types::doc_type().read(bytes));
+  return cause_in(op.value) ? Bytes(op.value) : Bytes();
+}
+
+Result<Bytes> DeletedRows::Row::copy(CellVersions* versions) const {
+  if (!versions) return values_of(*table, writes);
+  return dated_copy(*table, writes, *versions, deletion);
+}
+
+Result<std::optional<RowWrites>> DeletedRows::replay(const std::string& id,
+                                                     std::span<const types::Rank> ops) {
+  types::MemoryRows rows;
+  for (const types::Rank& rank : ops) {
+    PTWOP_TRY(const types::SourceNode node, source().node(rank.id));
+    PTWOP_TRY(const Bytes bytes, source().operation(rank.id));
+    PTWOP_TRY(const types::Operation op, types::doc_type().read(bytes));
+    if (!cause_in(op.value))
+      PTWOP_CHECK(types::doc_type().apply(rows, {rank.id, node.writer}, bytes));
+  }
+  return RowWrites::read(rows, id, schema_.own.has_value());
+}
+
+// It replays the document without its last deletions, until that yields a row. Compaction may have
+// erased any of the operations below a deletion that has left the window.
+Result<std::optional<DeletedRows::Row>> DeletedRows::find(const Definition& table,
+                                                          const std::string& id) {
+  PTWOP_TRY(const auto stored, types::Document::row(state_, id));
+  PTWOP_TRY(const auto object, document_at(state_, id, table.is_own));
+  if (!stored || object || !key_of(table, id)) return std::optional<Row>();
+  std::vector<std::pair<types::Rank, types::DocWord>> history;  // The newest first.
+  PTWOP_CHECK(
+      types::Document::operations(state_, id, *stored, {}, [&history](auto rank, auto word) {
+        history.emplace_back(rank, word);
+        return true;
+      }));
+  history.emplace_back(types::Rank{}, types::DocWord::over);  // The document's beginning.
+  std::vector<types::Rank> changes;
+  std::optional<types::Rank> deletion;
+  for (const auto& [rank, word] : history) {
+    if (word != types::DocWord::over) {
+      changes.push_back(rank);
+      continue;
+    }
+    if (deletion) {
+      std::vector<types::Rank> ops(changes.rbegin(), changes.rend());
+      if (rank != types::Rank{}) ops.insert(ops.begin(), rank);
+      PTWOP_TRY(auto writes, replay(id, ops));
+      if (writes) return std::optional(Row{&table, std::move(*writes), deletion->id});
+    }
+    if (types::written_ms(rank) <= view_.channel()->since_ms) break;
+    deletion = rank;
+  }
+  return std::optional<Row>();
+}
+
+Result<std::optional<DeletedRows::Row>> DeletedRows::parent_of(sqlite3* connection,
+                                                               const Conflict& conflict) {
+  const FindTable tables = schema_.finder();
+  const Definition* const child = tables(lower(conflict.table));
+  if (conflict.kind != "foreign_key" || !child || conflict.key.size() != child->key.size())
+    return std::optional<Row>();
+  for (const Reference& reference : references_of(*child, tables)) {
+    if (!reference.is_named(conflict.column, conflict.detail)) continue;
+    PTWOP_TRY(const std::string id, parent_id(connection, reference, conflict.key));
+    return find(*reference.parent, id);
+  }
+  return std::optional<Row>();
+}
+
+Result<std::vector<DeletedRows::Row>> DeletedRows::with_ancestors(Row row) {
+  const FindTable tables = schema_.finder();
+  std::set<std::string> visited{row.writes.id};
+  std::vector<Row> done, path;
+  path.push_back(std::move(row));
+  while (!path.empty()) {
+    std::optional<Row> parent;
+    const Cells cells = path.back().cells();
+    for (const Reference& reference : references_of(*path.back().table, tables)) {
+      const std::string id = reference.parent_id(cells);
+      if (!visited.insert(id).second) continue;
+      PTWOP_TRY(parent, find(*reference.parent, id));
+      if (parent) break;
+    }
+    if (parent) {
+      path.push_back(std::move(*parent));
+      continue;
+    }
+    done.push_back(std::move(path.back()));
+    path.pop_back();
+  }
+  return done;
+}
+
+}  // namespace ptwop::tables

@@ -1,0 +1,179 @@
+// The part of RowChanges that carries out the choices in ptwop_conflicts.
+#include <fmt/format.h>
+
+#include "base/json_value.h"
+#include "sql/tables/writes/row_changes.h"
+
+namespace ptwop::tables {
+namespace {
+
+/// Does nothing if the table has a row with that key. `action` applies to the other constraints.
+Result<void> insert_missing(sqlite3* connection, const Definition& table, std::string_view action,
+                            const Cells& row) {
+  return run_with(connection,
+                  fmt::format("INSERT OR {} {} ON CONFLICT ({}) DO NOTHING", action,
+                              table.into_values(), table.key_list()),
+                  row);
+}
+
+}  // namespace
+
+// The columns that its triggers and foreign key actions set are unknown.
+Result<void> RowChanges::end_choice(const Assigned& assigned) {
+  const size_t from = statement_start_;
+  PTWOP_CHECK(end_statement(&assigned));
+  for (Touch& touch : std::span(touches_).subspan(from))
+    if (touch.by_trigger && !touch.inserts) touch.assigned = nullptr;
+  return {};
+}
+
+// A hidden row is deleted. Other conflicts are recorded like a row, so that savepoints cover them.
+Result<void> RowChanges::keep(const Conflict& conflict) {
+  touches_.push_back({conflict.marker.empty()
+                          ? conflict.id
+                          : kKeepId + conflict.marker + kSeparator + conflict.id});
+  return end_choice({});
+}
+
+void RowChanges::Assigned::restore_from(const Definition& table, Bytes its_copy,
+                                        VersionChange* version) {
+  copy = std::move(its_copy);
+  if (!version) return;
+  Misdating misdating = misdating_of(table, copy, version->cells());
+  mixed.merge(misdating.members);
+  is_doubtful = misdating.has_missed_step;
+}
+
+// Of several lost values the newest wins. Those of a copy are older than the edits that have lost
+// to its deletion, although they were written later.
+Result<void> RowChanges::restore(sqlite3* connection, const std::vector<Conflict>& conflicts) {
+  std::vector<std::tuple<bool, uint64_t, const Conflict*>> order;
+  for (const Conflict& conflict : conflicts) {
+    PTWOP_TRY(const Bytes copy, deleted_.copy_of(conflict));
+    order.emplace_back(copy.empty(), conflict.time_ms, &conflict);
+  }
+  std::ranges::sort(order);
+  for (const auto& [is_edit, time_ms, conflict] : order)
+    PTWOP_CHECK(restore(connection, *conflict));
+  return {};
+}
+
+Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) {
+  const Definition* const table = schema_.table_of(conflict.id);
+  PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
+  PTWOP_TRY(const Bytes copy, deleted_.copy_of(conflict));
+  const bool has_column = table && table->column_named(conflict.column);
+  // A copy brings back its whole row, also the values for which the table has no column.
+  if (!table || !(has_column || conflict.column.empty() || (!object && !copy.empty())))
+    return fail(Code::invalid_params,
+                "This replica lacks the table or the column of a value of {}, so nothing was "
+                "restored. Create that first.",
+                describe_row(conflict.id));
+  if (!conflict.marker.empty()) PTWOP_CHECK(keep(conflict));
+  Assigned assigned{{{conflict.table, conflict.column}}};
+  if (copy.empty()) {
+    PTWOP_TRY(assigned.mixed, foreign_members(conflict, !object));
+  } else if (object) {
+    assigned.mixed = misdating_of(*table, copy, version_->cells()).members;
+  }
+  Result<void> done;
+  if (conflict.kind == "unique") {
+    touches_.push_back({conflict.id});
+    done = run_with(connection, "REPLACE " + table->into_values(),
+                    row_from(*table, conflict.key, object.value_or("")));
+  } else if (!object) {
+    PTWOP_TRY(const auto stored, types::doc_conflicts(view_.state(), conflict.id));
+    const Bytes& deleted = copy.empty() ? stored.deleted : copy;
+    const std::optional<Unseen> cause = cause_in(deleted);
+    if (cause) assigned.restore_from(*table, deleted, version_);
+    // A duplicate takes the place of the shown row, as it would have done while it was hidden.
+    done = insert_missing(connection, *table, cause == Unseen::duplicate ? "REPLACE" : "ABORT",
+                          row_from(*table, conflict.key, deleted));
+  }
+  if (done && has_column) {
+    Cells cells = conflict.key;
+    cells.insert(cells.begin(), conflict.value);
+    // An update that changes nothing would still fire triggers.
+    const std::string update = fmt::format(
+        "UPDATE OR ABORT {0} SET {1} = ?1 WHERE {2} AND ({3} OR {1} IS NOT ?1 COLLATE BINARY)",
+        sql::quote_name(table->name()), sql::quote_name(conflict.column), table->key_condition(),
+        copy.empty());
+    done = run_with(connection, update, cells);
+  }
+  PTWOP_CHECK(end_choice(assigned));
+  return done;
+}
+
+Result<void> RowChanges::restore_parent(sqlite3* connection, const Conflict& conflict) {
+  PTWOP_TRY(auto parent, deleted_.parent_of(connection, conflict));
+  if (!parent) {
+    std::string key;
+    append_key_json(key, conflict.key);
+    return fail(Code::invalid_params,
+                "The parent of {} {} cannot be restored, so the statement has changed nothing. "
+                "That needs a reference to a primary key, and a deletion within the history "
+                "window. Select such conflicts with WHERE parent_json IS NOT NULL.",
+                conflict.table, key);
+  }
+  PTWOP_TRY(const auto rows, deleted_.with_ancestors(std::move(*parent)));
+  for (const DeletedRows::Row& row : rows) {
+    PTWOP_TRY(Bytes copy, row.copy(version_ ? &version_->cells() : nullptr));
+    Assigned assigned;
+    assigned.restore_from(*row.table, std::move(copy), version_);
+    const Result<void> done = insert_missing(connection, *row.table, "ABORT", row.cells());
+    PTWOP_CHECK(end_choice(assigned));
+    PTWOP_CHECK(done);
+  }
+  return {};
+}
+
+Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
+                                 std::string_view values) {
+  const Definition* const table = schema_.table_of(conflict.id);
+  const auto before = json::parse(value_of(conflict.value).bytes), after = json::parse(values);
+  const Error refusal =
+      fail(Code::invalid_params,
+           "The new lost_value of {} must be a JSON object with SQL values for columns of this "
+           "device's table, and the same key. The statement has changed nothing.",
+           describe_row(conflict.id));
+  if (!table || !before || !after || after->kind != json::Kind::object) return refusal;
+  PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, true));
+  Cells row = row_from(*table, conflict.key, object.value_or(""));
+  for (const json::Member& member : after->members) {
+    const json::Value* const old = before->find(member.name);
+    if (old && json::to_json(*old) == json::to_json(member.value)) continue;
+    const Column* const column = table->column_named(member.name);
+    const auto value = Value::from_json(member.value);
+    if (!column || column->in_key || !value) return refusal;
+    row[table->index_of(*column)] = encode_cell(*value);
+  }
+  touches_.push_back({conflict.id});
+  Result<void> done = run_with(connection, "INSERT OR ABORT " + table->into_values(), row);
+  PTWOP_CHECK(end_choice({}));
+  return done;
+}
+
+// A deleted row has all values that the conflict's writer had received, also those of later
+// versions.
+Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& conflict,
+                                                          bool is_deleted) {
+  std::set<std::string> members;
+  const TableConversions* const converted =
+      version_ ? version_->log().conversions(prefix_of(conflict.id)) : nullptr;
+  if (!converted) return members;
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(view_.state(), conflict.id));
+  const auto lost = std::ranges::find(conflicts.lost, conflict.marker, &types::DocConflict::marker);
+  if (lost == conflicts.lost.end()) return members;
+  CellVersions& cells = version_->cells();
+  const Provenance origin = cells.origin_of(lost->writer, lost->rank.id);
+  // No migration has seen a lost value, whatever it has examined.
+  const auto differs = [&](const auto& one) {
+    const bool had_step = origin.has(one.first);
+    return cells.own().has(one.first) ? !had_step : had_step || is_deleted;
+  };
+  for (const auto& [member, steps] : *converted)
+    if (std::ranges::any_of(steps, differs)) members.insert(member);
+  return members;
+}
+
+}  // namespace ptwop::tables
