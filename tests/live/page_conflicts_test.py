@@ -275,12 +275,33 @@ class Duplicates(ConflictsCase):
                 "Moves 7 rows of sale to the row that stays": ["jam 0", "jam 1", "jam 2", "jam 3", "jam 4", "and 2 more"],
             },
         )
-        self.has("values for name, email, phone are discarded")
+        self.has("values for name, email are discarded")
+        self.has("Keep phone: 555")
         self.assertNotIn("Triggers", self.page.text())
         self.check_layout("merge")
         self.confirm()
         self.has("No conflicts.")
         self.assertEqual(self.sales(), [["Ann", 8]])
+        self.assertEqual(self.select("SELECT email, phone FROM customer"), [["ann@example.org", "555"]])
+
+    def test_merge_keeps_only_the_selected_values(self):
+        self.duplicate()
+        self.choose("Annie", "Merge")
+        self.effects()
+        self.page.run("document.querySelector('dialog [type=checkbox]').click()")
+        self.confirm()
+        self.has("No conflicts.")
+        self.assertEqual(self.select("SELECT name, phone FROM customer"), [["Ann", None]])
+
+    def test_restore_a_duplicate_that_an_app_has_replaced(self):
+        self.duplicate()
+        self.write(self.till, "REPLACE INTO customer VALUES (3, 'Anna', 'ann@example.org', NULL)")
+        self.has("This row was a hidden duplicate")
+        self.choose("Annie", "Restore the row")
+        self.assertEqual(self.effects(), {"Deletes 1 row of customer": ["Anna"]})
+        self.confirm()
+        self.has("No conflicts.")
+        self.assertEqual(self.sales(), [["Annie", 7]])
 
     def test_keep_both(self):
         self.duplicate()
@@ -331,7 +352,7 @@ class Duplicates(ConflictsCase):
         self.confirm()
         self.gone("Annie")
         self.assertEqual(self.sales(), [["Ann", 1]])
-        self.assertIn("is missing", self.card("jam 0"))
+        self.assertIn("“Annie” in customer, which was deleted", self.card("jam 0"))
 
     def test_delete_the_shown_row(self):
         self.duplicate(
@@ -382,6 +403,7 @@ class Duplicates(ConflictsCase):
             self.refused(CHANGED)
             self.close()
         self.assertEqual(self.sales(), [["Anna", 1]])
+        self.assertEqual(self.select("SELECT phone FROM customer"), [[None]])
         self.assertEqual(self.select("SELECT row_key FROM ptwop_conflicts WHERE kind = 'unique'"), [[2]])
 
     def test_a_channel_from_the_console_and_a_table_without_a_key(self):
@@ -431,7 +453,7 @@ class Corrections(ConflictsCase):
             "INSERT INTO reply VALUES (2, 'who?', 1), (3, 'me', 2), (4, 'ah', 3)",
         )
         self.open_conflicts()
-        self.assertRegex(self.card("tea"), r"a row of customer that is missing\. Current van \d{4}-.* customer_id 1 ")
+        self.assertRegex(self.card("tea"), r"“Ann” in customer, which was deleted\. id 1 name Ann .* Current van \d{4}-.* customer_id 1 ")
         self.assertNotIn("Clear", self.card("cents 250"))
         self.check_layout("references")
         self.settle("tea", "Clear")
@@ -453,6 +475,19 @@ class Corrections(ConflictsCase):
         self.assertEqual(
             self.select("SELECT customer_id, (SELECT count(*) FROM line), (SELECT count(*) FROM reply) FROM debt"), [[99, 0, 0]]
         )
+
+    def test_restore_a_deleted_parent(self):
+        self.create_own(*SHOP)
+        self.write(self.till, "INSERT INTO customer(id, name) VALUES (1, '<b>Ann</b>')")
+        self.carry(self.till, self.van)
+        self.write(self.till, "DELETE FROM customer")
+        self.write(self.van, "PRAGMA foreign_keys = OFF", "INSERT INTO sale VALUES (1, 'tea', 1), (2, 'jam', 99)")
+        self.open_conflicts()
+        self.assertRegex(self.card("jam"), r"a row of customer that is missing\. Current")
+        self.assertNotIn("Restore", self.card("jam"))
+        self.assertIn("“<b>Ann</b>” in customer", self.card("tea"))
+        self.settle("tea", "Restore the deleted row")
+        self.assertEqual(self.select("SELECT id, name FROM customer"), [[1, "<b>Ann</b>"]])
 
     def test_restoring_a_row_repairs_the_references_to_it(self):
         self.create_own(*SHOP)

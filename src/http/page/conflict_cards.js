@@ -2,7 +2,7 @@
 //
 // card:    {title, place, details, remark, sections, state}. `details` lists the row's other values
 //          as [name, version]. `state` is all the data that the card's choices rely on.
-// section: {label, text, code, write, sides, lines, choices}, for one kind of conflict.
+// section: {label, text, details, code, write, sides, lines, choices}, for one kind of conflict.
 // side:    {title, write}, a column of the comparison.
 // line:    {name, versions, isMarked}, with one version for each side.
 // version: {value, refersTo, note, write, choice}. `note` stands in for an undefined value.
@@ -65,6 +65,7 @@ export function conflictCard({title, place, details = [], remark, sections, stat
     && action(choice.label, choice.run, {class: choice.kind, "data-key": `${key} ${++buttons} ${choice.label}`});
   const section = (one) => h("div", {class: "dispute"},
     h("p", {}, h("span", {class: "badge behind"}, one.label), " ", one.text),
+    one.details?.length > 0 && detailList(one.details),
     one.code ? h("pre", {}, one.code) : null, byline(one.write),
     one.lines?.length > 0 && comparison(one, button),
     isWritable && !!one.choices?.some(Boolean) && h("div", {class: "row"}, one.choices.map(button)));

@@ -2,20 +2,18 @@
 // constraint, or a migration may have left it wrong.
 import {plainText} from "./cells.js";
 import {askForParent, askForValues, confirmEffects} from "./conflict_dialogs.js";
-import {areOpen, isDeleted, isHidden, KEEP, resolve, shownWrite} from "./conflict_sql.js";
+import {areOpen, isDeleted, isHidden, KEEP, resolve, RESTORE_PARENT, shownWrite} from "./conflict_sql.js";
 import {parse, same} from "./json.js";
 import {deletionEffects} from "./row_effects.js";
-import {joined, named, sql} from "./sql_text.js";
-import {isRow, isUnchanged, valuesIn} from "./table_reader.js";
+import {rowName} from "./row_names.js";
+import {named, sql} from "./sql_text.js";
+import {assignment, isRow, isUnchanged, valuesIn} from "./table_reader.js";
 
 /** Applies `statement` to the row, if the conflict is still open and the row has the values shown. */
 const change = (conflict, {reader, table, row}, statement, guards = []) =>
   reader.write(sql`${statement} WHERE ${isRow(table, row)}`, [isUnchanged(table, row), areOpen([conflict]), ...guards]);
 
-// OR ABORT overrides a constraint's ON CONFLICT REPLACE, which would delete another row.
-const assign = (conflict, subject, pairs, guards) => change(conflict, subject,
-  sql`UPDATE OR ABORT ${named(subject.table.name)} AS t
-    SET ${joined(pairs.map(([name, value]) => sql`${named(name)} = ${value}`))}`, guards);
+const assign = (conflict, subject, pairs, guards) => change(conflict, subject, assignment(subject.table, pairs), guards);
 
 const deletion = (conflict, subject) => ({label: "Delete the row", kind: "danger", async run() {
   const {reader, table, row} = subject;
@@ -88,10 +86,15 @@ export function brokenReference(conflict, subject) {
     write: (target) =>
       assign(conflict, subject, from.map((name, i) => [name, target[to[i]]]), [isUnchanged(parent, target)]),
   });
+  const deleted = parent && conflict.parent_json !== null && parse(conflict.parent_json);
+  const missing = deleted ? `“${rowName(parent, deleted)}” in ${parentName}, which was deleted`
+    : `a row of ${parentName} that is missing`;
+  const restore = () => resolve(reader, RESTORE_PARENT, [conflict], [sql`parent_json = ${conflict.parent_json}`]);
   return section(subject, from, shownWrite(conflict), {
-    label, text: parent ? `This row refers to a row of ${parentName} that is missing.`
-      : `This row refers to ${parentName}, which this device lacks.`,
+    label, text: `This row refers to ${parent ? missing : `${parentName}, which this device lacks`}.`,
+    details: Object.entries(deleted || {}).map(([name, value]) => [name, {value}]),
     choices: [
+      deleted && {label: "Restore the deleted row", run: restore},
       isWritable && parent && {label: "Choose another", run: repoint},
       isWritable && nullable.length > 0
         && {label: "Clear", run: () => assign(conflict, subject, nullable.map(({name}) => [name, null]))},

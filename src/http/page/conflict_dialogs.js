@@ -28,9 +28,9 @@ const effectList = (effects) => effects.length > 0 && h("ul", {class: "effects"}
 
 /**
  * Asks before a write, and names its `effects` (row_effects.js). `write` gets their guards. If a
- * foreign key would refuse the write, the dialog only names the rows in the way.
+ * foreign key would refuse the write, the dialog only names the rows in the way. `options` are further controls.
  */
-export function confirmEffects({title, text, verb, effects, write}) {
+export function confirmEffects({title, text, options, verb, effects, write}) {
   const present = effects.filter(({count}) => count > 0), blocking = present.filter(({kind}) => kind === "blocking");
   if (blocking.length) {
     dialog("This row cannot be deleted yet", h("div", {class: "flow"}, effectList(blocking),
@@ -38,7 +38,7 @@ export function confirmEffects({title, text, verb, effects, write}) {
     return;
   }
   const triggering = new Set(present.filter(({table}) => table.hasTriggers).map(({table}) => table.name));
-  formDialog(title, [text && h("p", {}, text), effectList(present),
+  formDialog(title, [text && h("p", {}, text), options, effectList(present),
     triggering.size > 0 && h("p", {}, `Triggers on ${[...triggering].join(", ")} may change other rows too.`),
     h("p", {class: "hint"}, "This applies to all replicas, and cannot be undone.")],
   verb, () => write(effects.flatMap(({guard}) => guard ?? [])), "danger");

@@ -1,13 +1,17 @@
 // The sections of a card (conflict_tables.js) for a hidden row: a duplicate, or one that was rejected.
+import {cell} from "./cells.js";
 import {askForValues, confirmEffects} from "./conflict_dialogs.js";
 import {KEEP, MERGE, resolve, RESTORE, shownWrite, showWith} from "./conflict_sql.js";
+import {h} from "./dom.js";
 import {sentence} from "./format.js";
 import {parse, same, stringify} from "./json.js";
 import {deletionEffects, referrersOfHidden} from "./row_effects.js";
 import {allOf, anyOf, named, sql} from "./sql_text.js";
-import {grouped, isRow, isUnchanged, keyValues} from "./table_reader.js";
+import {assignment, grouped, isRow, isUnchanged, keyValues} from "./table_reader.js";
+import {checkbox} from "./widgets.js";
 
 const editable = (table) => table.columns.filter(({isKey, generated}) => !isKey && !generated);
+const isBlank = (value) => value === null || value === "";
 const inWords = (columns) => columns.join(" and ") || "unique value";
 
 /**
@@ -46,6 +50,47 @@ const correct = (conflict, {reader, row}, form) => askForValues({...form, row,
     resolve(reader, showWith(stringify({...parse(conflict.lost_value), ...Object.fromEntries(edits)})), [conflict]),
 });
 
+/** Offers to keep the hidden row's values in those of the `differing` columns that are blank in `shown`. */
+async function confirmMerge(conflict, subject, shown, differing) {
+  const {reader, table, row} = subject;
+  const offers = editable(table).map(({name}) => name)
+    .filter((name) => differing.includes(name) && isBlank(shown[name]) && !isBlank(row[name]))
+    .map((name) => ({name, box: h("input", {type: "checkbox", checked: true})}));
+  const discarded = differing.filter((name) => !isBlank(row[name]) && !offers.some((one) => one.name === name));
+  confirmEffects({
+    title: "Merge the two rows?", verb: "Merge", effects: await removal(subject, "moved"),
+    text: `The shown row stays${offers.length ? ", and gets the values that you select" : " as it is"}.${
+      discarded.length ? ` The hidden row's values for ${discarded.join(", ")} are discarded.` : ""}`,
+    options: offers.map(({name, box}) => checkbox(h("span", {}, "Keep ", h("bdi", {}, name), ": ", cell(row[name])), box)),
+    write(guards) {
+      const kept = offers.filter(({box}) => box.checked).map(({name}) => [name, row[name]]);
+      return resolve(reader, MERGE, [conflict], [isUnchanged(table, shown), ...guards],
+        kept.length ? sql`${assignment(table, kept)} WHERE ${isRow(table, shown)}` : undefined);
+    },
+  });
+}
+
+/** Restoring a duplicate replaces every row that it clashes with, not only `shown`, which may be undefined. */
+async function confirmReplacement(conflicts, {reader, table, row}, indexes, shown) {
+  const certain = indexes.filter(({clash, isPartial}) => clash && !isPartial).map(({clash}) => clash);
+  const isUnsure = certain.length < indexes.length && (indexes.length > 1 || !shown);
+  const effects = await deletionEffects(reader, table, anyOf([shown ? isRow(table, shown) : sql`0`, ...certain]), row);
+  const write = (guards) => resolve(reader, RESTORE, conflicts, [...(shown ? [isUnchanged(table, shown)] : []), ...guards]);
+  if (!shown && !isUnsure && !effects.some(({count}) => count > 0)) {
+    await write(effects.map(({guard}) => guard));
+    return;
+  }
+  confirmEffects({
+    title: "Delete the shown row?", verb: "Delete", effects, write,
+    text: `The ${shown ? "hidden" : "restored"} row takes the place of the shown row${
+      isUnsure ? ", and of any other row with one of its unique values" : ""}.`,
+  });
+}
+
+/** Restores a duplicate that a statement has removed while it was hidden. */
+export const restoreDuplicate = async (conflicts, subject) =>
+  confirmReplacement(conflicts, subject, await uniqueIndexes(subject));
+
 export async function duplicate(conflict, subject) {
   const {reader, table, row, describe} = subject;
   const [shown, indexes] = await Promise.all([
@@ -60,30 +105,14 @@ export async function duplicate(conflict, subject) {
   })));
   const differing = lines.filter(({isMarked}) => isMarked).map(({name}) => name);
 
-  const merge = async () => confirmEffects({
-    title: "Merge the two rows?", verb: "Merge", effects: await removal(subject, "moved"),
-    text: `The shown row stays as it is.${
-      differing.length ? ` The hidden row's values for ${differing.join(", ")} are discarded.` : ""}`,
-    write: (more) => resolve(reader, MERGE, [conflict], [...guards, ...more]),
-  });
+  const merge = () => confirmMerge(conflict, subject, shown, differing);
   const keepBoth = async () => {
     const taken = await clashingColumns(subject, indexes, sql`1`);
     const columns = editable(table).filter(({name}) => taken.includes(name));
     correct(conflict, subject, {title: "Keep both rows", text: `Give the hidden row another ${inWords(taken)}.`,
       columns: columns.length && indexes.every(({clash}) => clash) ? columns : editable(table)});
   };
-  const replace = async () => {
-    // The hidden row replaces every row that it clashes with, not only the one beside it.
-    const certain = indexes.filter(({clash, isPartial}) => clash && !isPartial).map(({clash}) => clash);
-    const isUnsure = indexes.length > 1 && certain.length < indexes.length;
-    confirmEffects({
-      title: "Delete the shown row?", verb: "Delete",
-      text: `The hidden row takes the place of the shown row${
-        isUnsure ? ", and of any other row with one of its unique values" : ""}.`,
-      effects: await deletionEffects(reader, table, anyOf([isRow(table, shown), ...certain]), row),
-      write: (more) => resolve(reader, RESTORE, [conflict], [...guards, ...more]),
-    });
-  };
+  const replace = () => confirmReplacement([conflict], subject, indexes, shown);
   return {
     label: "Duplicate", state: shown, lines,
     text: `Two rows have the same ${inWords(clashing)}, so one is hidden. Merge them if they are the same thing.`,

@@ -3,12 +3,14 @@ import {allOf, joined, sql} from "./sql_text.js";
 
 export const KEEP = sql`DELETE FROM ptwop_conflicts`;
 export const RESTORE = sql`UPDATE ptwop_conflicts SET restore = 1`;
+export const RESTORE_PARENT = sql`UPDATE ptwop_conflicts SET restore_parent = 1`;
 export const MERGE = sql`UPDATE ptwop_conflicts SET merge = 1`;
 /** Shows a hidden row, with the values in `json`. */
 export const showWith = (json) => sql`UPDATE ptwop_conflicts SET lost_value = ${json}`;
 
 export const listing = (limit) => sql`SELECT rowid AS id, kind, table_name, row_key, column_name, lost_value, detail,
-  writer, time_ms, shown_key, row_json, shown_writer, shown_time_ms FROM ptwop_conflicts LIMIT ${limit}`;
+  writer, time_ms, shown_key, row_json, shown_writer, shown_time_ms, parent_json, cause
+  FROM ptwop_conflicts LIMIT ${limit}`;
 
 export const isHidden = ({kind}) => kind === "unique" || kind === "rejected";
 export const isDeleted = ({kind, detail}) => kind === "value" && detail === "row deleted";
@@ -25,6 +27,6 @@ function selection(conflicts) {
 export const areOpen = (conflicts) =>
   sql`(SELECT count(*) FROM ptwop_conflicts WHERE ${selection(conflicts)}) = ${conflicts.length}`;
 
-/** Applies `statement` to `conflicts`, if all of them are still open and `guards` hold. */
-export const resolve = (reader, statement, conflicts, guards = []) =>
-  reader.write(sql`${statement} WHERE ${selection(conflicts)}`, [areOpen(conflicts), ...guards]);
+/** Applies `statement` to `conflicts`, if all of them are still open and `guards` hold. See tableReader. */
+export const resolve = (reader, statement, conflicts, guards = [], sequel = undefined) =>
+  reader.write(sql`${statement} WHERE ${selection(conflicts)}`, [areOpen(conflicts), ...guards], sequel);

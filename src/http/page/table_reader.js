@@ -42,6 +42,10 @@ export function keyValues(table, key) {
 export const valuesIn = (row, columns) => columns.map((name) => row[name] ?? null);
 export const isRow = (table, row) => hasValues(table.key, valuesIn(row, table.key));
 
+/** Begins an UPDATE of the table, with the alias t. OR ABORT overrides ON CONFLICT REPLACE, which would delete a row. */
+export const assignment = (table, pairs) => sql`UPDATE OR ABORT ${named(table.name)} AS t
+  SET ${joined(pairs.map(([name, value]) => sql`${named(name)} = ${value}`))}`;
+
 /** The condition that `row` still exists, with the same values in `columns`. */
 export const isUnchanged = (table, row, columns = Object.keys(row)) => sql`EXISTS (SELECT 1
   FROM ${named(table.name)} AS t WHERE ${isRow(table, row)}
@@ -112,10 +116,14 @@ export function tableReader(channel, signal, written) {
       if (!found.has(key)) found.set(key, rowsOf(table, hasValues(columns, values), 1).then(([row]) => row));
       return found.get(key);
     },
-    /** Runs a statement that ends with a WHERE clause. Throws, and writes nothing, unless all `guards` hold. */
-    async write(statement, guards) {
-      const {text, args} = sql`${statement} AND ${allOf(guards)}`;
-      const {results} = await call("sql.exec", {channel, statements: [{sql: text, args}], timeout_ms: TIMEOUT_MS});
+    /**
+     * Runs a statement that ends with a WHERE clause, and in the same transaction another such `sequel`, if
+     * given. Throws, and writes nothing, unless all `guards` hold.
+     */
+    async write(statement, guards, sequel = undefined) {
+      const statements = [sql`${statement} AND ${allOf(guards)}`, ...(sequel ? [sql`${sequel} AND changes()`] : [])]
+        .map(({text, args}) => ({sql: text, args}));
+      const {results} = await call("sql.exec", {channel, statements, timeout_ms: TIMEOUT_MS});
       if (!results[0].changed) throw new Error(CHANGED);
       await written();
     },
