@@ -15,6 +15,20 @@ constexpr size_t kCommitPagesMax = (16 << 20) / sql::kPageBytes;
 
 sql::Token first_word(std::string_view sql) { return sql::take_verb(sql); }
 
+/// Lets `work` insert rows before their parents. If a reference stays broken, the keys stay
+/// deferred, because SQLite would otherwise forget it. The commit then fails unless it is repaired.
+Result<void> with_deferred_references(sqlite3* handle, const std::function<Result<void>()>& work) {
+  PTWOP_TRY(const auto setting, read_rows(handle, "PRAGMA defer_foreign_keys"));
+  if (setting.at(0).at(0) == "1") return work();
+  PTWOP_CHECK(execute(handle, "PRAGMA defer_foreign_keys = ON"));
+  const Result<void> done = work();
+  int is_broken = 0, unused = 0;
+  sqlite3_db_status(handle, SQLITE_DBSTATUS_DEFERRED_FKS, &is_broken, &unused, 0);
+  if (done && is_broken) return {};
+  const Result<void> reset = execute(handle, "PRAGMA defer_foreign_keys = OFF");
+  return done ? reset : done;
+}
+
 }  // namespace
 
 Transaction::Transaction(const Clock& clock, Entropy& entropy, sql::Capacity capacity)
@@ -177,9 +191,12 @@ Result<void> Transaction::resolve(const sql::Bounds& bounds) {
           PTWOP_CHECK(open_->rows.keep(one));
       for (const auto& [one, values] : choices_.corrected)
         PTWOP_CHECK(open_->rows.correct(handle, one, values));
-      for (const Conflict& one : choices_.orphaned)
-        PTWOP_CHECK(open_->rows.restore_parent(handle, one));
-      return open_->rows.restore(handle, choices_.restored);
+      if (choices_.orphaned.empty() && choices_.restored.empty()) return {};
+      return with_deferred_references(handle, [&]() -> Result<void> {
+        for (const Conflict& one : choices_.orphaned)
+          PTWOP_CHECK(open_->rows.restore_parent(handle, one));
+        return open_->rows.restore(handle, choices_.restored);
+      });
     });
   });
 }

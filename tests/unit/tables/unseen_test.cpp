@@ -81,7 +81,10 @@ TEST_CASE("hidden duplicates: REPLACE and restore remove all that clash, and rev
     all.write(i, fmt::format("INSERT INTO t VALUES ({0}, 'a', {0}, 0)", i));
   all.sync();
   std::string shown = "[[9]]", listed = R"([["value",1],["value",2]])";
-  SUBCASE("both clash") { all.write(kTill, "REPLACE INTO t VALUES (9, 'a', 9, 0)"); }
+  SUBCASE("both clash") {
+    all.write(kTill, "REPLACE INTO t VALUES (9, 'a', 9, 0)");
+    CHECK(mentions(all.error_of(kTill, {kRestore}), "Select one of them"));
+  }
   SUBCASE("neither clashes") {
     all.write(kTill, "REPLACE INTO t VALUES (9, 'other', 0, 0)");
     std::tie(shown, listed) = std::pair("[[1],[9]]", R"([["unique",2]])");
@@ -195,6 +198,7 @@ TEST_CASE("merged duplicates: the values of a row that moves to another key are 
     all.write(kPhone, "UPDATE price SET cents = 100");
     visit(kVan);
     CHECK(all.on_both(kConflicts) == R"([["value",2,300],["foreign_key",2,null]])");
+    CHECK(all.on_both("SELECT count(parent_json) FROM ptwop_conflicts") == "[[0]]");
     all.write(kTill, "DELETE FROM ptwop_conflicts WHERE kind = 'value'");
     listed = "[]";
   }
@@ -229,6 +233,38 @@ TEST_CASE("an old app's deletion of a converted row is listed") {
   CHECK(all.on_both("SELECT kind FROM ptwop_conflicts WHERE row_key = 1") == listed);
   all.write(kVan, "DELETE FROM song");
   CHECK(all.on_both(kListed) == "[]");
+}
+
+TEST_CASE("an old app's deletion also lists the rows that went with a converted one") {
+  Devices all({"CREATE TABLE song(id INTEGER PRIMARY KEY, path)",
+               "CREATE TABLE entry(id INTEGER PRIMARY KEY, song REFERENCES song ON DELETE CASCADE)",
+               "CREATE TABLE a_note(id INTEGER PRIMARY KEY, entry REFERENCES entry)",
+               "PRAGMA user_version = 1"});
+  all.write(kTill, "INSERT INTO song VALUES (1, '/a'), (2, 'plain')");
+  all.write(kTill, "INSERT INTO entry VALUES (10, 1), (20, 2)");
+  all.write(kTill, "INSERT INTO a_note VALUES (100, 10)");
+  all.upgrade(kTill, {"UPDATE song SET path = ltrim(path, '/')", "PRAGMA user_version = 2"});
+  all.sync();
+  CHECK(all.error_of(kVan, {"DELETE FROM a_note", "DELETE FROM song"}) == "");
+  CHECK(all.on_both(kKinds) == R"([["value",1],["value",10],["value",100]])");
+  CHECK(mentions(all.error_of(kTill, {kRestore + " AND row_key = 10"}), "FOREIGN KEY"));
+  all.write(kTill, kRestore);
+  CHECK(all.on_both("SELECT * FROM song, entry, a_note") == R"([[1,"a",10,1,100,10]])");
+  CHECK(all.on_both(kKinds) == "[]");
+}
+
+TEST_CASE("deleted parents may refer to each other, and a row in the way is named") {
+  Devices all({"CREATE TABLE staff(id INTEGER PRIMARY KEY, name UNIQUE, boss REFERENCES staff)"});
+  all.write(kTill, "INSERT INTO staff VALUES (1, 'Ann', 2), (2, 'Bob', 1)");
+  all.sync();
+  all.separate();
+  all.write(kTill, "DELETE FROM staff");
+  all.write(kTill, "INSERT INTO staff VALUES (4, 'Bob', NULL)");
+  all.write(kVan, "INSERT INTO staff VALUES (3, 'Cy', 1)");
+  all.sync();
+  CHECK(mentions(all.error_of(kTill, {kRestoreParent}), "staff.name. The row staff 2 cannot"));
+  CHECK(all.error_of(kTill, {"DELETE FROM staff WHERE id = 4", kRestoreParent}) == "");
+  CHECK(all.on_both("SELECT id FROM staff ORDER BY 1") == "[[1],[2],[3]]");
 }
 
 TEST_CASE("a deleted parent is shown and restored, with its own parents and its lost edits") {

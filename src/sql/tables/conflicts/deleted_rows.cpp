@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "sql/tables/conflicts/duplicates.h"
 #include "types/doc.h"
 #include "types/memory_rows.h"
 
@@ -181,7 +182,8 @@ Result<std::optional<DeletedRows::Row>> DeletedRows::find(const Definition& tabl
                                                           const std::string& id) {
   PTWOP_TRY(const auto stored, types::Document::row(state_, id));
   PTWOP_TRY(const auto object, document_at(state_, id, table.is_own));
-  if (!stored || object || !key_of(table, id)) return std::optional<Row>();
+  PTWOP_TRY(const std::string survivor, redirect_of(state_, id));
+  if (!stored || object || !survivor.empty() || !key_of(table, id)) return std::optional<Row>();
   std::vector<std::pair<types::Rank, types::DocWord>> history;  // The newest first.
   PTWOP_CHECK(
       types::Document::operations(state_, id, *stored, {}, [&history](auto rank, auto word) {
@@ -225,25 +227,18 @@ Result<std::optional<DeletedRows::Row>> DeletedRows::parent_of(sqlite3* connecti
 Result<std::vector<DeletedRows::Row>> DeletedRows::with_ancestors(Row row) {
   const FindTable tables = schema_.finder();
   std::set<std::string> visited{row.writes.id};
-  std::vector<Row> done, path;
-  path.push_back(std::move(row));
-  while (!path.empty()) {
-    std::optional<Row> parent;
-    const Cells cells = path.back().cells();
-    for (const Reference& reference : references_of(*path.back().table, tables)) {
+  std::vector<Row> rows;
+  rows.push_back(std::move(row));
+  for (size_t i = 0; i < rows.size(); ++i) {
+    const Cells cells = rows[i].cells();
+    for (const Reference& reference : references_of(*rows[i].table, tables)) {
       const std::string id = reference.parent_id(cells);
       if (!visited.insert(id).second) continue;
-      PTWOP_TRY(parent, find(*reference.parent, id));
-      if (parent) break;
+      PTWOP_TRY(auto parent, find(*reference.parent, id));
+      if (parent) rows.push_back(std::move(*parent));
     }
-    if (parent) {
-      path.push_back(std::move(*parent));
-      continue;
-    }
-    done.push_back(std::move(path.back()));
-    path.pop_back();
   }
-  return done;
+  return rows;
 }
 
 }  // namespace ptwop::tables

@@ -48,9 +48,10 @@ class DeletedRows {
     Result<Bytes> copy(CellVersions* versions) const;
   };
   /// Returns the row that a `foreign_key` conflict refers to. Returns nullopt unless the reference
-  /// names a primary key, and that row was deleted within the history window.
+  /// names a primary key, and that row was deleted within the history window, other than by a
+  /// merge.
   Result<std::optional<Row>> parent_of(sqlite3* connection, const Conflict& conflict);
-  /// Returns `row` and the deleted rows that it refers to, also indirectly. Parents come first.
+  /// Returns `row` and the deleted rows that it refers to, also indirectly.
   Result<std::vector<Row>> with_ancestors(Row row);
 
  private:

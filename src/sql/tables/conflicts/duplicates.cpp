@@ -143,16 +143,9 @@ class ReferenceMover {
   Result<std::string> follow_redirects(std::string id) const {
     for (size_t left = kRedirectsFollowedMax; left > 0; --left) {
       if (const auto merge = merges_.find(id); merge != merges_.end()) return merge->second;
-      PTWOP_TRY(const auto row, types::Document::row(state_, id));
-      PTWOP_TRY(const auto object, document_at(state_, id, true));
-      PTWOP_TRY(const auto redirect, RowWrites::read(state_, redirect_id(id), false));
-      // A later deletion is that of another row with the same key.
-      if (!redirect || object || (row && row->over.id.time > redirect->stored.root.id.time)) break;
-      ipld::CborReader in(redirect->object);
-      in.map();
-      const BytesView survivor = in.expect_key(types::kWeakPrefix).bytes();
-      if (!in.ok() || prefix_of(survivor) != prefix_of(id)) break;
-      id = survivor;
+      PTWOP_TRY(std::string survivor, redirect_of(state_, id));
+      if (survivor.empty()) break;
+      id = std::move(survivor);
     }
     return id;
   }
@@ -282,6 +275,19 @@ Result<Merges> find_equal_duplicates(const View& view, const Schema& schema,
     if (merges.size() == kMergesMax) break;
   }
   return merges;
+}
+
+Result<std::string> redirect_of(const types::StateReader& state, const std::string& id) {
+  PTWOP_TRY(const auto row, types::Document::row(state, id));
+  PTWOP_TRY(const auto object, document_at(state, id, true));
+  PTWOP_TRY(const auto redirect, RowWrites::read(state, redirect_id(id), false));
+  // A later deletion is that of another row with the same key.
+  if (!redirect || object || (row && row->over.id.time > redirect->stored.root.id.time))
+    return std::string();
+  ipld::CborReader in(redirect->object);
+  in.map();
+  const BytesView survivor = in.expect_key(types::kWeakPrefix).bytes();
+  return std::string(in.ok() && prefix_of(survivor) == prefix_of(id) ? survivor : "");
 }
 
 Result<bool> may_follow_redirects(const View& view, const Schema& schema) {

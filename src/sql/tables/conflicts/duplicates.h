@@ -14,6 +14,8 @@ using Merges = std::map<std::string, std::string>;  ///< The survivor's id, by t
 /// the smaller id survives, because devices can disagree on which one is older.
 Result<Merges> find_equal_duplicates(const View& view, const Schema& schema,
                                      CellVersions& versions);
+/// Returns the id of the row into which a deleted row was merged, or an empty string.
+Result<std::string> redirect_of(const types::StateReader& state, const std::string& id);
 /// Whether add_merge_ops() may have something to move without new merges.
 Result<bool> may_follow_redirects(const View& view, const Schema& schema);
 

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "sql/tables/derivation/broken_rows.h"
 #include "sql/tables/documents/weak_values.h"
+#include "sql/tables/writes/misread_rows.h"
 #include "types/doc.h"
 
 namespace ptwop::tables {
@@ -69,12 +70,12 @@ void RowChanges::note(sqlite3* connection, int action, const Definition& table, 
       touches_.push_back({std::move(*id), inserts, sqlite3_preupdate_depth(connection) > 0});
   };
   if (action != SQLITE_INSERT) add(false, old_rowid);
+  if (action == SQLITE_DELETE && !failed_) touches_.back().deletes = true;
   if (action == SQLITE_UPDATE && !failed_ && view_.channel()->lost_values > 0)
     touches_.back().changes_value = changes_value(connection);
   if (action != SQLITE_DELETE && !failed_) add(true, new_rowid);
   if (action == SQLITE_UPDATE && !failed_ && touches_.back().inserts && version_ &&
       version_->log().conversions(table.prefix)) {
-    touches_.end()[-2].changes_key = true;
     const std::string& former = touches_.end()[-2].id;
     former_ids_[touches_.back().id] = former_ids_.contains(former) ? former_ids_[former] : former;
   }
@@ -260,13 +261,19 @@ Result<RowChanges::Ops> RowChanges::listed_ops(Row& row, Unseen cause) {
   return ops;
 }
 
-// A row whose key has changed still has its values.
-Result<bool> RowChanges::may_be_misread(const Row& row) {
-  if (!version_ || !row.table || !version_->log().conversions(row.table->prefix) ||
-      !version_->is_behind() || std::ranges::any_of(row.touches, &Touch::changes_key))
-    return false;
-  PTWOP_TRY(const auto writes, RowWrites::read(view_.state(), row.id));
-  return version_->cells().has_later_value(*row.table, *writes);
+Result<void> RowChanges::note_misread_rows(sqlite3* connection) {
+  if (!version_ || !version_->is_behind()) return {};
+  std::set<std::string> touched;
+  for (const Touch& touch : touches_)
+    if (touch.deletes) touched.insert(touch.id);
+  std::vector<std::string> deleted;
+  for (const std::string& id : touched) {
+    const Definition* const table = schema_.table_of(id);
+    PTWOP_TRY(const Cells row, table ? shown_row(connection, *table, id) : Cells());
+    if (table && row.empty()) deleted.push_back(id);
+  }
+  PTWOP_TRY(misread_, find_misread_rows(view_, schema_.base(), version_->cells(), deleted));
+  return {};
 }
 
 Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
@@ -293,10 +300,8 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
     PTWOP_TRY(const auto foreign, foreign_members(row.id));
     return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);
   }
-  if (!row.now && row.object) {
-    PTWOP_TRY(const bool is_misread, may_be_misread(row));
-    return is_misread ? listed_ops(row, Unseen::behind) : Ops{types::doc_over_op(row.id)};
-  }
+  if (row.object && misread_.contains(row.id)) return listed_ops(row, Unseen::behind);
+  if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
   if (row.now) return update_ops(row, conflicts);
   // Without a tombstone, a hashed key would be used again.
@@ -332,6 +337,7 @@ Result<void> RowChanges::add_keeping_ops() {
 }
 
 Result<void> RowChanges::add_row_ops(sqlite3* connection) {
+  PTWOP_CHECK(note_misread_rows(connection));
   const Definition* prepared_for = nullptr;
   sql::Statement select;
   bool has_doubts = false;

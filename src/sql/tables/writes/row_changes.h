@@ -82,7 +82,7 @@ class RowChanges {
     bool inserts = false;
     bool by_trigger = false;
     bool changes_value = false;  ///< Set for an update, in a channel that has conflicts.
-    bool changes_key = false;    ///< Set for the former key, in a table that has conversions.
+    bool deletes = false;        ///< Unlike a change of its key, this ends the row.
     bool is_hidden = false;      ///< It is from remove_hidden().
     /// The columns that its statement sets. Null if that statement has failed.
     std::shared_ptr<const Assigned> assigned = nullptr;
@@ -122,8 +122,8 @@ class RowChanges {
   Ops replacing_update_ops(const Row& row);
   Ops seed_ops(const Row& row);
   Result<Ops> update_ops(const Row& row, const types::DocConflicts& conflicts);
-  /// Whether the app is behind, and a deleted row has a value that a later step has converted.
-  Result<bool> may_be_misread(const Row& row);
+  /// Fills `misread_`.
+  Result<void> note_misread_rows(sqlite3* connection);
   /// Returns the members whose stored values belong to another version of the app
   /// (cell_versions.h), and those for which that holds of the values that a conflict restores.
   Result<std::set<std::string>> foreign_members(const std::string& id);
@@ -151,7 +151,8 @@ class RowChanges {
   std::vector<std::pair<std::string, std::string>> kept_;  ///< Rows' ids and conflicts' markers.
   /// The former ids of the rows whose key has changed, in tables that have conversions.
   std::map<std::string, std::string> former_ids_;
-  size_t statement_start_ = 0;  ///< In `touches_`.
+  std::set<std::string> misread_;  ///< See misread_rows.h.
+  size_t statement_start_ = 0;     ///< In `touches_`.
   size_t id_bytes_ = 0;
   sql::Savepoints savepoints_;
   std::optional<Error> failed_;

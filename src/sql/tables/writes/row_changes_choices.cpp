@@ -9,11 +9,18 @@ namespace {
 
 /// Does nothing if the table has a row with that key. `action` applies to the other constraints.
 Result<void> insert_missing(sqlite3* connection, const Definition& table, std::string_view action,
-                            const Cells& row) {
-  return run_with(connection,
-                  fmt::format("INSERT OR {} {} ON CONFLICT ({}) DO NOTHING", action,
-                              table.into_values(), table.key_list()),
-                  row);
+                            const std::string& id, const Cells& row) {
+  const Result<void> done = run_with(connection,
+                                     fmt::format("INSERT OR {} {} ON CONFLICT ({}) DO NOTHING",
+                                                 action, table.into_values(), table.key_list()),
+                                     row);
+  if (done || done.error().code != Code::invalid_params) return done;
+  Error error = done.error();
+  error.message = fmt::format(
+      "{} The row {} cannot be restored, so the statement has changed nothing. Change the row "
+      "that is in its way, or select other conflicts.",
+      error.message, describe_row(id));
+  return error;
 }
 
 }  // namespace
@@ -48,13 +55,24 @@ void RowChanges::Assigned::restore_from(const Definition& table, Bytes its_copy,
 // to its deletion, although they were written later.
 Result<void> RowChanges::restore(sqlite3* connection, const std::vector<Conflict>& conflicts) {
   std::vector<std::tuple<bool, uint64_t, const Conflict*>> order;
+  std::set<std::string> duplicates;
   for (const Conflict& conflict : conflicts) {
     PTWOP_TRY(const Bytes copy, deleted_.copy_of(conflict));
     order.emplace_back(copy.empty(), conflict.time_ms, &conflict);
+    if (cause_in(copy) == Unseen::duplicate) duplicates.insert(conflict.id);
   }
   std::ranges::sort(order);
   for (const auto& [is_edit, time_ms, conflict] : order)
     PTWOP_CHECK(restore(connection, *conflict));
+  for (const std::string& id : duplicates) {
+    PTWOP_TRY(const Cells row, shown_row(connection, *schema_.table_of(id), id));
+    if (row.empty())
+      return fail(
+          Code::invalid_params,
+          "The row {} is a duplicate of another row that is to be restored, so the statement "
+          "has changed nothing. Select one of them by row_key.",
+          describe_row(id));
+  }
   return {};
 }
 
@@ -88,7 +106,7 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
     if (cause) assigned.restore_from(*table, deleted, version_);
     // A duplicate takes the place of the shown row, as it would have done while it was hidden.
     done = insert_missing(connection, *table, cause == Unseen::duplicate ? "REPLACE" : "ABORT",
-                          row_from(*table, conflict.key, deleted));
+                          conflict.id, row_from(*table, conflict.key, deleted));
   }
   if (done && has_column) {
     Cells cells = conflict.key;
@@ -120,7 +138,8 @@ Result<void> RowChanges::restore_parent(sqlite3* connection, const Conflict& con
     PTWOP_TRY(Bytes copy, row.copy(version_ ? &version_->cells() : nullptr));
     Assigned assigned;
     assigned.restore_from(*row.table, std::move(copy), version_);
-    const Result<void> done = insert_missing(connection, *row.table, "ABORT", row.cells());
+    const Result<void> done =
+        insert_missing(connection, *row.table, "ABORT", row.writes.id, row.cells());
     PTWOP_CHECK(end_choice(assigned));
     PTWOP_CHECK(done);
   }
