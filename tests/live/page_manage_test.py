@@ -200,6 +200,7 @@ class Manage(PageCase):
         self.sign_in(role="write", channels=["my kv"])
         self.has("The sync status is unknown")
         self.wait_rows([["my kv", "kv", "Unknown"]], slice(3))
+        self.assertNotIn("No other members", self.page.run("document.body.innerText"))
         self.choose("kv")
         self.edit("greeting", "hello", "welcome")
         self.wait_rows([["greeting", "welcome"]], slice(2))

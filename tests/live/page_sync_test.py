@@ -13,6 +13,7 @@ from kubo_nodes import apart, connect, free_port
 from page_case import BrowserCase
 
 IN_SYNC = "Everything is in sync"
+KINDS = ["kv", "raft", "sql"]
 
 
 def setUpModule():
@@ -30,6 +31,132 @@ class Sync(BrowserCase):
 
     def verdict(self, text):
         wait_until(lambda: text in self.page.run("document.querySelector('.verdict').innerText"), interval_s=0.1)
+
+    def notices(self):
+        """The overview's notices on members and sync, each with the channels that it names."""
+        return self.page.run("""[...document.querySelectorAll('.verdict .findings > li')]
+            .map((one) => [one.querySelector('b').innerText, [...one.querySelectorAll('p:first-child .tag')].map((tag) => tag.innerText)])
+            .filter(([text]) => !/only admin|vulnerabilities/.test(text))""")
+
+    def alter(self, change):
+        """Passes each RPC result through `change`, the body of a JavaScript function of `method`, `result` and `reply`."""
+        self.page.run(f"""(window.change = async (method, result, reply) => {{ {change} }}, window.real ??= window.fetch,
+            window.fetch = async (target, options) => {{
+                const response = await window.real.call(window, target, options);
+                if (target !== "/rpc") return response;
+                const calls = [JSON.parse(options.body)].flat(), replies = await response.json();
+                for (const reply of [replies].flat()) await window.change(calls.find(({{id}}) => id === reply.id).method, reply.result, reply);
+                return new Response(JSON.stringify(replies), response);
+            }}, true)""")
+
+    def write_to_all(self):
+        for key in ("a", "b"):
+            self.one.call("kv.put", channel="kv", key=key, value=1)
+        self.one.call("raft.put", channel="raft", key="k", value=1)
+        self.one.call("sql.exec", channel="sql", statements=[{"sql": "create table t(a)"}])
+
+    def share_all(self, *others):
+        for kind in KINDS:
+            fixtures.share(kind, kind, self.one, *others)
+        self.one.call("member.name", did=fixtures.identity(self.two), name="warehouse")
+
+    def test_an_absent_member_is_one_notice(self):
+        self.share_all(self.two)
+        self.verdict(IN_SYNC)
+        self.two.stop()
+        self.write_to_all()
+        self.verdict("warehouse has not confirmed the latest writes. kv raft sql")
+        self.verdict("only on this machine")
+        self.keep("absent")
+        self.assertEqual(self.notices(), [["warehouse has not confirmed the latest writes.", KINDS]])
+
+    def test_an_absent_voter_is_one_notice_and_so_is_kubo(self):
+        self.share_all(self.two)
+        for kind in ("raft", "sql"):
+            self.one.call("raft.add", channel=kind, id=fixtures.identity(self.two), timeout_ms=60_000)
+            wait_until(
+                lambda kind=kind: {one["state"] for one in self.one.call("raft.status", channel=kind)["voters"]} == {"leader", "follower"}
+            )
+        self.two.stop()
+        self.one.call("kv.put", channel="kv", key="k", value=1)
+        for effect in ("warehouse has not confirmed", "only on this machine", "Writes are unavailable: no quorum is reachable"):
+            self.verdict(effect)
+        self.wait_rows([["Not in sync"], ["Problem"], ["Problem"]], slice(2, 3), "[aria-label=Channels]")
+        self.keep("absent-voter")
+        self.assertEqual(self.notices(), [["Voter warehouse is unreachable.", KINDS]])
+        self.verdict("1 problem needs attention")
+        self.trio.k1.kill()
+        try:
+            self.verdict("Kubo is unreachable")
+            self.assertEqual([(text[:19], channels) for text, channels in self.notices()], [("Kubo is unreachable", KINDS)])
+        finally:
+            self.trio.k1.start()
+            connect(self.trio.k1, self.trio.k2)
+
+    def test_a_confirmation_does_not_override_the_daemon(self):
+        fixtures.share("notes", "kv", self.one, self.two)
+        self.verdict(IN_SYNC)
+        self.alter("if (method === 'channel.info') result.only_here = 3;")
+        self.wait_rows([["Not in sync", "3 batches only here"]], slice(2, 4), "[aria-label=Channels]")
+        self.alter("if (method === 'channel.info') result.peers.forEach((peer) => Object.assign(peer, {lane: 'pubsub', last_seen_ms: 0}));")
+        self.wait_rows([["In sync", "none"]], slice(2, 4), "[aria-label=Channels]")
+        self.verdict("In sync with the reachable members")
+
+    def test_a_confirmation_can_be_withdrawn(self):
+        fixtures.share("notes", "kv", self.one, self.two)
+        self.verdict(IN_SYNC)
+        self.alter("""if (method === 'channel.info') result.only_here = 1;
+            if (method === 'channel.wait') reply.error = {code: 302, message: 'Not reached.'};""")
+        self.wait_rows([["Behind in 1 channel"]], slice(1, 2), "[aria-label=Peers]")
+
+    def test_a_refused_request_blames_nobody(self):
+        fixtures.share("notes", "kv", self.one, self.two)
+        self.verdict(IN_SYNC)
+        self.alter("if (method === 'channel.wait') reply.error = {code: -32603, message: 'Failed.'};")
+        self.one.call("kv.put", channel="notes", key="k", value=1)
+        self.wait_rows([["Checking"]], slice(1, 2), "[aria-label=Peers]")
+        self.alter("if (method === 'system.info') reply.error = {code: -32603, message: 'Failed.'};")
+        self.verdict("The status could not be read")
+
+    def test_a_hidden_tab_keeps_no_claim(self):
+        """The tab is hidden during a check, whose response arrives afterwards."""
+        fixtures.share("seats", "raft", self.one, self.two)
+        self.verdict(IN_SYNC)
+        hide = "Object.defineProperty(document, 'hidden', {value: %s, configurable: true}), document.dispatchEvent(new Event('visibilitychange'))"
+        self.alter("if (method === 'system.health' && !document.hidden) await new Promise((resolve) => { window.respond = resolve; });")
+        self.page.wait("!!window.respond")
+        self.alter("")
+        self.page.run(f"""import('/monitor.js').then((monitor) => new Promise((resolve) => {{
+            {hide % "true"};
+            monitor.onStatus(new AbortController().signal, () => window.respond ? null : resolve(true));
+            window.respond();
+            window.respond = null;
+        }}))""")
+        self.verdict("Checking…")
+        self.page.click("Daemon")
+        self.has("Backups")
+        self.assertNotIn("No backup is known", self.page.run("document.body.innerText"))
+        self.page.run(hide % "false")
+        self.has("No backup is known")
+        self.visit("seats")
+        self.page.click("Voters")
+        self.has("Writes are available")
+        self.page.run(hide % "true")
+        self.assertNotIn("Writes are available", self.page.run("document.body.innerText"))
+
+    def test_a_warning_on_leaving_is_shown(self):
+        fixtures.share("notes", "kv", self.one, self.two)
+        self.verdict(IN_SYNC)
+        self.alter("if (method === 'channel.leave') result.warning = 'This was the last copy.';")
+        self.visit("notes")
+        self.page.click("About")
+        self.page.click("Leave the channel")
+        self.page.type("#name", "notes")
+        self.submit()
+        self.has("This was the last copy.")
+        self.page.wait("document.querySelectorAll('dialog').length === 1")
+        self.page.click("Close")
+        self.has("Nothing is replicated yet")
 
     def test_a_member_that_lacks_a_write_is_named(self):
         """A third replica has the write, so the channel reports nothing as missing or only here."""
@@ -59,7 +186,7 @@ class Sync(BrowserCase):
         self.verdict(IN_SYNC)
         self.one.call("sql.exec", channel="shop", partition="north", statements=[{"sql": "create table t(a)"}])
         self.verdict("only on this machine")
-        self.wait_rows([["Has all writes"]], slice(1, 2), "[aria-label=Peers]")
+        self.wait_rows([["Confirmed"]], slice(1, 2), "[aria-label=Peers]")
 
     def test_an_app_that_is_behind_says_so(self):
         fixtures.share("shop", "tables", self.one, self.two, schema="own")
@@ -74,14 +201,14 @@ class Sync(BrowserCase):
         """The daemon's responses are altered, because a real backlog does not last."""
         fixtures.share("notes", "kv", self.one, self.two)
         self.verdict(IN_SYNC)
-        self.page.run("""(window.fetch = ((real) => async (target, options) => {
-            const response = await real(target, options);
-            return new Response((await response.text()).replaceAll('"sync":"caught_up","missing":0,"unapplied":0', window.facts), response);
-        })(window.fetch), window.facts = '"sync":"behind","missing":0,"unapplied":509,"job_open":true', true)""")
-        self.verdict("This replica is behind: 509 batches to apply, a large change in progress.")
-        self.page.run("""window.facts = '"sync":"unknown","missing":0,"unapplied":0'""")
-        self.verdict("No other replica has confirmed that this one is up to date.")
-        self.wait_rows([["Checking"]], slice(2, 3), "[aria-label=Channels]")
+        self.alter("""if (method === 'channel.info') Object.assign(result, {sync: 'behind', unapplied: 509, job_open: true});
+            if (method === 'system.health') result.findings.push(
+                {check: 'sync', verdict: 'note', channel: 'notes', message: 'notes: this replica is behind: 509 batches', advice: 'Wait.'});""")
+        self.wait_rows([["Not in sync", "509 batches to apply, a large change in progress"]], slice(2, 4), "[aria-label=Channels]")
+        self.verdict("This replica is behind: 509 batches.")
+        self.alter("if (method === 'channel.info') result.sync = 'unknown';")
+        self.verdict("The sync status is unknown")
+        self.wait_rows([["Unknown"]], slice(2, 3), "[aria-label=Channels]")
         # A new session has no status until the daemon responds.
         link = self.one.call("token.link")["url"].split("#")[1]
         self.page.run(f"""(window.fetch = ((real) => (target, options) => (target === "/rpc" ? new Promise(() => {{}}) : real(target, options)))
@@ -93,7 +220,8 @@ class Sync(BrowserCase):
         self.verdict(IN_SYNC)
         with apart(self.trio.k1, self.trio.k2):
             self.two.call("kv.put", channel="notes", key="k", value=1)
-            self.verdict("Not all members are connected")
+            self.verdict("The sync status is unknown")
+            self.verdict("no other replica has confirmed that it is up to date")
         self.verdict(IN_SYNC)
 
     def test_a_write_that_only_a_hub_could_take(self):
@@ -101,7 +229,8 @@ class Sync(BrowserCase):
         self.verdict(IN_SYNC)
         with apart(self.trio.k1, self.trio.k2):
             self.one.call("kv.put", channel="notes", key="k", value=1)
-            self.verdict("1 batch is only on this machine")
+            self.verdict("only on this machine: no other replica has confirmed a copy")
+            self.wait_rows([["Not in sync", "1 batch only here"]], slice(2, 4), "[aria-label=Channels]")
         self.verdict(IN_SYNC)
 
     def test_what_doctor_calls_a_problem_is_one(self):
@@ -134,7 +263,7 @@ class Sync(BrowserCase):
         self.trio.k1.kill()
         try:
             self.verdict("Kubo is unreachable")
-            self.wait_rows([["Disconnected"]], slice(2, 3), "[aria-label=Channels]")
+            self.wait_rows([["Unknown"]], slice(2, 3), "[aria-label=Channels]")
         finally:
             self.trio.k1.start()
             connect(self.trio.k1, self.trio.k2)

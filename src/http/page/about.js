@@ -2,33 +2,37 @@
 import {h, update} from "./dom.js";
 import {batches, duration, number, size} from "./format.js";
 import {change, onChannel} from "./monitor.js";
+import {withNames} from "./names.js";
 import {findingList} from "./problems.js";
 import {isDaemonAdmin} from "./roles.js";
 import {go} from "./routes.js";
-import {card, copyable, facts, field, formDialog, input} from "./widgets.js";
+import {card, copyable, dialog, facts, field, formDialog, input} from "./widgets.js";
 
 const yesNo = (value) => (value ? "yes" : "no");
 
 function leave({address, name, only_here: onlyHere}) {
   const typed = input({id: "name", required: true});
   formDialog(`Leave ${name}?`, [
-    h("p", {}, "This deletes the channel's data on this machine. Other members keep theirs."),
+    h("p", {}, "This deletes the channel's data on this machine. It deletes nothing on other machines."),
     onlyHere > 0 && h("p", {class: "notice problem"},
-      `No other replica has confirmed ${batches(onlyHere)}. Those writes will be lost.`),
+      `No other replica has confirmed ${batches(onlyHere)}. Those writes may be lost for good.`),
     field("Type the channel's name to confirm", typed),
   ], "Leave and delete", async () => {
     if (typed.value !== name) throw new Error("Nothing was deleted: the name does not match.");
-    await change("channel.leave", {channel: address, only_if_safe: true});
-    go("#overview");
+    const {warning} = await change("channel.leave", {channel: address, only_if_safe: true});
+    if (!warning) return go("#overview");
+    // A change of the view closes all dialogs, so it waits for this one.
+    dialog(`You have left ${name}`, h("p", {class: "notice problem", role: "alert"}, withNames(warning)))
+      .addEventListener("close", () => go("#overview"));
   }, "danger");
 }
 
 const details = (now) => [
   card("Replication", h("span", {class: "hint"}, "Writes replicate in batches."),
     findingList(now.findings.filter((one) => one.level !== "problem" && !one.isUrgent)), facts([
-    ["Batches stored", number(now.nodes)], ["Batches missing", number(now.missing)],
+    ["Batches stored", number(now.nodes)], ["Batches known to be missing", number(now.missing)],
     ["Batches not yet applied", number(now.unapplied)],
-    ["Batches not yet replicated", number(now.only_here)],
+    ["Batches without a confirmed copy", number(now.only_here)],
     ["Readable", yesNo(now.readable)], ["Writable", yesNo(now.writable)],
     ["Encrypted", now.type ? yesNo(now.epoch > 0) : undefined],
     ["Apps must upgrade to write", now.require_upgrade === undefined ? undefined : yesNo(now.require_upgrade)],

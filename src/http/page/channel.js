@@ -48,7 +48,7 @@ export function channelView(signal, {channel: name, tab}) {
   const head = h("div", {class: "flow"}), body = h("div", {class: "flow"});
   let shown, closing = new AbortController();
   signal.addEventListener("abort", () => closing.abort());
-  onStatus(signal, ({channels}) => {
+  onStatus(signal, ({channels, system}) => {
     const channel = channels.find((one) => one.name === name);
     const problems = channel?.findings.filter((one) => one.level === "problem" || one.isUrgent) ?? [];
     update(head, h("div", {class: "title"}, h("h1", {}, name), channel && h("div", {class: "row tags"},
@@ -64,7 +64,7 @@ export function channelView(signal, {channel: name, tab}) {
     closing.abort();
     closing = new AbortController();
     body.replaceChildren(...(channel ? tabbed(channel, tab, closing.signal)
-      : [empty("There is no channel with this name.")]));
+      : [empty(system ? "There is no channel with this name." : "This token sees no channel with this name.")]));
   });
   return [head, body];
 }

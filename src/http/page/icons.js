@@ -21,7 +21,7 @@ const PATHS = {
   local: "M4 5h16v11H4zM9 20h6M12 16v4",
   checking: `${RING}M8 12h.01M12 12h.01M16 12h.01`,
   behind: `${RING}M12 7v5l3 2`,
-  away: `${RING}M8 12h8`,
+  unknown: `${RING}M8 12h8`,
   problem: "M12 4l9.5 16h-19zM12 10v4M12 17h.01",
   note: `${RING}M12 11v5M12 8h.01`,
   kv: "M3 12a4 4 0 1 0 8 0a4 4 0 1 0-8 0M11 12h10v4M17 12v3",

@@ -9,13 +9,13 @@ import {nameOf, person, who, whoExactly} from "./names.js";
 import {isDaemonAdmin, mayManage, ROLES} from "./roles.js";
 import {badge, card, copyable, failure, field, formDialog, input, rowButton, select, table} from "./widgets.js";
 
-const STATES = {good: "Has all writes", behind: "Behind", away: "Disconnected", checking: "Checking"};
+const STATES = {good: "Confirmed", behind: "Behind", checking: "Checking"};
 const NAME_HINT = "Only this daemon knows the name. It applies to all channels, also in ptwopctl.";
 const HISTORY_SHOWN = 100, MEMBERS_SHOWN = 100;
 
 /** `level` is that of a member in findings.js. */
 export function memberBadge(level, silent) {
-  if (silent) return badge("away", "Silent");
+  if (silent) return badge("unknown", "Silent");
   return level ? badge(level, STATES[level]) : badge("note", "Only sends");
 }
 

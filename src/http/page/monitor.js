@@ -4,9 +4,9 @@ import {judge} from "./findings.js";
 import {setNames} from "./names.js";
 import {poll} from "./poll.js";
 
-const FACTS_MS = 2000, CHECK_MS = 3000, CONFIRM_MS = 2500, OVERDUE_MS = 10_000;
-const SAMPLES_MS = 180_000;
-const NO_CHANNEL = 101;
+const FACTS_MS = 2000, CHECK_MS = 3000, CONFIRM_MS = 2500, OVERDUE_MS = 10_000, QUIET_MS = 10_000;
+const SAMPLES_MS = 180_000, RECONFIRM_MS = 30_000;
+const NOT_PERMITTED = -32003, NO_CHANNEL = 101, NOT_REACHED = 302;
 /** Each member that is asked gets one token per list. This many take 2 MB, half of a request's limit. */
 const TOKENS_MAX = 50_000;
 
@@ -26,6 +26,7 @@ async function readFacts(state, signal) {
   const [list, system, stats, names] = await callAll(
     [["channel.list"], ["system.info"], ["system.stats"], ["member.names"]], signal);
   if (list instanceof Refused) throw list;
+  if (system instanceof Refused && system.code !== NOT_PERMITTED) throw system;
   const infos = await callAll(list.channels.map(({address: channel}) =>
     ["channel.info", {channel, wait: false, all_lists: false}]), signal);
   // Any other request would wait for the end of a channel's open job.
@@ -53,65 +54,94 @@ const positionCall = ({address: channel, has, readable}) => (has.tables && has.c
   ? ["sql.query", {channel, sql: "SELECT 1", stale: true}] : ["channel.clock", {channel}]);
 
 /**
- * Asks each member that can read whether it has everything that this replica has. A member that has
- * confirmed the current position is not asked again. The members asked longest ago go first.
+ * Asks each member that can read whether it has everything that this replica has. A confirmation can
+ * be withdrawn, so it is requested again after a while, or once `only_here` changes. The members
+ * asked longest ago go first.
  */
 async function confirm(state, signal) {
+  const {confirmations} = state;  // If the map is replaced meanwhile, the results are dropped.
   const asked = (channel) => (channel.members ?? [])
     .filter(({id, role}) => id !== state.system?.identity && role !== "send");
   const channels = state.channels.filter((channel) => asked(channel).length && !channel.job_open);
   const positions = await callAll(channels.map(positionCall), signal);
   const due = channels.flatMap((channel, i) => {
-    const at = result(positions[i])?.at, position = String(at);
+    const at = result(positions[i])?.at, position = `${at} ${channel.only_here}`;
     return asked(channel).map(({id}) => {
       const key = `${channel.address} ${id}`;
-      return {key, last: state.confirmations.get(key), channel, id, at, position};
+      return {key, last: confirmations.get(key), channel, id, at, position};
     });
-  }).filter(({last, position}) => !last?.confirmed || last.position !== position)
+  }).filter(({last, position}) => last?.level !== "good" || last.position !== position
+    || Date.now() - last.time > RECONFIRM_MS)
     .sort((a, b) => (a.last?.time ?? 0) - (b.last?.time ?? 0));
   let tokens = 0;
   const fitting = due.filter(({at}) => (tokens += Array.isArray(at) ? at.length : 1) <= TOKENS_MAX).length;
   due.splice(Math.max(1, Math.min(fitting, BATCH_MAX)))
-    .forEach(({key, last}) => last?.confirmed && state.confirmations.delete(key));
+    .forEach(({key, last, position}) => last?.level === "good" && last.position !== position
+      && confirmations.delete(key));
   const outcomes = await callAll(due.map(({channel, id, at}) =>
     ["channel.wait", {channel: channel.address, at, peer: id, timeout_ms: CONFIRM_MS}]), signal);
-  due.forEach(({key, position}, i) => state.confirmations.set(key,
-    {position, confirmed: !!result(outcomes[i]), time: Date.now()}));
+  const levelOf = (outcome) => (result(outcome) ? "good" : outcome.code === NOT_REACHED ? "behind" : "checking");
+  due.forEach(({key, position}, i) => confirmations.set(key,
+    {position, level: levelOf(outcomes[i]), time: Date.now()}));
+}
+
+/**
+ * Makes the daemon ask the members of each CRDT channel that has no stream and is quiet. If
+ * none responds, channel.info reports `unknown`. By itself, the daemon asks only after minutes.
+ */
+function askQuietChannels({system, channels}, signal) {
+  const isQuiet = ({lane, last_seen_ms: seen}) => lane !== "stream" && Date.now() - seen > QUIET_MS;
+  const quiet = channels.filter(({has, sync, peers}) =>
+    system?.kubo.streams && !has.consensus && sync === "caught_up" && peers.every(isQuiet));
+  return callAll(quiet.slice(0, BATCH_MAX)
+    .map(({address: channel}) => ["channel.sync", {channel, timeout_ms: CONFIRM_MS}]), signal);
 }
 
 /** Starts monitoring, until `signal` aborts. Resolves after the first attempt to read the facts. */
 export function startMonitor(signal) {
-  const state = {samples: [], confirmations: new Map(), checks: 0, failures: {}};
+  const state = {samples: [], confirmations: new Map(), isCurrent: false, failures: {}};
   [known, latest] = [state, undefined];
+  let shown = 0;  // Counts the changes of the tab's visibility.
+  const fail = (name, error) => {
+    state.failures[name] = error;
+    if (name === "facts") state.isCurrent = false;
+  };
   const step = (name, run) => async () => {
     const overdue = setTimeout(() => {
-      state.failures[name] = new Error("The daemon has not responded yet.");
+      fail(name, new Error("The daemon has not responded yet."));
       if (!signal.aborted) publish();
     }, OVERDUE_MS);
     try {
       await run();
       delete state.failures[name];
     } catch (error) {
-      state.failures[name] = error;
+      fail(name, error);
     }
     clearTimeout(overdue);
     if (!signal.aborted) publish();
   };
+  const facts = step("facts", async () => {
+    const began = shown;
+    await readFacts(state, signal);
+    state.isCurrent = began === shown;
+  });
   const check = step("check", async () => {
-    const [[health]] = await Promise.all([callAll([["system.health"]], signal), confirm(state, signal)]);
+    const began = shown;
+    const [[health]] = await Promise.all(
+      [callAll([["system.health"]], signal), confirm(state, signal), askQuietChannels(state, signal)]);
     if (health instanceof Refused && state.system) throw health;
-    state.health = result(health);
-    state.checks += 1;
+    if (began === shown) state.health = result(health);
   });
   // Nothing is checked while the tab is hidden, so earlier results must not be shown as current.
   document.addEventListener("visibilitychange", () => {
-    Object.assign(state, {confirmations: new Map(), checks: 0});
+    shown += 1;
+    Object.assign(state, {confirmations: new Map(), health: undefined, isCurrent: false});
     publish();
   }, {signal});
   return new Promise((resolve, reject) => {
     let checking = false;
     refreshFacts = poll(signal, FACTS_MS, async () => {
-      await step("facts", () => readFacts(state, signal))();
+      await facts();
       if (!state.channels) return reject(state.failures.facts);
       if (!checking) poll(signal, CHECK_MS, check, {slowdown: 0});
       checking = true;

@@ -2,14 +2,13 @@
 import {activity} from "./charts.js";
 import {conflictsLink} from "./conflicts.js";
 import {h, update} from "./dom.js";
-import {backlog} from "./findings.js";
 import {ago, batches, number, plural, size} from "./format.js";
 import {icon} from "./icons.js";
 import {channelButtons} from "./join.js";
 import {memberBadge, renameButton} from "./members.js";
 import {onStatus} from "./monitor.js";
 import {person} from "./names.js";
-import {allFindings, findingList} from "./problems.js";
+import {findingList, notices} from "./problems.js";
 import {channelUrl} from "./routes.js";
 import {badge, card, empty, table} from "./widgets.js";
 
@@ -22,33 +21,39 @@ function verdict({level, channels, system}, findings) {
     ? ` ${plural(count("local"), "channel has", "channels have")} no other member.` : "";
   const problems = findings.filter((one) => one.level === "problem").length;
   const conflicts = channels.reduce((sum, channel) => sum + (channel.conflicts ?? 0), 0);
+  const isAllConnected = channels.every(({others}) =>
+    others.every(({role, peer}) => role === "read" || peer?.lane === "stream"));
+  const inSync = isAllConnected ? "Everything is in sync" : "In sync with the reachable members";
   return {
     problem: [`${plural(problems, "problem needs", "problems need")} attention`,
       "Data may be stuck until this is resolved."],
-    behind: ["Not everything is in sync", "Some writes are not applied here, or have not reached every member yet."],
-    away: ["Not all members are connected",
-      "They have confirmed all writes that are here, but may have made others since."],
-    checking: system ? ["Checking…", "Asking the other members what they have."]
+    behind: ["Not everything is in sync", "Some writes are not applied here, or not confirmed by other members."],
+    unknown: ["The sync status is unknown", "Other members may have writes that are missing here."],
+    checking: system ? ["Checking…", "Waiting for the daemon's answers."]
       : ["The sync status is unknown", "Only some channels are visible."],
     local: ["Nothing is replicated yet", channels.length
-      ? "Your channels exist only on this machine. Invite a member to share one."
+      ? "No channel has another member. Invite one to share a channel."
       : "Create a channel, or join one with an invitation."],
-    good: [conflicts ? `In sync, with ${plural(conflicts, "open conflict")}` : "Everything is in sync",
-      `The members have confirmed all writes, and none are known to be missing here.${local}`],
+    good: [conflicts ? `In sync, with ${plural(conflicts, "open conflict")}` : inSync,
+      `At the last check, no writes were unconfirmed or known to be missing here.${
+        isAllConnected ? "" : " A member without a stream to this daemon may have newer ones."}${local}`],
   }[level];
 }
 
-function lag(channel) {
-  const {only_here: onlyHere, others, level} = channel;
+function lag({missing, unapplied, queued, job_open: jobOpen, deriving, only_here: onlyHere, others, level}) {
   const behind = others.filter((member) => member.level === "behind").length;
-  return [...backlog(channel),
+  return [missing > 0 && `${batches(missing)} to receive`,
+    unapplied > 0 && `${batches(unapplied)} to apply`,
+    queued > 0 && `${plural(queued, "message")} to process`,
+    jobOpen && "a large change in progress",
+    deriving && "tables to update",
     onlyHere > 0 && `${batches(onlyHere)} only here`,
     behind > 0 && `${plural(behind, "member")} behind`].filter(Boolean).join(", ")
     || h("span", {class: "dim"}, level === "good" ? "none" : "–");
 }
 
-function channelTable(channels) {
-  if (!channels.length) return empty("No channels yet.");
+function channelTable({channels, system}) {
+  if (!channels.length) return empty(system ? "No channels yet." : "This token sees no channels.");
   const columns = ["Channel", "Type", "Status", "Lag", {title: "Members", number: true},
     {title: "Size", number: true}];
   return table("Channels", columns, channels.map((channel) => [
@@ -61,7 +66,8 @@ function channelTable(channels) {
   ]), {stack: true});
 }
 
-function peerTable(channels) {
+function peerTable({channels, system}) {
+  if (!system) return empty("With this token, each channel's Members tab lists its members.");
   const peers = new Map();
   for (const member of channels.flatMap((channel) => channel.others)) {
     if (!peers.has(member.id)) peers.set(member.id, {id: member.id, roles: [], seen: 0, silent: true});
@@ -70,7 +76,7 @@ function peerTable(channels) {
     peer.seen = Math.max(peer.seen, member.active_ms ?? 0);
     peer.silent &&= !!member.silent;
   }
-  if (!peers.size) return empty("No other members yet. Invite one on a channel's Members tab.");
+  if (!peers.size) return empty("No other members are known. Invite one on a channel's Members tab.");
   const columns = ["Peer", "Status", "Connection", "Last seen", {title: "Channels", number: true}, ""];
   const shown = [...peers.values()].sort((a, b) => b.silent - a.silent || (a.silent ? b.seen - a.seen : 0))
     .slice(0, PEERS_SHOWN);
@@ -79,7 +85,7 @@ function peerTable(channels) {
     const stream = roles.some((one) => one.peer?.lane === "stream");
     return [h("b", {}, person(id)),
       count("behind") && !silent ? badge("behind", `Behind in ${plural(count("behind"), "channel")}`)
-        : memberBadge(["away", "checking", "good"].find(count), silent),
+        : memberBadge(["checking", "good"].find(count), silent),
       stream ? "direct stream" : h("span", {class: "dim"}, "no stream"),
       seen ? ago(seen) : "not seen yet", number(roles.length), renameButton(id)];
   }), {stack: true}),
@@ -90,14 +96,14 @@ function peerTable(channels) {
 export function overview(signal) {
   const [banner, plots, channels, peers] = ["", "plots", "", ""].map((kind) => h("div", {class: kind}));
   onStatus(signal, (now) => {
-    const findings = allFindings(now), [headline, detail] = verdict(now, findings);
+    const findings = notices(now), [headline, detail] = verdict(now, findings);
     update(banner, h("section", {class: `card verdict ${now.level}`},
       h("div", {class: "headline"}, icon(now.level),
         h("div", {}, h("h2", {"aria-live": "polite"}, headline), h("p", {}, detail))),
       findingList(findings)));
     update(plots, activity(now.samples));
-    update(channels, channelTable(now.channels));
-    update(peers, peerTable(now.channels));
+    update(channels, channelTable(now));
+    update(peers, peerTable(now));
   });
   return [h("div", {class: "title"}, h("h1", {}, "Overview"), h("div", {class: "row"}, channelButtons())),
     banner, plots,

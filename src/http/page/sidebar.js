@@ -11,7 +11,7 @@ const VIEWS = {overview: "Overview", query: "SQL query", daemon: "Daemon"};
 export const brand = () =>
   h("span", {class: "brand"}, h("span", {class: "logo"}), "PtwopDB");
 
-const mark = (level, label) => ["problem", "behind", "away"].includes(level)
+const mark = (level, label) => ["problem", "behind", "unknown"].includes(level)
   && h("span", {class: `mark ${level}`, role: "img", "aria-label": label, title: label}, icon(level));
 
 function links(now) {

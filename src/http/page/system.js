@@ -10,6 +10,7 @@ import {badge, card, copyable, empty, facts, table} from "./widgets.js";
 const onOff = (value) => (value === null ? "unknown" : value ? "on" : "off");
 
 function backupTable(backups) {
+  if (!backups) return empty("Checking…");
   if (!backups.length) return empty("No backup is known. Make one with ptwopctl backup FOLDER.");
   return table("Backups", ["Folder", "Status", "Last success", "Last error"], backups.map((one) => [
     one.path,

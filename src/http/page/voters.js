@@ -3,7 +3,7 @@ import {call} from "./daemon.js";
 import {h, update} from "./dom.js";
 import {fromHealth} from "./findings.js";
 import {ago, plural, sentence} from "./format.js";
-import {onChannel, status} from "./monitor.js";
+import {onChannel, onStatus, status} from "./monitor.js";
 import {person, who, whoExactly, withNames} from "./names.js";
 import {poll} from "./poll.js";
 import {findingList} from "./problems.js";
@@ -68,6 +68,7 @@ export function voters(first, signal) {
   }, {class: "main"}));
   let channel = first;
   onChannel(first, signal, (now) => { channel = now; });
+  onStatus(signal, ({isCurrent}) => { line.hidden = !isCurrent; });
   const look = watch(address, signal, 2000, (now) => {
     update(line, h("p", {class: `notice ${now.can_write ? "good" : "problem"}`},
       now.can_write ? `Writes are available: ${whoExactly(now.leader)} is the leader.` : whyNot(now)),

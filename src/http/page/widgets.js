@@ -47,7 +47,7 @@ export const select = (options, attributes = {}) =>
 
 export const checkbox = (label, box) => h("label", {class: "check"}, box, label);
 
-/** `level` is good, local, checking, behind, problem or note. */
+/** `level` is good, local, checking, unknown, behind, problem or note. */
 export const badge = (level, text) => h("span", {class: `badge ${level}`}, icon(level), text);
 
 export const failure = (error) => h("p", {class: "notice problem", role: "alert"}, error.message);
