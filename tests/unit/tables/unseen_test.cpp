@@ -147,7 +147,8 @@ TEST_CASE(
   all.write(kVan, "UPDATE t SET b = 3");
   all.write(kTill, "DELETE FROM t WHERE name = 'x'");
   CHECK(all.on_both("SELECT lost_value FROM ptwop_conflicts ORDER BY 1") == R"([[2],[3],["x"]])");
-  all.write(kTill, kRestore);
+  SUBCASE("all values") { all.write(kTill, kRestore); }
+  SUBCASE("one value") { all.write(kTill, kRestore + " AND column_name = 'name'"); }
   CHECK(all.on_both("SELECT * FROM t") == R"([[2,"x",null,3]])");
   CHECK(all.on_both(kListed) == "[]");
 }

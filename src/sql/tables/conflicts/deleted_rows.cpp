@@ -158,6 +158,24 @@ Result<Bytes> DeletedRows::copy_of(const Conflict& conflict) {
   return cause_in(op.value) ? Bytes(op.value) : Bytes();
 }
 
+Result<std::vector<Conflict>> DeletedRows::lost_edits(const std::string& id) {
+  std::vector<Conflict> edits;
+  const Definition* const table = schema_.table_of(id);
+  PTWOP_TRY(const auto object, document_at(state_, id, true));
+  if (!table || object) return edits;
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state_, id));
+  for (const types::DocConflict& lost : conflicts.lost) {
+    const auto column = std::ranges::find(table->columns, member_at(lost.path), &Column::member);
+    if (column == table->columns.end() || !decode_cell(lost.value)) continue;
+    Conflict edit{"value", table->name(), key_in_id(id),  column->name, lost.value,
+                  {},      lost.writer,   lost.time_ms(), id,           lost.marker()};
+    edit.rank = lost.rank;
+    PTWOP_TRY(const Bytes copy, copy_of(edit));
+    if (copy.empty()) edits.push_back(std::move(edit));
+  }
+  return edits;
+}
+
 Result<Bytes> DeletedRows::Row::copy(CellVersions* versions) const {
   if (!versions) return values_of(*table, writes);
   return dated_copy(*table, writes, *versions, deletion);

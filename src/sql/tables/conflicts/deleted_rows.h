@@ -38,6 +38,8 @@ class DeletedRows {
 
   /// Returns the copy that holds a lost value, or an empty string if an app has written that value.
   Result<Bytes> copy_of(const Conflict& conflict);
+  /// Returns the conflicts of a deleted row that belong to no copy, in the table's columns.
+  Result<std::vector<Conflict>> lost_edits(const std::string& id);
 
   struct Row {
     const Definition* table;

@@ -96,7 +96,8 @@ std::set<types::Rank> RowWrites::equal_moves() const {
     origins.insert(origin);
     moves.insert(of_weak(name, types::kWeakPrefix));
   });
-  if (origins.size() != 1 || origins.begin()->empty()) moves.clear();
+  if (origins.size() != 1 || origins.begin()->empty() || stored.over != types::Rank{})
+    moves.clear();
   return moves;
 }
 

@@ -29,7 +29,7 @@ struct RowWrites {
   /// Returns insertion(), and the updates that are in effect, without the backfills.
   std::set<types::Rank> edits() const;
   /// Returns the writes that have moved this row here from another key. Returns none unless all
-  /// seeds are such moves, and have the same origin.
+  /// seeds are such moves, and have the same origin, and no other row has ever had this key.
   std::set<types::Rank> equal_moves() const;
   /// Whether the write has Mark::moved, and whether it has Mark::mixed for the member.
   bool is_move(const types::Rank& write) const;

@@ -54,7 +54,7 @@ class RowChanges {
   /// Ends a conflict in favour of the winner.
   Result<void> keep(const Conflict& conflict);
   /// Writes the lost values of conflicts, and their rows if those were deleted.
-  Result<void> restore(sqlite3* connection, const std::vector<Conflict>& conflicts);
+  Result<void> restore(sqlite3* connection, std::vector<Conflict> conflicts);
   /// Inserts the deleted row that a broken reference names, and those that it refers to.
   Result<void> restore_parent(sqlite3* connection, const Conflict& conflict);
   /// Inserts a hidden row, with the values that differ in the JSON object `values`.

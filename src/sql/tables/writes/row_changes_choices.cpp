@@ -52,18 +52,22 @@ void RowChanges::Assigned::restore_from(const Definition& table, Bytes its_copy,
 }
 
 // Of several lost values the newest wins. Those of a copy are older than the edits that have lost
-// to its deletion, although they were written later.
-Result<void> RowChanges::restore(sqlite3* connection, const std::vector<Conflict>& conflicts) {
-  std::vector<std::tuple<bool, uint64_t, const Conflict*>> order;
-  std::set<std::string> duplicates;
-  for (const Conflict& conflict : conflicts) {
-    PTWOP_TRY(const Bytes copy, deleted_.copy_of(conflict));
-    order.emplace_back(copy.empty(), conflict.time_ms, &conflict);
-    if (cause_in(copy) == Unseen::duplicate) duplicates.insert(conflict.id);
+// to its deletion, although they were written later. Inserting the row would end the conflicts of
+// those edits, so they are restored with it.
+Result<void> RowChanges::restore(sqlite3* connection, std::vector<Conflict> conflicts) {
+  std::vector<std::tuple<bool, uint64_t, size_t>> order;
+  std::set<std::string> copied, duplicates;
+  for (size_t i = 0; i < conflicts.size(); ++i) {
+    const std::string id = conflicts[i].id;
+    PTWOP_TRY(const Bytes copy, deleted_.copy_of(conflicts[i]));
+    order.emplace_back(copy.empty(), conflicts[i].time_ms, i);
+    if (cause_in(copy) == Unseen::duplicate) duplicates.insert(id);
+    if (copy.empty() || !copied.insert(id).second) continue;
+    PTWOP_TRY(auto edits, deleted_.lost_edits(id));
+    std::ranges::move(edits, std::back_inserter(conflicts));
   }
   std::ranges::sort(order);
-  for (const auto& [is_edit, time_ms, conflict] : order)
-    PTWOP_CHECK(restore(connection, *conflict));
+  for (const auto& [is_edit, time_ms, i] : order) PTWOP_CHECK(restore(connection, conflicts[i]));
   for (const std::string& id : duplicates) {
     PTWOP_TRY(const Cells row, shown_row(connection, *schema_.table_of(id), id));
     if (row.empty())
