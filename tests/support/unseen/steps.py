@@ -141,6 +141,15 @@ class Settle(Statement):
                 values |= before.values_at(self.table, [conflict.shown_key if self.choice == "restore" else conflict.row_key])
             elif self.choice == "restore":
                 values |= before.values_at(self.table, [conflict.row_key], [conflict.column_name]) - {conflict.lost_value}
+                values |= self.displaced(before, conflict)
             else:
                 values.add(conflict.lost_value)
         return values
+
+    def displaced(self, before, conflict):
+        """Returns the values of the shown row whose place a restored duplicate takes, as with REPLACE."""
+        unique = self.table.unique
+        place = ("value", conflict.table_name, conflict.row_key, unique)
+        listed = [one.lost_value for one in before.conflicts if (one.kind, one.table_name, one.row_key, one.column_name) == place]
+        rivals = [row for value in listed if unique for row in before.matching(self.table, {unique: value})]
+        return before.values_at(self.table, {self.table.row_key(row) for row in rivals} - {conflict.row_key})
