@@ -22,6 +22,7 @@ bool has_only_nodes(const Channel& channel, const World& world) {
   for (const access::Member& member : channel.membership()->members()) {
     if (member.id == world.me.key()) continue;
     const auto peer = peers.find(member.id);
+    if (peer != peers.end() && peer->second.left_ms) continue;
     has_others = true;
     all_reported &= peer != peers.end() && !peer->second.clock.empty();
   }
@@ -134,7 +135,8 @@ void Engine::check_leaving(const std::string& name, LossDone done) {
   const auto at_risk = [&e, name]() -> Channel* {
     Channel* channel = e.channels.find(name);
     if (!channel || channel->quarantine() || !channel->membership() ||
-        channel->membership()->role(e.world.me.key()) == access::Role::none)
+        channel->membership()->role(e.world.me.key()) == access::Role::none ||
+        channel->is_deserted())
       return nullptr;
     if (channel->view()->saved_nodes == channel->view()->nodes) return nullptr;
     return as_raft(channel) ? &e.touch(*channel) : channel;

@@ -61,6 +61,9 @@ class Engine {
   /// `address`: /ptwop/…, or a ticket (access/ticket.h), which may have a name for an empty `name`
   /// and may be for a channel that is here already.
   void join(std::string address, std::string name, Done<ChannelRef> done, JoinOptions options = {});
+  /// Lets an idle Raft channel find out whether it is still caught up (Group::confirm_commit).
+  /// Calls `then` once `info` is up to date, which for any other channel is at once.
+  void confirm_sync_state(const std::string& channel, std::function<void()> then);
   /// Gives what was `only_here` (ChannelInfo), and is nowhere now.
   void leave(const std::string& channel, Done<uint64_t> done);
   /// The channel of this manifest, which came in a file: the one that is here, else joined under

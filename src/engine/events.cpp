@@ -7,6 +7,16 @@ namespace {
 
 constexpr size_t kTaskBytes = 512;  ///< The memory that a queued message takes besides its bytes.
 
+/// Tells the channel's Raft groups that no stream leads to the peer's replica any more.
+void disconnect(Channels& channels, Channel& channel, const list::PublicKey& peer) {
+  RaftChannel* const raft = as_raft(&channel);
+  if (!raft) return;
+  raft->group().on_disconnected(peer);
+  raft->partitions().each_awake([&](Group& its) { its.on_disconnected(peer); });
+  raft->forwarder().on_disconnected(peer);
+  channels.schedule(channel);
+}
+
 }  // namespace
 
 void Engine::Impl::deliver(Channel& channel, std::function<void(Channel&)> handle, size_t bytes) {
@@ -50,13 +60,7 @@ void Engine::on_peer(const list::PublicKey& peer, bool up, BytesView binding,
   impl_->talks.lane().on_peer(peer, up, binding, round_trip_ms);
   impl_->talks.blocks().on_peer(peer);
   if (up) return;
-  for (const auto& [number, channel] : impl_->channels)
-    if (RaftChannel* raft = as_raft(channel.get())) {
-      raft->group().on_disconnected(peer);
-      raft->partitions().each_awake([&](Group& its) { its.on_disconnected(peer); });
-      raft->forwarder().on_disconnected(peer);
-      impl_->channels.schedule(*channel);
-    }
+  for (const auto& [number, channel] : impl_->channels) disconnect(impl_->channels, *channel, peer);
 }
 
 void Engine::on_peer_address(const list::PublicKey& peer, const std::string& id,
@@ -88,9 +92,15 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
     e.talks.blocks().on_message(peer, in.channel, in.message, may_fetch);
   }
   for (Block& block : e.talks.blocks().take_arrived()) on_block(block.cid, std::move(block.bytes));
+  for (const ipld::Cid& cid : heard.absent)
+    if (Channel* channel = e.channels.find(cid)) {
+      channel->talk().replicator().on_left(peer, e.world.now_ms());
+      disconnect(e.channels, *channel, peer);
+    }
   for (const ipld::Cid& cid : heard.met) {
     Channel* channel = e.channels.find(cid);
     if (!channel) continue;
+    channel->talk().replicator().on_present(peer, e.world.now_ms());
     if (RaftChannel* raft = as_raft(channel)) {
       raft->group().on_connected(peer);
       raft->partitions().each_awake([&](Group& its) { its.on_connected(peer); });

@@ -167,6 +167,20 @@ void Engine::sync(const std::string& name, uint64_t timeout_ms, Done<bool> done,
       std::move(left));
 }
 
+void Engine::confirm_sync_state(const std::string& name, std::function<void()> then) {
+  Impl& e = *impl_;
+  RaftChannel* const raft = as_raft(e.channels.find(name));
+  if (!raft || raft->quarantine()) return then();
+  e.touch(*raft);
+  raft->group().confirm_commit();
+  const auto is_decided = [](const Channel& now) {
+    const Group& group = as_raft(&now)->group();
+    return !group.is_confirming_commit() || !group.is_sure_of_commit();
+  };
+  if (is_decided(*raft)) return then();
+  e.await(*raft, is_decided, kHealthWaitMs, std::move(then));
+}
+
 std::optional<list::PublicKey> Engine::inviter_to_await(const std::string& name,
                                                         const std::vector<list::At>& tokens) {
   const Channel* channel = impl_->channels.find(name);

@@ -63,6 +63,10 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
   // What the topic brings late still says what exists, but no longer what they lack.
   const bool overtaken = message.boot == peer.clock_boot && message.count < peer.clock_count;
   const bool holds_nothing = clock.entries.empty() && !clock.digest;
+  // No later message has shown more, so the peer lacks whatever this clock lacks.
+  const bool is_latest = !overtaken && message.count == peer.last_count;
+  const bool has_restarted =
+      !overtaken && (message.boot != peer.clock_boot || (clock.is_partial && !peer.is_partial));
   if (!overtaken) {
     peer.clock_boot = message.boot;
     peer.clock_count = message.count;
@@ -101,7 +105,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     took |= !first && known.at.position.number < theirs.at.position.number &&
             mine != holdings_.end() && theirs.at.position.number <= mine->second.position.number;
     // Who knows of a fork has gone back behind it, or was restored from a copy: it has the proof.
-    if (known.at.position.number <= theirs.at.position.number ||
+    if (known.at.position.number <= theirs.at.position.number || is_latest ||
         (!overtaken && mine != holdings_.end() && theirs.at.position == mine->second.position) ||
         (theirs.cut && (!known.cut || theirs.cut < known.cut)))
       known = theirs;
@@ -134,6 +138,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
   }
   for (const list::ListId& list : lacking_lists) lacking.insert(part_of(list));
   if (!overtaken) forget_withdrawn(peer, clock, named, lacking, same_before);
+  if (is_latest || has_restarted) forget_lost(peer, clock, named, has_restarted, now_ms);
   // A peer that carries only its own lists would request the first node of every other list in
   // their parts.
   const auto tell_lacking = [&] {
@@ -242,6 +247,22 @@ void Replicator::forget_withdrawn(Peer& peer, const ClockMessage& clock,
       known = is_ahead && !named.contains(list) ? peer.clock.erase(known) : std::next(known);
     }
   }
+}
+
+// A replica that carries only its own lists cannot compare digests, so it has to ask again.
+void Replicator::forget_lost(Peer& peer, const ClockMessage& clock,
+                             const std::set<list::ListId>& named, bool has_restarted,
+                             uint64_t now_ms) {
+  const bool names_all = !clock.digest || clock.digest == kOwnListsOnly;
+  if (!names_all && !has_restarted) return;
+  const size_t forgotten = std::erase_if(peer.clock, [&](const auto& entry) {
+    const list::ListId& list = entry.first;
+    return !named.contains(list) && (names_all || !peer.same_parts[part_of(list)]);
+  });
+  if (names_all)
+    peer.same_parts = {};
+  else if (forgotten > 0 && !carries_)
+    ask(now_ms);
 }
 
 std::vector<list::PublicKey> Replicator::deaf(uint64_t now_ms) const {

@@ -9,6 +9,8 @@ namespace {
 
 constexpr size_t kPeersMax = 512;
 constexpr uint64_t kSilentMs = 30'000;
+/// A message that arrives this long after its sender has left shows that it has joined again.
+constexpr uint64_t kLateMessageMs = 60'000;
 constexpr uint64_t kReleasedMs = 3'600'000;
 
 }  // namespace
@@ -49,6 +51,9 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
   } else if (!live && !window->admit(message.count)) {
     return false;
   }
+  if (peer.left_ms && (message.boot > peer.boot || now_ms > *peer.left_ms + kLateMessageMs))
+    on_present(message.sender, now_ms);
+  peer.last_count = std::max(message.count, message.boot == peer.boot ? peer.last_count : 0);
   peer.member = member;
   peer.release = Release::of(message.count);
   if (peer.release < since::kQuiet) released_until_ms_ = now_ms + kReleasedMs;
@@ -56,6 +61,20 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
   peer.last_seen_ms = now_ms;
   peer.last_seen_wall_ms = wall_ms;
   return true;
+}
+
+void Replicator::on_left(const list::PublicKey& key, uint64_t now_ms) {
+  const auto peer = peers_.find(key);
+  if (peer == peers_.end()) return;
+  peer->second.left_ms = now_ms;
+  peer->second.forget_holdings();
+}
+
+void Replicator::on_present(const list::PublicKey& key, uint64_t now_ms) {
+  const auto peer = peers_.find(key);
+  if (peer == peers_.end() || !std::exchange(peer->second.left_ms, std::nullopt)) return;
+  peer->second.forget_holdings();
+  ask(now_ms);
 }
 
 // Strangers may not push members out.
@@ -71,7 +90,7 @@ bool Replicator::room_for_peer(bool member) {
 
 bool Replicator::peer_has(const list::PublicKey& peer, const list::At& at) const {
   const auto p = peers_.find(peer);
-  if (p == peers_.end()) return false;
+  if (p == peers_.end() || p->second.left_ms) return false;
   const auto entry = p->second.clock.find(at.list);
   if (entry == p->second.clock.end()) return false;
   const list::Position& there = entry->second.at.position;

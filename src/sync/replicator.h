@@ -41,6 +41,10 @@ struct Peer {
   int64_t wall_lead_ms = 0;  ///< The peer's wall clock minus ours, when its last clock came.
   bool has_manifest = false;
   bool is_partial = false;  ///< See ClockMessage.
+  /// When its stream showed that it does not have the channel. Its messages from before may still
+  /// arrive, so `clock` proves nothing while this is set.
+  std::optional<uint64_t> left_ms;
+  uint64_t last_count = 0;  ///< The highest counter of `boot`, on the topic or a stream.
   std::map<list::ListId, ClockEntry> clock;
   /// One bit for each part of the digest whose lists it has all named since our last `ask`.
   uint64_t reported_parts = 0;
@@ -49,6 +53,11 @@ struct Peer {
   bool has_reported() const { return reported_parts == UINT64_MAX; }
   /// After an `ask`, the status relies on its previous report until then.
   uint64_t report_valid_until_ms = 0;
+  void forget_holdings() {
+    clock.clear();
+    same_parts = {};
+    reported_parts = report_valid_until_ms = 0;
+  }
   bool has_own_lists_only = false;  ///< It was joined with carry=false, so it never reports.
   uint64_t told_version = 0;        ///< What we held when its clock was last answered with ours…
   uint64_t told_ms = 0;             ///< …and when that was.
@@ -90,6 +99,9 @@ class Replicator {
   /// `nodes` from a peer: it holds what it sends. `last`: its answer to our want ends here.
   void on_nodes(const list::PublicKey& sender, const std::map<list::ListId, list::At>& held_there,
                 bool last, uint64_t now_ms);
+  /// A peer's stream has shown that it does not have the channel, or that it has it.
+  void on_left(const list::PublicKey& peer, uint64_t now_ms);
+  void on_present(const list::PublicKey& peer, uint64_t now_ms);
   /// A member has published a request to another peer. The response may serve this replica too.
   void on_overheard(const Want& request, uint64_t now_ms);
   /// `sender` has named a node that is too large for a message. Call before `on_nodes`.
@@ -225,6 +237,10 @@ class Replicator {
   /// Forgets the peer's positions that are beyond ours, unless `clock` names them or may hide them.
   void forget_withdrawn(Peer& peer, const ClockMessage& clock, const std::set<list::ListId>& named,
                         const std::set<size_t>& lacking, const Digest& same_before) const;
+  /// Forgets the peer's positions that `clock` leaves in doubt, because the peer may have lost
+  /// data. `has_restarted`: it may have come back from a backup, or joined again.
+  void forget_lost(Peer& peer, const ClockMessage& clock, const std::set<list::ListId>& named,
+                   bool has_restarted, uint64_t now_ms);
   /// See Peer::reported_parts.
   uint64_t parts_reported_by(const ClockMessage& clock) const;
   bool room_for_peer(bool member);

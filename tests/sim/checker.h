@@ -144,6 +144,12 @@ class Checker {
   /// After convergence: everything once more, in full.
   void check_all(const std::vector<size_t>& connected);
 
+  /// Describes a statement of `info` that the disks contradict, or returns "". `has_stream` tells
+  /// whether another replica has a stream to this one.
+  std::string false_claim(size_t replica, const engine::ChannelInfo& info,
+                          const std::vector<size_t>& connected,
+                          const std::function<bool(size_t)>& has_stream) const;
+
   /// One of these replicas that is an admin of the channel and can read it.
   std::optional<size_t> admin_among(const ipld::Cid& channel,
                                     const std::vector<size_t>& connected) const;

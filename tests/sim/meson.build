@@ -4,14 +4,15 @@ sim_dep = declare_dependency(
 seeds_main_dep = declare_dependency(link_with: static_library('seeds_main', 'seeds_main.cpp', dependencies: [sim_dep, cli11_dep]),
   dependencies: [sim_dep, replicas_dep])
 
-sim = executable('sim', 'main.cpp', 'actions.cpp', 'checker.cpp', 'erasures.cpp', 'hostile.cpp', 'minimise.cpp', 'model.cpp', 'plan.cpp',
-  'purges.cpp', 'retention_plan.cpp', 'rows.cpp', 'streams.cpp', 'world.cpp',
+sim = executable('sim', 'main.cpp', 'actions.cpp', 'checker.cpp', 'claims.cpp', 'erasures.cpp', 'hostile.cpp', 'minimise.cpp', 'model.cpp',
+  'plan.cpp', 'purges.cpp', 'retention_plan.cpp', 'rows.cpp', 'streams.cpp', 'world.cpp',
   include_directories: include_directories('../support'), dependencies: [sim_dep, cli11_dep])
 sql_sim = executable('sql_sim', 'sql.cpp', 'sql_clients.cpp', 'sql_history.cpp', 'sql_replicas.cpp',
   dependencies: [seeds_main_dep, sqldb_dep, sqlite_dep])
 owned_sim = executable('owned_sim', 'owned.cpp', 'owned_authors.cpp', 'owned_model.cpp', dependencies: [seeds_main_dep])
 tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_replicas.cpp', 'own_tables.cpp', 'own_tables_model.cpp',
   dependencies: [seeds_main_dep, sqldb_dep])
+status_sim = executable('status_sim', 'status.cpp', dependencies: [seeds_main_dep])
 upgrades_sim = executable('upgrades_sim', 'upgrades.cpp', 'tables_replicas.cpp', dependencies: [seeds_main_dep, sqldb_dep])
 older_sim = executable('older_sim', 'older.cpp', 'older_daemon.cpp', export_dynamic: true, dependencies: [sim_dep, cli11_dep])
 
@@ -20,7 +21,7 @@ raft_mutants_dep = declare_dependency(compile_args: '-DPTWOP_MUTANTS', dependenc
   link_with: static_library('raft_mutants', raft_sources, cpp_args: '-DPTWOP_MUTANTS', dependencies: [list_dep]))
 group_sim = executable('group_sim', 'groups.cpp', dependencies: [raft_mutants_dep])
 beside = executable('beside', 'beside.cpp', dependencies: [raft_mutants_dep])
-alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, upgrades_sim, older_sim, group_sim, beside)
+alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, upgrades_sim, status_sim, older_sim, group_sim, beside)
 
 if get_option('mutants')
   # `sim` catches a dozen of the injected bugs in mutants.txt.
@@ -53,6 +54,9 @@ test('sim tables', tables_sim, suite: ['quick', 'deep'])
 # Four devices with schema=own write, sync, crash and upgrade in any order. No migration converts a value twice or deletes a newer
 # row, and a value that has missed its conversion is listed.
 test('sim upgrades', upgrades_sim, suite: ['quick', 'deep'])
+# Members of a `kv` or `raft` channel leave, lose their role, rotate their key and come back from backups. After each quiet period,
+# `only_here` and `sync` agree with the disks.
+test('sim status', status_sim, suite: ['quick', 'deep'])
 
 # `sql` channels on five replicas, with crashes, full disks, network failures, partitions that move, end and restart, and a voter
 # that is removed, rejoins, is wiped, is restored or starts from an old image. Acknowledged writes apply once, replicas hold the

@@ -821,6 +821,7 @@ void World::settle() {
   };
   finish_jobs();
   checker_->check_all(connected);
+  if (!hostile()) check_claims(connected);  // An enemy can confirm what it does not keep.
   for (const size_t i : connected)
     for (size_t c = 0; c < channels_.size(); ++c)
       if (!failed() && !replicas_[i]->touched) look(i, c, nullptr);
@@ -873,6 +874,17 @@ void World::settle() {
                                    "in its Kubo",
                                    i, what));
   }
+}
+
+void World::check_claims(const std::vector<size_t>& connected) {
+  for (const size_t i : connected)
+    for (const ipld::Cid& channel : channels_) {
+      const auto facts = replicas_[i]->engine()->inspect("/ptwop/" + channel.text());
+      const auto has_stream = [&](size_t other) { return streams_->between(i, other); };
+      if (!facts || failed()) continue;
+      if (auto claim = checker_->false_claim(i, facts->info, connected, has_stream); !claim.empty())
+        checker_->fail("status", std::move(claim));
+    }
 }
 
 std::string World::still_held(const std::vector<size_t>& connected) {

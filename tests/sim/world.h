@@ -205,6 +205,7 @@ class World {
   /// What is held though all connections have ended, as far as somebody could know.
   std::string still_held(const std::vector<size_t>& connected);
   void check_purge(size_t channel, const std::vector<size_t>& connected);  // purges.cpp
+  void check_claims(const std::vector<size_t>& connected);
   void died(size_t who);
   void check_bounds();
   void look(size_t who, size_t channel, Random* random);

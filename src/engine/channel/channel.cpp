@@ -55,10 +55,9 @@ bool Channel::peer_has(std::string_view peer, const list::At& at) const {
     auto writers = core_.again.writers(at);
     places = writers ? std::move(*writers) : std::vector<list::At>{};
   }
-  const bool is_public = core_.membership && core_.membership->manifest().is_public;
   return std::ranges::any_of(core_.talk.replicator().peers(), [&](const auto& item) {
     const bool counts =
-        peer == "any" ? is_public || item.second.member : access::did_from(item.first) == peer;
+        peer == "any" ? core_.keeps_copy(item.first) : access::did_from(item.first) == peer;
     return counts && std::ranges::any_of(places, [&](const list::At& place) {
              return core_.talk.replicator().peer_has(item.first, place);
            });

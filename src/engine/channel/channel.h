@@ -134,6 +134,8 @@ class Channel {
   std::optional<uint64_t> retention_ms() const;
   /// The number of data nodes that no other replica has reported holding.
   virtual uint64_t only_here() const;
+  /// True if the channel has other members, and all of them have left it.
+  bool is_deserted() const;
   ChannelInfo info(ShownLists shown) const;
   std::vector<Member> members() const;  ///< Empty without the manifest.
   /// Returns the members that may run a release before `needed`. Requires the manifest.

@@ -47,6 +47,17 @@ bool ChannelCore::may_reappend(const list::Node& node) const {
          membership->is_admin(world.me.key());
 }
 
+bool ChannelCore::has_left(const list::PublicKey& key) const {
+  const auto& peers = talk.replicator().peers();
+  const auto peer = peers.find(key);
+  return peer != peers.end() && peer->second.left_ms;
+}
+
+bool ChannelCore::keeps_copy(const list::PublicKey& key) const {
+  if (!membership || key == world.me.key() || has_left(key)) return false;
+  return is_member(key) || (membership->manifest().is_public && !membership->was_revoked(key));
+}
+
 bool ChannelCore::is_cut_off(const list::PublicKey& writer, const list::At& at) const {
   const ListState* list = lists.find(at.list);
   if (!list) return membership->is_cut_off(writer, at);

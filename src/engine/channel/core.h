@@ -102,6 +102,11 @@ struct ChannelCore {
   bool is_member(const list::PublicKey& key) const {
     return membership && membership->role(key) != access::Role::none;
   }
+  /// True if the daemon has shown that it does not have the channel any more.
+  bool has_left(const list::PublicKey& key) const;
+  /// True if what the daemon has confirmed counts as a copy. That takes a member that has not left.
+  /// In a public channel, a mirror counts too, unless it has lost a role.
+  bool keeps_copy(const list::PublicKey& key) const;
   /// True if a revocation or key rotation has cut off this position in a list of `writer`.
   bool is_cut_off(const list::PublicKey& writer, const list::At& at) const;
   /// True if `key` is this daemon, or a daemon that it has an open stream to.

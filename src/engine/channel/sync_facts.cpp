@@ -43,6 +43,7 @@ bool has_peer_report(const ChannelCore& core) {
       });
   return std::ranges::any_of(replicator.peers(), [&](const auto& item) {
     const auto& [key, peer] = item;
+    if (peer.left_ms) return false;
     const bool is_member = key != me && peer.reported_as_member && core.is_member(key);
     if (peer.has_own_lists_only) return is_member && has_only_senders;
     return (is_member || is_mirrored) &&
@@ -53,10 +54,9 @@ bool has_peer_report(const ChannelCore& core) {
 }  // namespace
 
 list::ClockMap Channel::held_by_peers() const {
-  const bool is_public = core_.membership && core_.membership->manifest().is_public;
   list::ClockMap out;
   for (const auto& [key, peer] : core_.talk.replicator().peers()) {
-    if (!is_public && !peer.member) continue;
+    if (!core_.keeps_copy(key)) continue;
     for (const auto& [id, entry] : peer.clock) {
       const uint64_t there = entry.at.position.number;
       uint64_t& most = out[id].number;
@@ -91,6 +91,14 @@ uint64_t Channel::only_here() const {
   return nodes;
 }
 
+bool Channel::is_deserted() const {
+  if (!core_.membership) return false;
+  auto others = core_.membership->members();
+  std::erase_if(others, [this](const auto& member) { return member.id == core_.world.me.key(); });
+  return !others.empty() &&
+         std::ranges::all_of(others, [this](const auto& one) { return core_.has_left(one.id); });
+}
+
 void Channel::add_sync_facts(ChannelInfo& to) const {
   const sync::Replicator& replicator = core_.talk.replicator();
   const auto is_void = [this](const list::ListId& id) { return will_never_arrive(id); };
@@ -100,6 +108,7 @@ void Channel::add_sync_facts(ChannelInfo& to) const {
   if (!core_.membership || core_.quarantine) return;
   const access::Membership& membership = *core_.membership;
   const list::PublicKey& me = core_.world.me.key();
+  to.is_deserted = is_deserted();
   to.unapplied = count_unapplied_nodes(core_);
   if (core_.is_derived() && membership.readable()) {
     const auto is_behind = is_database_behind(core_);

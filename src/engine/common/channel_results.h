@@ -155,7 +155,8 @@ struct ChannelInfo {
   /// A member has reported what it holds, or the Raft leader what is committed. Otherwise the
   /// counts above may be too low.
   bool checked = false;
-  bool alone = false;  ///< The channel has no other member, and no known mirror.
+  bool alone = false;        ///< The channel has no other member, and no known mirror.
+  bool is_deserted = false;  ///< It has other members, and all of them have left it.
 
   /// Data nodes that no other replica has confirmed holding since this daemon started.
   uint64_t only_here = 0;

@@ -32,7 +32,8 @@ bool Confirmations::peer_has(std::string_view peer, const list::At& at) const {
        it != confirmed_.end() && it->first.first == at.list; ++it)
     if (it->second >= at.position.number) holders.push_back(it->first.second);
   return std::ranges::any_of(holders, [&](const list::PublicKey& id) {
-    return peer == "any" ? core_.is_member(id) : access::did_from(id) == peer;
+    return !core_.has_left(id) &&
+           (peer == "any" ? core_.is_member(id) : access::did_from(id) == peer);
   });
 }
 

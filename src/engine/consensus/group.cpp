@@ -127,6 +127,12 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   decoded->from = from;
   decoded->to = world_.me.key();
   voters_.heard(*decoded);
+  if (decoded->kind == Kind::append || decoded->kind == Kind::append_response)
+    contact_ms_ = world_.now_ms();
+  if (decoded->lost_log)
+    without_log_.insert(from);
+  else if (decoded->kind == Kind::append || decoded->kind == Kind::redirect)
+    without_log_.erase(from);
   if (decoded->kind == Kind::append) leader_by_topic_ = !core_.reaches(from);
   if (decoded->kind == Kind::append && decoded->term >= raft_->persistent().term) {
     leader_commit_ = decoded->committed;
@@ -180,13 +186,6 @@ void Group::resign() {
       furthest = peer.match;
     }
   if (next) raft_->transfer_leadership(*next);
-}
-
-uint64_t Group::only_here() const {
-  if (!raft_ || !is_leader()) return 0;
-  uint64_t there = 0;
-  for (const auto& [id, peer] : raft_->peers()) there = std::max(there, peer.match);
-  return raft_->log().last_index() - there;
 }
 
 /// Returns the tick interval, based on round-trip times to the voters. A leader uses the shortest,

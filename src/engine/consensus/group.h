@@ -121,14 +121,19 @@ class Group : GroupPart {
   bool asleep() const;
   /// If this replica leads, transfers leadership to the most up-to-date responsive voter.
   void resign();
-  /// Returns the number of log entries that no follower has acknowledged; 0 unless this replica
-  /// leads.
+  /// Returns the number of log entries of which no other member is known to keep a copy.
   uint64_t only_here() const;
   /// Returns the number of entries that are known to be committed, and are not applied here.
   /// Without the read key, an entry only has to be stored.
   uint64_t unapplied() const;
   /// True if this replica leads, or has the commit index from the current leader.
   bool knows_commit() const;
+  /// An idle group sends nothing, so it cannot notice that the others have gone on without it. This
+  /// starts a read barrier, unless the group has just been in contact.
+  void confirm_commit();
+  bool is_confirming_commit() const { return !confirming_since_ms_.expired(); }
+  /// Like knows_commit(), but false once that barrier has waited for kHealthWaitMs.
+  bool is_sure_of_commit() const;
   /// Records activity, and resumes ticking if the group was quiesced.
   void wake();
 
@@ -212,6 +217,9 @@ class Group : GroupPart {
   bool leader_by_topic_ = false;  ///< The last append came without a stream.
   bool quiesced_ = false;         ///< Ticking is suspended (raft::Core::quiesce).
   uint64_t active_ms_ = 0;        ///< Monotonic time of the last activity.
+  uint64_t contact_ms_ = 0;       ///< When an append or a response to one last arrived.
+  std::weak_ptr<const uint64_t> confirming_since_ms_;  ///< The barrier's callback owns it.
+  std::set<raft::Id> without_log_;  ///< The replicas whose last message said that they lost it.
   StateMachine state_machine_{core_, home_};
   Proposals proposals_{core_, home_};
   SnapshotTransfer transfer_{core_, home_};

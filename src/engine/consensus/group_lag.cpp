@@ -23,6 +23,42 @@ bool Group::knows_commit() const {
                      : has_leader_commit();
 }
 
+void Group::confirm_commit() {
+  // By then, Raft's own timeouts have shown a replica without a quorum that it has no leader.
+  constexpr uint64_t kConfirmMs = 30'000;
+  const uint64_t now = world_.now_ms();
+  if (!membership_ || !membership_->readable() || !knows_commit() || is_confirming_commit() ||
+      now < contact_ms_ + kQuiesceAfterMs || (is_leader() && voters().size() == 1))
+    return;
+  const auto since_ms = std::make_shared<const uint64_t>(now);
+  confirming_since_ms_ = since_ms;
+  proposals().read(kConfirmMs, [since_ms](const Result<std::string>&) {});
+}
+
+bool Group::is_sure_of_commit() const {
+  const auto since_ms = confirming_since_ms_.lock();
+  return knows_commit() && !(since_ms && world_.now_ms() >= *since_ms + kHealthWaitMs);
+}
+
+uint64_t Group::only_here() const {
+  if (!raft_) return 0;
+  const uint64_t entries = raft_->log().last_index();
+  if (is_leader()) {
+    uint64_t there = 0;
+    for (const auto& [id, peer] : raft_->peers())
+      if (core_.keeps_copy(id)) there = std::max(there, peer.match);
+    return entries - there;
+  }
+  const auto keeps_copy = [this](const raft::Id& id) {
+    return core_.keeps_copy(id) && !without_log_.contains(id);
+  };
+  if (raft_->leader() && keeps_copy(*raft_->leader())) return 0;
+  // A quorum has each committed entry. Unless the voters that keep no copy are one, it includes
+  // a voter that does.
+  const auto keepers = static_cast<size_t>(std::ranges::count_if(voters(), keeps_copy));
+  return 2 * (voters().size() - keepers) > voters().size() ? entries : 0;
+}
+
 void Partitions::add_sync_facts(ChannelInfo& to) const {
   for (const std::string& name : awake_) {
     const Group& group = *held_.at(name).group;

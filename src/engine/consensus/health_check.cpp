@@ -29,7 +29,10 @@ void merge_problem(std::vector<HealthProblem>& all, HealthProblem problem,
 Result<std::optional<ChannelHealth>> HealthCheck::advance(const Parts& parts) {
   const ChannelCore& channel = parts.probe.channel();
   const uint64_t now = channel.world.now_ms();
-  if (due_ms_ == 0) parts.main.wake();
+  if (due_ms_ == 0) {
+    parts.main.wake();
+    parts.main.confirm_commit();
+  }
   due_ms_ = now + kCheckPollMs;
   received_ = channel.world.voter_reports[channel.number].received;
   Group* selected = nullptr;

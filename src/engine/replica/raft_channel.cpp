@@ -295,7 +295,7 @@ void RaftChannel::add_sync_facts(ChannelInfo& to) const {
   if (!core_.membership || core_.quarantine || !core_.carries()) return;
   to.unapplied += group_.unapplied();
   // For a reader, only the leader can tell what is committed.
-  if (core_.membership->readable()) to.checked = group_.knows_commit();
+  if (core_.membership->readable()) to.checked = group_.is_sure_of_commit();
   partitions_.add_sync_facts(to);
   to.alone &= to.checked;
 }

@@ -310,6 +310,7 @@ Lane::Heard Lane::receive(const list::PublicKey& from, BytesView message) {
   unwanted_ |= std::exchange(peer.pubsub, pubsub) != pubsub;
   peer.greeted = true;
   heard.met = match(from, peer);
+  std::ranges::set_difference(channels_, peer.channels, std::back_inserter(heard.absent));
   if (deaf) heard.met.assign(peer.channels.begin(), peer.channels.end());
   return heard;
 }

@@ -53,7 +53,8 @@ class Lane {
   };
   struct Heard {
     std::vector<Incoming> messages;
-    std::vector<ipld::Cid> met;  ///< Channels that the peer has turned out to share.
+    std::vector<ipld::Cid> met;     ///< Channels that the peer has turned out to share.
+    std::vector<ipld::Cid> absent;  ///< Our channels that its hello does not name.
   };
   Heard receive(const list::PublicKey& from, BytesView message);
   /// A signed message says where its sender is. `id` empty: it has no streams.

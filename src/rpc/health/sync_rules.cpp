@@ -44,6 +44,10 @@ void report_backlog(const engine::ChannelInfo& info, const Report& report) {
 void report_unknown(const engine::ChannelInfo& info, const Report& report) {
   const engine::ChannelView& view = *info.channel;
   if (!view.readable && !view.writable) return;  // The rules for access name the cause.
+  if (info.is_deserted)
+    return report.note(
+        "all other members have left the channel",
+        "Let one join again, or invite another. Revoke those that are gone for good.");
   report.note(view.first_sync ? "its first sync has not ended, so data may be missing"
                               : "this replica may be behind: no other replica has confirmed that "
                                 "it is up to date",
@@ -57,6 +61,9 @@ void report_only_here(const engine::ChannelInfo& info, const Report& report) {
   if (info.alone)
     return report.note(batches + " only on this machine, because the channel has no other member",
                        "Invite a member, or keep a backup: ptwopctl backup TO.");
+  if (info.is_deserted)
+    return report.note(batches + " only on this machine, because the other members have left",
+                       "Keep a backup: ptwopctl backup TO.");
   // Confirmations are not stored, so after a start they are unknown until a member reports.
   report.note(info.checked
                   ? batches + " only on this machine: no other replica has confirmed a copy"

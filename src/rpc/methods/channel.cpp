@@ -6,6 +6,7 @@
 #include "access/ticket.h"
 #include "base/json_lazy.h"
 #include "base/multiaddr.h"
+#include "base/phrases.h"
 #include "list/position.h"
 #include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
@@ -348,14 +349,24 @@ Result<void> channel_list(Request& request, const ChannelListParams&) {
 
 Result<void> channel_info(Request& request, const ChannelInfoParams& params) {
   const auto shown = params.all_lists ? engine::ShownLists::all : engine::ShownLists::cut_off;
-  return with_channel(request, [wait = params.wait, shown](Engine& engine,
-                                                           const ChannelCall& call) {
-    if (wait)
-      return engine.info(call.channel, call.later.done<engine::ChannelInfo>(render_info), shown);
-    const auto facts = engine.inspect(call.channel, shown);
-    if (!facts) return call.later.fail(no_channel(call.channel));
-    call.later.respond([&](json::Writer& w) { render_info(w, facts->info); });
-  });
+  return with_channel(
+      request, [wait = params.wait, shown](Engine& engine, const ChannelCall& call) {
+        engine.confirm_sync_state(call.channel, [=, &engine] {
+          if (wait)
+            engine.info(call.channel, call.later.done<engine::ChannelInfo>(render_info), shown);
+        });
+        if (wait) return;
+        const auto facts = engine.inspect(call.channel, shown);
+        if (!facts) return call.later.fail(no_channel(call.channel));
+        call.later.respond([&](json::Writer& w) { render_info(w, facts->info); });
+      });
+}
+
+std::string last_copy_warning(uint64_t batches) {
+  return fmt::format(
+      "All other members had left the channel, so this was the last known copy of {}. Only an "
+      "export or a backup can bring the data back.",
+      counted(batches, "batch"));
 }
 
 Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
@@ -363,9 +374,13 @@ Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
   const bool only_if_safe = params.only_if_safe, force = params.force;
   return with_channel(request, [=](Engine& engine, const ChannelCall& call) {
     engine.stop_voting(call.channel, kStopVotingMs, [=, &engine](const Result<std::string>& risk) {
-      const auto done = call.later.done<uint64_t>([risk](json::Writer& w, uint64_t only_here) {
+      const auto facts = engine.inspect(call.channel, engine::ShownLists::cut_off);
+      const bool is_deserted = facts && facts->info.is_deserted;
+      const auto done = call.later.done<uint64_t>([=](json::Writer& w, uint64_t only_here) {
         w.key("left").boolean(true).key("only_here").number(only_here);
-        if (!risk->empty()) w.key("warning").string(*risk);
+        const std::string warning =
+            is_deserted && only_here > 0 ? last_copy_warning(only_here) : *risk;
+        if (!warning.empty()) w.key("warning").string(warning);
       });
       if (!risk) return done(risk.error());
       if (only_if_safe && !risk->empty())

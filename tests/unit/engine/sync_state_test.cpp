@@ -177,3 +177,76 @@ TEST_CASE("sync state: a Raft follower that returns is not caught up before it h
   CHECK(unapplied_max > 0);
   CHECK(net[1].info("c").channel->nodes == channel->nodes);
 }
+
+TEST_CASE("sync state: a copy counts while its holder is off, and not once it has left or lost it") {
+  test::Network net(2, 37, {}, true);
+  const auto channel = net[0].create("c", "kv");
+  net[1].join(channel->address, "c");
+  REQUIRE(net[0].grant("c", net[1].did(), "write").ok());
+  net.run_ms(30'000);
+  test::MemoryStore backup;
+  backup.copy_from(net[1].store());
+  REQUIRE(net[0].write("c", types::kv_type(), {types::kv_put_op("k", "\x01", {})}).ok());
+  const auto only_here = [&] { return net[0].info("c").only_here; };
+  REQUIRE(net.run_until(30'000, [&] { return only_here() == 0; }));
+  SUBCASE("off") {
+    net[1].set_online(false);
+    net.run_ms(600'000);
+    CHECK(only_here() == 0);
+  }
+  SUBCASE("revoked") {
+    net[1].set_online(false);
+    net[0]->revoke("c", net[1].did(), [](const auto& revoked) { CHECK(revoked.ok()); });
+    net.run_ms(30'000);
+    CHECK(only_here() == 1);
+  }
+  SUBCASE("restored") {
+    net[0].unheard_by = {1};
+    net[1].restart_from(backup, true);
+    net.run_ms(30'000);
+    CHECK(only_here() == 1);
+  }
+  SUBCASE("left, and joined again") {
+    net[1]->leave("c", [](const auto& left) { CHECK(*left == 0); });
+    net[1]->turn();
+    net.run_ms(5'000);
+    CHECK(only_here() == 1);
+    CHECK(net[0].info("c").is_deserted);
+    CHECK(sync_of(net[0].info("c")) == "unknown");
+    net[1].join(channel->address, "c");
+    net.run_ms(30'000);
+    CHECK(only_here() == 0);
+    CHECK(sync_of(net[0].info("c")) == "caught_up");
+  }
+}
+
+TEST_CASE("sync state: an idle Raft replica that is cut off is not caught up when it is asked") {
+  test::Network net(3, 41);
+  const auto channel = net[0].create("c", "raft");
+  for (size_t i = 1; i < net.size(); ++i) {
+    net[i].join(channel->address, "c");
+    REQUIRE(net[0].grant("c", net[i].did(), "write").ok());
+    bool is_added = false;
+    net[0]->set_voter("c", net[i].did(), engine::VoterChange::add, 60'000,
+                      [&is_added](const auto& added) { is_added = added.ok(); });
+    REQUIRE(net.run_until(60'000, [&] { return is_added; }));
+  }
+  const auto state = [&net](size_t i) {
+    std::string out;
+    net[i]->confirm_sync_state("c", [&] { out = sync_of(net[i]->inspect("c")->info); });
+    net[i]->turn();
+    REQUIRE(net.run_until(3'000, [&] { return !out.empty(); }));
+    return out;
+  };
+  size_t cut = 0;
+  SUBCASE("the leader") {}
+  SUBCASE("a follower") { cut = 1; }
+  net.run_ms(60'000);
+  CHECK(state(cut) == "caught_up");
+  net.run_ms(60'000);
+  net[cut].set_side(1);
+  CHECK(state(cut) == "unknown");
+  net[cut].set_side(0);
+  net.run_ms(60'000);
+  CHECK(state(cut) == "caught_up");
+}

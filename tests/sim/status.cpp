@@ -1,0 +1,215 @@
+// Compares what channel.info claims with the replicas' disks, after each quiet period in which all
+// replicas are connected. Between those, members write, leave, join again, lose their role, rotate
+// their key, and come back from a backup, on either side of a network partition.
+#include <fmt/format.h>
+
+#include "engine/common/sync_state.h"
+#include "network_digest.h"
+#include "replicas.h"
+#include "seeds_main.h"
+#include "types/kv.h"
+#include "types/raft.h"
+
+namespace ptwop::sim {
+namespace {
+
+constexpr int kStatusRounds = 6;
+constexpr uint64_t kStatusQuietMs = 90'000;
+
+class StatusWorld {
+ public:
+  StatusWorld(uint64_t seed, bool tracing)
+      : tracing_(tracing),
+        random_(mix(seed, 3)),
+        is_raft_(random_.percent(25)),
+        net_(random_.between(2, 4), seed, {.loss = 0.02, .delay_ms_max = 30}, true),
+        devices_(net_.size()) {}
+
+  void run(SeedResult& out) {
+    address_ = net_[0].create("c", is_raft_ ? "raft" : "kv")->address;
+    for (size_t i = 1; i < net_.size(); ++i) {
+      Device& device = devices_[i];
+      device.role = random_.pick<const char*>({"write", "write", "read", "send"});
+      device.carries = device.role != "send" || random_.percent(50);
+      back_up(i);
+      join(i);
+      grant(i);
+    }
+    for (int round = 0; round < kStatusRounds; ++round) {
+      for (size_t i = 0; i < net_.size(); ++i) net_[i].set_side(0);
+      net_.run_ms(kStatusQuietMs);
+      for (size_t i = 0; i < net_.size(); ++i) check(i);
+      for (uint64_t left = random_.between(2, 8); left > 0; --left) step();
+    }
+    out.acknowledged = claims_;
+    out.digest = digest_of(net_);
+  }
+
+ private:
+  struct Device {
+    std::string role = "admin";
+    bool carries = true;
+    std::unique_ptr<test::MemoryStore> backup;  ///< Null after a rotation, which outdates it.
+    std::vector<std::string> former_ids;  ///< They keep their role until an admin has moved it.
+  };
+
+  void trace(size_t i, std::string_view what) {
+    if (tracing_) fmt::print("{:>10} {} {}\n", net_.now_ms, i, what);
+  }
+  engine::ChannelRef channel(size_t i) { return net_[i]->directory().find("c"); }
+
+  void join(size_t i) {
+    trace(i, fmt::format("joins as {}{}", devices_[i].role, devices_[i].carries ? "" : " sensor"));
+    net_[i].join(address_, "c", {.carry = devices_[i].carries});
+  }
+  void grant(size_t i) {
+    trace(i, "is granted its role");
+    net_[0]->grant("c", net_[i].did(), devices_[i].role, false, [](const auto&) {});
+  }
+  void back_up(size_t i) {
+    trace(i, "makes a backup");
+    devices_[i].backup = std::make_unique<test::MemoryStore>();
+    devices_[i].backup->copy_from(net_[i].store());
+  }
+  void write(size_t i) {
+    trace(i, "writes");
+    const std::string key = std::to_string(random_.next());
+    if (!is_raft_)
+      return void(net_[i].write("c", types::kv_type(), {types::kv_put_op(key, "\x01", {})}));
+    types::RaftTxn txn;
+    txn.then = {{types::RaftStep::Kind::put, key, "\x01", 0}};
+    net_[i]->propose("c", nullptr, types::raft_txn_op("", txn), 1'000, [](const auto&) {});
+  }
+
+  void step() {
+    const size_t i = random_.below(net_.size());
+    const uint64_t dice = random_.below(100);
+    if (!channel(i)) {
+      if (dice < 40) join(i);
+    } else if (dice < 35) {
+      write(i);
+    } else if (dice < 45) {
+      trace(i, "changes sides");
+      net_[i].set_side(random_.percent(50));
+    } else if (dice < 58) {
+      trace(i, "leaves");
+      net_[i]->leave("c", [](const auto&) {});
+    } else if (dice < 65) {
+      trace(i, "restarts");
+      net_[i].restart();
+    } else if (dice < 73) {
+      back_up(i);
+    } else if (dice < 82 && devices_[i].backup) {
+      trace(i, "is restored");
+      net_[i].restart_from(*devices_[i].backup, true);
+    } else if (i > 0 && dice < 90) {
+      trace(i, "is revoked");
+      net_[0]->revoke("c", net_[i].did(), [](const auto&) {});
+    } else if (i > 0 && dice < 95) {
+      grant(i);
+    } else if (i > 0) {
+      trace(i, "rotates its key");
+      devices_[i].former_ids.push_back(net_[i].did());
+      net_[i].rotate();
+      devices_[i].backup.reset();
+    }
+    for (const size_t one : {size_t{0}, i}) net_[one]->turn();
+    net_.run_ms(random_.pick<uint64_t>({5, 500, 10'000}));
+  }
+
+  /// Returns the other replicas that have the channel, and a role according to replica `i`.
+  std::vector<size_t> others_of(size_t i) {
+    std::set<std::string> members;
+    for (const auto facts = net_[i]->inspect("c"); const engine::Member& one : facts->members)
+      members.insert(one.id);
+    std::vector<size_t> others;
+    const auto is_member = [&members](const std::string& id) { return members.contains(id); };
+    for (size_t other = 0; other < net_.size(); ++other)
+      if (other != i && channel(other) &&
+          (is_member(net_[other].did()) || std::ranges::any_of(devices_[other].former_ids, is_member)))
+        others.push_back(other);
+    return others;
+  }
+
+  std::optional<Bytes> node_on(size_t i, const engine::ListInfo& list, uint64_t number) {
+    const auto id = list::ListId::from(*from_hex(list.list));
+    return *net_[i].store().get(engine::Table::nodes,
+                                engine::node_key(channel(i)->number, id, number));
+  }
+
+  void expect(bool holds, size_t i, const std::string& claim) {
+    ++claims_;
+    if (!holds) throw std::runtime_error(fmt::format("replica {} claims {}", i, claim));
+  }
+
+  void check(size_t i) {
+    if (!channel(i)) return;
+    bool is_confirmed = false;
+    net_[i]->confirm_sync_state("c", [&is_confirmed] { is_confirmed = true; });
+    net_[i]->turn();
+    if (!net_.run_until(kStatusQuietMs, [&] { return is_confirmed; }))
+      throw std::runtime_error("channel.info gets no response");
+    const engine::ChannelInfo info = net_[i].info("c");
+    const bool is_caught_up = engine::sync_state(info) == engine::SyncState::caught_up;
+    trace(i, fmt::format("is {}, with {} only here", name_of(sync_state(info)), info.only_here));
+    const std::vector<size_t> others = others_of(i);
+    if (is_raft_) return check_raft(i, info, is_caught_up, others);
+    for (const engine::ListInfo& list : info.lists)
+      for (uint64_t number = 1; !list.control && number + list.only_here <= list.count; ++number) {
+        const auto holds_it = [&](size_t other) {
+          return node_on(other, list, number) == node_on(i, list, number);
+        };
+        expect(std::ranges::any_of(others, holds_it), i,
+               fmt::format("a copy of node {} of list {:.8}", number, list.list));
+      }
+    if (!is_caught_up || !info.carries) return;
+    for (const size_t other : others)
+      for (const engine::ListInfo& list : net_[other].info("c").lists)
+        if (list.cut.empty())
+          expect(node_on(i, list, list.count) == node_on(other, list, list.count), i,
+                 fmt::format("to be caught up, and lacks list {:.8} of {}", list.list, other));
+  }
+
+  /// Returns the length of the Raft log on the replica's disk, of which these runs compact nothing.
+  size_t log_size(size_t i) {
+    const list::ListId log = engine::raft_log_id(channel(i)->cid);
+    size_t size = 0;
+    while (*net_[i].store().get(engine::Table::nodes,
+                                engine::node_key(channel(i)->number, log, size + 1)))
+      ++size;
+    return size;
+  }
+
+  void check_raft(size_t i, const engine::ChannelInfo& info, bool is_caught_up,
+                  const std::vector<size_t>& others) {
+    size_t longest = 0;
+    for (const size_t other : others) longest = std::max(longest, log_size(other));
+    const size_t own = log_size(i);
+    expect(own <= longest + info.only_here, i,
+           fmt::format("that {} of {} entries are only here, and others have {}", info.only_here,
+                       own, longest));
+    if (is_caught_up && info.channel->readable)
+      expect(own >= longest, i, fmt::format("to be caught up at {} of {}", own, longest));
+  }
+
+  const bool tracing_;
+  Random random_;
+  const bool is_raft_;
+  test::Network net_;
+  std::vector<Device> devices_;
+  std::string address_;
+  uint64_t claims_ = 0;
+};
+
+}  // namespace
+}  // namespace ptwop::sim
+
+int main(int argc, char** argv) {
+  using namespace ptwop::sim;
+  const auto summary = [](const SeedResult& sum) {
+    return fmt::format("{} claims checked", sum.acknowledged);
+  };
+  return seeds_main(
+      argc, argv,
+      {"Checks the sync status against the disks", 100, run_world<StatusWorld>, summary});
+}
