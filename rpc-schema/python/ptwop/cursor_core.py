@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar, cast
 from ptwop.conversions import Converter, converted, converter_of, described
 from ptwop.functions import Registry, Used
 from ptwop.methods import SqlExecStatements
+from ptwop.placeholder import Placeholder
 from ptwop.statements import Statement, parsed, split
 from ptwop.step import EMPTY_RESULT, Result, Step, last_id
 
@@ -34,7 +35,7 @@ class CursorConnection(Protocol):
     _accepts_begin: bool
     _closed: bool
     _detect_types: int
-    _empty: sqlite3.Connection
+    _empty: Placeholder
     _failure: str
     _functions: Registry
     _inserted: Step
@@ -64,6 +65,8 @@ class CursorCore(BaseCursor):
         self.arraysize = 1
         self._converters: list[Converter | None] = []
         self._base_description: object = None
+        # A program's class may call the base class at any time. Otherwise only a row factory needs it.
+        self._is_subclassed = type(self).__bases__ != (CursorCore,)
         self._rows: Iterator[list[Any]] = iter(())
         self._inserted: Step | None = None
         self._closed = False
@@ -104,6 +107,8 @@ class CursorCore(BaseCursor):
         self.description, names = described(tuple(columns), tuple(result.get("declared_types") or ()), detect_types)
         self._converters = list(map(converter_of, names)) if detect_types else [None] * len(columns)
         self._rows = iter(result.get("rows", []))
+        if self._is_subclassed:
+            self._describe_base()
 
     def executemany(self, sql: str, parameters: Iterable[Any], /) -> Self:
         """Runs the statement for each parameter set, in batches. Outside a transaction, each batch
@@ -167,11 +172,13 @@ class CursorCore(BaseCursor):
         row = converted(next(self._rows), self._converters, self.connection.text_factory)
         if self.row_factory is None:
             return row
-        if self._base_description != self.description:  # sqlite3.Row takes the names from the base class.
-            columns = ", ".join('NULL AS "' + name.replace('"', '""') + '"' for name, *_ in self.description or ())
-            sqlite3.Cursor.execute(cast(sqlite3.Cursor, self), f"SELECT {columns} LIMIT 0")
-            self._base_description = self.description
+        if self._base_description != self.description:
+            self._describe_base()
         return self.row_factory(self, row)
+
+    def _describe_base(self) -> None:
+        self.connection._empty.describe(self, (name for name, *_ in self.description or ()))
+        self._base_description = self.description
 
     def setinputsizes(self, sizes: Any, /) -> None:
         """Does nothing. Required by PEP 249."""
@@ -192,6 +199,8 @@ class CursorCore(BaseCursor):
     def _clear_result(self) -> None:
         self._check()
         self.description, self.rowcount, self._rows = None, -1, iter(())
+        if self._is_subclassed:
+            self._describe_base()  # Raises if sqlite3.Cursor.close was called by name.
 
 
 def batches(statement: Statement, parameters: Iterable[Any]) -> Iterator[list[SqlExecStatements]]:

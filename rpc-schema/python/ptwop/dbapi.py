@@ -4,7 +4,9 @@ It shares sqlite3's exceptions, Row class, adapters and converters, so code that
 """
 
 import contextlib
+import dis
 import functools
+import itertools
 import logging
 import os
 import re
@@ -52,6 +54,7 @@ from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.migration import NOTHING_WRITTEN, Migration
 from ptwop.paging import all_rows
+from ptwop.placeholder import Placeholder
 from ptwop.pragmas import SESSION_FLAGS, Settings
 from ptwop.request import new_key
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
@@ -189,6 +192,9 @@ class Connection(BaseConnection):
     set_authorizer, set_progress_handler = map(unsupported, ("set_authorizer", "set_progress_handler"))
 
     def __init__(self, client: Client, channel: str, partition: str | None, timeout: float, isolation_level: str | None) -> None:
+        # The base class is closed, so its methods raise. If it were not initialized, sqlite3.Cursor(self) would crash.
+        sqlite3.Connection.__init__(cast(sqlite3.Connection, self), ":memory:", check_same_thread=False, cached_statements=0)
+        sqlite3.Connection.close(cast(sqlite3.Connection, self))
         self.row_factory: Callable[[Any, Any], Any] | None = None
         self.text_factory: Callable[[Any], Any] = str
         self.stale = False
@@ -202,7 +208,7 @@ class Connection(BaseConnection):
         self._transactions = Transactions(client, channel, partition, self._timeouts)
         self._detect_types = 0
         self._trace: Callable[[str], object] | None = None
-        self._empty = sqlite3.Connection(":memory:", check_same_thread=False)  # For the base class of the cursors.
+        self._empty = Placeholder()
         self._lock, self._pid = threading.RLock(), os.getpid()
         self._closed = False
         self._has_cursors = True  # False once the daemon has refused the parameter `cursor`.
@@ -251,6 +257,10 @@ class Connection(BaseConnection):
         cursor = rebased(factory, Cursor)(self) if factory else Cursor(self)
         if not isinstance(cursor, Cursor):
             raise TypeError(f"factory must return a cursor, not {type(cursor).__name__}")
+        if vars(sqlite3.Cursor)["connection"].__get__(cursor) is self:  # Its class has called sqlite3.Cursor.__init__ by name.
+            settings = cursor.arraysize, cursor.row_factory
+            Cursor.__init__(cursor, self)
+            cursor.arraysize, cursor.row_factory = settings
         if self.row_factory is not None:
             cursor.row_factory = self.row_factory
         return cursor
@@ -769,8 +779,28 @@ def rebased(factory: Any, base: type) -> Any:
     in this module. Returns any other factory unchanged."""
     original = base.__mro__[-2]  # The class of sqlite3, whose own base is `object`.
     if isinstance(factory, type) and issubclass(factory, original) and not issubclass(factory, base):
-        return base if factory is original else type(factory.__name__, (factory, base), {})
+        overrides = {"close": checked_close(cast(Any, factory).close)} if base is Connection and closes_by_name(factory) else {}
+        return base if factory is original else type(factory.__name__, (factory, base), overrides)
     return factory
+
+
+def closes_by_name(kind: type) -> bool:
+    """Whether a close() of the class or its bases names `Connection.close`. Such a call to the closed base class cannot be intercepted."""
+    methods = (vars(one).get("close") for one in kind.__mro__)
+    names = (step.argval for method in methods if hasattr(method, "__code__") for step in dis.get_instructions(cast(Any, method)))
+    return ("Connection", "close") in itertools.pairwise(names)
+
+
+def checked_close(close: Callable[..., T]) -> Callable[..., T]:
+    def method(self: Connection, *arguments: Any, **keywords: Any) -> T:
+        result = close(self, *arguments, **keywords)
+        if not self._closed:
+            raise NotSupportedError(
+                "The connection is still open, because sqlite3.Connection.close was called by name. Use super().close()."
+            )
+        return result
+
+    return method
 
 
 def connect(
