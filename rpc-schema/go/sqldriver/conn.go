@@ -91,7 +91,32 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 	if c.tx == nil && hasVerb(statements, "savepoint") && !hasVerb(statements, "release") {
 		return nil, 0, errors.New("ptwop: the savepoint was not set, and nothing was run; set it within a transaction from BeginTx")
 	}
+	if c.tx != nil {
+		return c.runInTx(ctx, statements, bound)
+	}
+	return c.send(ctx, statements, bound)
+}
 
+// runInTx may send a script in parts. In a transaction, a script is not atomic anyway.
+func (c *conn) runInTx(ctx context.Context, statements []statement, bound []ptwop.SQLExecStatements) (*rows, int64, error) {
+	var total int64
+	for {
+		count := c.tx.keys.nextPart(statements)
+		rows, changed, err := c.send(ctx, statements[:count], bound[:count])
+		if err != nil {
+			return nil, 0, err
+		}
+		c.session.ForeignKeys = c.tx.keys.after(statements[count-1], c.session.ForeignKeys)
+		total, statements, bound = total+changed, statements[count:], bound[count:]
+		if len(statements) == 0 {
+			return rows, total, nil
+		}
+		rows.Close()
+	}
+}
+
+// send runs statements in one sql.exec, and returns what run does.
+func (c *conn) send(ctx context.Context, statements []statement, bound []ptwop.SQLExecStatements) (_ *rows, changed int64, err error) {
 	params := ptwop.SQLExecParams{Channel: c.channel, Statements: bound, Session: c.session, TimeoutMs: timeoutMs(ctx)}
 	var reply ptwop.SQLExecResult
 	if c.tx != nil {
@@ -114,7 +139,6 @@ func (c *conn) run(ctx context.Context, script string, args []driver.NamedValue)
 	if reply.Session != nil {
 		c.session = reply.Session
 	}
-	var changed int64
 	for _, one := range reply.Results {
 		changed += one.Changed
 	}

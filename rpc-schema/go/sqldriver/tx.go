@@ -22,6 +22,7 @@ type tx struct {
 	ctx      context.Context
 	id       string
 	readOnly bool
+	keys     keyHistory
 	failure  error // Why the driver has rolled it back.
 }
 
@@ -47,7 +48,7 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	if err != nil {
 		return nil, err
 	}
-	c.tx = &tx{conn: c, ctx: ctx, id: begun.Tx, readOnly: options.ReadOnly}
+	c.tx = &tx{conn: c, ctx: ctx, id: begun.Tx, readOnly: options.ReadOnly, keys: keyHistory{atBegin: c.session.ForeignKeys}}
 	return c.tx, nil
 }
 
@@ -74,7 +75,7 @@ func (t *tx) exec(ctx context.Context, statements []statement, params ptwop.SQLE
 }
 
 func (t *tx) Rollback() error {
-	t.conn.tx = nil
+	t.conn.tx, t.conn.session.ForeignKeys = nil, t.keys.atBegin
 	if t.failure == nil {
 		t.release()
 	}
@@ -90,6 +91,14 @@ func (t *tx) release() {
 // Commit has written nothing if it fails, unless the error matches ptwop.ErrOutcomeUnknown.
 func (t *tx) Commit() error {
 	t.conn.tx = nil
+	err := t.commit()
+	if err != nil {
+		t.conn.session.ForeignKeys = t.keys.atBegin
+	}
+	return err
+}
+
+func (t *tx) commit() error {
 	if t.failure != nil {
 		return t.failure
 	}

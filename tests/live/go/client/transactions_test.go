@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -48,6 +49,87 @@ func TestTransactions(t *testing.T) {
 		cancel()
 		Check(insertOne(db).Commit())
 		expect(t, db, "SELECT count(*) FROM t", "[3]")
+	})
+}
+
+func TestOnlyACommitKeepsForeignKeysOff(t *testing.T) {
+	eachType(t, func(t *testing.T, db *sql.DB) {
+		db.SetMaxOpenConns(1)
+		begin := func(ctx context.Context) *sql.Tx {
+			tx := Must(db.BeginTx(ctx, nil))
+			Must(tx.Exec("PRAGMA foreign_keys = off; INSERT INTO t VALUES (1, 1)"))
+			expect(t, tx, "PRAGMA foreign_keys", "[0]")
+			return tx
+		}
+		Check(begin(Context(t)).Rollback())
+		expect(t, db, "PRAGMA foreign_keys", "[1]")
+
+		tx := begin(Context(t))
+		Fails(t, Err(tx.Exec("INSERT OR ROLLBACK INTO t VALUES (1, 1)")))
+		Fails(t, tx.Commit())
+		expect(t, db, "PRAGMA foreign_keys", "[1]")
+
+		ctx, cancel := context.WithCancel(Context(t))
+		tx = begin(ctx)
+		cancel()
+		Fails(t, tx.Commit())
+		expect(t, db, "PRAGMA foreign_keys", "[1]")
+
+		Check(begin(Context(t)).Commit())
+		expect(t, db, "PRAGMA foreign_keys", "[0]")
+
+		tx = Must(db.Begin())
+		Must(tx.Exec("PRAGMA foreign_keys = on"))
+		Check(tx.Rollback())
+		expect(t, db, "PRAGMA foreign_keys", "[0]")
+	})
+}
+
+func TestACancelledStatementRestoresForeignKeys(t *testing.T) {
+	proxy := NewProxy(t, Start(t, "sql"))
+	db := withTable(t, "sql?socket="+proxy.Socket)
+	db.SetMaxOpenConns(1)
+	tx := Must(db.Begin())
+	Must(tx.Exec("PRAGMA foreign_keys = off"))
+	ctx, cancel := context.WithCancel(Context(t))
+	proxy.Script("sql.exec", func(Request, func() []byte) []byte {
+		cancel()
+		return nil
+	})
+	Fails(t, Err(tx.ExecContext(ctx, "DELETE FROM t")))
+	Fails(t, tx.Commit())
+	expect(t, db, "PRAGMA foreign_keys", "[1]")
+}
+
+func TestRollbackToASavepointRestoresForeignKeys(t *testing.T) {
+	const off = "PRAGMA foreign_keys = off"
+	eachType(t, func(t *testing.T, db *sql.DB) {
+		db.SetMaxOpenConns(1)
+		for _, test := range []struct{ script, want string }{
+			{"SAVEPOINT a;" + off + ";ROLLBACK TO a", "[1]"},
+			{"SAVEPOINT a;" + off + ";RELEASE a", "[0]"},
+			{off + ";SAVEPOINT a;ROLLBACK TO a", "[0]"},
+			{off + `;SAVEPOINT "A";PRAGMA main.'foreign_keys'(1);ROLLBACK TRANSACTION TO SAVEPOINT [a]`, "[0]"},
+			{"SAVEPOINT a;" + off + ";SAVEPOINT a;ROLLBACK TO a;ROLLBACK TO a", "[0]"},
+			{"SAVEPOINT a;" + off + ";SAVEPOINT a;RELEASE a;ROLLBACK TO a", "[1]"},
+			{"SAVEPOINT a;SAVEPOINT b;" + off + ";SAVEPOINT a;ROLLBACK TO b;" + off + ";ROLLBACK TO a", "[1]"},
+		} {
+			for _, calls := range [][]string{{test.script}, strings.Split(test.script, ";")} {
+				Must(db.Exec("PRAGMA foreign_keys = on"))
+				tx := Must(db.Begin())
+				for _, call := range calls {
+					Must(tx.Exec(call))
+				}
+				Check(tx.Commit())
+				Equal(t, fmt.Sprint(calls, Must(all(db, "PRAGMA foreign_keys"))), fmt.Sprint(calls)+" "+test.want)
+			}
+		}
+
+		tx := Must(db.Begin())
+		defer tx.Rollback()
+		script := "INSERT INTO t(v) VALUES (?); SAVEPOINT a;" + off + "; ROLLBACK TO a; INSERT INTO t(v) VALUES (?)"
+		Equal(t, Must(Must(tx.Exec(script, 1, 2)).RowsAffected()), 2)
+		expect(t, tx, "SAVEPOINT b;"+off+"; ROLLBACK TO b; PRAGMA foreign_keys", "[1]")
 	})
 }
 
