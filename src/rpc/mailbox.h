@@ -44,8 +44,8 @@ class Caller {
     role_ = token->role;
     token_ = std::move(token);
   }
-  /// Its token was removed: it gets nothing any more. From any thread.
-  bool barred() const { return token_ && *token_->removed; }
+  /// True if its token was removed or has expired, so that it gets no more results. Thread-safe.
+  bool barred(const Clock& clock) const { return token_ && !token_->valid(clock.wall_ms()); }
   virtual ~Caller() = default;
   virtual void on_answer(const Answer& answer) = 0;
   /// After the last on_answer of a turn of the loop: send.

@@ -119,7 +119,7 @@ struct Later::State {
 
   void result(std::string_view object) {
     if (answered.exchange(true)) return;
-    if (caller->barred()) return refuse(token_removed());
+    if (caller->barred(*clock)) return refuse(token_removed());
     if (visit && visit->ended()) return refuse(token_required());
     visit.reset();
     std::string text;
@@ -135,6 +135,7 @@ struct Later::State {
 
   std::shared_ptr<Mailbox> mailbox;
   std::shared_ptr<Caller> caller;
+  const Clock* clock = nullptr;
   Tag tag;
   AnswerSize size;
   std::optional<std::string> id;  ///< Nothing: a notification.
@@ -176,6 +177,7 @@ Later Request::later(AnswerSize size) {
   const auto state = std::make_shared<Later::State>();
   state->mailbox = mailbox_;
   state->caller = call_.caller;
+  state->clock = backend.clock;
   state->tag = call_.tag;
   state->size = size;
   state->id = call_.id;

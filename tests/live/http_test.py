@@ -299,6 +299,43 @@ class Http(HttpCase):
         self.assertIn(b" 403 ", answer)
         self.assertNotIn(b"secret", answer)
 
+    def check_the_end_of_a_token(self, ttl_ms: int | None) -> bool:
+        """Removes the token if it has no lifetime. Returns False if it has expired before its requests were open."""
+        name = f"ends-{ttl_ms}"
+        token = self.daemon.call("token.add", name=name, role="write", ttl_ms=ttl_ms)["token"]
+
+        def send(line: str, *headers: str, body: bytes = b"") -> socket.socket:
+            return self.open(self.head(line, "Connection: close", *headers).replace(self.token.encode(), token.encode()) + body)
+
+        since = self.ask("PUT", f"/kv/kv/{name}", "before", Content_Type=PLAIN)[2]["at"]
+        params = {"channel": "kv", "since": [since], "wait_ms": 60_000}
+        call = json.dumps({"jsonrpc": "2.0", "id": 1, "method": "channel.changes", "params": params}).encode()
+        put = send(f"PUT /kv/kv/{name}", f"Content-Type: {JSON}", "Content-Length: 3", body=b"1")
+        waiting = (
+            (send("GET /changes/kv?since=now", "Accept: text/event-stream"), b" 200 "),
+            (send("GET /changes/kv?since=now&wait_ms=60000"), b" 403 "),
+            (send("POST /rpc", f"Content-Type: {JSON}", f"Content-Length: {len(call)}", body=call), b"not_permitted"),
+        )
+        waiting[0][0].recv(1, socket.MSG_PEEK)
+        if self.ask("GET", f"/kv/kv/{name}", token=token)[0] != 200:
+            return False
+        if not ttl_ms:
+            self.daemon.call("token.remove", name=name)
+        wait_until(lambda: self.ask("GET", f"/kv/kv/{name}", token=token)[0] == 401)
+        put.sendall(b"11")
+        self.assertIn(b" 403 ", put.recv(65536))
+        self.ask("PUT", f"/kv/kv/{name}-secret", "secret", Content_Type=PLAIN)
+        for one, expected in waiting:
+            with self.subTest(expected), one.makefile("rb") as reader:
+                response = reader.read()
+                self.assertNotIn(b"secret", response)
+                self.assertIn(expected, response)
+        return True
+
+    def test_expiry_ends_open_requests_as_removal_does(self) -> None:
+        self.assertTrue(self.check_the_end_of_a_token(None))
+        self.assertTrue(any(self.check_the_end_of_a_token(ttl_ms) for ttl_ms in (1000, 3000, 9000)))
+
     def test_large_answers_one_after_the_other(self):
         for i in range(5):
             self.ask("PUT", f"/kv/kv/huge{i}", "x" * 800_000, Content_Type="text/plain")
