@@ -30,7 +30,7 @@ LIBRARIES = (
     "vite@8.4.6",
     "vitest@4.1.12",
 )
-OTHER_VERSIONS = ("keyv@6.2.0", "kysely@0.28.21")
+OTHER_VERSIONS = ("drizzle-orm@1.0.0-rc.6", "keyv@6.2.0", "kysely@0.28.21")
 # Runs a module again and again, until the file `stop` exists.
 REPEAT = """
 import { existsSync } from "node:fs";
@@ -84,6 +84,11 @@ class Package(unittest.TestCase):
     def test_it_installs_no_library(self):
         self.assertEqual([path.name for path in (APPS["bare"] / "node_modules").glob("[!.]*")], ["ptwop"])
         run(APPS["bare"], "node", "--input-type=module", "-e", 'import "ptwop"')
+
+    def test_drizzle_1_is_refused_with_the_version_that_works(self) -> None:
+        script = 'await import("ptwop/drizzle").catch((error) => console.log(error.message))'
+        message = run(APPS["other"], "node", "--input-type=module", "-e", script)
+        self.assertRegex(message, r"drizzle-orm 1\.0\.0-rc\.6.*npm install drizzle-orm@0\.45")
 
     def test_types(self):
         options = "--noEmit --strict --skipLibCheck --target es2022 --module nodenext".split()  # Drizzle's own types need the third.

@@ -1,7 +1,9 @@
 // The Drizzle driver and its migrator: `drizzle(client, "shop", { schema })`. It extends Drizzle's `sqlite-proxy`.
-import { createTableRelationsHelpers, DefaultLogger, extractTablesRelationalConfig } from "drizzle-orm";
-import { SQLiteAsyncDialect } from "drizzle-orm/sqlite-core";
-import { RemotePreparedQuery, SqliteRemoteDatabase, SQLiteProxyTransaction, SQLiteRemoteSession } from "drizzle-orm/sqlite-proxy";
+// These are namespace imports, because a missing named import would fail before the version is checked.
+import * as orm from "drizzle-orm";
+import * as core from "drizzle-orm/sqlite-core";
+import * as proxy from "drizzle-orm/sqlite-proxy";
+import { npmVersion } from "drizzle-orm/version";
 
 import { Database } from "./database.js";
 import { readMigrations } from "./drizzle-kit.js";
@@ -18,16 +20,21 @@ import { namedRows } from "./results.js";
  * @typedef {{ database: Database, dialect: Dialect, schema?: RelationalSchemaConfig<any> } & SQLiteRemoteSessionOptions} Setup
  */
 
+if (!npmVersion.startsWith("0.")) {
+  throw new Error(`"ptwop/drizzle" does not work with drizzle-orm ${npmVersion}. It needs a version before 1.0, and is tested with 0.45. `
+    + "Run: npm install drizzle-orm@0.45");
+}
+
 /** @type {WeakMap<object, Database>} */
 const databases = new WeakMap();
 
-class Dialect extends SQLiteAsyncDialect {
+class Dialect extends core.SQLiteAsyncDialect {
   #usual;
 
   /** @param {Pick<DrizzleConfig, "casing">} config */
   constructor(config) {
     super(config);
-    this.#usual = new SQLiteAsyncDialect(config);
+    this.#usual = new core.SQLiteAsyncDialect(config);
   }
 
   /** @param {string} name */
@@ -52,7 +59,7 @@ function toDrizzle(result, method, isRaw) {
 
 /**
  * Savepoints form a stack, so the rollback of one nested transaction would undo the writes of a concurrent one.
- * @param {SQLiteProxyTransaction<any, any>} tx
+ * @param {proxy.SQLiteProxyTransaction<any, any>} tx
  */
 function nestingOneAtATime(tx) {
   const nest = tx.transaction.bind(tx);
@@ -71,24 +78,24 @@ function nestingOneAtATime(tx) {
 
 /**
  * Each transaction has a session of its own. In `sqlite-proxy` they share one, so the statements of concurrent requests would mix.
- * @extends {SQLiteRemoteSession<any, any>}
+ * @extends {proxy.SQLiteRemoteSession<any, any>}
  */
-class Session extends SQLiteRemoteSession {
+class Session extends proxy.SQLiteRemoteSession {
   #setup;
   #raw;
 
   /** @param {Setup} setup @param {Pick<Database, "run">} runner */
   constructor(setup, runner) {
-    /** @type {(isRaw: boolean) => ConstructorParameters<typeof SQLiteRemoteSession<any, any>>} */
+    /** @type {(isRaw: boolean) => ConstructorParameters<typeof proxy.SQLiteRemoteSession<any, any>>} */
     const parameters = (isRaw) => [
       async (sql, args, method) => toDrizzle(await runner.run(sql, args), method, isRaw), setup.dialect, setup.schema, undefined, setup,
     ];
     super(...parameters(false));
-    this.#raw = new SQLiteRemoteSession(...parameters(true));
+    this.#raw = new proxy.SQLiteRemoteSession(...parameters(true));
     this.#setup = setup;
   }
 
-  /** @param {Parameters<SQLiteRemoteSession<any, any>["prepareQuery"]>} parameters @returns {RemotePreparedQuery<any>} */
+  /** @param {Parameters<proxy.SQLiteRemoteSession<any, any>["prepareQuery"]>} parameters @returns {proxy.RemotePreparedQuery<any>} */
   prepareQuery(...parameters) {
     const [, fields, , , mapper] = parameters;
     return fields || mapper ? super.prepareQuery(...parameters) : this.#raw.prepareQuery(...parameters);
@@ -100,11 +107,11 @@ class Session extends SQLiteRemoteSession {
   /** @param {SQL} query */
   async get(query) { return this.#setup.dialect.withUsualNames(await super.get(query), query); }
 
-  /** @template T @param {(tx: SQLiteProxyTransaction<any, any>) => Promise<T>} work @returns {Promise<T>} */
+  /** @template T @param {(tx: proxy.SQLiteProxyTransaction<any, any>) => Promise<T>} work @returns {Promise<T>} */
   transaction(work) {
     const { database, dialect, schema } = this.#setup;
     return database.transaction((runner) => {
-      return work(nestingOneAtATime(new SQLiteProxyTransaction("async", dialect, new Session(this.#setup, runner), schema)));
+      return work(nestingOneAtATime(new proxy.SQLiteProxyTransaction("async", dialect, new Session(this.#setup, runner), schema)));
     });
   }
 
@@ -113,7 +120,7 @@ class Session extends SQLiteRemoteSession {
     return this.#setup.database.transaction(async (transaction) => {
       const results = [];
       for (const prepared of queries.map((query) => query._prepare())) {
-        const { sql, params, method } = prepared.getQuery(), isRaw = !(prepared instanceof RemotePreparedQuery);
+        const { sql, params, method } = prepared.getQuery(), isRaw = !(prepared instanceof proxy.RemotePreparedQuery);
         this.#setup.logger?.logQuery(sql, params);
         const result = toDrizzle(await transaction.run(sql, params), method, isRaw);
         if (method === "run") results.push(result);
@@ -126,7 +133,7 @@ class Session extends SQLiteRemoteSession {
 
 /** @param {Record<string, unknown>} fullSchema */
 function relationsOf(fullSchema) {
-  const { tables, tableNamesMap } = extractTablesRelationalConfig(fullSchema, createTableRelationsHelpers);
+  const { tables, tableNamesMap } = orm.extractTablesRelationalConfig(fullSchema, orm.createTableRelationsHelpers);
   return { fullSchema, schema: tables, tableNamesMap };
 }
 
@@ -134,8 +141,9 @@ function relationsOf(fullSchema) {
 export function drizzle(client, channel, config = {}) {
   const database = new Database(client, channel, config), dialect = new Dialect({ casing: config.casing });
   const schema = config.schema && relationsOf(config.schema), { cache } = config;
-  const logger = config.logger === true ? new DefaultLogger() : config.logger || undefined;
-  const db = new SqliteRemoteDatabase("async", dialect, new Session({ database, dialect, schema, logger, cache }, database), schema);
+  const logger = config.logger === true ? new orm.DefaultLogger() : config.logger || undefined;
+  const session = new Session({ database, dialect, schema, logger, cache }, database);
+  const db = new proxy.SqliteRemoteDatabase("async", dialect, session, schema);
   if (cache) db.$cache = { invalidate: (params) => cache.onMutate(params) };
   databases.set(db, database);
   return Object.assign(db, { $client: client });
