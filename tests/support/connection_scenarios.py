@@ -180,7 +180,7 @@ class Run:
             return {}
         if action == "finish":
             return agent.receive()
-        command = {key: step[key] for key in ("sql", "count", "mode") if key in step} | {"op": action}
+        command = {key: step[key] for key in ("sql", "args", "count", "mode") if key in step} | {"op": action}
         if action[0].isupper():
             command |= {"op": "query" if re.match(r"SELECT|PRAGMA \w+$", action) else "exec", "sql": action}
         if "sql" in command:

@@ -57,7 +57,8 @@ class Agent {
 }
 
 async function kyselyAgents() {
-  const { Kysely, sql: { raw }, SqliteDialect } = await import("kysely"), { PtwopDialect } = await import("ptwop/kysely");
+  const { Kysely, sql: template, SqliteDialect } = await import("kysely"), { PtwopDialect } = await import("ptwop/kysely");
+  const { raw } = template;
 
   class Root extends Agent {
     connect(channel, options) {
@@ -72,7 +73,9 @@ async function kyselyAgents() {
       return { changed: Number(numAffectedRows), last_id: Number(insertId ?? 0) };
     }
 
-    async query({ sql }) { return { rows: (await raw(sql).execute(this.runner)).rows.map(Object.values) }; }
+    async query({ sql, args = [] }) {
+      return { rows: (await template(sql.split("?"), ...args).execute(this.runner)).rows.map(Object.values) };
+    }
 
     /** SqliteDialect streams only what a builder has made. */
     async stream({ sql, count = 1 }) {
@@ -111,6 +114,7 @@ async function kyselyAgents() {
 
 async function drizzleAgents() {
   const { drizzle } = await import("ptwop/drizzle"), reference = await import("drizzle-orm/better-sqlite3");
+  const { sql: template } = await import("drizzle-orm");
 
   class Drizzle extends Agent {
     connect(channel, options) { return channel ? drizzle(this.client, channel, options) : reference.drizzle(this.sqlite); }
@@ -132,7 +136,7 @@ async function drizzleAgents() {
       return { changed: changes, last_id: Number(lastInsertRowid) };
     }
 
-    async query({ sql }) { return { rows: await this.runner.values(sql) }; }
+    async query({ sql, args }) { return { rows: await this.runner.values(args ? template(sql.split("?"), ...args) : sql) }; }
   }
 
   return { drizzle: Drizzle };
