@@ -96,6 +96,10 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
     if (Channel* channel = e.channels.find(cid)) {
       channel->talk().replicator().on_left(peer, e.world.now_ms());
       disconnect(e.channels, *channel, peer);
+      if (RaftChannel* raft = as_raft(channel)) {
+        raft->group().on_left(peer);
+        raft->partitions().each_awake([&](Group& its) { its.on_left(peer); });
+      }
     }
   for (const ipld::Cid& cid : heard.met) {
     Channel* channel = e.channels.find(cid);

@@ -127,12 +127,7 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   decoded->from = from;
   decoded->to = world_.me.key();
   voters_.heard(*decoded);
-  if (decoded->kind == Kind::append || decoded->kind == Kind::append_response)
-    contact_ms_ = world_.now_ms();
-  if (decoded->lost_log)
-    without_log_.insert(from);
-  else if (decoded->kind == Kind::append || decoded->kind == Kind::redirect)
-    without_log_.erase(from);
+  note_progress(*decoded);
   if (decoded->kind == Kind::append) leader_by_topic_ = !core_.reaches(from);
   if (decoded->kind == Kind::append && decoded->term >= raft_->persistent().term) {
     leader_commit_ = decoded->committed;

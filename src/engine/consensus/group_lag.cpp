@@ -40,23 +40,26 @@ bool Group::is_sure_of_commit() const {
   return knows_commit() && !(since_ms && world_.now_ms() >= *since_ms + kHealthWaitMs);
 }
 
+void Group::note_progress(const raft::Message& message) {
+  using Kind = raft::Message::Kind;
+  if (message.lost_log) held_by_.erase(message.from);
+  if (message.kind != Kind::append && message.kind != Kind::append_response) return;
+  contact_ms_ = world_.now_ms();
+  if (message.refused) return;
+  uint64_t& held = held_by_[message.from];
+  held = std::max(held, message.at.index + message.entries.size());
+}
+
 uint64_t Group::only_here() const {
   if (!raft_) return 0;
-  const uint64_t entries = raft_->log().last_index();
-  if (is_leader()) {
-    uint64_t there = 0;
-    for (const auto& [id, peer] : raft_->peers())
-      if (core_.keeps_copy(id)) there = std::max(there, peer.match);
-    return entries - there;
-  }
-  const auto keeps_copy = [this](const raft::Id& id) {
-    return core_.keeps_copy(id) && !without_log_.contains(id);
+  uint64_t there = 0;
+  const auto add = [&](const raft::Id& id, uint64_t index) {
+    if (core_.keeps_copy(id)) there = std::max(there, index);
   };
-  if (raft_->leader() && keeps_copy(*raft_->leader())) return 0;
-  // A quorum has each committed entry. Unless the voters that keep no copy are one, it includes
-  // a voter that does.
-  const auto keepers = static_cast<size_t>(std::ranges::count_if(voters(), keeps_copy));
-  return 2 * (voters().size() - keepers) > voters().size() ? entries : 0;
+  for (const auto& [id, peer] : raft_->peers()) add(id, peer.match);
+  if (!is_leader())
+    for (const auto& [id, index] : held_by_) add(id, index);
+  return raft_->log().last_index() - std::min(there, raft_->log().last_index());
 }
 
 void Partitions::add_sync_facts(ChannelInfo& to) const {

@@ -612,15 +612,19 @@ TEST_CASE_FIXTURE(Stage, "the manifest is asked of one that has it") {
   CHECK(asked <= 6);
 }
 
-TEST_CASE_FIXTURE(Stage, "what a peer said it holds is remembered, and only grows") {
+TEST_CASE_FIXTURE(
+    Stage, "what a peer said it holds is remembered, and only its latest message lowers it") {
   holdings[id(1)] = {{9, 9}, 0};
   clock(2, {{{id(1), {5, 5}}, 0}});
   CHECK(r.peer_has(key(2), {id(1), {5, 0}}));
   CHECK_FALSE(r.peer_has(key(2), {id(1), {6, 0}}));
   clock(2, {{{id(1), {4, 4}}, 0}});
-  CHECK(r.peer_has(key(2), {id(1), {5, 0}}));
-  CHECK_FALSE(r.peer_has(key(2), {id(1), {6, 0}}));
+  CHECK(r.peer_has(key(2), {id(1), {4, 0}}));
+  CHECK_FALSE(r.peer_has(key(2), {id(1), {5, 0}}));
+  const Message late = message(2, sync::ClockMessage{.entries = {{{id(1), {4, 4}}, 0}}});
   answer(2, true, {{id(1), {id(1), {7, 7}}}});
+  REQUIRE(r.admit(late, true, now, now));
+  r.on_clock(late, true, now, now);
   CHECK(r.peer_has(key(2), {id(1), {7, 0}}));
   CHECK_FALSE(r.peer_has(key(3), {id(1), {1, 0}}));
   CHECK_FALSE(r.peer_has(key(2), {id(1), {7, 8}}));  // another branch
