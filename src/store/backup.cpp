@@ -36,6 +36,15 @@ struct OldGeneration {
   Result<BackupList> list;
 };
 
+/// Fails if the list needs a later release, because a backup would rewrite or expire it.
+Result<void> refuse_later(const Result<BackupList>& list) {
+  if (list || list.error().code != Code::outdated) return {};
+  return fail(Code::exists,
+              "{}. Nothing was backed up, and that backup is unchanged. Choose another folder, or "
+              "upgrade ptwopd.",
+              list.error().message);
+}
+
 /// Adds one generation to a backup folder. The earlier ones stay usable until `commit`.
 class Backup {
  public:
@@ -223,12 +232,17 @@ class Backup {
       }
     }
     if (error) return fail(Code::internal, "cannot read {}: {}", to_, error.message());
+    const auto list = read_backup_list(in(kNewestList));
+    PTWOP_CHECK(refuse_later(list));
+    for (const auto& [number, old] : old_) PTWOP_CHECK(refuse_later(old.list));
+    for (const auto& [name, aside] : aside_) PTWOP_CHECK(refuse_later(aside));
+    if (!foreign.empty() && list && !list->later_release.empty())
+      return refuse_later(later_backup(to_, list->later_release, "its file " + foreign));
     if (!foreign.empty())
       return fail(Code::exists,
                   "{} contains files that are not a PtwopDB backup, such as {}: move them away, or "
                   "choose an empty or new folder",
                   to_, valid_utf8(foreign) ? foreign : hex(foreign));
-    const auto list = read_backup_list(in(kNewestList));
     if (!list && list.error().code == Code::not_found) return {};
     if (!list && list.error().code != Code::corrupt) return list.error();
     const uint64_t next = old_.empty() ? 1 : old_.rbegin()->first + 1;

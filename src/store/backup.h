@@ -77,7 +77,8 @@ using IsUnused = std::function<bool(const DataFolder& folder)>;
 /// Makes the data folder `data`, which is missing, empty or unused, from a backup. `from` is the
 /// backup's folder for its newest generation, or the list of any generation. Every file is verified
 /// against its hash; if anything is wrong it is named, and the folder is as it was. Errors:
-/// not_found (no backup there), corrupt, exists (not empty, or in use), disk_full, internal.
+/// not_found (no backup there), corrupt, outdated (it needs a later release), exists (not empty, or
+/// in use), disk_full, internal.
 Result<RestoreDone> restore(const std::string& from, const std::string& data,
                             const IsUnused& is_unused = {});
 

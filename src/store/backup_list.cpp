@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/file.h>
 
 #include <algorithm>
@@ -15,12 +16,12 @@
 namespace ptwop::store {
 namespace {
 
-constexpr std::string_view kFirstLine = "ptwopdb backup 1\n";
+constexpr std::string_view kFormatWords = "ptwopdb backup ", kFirstLine = "ptwopdb backup 1\n";
 constexpr std::string_view kOlderPrefix = "BACKUP-", kAsidePrefix = "ASIDE-";
 constexpr size_t kListBytesMax = 64 << 20;
 
-/// Returns the first word of the file's line in the list. Older releases skip a line with a word
-/// that they do not know, but refuse a backup with a file name that they do not know.
+/// Returns the first word of the file's line in the list. Releases up to 0.6.0 skip a line with a
+/// word that they do not know, but refuse a backup with a file name that they do not know.
 std::string_view list_word(std::string_view name) {
   if (name == kOpenChannels) return "gateway";
   if (name == kMemberNames) return "names";
@@ -51,6 +52,52 @@ bool is_name(std::string_view name) {
 }
 
 Error damaged(const std::string& path) { return fail(Code::corrupt, "{} is damaged", path); }
+
+/// Returns the list without its last line, or an empty string unless that line is its checksum.
+std::string_view checked_part(std::string_view text) {
+  const std::string_view part = text.substr(0, text.rfind("sha256 "));
+  const bool is_intact =
+      text.substr(part.size()) == fmt::format("sha256 {}\n", hex(ipld::sha256(part)));
+  return is_intact ? part : std::string_view();
+}
+
+/// Returns the version that wrote the list if it is later than this one, or else an empty string.
+std::string later_release_in(std::string_view text) {
+  constexpr std::string_view kMaker = "\nmade by ptwopd ";
+  const size_t at = text.find(kMaker);
+  if (at == text.npos) return "";
+  text.remove_prefix(at + kMaker.size());
+  const auto parts_of = [](std::string_view version) {
+    std::array<uint32_t, 3> parts{};
+    for (uint32_t& part : parts)
+      part = parse_integer<uint32_t>(take_until(version, '.')).value_or(0);
+    return parts;
+  };
+  const auto parts = parts_of(text.substr(0, text.find_first_not_of("0123456789.")));
+  return parts > parts_of(PTWOP_VERSION) ? fmt::format("{}", fmt::join(parts, ".")) : "";
+}
+
+/// Reads a line that names no file. Returns false if it has an unknown word or value.
+bool read_field(std::string_view word, std::string_view value, BackupList& list) {
+  const auto read_number = [](std::string_view text, uint64_t& to) {
+    const auto number = parse_integer<uint64_t>(text);
+    to = number.value_or(to);
+    return number.has_value();
+  };
+  if (word == "time_ms") return read_number(value, list.made_ms);
+  if (word == "generation") return read_number(value, list.generation);
+  if (word == "keep") return read_number(value, list.keep);
+  if (word == "channel" && list.channels) {
+    BackupChannel& channel = (*list.channels)[std::string(take_until(value, ' '))];
+    const bool has_nodes = read_number(take_until(value, ' '), channel.nodes);
+    const std::string_view state = take_until(value, ' ');
+    channel.sound = state == "sound";
+    return has_nodes && (channel.sound || state == "flawed") && value.empty();
+  }
+  if (word == "identity") list.identity = value;
+  if (word == "channels") list.channels.emplace();
+  return word == "identity" || word == "channels" || word == "made";
+}
 
 }  // namespace
 
@@ -83,47 +130,50 @@ std::string encode_backup_list(const BackupList& list) {
   return out + fmt::format("sha256 {}\n", hex(ipld::sha256(out)));
 }
 
+Error later_backup(const std::string& path, std::string_view release, std::string_view unknown) {
+  std::string shown(unknown.substr(0, 64));
+  std::ranges::replace_if(
+      shown, [](unsigned char c) { return !std::isprint(c); }, '?');
+  return fail(Code::outdated,
+              "{} was made by a later release of PtwopDB{}, and this ptwopd {} does not know {}",
+              path, release.empty() ? "" : fmt::format(" ({})", release), PTWOP_VERSION, shown);
+}
+
 Result<BackupList> read_backup_list(const std::string& path) {
   PTWOP_TRY(auto input, files::Input::open(path, false));
   if (input.size() > kListBytesMax) return damaged(path);
   std::string text(input.size(), '\0');
   PTWOP_TRY(const size_t size, input.read(text.data(), text.size()));
   text.resize(size);
-  if (!text.starts_with("ptwopdb backup ")) return damaged(path);
-  if (!text.starts_with(kFirstLine))
-    return fail(Code::corrupt,
-                "{} was made by another version of PtwopDB, and this ptwopd {} cannot read it: use "
-                "that version",
-                path, PTWOP_VERSION);
-  const size_t last = text.rfind("sha256 ");
-  if (last == text.npos ||
-      text.substr(last) !=
-          fmt::format("sha256 {}\n", hex(ipld::sha256(BytesView(text).substr(0, last)))))
-    return damaged(path);
+  std::string_view rest = checked_part(text);
+  if (!rest.starts_with(kFormatWords)) return damaged(path);
   BackupList list;
+  list.later_release = later_release_in(rest);
+  if (!rest.starts_with(kFirstLine))
+    return later_backup(path, list.later_release, "its format, which is another version");
+  rest.remove_prefix(kFirstLine.size());
+  const bool is_later = !list.later_release.empty();
+  const auto unknown = [&](std::string_view what) {
+    return is_later ? later_backup(path, list.later_release, what) : damaged(path);
+  };
   std::set<std::string_view> names;
-  std::string_view rest = std::string_view(text).substr(0, last);
   while (!rest.empty()) {
     std::string_view line = take_until(rest, '\n');
     const std::string_view word = take_until(line, ' ');
-    if (word == "identity") list.identity = line;
-    if (word == "time_ms") list.made_ms = parse_integer<uint64_t>(line).value_or(0);
-    if (word == "generation") list.generation = parse_integer<uint64_t>(line).value_or(1);
-    if (word == "keep") list.keep = parse_integer<uint64_t>(line).value_or(1);
-    if (word == "channels") list.channels.emplace();
-    if (word == "channel" && list.channels) {
-      BackupChannel& channel = (*list.channels)[std::string(take_until(line, ' '))];
-      channel.nodes = parse_integer<uint64_t>(take_until(line, ' ')).value_or(0);
-      channel.sound = take_until(line, ' ') == "sound";
+    if (word != "file" && word != "extra" && word != "gateway" && word != "names") {
+      // A restore that skipped a later release's line could silently leave out a file.
+      if (!read_field(word, line, list) && is_later)
+        return unknown(fmt::format("its field {}", word));
+      continue;
     }
-    if (word != "file" && word != "extra" && word != "gateway" && word != "names") continue;
     const std::string_view hash = take_until(line, ' ');
     const auto bytes = parse_integer<uint64_t>(take_until(line, ' '));
     if (!is_hash(hash) || !bytes || !is_name(line) || !names.insert(line).second)
-      return damaged(path);
+      return unknown(fmt::format("its file {}", line));
     list.files.push_back({std::string(line), std::string(hash), *bytes});
   }
-  if (!is_did(list.identity)) return damaged(path);
+  if (!is_did(list.identity)) return unknown("its kind of identity");
+  if (is_later && list.missing_file()) return unknown("its set of files");
   return list;
 }
 

@@ -22,6 +22,7 @@ struct BackupList {
   uint64_t keep = 1;        ///< How many generations the folder keeps.
   std::vector<BackupFile> files;
   std::optional<BackupChannels> channels;  ///< Releases up to 0.4.0 do not record them.
+  std::string later_release;  ///< The version that wrote the list, if it is later than this one.
 
   const BackupFile* find(std::string_view name) const;
   /// Returns the name of a file that every data folder needs and this list lacks, or null.
@@ -29,8 +30,11 @@ struct BackupList {
 };
 
 std::string encode_backup_list(const BackupList& list);
-/// Errors: not_found, corrupt, invalid_params (not a regular file), internal.
+/// Errors: not_found, corrupt, invalid_params (not a regular file), internal, and outdated for an
+/// intact list of a later release with anything that this release does not know.
 Result<BackupList> read_backup_list(const std::string& path);
+/// Returns that error. `release` may be empty, and `unknown` names what this release cannot read.
+Error later_backup(const std::string& path, std::string_view release, std::string_view unknown);
 
 /// Returns the file name that a list gets once it is no longer the newest.
 std::string older_list_name(uint64_t made_ms, uint64_t generation);

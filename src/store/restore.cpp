@@ -154,6 +154,11 @@ Result<RestoreDone> restore(const std::string& from, const std::string& data,
     return fail(Code::not_found,
                 "{} holds no backup: there is no file {} in it; nothing was changed", from,
                 kNewestList);
+  if (!list && list.error().code == Code::outdated)
+    return fail(Code::outdated,
+                "{}: install that release or a newer one, or restore a backup from before the "
+                "upgrade; nothing was changed",
+                list.error().message);
   if (!list) return fail(list.error().code, list.error().message + "; nothing was changed");
   if (const char* name = list->missing_file())
     return fail(Code::corrupt, "the backup in {} is missing {}; nothing was changed", from, name);

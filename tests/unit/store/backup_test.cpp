@@ -236,6 +236,61 @@ TEST_CASE_FIXTURE(Backed, "a list that is damaged, hostile or of another version
   CHECK(message_of(restore(to + "/nowhere", again)).find("no backup") != std::string::npos);
 }
 
+TEST_CASE_FIXTURE(Backed, "a later release's backup is named as that, and left as it is") {
+  fill(0, 10);
+  REQUIRE(back_up().ok());
+  const std::string own = slurp(to + "/BACKUP");
+  const auto changed = [](std::string text, const std::string& what, const std::string& by) {
+    text.replace(text.find(what), what.size(), by).resize(text.rfind("sha256 "));
+    return text + "sha256 " + hex(ipld::sha256(text)) + "\n";
+  };
+  const std::string later = changed(own, "ptwopd " PTWOP_VERSION, "ptwopd 0.100.0");
+  const std::string file = " " + std::string(64, 'a') + " 5 novelty\n";
+  for (const std::string& list :
+       {changed(later, "keep ", "file" + file + "keep "),
+        changed(later, "keep ", "plugin" + file + "keep "),
+        changed(later, "keep ", "compression zstd\nkeep "),
+        changed(later, "keep 1", "keep 1 daily"), changed(later, " store.key", " rocksdb/key"),
+        changed(later, "backup 1", "backup 2")}) {
+    CAPTURE(list);
+    spill(to + "/BACKUP", list);
+    const uint64_t bytes = size_of(to);
+    const auto added = back_up();
+    REQUIRE_FALSE(added.ok());
+    CHECK(added.error().code == Code::exists);
+    for (const std::string& message : {message_of(restore(to, again)), added.error().message}) {
+      CAPTURE(message);
+      CHECK(message.find("later release") != std::string::npos);
+      CHECK(message.find("0.100.0") != std::string::npos);
+      CHECK(message.find("damaged") == std::string::npos);
+    }
+    CHECK(slurp(to + "/BACKUP") == list);
+    CHECK(size_of(to) == bytes);
+    CHECK_FALSE(fs::exists(again + "/rocksdb"));
+  }
+  for (const char* name :
+       {"/BACKUP-2023-11-14T221320Z-7", "/ASIDE-2023-11-14T221320Z-7", "/INDEX"}) {
+    spill(to + "/BACKUP", name == std::string_view("/INDEX") ? later : own);
+    spill(to + name, changed(later, "keep ", "file" + file + "keep "));
+    const auto added = back_up();
+    REQUIRE_FALSE(added.ok());
+    CHECK(added.error().message.find("later release") != std::string::npos);
+    fs::remove(to + name);
+  }
+  spill(to + "/BACKUP", later);
+  CHECK(restore(to, again).ok());
+}
+
+TEST_CASE_FIXTURE(Backed, "a changed version or format in a list is damage") {
+  REQUIRE(back_up().ok());
+  const std::string list = slurp(to + "/BACKUP");
+  for (const size_t at : {list.find("1\n"), list.find(PTWOP_VERSION)})
+    for (const char by : {'3', '9', 'q'}) {
+      spill(to + "/BACKUP", std::string(list).replace(at, 1, 1, by));
+      CHECK(message_of(restore(to, again)).find("is damaged") != std::string::npos);
+    }
+}
+
 TEST_CASE_FIXTURE(Backed, "only an empty folder is restored into, and one that was interrupted") {
   fill(0, 10);
   REQUIRE(back_up().ok());
