@@ -201,12 +201,16 @@ std::string status_text(const Overview& overview, int64_t now_ms, size_t columns
                          : "not ready: " + clean(member_text(overview.ready, "reason")));
   out += fmt::format("Role      {}\n", clean(member_text(overview.info, "role")));
   const bool connected = member_text(kubo, "state") == "connected";
+  // With a secret that forbids pubsub, for example, `trouble` says that it "does not work".
+  const char* const pubsub_fault = member_text(kubo, "trouble").starts_with("Kubo's pubsub is off")
+                                       ? ", pubsub is off"
+                                       : ", pubsub is unavailable (run ptwopctl doctor)";
   out += connected
              ? fmt::format("Kubo      connected, {}, peer {}{}\n",
                            clean(member_text(kubo, "version")), clean(member_text(kubo, "peer_id")),
                            member_true(kubo, "refuses_messages")
                                ? ", its pubsub rejects messages (run ptwopctl doctor)"
-                           : kubo.find("pubsub") && !member_true(kubo, "pubsub") ? ", pubsub is off"
+                           : kubo.find("pubsub") && !member_true(kubo, "pubsub") ? pubsub_fault
                                                                                  : "")
              : "Kubo      offline: replication is paused, local data is still available\n";
   if (const json::Value* work = overview.info.find("work"); work && work->is(json::Kind::object)) {

@@ -13,6 +13,7 @@
 
 namespace ptwop::kubo {
 
+/// `kNeededPaths` in rpc/health/kubo_rules.cpp must cover the path of every call.
 struct Call {
   std::string path;  ///< "block/get?arg=…", below /api/v0/.
   std::vector<net::HttpPart> parts;
@@ -20,7 +21,7 @@ struct Call {
   bool tells_timeout = false;    ///< Kubo is to end the call itself. `path` must have a query.
   size_t body_bytes_max = 64 << 10;
   size_t error_bytes_max = kErrorBytesMax;
-  bool optional = false;          ///< Nothing is amiss where Kubo does not allow it.
+  bool optional = false;                        ///< Nothing is amiss where Kubo does not allow it.
   std::function<void(BytesView data)> on_data;  ///< As net::HttpRequest's.
 };
 

@@ -212,6 +212,9 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       shown.peer_id.clear();
       shown.relayed_channels = 0;
       shown.connectivity = {};
+      // Kubo serves `version` for every secret that it knows, whatever its AllowedPaths are.
+      if (error.code == Code::not_permitted && !api.forbidden().contains("version"))
+        shown.connectivity.forbidden_calls = api.forbidden();
       shown.last_error = why;
     });
     tell_once("offline, trying again: " + why);
@@ -366,6 +369,7 @@ void Client::stop() {
 Result<void> Client::reload() {
   if (!impl_ || impl_->options.auth_file.empty()) return {};
   PTWOP_CHECK(impl_->read_secret());
+  impl_->api.clear_forbidden();  // The new secret may allow other paths.
   impl_->retry.reset();
   if (!impl_->probing) impl_->probe();
   return {};

@@ -12,7 +12,7 @@ import unittest
 
 import fixtures
 import kubo_nodes
-from daemon import PATIENCE_S, Daemon, wait_until
+from daemon import PATIENCE_S, REPO, Daemon, wait_until
 from fixtures import cid_of, connected, share, wait_for
 
 
@@ -153,6 +153,54 @@ class Secrets(Case):
         node.config("API.Authorizations", {"ptwop": {"AuthSecret": "basic:me:right", "AllowedPaths": ["/api/v0"]}})
         node.start()
         wait_until(lambda: daemon.call("system.info")["outbox"] == 0, 60)
+
+    def allow(self, node, paths):
+        node.config("API.Authorizations", {"ptwop": {"AuthSecret": "bearer:s", "AllowedPaths": list(paths)}})
+        return node
+
+    def doctor(self, daemon, path):
+        """Waits until `doctor` fails because of this forbidden path, and returns its output as one line."""
+
+        def look():
+            done = daemon.ctl("doctor")
+            text = " ".join(done.stdout.split())
+            return done.returncode == 1 and re.search(rf"allows only some API paths[^.]*/api/v0/{path}", text) and text
+
+        return wait_until(look, 10, interval_s=0.2)
+
+    def test_a_forbidden_path_is_not_taken_for_a_setting_or_an_outage(self):
+        for forbidden, allowed in (("pubsub/ls", ["id", "block"]), ("id", ["block"]), ("pubsub/pub", ["id", "pubsub/ls"])):
+            with self.subTest(forbidden):
+                node = self.allow(self.node("k"), (f"/api/v0/{path}" for path in allowed)).start()
+                daemon = self.daemon("a", node, extra=["--kubo-auth-file", self.secret_file("bearer:s")])
+                try:
+                    text = self.doctor(daemon, forbidden)
+                    self.assertNotRegex(text, "is off|are off|pubsub is on|Pubsub.Enabled|StreamMounting|Start Kubo")
+                    self.assertNotIn("is off", daemon.ctl("status").stdout)
+                finally:
+                    daemon.stop()
+                    node.stop()
+
+    def test_forbidden_streams_are_a_problem_without_pubsub(self):
+        paths = [f"/api/v0/{path}" for path in ("id", "block", "pin", "pubsub", "swarm", "p2p/ls")]
+        node = self.allow(self.node("k", pubsub=False, streams=True), paths).start()
+        daemon = self.daemon("a", node, extra=["--kubo-auth-file", self.secret_file("bearer:s")])
+        daemon.call("channel.create", name="c", type="kv")
+        self.assertIn("pubsub is off", self.doctor(daemon, "p2p/"))
+
+    def test_the_advised_paths_cover_every_call(self):
+        node = self.allow(self.node("k", streams=True), ["/api/v0/id"]).start()
+        daemon = self.daemon("a", node, extra=["--kubo-auth-file", self.secret_file("bearer:s")])
+        paths = re.findall(r"/api/v0/[\w/]+", self.doctor(daemon, "pubsub/ls").split("AllowedPaths")[1])
+        source = "".join(path.read_text() for path in (REPO / "src/kubo").glob("*.[ch]*"))
+        calls = set(re.findall(r'(?:path = |\bask\(|\bcall\()"([a-z][a-z0-9/]+)', source)) - {"version"}
+        self.assertGreater(len(calls), 20)
+        for call in calls | {"provide/once", "routing/provide", "routing/findprovs"}:
+            self.assertTrue(f"/api/v0/{call}".startswith(tuple(paths)), call)
+        self.allow(node, paths).restart()
+        daemon.call("channel.create", name="c", type="kv")
+        wait_until(lambda: "pubsub is on" in daemon.ctl("doctor").stdout and daemon.call("system.info")["outbox"] == 0, interval_s=0.2)
+        self.assertNotIn("AllowedPaths", daemon.ctl("doctor").stdout)
 
     def test_without_a_secret_it_serves_offline(self):
         node = self.node("k")

@@ -53,6 +53,8 @@ void check_dials(const Facts& facts, const engine::ChannelView& channel, const R
 }
 
 std::string connection_advice(const Facts& facts, const engine::ChannelView& channel) {
+  if (facts.kubo.pubsub != true && facts.kubo.connectivity.forbidden_calls.contains("pubsub/ls"))
+    return "First extend the AllowedPaths of the secret for Kubo, as the finding on Kubo says.";
   if (!facts.kubo.connectivity.connected.contains(channel.cid))
     return fmt::format(
         "Check that another replica is running, and that both Kubo nodes have pubsub or "

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <charconv>
 
 #include "base/phrases.h"
@@ -12,6 +13,16 @@ namespace {
 
 constexpr uint64_t kOutboxSlowMs = 1'000, kOutboxStuckMs = 15'000;
 constexpr unsigned kFixedKuboMinor = 43;
+/// Cover all calls in kubo/, as prefixes. Kubo allows `version` for every secret.
+constexpr auto kNeededPaths = std::to_array<std::string_view>(
+    {"id", "block", "dag/stat", "files/stat", "p2p", "pin", "provide/once", "pubsub", "refs",
+     "routing/findprovs", "routing/provide", "stats/bw", "swarm"});
+
+/// Whether Kubo has refused a call whose path starts with `prefix`.
+bool forbids(const KuboSnapshot& kubo, std::string_view prefix) {
+  return std::ranges::any_of(kubo.connectivity.forbidden_calls,
+                             [&](const auto& call) { return call.first.starts_with(prefix); });
+}
 
 bool is_vulnerable(std::string_view version) {
   unsigned minor = 0;
@@ -35,6 +46,7 @@ void check_connection(const Facts& facts, const Report& report) {
         "run scripts/run --with-kubo, or make a package with scripts/package kubo. If you have a "
         "Kubo elsewhere, such as in a container, start it and give ptwopd its address with --kubo "
         "or PTWOP_KUBO.");
+  if (!facts.kubo.connected && forbids(facts.kubo, "id")) return;  // See check_forbidden().
   if (!facts.kubo.connected)
     return report.problem(
         Kind::kubo_unreachable,
@@ -57,21 +69,28 @@ void check_connection(const Facts& facts, const Report& report) {
         "Update Kubo to 0.43.0 or later.");
 }
 
-void check_forbidden(const engine::Connectivity& seen, const Report& report) {
-  std::vector<std::string> paths;
-  std::optional<Kind> kind;
-  for (const auto& [call, is_required] : seen.forbidden_calls) {
-    paths.push_back("/api/v0/" + call);
-    if (is_required) kind = Kind::kubo_unreachable;
+void check_forbidden(const KuboSnapshot& kubo, const Report& report) {
+  std::vector<std::string_view> calls;
+  bool is_needed = kubo.pubsub != true && forbids(kubo, "p2p/");
+  for (const auto& [call, is_required] : kubo.connectivity.forbidden_calls) {
+    calls.push_back(call);
+    is_needed |= is_required;
   }
-  if (!paths.empty())
-    report.problem(
-        kind, fmt::format("Kubo forbids this daemon to call {}", fmt::join(paths, ", ")),
-        "Add these paths to AllowedPaths in Kubo's API.Authorizations, then restart Kubo.");
+  if (calls.empty()) return;
+  report.problem(
+      is_needed ? std::optional(Kind::kubo_unreachable) : std::nullopt,
+      fmt::format("the secret for Kubo allows only some API paths, and Kubo forbids this daemon to "
+                  "call /api/v0/{}{}",
+                  fmt::join(calls, ", /api/v0/"),
+                  kubo.connected ? "" : ": replication is paused, and local writes are kept"),
+      fmt::format("In Kubo's API.Authorizations, let the secret's AllowedPaths include "
+                  "/api/v0/{}. Then restart Kubo.",
+                  fmt::join(kNeededPaths, ", /api/v0/")));
 }
 
 void check_pubsub(const KuboSnapshot& kubo, const Report& report) {
   if (!kubo.connected || !kubo.pubsub) return report.note("unknown until Kubo reports it");
+  if (forbids(kubo, "pubsub/")) return report.note("the secret for Kubo does not allow pubsub");
   if (*kubo.pubsub) return report.ok("Kubo's pubsub is on");
   const bool streams = kubo.streams == true;
   const std::string effect = streams ? "other replicas are notified over p2p streams only"
@@ -91,6 +110,7 @@ void check_pubsub(const KuboSnapshot& kubo, const Report& report) {
 void check_streams(const Facts& facts, const Report& report) {
   const KuboSnapshot& kubo = facts.kubo;
   if (!kubo.connected || !kubo.streams) return report.note("unknown until Kubo reports it");
+  if (forbids(kubo, "p2p/")) return report.note("the secret for Kubo does not allow p2p streams");
   if (*kubo.streams && facts.kubo.connectivity.other_loopback)
     return report.problem(kubo.pubsub == true ? std::nullopt : std::optional(Kind::no_pubsub),
                           "p2p streams cannot open: Kubo and ptwopd do not share a loopback "
@@ -124,7 +144,7 @@ void check_outbox(const Facts& facts, const Report& report) {
 
 void check_kubo(const Facts& facts, Findings& out) {
   check_connection(facts, {out, "kubo"});
-  check_forbidden(facts.kubo.connectivity, {out, "kubo"});
+  check_forbidden(facts.kubo, {out, "kubo"});
   check_pubsub(facts.kubo, {out, "pubsub"});
   check_streams(facts, {out, "streams"});
   check_outbox(facts, {out, "outbox"});
