@@ -34,6 +34,7 @@ COVERED = {
     "duplicate_identity": "twins ByPubsub.test_held_documents_stay_and_the_remedy_works",
     "damaged": "advice Alone.test_damage_is_repaired_and_its_loss_is_accepted",
     "data_missing": "advice Alone.test_damage_is_repaired_and_its_loss_is_accepted",
+    "outdated": "newer_sqlite Sql.test_a_member_names_the_definition_until_it_is_dropped",
     "sql_corrupt": "last_copy Alone.test_a_corrupt_database_stays_a_problem_until_its_rows_are_imported_again",
     "no_permission": "advice Permissions.test_while_running",
     "folder_deleted": "last_copy Alone.test_a_deleted_folder_refuses_writes_and_its_key_and_data_can_be_saved",
@@ -57,7 +58,6 @@ COVERED = {
     "data_lost": "advice ByFiles.test_the_loss_of_a_compacted_list_is_accepted",
 }
 UNTESTED = {
-    "outdated": "It needs data from a later version than this one, and that version to end it.",
     "sum_differs": "It needs a compaction with wrong totals, which no correct daemon writes.",
 }
 

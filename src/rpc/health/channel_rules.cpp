@@ -182,6 +182,17 @@ void check_lists(const ChannelInfo& info, const Report& report) {
           "replica. Run only one copy.");
 }
 
+/// Returns whether the channel has a definition that needs a newer SQLite.
+bool check_definitions(const Facts& facts, const ChannelInfo& info, const Report& report) {
+  const auto found = facts.newer_definitions.find(info.channel->number);
+  if (found == facts.newer_definitions.end()) return false;
+  for (const auto& [error, partitions] : found->second) {
+    report.problem(Kind::outdated, "its schema needs a newer SQLite", error);
+    report.out.back().what.partitions = partitions;
+  }
+  return true;
+}
+
 void check_databases(const Facts& facts, const ChannelFacts& channel, const Report& report) {
   // A repair takes the database from a leader. The only voter's way back is raft.restore.
   const auto group =
@@ -268,7 +279,8 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   check_sync(info, {out, "sync", report.channel});
   check_lists(info, report);
   check_retention(facts, channel, report);
-  if (const auto why = facts.underived.find(info.channel->number); why != facts.underived.end())
+  const auto why = facts.underived.find(info.channel->number);
+  if (!check_definitions(facts, info, report) && why != facts.underived.end())
     report.problem(Kind::storage_failed, "its SQL tables cannot be updated from the merged rows",
                    why->second + " The daemon keeps trying.");
   if (out.size() == before && std::ranges::count(facts.engine.problems, report.channel,

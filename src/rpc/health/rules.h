@@ -23,6 +23,9 @@ struct Facts {
   std::vector<engine::ChannelFacts> channels;
   /// Why the database of a `tables` channel cannot be updated, by the channel's number.
   std::map<uint32_t, std::string> underived;
+  /// By the channel's number: each error about a definition that needs a newer SQLite, and the
+  /// partitions that have it. A `tables` channel names none.
+  std::map<uint32_t, std::map<std::string, std::vector<std::string>>> newer_definitions;
   /// By the channel's number, and the partition.
   std::map<uint32_t, std::map<std::string, sqldb::LockHolder>> lock_holders;
 };

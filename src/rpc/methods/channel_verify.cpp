@@ -119,6 +119,7 @@ class Verify {
     auto view = backend_.databases->current_view(channel_, UINT64_MAX, backend_.ending);
     if (!view && view.error().code == Code::disk_full)
       if (auto stored = backend_.databases->stored_view(channel_)) view = std::move(stored);
+    if (!view && view.error().code == Code::outdated) return {};  // A health check reports it.
     const auto found =
         view ? sqldb::check_integrity(*view, *backend_.clock, backend_.ending) : view.error();
     if (!found && found.error().code != Code::corrupt) return found.error();

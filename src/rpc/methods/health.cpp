@@ -3,12 +3,15 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <deque>
 #include <filesystem>
 #include <span>
 
 #include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
+#include "sql/common/integrity.h"
+#include "sql/common/pages.h"
 #include "sql/databases/databases.h"
 
 namespace ptwop::rpc {
@@ -17,7 +20,7 @@ namespace {
 using engine::HealthProblem;
 
 constexpr size_t kPartitionsListedMax = 100, kPartitionsNamedMax = 3;
-/// Other requests get their turn after this many channels were inspected.
+/// Other requests get their turn after this many channels or databases were inspected.
 constexpr size_t kChannelsPerTurn = 32;
 
 std::span<const std::string> first_partitions(const HealthProblem& problem, size_t count) {
@@ -191,8 +194,37 @@ class Examination : public std::enable_shared_from_this<Examination> {
       if (channel->is_derived())
         if (auto why = backend_.databases->deriver(channel)->failure(); !why.empty())
           facts_.underived[channel->number] = std::move(why);
+      if (!channel->readable || !one.info.damaged.empty()) continue;
+      if (channel->is_derived())
+        unread_.emplace_back(channel, "");
+      else if (channel->has(types::Feature::tables))
+        if (const auto names = sqldb::local_partitions(*backend_.store, channel->number))
+          for (const std::string& name : *names) unread_.emplace_back(channel, name);
     }
-    respond();
+    read_schemas_later();
+  }
+
+  void read_schemas_later() {
+    if (unread_.empty()) return respond();
+    backend_.read([self = shared_from_this()] { self->read_schemas(); });
+  }
+
+  void read_schemas() {
+    for (size_t i = 0; i < kChannelsPerTurn && !unread_.empty(); ++i, unread_.pop_front()) {
+      const auto& [channel, partition] = unread_.front();
+      const auto checked = check_definitions(channel, partition);
+      if (checked) continue;
+      auto& partitions = facts_.newer_definitions[channel->number][checked.error().message];
+      if (!partition.empty()) partitions.push_back(partition);
+    }
+    read_schemas_later();
+  }
+
+  Result<void> check_definitions(const engine::ChannelRef& channel,
+                                 const std::string& partition) const {
+    if (channel->is_derived()) return backend_.databases->deriver(channel)->check_definitions();
+    const auto pages = sqldb::stored_pages(backend_.store->as_now(), channel->number, partition);
+    return pages ? sqldb::check_definitions(*pages, *backend_.clock) : Result<void>();
   }
 
   void respond() {
@@ -212,6 +244,8 @@ class Examination : public std::enable_shared_from_this<Examination> {
   const bool writes_only_;
   health::Facts facts_;
   std::map<std::string, engine::ChannelRef> uninspected_;
+  /// The databases whose schema is still to be read, as channel and partition.
+  std::deque<std::pair<engine::ChannelRef, std::string>> unread_;
 };
 
 }  // namespace

@@ -14,7 +14,12 @@ struct IntegrityFindings {
   std::string violation;  ///< A row breaks a CHECK or NOT NULL constraint, as on every replica.
 };
 
-/// Reads the whole database. Gives up once `ending` returns true.
+/// Fails with `outdated` if the database has a definition that needs a newer SQLite. Damage is no
+/// error. Reads the schema only if a newer SQLite has written the database.
+Result<void> check_definitions(const std::shared_ptr<const sql::Pages>& pages, const Clock& clock);
+
+/// Reads the whole database, except for what needs a newer SQLite. Gives up once `ending` returns
+/// true.
 Result<IntegrityFindings> check_integrity(const std::shared_ptr<const sql::Pages>& pages,
                                           const Clock& clock, const std::function<bool()>& ending);
 

@@ -3,8 +3,12 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/engine.h"
+#include "sql/common/integrity.h"
+#include "sql/sqlite/newer_definition.h"
 #include "sql/tables/conflicts/conflicts.h"
+#include "sql/tables/derivation/starting_schema.h"
 #include "sql/tables/derivation/upkeep.h"
+#include "sql/tables/schema/own_schema.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -15,12 +19,48 @@ constexpr int kUpkeepRoundsMax = 6;
 /// Upkeep waits for missing nodes, unless they have made no progress for this long.
 constexpr uint64_t kUpkeepPatienceMs = 10'000;
 
+/// Fails with `outdated` if the replica's own schema is from a newer SQLite, as after a restore.
+Result<void> check_own_record(const tables::View& view) {
+  const auto record = view.own_record();
+  return record ? tables::check_sqlite_version(*record, 0, sql::kDropDefinition) : Result<void>();
+}
+
 }  // namespace
+
+// Another version of SQLite may have accepted other definitions of a shared schema.
+bool Deriver::is_current(const tables::View& view) const {
+  if (!view.is_current()) return false;
+  if (fits_sqlite_ || view.count() == 0) return true;
+  const auto header = view.page(1);
+  if (header && sql::writer_version(*header) == sql::own_version()) fits_sqlite_ = true;
+  return fits_sqlite_;
+}
 
 SharedView Deriver::current() const {
   auto view = view_of(ports_.store.as_now());
-  if (!view || !view->is_current() || is_damaged_ || is_unsettled_) return nullptr;
+  if (!view || !is_current(*view) || is_damaged_ || is_unsettled_) return nullptr;
   return std::make_shared<tables::View>(std::move(*view));
+}
+
+// A shared schema can be derived without the definitions that need a newer SQLite.
+bool Deriver::needs_rebuild(const Error& error) const {
+  return error.code == Code::corrupt ||
+         (error.code == Code::outdated && !channel_->has(types::Feature::own_schema));
+}
+
+Result<void> Deriver::check_definitions() {
+  const auto view = view_of(ports_.store.as_now());
+  if (!view) return {};
+  if (channel_->has(types::Feature::own_schema))
+    PTWOP_CHECK(sqldb::check_definitions(std::make_shared<tables::View>(*view), ports_.clock));
+  if (!failure().empty()) PTWOP_CHECK(check_own_record(*view));
+  const auto schema = view->schema();
+  if (!schema) return {};
+  for (const tables::SchemaConflict& conflict : (*schema)->conflicts)
+    if (conflict.needs_newer_sqlite) return fail(Code::outdated, conflict.detail);
+  if (!(*schema)->own || !(*schema)->own->record.empty()) return {};
+  const auto record = tables::find_starting_schema(*view);
+  return !record && record.error().code == Code::outdated ? record.error() : Result<void>();
 }
 
 void Deriver::rebuild(std::string_view why) {
@@ -99,16 +139,17 @@ Result<void> Deriver::derive() {
   }
   PTWOP_TRY(tables::View view, view_of(ports_.store.as_now()));
   if (is_damaged_) view.discard_pages();
-  if (view.is_current()) return settle(std::move(view));
+  if (is_current(view)) return settle(std::move(view));
   is_unsettled_ = channel_->has(types::Feature::own_schema);
   indexes_first_ |= is_damaged_;
   auto result = tables::derive_step(
       view, {ports_.derived_rows_per_step, indexes_first_, ports_.temp_folder}, ports_.clock);
   if (!result && !is_damaged_ &&
-      (result.error().code == Code::corrupt || result.error().code == Code::too_large)) {
+      (needs_rebuild(result.error()) || result.error().code == Code::too_large)) {
     rebuild(result.error().message);
     return derive();
   }
+  if (!result && result.error().code == Code::invalid_params) PTWOP_CHECK(check_own_record(view));
   if (!result) return result.error();
   step_.emplace(Step{view, std::move(*result), view.head().version});
   return store_part();
@@ -149,6 +190,7 @@ Result<void> Deriver::end_step() {
   const Step step = *std::exchange(step_, std::nullopt);
   PTWOP_TRY(tables::View view, view_of(ports_.store.as_now()));
   view.use_documents_of(step.view);
+  if (view.head().version == step.version) fits_sqlite_ = true;
   if (view.head().version == step.version && step.result.replaces) is_damaged_ = false;
   if (view.head().version == step.version && view.is_current()) return settle(std::move(view));
   later([this] { return derive(); });
@@ -159,6 +201,13 @@ Result<void> Deriver::end_step() {
 Result<void> Deriver::settle(tables::View view) {
   settling_ = std::make_shared<tables::View>(std::move(view));
   auto planned = tables::plan_upkeep(settling_, ports_.clock, ports_.entropy);
+  if (!planned && planned.error().code == Code::invalid_params)
+    if (const auto readable = check_own_record(*settling_); !readable) planned = readable.error();
+  // Clients are refused. Without its starting schema, an app would replay all migrations.
+  if (!planned && planned.error().code == Code::outdated) {
+    settling_.reset();
+    return planned.error();
+  }
   if (!planned || !*planned || ++upkeep_rounds_ > kUpkeepRoundsMax) {
     if (!planned || *planned) wake(planned ? kUpkeepRetryMs : kDeriveRetryMs);
     if (!planned) log_upkeep_failure(planned.error());
@@ -217,7 +266,7 @@ void Deriver::finish(const Result<SharedView>& outcome) {
   step_.reset();
   upkeep_rounds_ = 0;
   if (outcome) report_state(**outcome);
-  is_unsettled_ = false;
+  is_unsettled_ = !outcome && outcome.error().code == Code::outdated;
   has_left_ = !outcome && outcome.error().code == Code::no_channel;
   const bool has_failed = !outcome && !has_left_;
   if (has_failed) wake(kDeriveRetryMs);

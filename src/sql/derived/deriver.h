@@ -31,7 +31,7 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
 
   /// Takes the outcome of a request on a view. If it has found damage, the pages are built again.
   void note(const Result<std::string>& outcome) {
-    if (!outcome && outcome.error().code == Code::corrupt) rebuild(outcome.error().message);
+    if (!outcome && needs_rebuild(outcome.error())) rebuild(outcome.error().message);
   }
   void rebuild(std::string_view why);
   /// Returns why the last step failed, or an empty string.
@@ -39,6 +39,9 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
     const MutexLock lock(mutex_);
     return failure_;
   }
+
+  /// Fails with `outdated` if a definition needs a newer SQLite. Reads the disk.
+  Result<void> check_definitions();
 
   bool has_left() const { return has_left_; }
   /// See Databases::release_snapshots(). Also drops the waiters, whose callbacks own this object.
@@ -58,6 +61,8 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
     size_t sent_pages = 0;
   };
 
+  bool is_current(const tables::View& view) const;
+  bool needs_rebuild(const Error& error) const;
   void wake_at(uint64_t at_ms);
   void start() PTWOP_REQUIRES(mutex_);
   void later(std::function<Result<void>()> work);
@@ -77,6 +82,8 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   const engine::ChannelRef channel_;
   const std::shared_ptr<tables::SchemaCache> schemas_ = std::make_shared<tables::SchemaCache>();
   std::atomic<bool> has_left_ = false, is_damaged_ = false;
+  /// Set once the pages are known to have the definitions that this process's SQLite can read.
+  mutable std::atomic<bool> fits_sqlite_ = channel_->has(types::Feature::own_schema);
   /// Clients wait while the pages may need upkeep, so that they do not see its parts.
   std::atomic<bool> is_unsettled_ = channel_->has(types::Feature::own_schema);
 

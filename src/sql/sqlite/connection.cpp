@@ -10,6 +10,7 @@
 #include "sql/sqlite/django_functions.h"
 #include "sql/sqlite/flags.h"
 #include "sql/sqlite/free_pages.h"
+#include "sql/sqlite/newer_definition.h"
 #include "sql/sqlite/patterns.h"
 #include "sql/sqlite/regexp.h"
 #include "sql/sqlite/statement.h"
@@ -117,6 +118,8 @@ Result<void> Connection::open() {
   PTWOP_CHECK(add_regexp(made));
   PTWOP_CHECK(add_django_functions(made));
   sqlite3_db_config(made, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
+  if (skips_unreadable_ && !writes_)
+    sqlite3_db_config(made, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, nullptr);
   for (const char* const settings :
        {kSettings, low_memory_ ? "PRAGMA temp_store=MEMORY; PRAGMA cache_size=-400" : "",
         writes_ && overlay_.count() == 0 ? kNewDatabase : ""})
@@ -172,7 +175,10 @@ Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   const char* const sql = writes_ ? "BEGIN IMMEDIATE" : "BEGIN";
   if (begun) begun = checked(handle_.get(), run_script(handle_.get(), sql));
   if (!begun) {
-    const Error error = overlay_.failed ? *overlay_.failed : begun.error();
+    const auto header = overlay_.page(1);
+    const Error error =
+        overlay_.failed ? *overlay_.failed
+                        : explain_schema_error(begun.error(), header ? writer_version(*header) : 0);
     close();
     overlay_.begin(nullptr);
     return error;

@@ -36,6 +36,9 @@ class Connection {
   /// Runs `setup` whenever the SQLite connection opens. The
   /// pre-update hook then belongs to the caller, and commit() reports no rows.
   void set_setup(std::function<Result<void>(sqlite3*)> setup) { setup_ = std::move(setup); }
+  /// Makes a read-only connection ignore the definitions that SQLite cannot read. Otherwise begin()
+  /// fails on them, with `outdated` if a newer SQLite wrote them, or else with `corrupt`.
+  void skip_unreadable_definitions() { skips_unreadable_ = true; }
 
   /// Begins a transaction on `pages`, rolling back any open one. Pass `same` if `pages` equal those
   /// of the previous transaction plus its committed changes; SQLite's cache is then kept.
@@ -128,6 +131,7 @@ class Connection {
 
   const Clock& clock_;
   const bool writes_, low_memory_;
+  bool skips_unreadable_ = false;
   Overlay overlay_;
   Files files_;
   Rights rights_;

@@ -12,6 +12,7 @@
 #include "base/answers.h"
 #include "base/files.h"
 #include "sql/sqlite/handle.h"
+#include "sql/sqlite/newer_definition.h"
 #include "sql/sqlite/statement.h"
 #include "sql/sqlite/watchdog.h"
 
@@ -54,6 +55,7 @@ struct PlainHeader {
   uint64_t file_bytes = 0;
   /// The size of the complete file. SQLite itself reads a missing part of the last page as zeros.
   uint64_t expected_bytes = 0;
+  uint32_t writer = 0;  ///< See writer_version().
 };
 
 /// Fails if the file is not a SQLite database.
@@ -69,7 +71,8 @@ Result<PlainHeader> read_plain_header(const std::string& path) {
   // The page count is valid only if it was written together with the change counter.
   const bool counted = field(28) > 0 && field(24) == field(92);
   const uint64_t pages = counted ? field(28) : (file.size() + page_bytes - 1) / page_bytes;
-  return PlainHeader{header[18] == 2 || header[19] == 2, file.size(), pages * page_bytes};
+  return PlainHeader{header[18] == 2 || header[19] == 2, file.size(), pages * page_bytes,
+                     writer_version(header)};
 }
 
 /// Returns `path` as a percent-encoded SQLite URI.
@@ -91,7 +94,7 @@ class FileCopier {
 
   Result<void> run() {
     PTWOP_TRY(const PlainHeader header, read_plain_header(from_));
-    PTWOP_CHECK(copy_raw(header.wal));
+    PTWOP_CHECK(copy_raw(header));
     if (const int code = open_database(handle_, raw_copy_.c_str(), SQLITE_OPEN_READWRITE))
       return import_error(code);
     sqlite3* const made = handle_.get();
@@ -156,7 +159,8 @@ class FileCopier {
   /// Copies the pages unchanged to `raw_copy_`. The source is opened read-only, and in that mode
   /// SQLite ignores CHECK constraints and cannot vacuum some databases with generated columns. So
   /// the checks run on this writable copy.
-  Result<void> copy_raw(bool wal) {
+  Result<void> copy_raw(const PlainHeader& header) {
+    const bool wal = header.wal;
     auto version = version_of(from_);
     if (wal) PTWOP_CHECK(check_no_wal());
     Handle from, to;
@@ -171,7 +175,11 @@ class FileCopier {
                                    {source, kPlainSettings},
                                    {source, "PRAGMA schema_version"}}) {  // takes the lock
       code = run_script(one, sql);
-      if ((code & 0xff) == SQLITE_CORRUPT) PTWOP_CHECK(check_complete());
+      if ((code & 0xff) == SQLITE_CORRUPT) {
+        const Error error = explain_schema_error(sqlite_error(one, code), header.writer);
+        PTWOP_CHECK(check_complete());
+        return with_file_name(error);
+      }
       if (code != SQLITE_OK) return import_error(code);
     }
     if (!wal) version = version_of(from_);  // a writer may have committed before the lock

@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "engine/common/roster.h"
+#include "sql/sqlite/newer_definition.h"
 #include "sql/tables/documents/metadata.h"
 #include "sql/tables/schema/own_schema.h"
 #include "sql/tables/schema/row.h"
@@ -23,8 +24,10 @@ Result<Bytes> starting_schema_op(const View& view) {
   PTWOP_TRY(const auto schema, view.schema());
   const std::string id =
       metadata_id(Metadata::starting_schema, hex(view.channel()->roster()->me.view()));
-  Bytes op = types::doc_put_op(
-      id, ipld::CborWriter().map(1).key("record").bytes(schema->own->record).take(), {});
+  ipld::CborWriter document;
+  document.map(2).key("record").bytes(schema->own->record);
+  document.key("sqlite").unsigned_integer(sql::own_version());  // Up to 0.6.0, it is ignored.
+  Bytes op = types::doc_put_op(id, document.take(), {});
   if (op.size() <= limits::kValueBytesMax) return op;
   return fail(Code::too_large,
               "A schema of more than 900 KiB cannot be shared. The tables were created, and no row "
@@ -33,18 +36,28 @@ Result<Bytes> starting_schema_op(const View& view) {
 
 Result<Bytes> find_starting_schema(const View& view) {
   const auto roster = view.channel()->roster();
-  std::map<types::Rank, Bytes, std::greater<>> records;
+  struct Shared {
+    Bytes record;
+    uint32_t sqlite_version;  ///< 0 if 0.6.0 has published it.
+  };
+  std::map<types::Rank, Shared, std::greater<>> records;
   const auto add = [&](BytesView, const types::DocRow& row, BytesView document) {
     ipld::CborReader in(document);
     in.map();
     const BytesView record = in.expect_key("record").bytes();
-    if (in.ok() && row.root == row.shown && roster && roster->admins.contains(row.shown_writer))
-      records[row.root] = record;
+    if (!in.ok() || row.root != row.shown || !roster || !roster->admins.contains(row.shown_writer))
+      return true;
+    const uint64_t version = in.at_end() ? 0 : in.expect_key("sqlite").unsigned_integer();
+    records[row.root] = {Bytes(record), in.ok() ? static_cast<uint32_t>(version) : 0};
     return true;
   };
   PTWOP_CHECK(each_stored_row(view.state(), metadata_id(Metadata::starting_schema), {}, add));
-  for (auto& [rank, record] : records)
-    if (check_foreign_record(record)) return std::move(record);
+  for (auto& [rank, shared] : records)
+    if (check_foreign_record(shared.record)) return std::move(shared.record);
+  for (const auto& [rank, shared] : records)
+    PTWOP_CHECK(check_sqlite_version(shared.record, shared.sqlite_version,
+                                     "let the admin who shared the schema drop that definition, "
+                                     "and import a file without it with share_schema=true"));
   return Bytes();
 }
 

@@ -9,7 +9,8 @@ namespace ptwop::tables {
 Result<void> check_may_share_schema(const engine::ChannelView& channel);
 /// Returns the operation that publishes the view's record.
 Result<Bytes> starting_schema_op(const View& view);
-/// Returns the newest valid record that an admin has published, or an empty string.
+/// Returns the newest valid record that an admin has published, or an empty string. Fails with
+/// `outdated` if there is none that this SQLite can read, but one for a newer SQLite.
 Result<Bytes> find_starting_schema(const View& view);
 
 }  // namespace ptwop::tables

@@ -72,10 +72,15 @@ class View final : public sql::Pages {
 
   Result<std::shared_ptr<const Schema>> schema() const {
     if (!channel_->has(types::Feature::own_schema)) return schemas_->get(state());
+    PTWOP_TRY(Bytes record, own_record());
+    const auto roster = channel_->roster();
+    return schemas_->get_own(std::move(record), roster ? roster->journal : "");
+  }
+  /// Returns the record of own_schema.h, or an empty string if the replica has none.
+  Result<Bytes> own_record() const {
     const Bytes key = engine::meta_key(engine::Meta::own_schema, channel_->number);
     PTWOP_TRY(auto record, documents_->get(engine::Table::meta, key));
-    const auto roster = channel_->roster();
-    return schemas_->get_own(std::move(record).value_or(Bytes()), roster ? roster->journal : "");
+    return std::move(record).value_or(Bytes());
   }
 
   SchemaCache& schemas() const { return *schemas_; }

@@ -5,6 +5,7 @@
 
 #include "base/parsing.h"
 #include "ipld/dag_cbor.h"
+#include "sql/sqlite/newer_definition.h"
 #include "sql/tables/schema/triggers.h"
 
 namespace ptwop::tables {
@@ -77,6 +78,21 @@ bool has_valid_names(const StorageNames& names) {
         return false;
   }
   return true;
+}
+
+/// Whether another device's statement only creates an object, and so is safe to try.
+bool only_defines(const SchemaObject& object) {
+  const bool is_plain_table = object.type == "table" && !object.is_virtual();
+  return lower(object.sql).starts_with("create ") &&
+         (is_plain_table ? split_table(object.sql).has_value() : as_insert(object.sql).empty());
+}
+
+/// Reads the first array of a record.
+std::vector<SchemaObject> read_definitions(ipld::CborReader& in) {
+  std::vector<SchemaObject> objects;
+  const auto text = [&in] { return std::string(in.bytes()); };
+  for (size_t left = in.array() / 3; left > 0; --left) objects.push_back({text(), text(), text()});
+  return objects;
 }
 
 void read_history(const StoredTable& entries, MigrationHistory& history) {
@@ -163,8 +179,7 @@ Result<Schema> decode_own_schema(Bytes record, const std::string& journal,
   if (own.record.empty()) return schema;
   ipld::CborReader in(own.record);
   const auto text = [&in] { return std::string(in.bytes()); };
-  for (size_t left = in.array() / 3; left > 0; --left)
-    schema.objects.push_back({text(), text(), text()});
+  schema.objects = read_definitions(in);
   for (size_t tables = in.array() / 3; tables > 0; --tables) {
     StoredTable& table = own.names[text()];
     table.name = text();
@@ -199,10 +214,7 @@ Result<void> check_foreign_record(const Bytes& record) {
   for (const auto& [prefix, table] : schema.tables)
     objects.push_back({"table", table.name(), table.sql});
   for (const SchemaObject& object : schema.objects) {
-    const bool is_plain_table = object.type == "table" && !object.is_virtual();
-    if (!lower(object.sql).starts_with("create ") ||
-        (is_plain_table ? !split_table(object.sql) : !as_insert(object.sql).empty()))
-      return malformed;
+    if (!only_defines(object)) return malformed;
     objects.push_back(object);
   }
   if (record.empty() || !has_valid_names(schema.own->names)) return malformed;
@@ -213,6 +225,19 @@ Result<void> check_foreign_record(const Bytes& record) {
   for (const std::string& sql : schema.own->local_state) {
     if (!is_local_state(sql, *schema.own)) return malformed;
     if (!sql.starts_with("PRAGMA")) PTWOP_CHECK(execute(scratch.get(), sql));
+  }
+  return {};
+}
+
+Result<void> check_sqlite_version(const Bytes& record, uint32_t writer, std::string_view remedy) {
+  const auto scratch = open_scratch();
+  ipld::CborReader in(record);
+  for (const SchemaObject& object : read_definitions(in)) {
+    if (!scratch || !only_defines(object)) break;
+    const auto created = execute(scratch->get(), object.sql);
+    if (created) continue;
+    if (!sql::needs_newer_sqlite(created.error(), writer)) break;
+    return sql::newer_definition(object.name, created.error(), writer, remedy);
   }
   return {};
 }

@@ -32,5 +32,8 @@ Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> o
 Result<Schema> decode_own_schema(Bytes record, const std::string& journal, TriedDefinitions& tried);
 /// Fails unless derivation can follow a record that another device has made.
 Result<void> check_foreign_record(const Bytes& record);
+/// Fails with `outdated` if a record needs a newer SQLite. Other faults are no error. See
+/// sql::newer_definition() for `writer` and `remedy`.
+Result<void> check_sqlite_version(const Bytes& record, uint32_t writer, std::string_view remedy);
 
 }  // namespace ptwop::tables

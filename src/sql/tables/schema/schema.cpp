@@ -6,6 +6,7 @@
 
 #include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
+#include "sql/sqlite/newer_definition.h"
 #include "sql/tables/schema/own_schema.h"
 #include "sql/tables/schema/row.h"
 #include "types/tables.h"
@@ -60,6 +61,13 @@ Result<SchemaObject> try_object(const SchemaObject& object, const std::set<std::
   return object;
 }
 
+/// Returns the name in a CREATE statement, as sqlite_schema stores it.
+std::string created_name(std::string_view sql) {
+  const auto terms = terms_of(sql);
+  const size_t at = sql.starts_with("CREATE UNIQUE ") ? 3 : 2;
+  return at < terms.size() ? name_of(terms[at]) : "";
+}
+
 /// Moves the result for `key` from `earlier` to `now`, or computes it.
 template <class T, class Compute>
 Result<T> remembered(std::map<std::string, Result<T>>& earlier,
@@ -110,7 +118,12 @@ class SchemaMerger {
   /// replicas, so they must not decide the schema.
   Result<void> unless_refused(const SchemaEntry& entry, Result<void> outcome) {
     if (outcome || outcome.error().code != Code::invalid_params) return outcome;
-    schema_.conflicts.push_back({"", "", outcome.error().message, entry});
+    // A member writes only definitions that its own SQLite has accepted.
+    const bool is_newer = sql::needs_newer_sqlite(outcome.error(), 0);
+    if (is_newer)
+      outcome =
+          sql::newer_definition(created_name(entry.sql), outcome.error(), 0, sql::kDropDefinition);
+    schema_.conflicts.push_back({"", "", outcome.error().message, entry, is_newer});
     return {};
   }
 

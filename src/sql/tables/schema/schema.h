@@ -44,6 +44,7 @@ struct SchemaEntry {
 struct SchemaConflict {
   std::string table, column, detail;
   SchemaEntry entry;
+  bool needs_newer_sqlite = false;
   std::string dismissal() const { return dismissal_id(entry.id + table + kSeparator + column); }
 };
 
