@@ -127,6 +127,44 @@ TEST_CASE("keys: a later migration may repeat a seed with REPLACE") {
   CHECK(all.on_both("SELECT code FROM job ORDER BY 1") == R"([[null],[null],["a"],["b"],["c"]])");
 }
 
+TEST_CASE("keys: a migration may look for a key that SQLite gives to no default row") {
+  const Script roles = {"CREATE TABLE role(id INTEGER PRIMARY KEY, name)",
+                        "INSERT INTO role(name) VALUES ('a'), ('b'), ('c')",
+                        "PRAGMA user_version = 1"};
+  const auto update = [](int key) {
+    return "UPDATE role SET name = 'x' WHERE id = " + std::to_string(key);
+  };
+  Devices all(roles);
+  const auto is_refused = [&all](const Script& script) {
+    return mentions(all.refusal_of(kTill, script), "keys are not 1, 2, 3");
+  };
+  all.write(kTill, "INSERT INTO role(name) VALUES ('u'), ('v'), ('w'), ('x'), ('y')");
+  all.write(kTill, "DELETE FROM role WHERE name > 'v'");
+  CHECK(is_refused({update(3)}));
+  CHECK(is_refused({"DELETE FROM role WHERE name = 'a'", update(3)}));
+  CHECK(is_refused({"INSERT INTO role VALUES (20, 'd'), (NULL, 'e')", update(21)}));
+  CHECK(is_refused({"INSERT INTO role(name) VALUES ('d'), ('e')",
+                    "DELETE FROM role WHERE name = 'd'", update(5)}));
+  const Script second = {update(7), "DELETE FROM role WHERE id IN (4, 100)",
+                         "DELETE FROM role WHERE name = 'a'", "PRAGMA user_version = 2"};
+  all.upgrade(kTill, second);
+  // The default rows of a later version must not stop a device that is behind.
+  all.upgrade(kTill, {"INSERT INTO role(name) VALUES ('d'), ('e'), ('f'), ('g'), ('h')",
+                      "PRAGMA user_version = 3"});
+  all.sync();
+  all.upgrade(kVan, second);
+  CHECK(all.on_both("SELECT count(*) FROM role WHERE name = 'x'") == "[[0]]");
+}
+
+TEST_CASE("keys: on a new device, a deleted default row has used up its key") {
+  Devices all;
+  all.upgrade(kTill, {"CREATE TABLE role(id INTEGER PRIMARY KEY, name)",
+                      "INSERT INTO role(name) VALUES ('a'), ('b')", "PRAGMA user_version = 1"});
+  all.upgrade(kTill, {"DELETE FROM role WHERE name = 'a'", "PRAGMA user_version = 2"});
+  CHECK(mentions(all.refusal_of(kTill, {"UPDATE role SET name = 'x' WHERE id = 2"}), "1, 2, 3"));
+  CHECK(all.refusal_of(kTill, {"UPDATE role SET name = 'x' WHERE id = 3"}) == "");
+}
+
 TEST_CASE("keys: a migration that assumes SQLite's generated keys is refused") {
   Devices all({"CREATE TABLE role(id INTEGER PRIMARY KEY, name)",
                "CREATE TABLE user(id INTEGER PRIMARY KEY, role REFERENCES role)",

@@ -221,6 +221,7 @@ void Migration::note(sqlite3* connection, int action, const Definition& table, i
   if (!copy_ || !copy_->is_plain || replaces_) plainly_copied_.reset();
   if (action != SQLITE_INSERT && table.has_full_text)
     schema_.full_text_writes().note_stale_row(schema_.full_texts(), table, rowid);
+  if (action == SQLITE_DELETE && !is_muted_) references_.note_deleted(table, rowid);
   if (action == SQLITE_INSERT && !is_muted_ && seeds_.needs_inserts(table))
     if (const auto id = hooked_row_id(connection, table, true, rowid)) seeds_.note_insert(*id);
   const bool is_old = schema_.base().table_of(table.prefix) != nullptr;
@@ -284,7 +285,7 @@ Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
     for (const std::string& id : ids) log_.add_deleted(id);
   conversions_.note_statement(sql, *effects);
   if (sqlite3_changes64(connection) == 0)
-    PTWOP_CHECK(references_.check_lookup(connection, sql, args, schema_.finder()));
+    PTWOP_CHECK(references_.check_lookup(connection, sql, args, schema_.finder(), version_.to()));
   flows_.note_statement({*effects, copy ? &*copy : nullptr, is_rebuild, statement_.ignores});
   PTWOP_CHECK(foreign_.end_statement(connection));
   if (schema_.journals().contains_any(effects->written)) return end_step(connection);

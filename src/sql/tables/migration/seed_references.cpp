@@ -4,8 +4,10 @@
 #include <sqlite3.h>
 
 #include "base/parsing.h"
+#include "sql/tables/documents/weak_values.h"
 #include "sql/tables/writes/key_generator.h"
 #include "types/document.h"
+#include "types/keys.h"
 
 namespace ptwop::tables {
 namespace {
@@ -57,6 +59,31 @@ const Definition* target_of(std::string_view sql, const FindTable& find) {
   return find(lower(name_of(name)));
 }
 
+/// Whether SQLite may have given `key` to one of the seeds that have a generated key here. It
+/// counts up from the largest key so far. The order of the seeds is not recorded, so the count may
+/// have begun at any key that a seed has named.
+bool may_be_seed_key(const Definition& table, const std::map<int64_t, bool>& seeds, int64_t key) {
+  int64_t below = key > table.start() ? table.start() : 0, generated = 0;
+  bool is_shown = false;
+  for (const auto& [other, shown] : seeds) {
+    if (other < key) below = std::max(below, other);
+    if (other < kKeyJumpMin) continue;
+    ++generated;
+    is_shown |= shown;
+  }
+  return is_shown && key - below <= generated;
+}
+
+/// Whether only migrations that `version` has not run have inserted the row.
+bool is_later_seed(BytesView object, const Version& version) {
+  bool is_later = false, is_earlier = false;
+  each_member(object, [&](std::string_view name, BytesView values) {
+    if (const auto step = is_weak(name) ? step_of_seed(values) : std::nullopt)
+      (version.has(*step) ? is_earlier : is_later) = true;
+  });
+  return is_later && !is_earlier;
+}
+
 Error assumed_key(std::string_view use, const Definition& table, int64_t key) {
   return fail(
       Code::invalid_params,
@@ -97,34 +124,66 @@ Result<void> SeedReferences::read_foreign_keys(sqlite3* connection, const Defini
 }
 
 // A row that a user has deleted leaves a tombstone, and must not block an upgrade.
-Result<bool> SeedReferences::is_assumed(sqlite3* connection, const Definition& table, int64_t key,
-                                        bool of_seed) const {
+Result<bool> SeedReferences::is_assumed(sqlite3* connection, const Definition& table,
+                                        int64_t key) const {
   if (!table.is_keyed_by_rowid || !is_plain_key(table, key)) return false;
   PTWOP_TRY(const auto stored, view_.state().get(types::Space::state, row_id(table, key)));
   if (stored) return false;
-  Result<bool> found = false;
-  const auto visit = [&](sqlite3_stmt* row) {
-    const auto other =
-        types::Document::row(view_.state(), row_id(table, sqlite3_column_int64(row, 0)));
-    found = other ? Result<bool>(!of_seed || !*other || !types::has_put(**other)) : other.error();
-    return found && !*found;
-  };
-  PTWOP_CHECK(execute(connection,
-                      fmt::format("SELECT {1} FROM {0} WHERE {1} >= {2} AND NOT EXISTS "
-                                  "(SELECT 1 FROM {0} WHERE {1} = {3})",
-                                  sql::quote_name(table.name()), kHiddenKey, kKeyJumpMin, key),
-                      visit));
-  return found;
+  return sql::finds_row(connection,
+                        fmt::format("SELECT 1 FROM {0} WHERE {1} >= {2} AND NOT EXISTS "
+                                    "(SELECT 1 FROM {0} WHERE {1} = {3})",
+                                    sql::quote_name(table.name()), kHiddenKey, kKeyJumpMin, key));
 }
 
-// Only seeds count, because a late device also has rows that the first one lacked.
+void SeedReferences::note_deleted(const Definition& table, int64_t rowid) {
+  if (table.is_keyed_by_rowid) deleted_[table.prefix].insert(rowid);
+}
+
+// Users' rows and later seeds do not count, because the first device to migrate lacked them. Nor
+// does a tombstone, which may be that of a user's row. A withdrawn seed leaves none.
+Result<std::map<int64_t, bool>> SeedReferences::seed_keys(sqlite3* connection,
+                                                          const Definition& table,
+                                                          const Version& version) const {
+  std::map<int64_t, bool> keys;
+  if (const auto deleted = deleted_.find(table.prefix); deleted != deleted_.end())
+    for (const int64_t key : deleted->second) keys[key] = false;
+  PTWOP_CHECK(execute(
+      connection, fmt::format("SELECT {} FROM {}", kHiddenKey, sql::quote_name(table.name())),
+      [&keys](sqlite3_stmt* row) { return keys[sqlite3_column_int64(row, 0)] = true; }));
+  const auto visit = [&](BytesView id, BytesView stored) -> Result<bool> {
+    const auto cells = key_of(table, id);
+    if (!cells) return true;
+    const int64_t key = value_of(cells->front()).integer;
+    PTWOP_TRY(const types::DocRow row, types::doc_row_from(stored));
+    bool is_seed = row.there() && !types::has_put(row);
+    if (is_seed) {
+      PTWOP_TRY(const auto object, types::row_object(view_.state(), id, row, true));
+      is_seed = !object || !is_later_seed(*object, version);
+    }
+    if (is_seed)
+      keys.emplace(key, false);
+    else
+      keys.erase(key);
+    return true;
+  };
+  PTWOP_CHECK(types::try_scan(view_.state(), types::Space::state,
+                              {table.prefix, types::after_prefix(table.prefix)}, false, visit));
+  return keys;
+}
+
 Result<void> SeedReferences::check_lookup(sqlite3* connection, std::string_view sql,
-                                          const json::Value* args, const FindTable& find) const {
+                                          const json::Value* args, const FindTable& find,
+                                          const Version& version) const {
   const Definition* const table = target_of(sql, find);
   if (!table) return {};
+  std::optional<std::map<int64_t, bool>> seeds;
   for (const int64_t key : keys_in_condition(sql, args, *table)) {
-    PTWOP_TRY(const bool assumes, is_assumed(connection, *table, key, true));
-    if (assumes) return assumed_key("looks for", *table, key);
+    PTWOP_TRY(const bool assumes, is_assumed(connection, *table, key));
+    if (!assumes) continue;
+    if (!seeds) {
+      PTWOP_TRY(seeds, seed_keys(connection, *table, version));
+    }
+    if (may_be_seed_key(*table, *seeds, key)) return assumed_key("looks for", *table, key);
   }
   return {};
 }
@@ -135,7 +194,7 @@ Result<void> SeedReferences::check(sqlite3* connection, const Column& column, By
   if (!key || (!named_.contains(*key) && cell != column.fallback)) return {};
   const Definition& parent = *found->second;
   if (!accepted_.insert(row_id(parent, *key)).second) return {};
-  PTWOP_TRY(const bool assumes, is_assumed(connection, parent, *key, false));
+  PTWOP_TRY(const bool assumes, is_assumed(connection, parent, *key));
   if (!assumes) return {};
   return assumed_key(fmt::format("makes {}.{} refer to", table_, column.name), parent, *key);
 }
