@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 #include <sqlite3.h>
 
+#include "plain_sqlite.h"
 #include "shop.h"
 #include "support/seeds.h"
 
@@ -12,28 +13,6 @@ using namespace ptwop::test;
 using sim::must;
 
 namespace {
-
-class PlainSqlite {
- public:
-  PlainSqlite() {
-    sqlite3* made = nullptr;
-    sqlite3_open(":memory:", &made);
-    handle_.reset(made);
-    must(run("PRAGMA foreign_keys = ON"));
-  }
-  /// Returns the rows as JSON.
-  Result<std::string> run(const std::string& text) {
-    PTWOP_TRY(const sql::Statement statement, sql::prepare(handle_.get(), text));
-    std::string out;
-    PTWOP_CHECK(sql::append_rows(out, statement.get(), {SIZE_MAX, 1 << 30, 0, {}}));
-    const size_t from = out.find(R"("rows":)") + 7;
-    return out.substr(from, out.rfind(R"(,"more":)") - from);
-  }
-  int changes() const { return sqlite3_changes(handle_.get()); }
-
- private:
-  sql::Handle handle_;
-};
 
 /// The effect of no statement depends on the order of rows, which a schema change can alter.
 class Statements {

@@ -284,10 +284,8 @@ Result<void> ConflictSearch::find_in_schema() {
                                   "Run the same migrations on all devices."});
   if (schema_->own)
     for (const FullText& index : schema_->own->full_texts)
-      if (!index.problem.empty())
-        found_.push_back({.kind = "schema",
-                          .table = index.object.name,
-                          .detail = index.problem + ". Until it does, all rows are indexed."});
+      if (!index.warning().empty())
+        found_.push_back({.kind = "schema", .table = index.object.name, .detail = index.warning()});
   for (const SchemaConflict& one : schema_->conflicts)
     found_.push_back({"schema",
                       one.table,
@@ -418,7 +416,7 @@ Result<size_t> count_derived_conflicts(const View& view) {
   PTWOP_TRY(const Notes hidden, view.notes({&kHiddenNote, 1}));
   PTWOP_TRY(const Notes unknown, view.notes({&kMemberNote, 1}));
   count += hidden.size() + unknown.size();
-  for (const FullText& index : schema->own->full_texts) count += index.problem.empty() ? 0 : 1;
+  for (const FullText& index : schema->own->full_texts) count += index.warning().empty() ? 0 : 1;
   for (const std::string& prefix : schema->own->history.former_keys)
     if (schema->stored_as(stored_name(prefix)))
       PTWOP_CHECK(

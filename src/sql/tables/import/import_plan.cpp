@@ -153,7 +153,7 @@ class ImportPlanner {
     for (const FullText& index : *indexes) {
       const std::string subject = "table " + index.object.name;
       const auto checked = index.has_content && !index.problem.empty()
-                               ? check_trigger(index, nullptr)
+                               ? check_trigger(index)
                                : check_texts(file_, index, nullptr, true);
       if (!checked) return refuse_import(subject, checked.error());
       if (!creates_ || present_.contains(name_key(index.object))) continue;

@@ -53,9 +53,68 @@ std::string try_for_row(const FullText& index, std::string_view expression, std:
   return call + ')';
 }
 
+/// The state of the SQL function that writes a row's entries to an index with a replay. Its
+/// arguments are a command or NULL, and the replay's inputs.
+struct ReplayWriter {
+  TriggerReplay replay;
+  std::string insert;  ///< Its parameters are the command, the rowid and the columns.
+
+  Result<void> write(sqlite3* connection, std::span<sqlite3_value* const> arguments) {
+    Cells row;
+    for (sqlite3_value* const value : arguments.subspan(1))
+      row.push_back(encode_cell(Value::of(value)));
+    PTWOP_TRY(auto entries, replay.entries_for(row));
+    for (Cells& entry : entries) {
+      entry.insert(entry.begin(), {encode_cell(Value::of(arguments[0])), row[0]});
+      PTWOP_CHECK(run_with(connection, insert, entry));
+    }
+    return {};
+  }
+};
+
+/// Derivation rejects a row for SQLITE_ERROR, so a fault of this device must keep its own code.
+int sqlite_code_of(const Error& error) {
+  if (error.code == Code::invalid_params) return SQLITE_ERROR;
+  if (error.code == Code::corrupt) return SQLITE_CORRUPT;
+  return error.code == Code::timed_out ? SQLITE_INTERRUPT : SQLITE_NOMEM;
+}
+
+std::string writer_name(const FullText& index) {
+  return "ptwop_index_" + hex(ipld::sha256(index.object.name));
+}
+
+Result<void> add_writer(sqlite3* connection, const FullText& index) {
+  if (!index.replay) return {};
+  std::string columns, values;
+  for (const std::string& column : index.columns) {
+    columns += ", " + sql::quote_name(column);
+    values += ", ?";
+  }
+  PTWOP_TRY(TriggerReplay replay, TriggerReplay::open(*index.replay, connection));
+  auto writer = std::make_unique<ReplayWriter>(ReplayWriter{
+      std::move(replay), fmt::format("INSERT INTO {0} ({0}, rowid{1}) VALUES (?, ?{2})",
+                                     sql::quote_name(index.object.name), columns, values)});
+  const auto call = [](sqlite3_context* to, int count, sqlite3_value** arguments) {
+    const auto done = static_cast<ReplayWriter*>(sqlite3_user_data(to))
+                          ->write(sqlite3_context_db_handle(to), {arguments, arguments + count});
+    if (done) return;
+    sqlite3_result_error(to, done.error().message.c_str(), -1);
+    sqlite3_result_error_code(to, sqlite_code_of(done.error()));
+  };
+  const auto destroy = [](void* state) { delete static_cast<ReplayWriter*>(state); };
+  return sql::checked(connection,
+                      sqlite3_create_function_v2(connection, writer_name(index).c_str(),
+                                                 static_cast<int>(index.replay->inputs.size()) + 1,
+                                                 SQLITE_UTF8 | SQLITE_DIRECTONLY, writer.release(),
+                                                 call, nullptr, nullptr, destroy));
+}
+
 /// Returns the statement that adds `row`, or runs a command for it. `from` may name its table.
 std::string insert_for(const FullText& index, std::string_view row, std::string_view from = {},
                        std::string_view command = "NULL") {
+  if (index.replay)
+    return fmt::format("SELECT {}({}, {}.{}) {};", writer_name(index), command, row,
+                       fmt::join(index.replay->inputs, fmt::format(", {}.", row)), from);
   std::string columns, values;
   for (size_t i = 0; i < index.columns.size(); ++i) {
     columns += ", " + sql::quote_name(index.columns[i]);
@@ -103,6 +162,61 @@ std::string difference_query(const FullText& index, bool covers_all, bool may_la
                      stored, derived, !may_lack_rows);
 }
 
+/// Whether the index differs from its replay at one of `rowids`. With external content, only a
+/// missing row is a difference.
+Result<bool> differs_from_replay(sqlite3* connection, const FullText& index,
+                                 const std::set<int64_t>& rowids, bool may_lack_rows) {
+  PTWOP_TRY(TriggerReplay replay, TriggerReplay::open(*index.replay, connection));
+  PTWOP_TRY(const sql::Statement source,
+            sql::prepare(connection, fmt::format("SELECT {} {} WHERE {} = ?",
+                                                 fmt::join(index.replay->inputs, ", "),
+                                                 from_source(index), kHiddenKey)));
+  PTWOP_TRY(const sql::Statement indexed,
+            sql::prepare(connection, fmt::format("SELECT * FROM {} WHERE id = ?",
+                                                 sql::quote_name(index.row_table()))));
+  for (const int64_t rowid : rowids) {
+    const Cells key{encode_cell(Value::of_integer(rowid))};
+    Cells row, stored;
+    for (const auto& [query, to] : {std::pair{source.get(), &row}, {indexed.get(), &stored}})
+      PTWOP_CHECK(run_with(query, key, [cells = to](sqlite3_stmt* found) {
+        *cells = cells_of(found);
+        return false;
+      }));
+    if (stored.empty() ? may_lack_rows : !index.has_content) continue;
+    std::vector<Cells> entries;
+    if (!row.empty()) {
+      PTWOP_TRY(entries, replay.entries_for(row));
+    }
+    if (stored.empty() != entries.empty()) return true;
+    if (!stored.empty() && !std::ranges::equal(std::span(stored).subspan(1), entries[0]))
+      return true;
+  }
+  return false;
+}
+
+/// See check_texts().
+Result<bool> has_other_texts(sqlite3* connection, const FullText& index,
+                             const std::set<int64_t>* rowids, bool may_lack_rows) {
+  const bool covers_all = !rowids || index.source.empty();
+  if (!covers_all && rowids->empty()) return false;
+  if (!index.replay) {
+    const std::set<int64_t> lowest{INT64_MIN};
+    return finds_any(connection, difference_query(index, covers_all, may_lack_rows),
+                     covers_all ? lowest : *rowids);
+  }
+  std::set<int64_t> all;
+  if (covers_all)
+    PTWOP_CHECK(
+        execute(connection,
+                fmt::format("SELECT id FROM {} UNION SELECT {} {}",
+                            sql::quote_name(index.row_table()), kHiddenKey, from_source(index)),
+                [&all](sqlite3_stmt* row) {
+                  all.insert(sqlite3_column_int64(row, 0));
+                  return true;
+                }));
+  return differs_from_replay(connection, index, covers_all ? all : *rowids, may_lack_rows);
+}
+
 }  // namespace
 
 Result<void> add_full_text_function(sqlite3* connection) {
@@ -111,11 +225,13 @@ Result<void> add_full_text_function(sqlite3* connection) {
 
 Result<void> fill_full_text(sqlite3* connection, const FullText& index) {
   if (index.source.empty()) return {};
+  PTWOP_CHECK(add_writer(connection, index));
   return execute(connection, insert_for(index, "new", from_source(index)));
 }
 
 Result<void> maintain_full_text(sqlite3* connection, const FullText& index) {
   if (index.source.empty()) return {};
+  PTWOP_CHECK(add_writer(connection, index));
   const std::string add = insert_for(index, "new");
   const std::string remove = index.has_content
                                  ? fmt::format("DELETE FROM {} WHERE rowid = old.{};",
@@ -153,12 +269,8 @@ Result<void> reset_rank(sqlite3* connection, const FullText& index) {
 
 Result<void> check_texts(sqlite3* connection, const FullText& index,
                          const std::set<int64_t>* rowids, bool may_lack_rows) {
-  const std::set<int64_t> lowest{INT64_MIN};
-  const bool covers_all = !rowids || index.source.empty();
-  if (covers_all) rowids = &lowest;
-  if (!index.has_content || rowids->empty()) return {};
-  PTWOP_TRY(const bool differs,
-            finds_any(connection, difference_query(index, covers_all, may_lack_rows), *rowids));
+  if (!index.has_content) return {};
+  PTWOP_TRY(const bool differs, has_other_texts(connection, index, rowids, may_lack_rows));
   if (!differs) return {};
   return fail(
       Code::invalid_params,
@@ -173,8 +285,11 @@ Result<void> check_texts(sqlite3* connection, const FullText& index,
 Result<void> check_indexed(sqlite3* connection, const FullText& index,
                            const std::set<int64_t>& rowids) {
   if (index.has_content || rowids.empty()) return {};
-  PTWOP_TRY(const bool differs,
-            finds_any(connection,
+  PTWOP_TRY(
+      const bool differs,
+      index.replay
+          ? differs_from_replay(connection, index, rowids, false)
+          : finds_any(connection,
                       fmt::format("SELECT 1 {} WHERE new.{} = ?1 AND ({}) AND NOT EXISTS "
                                   "(SELECT 1 FROM {} WHERE id = ?1)",
                                   from_source(index), kHiddenKey, for_row(index.condition, "new"),

@@ -1,13 +1,15 @@
 // FTS5 tables with `schema=own`.
 //
-// An index holds what its AFTER INSERT trigger would write for each row that is shown. So it
-// depends on the rows alone, and derivation can maintain it. Without such a trigger, an index with
-// external content holds all rows, and an index with its own content holds none. An expression that
-// fails on a row counts as NULL.
+// An index holds what its INSERT triggers would write for each row that is shown. So it depends on
+// the rows alone, and derivation can maintain it. Without such a trigger, an index with external
+// content holds all rows, and an index with its own content holds none.
+//
+// One INSERT of expressions on the new row is evaluated in place, and an expression that fails
+// counts as NULL. All other triggers are replayed (trigger_replay.h), which is slower.
 #pragma once
 #include <map>
 
-#include "sql/tables/schema/generated_keys.h"
+#include "sql/tables/schema/trigger_replay.h"
 
 namespace ptwop::tables {
 
@@ -19,15 +21,21 @@ struct FullText {
   /// An expression for each column, and one that selects the rows. They call the row `new`.
   std::vector<std::string> values = {};
   std::string condition = "1";
+  /// If set, it replaces `values` and `condition`.
+  std::optional<ReplayScript> replay = {};
   /// Of all the source's columns, by their names in lower case. Set if there is a trigger.
   std::map<std::string, std::string> collations = {};
   /// Why its trigger is ignored, or empty. Releases up to 0.5.0 accepted any trigger.
   std::string problem = {};
+  /// See MigrationHistory::lost_triggers. It is set only in a Schema.
+  bool has_lost_trigger = false;
 
   bool has_trigger() const { return !collations.empty(); }
   /// Whether it holds all rows of its external content, as they are.
   bool is_mirror() const;
   bool uses_like() const;
+  /// Returns why searches may differ from SQLite's, for the list of conflicts, or an empty string.
+  std::string warning() const;
   /// Returns the shadow table that has a row for each indexed one.
   std::string row_table() const { return object.name + (has_content ? "_content" : "_docsize"); }
 };
@@ -36,9 +44,8 @@ struct FullText {
 /// cannot be derived.
 Result<std::vector<FullText>> describe_full_texts(const std::vector<SchemaObject>& objects,
                                                   NamedTables& tables);
-/// Fails if derivation would ignore the index's trigger, or index the rows that the trigger of
-/// `old` has left out. `old` is the index before the transaction, or null.
-Result<void> check_trigger(const FullText& index, const FullText* old);
+/// Fails if derivation would ignore the index's trigger.
+Result<void> check_trigger(const FullText& index);
 /// Whether the statement gives the index a command, such as 'delete', or changes a setting.
 bool is_full_text_command(const Insert& insert, const FullText& index);
 

@@ -2,21 +2,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <ranges>
+
 #include "sql/tables/schema/full_text.h"
 
 namespace ptwop::tables {
 namespace {
-
-std::map<std::string, std::string> collations_of(const Definition& table) {
-  std::map<std::string, std::string> collations{
-      {"rowid", "BINARY"}, {"oid", "BINARY"}, {kHiddenKey, "BINARY"}};
-  for (const std::string& column : table.text.columns) {
-    const auto terms = terms_of(column);
-    const auto word = std::ranges::find_if(terms, [](auto& one) { return one.is({"collate"}); });
-    collations[lower(name_of(terms[0]))] = terms.end() - word > 1 ? word[1].source : "BINARY";
-  }
-  return collations;
-}
 
 /// SQLite has the same rules for an index on expressions: they depend on the row alone.
 bool depends_on_row_alone(const FullText& index) {
@@ -40,59 +31,23 @@ bool depends_on_row_alone(const FullText& index) {
   return scratch && (tried || tried.error().message.find("non-deterministic") == std::string::npos);
 }
 
-/// Makes an expression on the source, which `alias` names, refer to the trigger's new row.
-std::string from_new_row(std::string_view text, const std::string& alias, const FullText& index) {
-  std::string out;
-  auto copied = text.begin();
-  sql::Token before;
-  for (std::string_view rest = text; const sql::Token token = sql::take_token(rest);
-       before = token) {
-    std::string_view after = rest;
-    const sql::Token next = sql::take_token(after);
-    const std::string name = token.type == sql::Token::Type::string ? "" : lower(name_of(token));
-    const bool is_table = name == alias && next.is({"."});
-    const bool is_column =
-        index.collations.contains(name) && !before.is({".", "as"}) && !next.is({".", "("});
-    if (!is_table && !is_column) continue;
-    out.append(copied, token.source.begin()) += is_table ? "new" : "new.";
-    copied = is_table ? token.source.end() : token.source.begin();
-  }
-  return out.append(copied, text.end());
-}
-
-/// Returns the values of `VALUES (…)`, of `SELECT … [WHERE …]`, or of a SELECT of the new row from
-/// `table`, and extends the condition. Returns none for any other source.
-std::vector<std::string> values_of(Terms source, const Definition& table, FullText& index) {
+/// Returns the values of `VALUES (…)`, of `SELECT … [WHERE …]`, or of a SELECT that only copies the
+/// new row from `table`, and extends the condition. Returns none for any other query.
+std::vector<std::string> values_of(const IndexInsert& insert, const Definition& table,
+                                   std::string& condition) {
+  const auto source = terms_of(insert.query);
   if (source.size() == 2 && source[0].is({"values"}) && is_group(source[1])) {
     const auto items = items_of(source[1]);
     return {items.begin(), items.end()};
   }
   if (!source.front().is({"select"})) return {};
+  if (has_term(insert.query, {"from"})) return copied_values(table, insert);
   const auto where = std::ranges::find_if(source, [](auto& one) { return one.is({"where"}); });
-  const auto from = std::find_if(source.begin(), where, [](auto& one) { return one.is({"from"}); });
-  std::string list = fmt::format("({})", text_of({source.begin() + 1, from}));
-  std::string filter(where == source.end() ? "" : text_of({where + 1, source.end()}));
-  if (from != where) {
-    const bool is_table =
-        where - from == 2 || where - from == 3 || (where - from == 4 && from[2].is({"as"}));
-    if (!is_table || lower(name_of(from[1])) != lower(table.name())) return {};
-    const std::string alias = lower(name_of(where[-1]));
-    list = from_new_row(list, alias, index);
-    filter = from_new_row(filter, alias, index);
-    const auto terms = terms_of(filter);
-    const auto is_key = [&](size_t at) {
-      return table.is_rowid(column_of_new(text_of(Terms(terms).subspan(at, 3))));
-    };
-    if (terms.size() < 7 || !is_key(0) || !terms[3].is({"=", "=="}) || !is_key(4) ||
-        has_term(filter, {"or"}))
-      return {};
-    if (terms.size() == 7) filter.clear();
-  }
-  if (!filter.empty()) index.condition = fmt::format("({}) AND ({})", index.condition, filter);
-  const auto items = items_of({.source = list});
+  if (where != source.end())
+    condition = fmt::format("({}) AND ({})", condition, text_of({where + 1, source.end()}));
+  const std::string list = fmt::format("({})", text_of({source.begin() + 1, where}));
   std::vector<std::string> values;
-  values.reserve(items.size());
-  for (const std::string_view item : items) {
+  for (const std::string_view item : items_of({.source = list})) {
     const auto terms = terms_of(item);
     const auto alias = std::ranges::find_if(terms, [](auto& one) { return one.is({"as"}); });
     values.emplace_back(text_of({terms.begin(), alias}));
@@ -100,36 +55,59 @@ std::vector<std::string> values_of(Terms source, const Definition& table, FullTe
   return values;
 }
 
-/// Returns `index` with the rule of this statement. The error says what the trigger must do.
-Result<FullText> with_rule(FullText index, const TriggerText& trigger, const Insert& insert,
-                           const NamedTables& tables) {
-  const auto problem = [](std::string text) {
-    return Error{Code::invalid_params, std::move(text)};
-  };
-  const auto found = tables.find(lower(trigger.table));
-  if (trigger.timing != "after" || found == tables.end() ||
-      (!index.has_content && found->first != lower(index.source)))
-    return problem("run AFTER INSERT on the indexed table");
-  const Definition& table = found->second;
-  index.source = table.name();
-  index.collations = collations_of(table);
-  if (!trigger.condition.empty()) index.condition = trigger.condition;
-  const auto targets = insert.columns ? names_in(*insert.columns) : index.columns;
-  const auto values = values_of(insert.source, table, index);
-  if (values.size() != targets.size()) return problem("insert one row, with VALUES");
+/// Returns `index` with the expressions of `insert`, if they need no replay.
+std::optional<FullText> with_expressions(FullText index, const IndexInsert& insert,
+                                         const Definition& table) {
+  index.condition = insert.condition;
+  const auto values = values_of(insert, table, index.condition);
+  if (values.size() != insert.targets.size() ||
+      has_term(insert.query, {"union", "intersect", "except", "limit"}))
+    return std::nullopt;
   bool has_key = !index.has_content;
-  for (size_t i = 0; i < targets.size(); ++i) {
-    const auto column = std::ranges::find(index.columns, targets[i]);
+  for (size_t i = 0; i < values.size(); ++i) {
+    const auto column = std::ranges::find(index.columns, insert.targets[i]);
     if (column != index.columns.end())
       index.values[static_cast<size_t>(column - index.columns.begin())] = values[i];
     else
       has_key = table.is_rowid(column_of_new(values[i])) ||
-                normalized(values[i]) == normalized("last_insert_rowid()");
+                (!insert.is_before && normalized(values[i]) == normalized("last_insert_rowid()"));
   }
-  if (!has_key) return problem("set rowid to new.rowid");
-  if (!depends_on_row_alone(index))
-    return problem(
-        "use only the new row's columns and SQLite's deterministic functions, without subqueries");
+  if (!has_key || !depends_on_row_alone(index)) return std::nullopt;
+  return index;
+}
+
+/// A statement of any trigger that adds rows to an index.
+struct Filler {
+  TriggerText trigger;
+  IndexInsert insert;
+};
+
+/// Returns `index` with the rule of its INSERT triggers. The error says what a trigger must do.
+Result<FullText> with_rule(FullText index, std::span<const Filler> fillers,
+                           const NamedTables& tables) {
+  if (index.has_content) index.source = fillers.front().trigger.table;
+  const auto found = tables.find(lower(index.source));
+  std::vector<IndexInsert> inserts;
+  for (const auto& [trigger, insert] : fillers) {
+    if (found == tables.end() || found->first != lower(trigger.table))
+      return trigger_must(insert, "be on the one table whose rows are indexed");
+    const bool sets_rowid = std::ranges::any_of(insert.targets, [&](const std::string& target) {
+      return std::ranges::count(index.columns, target) == 0;
+    });
+    if (insert.is_before && sets_rowid &&
+        (!found->second.is_keyed_by_rowid || found->second.has_hidden_key))
+      return trigger_must(insert,
+                          "run AFTER INSERT to know the rowid of a table without an "
+                          "INTEGER PRIMARY KEY");
+    inserts.push_back(insert);
+  }
+  const Definition& table = found->second;
+  index.source = table.name();
+  index.collations = collations_of(table);
+  if (inserts.size() == 1)
+    if (auto simple = with_expressions(index, inserts[0], table)) return std::move(*simple);
+  PTWOP_TRY(index.replay,
+            plan_replay(table, {index.has_content, index.columns, index.values}, inserts));
   return index;
 }
 
@@ -151,52 +129,64 @@ Result<FullText> without_rule(const SchemaObject& object) {
   return index;
 }
 
-/// Calls `visit` for each statement of a trigger that adds a row to the index.
-template <class Visit>
-void each_filler(const FullText& index, const std::vector<SchemaObject>& objects, Visit visit) {
-  for (const SchemaObject& object : objects) {
+/// Returns them in the order in which SQLite runs them: BEFORE first, then the newest trigger.
+std::vector<Filler> fillers_of(const FullText& index, const std::vector<SchemaObject>& objects) {
+  std::vector<Filler> fillers;
+  for (const SchemaObject& object : objects | std::views::reverse) {
     if (object.type != "trigger") continue;
     const TriggerText trigger = split_trigger(object.sql);
+    bool follows_other_insert = false;
     for (const std::string_view statement : trigger.statements) {
       const auto terms = terms_of(statement);
       const Insert insert = parse_insert(terms);
-      if (lower(insert.name) == lower(index.object.name) && !is_full_text_command(insert, index))
-        visit(object.name, trigger, insert);
+      if (insert.source.empty() || is_full_text_command(insert, index)) continue;
+      if (lower(insert.name) != lower(index.object.name)) {
+        follows_other_insert = true;
+        continue;
+      }
+      fillers.push_back(
+          {trigger,
+           {.trigger = object.name,
+            .condition = std::string(trigger.condition.empty() ? "1" : trigger.condition),
+            .targets = insert.columns ? names_in(*insert.columns) : index.columns,
+            .query = std::string(text_of(insert.source)),
+            .is_before = trigger.timing == "before",
+            .ignores = insert.ignores,
+            .follows_other_insert = follows_other_insert}});
     }
   }
+  std::ranges::stable_partition(fillers, [](const Filler& one) { return one.insert.is_before; });
+  return fillers;
 }
 
-FullText with_trigger(const FullText& bare, const std::vector<SchemaObject>& objects,
+FullText with_trigger(FullText bare, const std::vector<SchemaObject>& objects,
                       const NamedTables& tables) {
+  std::vector<Filler> fillers = fillers_of(bare, objects);
   // A column that only an UPDATE trigger indexes keeps following its external content.
   FullText blank = bare;
   blank.values.assign(bare.values.size(), "NULL");
-  each_filler(bare, objects, [&](const auto&, const TriggerText&, const Insert& insert) {
-    const auto names = insert.columns ? names_in(*insert.columns) : bare.columns;
+  for (const Filler& filler : fillers)
     for (size_t i = 0; !bare.has_content && i < bare.columns.size(); ++i)
-      if (std::ranges::count(names, bare.columns[i]) > 0) blank.values[i] = bare.values[i];
-  });
-  FullText index = bare;
-  bool is_first = true;
-  each_filler(
-      bare, objects, [&](const auto& name, const TriggerText& trigger, const Insert& insert) {
-        if (trigger.event != "insert") return;
-        const Result<FullText> found =
-            std::exchange(is_first, false)
-                ? with_rule(blank, trigger, insert, tables)
-                : Error{Code::invalid_params, "be the only INSERT trigger that adds rows to it"};
-        index = found ? *found : bare;
-        if (!found)
-          index.problem = fmt::format("The trigger {} must {}", name, found.error().message);
-      });
-  return index;
+      if (std::ranges::count(filler.insert.targets, bare.columns[i]) > 0)
+        blank.values[i] = bare.values[i];
+  std::erase_if(fillers, [](const Filler& one) { return one.trigger.event != "insert"; });
+  if (fillers.empty()) return bare;
+  Result<FullText> index = with_rule(std::move(blank), fillers, tables);
+  if (index) return std::move(*index);
+  bare.problem = index.error().message;
+  return bare;
+}
+
+/// Returns all SQL text of the index's rule.
+std::string rule_text(const FullText& index) {
+  if (!index.replay) return fmt::format("{} {}", index.condition, fmt::join(index.values, ","));
+  return fmt::format("{} {}", fmt::join(index.replay->schema, ";"), index.replay->entries);
 }
 
 Result<void> note_in_source(const FullText& index, Definition& table) {
   table.has_full_text = true;
   if (!index.is_mirror())
-    table.full_text_rules +=
-        fmt::format("{} {} {};", index.object.name, index.condition, fmt::join(index.values, ","));
+    table.full_text_rules += fmt::format("{} {};", index.object.name, rule_text(index));
   const auto rowid = fts5_option(index.object.sql, "content_rowid");
   if (!rowid || !table.column_named(*rowid) || table.is_rowid(*rowid)) return {};
   return fail(Code::invalid_params,
@@ -224,24 +214,27 @@ bool FullText::is_mirror() const {
   const auto is_same = [](const std::string& value, const std::string& column) {
     return lower(column_of_new(value)) == column;
   };
-  return !has_content && condition == "1" && std::ranges::equal(values, columns, is_same);
+  return !has_content && !replay && condition == "1" &&
+         std::ranges::equal(values, columns, is_same);
 }
 
-bool FullText::uses_like() const {
-  return has_token(fmt::format("{} {}", fmt::join(values, " "), condition), {"like"});
+bool FullText::uses_like() const { return has_token(rule_text(*this), {"like"}); }
+
+std::string FullText::warning() const {
+  if (!problem.empty()) return problem + ". Until it does, all rows are indexed.";
+  if (!has_lost_trigger) return {};
+  return fmt::format(
+      "A migration has dropped the INSERT trigger of this index. Create the trigger again, or drop "
+      "the index. Until then, {}.",
+      has_content ? "the index is empty" : "all rows are indexed");
 }
 
-Result<void> check_trigger(const FullText& index, const FullText* old) {
-  std::string problem = old && !old->problem.empty() ? "" : index.problem;
-  if (index.problem.empty() && !index.has_trigger() && !index.has_content && old &&
-      !old->is_mirror() && old->object == index.object)
-    problem =
-        "The transaction must create the dropped AFTER INSERT trigger again, or drop the index";
-  if (problem.empty()) return {};
+Result<void> check_trigger(const FullText& index) {
+  if (index.problem.empty()) return {};
   return fail(Code::invalid_params,
               "{}, because each device builds the FTS5 table {} from the merged rows. Nothing was "
               "written.",
-              problem, index.object.name);
+              index.problem, index.object.name);
 }
 
 bool is_full_text_command(const Insert& insert, const FullText& index) {

@@ -14,7 +14,8 @@ namespace {
 constexpr size_t kRecordBytesMax = 2 * kSchemaBytesMax;
 
 constexpr const char *kRunMember = "run", *kKeyMember = "key", *kDropMember = "drop",
-                     *kJournalMember = "journal", *kWithdrawnMember = "withdrawn";
+                     *kJournalMember = "journal", *kWithdrawnMember = "withdrawn",
+                     *kLostTriggerMember = "trigger";
 
 Result<void> try_full_text(sqlite3* scratch, const FullText& index) {
   if (!index.has_content)  // FTS5 reads its columns from the content table.
@@ -102,6 +103,7 @@ void read_history(const StoredTable& entries, MigrationHistory& history) {
     if (entry.member == kDropMember) history.dropped.insert(name);
     if (entry.member == kWithdrawnMember && name.size() == sizeof(Step))
       history.withdrawn.insert(read_be64(name));
+    if (entry.member == kLostTriggerMember) history.lost_triggers.insert(name);
     if (entry.member == kJournalMember) history.journals.named = name;
   }
 }
@@ -150,6 +152,8 @@ Result<Bytes> encode_own_schema(sqlite3* connection, std::vector<SchemaObject> o
   for (const std::string& key : history.former_keys) names[""].columns[key].member = kKeyMember;
   for (const std::string& column : history.dropped) names[""].columns[column].member = kDropMember;
   for (const Step step : history.withdrawn) names[""].columns[be64(step)].member = kWithdrawnMember;
+  for (const std::string& index : history.lost_triggers)
+    names[""].columns[index].member = kLostTriggerMember;
   if (!history.journals.named.empty())
     names[""].columns[history.journals.named].member = kJournalMember;
   ipld::CborWriter out;
@@ -199,6 +203,8 @@ Result<Schema> decode_own_schema(Bytes record, const std::string& journal,
   NameTracker names(own.names);
   PTWOP_TRY(auto tables, describe_own_tables(schema.objects, journals, names, tried));
   PTWOP_TRY(own.full_texts, describe_full_texts(schema.objects, tables));
+  for (FullText& index : own.full_texts)
+    index.has_lost_trigger = own.history.lost_triggers.contains(index.object.name);
   for (const auto& [name, table] : tables) schema.tables.emplace(table.prefix, table);
   std::erase_if(schema.objects, std::bind_front(&Journals::replicates, &journals));
   own.triggers = copy_triggers(schema.objects, tables, false);

@@ -55,6 +55,8 @@ struct MigrationHistory {
   Names former_keys;  ///< The Definition::prefix that a table had before it got another key.
   Names dropped;      ///< The columns that upgrades have dropped, each as its prefix and member.
   Steps withdrawn;    ///< The steps that downgrades have removed, until they run again.
+  /// The FTS5 tables whose INSERT triggers a migration has dropped, until they have one again.
+  Names lost_triggers;
   Journals journals;
 };
 

@@ -83,6 +83,7 @@ Result<void> OwnSchemaChange::edit(sqlite3* connection,
   objects_ = std::move(objects);
   tables_ = std::move(tables);
   full_texts_ = std::move(indexes);
+  full_text_writes_.note_schema(full_texts_, base().own->full_texts);
   Changed changed;
   for (const auto& [prefix, table] : base().tables) changed[prefix] = nullptr;
   for (const auto& [name, table] : tables_) changed[table.prefix] = &table;
@@ -170,8 +171,8 @@ Result<void> OwnSchemaChange::check_ordinary_write(const sql::Effects& effects) 
 }
 
 Result<void> OwnSchemaChange::finish(sqlite3* connection, OpBatch& batch) {
-  PTWOP_CHECK(
-      full_text_writes_.check(connection, full_texts(), base().own->full_texts, is_migration_));
+  PTWOP_TRY(history_.lost_triggers, full_text_writes_.check(connection, full_texts(),
+                                                            base().own->full_texts, is_migration_));
   if (!names_) return {};
   PTWOP_TRY(Bytes record,
             encode_own_schema(connection, objects_, full_texts_, names_->names(), history_));
