@@ -50,8 +50,18 @@ class StatusWorld {
     std::string role = "admin";
     bool carries = true;
     std::unique_ptr<test::MemoryStore> backup;  ///< Null after a rotation, which outdates it.
-    std::vector<std::string> former_ids;  ///< They keep their role until an admin has moved it.
   };
+  struct Disk {
+    std::string id;
+    std::shared_ptr<test::MemoryStore> store;
+    uint32_t channel = 0;
+  };
+
+  Disk disk_of(size_t i) {
+    Disk disk{net_[i].did(), std::make_shared<test::MemoryStore>(), channel(i)->number};
+    disk.store->copy_from(net_[i].store());
+    return disk;
+  }
 
   void trace(size_t i, std::string_view what) {
     if (tracing_) fmt::print("{:>10} {} {}\n", net_.now_ms, i, what);
@@ -109,7 +119,7 @@ class StatusWorld {
       grant(i);
     } else if (i > 0) {
       trace(i, "rotates its key");
-      devices_[i].former_ids.push_back(net_[i].did());
+      rotated_.push_back(disk_of(i));
       net_[i].rotate();
       devices_[i].backup.reset();
     }
@@ -117,24 +127,31 @@ class StatusWorld {
     net_.run_ms(random_.pick<uint64_t>({5, 500, 10'000}));
   }
 
+  bool is_member(size_t i, const std::string& id) {
+    const auto facts = net_[i]->inspect("c");
+    return std::ranges::count(facts->members, id, &engine::Member::id) > 0;
+  }
   /// Returns the other replicas that have the channel, and a role according to replica `i`.
   std::vector<size_t> others_of(size_t i) {
-    std::set<std::string> members;
-    for (const auto facts = net_[i]->inspect("c"); const engine::Member& one : facts->members)
-      members.insert(one.id);
     std::vector<size_t> others;
-    const auto is_member = [&members](const std::string& id) { return members.contains(id); };
     for (size_t other = 0; other < net_.size(); ++other)
-      if (other != i && channel(other) &&
-          (is_member(net_[other].did()) || std::ranges::any_of(devices_[other].former_ids, is_member)))
-        others.push_back(other);
+      if (other != i && channel(other) && is_member(i, net_[other].did())) others.push_back(other);
     return others;
   }
+  /// Returns their disks, and those of the members that are off.
+  std::vector<Disk> disks_beside(size_t i) {
+    std::vector<Disk> disks;
+    for (const size_t other : others_of(i)) disks.push_back(disk_of(other));
+    for (const Disk& disk : rotated_)
+      if (is_member(i, disk.id)) disks.push_back(disk);
+    return disks;
+  }
 
-  std::optional<Bytes> node_on(size_t i, const engine::ListInfo& list, uint64_t number) {
-    const auto id = list::ListId::from(*from_hex(list.list));
-    return *net_[i].store().get(engine::Table::nodes,
-                                engine::node_key(channel(i)->number, id, number));
+  static std::optional<Bytes> node_on(const Disk& disk, const list::ListId& list, uint64_t number) {
+    return *disk.store->get(engine::Table::nodes, engine::node_key(disk.channel, list, number));
+  }
+  static list::ListId id_of(const engine::ListInfo& list) {
+    return list::ListId::from(*from_hex(list.list));
   }
 
   void expect(bool holds, size_t i, const std::string& claim) {
@@ -152,44 +169,50 @@ class StatusWorld {
     const engine::ChannelInfo info = net_[i].info("c");
     const bool is_caught_up = engine::sync_state(info) == engine::SyncState::caught_up;
     trace(i, fmt::format("is {}, with {} only here", name_of(sync_state(info)), info.only_here));
-    const std::vector<size_t> others = others_of(i);
-    if (is_raft_) return check_raft(i, info, is_caught_up, others);
+    if (is_raft_)
+      check_log(i, info, is_caught_up);
+    else
+      check_lists(i, info, is_caught_up);
+  }
+
+  void check_lists(size_t i, const engine::ChannelInfo& info, bool is_caught_up) {
+    const Disk own = disk_of(i);
+    const std::vector<Disk> disks = disks_beside(i);
     for (const engine::ListInfo& list : info.lists)
       for (uint64_t number = 1; !list.control && number + list.only_here <= list.count; ++number) {
-        const auto holds_it = [&](size_t other) {
-          return node_on(other, list, number) == node_on(i, list, number);
+        const auto holds_it = [&](const Disk& disk) {
+          return node_on(disk, id_of(list), number) == node_on(own, id_of(list), number);
         };
-        expect(std::ranges::any_of(others, holds_it), i,
+        expect(std::ranges::any_of(disks, holds_it), i,
                fmt::format("a copy of node {} of list {:.8}", number, list.list));
       }
     if (!is_caught_up || !info.carries) return;
-    for (const size_t other : others)
+    for (const size_t other : others_of(i)) {
+      const Disk disk = disk_of(other);
       for (const engine::ListInfo& list : net_[other].info("c").lists)
         if (list.cut.empty())
-          expect(node_on(i, list, list.count) == node_on(other, list, list.count), i,
+          expect(node_on(own, id_of(list), list.count) == node_on(disk, id_of(list), list.count), i,
                  fmt::format("to be caught up, and lacks list {:.8} of {}", list.list, other));
+    }
   }
 
-  /// Returns the length of the Raft log on the replica's disk, of which these runs compact nothing.
-  size_t log_size(size_t i) {
-    const list::ListId log = engine::raft_log_id(channel(i)->cid);
-    size_t size = 0;
-    while (*net_[i].store().get(engine::Table::nodes,
-                                engine::node_key(channel(i)->number, log, size + 1)))
-      ++size;
-    return size;
-  }
-
-  void check_raft(size_t i, const engine::ChannelInfo& info, bool is_caught_up,
-                  const std::vector<size_t>& others) {
-    size_t longest = 0;
-    for (const size_t other : others) longest = std::max(longest, log_size(other));
-    const size_t own = log_size(i);
+  /// These runs are too short for the compaction of a Raft log.
+  void check_log(size_t i, const engine::ChannelInfo& info, bool is_caught_up) {
+    const auto entries_on = [log = engine::raft_log_id(info.channel->cid)](const Disk& disk) {
+      uint64_t entries = 0;
+      while (node_on(disk, log, entries + 1)) ++entries;
+      return entries;
+    };
+    const uint64_t own = entries_on(disk_of(i));
+    uint64_t longest = 0;
+    for (const Disk& disk : disks_beside(i)) longest = std::max(longest, entries_on(disk));
     expect(own <= longest + info.only_here, i,
            fmt::format("that {} of {} entries are only here, and others have {}", info.only_here,
                        own, longest));
-    if (is_caught_up && info.channel->readable)
-      expect(own >= longest, i, fmt::format("to be caught up at {} of {}", own, longest));
+    if (!is_caught_up || !info.channel->readable) return;
+    for (const size_t other : others_of(i))
+      expect(own >= entries_on(disk_of(other)), i,
+             fmt::format("to be caught up, and lacks entries of {}", other));
   }
 
   const bool tracing_;
@@ -197,6 +220,8 @@ class StatusWorld {
   const bool is_raft_;
   test::Network net_;
   std::vector<Device> devices_;
+  /// The disks at each rotation. Until its role has moved, the old key is a member that is off.
+  std::vector<Disk> rotated_;
   std::string address_;
   uint64_t claims_ = 0;
 };
