@@ -51,17 +51,6 @@ class StatusWorld {
     bool carries = true;
     std::unique_ptr<test::MemoryStore> backup;  ///< Null after a rotation, which outdates it.
   };
-  struct Disk {
-    std::string id;
-    std::shared_ptr<test::MemoryStore> store;
-    uint32_t channel = 0;
-  };
-
-  Disk disk_of(size_t i) {
-    Disk disk{net_[i].did(), std::make_shared<test::MemoryStore>(), channel(i)->number};
-    disk.store->copy_from(net_[i].store());
-    return disk;
-  }
 
   void trace(size_t i, std::string_view what) {
     if (tracing_) fmt::print("{:>10} {} {}\n", net_.now_ms, i, what);
@@ -119,7 +108,7 @@ class StatusWorld {
       grant(i);
     } else if (i > 0) {
       trace(i, "rotates its key");
-      rotated_.push_back(disk_of(i));
+      former_ids_.push_back(net_[i].did());
       net_[i].rotate();
       devices_[i].backup.reset();
     }
@@ -138,17 +127,14 @@ class StatusWorld {
       if (other != i && channel(other) && is_member(i, net_[other].did())) others.push_back(other);
     return others;
   }
-  /// Returns their disks, and those of the members that are off.
-  std::vector<Disk> disks_beside(size_t i) {
-    std::vector<Disk> disks;
-    for (const size_t other : others_of(i)) disks.push_back(disk_of(other));
-    for (const Disk& disk : rotated_)
-      if (is_member(i, disk.id)) disks.push_back(disk);
-    return disks;
+  /// Until its role has moved, a rotated key is a member that is off, and whose disk is unknown.
+  bool has_absent_member(size_t i) {
+    return std::ranges::any_of(former_ids_, [&](const auto& id) { return is_member(i, id); });
   }
 
-  static std::optional<Bytes> node_on(const Disk& disk, const list::ListId& list, uint64_t number) {
-    return *disk.store->get(engine::Table::nodes, engine::node_key(disk.channel, list, number));
+  std::optional<Bytes> node_on(size_t i, const list::ListId& list, uint64_t number) {
+    return *net_[i].store().get(engine::Table::nodes,
+                                engine::node_key(channel(i)->number, list, number));
   }
   static list::ListId id_of(const engine::ListInfo& list) {
     return list::ListId::from(*from_hex(list.list));
@@ -169,50 +155,48 @@ class StatusWorld {
     const engine::ChannelInfo info = net_[i].info("c");
     const bool is_caught_up = engine::sync_state(info) == engine::SyncState::caught_up;
     trace(i, fmt::format("is {}, with {} only here", name_of(sync_state(info)), info.only_here));
-    if (is_raft_)
-      check_log(i, info, is_caught_up);
-    else
-      check_lists(i, info, is_caught_up);
+    if (!has_absent_member(i)) is_raft_ ? check_log_copies(i, info) : check_list_copies(i, info);
+    if (!is_caught_up || !(is_raft_ ? info.channel->readable.load() : info.carries)) return;
+    for (const size_t other : others_of(i))
+      expect(is_raft_ ? entries_on(i) >= entries_on(other) : has_lists_of(i, other), i,
+             fmt::format("to be caught up, and lacks something of {}", other));
   }
 
-  void check_lists(size_t i, const engine::ChannelInfo& info, bool is_caught_up) {
-    const Disk own = disk_of(i);
-    const std::vector<Disk> disks = disks_beside(i);
+  void check_list_copies(size_t i, const engine::ChannelInfo& info) {
+    const std::vector<size_t> others = others_of(i);
     for (const engine::ListInfo& list : info.lists)
       for (uint64_t number = 1; !list.control && number + list.only_here <= list.count; ++number) {
-        const auto holds_it = [&](const Disk& disk) {
-          return node_on(disk, id_of(list), number) == node_on(own, id_of(list), number);
+        const auto holds_it = [&](size_t other) {
+          return node_on(other, id_of(list), number) == node_on(i, id_of(list), number);
         };
-        expect(std::ranges::any_of(disks, holds_it), i,
+        expect(std::ranges::any_of(others, holds_it), i,
                fmt::format("a copy of node {} of list {:.8}", number, list.list));
       }
-    if (!is_caught_up || !info.carries) return;
-    for (const size_t other : others_of(i)) {
-      const Disk disk = disk_of(other);
-      for (const engine::ListInfo& list : net_[other].info("c").lists)
-        if (list.cut.empty())
-          expect(node_on(own, id_of(list), list.count) == node_on(disk, id_of(list), list.count), i,
-                 fmt::format("to be caught up, and lacks list {:.8} of {}", list.list, other));
-    }
+  }
+
+  bool has_lists_of(size_t i, size_t other) {
+    return std::ranges::all_of(net_[other].info("c").lists, [&](const engine::ListInfo& list) {
+      return !list.cut.empty() ||
+             node_on(i, id_of(list), list.count) == node_on(other, id_of(list), list.count);
+    });
   }
 
   /// These runs are too short for the compaction of a Raft log.
-  void check_log(size_t i, const engine::ChannelInfo& info, bool is_caught_up) {
-    const auto entries_on = [log = engine::raft_log_id(info.channel->cid)](const Disk& disk) {
-      uint64_t entries = 0;
-      while (node_on(disk, log, entries + 1)) ++entries;
-      return entries;
-    };
-    const uint64_t own = entries_on(disk_of(i));
+  uint64_t entries_on(size_t i) {
+    const list::ListId log = engine::raft_log_id(channel(i)->cid);
+    uint64_t entries = 0;
+    while (node_on(i, log, entries + 1)) ++entries;
+    return entries;
+  }
+
+  /// Voters send nothing to a replica without a role, so it cannot learn that they have lost data.
+  void check_log_copies(size_t i, const engine::ChannelInfo& info) {
+    if (!is_member(i, net_[i].did())) return;
     uint64_t longest = 0;
-    for (const Disk& disk : disks_beside(i)) longest = std::max(longest, entries_on(disk));
-    expect(own <= longest + info.only_here, i,
+    for (const size_t other : others_of(i)) longest = std::max(longest, entries_on(other));
+    expect(entries_on(i) <= longest + info.only_here, i,
            fmt::format("that {} of {} entries are only here, and others have {}", info.only_here,
-                       own, longest));
-    if (!is_caught_up || !info.channel->readable) return;
-    for (const size_t other : others_of(i))
-      expect(own >= entries_on(disk_of(other)), i,
-             fmt::format("to be caught up, and lacks entries of {}", other));
+                       entries_on(i), longest));
   }
 
   const bool tracing_;
@@ -220,8 +204,7 @@ class StatusWorld {
   const bool is_raft_;
   test::Network net_;
   std::vector<Device> devices_;
-  /// The disks at each rotation. Until its role has moved, the old key is a member that is off.
-  std::vector<Disk> rotated_;
+  std::vector<std::string> former_ids_;
   std::string address_;
   uint64_t claims_ = 0;
 };

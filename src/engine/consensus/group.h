@@ -145,8 +145,10 @@ class Group : GroupPart {
   void on_connected(const list::PublicKey& peer);
   /// Call when the stream to `peer` closes. If `peer` was the leader, an election starts early.
   void on_disconnected(const list::PublicKey& peer);
-  /// Call when `peer` has left the channel.
-  void on_left(const list::PublicKey& peer) { held_by_.erase(peer); }
+  /// Call when `peer` has left the channel, or has lost its log.
+  void on_left(const list::PublicKey& peer) {
+    if (raft_ && votes(peer)) without_log_.insert(peer);
+  }
   SnapshotTransfer& transfer() { return transfer_; }
   void tick();
   uint64_t due_ms() const;
@@ -187,7 +189,7 @@ class Group : GroupPart {
   }
   uint64_t tick_ms() const;
   bool has_leader_commit() const;
-  /// Updates `contact_ms_` and `held_by_`.
+  /// Updates `contact_ms_` and `without_log_`.
   void note_progress(const raft::Message& message);
   void send_to_leader() {
     proposals_.send_to_leader(*raft_, group_ms(), outgoing_);
@@ -223,8 +225,7 @@ class Group : GroupPart {
   uint64_t active_ms_ = 0;        ///< Monotonic time of the last activity.
   uint64_t contact_ms_ = 0;       ///< When an append or a response to one last arrived.
   std::weak_ptr<const uint64_t> confirming_since_ms_;  ///< The barrier's callback owns it.
-  /// How much of the log the other replicas have shown that they hold, since this start.
-  std::map<raft::Id, uint64_t> held_by_;
+  std::set<raft::Id> without_log_;  ///< The voters that have left, or said that they lost it.
   StateMachine state_machine_{core_, home_};
   Proposals proposals_{core_, home_};
   SnapshotTransfer transfer_{core_, home_};

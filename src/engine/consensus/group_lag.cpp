@@ -42,24 +42,31 @@ bool Group::is_sure_of_commit() const {
 
 void Group::note_progress(const raft::Message& message) {
   using Kind = raft::Message::Kind;
-  if (message.lost_log) held_by_.erase(message.from);
-  if (message.kind != Kind::append && message.kind != Kind::append_response) return;
-  contact_ms_ = world_.now_ms();
-  if (message.refused) return;
-  uint64_t& held = held_by_[message.from];
-  held = std::max(held, message.at.index + message.entries.size());
+  const bool is_replication = message.kind == Kind::append || message.kind == Kind::append_response;
+  if (is_replication) contact_ms_ = world_.now_ms();
+  if (message.lost_log)
+    on_left(message.from);
+  else if (is_replication || message.kind == Kind::redirect)
+    without_log_.erase(message.from);
 }
 
 uint64_t Group::only_here() const {
   if (!raft_) return 0;
-  uint64_t there = 0;
-  const auto add = [&](const raft::Id& id, uint64_t index) {
-    if (core_.keeps_copy(id)) there = std::max(there, index);
+  const uint64_t entries = raft_->log().last_index();
+  if (is_leader()) {
+    uint64_t there = 0;
+    for (const auto& [id, peer] : raft_->peers())
+      if (core_.keeps_copy(id)) there = std::max(there, peer.match);
+    return entries - there;
+  }
+  const auto keeps_log = [this](const raft::Id& id) {
+    return core_.keeps_copy(id) && !without_log_.contains(id);
   };
-  for (const auto& [id, peer] : raft_->peers()) add(id, peer.match);
-  if (!is_leader())
-    for (const auto& [id, index] : held_by_) add(id, index);
-  return raft_->log().last_index() - std::min(there, raft_->log().last_index());
+  if (raft_->leader() && keeps_log(*raft_->leader())) return 0;
+  // A quorum has each committed entry. It includes a voter that keeps its log, unless the other
+  // voters are a quorum by themselves.
+  const auto keepers = static_cast<size_t>(std::ranges::count_if(voters(), keeps_log));
+  return 2 * (voters().size() - keepers) > voters().size() ? entries : 0;
 }
 
 void Partitions::add_sync_facts(ChannelInfo& to) const {
