@@ -69,6 +69,25 @@ class SyncState(fixtures.FolderCase):
         for daemon in (one, two):
             self.assert_everywhere(daemon, "notes", "caught_up", 0)
 
+    def test_leaving_warns_of_writes_that_nobody_has_confirmed(self):
+        one, two = self.pair()
+        two_id = fixtures.identity(two)
+        for channel in ("confirmed", "deserted", "revoked"):
+            fixtures.share(channel, "kv", one, two)
+            fixtures.wait_for(two, channel, one.call("kv.put", channel=channel, key="k", value=1)["at"])
+        self.assert_everywhere(two, "confirmed", "caught_up", 0)
+        self.assertNotIn("warning", two.call("channel.leave", channel="confirmed"))
+        two.call("channel.leave", channel="deserted")
+        one.stop()
+        two.call("kv.put", channel="revoked", key="k", value=2)
+        two.stop()
+        one.start()  # It no longer knows that the other member has left.
+        self.assertIn("1 batch", one.call("channel.leave", channel="deserted")["warning"])
+        revoked = one.call("channel.revoke", channel="revoked", id=two_id, now=True)["at"]
+        two.start()
+        fixtures.wait_for(two, "revoked", revoked)
+        self.assertIn("batch", two.call("channel.leave", channel="revoked")["warning"])
+
     def test_a_raft_follower_needs_its_leader(self):
         one, two = self.pair()
         fixtures.share("seats", "raft", one, two)

@@ -362,11 +362,20 @@ Result<void> channel_info(Request& request, const ChannelInfoParams& params) {
       });
 }
 
-std::string last_copy_warning(uint64_t batches) {
+/// Returns what leaving has put at risk, or an empty string. `as_voter` is the risk to the voters.
+std::string leave_warning(const engine::ChannelInfo& info, uint64_t only_here, bool is_forced,
+                          const std::string& as_voter) {
+  const std::string batches = counted(only_here, "batch");
+  if (only_here > 0 && info.is_deserted)
+    return fmt::format(
+        "All other members had left the channel, so this was the last known copy of {}. Only an "
+        "export or a backup can bring the data back.",
+        batches);
+  if (only_here == 0 || info.alone || is_forced) return as_voter;
   return fmt::format(
-      "All other members had left the channel, so this was the last known copy of {}. Only an "
-      "export or a backup can bring the data back.",
-      counted(batches, "batch"));
+      "No other member had confirmed a copy of {}. If none has one, only an export or a backup "
+      "can bring the data back.{}{}",
+      batches, as_voter.empty() ? "" : " ", as_voter);
 }
 
 Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
@@ -375,11 +384,10 @@ Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
   return with_channel(request, [=](Engine& engine, const ChannelCall& call) {
     engine.stop_voting(call.channel, kStopVotingMs, [=, &engine](const Result<std::string>& risk) {
       const auto facts = engine.inspect(call.channel, engine::ShownLists::cut_off);
-      const bool is_deserted = facts && facts->info.is_deserted;
       const auto done = call.later.done<uint64_t>([=](json::Writer& w, uint64_t only_here) {
         w.key("left").boolean(true).key("only_here").number(only_here);
         const std::string warning =
-            is_deserted && only_here > 0 ? last_copy_warning(only_here) : *risk;
+            facts ? leave_warning(facts->info, only_here, force, *risk) : *risk;
         if (!warning.empty()) w.key("warning").string(warning);
       });
       if (!risk) return done(risk.error());

@@ -275,9 +275,9 @@ Result<void> check_texts(sqlite3* connection, const FullText& index,
   return fail(
       Code::invalid_params,
       "The rows of the FTS5 table {} do not replicate, so each device builds it with its "
-      "AFTER INSERT trigger. {}, so nothing was written. Write the text to an ordinary "
-      "table, and let triggers copy it with the same rowid. Create them again after a "
-      "rebuild of that table.",
+      "INSERT trigger. {}, so nothing was written. Write the text to an ordinary table, and "
+      "let an AFTER INSERT trigger copy it with the same rowid. Create the triggers again after "
+      "a rebuild of that table.",
       index.object.name,
       index.has_trigger() ? "That would give other rows" : "It has rows and no such trigger");
 }
@@ -299,7 +299,7 @@ Result<void> check_indexed(sqlite3* connection, const FullText& index,
   return fail(
       Code::invalid_params,
       "A trigger removes a row from the FTS5 table {}, but each device would index it again "
-      "with the AFTER INSERT trigger. Nothing was written. Give that trigger a WHEN that "
+      "with the INSERT trigger. Nothing was written. Give that trigger a WHEN that "
       "leaves out such rows.",
       index.object.name);
 }
