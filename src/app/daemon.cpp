@@ -69,6 +69,7 @@ class Daemon {
         kubo_(loop_,
               {.address = config.kubo,
                .auth_file = config.kubo_auth_file,
+               .streams_max = files_.streams(),
                .connects = !config.no_connect},
               kubo_events(std::bind_front(&Daemon::to_engine, this), inbox_, adapter_,
                           [this] { follow_kubo(); })),

@@ -22,6 +22,8 @@ struct OpenFiles {
   size_t database() const { return part(all / 8, 0, 20, 256); }
   /// Maximum number of cursors whose rows are stored, for each kind of client.
   size_t cursors() const { return part(all / 8, 96, 32, 4096); }
+  /// Maximum number of p2p streams to other daemons.
+  size_t streams() const { return part(all / 8, 0, 256, 2048); }
   /// Maximum number of pubsub subscriptions, each of which keeps a connection to Kubo open. The
   /// descriptors outside all budgets are left for other Kubo connections and the daemon itself.
   size_t topics(size_t wanted) const { return part(all / 4, 0, limits::kTopicsMin, wanted); }

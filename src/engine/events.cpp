@@ -109,8 +109,7 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
       raft->group().on_connected(peer);
       raft->partitions().each_awake([&](Group& its) { its.on_connected(peer); });
     }
-    if (!e.talks.lane().listeners(cid).empty())
-      channel->talk().replicator().on_connected(e.world.now_ms());
+    channel->talk().on_stream_opened(peer);
     e.talks.wake(*channel);
   }
 }

@@ -339,6 +339,7 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
       api,
       routing,
       options.seek_ms,
+      options.streams_max,
       {events.on_peer, events.on_peer_address, events.on_peer_message, events.on_sent,
        [this](const std::string& kind) {
          status->change([&](Snapshot& shown) { ++shown.streams_refused[kind]; });

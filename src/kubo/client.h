@@ -35,6 +35,7 @@ struct Options {
   uint64_t stream_retry_ms_max =
       30'000;                 ///< The same for pubsub streams that break while Kubo is there.
   uint64_t seek_ms = 20'000;  ///< The interval of looking for members where there is no pubsub.
+  size_t streams_max = 256;   ///< Each takes a file descriptor.
   bool connects = true;       ///< Connect Kubo to other members, and use the DHT to find them.
 };
 

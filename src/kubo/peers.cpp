@@ -14,8 +14,7 @@ namespace ptwop::kubo {
 namespace {
 
 constexpr uint64_t kTickMs = 500;
-constexpr size_t kLinksMax = 256;
-constexpr size_t kUnprovenMax = 64;  // of them
+constexpr size_t kUnprovenMax = 64;  ///< Incoming links whose handshake has not ended.
 constexpr size_t kCallingMax = 8;
 // Of two who know of each other the one with the smaller key calls at once, the other only if that
 // leads to nothing.
@@ -69,11 +68,12 @@ class Peers::Link final : public net::UnixStream {
 };
 
 Peers::Peers(boost::asio::io_context& loop, Api& api, Routing& routing, uint64_t seek_ms,
-             Hooks hooks)
+             size_t links_max, Hooks hooks)
     : loop_(loop),
       api_(api),
       routing_(routing),
       seek_ms_(seek_ms),
+      links_max_(links_max),
       hooks_(std::move(hooks)),
       clock_(loop, kTickMs, kTickMs) {}
 
@@ -178,7 +178,7 @@ void Peers::accept(int fd) {
       if (!oldest || link->id < oldest->id) oldest = link;
     }
   if (unproven >= kUnprovenMax) oldest->end("crowded");
-  if (links_.size() >= kLinksMax) {
+  if (links_.size() >= links_max_) {
     hooks_.on_refused("crowded");
     return net::close_fd(fd);
   }
@@ -241,7 +241,7 @@ bool Peers::is_surplus(const Link& link, uint64_t now) const {
 }
 
 bool Peers::may_call() const {
-  return ready_ && calling_ < kCallingMax && links_.size() < kLinksMax;
+  return ready_ && calling_ < kCallingMax && links_.size() < links_max_;
 }
 
 void Peers::rest(Pace& pace, bool ok, uint64_t ms_min, uint64_t ms_max) {

@@ -48,7 +48,8 @@ class Peers {
     /// A message from the peer is arriving slowly. Repeated twice a second.
     std::function<void(const PublicKey& peer)> on_progress;
   };
-  Peers(boost::asio::io_context& loop, Api& api, Routing& routing, uint64_t seek_ms, Hooks hooks);
+  Peers(boost::asio::io_context& loop, Api& api, Routing& routing, uint64_t seek_ms,
+        size_t links_max, Hooks hooks);
   ~Peers();
   Peers(const Peers&) = delete;
   Peers& operator=(const Peers&) = delete;
@@ -141,6 +142,7 @@ class Peers {
   Api& api_;
   Routing& routing_;
   uint64_t seek_ms_;
+  size_t links_max_;
   Hooks hooks_;
   std::optional<access::Identity> me_;
   Entropy* entropy_ = nullptr;

@@ -8,7 +8,7 @@
 namespace ptwop::kubo {
 namespace {
 
-constexpr size_t kPeersMax = 512, kPairsMax = 16'384;
+constexpr size_t kPeersMax = 4096, kPairsMax = 16'384;
 constexpr uint64_t kForgottenMs = 24ull * 3600 * 1000;  ///< A peer offline this long is dropped.
 constexpr uint64_t kSwarmMs = 10'000;
 constexpr uint64_t kSoonMs = 100;

@@ -19,6 +19,7 @@ constexpr uint64_t kRootsGivenMax = 3;  ///< By so many at a time, or thereabout
 /// The longest interval, in multiples of the shortest: beside released daemons, while nodes are
 /// missing here or everywhere else, and otherwise.
 constexpr uint64_t kSharedFactorMax = 60, kMissingFactorMax = 4, kQuietFactorMax = 120;
+constexpr unsigned kQuietRoundsMax = 5;  ///< After so many, the interval has stopped growing.
 constexpr size_t kSuppressedMax = 128;
 constexpr uint64_t kSpreadPerPeerMs = 40, kSpreadMsMax = 3'000;
 
@@ -92,7 +93,8 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     // written before we joined.
     const bool far = holdings_.empty() || theirs.root_number >= far_from(theirs.at.list);
     const uint64_t delay_ms = far ? 0 : kWantDelayMs;
-    if (mine == holdings_.end())
+    // Nearly all lists of another sensor are of no use to a sensor.
+    if (mine == holdings_.end() && (carries_ || clock.digest != kOwnListsOnly))
       want(theirs.at.list, theirs.at.position.number, 0, member, now_ms, delay_ms);
     // What is remembered of a peer is bounded by what is held or wanted here.
     if (mine == holdings_.end() && !wanted_.contains(theirs.at.list)) continue;
@@ -156,6 +158,8 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
   if (!overtaken && !peer.has_reported() && (member || !holds_nothing))
     peer.reported_parts |= parts_reported_by(clock);
   if (overtaken && !clock.ask) return;
+  if (carries_ && peer.has_own_lists_only && origin.from_listener)
+    return on_sensor_clock(message.sender, clock.ask || has_restarted, !lacking.empty(), now_ms);
   if (lacking.empty() || took || clock.ask) {
     peer.stuck_ms = 0;
   } else if (peer.stuck_ms == 0) {
@@ -187,12 +191,22 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
       reply_with_clock(now_ms, 20, 150);
       busy_ms_ = now_ms;
     }
+  } else if (!carries_ && member && origin.by_stream && !peer.has_own_lists_only) {
+    if (same == holdings_.size()) rest();
   } else if (member && all_same && is_covered(origin, now_ms)) {
     ++suppressed_;
     newcomer_ = change_scheduled_ = false;
     clock_at_ms_ = now_ms + quiet_ms(now_ms);
     changed_.clear();  // the digest says it
   }
+}
+
+// The first clock after a start is never omitted, because it tells an admin what this member is.
+void Replicator::rest() {
+  if (clock_sent_ms_ == 0 || ask_ || !wanted_.empty()) return;
+  change_scheduled_ = false;
+  quiet_ = std::max(quiet_, kQuietRoundsMax);
+  clock_at_ms_ = clock_sent_ms_ + kQuietFactorMax * jitter_.between(kQuietMinMs, kQuietMaxMs);
 }
 
 uint64_t Replicator::parts_reported_by(const ClockMessage& clock) const {
@@ -224,8 +238,7 @@ void Replicator::add_unnamed(const ClockMessage& clock, const std::set<list::Lis
     if (!named.contains(list)) lacking.insert(list);
   };
   if (clock.digest)
-    std::ranges::for_each(summary_ ? summary_->controls() : HoldingsSummary(holdings_).controls(),
-                          add);
+    std::ranges::for_each(control_lists(), add);
   else
     for (const auto& [list, held] : holdings_) add(list);
 }
@@ -236,6 +249,7 @@ void Replicator::forget_withdrawn(Peer& peer, const ClockMessage& clock,
                                   const std::set<list::ListId>& named,
                                   const std::set<size_t>& lacking,
                                   const Digest& same_before) const {
+  if (!carries_ && clock.digest) return;  // It cannot tell which parts the clock leaves out.
   for (size_t part = 0; part < kDigestParts; ++part) {
     const bool is_unchanged =
         clock.digest && same_before[part] && same_before[part] == (*clock.digest)[part];
@@ -293,10 +307,7 @@ bool Replicator::compare(const Digest& theirs, bool member, Peer& peer,
 
 // Few lists are named all; of many, those that changed, and those in whose part somebody differs.
 void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_of) {
-  const auto add = [&clock](const auto& item) {
-    const auto& [list, held] = item;
-    clock.entries.push_back({{list, held.position}, held.cut, held.root_number, held.root});
-  };
+  const auto add = [&clock](const auto& item) { clock.entries.push_back(entry_of(item)); };
   const bool for_newcomer = std::exchange(newcomer_, false);
   changed_.merge(std::exchange(tell_lists_, {}));
   if (holdings_.size() <= kWholeMax || !carries_) {
@@ -370,7 +381,7 @@ uint64_t Replicator::quiet_ms(uint64_t now_ms) {
                              uint64_t{1} << std::min(round, holdings_.empty() ? 3u : 6u));
   if (backs_off(now_ms) && round > 0) {
     const bool lacks = holdings_.empty() || missing() > 0 || !is_last_write_confirmed();
-    const uint64_t grown = uint64_t{1} << 2 * std::min(round - 1, 4u);
+    const uint64_t grown = uint64_t{1} << 2 * (std::min(round, kQuietRoundsMax) - 1);
     factor = std::max(factor, std::min(grown, lacks ? kMissingFactorMax : kQuietFactorMax));
   }
   return factor * jitter_.between(kQuietMinMs, kQuietMaxMs);

@@ -7,7 +7,7 @@
 namespace ptwop::sync {
 namespace {
 
-constexpr size_t kPeersMax = 512;
+constexpr size_t kPeersMax = 4096, kStrangersMax = 256;
 constexpr uint64_t kSilentMs = 30'000;
 /// A message that arrives this long after its sender has left shows that it has joined again.
 constexpr uint64_t kLateMessageMs = 60'000;
@@ -79,11 +79,14 @@ void Replicator::on_present(const list::PublicKey& key, uint64_t now_ms) {
 
 // Strangers may not push members out.
 bool Replicator::room_for_peer(bool member) {
-  if (peers_.size() < (member ? kPeersMax : kPeersMax / 2)) return true;
+  const auto strangers = static_cast<size_t>(
+      std::ranges::count_if(peers_, [](const auto& peer) { return !peer.second.member; }));
+  if (peers_.size() < kPeersMax && (member || strangers < kStrangersMax)) return true;
   const auto oldest = std::ranges::min_element(peers_, {}, [](const auto& item) {
     return std::pair(item.second.member, item.second.last_seen_ms);
   });
   if (oldest->second.member && !member) return false;
+  sensors_due_.erase(oldest->first);
   peers_.erase(oldest);
   return true;
 }

@@ -162,6 +162,7 @@ void Replicator::on_branch(const list::At& at, uint64_t now_ms) {
 void Replicator::on_held(const list::ListId& list, bool by_us, uint64_t now_ms) {
   ++version_;
   if (changed_.size() < kClockEntriesMax) changed_.insert(list);
+  notify_sensors(list, now_ms);
   if (auto it = wanted_.find(list); it != wanted_.end()) {
     it->second.tries = it->second.unanswered = 0;
     it->second.since_ms = now_ms;
@@ -434,6 +435,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     clock_at_ms_ = now_ms + quiet_ms(now_ms);
     if (PTWOP_MUTANT(silent_when_quiet)) clock_at_ms_ = UINT64_MAX;
   }
+  out.sensor_clocks = take_sensor_clocks(now_ms, out.ask);
   std::map<list::PublicKey, Want> by_peer;
   for (auto next = wanted_.begin(); next != wanted_.end();) {
     const auto it = next++;
@@ -449,7 +451,8 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
       continue;
     }
     const list::PublicKey* peer = choose(list, wanted, now_ms, reaches);
-    if (wanted.tries > kTriesMax || (!peer && !wanted.claimed && wanted.asked_any)) {
+    if (wanted.tries > kTriesMax ||
+        (!peer && !wanted.claimed && (wanted.asked_any || !is_offered(list)))) {
       give_up(it, now_ms);
       continue;
     }
@@ -510,7 +513,13 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
 uint64_t Replicator::next_tick_ms() const {
   uint64_t at = std::min(clock_at_ms_, reminder_ms_);
   for (const auto& [list, wanted] : wanted_) at = std::min(at, wanted.ask_at_ms);
+  for (const auto& [sensor, due_ms] : sensors_due_) at = std::min(at, due_ms);
   return at;
+}
+
+bool Replicator::is_offered(const list::ListId& list) const {
+  return std::ranges::any_of(
+      peers_, [&list](const auto& peer) { return peer.second.clock.contains(list); });
 }
 
 bool Replicator::is_fetching(const list::ListId& list) const {

@@ -59,6 +59,7 @@ struct Peer {
     reported_parts = report_valid_until_ms = 0;
   }
   bool has_own_lists_only = false;  ///< It was joined with carry=false, so it never reports.
+  uint64_t served_ms = 0;           ///< When such a sensor last got a clock of its own.
   uint64_t told_version = 0;        ///< What we held when its clock was last answered with ours…
   uint64_t told_ms = 0;             ///< …and when that was.
   Digest same_parts{};              ///< The parts of its last digest that equalled ours, or 0.
@@ -69,6 +70,7 @@ struct Peer {
 /// How a clock has reached this replica.
 struct ClockOrigin {
   bool by_stream = false, from_admin = false;
+  bool from_listener = false;  ///< Its sender hears this replica only over a stream.
 };
 
 /// Reasons why this replica must be heard even if others have sent the same clock.
@@ -116,6 +118,8 @@ class Replicator {
   using RootOf = std::function<Bytes(const list::ListId& list)>;
   /// What to say of our lists, in a clock.
   void fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_of);
+  /// The same for one sensor: it names the control lists, and the lists that the sensor has named.
+  void fill_for_sensor(ClockMessage& clock, const list::PublicKey& sensor, uint64_t now_ms);
   /// Members who lack for long what was said on the topic, and take none of it. (Their Kubo may
   /// ignore what ours says.)
   std::vector<list::PublicKey> deaf(uint64_t now_ms) const;
@@ -147,10 +151,15 @@ class Replicator {
   /// Somebody here waits for what others hold: they are asked for their clocks.
   void ask(uint64_t now_ms);
 
+  struct SensorClock {
+    list::PublicKey to;
+    bool ask = false;
+  };
   struct Output {
     bool send_clock = false;
     bool ask = false;
     std::vector<Want> wants;
+    std::vector<SensorClock> sensor_clocks;  ///< Only for those that depend on their stream.
   };
   /// Fetches a list by a root that a peer named; false: it cannot be done so, or that peer is no
   /// member.
@@ -244,6 +253,25 @@ class Replicator {
   /// See Peer::reported_parts.
   uint64_t parts_reported_by(const ClockMessage& clock) const;
   bool room_for_peer(bool member);
+  static ClockEntry entry_of(const Holdings::value_type& item) {
+    const auto& [list, held] = item;
+    return {{list, held.position}, held.cut, held.root_number, held.root};
+  }
+  std::vector<list::ListId> control_lists() const {
+    return summary_ ? summary_->controls() : HoldingsSummary(holdings_).controls();
+  }
+  /// True if some peer has said that it holds the list.
+  bool is_offered(const list::ListId& list) const;
+  /// Postpones a sensor's clock, once a carrier has shown that it has the same.
+  void rest();
+
+  // These are in sensors.cpp.
+  void on_sensor_clock(const list::PublicKey& key, bool is_awaited, bool lacks_something,
+                       uint64_t now_ms);
+  void notify_sensors(const list::ListId& list, uint64_t now_ms);
+  void schedule_sensor(const list::PublicKey& key, uint64_t now_ms, bool is_awaited);
+  std::vector<SensorClock> take_sensor_clocks(uint64_t now_ms, bool asks);
+
   uint64_t held(const list::ListId& list) const { return number_held(holdings_, list); }
   bool compare(const Digest& theirs, bool member, Peer& peer, std::set<size_t>& differing);
   /// True once a peer has been heard, unless a released daemon was heard recently.
@@ -268,6 +296,7 @@ class Replicator {
   std::map<list::PublicKey, Peer> peers_;
   std::map<list::ListId, Wanted> wanted_;
   size_t wanted_by_strangers_ = 0;
+  std::map<list::PublicKey, uint64_t> sensors_due_;  ///< When each gets its next clock.
   struct GivenUp {
     uint64_t until_ms = 0, wanted_since_ms = 0;
     bool by_member = false;

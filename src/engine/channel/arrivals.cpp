@@ -82,11 +82,15 @@ void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, By
         message.sender != world_.me.key() && world_.ports.clock.estimated_lead_ms() == 0)
       world_.trusted_clock.on_member_clock(clock->wall_ms);
     // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
-    if (member || by_stream || !membership_ || membership_->manifest().is_public)
+    // Two sensors have nothing for each other.
+    const bool are_sensors = !core_.carries() && clock->digest == sync::kOwnListsOnly;
+    if (!are_sensors && (member || by_stream || !membership_ || membership_->manifest().is_public))
       core_.reach.lane.learn(message.sender, record_.cid, clock->peer, member);
     const bool from_admin = membership_ && membership_->is_admin(message.sender);
     if (tells_time(core_, message.sender)) world_.ports.clock.note_heard(clock->wall_ms);
-    replicator.on_clock(message, member, now, world_.wall_ms(), {by_stream, from_admin});
+    const bool from_listener = core_.reach.lane.is_listener(message.sender, record_.cid);
+    replicator.on_clock(message, member, now, world_.wall_ms(),
+                        {by_stream, from_admin, from_listener});
     for (const sync::ClockEntry& entry : clock->entries)
       if (member && may_fork_earlier(lists_, entry))
         replicator.on_branch({entry.at.list, {entry.cut - 1, 0}}, now);

@@ -109,6 +109,8 @@ class Channel {
   Bulk& bulk() { return core_.bulk; }
   Contacts& contacts() { return contacts_; }
   bool carries() const { return core_.carries(); }
+  /// True while this replica is a sensor that can do without the channel's topic.
+  virtual bool spares_topic() = 0;
   void keep_own_lists_only() { own_lists_only_.begin(); }
   void set_quarantine(std::optional<Error> why) { core_.quarantine = std::move(why); }
   /// While a job is open, this object is ahead of the store. Nothing that it holds may then be

@@ -244,10 +244,15 @@ void Contacts::publish() {
     for (const list::PublicKey& requester : std::exchange(requesters_, {})) send(requester, false);
     ask();
   }
+  // A sensor pays for every connection and every failed dial, so it first tries only its carriers.
+  const bool is_served = core_.reach.topics.is_spared(record_.cid);
+  changed_ |= std::exchange(was_served_, is_served) != is_served;
   if (!std::exchange(changed_, false)) return;
   std::vector<Contact> contacts;
-  contacts.reserve(entries_.size());
-  for (const Entry& entry : entries_) contacts.push_back(entry.merged());
+  for (const Entry& entry : entries_)
+    if (!is_served || !entry.confirmed.empty() ||
+        core_.reach.lane.knows_member_at(entry.contact.peer))
+      contacts.push_back(entry.merged());
   const bool has_others = !membership_ || membership_->manifest().is_public ||
                           membership_->members().size() > 1 || !membership_->invites().empty();
   world_.ports.connections->keep(record_.cid, std::move(contacts), has_others);

@@ -64,7 +64,8 @@ class Contacts : ChannelPart {
   Contact shared_;              ///< This Kubo's contact when a member last responded to it.
   std::set<list::PublicKey> requesters_;
   uint64_t ask_at_ms_ = 0;
-  bool changed_ = true;  ///< `entries_` has not been passed to the port yet.
+  bool was_served_ = false;  ///< At the last `publish`, this was a sensor that spared the topic.
+  bool changed_ = true;      ///< `entries_` has not been passed to the port yet.
 };
 
 }  // namespace ptwop::engine

@@ -36,6 +36,8 @@ class Invitations : ChannelPart {
   std::vector<PendingRotation> pending_rotations() const;
 
   uint64_t due_ms() const;
+  /// True while this daemon waits for an admin to redeem its ticket, or to move its role.
+  bool asks() const;
 
  private:
   struct Redeemer {
@@ -49,7 +51,6 @@ class Invitations : ChannelPart {
     bool moved = false;  ///< The role moves from the requester's old key, which is revoked.
   };
   void save_kept(const list::PublicKey* next = nullptr);
-  bool asks() const;
   std::optional<access::Ticket> own_ticket();
   std::optional<Offer> offered(const list::PublicKey& newcomer, const list::PublicKey& by) const;
   void give(const list::PublicKey& newcomer, const list::PublicKey& ticket, const Offer& offer);

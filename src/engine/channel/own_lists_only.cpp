@@ -39,6 +39,22 @@ void OwnListsOnly::advance(bool changed) {
   }
 }
 
+bool OwnListsOnly::relies_on_streams() {
+  constexpr uint64_t kStreamWaitMs = 10'000;
+  const list::PublicKey& me = world_.me.key();
+  if (!core_.is_member(me) || !core_.type() || !core_.type()->is_crdt()) return false;
+  const auto is_carrier = [&](const auto& item) {
+    const auto& [key, peer] = item;
+    return key != me && peer.clock_boot && !peer.has_own_lists_only && core_.is_member(key) &&
+           core_.reaches(key);
+  };
+  if (!world_.kubo.connected || std::ranges::any_of(talk_.replicator().peers(), is_carrier)) {
+    served_ms_ = world_.now_ms();
+    return true;
+  }
+  return core_.reach.lane.may_open_streams() && world_.now_ms() < served_ms_ + kStreamWaitMs;
+}
+
 // The current list stays even if it has ended, because the writer would continue it from node 1.
 bool OwnListsOnly::drop_ended() {
   const list::ListId current = list::list_id(record_.cid, core_.own_list(false));

@@ -15,6 +15,8 @@ class OwnListsOnly : ChannelPart {
 
   /// Call in each turn, once the membership is known. `changed`: the control lists have changed.
   void advance(bool changed);
+  /// True while it has a stream to a member that carries the channel, or expects one soon.
+  bool relies_on_streams();
   uint64_t due_ms() const { return ask_at_ms_; }
 
  private:
@@ -22,6 +24,7 @@ class OwnListsOnly : ChannelPart {
   bool drop_ended();
 
   uint64_t ask_at_ms_ = UINT64_MAX, ask_pause_ms_ = 0;
+  uint64_t served_ms_ = world_.now_ms();  ///< When it last had such a stream, or no Kubo.
   bool knows_compactions_ = false;
 };
 

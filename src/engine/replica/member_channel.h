@@ -37,6 +37,12 @@ class MemberChannel : public Channel {
   void show() override;
   void publish() override;
 
+  bool spares_topic() override {
+    // A hub forwards no request from a stream, and a holder must hear that it was declared dead.
+    return !core_.carries() && !invitations_.asks() && writer_.ephemeral_owners().empty() &&
+           own_lists_only_.relies_on_streams();
+  }
+
   void take_manifest(BytesView block) override { roles_.take_manifest(block); }
   list::At govern(const std::vector<Bytes>& ops) override { return writer_.write_control(ops); }
   HeadQueries& head_queries() override { return head_queries_; }

@@ -33,6 +33,7 @@ class Messaging {
   /// Subscribes to and unsubscribes from pubsub topics as they become due.
   void update_topics() {
     const uint64_t now = world_.now_ms();
+    if (now >= spare_at_ms_ || now >= topics_due_ms()) spare_topics();
     if (now < topics_due_ms()) return;
     if (transports_.topics.scarce())
       for (const auto& [number, channel] : channels_)
@@ -47,6 +48,8 @@ class Messaging {
       Channel* channel = channels_.find(cid);
       if (!channel) continue;
       if (again) channel->talk().on_opened();
+      // The carriers must hear of a sensor's state once they serve it by stream.
+      if (!open && transports_.topics.is_spared(cid)) channel->talk().replicator().ask(now);
       wake(*channel);  // This also reschedules its next tick.
     }
   }
@@ -118,6 +121,14 @@ class Messaging {
   }
 
  private:
+  /// Turns run at least once a second, so this needs no deadline of its own.
+  void spare_topics() {
+    constexpr uint64_t kSpareEveryMs = 500;
+    spare_at_ms_ = world_.now_ms() + kSpareEveryMs;
+    for (const auto& [number, channel] : channels_)
+      transports_.topics.spare(channel->cid(), channel->spares_topic());
+  }
+
   uint64_t topics_due_ms() const {
     // Without pubsub there is no need to rotate subscriptions, but other changes must still take
     // effect.
@@ -128,6 +139,7 @@ class Messaging {
   Transports transports_;
   World& world_;
   Channels& channels_;
+  uint64_t spare_at_ms_ = 0;
   std::set<uint32_t> awake_;
   std::map<ipld::Cid, uint64_t> asked_ms_;  ///< When silent peers were first asked.
 };

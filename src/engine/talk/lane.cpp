@@ -15,7 +15,7 @@ using ipld::CborWriter;
 constexpr char kHello = 'h', kTopics = 't', kChannel = 'c';
 constexpr size_t kTagBytes = 16;
 constexpr size_t kTagsMax = 16384;
-constexpr size_t kKnownMax = 1024;
+constexpr size_t kKnownMax = 4096;
 constexpr uint64_t kKnownMs = 30ull * 24 * 3600 * 1000;
 constexpr uint64_t kSeenAgainMs = 24ull * 3600 * 1000;  // how exactly the store knows it
 constexpr size_t kOnWayBytesMax = 4 << 20;
@@ -325,14 +325,40 @@ std::optional<uint64_t> Lane::round_trip_ms(const list::PublicKey& peer,
   return reaches(peer, channel) ? std::optional(peers_.at(peer).round_trip_ms) : std::nullopt;
 }
 
+bool Lane::is_listener(const Peer& peer, const ipld::Cid& channel) const {
+  const bool pubsub = world_.kubo.connected && world_.kubo.pubsub;
+  return peer.channels.contains(channel) &&
+         (!pubsub || !peer.pubsub || peer.by_stream.contains(channel));
+}
+
+bool Lane::is_listener(const list::PublicKey& key, const ipld::Cid& channel) const {
+  const auto peer = peers_.find(key);
+  return peer != peers_.end() && is_listener(peer->second, channel);
+}
+
 std::vector<list::PublicKey> Lane::listeners(const ipld::Cid& channel) const {
   std::vector<list::PublicKey> out;
-  const bool pubsub = world_.kubo.connected && world_.kubo.pubsub;
   for (const auto& [key, peer] : peers_)
-    if (peer.channels.contains(channel) &&
-        (!pubsub || !peer.pubsub || peer.by_stream.contains(channel)))
-      out.push_back(key);
+    if (is_listener(peer, channel)) out.push_back(key);
   return out;
+}
+
+std::vector<list::PublicKey> Lane::streams_of(const ipld::Cid& channel) const {
+  std::vector<list::PublicKey> out;
+  for (const auto& [key, peer] : peers_)
+    if (peer.channels.contains(channel)) out.push_back(key);
+  return out;
+}
+
+bool Lane::may_open_streams() const {
+  return !own_id_.empty() && std::ranges::any_of(known_, [](const auto& known) {
+    return known.second.member && !known.second.id.empty();
+  });
+}
+
+bool Lane::knows_member_at(std::string_view id) const {
+  return std::ranges::any_of(
+      known_, [id](const auto& known) { return known.second.member && known.second.id == id; });
 }
 
 std::vector<list::PublicKey> Lane::block_sources(const ipld::Cid& channel) const {

@@ -76,6 +76,13 @@ class Lane {
                                         const ipld::Cid& channel) const;
   /// Who has to be told over streams what others hear on the channel's topic.
   std::vector<list::PublicKey> listeners(const ipld::Cid& channel) const;
+  /// The peers with a stream that have this channel.
+  std::vector<list::PublicKey> streams_of(const ipld::Cid& channel) const;
+  bool is_listener(const list::PublicKey& peer, const ipld::Cid& channel) const;
+  /// True if this Kubo takes streams, and some member is known whose Kubo does too.
+  bool may_open_streams() const;
+  /// True if a member that takes streams is known to use the Kubo with this peer ID.
+  bool knows_member_at(std::string_view id) const;
   /// The peers with this channel that serve blocks over their streams.
   std::vector<list::PublicKey> block_sources(const ipld::Cid& channel) const;
   bool has_listeners(const ipld::Cid& channel) const;
@@ -127,6 +134,7 @@ class Lane {
     size_t bytes = 0;
   };
   Tag tag_of(const Peer& peer, const list::PublicKey& sender, const ipld::Cid& channel) const;
+  bool is_listener(const Peer& peer, const ipld::Cid& channel) const;
   void greet(const list::PublicKey& key, Peer& peer);
   void tell_topics(const std::vector<ipld::Cid>& open, const std::vector<ipld::Cid>& closed);
   void tell_heard();

@@ -20,7 +20,7 @@ constexpr size_t kFetchingMax = 64;
 // least 4 KiB.
 constexpr double kBudgetBytesPerMs = 32 << 10, kBudgetBytesMax = 64 << 20;
 constexpr size_t kBudgetFloorBytes = 4 << 10;
-constexpr size_t kBudgetsMax = 1024;
+constexpr size_t kBudgetsMax = 8192;
 // What one member may cost: half of that, so that one of several beside one Kubo leaves room for
 // the others. Strangers' identities cost nothing to make, so what they send is on their Kubo peer's
 // account alone.
@@ -31,6 +31,8 @@ constexpr size_t kFetchingForStrangersMax = 8;
 constexpr size_t kFreshLargeMax = 512;
 /// While streams reach everybody, the topic still gets a message this often, for unknown readers.
 constexpr uint64_t kTopicEveryMs = 60'000;
+/// A sensor that spares the topic still publishes its clock this often, for the admins.
+constexpr uint64_t kSensorPublishesMs = 600'000;
 constexpr uint64_t kStrangerListensMs = 3'600'000, kReplyDelayMsMax = 2'000;
 
 }  // namespace
@@ -165,17 +167,65 @@ sync::Nodes Talk::take_fresh() {
   return nodes;
 }
 
-sync::ClockMessage Talk::clock(bool has_manifest, const sync::Replicator::RootOf& root_of) {
+sync::ClockMessage Talk::new_clock(bool has_manifest, bool asks) const {
   sync::ClockMessage clock;
   // An estimate must not confirm the clock that it came from.
   clock.wall_ms = world_.wall_ms() - world_.ports.clock.estimated_lead_ms();
   clock.has_manifest = has_manifest;
   clock.peer = reach_.lane.own_id();
-  clock.ask = std::exchange(ask_due_, false);
-  replicator_.fill(clock, world_.now_ms(), root_of);
+  clock.ask = asks;
   clock.is_partial = is_partial_;
-  if (is_partial_) clock.roots.clear();  // The mark must not exceed their limit.
   return clock;
+}
+
+void Talk::flush_clock(bool has_manifest, const sync::Replicator::RootOf& root_of) {
+  const uint64_t now = world_.now_ms();
+  const bool asks = std::exchange(ask_due_, false);
+  const bool has_new_stream = std::exchange(has_new_stream_, false);
+  sync::ClockMessage clock = new_clock(has_manifest, asks);
+  replicator_.fill(clock, now, root_of);
+  if (is_partial_) clock.roots.clear();  // The mark must not exceed their limit.
+  if (!reach_.topics.is_spared(channel_)) return tell_all(std::move(clock), asks);
+  for (const list::PublicKey& peer : reach_.lane.streams_of(channel_))
+    if ((has_new_stream || !is_fellow_sensor(peer)) && reach_.lane.room(peer, channel_))
+      tell(peer, clock, true);
+  if (!topic() || now < published_clock_due_ms_) return;
+  published_clock_due_ms_ = now + kSensorPublishesMs;
+  clock.ask = false;  // No response on the topic would arrive.
+  say(sealed(std::move(clock), aliases_.own()));
+}
+
+bool Talk::serves_apart(const list::PublicKey& key) const {
+  const auto peer = replicator_.peers().find(key);
+  return replicator_.carries() && peer != replicator_.peers().end() &&
+         peer->second.has_own_lists_only && reach_.lane.is_listener(key, channel_);
+}
+
+// An admin writes control nodes, and must know of every member.
+bool Talk::is_fellow_sensor(const list::PublicKey& key) const {
+  const auto peer = replicator_.peers().find(key);
+  return reach_.topics.is_spared(channel_) && peer != replicator_.peers().end() &&
+         peer->second.has_own_lists_only && membership_ && !membership_->is_admin(key) &&
+         !membership_->is_admin(world_.me.key());
+}
+
+void Talk::on_stream_opened(const list::PublicKey& peer) {
+  has_new_stream_ = true;
+  if (serves_apart(peer)) return;  // It sends its clock, and then gets one of its own.
+  if (reach_.topics.is_spared(channel_) || !reach_.lane.listeners(channel_).empty())
+    replicator_.on_connected(world_.now_ms());
+}
+
+void Talk::flush_sensor_clocks(bool has_manifest) {
+  std::erase_if(sensor_clocks_, [&](const auto& item) {
+    const auto& [sensor, asks] = item;
+    if (!serves_apart(sensor)) return true;
+    if (!reach_.lane.room(sensor, channel_)) return false;
+    sync::ClockMessage clock = new_clock(has_manifest, asks);
+    replicator_.fill_for_sensor(clock, sensor, world_.now_ms());
+    tell(sensor, std::move(clock), true);
+    return true;
+  });
 }
 
 Bytes Talk::sealed(Body body, const access::Alias* alias) {
@@ -271,6 +321,7 @@ void Talk::tell_all(Body body, bool needs_topic) {
     if (reach_.lane.reaches(peer, channel_) && !std::ranges::count(by_stream, peer))
       by_stream.push_back(peer);
   for (const list::PublicKey& peer : by_stream) {
+    if (serves_apart(peer) || is_fellow_sensor(peer)) continue;
     if (!reach_.lane.room(peer, channel_) || PTWOP_MUTANT(silent_streams)) continue;
     if (bytes.empty()) bytes = sealed(body);
     reach_.lane.send(peer, channel_, bytes, true);
@@ -325,6 +376,7 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
     answer_bytes_ = 0;
     wants_.clear();
     claims_.clear();
+    sensor_clocks_.clear();
     directs_ = {};
     return;
   }
@@ -337,10 +389,8 @@ void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {
   flush_wants();
   if (may_say())
     for (sync::Redeem& claim : std::exchange(claims_, {})) tell_all(std::move(claim), true);
-  if (may_say() && std::exchange(clock_due_, false)) {
-    const bool asks = ask_due_;
-    tell_all(clock(has_manifest, root_of), asks);
-  }
+  if (may_say() && std::exchange(clock_due_, false)) flush_clock(has_manifest, root_of);
+  flush_sensor_clocks(has_manifest);
   if (may_say() && std::exchange(alive_due_, false)) tell_all(sync::Nodes{}, true);
   flush_answers();
   if (had_room) flush_directs();
@@ -356,6 +406,7 @@ void Talk::tick(bool has_manifest, bool is_admin, const sync::Replicator::Fetch&
   auto out = replicator_.tick(world_.now_ms(), !has_manifest, fetch, reaches);
   clock_due_ |= out.send_clock;
   ask_due_ |= out.ask;
+  for (const auto& [sensor, asks] : out.sensor_clocks) sensor_clocks_[sensor] |= asks;
   for (sync::Want& ask : out.wants) want(std::move(ask));
 }
 

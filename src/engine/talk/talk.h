@@ -55,6 +55,9 @@ class Talk {
   /// Or we them, at least: Kubo's pubsub may take nothing from us, and bring what others say.
   bool online() const { return heard() || (world_.kubo.connected && !world_.kubo.pubsub); }
 
+  /// Schedules a clock if the topic does not carry one to `peer`.
+  void on_stream_opened(const list::PublicKey& peer);
+
   /// Queues an answer to a want of `asker`: `blocks` in list order. `complete`: all that was wanted
   /// and is here.
   void answer(const list::PublicKey& asker, std::vector<Bytes> blocks,
@@ -131,13 +134,20 @@ class Talk {
   void tell_all(Body body, bool needs_topic);
   void tell(const list::PublicKey& peer, Body body, bool urgent);
   void say(Bytes message);
+  /// True for a sensor that gets clocks of its own, and nothing that is meant for all.
+  bool serves_apart(const list::PublicKey& peer) const;
+  /// True if this replica is a sensor that a carrier serves, and `peer` is another sensor.
+  bool is_fellow_sensor(const list::PublicKey& peer) const;
+  void flush_clock(bool has_manifest, const sync::Replicator::RootOf& root_of);
+  void flush_sensor_clocks(bool has_manifest);
   void flush_wants();
   void flush_answers();
   void flush_directs();
   bool may_say() const;
   Bytes take_first();
   sync::Nodes take_fresh();
-  sync::ClockMessage clock(bool has_manifest, const sync::Replicator::RootOf& root_of);
+  /// Returns a clock without entries.
+  sync::ClockMessage new_clock(bool has_manifest, bool asks) const;
 
   World& world_;
   Transports& reach_;
@@ -153,10 +163,13 @@ class Talk {
   std::deque<Answer> answers_;
   size_t answer_bytes_ = 0;
   std::deque<sync::Want> wants_;
+  std::map<list::PublicKey, bool> sensor_clocks_;  ///< Each with whether it asks.
   DirectQueue directs_;
   std::vector<sync::Redeem> claims_;
   bool clock_due_ = false, ask_due_ = false, alive_due_ = false;
+  bool has_new_stream_ = false;  ///< A stream has opened since the last clock.
   uint64_t told_all_ms_ = 0, topic_due_ms_ = 0;
+  uint64_t published_clock_due_ms_ = 0;  ///< For a sensor that spares the topic.
   unsigned in_flight_ = 0;
   std::unordered_set<ipld::Cid> fetching_;
   std::map<std::string, Budget, std::less<>> budgets_;

@@ -1,6 +1,7 @@
 #include "engine/talk/topics.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 
@@ -42,12 +43,22 @@ void Topics::use(const ipld::Cid& channel, uint64_t now_ms) {
   const auto it = topics_.find(channel);
   if (it == topics_.end()) return;
   it->second.used_ms = now_ms;
-  stale_ |= !it->second.open;
+  stale_ |= !it->second.open && !it->second.spared;
 }
 
 void Topics::keep(const ipld::Cid& channel, uint64_t now_ms, uint64_t until_ms) {
   use(channel, now_ms);
   if (const auto it = topics_.find(channel); it != topics_.end()) it->second.kept_ms = until_ms;
+}
+
+void Topics::spare(const ipld::Cid& channel, bool spared) {
+  if (const auto it = topics_.find(channel); it != topics_.end())
+    stale_ |= std::exchange(it->second.spared, spared) != spared;
+}
+
+bool Topics::is_spared(const ipld::Cid& channel) const {
+  const auto it = topics_.find(channel);
+  return it != topics_.end() && it->second.spared;
 }
 
 bool Topics::listens(const ipld::Cid& channel) const {
@@ -78,7 +89,7 @@ uint64_t Topics::period_ms(size_t channels, size_t max) {
 
 void Topics::choose(uint64_t now_ms, uint64_t wall_ms) {
   if (!scarce()) {
-    for (auto& [channel, topic] : topics_) topic.chosen = true;
+    for (auto& [channel, topic] : topics_) topic.chosen = !topic.spared;
     return;
   }
   const uint64_t period = period_ms(topics_.size(), max_);
@@ -88,7 +99,7 @@ void Topics::choose(uint64_t now_ms, uint64_t wall_ms) {
   std::vector<std::pair<uint64_t, Topic*>> in_use, others;
   for (auto& [channel, topic] : topics_) {
     topic.chosen = false;
-    if (!used(topic)) continue;
+    if (topic.spared || !used(topic)) continue;
     const bool stays = topic.open && now_ms - topic.since_ms < kStayMs;
     in_use.emplace_back(topic.kept_ms > now_ms ? 0
                         : stays                ? 1
@@ -109,7 +120,7 @@ void Topics::choose(uint64_t now_ms, uint64_t wall_ms) {
   };
   take(in_use, left_for_used);
   for (auto& [channel, topic] : topics_) {
-    if (topic.chosen) continue;
+    if (topic.chosen || topic.spared) continue;
     const uint64_t apart = (topic.hash % period + period - at) % period;
     others.emplace_back(std::min(apart, period - apart), &topic);
   }

@@ -27,6 +27,9 @@ class Topics {
   void use(const ipld::Cid& channel, uint64_t now_ms);
   /// The same; and until then it goes before all that are in use and not kept.
   void keep(const ipld::Cid& channel, uint64_t now_ms, uint64_t until_ms);
+  /// While a channel is `spared`, its topic is not listened to.
+  void spare(const ipld::Cid& channel, bool spared);
+  bool is_spared(const ipld::Cid& channel) const;
   /// One that is not known (yet) is as good as listened to.
   bool listens(const ipld::Cid& channel) const;
   /// The same, for so long that others know and what they say on the topic is heard.
@@ -54,7 +57,7 @@ class Topics {
     uint64_t used_ms = 0;   ///< mono; 0: not since the start
     uint64_t kept_ms = 0;   ///< mono; until then
     uint64_t since_ms = 0;  ///< mono; when it was opened or closed; 0: never
-    bool open = false, chosen = false;
+    bool open = false, chosen = false, spared = false;
   };
   void choose(uint64_t now_ms, uint64_t wall_ms);
 

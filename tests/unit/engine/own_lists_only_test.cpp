@@ -1,5 +1,7 @@
 // A sensor that joined with carry=false.
+#include "engine/common/sync_state.h"
 #include "erasure_fixture.h"
+#include "sync/replicator.h"
 
 using namespace ptwop;
 using namespace test::forgetful;
@@ -94,4 +96,101 @@ TEST_CASE("carry=false: the sensor cannot become a voter") {
   REQUIRE(becomes(net, 10'000, [&] { return status.has_value(); }));
   for (const auto& voter : status->voters)
     CHECK(voter.state == (voter.id == net[0].did() ? "leader" : "catching up"));
+}
+
+namespace {
+
+/// Replica 0 is the admin, and replica 1 a hub. The others are sensors.
+struct SensorFleet : test::Network {
+  explicit SensorFleet(size_t sensors, bool streams = true) : Network(2 + sensors, 7, {}, streams) {
+    const auto channel = (*this)[0].create("c", "kv");
+    for (size_t i = 1; i < size(); ++i) {
+      (*this)[i].join(channel->address, "c", {.carry = i == 1});
+      REQUIRE((*this)[0].grant("c", (*this)[i].did(), "send").ok());
+    }
+    run_ms(kOneMinuteMs);
+    for (size_t i = 2; i < size(); ++i) report(i);
+    run_ms(kOneMinuteMs);
+  }
+  void report(size_t i) {
+    REQUIRE((*this)[i].write("c", types::kv_type(), {put_op(++readings, "reading")}).ok());
+  }
+  uint64_t traffic(size_t i) {
+    const engine::EngineStats stats = (*this)[i]->stats();
+    return stats.bytes_received + stats.bytes_sent;
+  }
+  bool listens(size_t i) { return !(*this)[i].topics().empty(); }
+  bool is_caught_up(size_t i) {
+    return engine::sync_state((*this)[i].info("c")) == engine::SyncState::caught_up;
+  }
+  int readings = 0;
+};
+
+}  // namespace
+
+TEST_CASE("sensors: a reading costs its own sensor a confirmation, and the others nothing") {
+  SensorFleet net(12);
+  CHECK_FALSE(net.listens(2));
+  const uint64_t silent = net.traffic(2), reporting = net.traffic(3);
+  for (size_t i = 3; i < net.size(); ++i) {
+    net.report(i);
+    net.run_ms(20);
+    CHECK(shows(net[0], net.readings));
+    net.run_ms(10'000);
+  }
+  CHECK(net.traffic(2) == silent);
+  CHECK(net.traffic(3) - reporting < 3'000);  // Both the admin and the hub confirm it.
+  CHECK(net[3].info("c").only_here == 0);
+  CHECK(net.is_caught_up(2));
+}
+
+TEST_CASE("sensors: one that has left the topic learns of its revocation, and rotates its key") {
+  SensorFleet net(2);
+  net[0]->revoke("c", net[2].did(), [](const auto& at) { CHECK(at.ok()); });
+  net[0]->turn();
+  CHECK(net.run_until(5'000, [&] { return !net[2]->directory().find("c")->writable; }));
+  net[3].rotate();
+  net.run_ms(kOneMinuteMs);
+  net.report(3);
+  net.run_ms(kOneMinuteMs);
+  CHECK(shows(net[0], net.readings));
+  CHECK_FALSE(net.listens(3));
+}
+
+TEST_CASE("sensors: one without a stream to a carrier listens on the topic") {
+  SensorFleet net(1);
+  net[2].restart();
+  CHECK_FALSE(net.listens(2));
+  for (const size_t i : {0, 1}) net[i].set_side(1);
+  net.run_ms(15'000);
+  CHECK(net.listens(2));
+  net.report(2);
+  for (const size_t i : {0, 1}) net[i].set_side(0);
+  net.run_ms(15'000);
+  CHECK_FALSE(net.listens(2));
+  CHECK(shows(net[0], net.readings));
+}
+
+TEST_CASE("sensors: one that starts among many others on the topic catches up") {
+  SensorFleet net(16, false);
+  net[2].restart();
+  REQUIRE(net.run_until(1'000, [&] { return net.listens(2); }));
+  for (size_t i = 2; i < net.size(); ++i) {
+    net.report(i);
+    net.run_ms(300);
+  }
+  CHECK(net.run_until(30'000, [&] { return net.is_caught_up(2); }));
+}
+
+TEST_CASE("sensors: a newcomer is heard among more members than there may be strangers") {
+  const sync::Holdings holdings;
+  sync::Replicator replicator(holdings, 1);
+  const auto admits = [&replicator](uint64_t number, bool is_member) {
+    return replicator.admit(
+        {.sender = list::PublicKey::from(ipld::sha256(be64(number))), .boot = 1}, is_member, 1'000,
+        1'000);
+  };
+  for (uint64_t number = 0; number < 1'000; ++number) REQUIRE(admits(number, true));
+  CHECK(admits(1'000, false));
+  CHECK(replicator.peers().size() == 1'001);
 }

@@ -668,10 +668,10 @@ TEST_CASE_FIXTURE(
   CHECK(known(0, true));
   CHECK(known(999, false));
   CHECK_FALSE(known(0, false));
-  for (uint32_t i = 100; i < 600; ++i) CHECK(heard(i, true));
+  for (uint32_t i = 100; i < 4200; ++i) CHECK(heard(i, true));
   CHECK_FALSE(known(999, false));
   CHECK_FALSE(heard(1000, false));
-  CHECK(known(599, true));
+  CHECK(known(4199, true));
   CHECK_FALSE(known(0, true));  // heard of longest ago
 }
 
