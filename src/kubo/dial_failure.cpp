@@ -10,17 +10,23 @@ namespace {
 
 using DialCause = engine::DialFailure::Cause;
 
+constexpr std::string_view kHandshake = "failed to negotiate security protocol";
 /// In the words of go-libp2p, the most specific first.
 constexpr auto kDialCauses = std::to_array<std::pair<std::string_view, DialCause>>(
     {{"but remote key matches ", DialCause::other_peer},
      {"gater disallows connection", DialCause::filtered},
-     {"failed to negotiate security protocol", DialCause::handshake},
+     {"CONNECTION_REFUSED (remote)", DialCause::refused},
+     {"connection reset by peer", DialCause::closed},
+     {"broken pipe", DialCause::closed},
+     {" EOF", DialCause::closed},
+     {kHandshake, DialCause::handshake},
      {"no transport for protocol", DialCause::no_transport}});
 
 engine::DialFailure failure_at(const std::string& address, std::string_view result) {
   for (const auto& [words, cause] : kDialCauses) {
     const size_t at = result.find(words);
     if (at == std::string_view::npos) continue;
+    if (cause == DialCause::closed && result.find(kHandshake) == std::string_view::npos) continue;
     if (cause != DialCause::other_peer) return {cause, address};
     const std::string_view rest = result.substr(at + words.size());
     const std::string_view peer = rest.substr(0, rest.find_first_of(" ?"));

@@ -12,7 +12,15 @@ namespace ptwop::engine {
 
 /// The last attempt to connect to a member's Kubo.
 struct DialFailure {
-  enum class Cause : uint8_t { other_peer, filtered, handshake, no_transport, unreachable };
+  enum class Cause : uint8_t {
+    other_peer,
+    filtered,
+    refused,    ///< The other Kubo has refused a QUIC connection.
+    closed,     ///< It has closed a TCP connection during the handshake, which gives no reason.
+    handshake,  ///< The handshake has failed in another way.
+    no_transport,
+    unreachable,
+  };
   Cause cause = Cause::unreachable;
   std::string address;     ///< With the expected peer ID.
   std::string other_peer;  ///< The ID that responded instead.

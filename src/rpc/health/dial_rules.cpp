@@ -5,6 +5,14 @@
 #include "rpc/health/rules.h"
 
 namespace ptwop::rpc::health {
+namespace {
+
+constexpr std::string_view kAddressLimit =
+    "By default, Kubo accepts only eight connections per IP address, and the devices behind one "
+    "router share an address. On that machine, add this network's public address to "
+    "Swarm.ResourceMgr.Allowlist, then restart Kubo (manual/networks.md).";
+
+}  // namespace
 
 void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report) {
   const auto failures = facts.kubo.connectivity.failures.find(channel.cid);
@@ -30,6 +38,17 @@ void check_dials(const Facts& facts, const engine::ChannelView& channel, const R
                        fmt::format("this Kubo's address filters forbid connecting to {}", location),
                        "Kubo's server profile filters private networks. Remove that network from "
                        "Swarm.AddrFilters (ipfs config edit), then restart Kubo.");
+        break;
+      case Cause::refused:
+        report.note(fmt::format("the Kubo at {} refuses this connection", location),
+                    fmt::format("{} Otherwise check Swarm.AddrFilters there.", kAddressLimit));
+        break;
+      case Cause::closed:
+        report.problem(kind,
+                       fmt::format("{} accepts connections, but closes them at once", location),
+                       fmt::format("{} Otherwise check Swarm.AddrFilters there. If either Kubo's "
+                                   "repository has a file swarm.key, both need the same one.",
+                                   kAddressLimit));
         break;
       case Cause::handshake:
         report.problem(

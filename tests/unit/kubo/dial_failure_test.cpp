@@ -19,3 +19,20 @@ TEST_CASE("a hub's private address does not explain why its public one fails") {
     CHECK(read("expected A, but remote key matches B;reboot").other_peer.empty());
   }
 }
+
+TEST_CASE("a connection that the other Kubo turns away is told from a failed handshake") {
+  using Cause = ptwop::engine::DialFailure::Cause;
+  const auto cause = [](const std::string& location, const std::string& result) {
+    const std::string error = "all dials failed?  * [" + location + "] " + result;
+    return ptwop::kubo::read_dial_failure(error, {location + "/p2p/A"}).cause;
+  };
+  const std::string tcp = "/ip4/203.0.113.7/tcp/4001";
+  const std::string handshake = "failed to negotiate security protocol: ";
+  for (const char* result : {"EOF", "read: connection reset by peer", "write: broken pipe"})
+    CHECK(cause(tcp, handshake + result) == Cause::closed);
+  CHECK(cause(tcp, handshake + "incoming message was too large") == Cause::handshake);
+  CHECK(cause(tcp, "connect: connection refused") == Cause::unreachable);
+  CHECK(cause(tcp + "/ws", "unexpected EOF") == Cause::unreachable);
+  CHECK(cause("/ip4/203.0.113.7/udp/4001/quic-v1", "CONNECTION_REFUSED (remote)") ==
+        Cause::refused);
+}
