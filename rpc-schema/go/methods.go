@@ -3342,7 +3342,7 @@ type SystemHealthResult struct {
 	// `writes_only`.
 	Findings []SystemHealthResultFindings `json:"findings,omitzero"`
 	// For each channel, whether this replica is behind and what exists only here. The fields are those
-	// of `channel.info`. Absent with `writes_only`, and during a repair.
+	// of `channel.info`, except for `silent_members`. Absent with `writes_only`, and during a repair.
 	Replication []SystemHealthResultReplication `json:"replication,omitzero"`
 	// This daemon has made a backup with its current key, or has exported that key.
 	BackedUp bool `json:"backed_up,omitzero"`
@@ -3381,6 +3381,8 @@ type SystemHealthResultReplication struct {
 	Deriving  bool   `json:"deriving,omitzero"`
 	FirstSync bool   `json:"first_sync,omitzero"`
 	OnlyHere  int64  `json:"only_here"`
+	// The number of members that have gone silent.
+	SilentMembers *int64 `json:"silent_members,omitzero"`
 }
 
 type SystemHealthResultConflicts struct {

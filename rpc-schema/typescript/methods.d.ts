@@ -1150,6 +1150,7 @@ export interface SystemHealthResultReplication {
   deriving?: boolean;
   first_sync?: boolean;
   only_here: number;
+  silent_members?: number;
 }
 
 export interface SystemHealthResultConflicts {

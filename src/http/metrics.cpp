@@ -114,6 +114,7 @@ constexpr std::array kReplicationMetrics = {
     ItemMetric{"unapplied", "unapplied_nodes", "Batches that this replica has yet to apply"},
     ItemMetric{"queued", "queued_messages", "Messages waiting to be processed"},
     ItemMetric{"only_here", "only_here_nodes", "Batches that no other replica has confirmed"},
+    ItemMetric{"silent_members", "silent_members", "Members silent for more than three days"},
 };
 
 void append_replication(std::string& out, const json::Value& channels) {

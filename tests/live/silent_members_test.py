@@ -1,10 +1,11 @@
 """`status`, `doctor` and the console name the members that have gone silent, without reading every list.
 
-Run it when you change `engine/channel/member_activity`, `ctl/status`, `rpc/health`.
+Run it when you change `engine/channel/member_activity`, `ctl/status`, `rpc/health`, `http/metrics`.
 """
 
 import json
 
+import health
 from daemon import wait_until
 from fixtures import identity
 from kubo_nodes import free_port
@@ -67,6 +68,15 @@ class SilentMembers(Fleet):
         self.assertEqual(self.info()["silent"], [second])
         self.office.call("channel.revoke", channel="readings", id=second, now=True)
         self.assertNotIn("Silent", self.office.ctl("status").stdout)
+
+    def test_a_metric_counts_them(self):
+        self.office.extra += health.with_http()["extra"]
+        self.office.restart()
+        gauge = 'ptwop_channel_silent_members{channel="readings"}'
+        self.assertEqual(health.metrics(self.office)[gauge], 2)
+        self.send("first")
+        self.send("second")
+        self.assertEqual(health.metrics(self.office)[gauge], 0)
 
     def test_info_can_leave_out_the_lists_that_are_not_cut_off(self):
         self.office.call("channel.revoke", channel="readings", id=self.ids["alive"], now=True)

@@ -1156,6 +1156,7 @@ class SystemHealthResultReplication(TypedDict):
     deriving: NotRequired[bool]
     first_sync: NotRequired[bool]
     only_here: int
+    silent_members: NotRequired[int]
 
 
 class SystemHealthResultConflicts(TypedDict):

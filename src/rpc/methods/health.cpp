@@ -105,7 +105,7 @@ void write_sync(json::Writer& w, const health::Facts& facts) {
   w.key("replication").array();
   for (const engine::ChannelFacts& one : facts.channels) {
     render_sync(w.object().members("channel", one.info.channel->name), one.info);
-    w.end_object();
+    w.members("silent_members", one.info.silent.size()).end_object();
   }
   w.end_array();
 }
