@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "base/log.h"
 #include "base/mutant.h"
+#include "engine/common/channel_results.h"
 #include "engine/common/records.h"
 #include "ipld/dag_cbor.h"
 
@@ -154,6 +156,12 @@ void Pins::prepare(uint32_t channel, const ipld::Cid& manifest, BytesView manife
   drop_wish(channel);
   Block block = pin_block(world_.me, manifest, roots);
   if (block.cid == pin.next && pin.done) return;
+  // The block is still recorded, so that verification finds the channel unpinned.
+  const bool is_too_large = roots.size() > kPinnedListsMax;
+  if (is_too_large && !pin.is_too_large)
+    log::warn("engine", "a channel has more lists than its pin can hold; run ptwopctl doctor",
+              {{"channel", manifest.text()}, {"lists", roots.size()}});
+  pin.is_too_large = is_too_large;
   if (replaced_.leaving(block.cid)) return wish_at(channel, world_.now_ms() + kPinAgainMs);
   replaced_.keep(block.cid);
   replaced_.keep(manifest);
@@ -169,8 +177,9 @@ void Pins::prepare(uint32_t channel, const ipld::Cid& manifest, BytesView manife
     if (!PTWOP_MUTANT(pin_unrecorded)) world_.turn.sync_before_sending();  // before Kubo pins it
   }
   pin.done = false;
-  pin.under_way = true;
   pin.next_change_ms = world_.now_ms() + kChangeMs * (1 + roots.size() / kRootsPerPause);
+  if (is_too_large) return;  // The last pin stays until the roots change again.
+  pin.under_way = true;
   std::vector<Block>& blocks = prepared_[channel];
   blocks.push_back({manifest, Bytes(manifest_block)});
   blocks.push_back(std::move(block));

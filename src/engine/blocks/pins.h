@@ -76,6 +76,7 @@ class Pins {
     std::vector<ipld::Cid> old;  ///< May be pinned; released when `next` is.
     bool done = false;
     bool under_way = false;
+    bool is_too_large = false;  ///< `next` has too many links, so it is not sent to Kubo.
     uint64_t next_change_ms = 0;
     unsigned failures = 0;
   };

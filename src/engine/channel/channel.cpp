@@ -114,9 +114,11 @@ void Channel::add_space(ChannelInfo& to) const {
   to.state_bytes = in(Table::state, all) + index - overwritten;
   to.nodes_bytes = in(Table::nodes, all) + overwritten + in(Table::meta, core_.again.prefix());
   for (const auto& [id, held] : core_.lists.holdings())
-    if (held.root)
+    if (held.root) {
+      ++to.lists_in_kubo;
       to.kubo_bytes += store.bytes_in(Table::nodes, node_key(core_.number, id, 1),
                                       node_key(core_.number, id, held.root_number + 1));
+    }
   to.staying = staying();
 }
 

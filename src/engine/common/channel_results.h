@@ -135,6 +135,8 @@ struct PendingRotation {
   std::string old_id, new_id;  ///< did:key
   std::string role;            ///< The old key's role.
 };
+/// The most lists that a channel's pin can link. Kubo stores no block above 2 MiB.
+inline constexpr size_t kPinnedListsMax = 51'000;
 struct ChannelInfo {
   ChannelRef channel;
   std::vector<ListInfo> lists;
@@ -167,6 +169,7 @@ struct ChannelInfo {
   std::vector<std::string> older;             ///< See UnreadyMembers. Empty without retention.
   uint64_t state_bytes = 0, nodes_bytes = 0;  ///< Approximate sizes on disk.
   uint64_t kubo_bytes = 0;                    ///< The size of the nodes that are in Kubo.
+  uint64_t lists_in_kubo = 0;                 ///< The channel's pin has to link all of these.
   std::vector<RetainedList> staying;          ///< Only the largest retained lists.
   UpgradeSettings upgrades;
   std::vector<std::string> ignoring_upgrades;  ///< Members whose daemons are too old for these.

@@ -287,6 +287,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
                                                  &engine::HealthProblem::channel) == 0)
     report.ok("");
   check_silent_members(info, {out, "peers", report.channel});
+  check_pin(facts, info, report);
   check_app(info, out);
   if (const uint64_t open = info.channel->conflicts())
     report.note(

@@ -13,6 +13,7 @@ namespace {
 
 constexpr uint64_t kOutboxSlowMs = 1'000, kOutboxStuckMs = 15'000;
 constexpr unsigned kFixedKuboMinor = 43;
+constexpr uint64_t kManyLists = 35'000;
 /// Cover all calls in kubo/, as prefixes. Kubo allows `version` for every secret.
 constexpr auto kNeededPaths = std::to_array<std::string_view>(
     {"id", "block", "dag/stat", "files/stat", "p2p", "pin", "provide/once", "pubsub", "refs",
@@ -141,6 +142,23 @@ void check_outbox(const Facts& facts, const Report& report) {
 }
 
 }  // namespace
+
+void check_pin(const Facts& facts, const engine::ChannelInfo& info, const Report& report) {
+  // Some older releases store only blocks of up to 1 MiB.
+  const bool is_old = is_vulnerable(facts.kubo.version);
+  if (info.lists_in_kubo < (is_old ? kManyLists / 2 : kManyLists)) return;
+  const std::string remedy =
+      fmt::format("{}To reduce the lists, see \"Too many lists\" in manual/reference/networks.md.",
+                  is_old ? "Update Kubo, because this version may hold only half as many. " : "");
+  const std::string lists = fmt::format("it has {} lists, and its pin in Kubo can hold {}",
+                                        info.lists_in_kubo, engine::kPinnedListsMax);
+  if (info.lists_in_kubo <= engine::kPinnedListsMax)
+    return report.note(lists, "Beyond that, new writes are not pinned. " + remedy);
+  report.note("new writes are not pinned, because " + lists,
+              "The data folder still has all data. But ipfs repo gc removes new writes from Kubo, "
+              "and the last pin keeps data in Kubo after it is erased here. " +
+                  remedy);
+}
 
 void check_kubo(const Facts& facts, Findings& out) {
   check_connection(facts, {out, "kubo"});

@@ -84,11 +84,15 @@ class Alone : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, Ent
 
   Alone() { start(); }
 
+  engine::Ports ports() {
+    engine::Ports out{disk, *this, *this, *this, *this, this};
+    out.trust_clock_after_ms = trust_clock_after_ms;
+    return out;
+  }
+
   void start(bool restored = false) {
-    engine::Ports ports{disk, *this, *this, *this, *this, this};
-    ports.trust_clock_after_ms = trust_clock_after_ms;
     engine = std::make_unique<engine::Engine>(
-        std::move(ports), std::move(*access::Identity::from_seed(Bytes(32, 'm'))));
+        ports(), std::move(*access::Identity::from_seed(Bytes(32, 'm'))));
     REQUIRE(engine->open(restored).ok());
     engine->on_kubo({true, true});
     engine->turn();
