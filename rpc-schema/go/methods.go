@@ -874,8 +874,9 @@ type ChannelImportParams struct {
 type ChannelInfoParams struct {
 	// Local name or address of the channel.
 	Channel string `json:"channel"`
-	// Wait for the end of a large change that is in progress. With false, the counts may include a
-	// part of it.
+	// Wait for the end of a large change that is in progress, and up to two seconds for an idle Raft
+	// group to confirm its leader. With false, the counts may include a part of the change, and `sync`
+	// may be outdated.
 	Wait *bool `json:"wait,omitzero"`
 	// With false, `lists` has only the lists that a fork or a revocation has cut off. That is much
 	// faster in a channel with many writers.
@@ -2110,6 +2111,8 @@ type ChannelOpened struct {
 	Name    string  `json:"name"`
 	Address string  `json:"address"`
 	Type    *string `json:"type"`
+	// Only from `channel.join`: present if the invitation has expired, and this daemon lacks its role.
+	Warning string `json:"warning,omitzero"`
 }
 
 type ChannelExportResult struct {
@@ -2193,8 +2196,9 @@ type ChannelInfoResult struct {
 	// The number of open conflicts in a `doc` or `tables` channel, if any.
 	Conflicts int64 `json:"conflicts,omitzero"`
 	// The number of data batches that no other replica has confirmed holding since this daemon
-	// started. `channel.leave` loses them: Kubo's copies are unpinned, and cannot be found by the
-	// channel's address.
+	// started. A confirmation ends when its member has left, was revoked or has lost the data.
+	// `channel.leave` loses them: Kubo's copies are unpinned, and cannot be found by the channel's
+	// address.
 	OnlyHere int64 `json:"only_here"`
 	// True if the daemon is subscribed to the channel's topic now. With more channels than ptwopd's
 	// --topics, idle channels take turns.
@@ -2203,8 +2207,8 @@ type ChannelInfoResult struct {
 	Root *string `json:"root"`
 	// Present only if this replica's role was revoked and none has been granted since.
 	Revoked bool `json:"revoked,omitzero"`
-	// When the ticket expires. Present only while this replica is trying to join with a ticket and no
-	// admin has responded.
+	// When the ticket expires. Present only while this replica has a ticket and lacks its role, also
+	// after that time.
 	TicketExpiresMs *int64 `json:"ticket_expires_ms,omitzero"`
 	// Approximate disk usage on this machine, in bytes.
 	Space ChannelInfoResultSpace `json:"space"`
@@ -2356,7 +2360,8 @@ type ChannelLeaveResult struct {
 	Left bool `json:"left"`
 	// The number of data batches that no other replica had confirmed holding. They are lost.
 	OnlyHere int64 `json:"only_here"`
-	// Present if this daemon is still a voter. Says what is at risk, and what to do.
+	// Present if all other members had left, so that this was the last copy, or if this daemon is
+	// still a voter. Says what is at risk, and what to do.
 	Warning string `json:"warning,omitzero"`
 }
 

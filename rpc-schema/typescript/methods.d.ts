@@ -46,6 +46,7 @@ export interface ChannelOpened {
   name: string;
   address: string;
   type: string | null;
+  warning?: string;
 }
 
 export interface ChannelExportResult {

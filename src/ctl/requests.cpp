@@ -81,7 +81,7 @@ class Request {
       return verify_after_repair();
     // With --json, standard error holds nothing but the error object if the request fails.
     if (options_.json) std::ranges::for_each(warnings, warn);
-    if (options_.sync && call_.method == "channel.join") return finish_join(answer->body);
+    if (call_.method == "channel.join") return finish_join(answer->body);
     show(answer->body);
     if (announces_exit(*answer)) return wait_for_exit(connection_);
     if (const std::string more = remark(call_, answer->body, connection_); !more.empty())
@@ -115,6 +115,15 @@ class Request {
 
   /// Shows the result of channel.join after the sync, which brings the channel's type.
   int finish_join(json::Value joined) {
+    if (!options_.json && joined.find("warning")) {
+      warn(clean(member_text(joined, "warning")));
+      if (out_.terminal() && !call_.direct)
+        std::erase_if(joined.members, [](const auto& one) { return one.name == "warning"; });
+    }
+    if (!options_.sync) {
+      show(joined);
+      return kDone;
+    }
     const std::string name(member_text(joined, "name"));
     const int code = wait_for_members(options_, connection_, name);
     if (code != kUnreachable) {

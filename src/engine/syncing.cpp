@@ -1,6 +1,7 @@
 // Engine::sync, and the first sync of a channel that was joined. See README.md.
 #include <fmt/format.h>
 
+#include "engine/channel/invitations.h"
 #include "engine/impl.h"
 #include "engine/replica/raft_channel.h"
 
@@ -186,7 +187,9 @@ std::optional<list::PublicKey> Engine::inviter_to_await(const std::string& name,
   const Channel* channel = impl_->channels.find(name);
   if (!channel || !channel->view()->first_sync || !channel->membership() || as_raft(channel))
     return std::nullopt;
-  if (!has_access(*channel, impl_->world) && channel->ticket_expires_ms() == 0) return std::nullopt;
+  const access::Ticket* ticket = channel->unredeemed_ticket();
+  if (!has_access(*channel, impl_->world) && (!ticket || has_lapsed(*ticket, impl_->world)))
+    return std::nullopt;
   for (const list::At& at : tokens)
     if (const ListRecord* list = channel->lists().record(at.list);
         list && list->name.control && list->name.writer != identity().key())

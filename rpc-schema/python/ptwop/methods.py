@@ -58,6 +58,7 @@ class ChannelOpened(TypedDict):
     name: str
     address: str
     type: str | None
+    warning: NotRequired[str]
 
 
 class ChannelExportResult(TypedDict):

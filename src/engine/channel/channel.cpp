@@ -166,7 +166,10 @@ bool Channel::has_new_forms() const {
 ChannelInfo Channel::info(ShownLists shown) const {
   ChannelInfo out;
   out.channel = core_.view;
-  out.ticket_expires_ms = ticket_expires_ms();
+  if (const access::Ticket* ticket = unredeemed_ticket()) {
+    out.ticket_expires_ms = ticket->expires_ms;
+    out.ticket_role = access::role_name(ticket->role);
+  }
   const bool readable = core_.membership && core_.membership->readable();
   const list::ClockMap of_peers = held_by_peers();
   for (const bool control : {false, true})

@@ -68,8 +68,8 @@ class Channel {
   virtual std::vector<list::ListId> limited_of(const list::PublicKey& writer,
                                                bool as_admin) const = 0;
   virtual void set_ticket(std::optional<access::Ticket> ticket) = 0;
-  /// Of the ticket that waits to be redeemed, or 0.
-  virtual uint64_t ticket_expires_ms() const = 0;
+  /// See Invitations::unredeemed_ticket.
+  virtual const access::Ticket* unredeemed_ticket() const = 0;
   /// Transfers this daemon's role to its new key `next`. The store must be opened with that key
   /// from then on.
   virtual Result<void> hand_over(const list::PublicKey& next) = 0;

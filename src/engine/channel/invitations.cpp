@@ -23,6 +23,10 @@ bool has(const access::Membership& membership, const list::PublicKey& id, access
 
 }  // namespace
 
+bool has_lapsed(const access::Ticket& ticket, const World& world) {
+  return world.trusted_ms() > ticket.expires_ms + limits::kFutureMs;
+}
+
 Result<void> Invitations::load() {
   ticket_.reset();
   std::vector<access::Identity> previous;
@@ -65,7 +69,14 @@ void Invitations::set_ticket(std::optional<access::Ticket> ticket) {
   ticket_ = std::move(ticket);
   redeem_at_ms_ = 0;
   redeem_after_ms_ = 0;
+  has_logged_expiry_ = false;
   save_kept();
+}
+
+const access::Ticket* Invitations::unredeemed_ticket() const {
+  if (!ticket_ || (membership_ && has(*membership_, world_.me.key(), ticket_->role)))
+    return nullptr;
+  return &*ticket_;
 }
 
 Result<void> Invitations::hand_over(const list::PublicKey& next) {
@@ -97,16 +108,20 @@ bool Invitations::asks() const {
 std::optional<access::Ticket> Invitations::own_ticket() {
   if (!asks()) return {};
   // The old key and the ticket take turns, because admins may ignore either.
-  shows_old_key_ = !ticket_ || !shows_old_key_;
+  const bool expired = ticket_ && has_lapsed(*ticket_, world_);
+  shows_old_key_ = !ticket_ || expired || !shows_old_key_;
   for (const access::Identity& old : roles_.previous_keys())
     if (shows_old_key_ && core_.is_member(old.key()))
       return access::Ticket{.channel = record_.cid, .seed = old.seed()};
-  const bool expired = world_.trusted_ms() > ticket_->expires_ms + limits::kFutureMs;
-  if (expired)
+  if (!unredeemed_ticket()) {
+    set_ticket({});
+    return {};
+  }
+  if (!expired) return ticket_;
+  if (!std::exchange(has_logged_expiry_, true))
     log::warn("engine", "a ticket expired before an admin of the channel answered",
               {{"channel", core_.view->address}});
-  if (!expired && !has(*membership_, world_.me.key(), ticket_->role)) return ticket_;
-  set_ticket({});
+  redeem_at_ms_ = world_.now_ms() + kRedeemMsMax;  // The clock may be corrected.
   return {};
 }
 

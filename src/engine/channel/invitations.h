@@ -8,6 +8,9 @@
 
 namespace ptwop::engine {
 
+/// True if no admin with a valid clock would still accept the ticket.
+bool has_lapsed(const access::Ticket& ticket, const World& world);
+
 class Invitations : ChannelPart {
  public:
   Invitations(ChannelCore& core, Roles& roles, Writer& writer)
@@ -16,9 +19,11 @@ class Invitations : ChannelPart {
   Result<void> load();
 
   // Requesting a role for this daemon.
-  /// Saves a ticket, which is presented until an admin redeems it or it expires.
+  /// Saves a ticket, which is presented while it has not expired. It is kept until this daemon has
+  /// its role, because an expired ticket explains why the role is missing.
   void set_ticket(std::optional<access::Ticket> ticket);
-  uint64_t ticket_expires_ms() const { return ticket_ ? ticket_->expires_ms : 0; }
+  /// Returns the saved ticket, expired or not, if this daemon lacks its role. Otherwise null.
+  const access::Ticket* unredeemed_ticket() const;
   void redeem();
   void on_admin_heard();
   /// Transfers this daemon's role to its new key `next`. The store must be opened with that key
@@ -69,6 +74,7 @@ class Invitations : ChannelPart {
   uint64_t redeem_at_ms_ = 0;
   uint64_t redeem_after_ms_ = 0;  ///< The current backoff between those attempts.
   bool shows_old_key_ = false;
+  bool has_logged_expiry_ = false;
 };
 
 }  // namespace ptwop::engine

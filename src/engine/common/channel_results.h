@@ -163,6 +163,7 @@ struct ChannelInfo {
   /// Data nodes that no other replica has confirmed holding since this daemon started.
   uint64_t only_here = 0;
   uint64_t ticket_expires_ms = 0;  ///< Expiry of this daemon's unredeemed ticket; 0 if none.
+  std::string ticket_role;         ///< The role that this ticket offers, and this daemon lacks.
   bool listening = true;           ///< False while the topic waits for a pubsub subscription.
   std::string root;                ///< The root CID of this daemon's data list, or empty.
   Retention kept;

@@ -56,7 +56,9 @@ class MemberChannel : public Channel {
   void set_ticket(std::optional<access::Ticket> ticket) override {
     invitations_.set_ticket(std::move(ticket));
   }
-  uint64_t ticket_expires_ms() const override { return invitations_.ticket_expires_ms(); }
+  const access::Ticket* unredeemed_ticket() const override {
+    return invitations_.unredeemed_ticket();
+  }
   Result<void> hand_over(const list::PublicKey& next) override {
     return invitations_.hand_over(next);
   }

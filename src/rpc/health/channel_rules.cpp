@@ -21,9 +21,22 @@ std::string grant_advice(const Facts& facts, const ChannelInfo& info, std::strin
                      info.channel->address, facts.identity, role);
 }
 
+/// Reports an expired ticket whose role is missing, as a note if `kind` is absent.
+void explain_expiry(const Facts& facts, const ChannelInfo& info, std::optional<Kind> kind,
+                    const Report& report) {
+  report.problem(kind,
+                 fmt::format("the invitation expired at {}, so it cannot give the role {}",
+                             utc_time(info.ticket_expires_ms), info.ticket_role),
+                 fmt::format("If this machine's clock is wrong, correct it. Otherwise join again "
+                             "with a new invitation, or get a grant, which needs none. {}",
+                             grant_advice(facts, info, info.ticket_role)));
+}
+
 void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& report) {
   std::string advice =
-      grant_advice(facts, info, "read") + " The role can also be write, or send for a hub.";
+      info.ticket_role.empty()
+          ? grant_advice(facts, info, "read") + " The role can also be write, or send for a hub."
+          : grant_advice(facts, info, info.ticket_role);
   const auto cut = std::ranges::find_if(info.lists, [&](const engine::ListInfo& list) {
     return list.writer == facts.identity && list.cut == "revoked";
   });
@@ -39,12 +52,11 @@ void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& 
                     "the daemon with the new key. {} If the revocation is intended: ptwopctl "
                     "channel leave {}.",
                     advice, shell_quoted(report.channel)));
+  if (has_expired_ticket(info, facts.now_ms))
+    return explain_expiry(facts, info, Kind::no_role, report);
   if (info.ticket_expires_ms != 0)
     return report.problem(
-        Kind::no_role,
-        info.ticket_expires_ms < facts.now_ms
-            ? "the ticket expired at " + utc_time(info.ticket_expires_ms)
-            : "waiting for an admin to accept the ticket",
+        Kind::no_role, "waiting for an admin to accept the ticket",
         fmt::format("An admin's daemon must be online at the same time as this one. {} If one is "
                     "online, the ticket is revoked, expired or already used: ask for a new ticket "
                     "and join again. A grant needs no ticket, passes through a hub, and also "
@@ -90,6 +102,10 @@ bool check_rotations(const Facts& facts, const ChannelFacts& channel, const Repo
 
 void check_access(const Facts& facts, const ChannelFacts& channel, const Report& report) {
   const engine::ChannelView& view = *channel.info.channel;
+  // Otherwise explain_no_role() reports the ticket.
+  if (has_expired_ticket(channel.info, facts.now_ms) &&
+      (!view.type.load() || view.readable || view.writable))
+    explain_expiry(facts, channel.info, std::nullopt, report);
   if (!view.type.load())
     return report.problem(
         Kind::no_manifest, "its manifest has not been received, so its type is unknown",
@@ -228,6 +244,10 @@ void check_databases(const Facts& facts, const ChannelFacts& channel, const Repo
 }
 
 }  // namespace
+
+bool has_expired_ticket(const ChannelInfo& info, uint64_t now_ms) {
+  return info.ticket_expires_ms != 0 && info.ticket_expires_ms < now_ms;
+}
 
 void check_app(const ChannelInfo& info, Findings& out) {
   const engine::UpgradeSettings& settings = info.upgrades;

@@ -37,6 +37,9 @@ Findings examine(const Facts& facts);
 inline constexpr std::string_view kNotByTurns =
     "Taking turns at a hub is not enough (manual/networks.md).";
 
+/// True if this daemon lacks the role of its ticket, and that ticket has expired.
+bool has_expired_ticket(const engine::ChannelInfo& info, uint64_t now_ms);
+
 // The parts of `examine`.
 void check_backup(const BackupFolder& folder, uint64_t now_ms, const Report& report);
 void check_kubo(const Facts& facts, Findings& out);

@@ -8,6 +8,7 @@
 #include "base/multiaddr.h"
 #include "base/phrases.h"
 #include "list/position.h"
+#include "rpc/health/rules.h"
 #include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/tables.h"
@@ -54,6 +55,17 @@ std::string invitation_warning(const KuboSnapshot& kubo, bool has_addresses) {
                     : "the invitation has no address",
       kubo.is_used ? "Run ptwopctl doctor to get Kubo running" : "Restart it with Kubo",
       has_addresses ? " if this one does not connect" : "");
+}
+
+/// Returns a warning if the channel's ticket has expired and its role is missing, or an empty
+/// string.
+std::string expiry_warning(Engine& engine, const ChannelView& channel, uint64_t now_ms) {
+  const auto facts = engine.inspect(channel.name, engine::ShownLists::cut_off);
+  if (!facts || !health::has_expired_ticket(facts->info, now_ms)) return "";
+  return fmt::format(
+      "The invitation expired at {}, by this machine's clock. The channel is joined, but unless "
+      "this daemon has been granted the role {}, it needs a new invitation.",
+      utc_time(facts->info.ticket_expires_ms), facts->info.ticket_role);
 }
 
 void render_stays(json::Writer& w, const std::vector<engine::RetainedList>& lists) {
@@ -326,11 +338,19 @@ Result<void> channel_join(Request& request, const ChannelJoinParams& params) {
   }
   if (params.name || (options.via.empty() && !params.address.starts_with(access::kTicketPrefix)))
     PTWOP_CHECK(check_name(params.name.value_or("")));
-  request.backend.submit([address = std::string(params.address),
-                          name = std::string(params.name.value_or("")), options,
-                          later = request.later()](Engine& engine) {
-    engine.join(address, name, done_opened(later), options);
-  });
+  request.backend.submit(
+      [address = std::string(params.address), name = std::string(params.name.value_or("")), options,
+       now_ms = request.backend.clock->wall_ms(), later = request.later()](Engine& engine) {
+        const auto done = [&engine, now_ms, later](const Result<engine::ChannelRef>& joined) {
+          if (!joined) return later.fail(joined.error());
+          const std::string warning = expiry_warning(engine, **joined, now_ms);
+          later.respond([&](json::Writer& w) {
+            render_opened(w, **joined);
+            if (!warning.empty()) w.members("warning", warning);
+          });
+        };
+        engine.join(address, name, done, options);
+      });
   return {};
 }
 

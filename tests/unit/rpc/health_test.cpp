@@ -163,7 +163,56 @@ TEST_CASE_FIXTURE(Healthy, "health: why a replica has no access") {
   CHECK(found() == "channel/revoked");
   CHECK(says("channel export 'my notes' FILE list=17"));
   view.type = nullptr;
+  CHECK(found() == "channel/note channel/no_manifest");  // The note names the expired ticket.
+  info.ticket_expires_ms = 0;
   CHECK(found() == "channel/no_manifest");
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: an expired invitation is named while its role is missing") {
+  info.ticket_expires_ms = kToday - 1;
+  info.ticket_role = "send";
+  view.readable = view.writable = false;
+  std::string_view expected = "channel/no_role";
+  SUBCASE("without a role") { channel.members.erase(channel.members.begin()); }
+  SUBCASE("without a manifest") {
+    view.type = nullptr;
+    expected = "channel/note channel/no_manifest";
+  }
+  SUBCASE("with another role") {
+    view.readable = true;
+    channel.members[0].role = "read";
+    expected = "channel/note channel/note";
+  }
+  CHECK(found() == expected);
+  CHECK(says("the invitation expired at"));
+  CHECK(says("did:key:me send."));
+  CHECK_FALSE(says("did:key:me read"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: a Kubo that turns connections away") {
+  using Cause = engine::DialFailure::Cause;
+  auto& failures = facts.kubo.connectivity.failures[view.cid];
+  failures = {{Cause::closed, "/ip4/203.0.113.7/tcp/4001/p2p/A"}};
+  CHECK(found() == "network/no_peers");
+  CHECK(says("eight connections per IP address"));
+  failures[0].cause = Cause::refused;
+  CHECK(found() == "network/note");
+  CHECK(says("eight connections per IP address"));
+  CHECK_FALSE(says("swarm.key"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: a pin that is nearly full, or full, is a note") {
+  info.lists_in_kubo = 25'000;
+  CHECK(found().empty());
+  facts.kubo.version = "0.39.0";
+  CHECK(says("only half as many"));
+  facts.kubo.version = "0.43.0";
+  for (const uint64_t lists : {35'000u, 51'000u, 51'001u}) {
+    info.lists_in_kubo = lists;
+    CHECK(found() == "channel/note");
+    CHECK(says("its pin in Kubo can hold 51000"));
+    CHECK(says("ipfs repo gc") == (lists > engine::kPinnedListsMax));
+  }
 }
 
 TEST_CASE_FIXTURE(Healthy, "health: limited access by design is a note") {
