@@ -52,14 +52,15 @@ net::HttpClient::Id Api::start(Call call, Done done) {
                            .body_bytes_max = call.body_bytes_max,
                            .on_data = std::move(call.on_data)};
   if (!authorization_.empty()) request.headers.push_back("Authorization: " + authorization_);
-  request.on_done = [this, optional = call.optional, error_bytes_max = call.error_bytes_max,
+  request.on_done = [this, optional = call.optional, advised = call.advised,
+                     error_bytes_max = call.error_bytes_max,
                      name = call.path.substr(0, call.path.find('?')),
                      done = std::move(done)](Result<net::HttpResponse> response) {
     const bool gone = !response && response.error().code != Code::too_large;
     const bool refused = response && is_refusal(response->status) && !optional;
     if ((gone || refused) && on_trouble_) on_trouble_();
     auto meaning = meaning_of(std::move(response), error_bytes_max);
-    if (!meaning && meaning.error().code == Code::not_permitted)
+    if (advised && !meaning && meaning.error().code == Code::not_permitted)
       forbidden_[name] = !optional;
     else if (!gone)
       forbidden_.erase(name);

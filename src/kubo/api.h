@@ -13,7 +13,8 @@
 
 namespace ptwop::kubo {
 
-/// `kNeededPaths` in rpc/health/kubo_rules.cpp must cover the path of every call.
+/// `kNeededPaths` in rpc/health/kubo_rules.cpp must cover the path of every call that is
+/// `advised`.
 struct Call {
   std::string path;  ///< "block/get?arg=…", below /api/v0/.
   std::vector<net::HttpPart> parts;
@@ -22,6 +23,7 @@ struct Call {
   size_t body_bytes_max = 64 << 10;
   size_t error_bytes_max = kErrorBytesMax;
   bool optional = false;                        ///< Nothing is amiss where Kubo does not allow it.
+  bool advised = true;                          ///< If false, `forbidden` never lists it.
   std::function<void(BytesView data)> on_data;  ///< As net::HttpRequest's.
 };
 

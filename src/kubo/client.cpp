@@ -332,6 +332,8 @@ struct Client::Impl : std::enable_shared_from_this<Client::Impl> {
                  status->change([&](Snapshot& shown) {
                    shown.connectivity.connected = std::move(seen.connected);
                    shown.connectivity.failures = std::move(seen.failures);
+                   shown.connectivity.high_water = seen.high_water;
+                   shown.connectivity.full_networks = std::move(seen.full_networks);
                  });
                }}};
   Peers peers{

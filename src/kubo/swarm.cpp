@@ -45,6 +45,7 @@ void Swarm::open(const list::PublicKey& me) {
 }
 
 void Swarm::set_kubo(const engine::Contact& own) {
+  if (!own.peer.empty() && own.peer != own_.peer) read_limits();
   if (std::exchange(own_, own) == own) return;
   // After a restart or on another network, earlier failures mean nothing.
   std::erase_if(dials_, [](const auto& item) { return !item.second.busy; });
@@ -78,6 +79,16 @@ void Swarm::ask(std::string path, uint64_t timeout_ms, Api::Done done) {
              std::move(done));
 }
 
+// Kubo applies its configuration at its start, so a later edit does not count yet. The same call
+// can change the configuration, so a restricted secret should not allow it.
+void Swarm::read_limits() {
+  api_.start({.path = "config?arg=Swarm", .optional = true, .advised = false},
+             [this](const Result<Bytes>& body) {
+               limits_ = body ? ConnectionLimits::parse(*body) : ConnectionLimits();
+               look_soon();
+             });
+}
+
 void Swarm::look_soon() { look_within(kLookSoonMs); }
 
 void Swarm::look_within(uint64_t ms) {
@@ -101,7 +112,10 @@ void Swarm::look() {
       (peer.is_relayed ? connected.relayed : connected.direct).insert(peer.peer);
       if (peer.is_outbound && !peer.is_relayed) connected.outbound[peer.peer] = peer.address;
     }
-    hooks_.on_looked(connectivity(connected));
+    engine::Connectivity found = connectivity(connected);
+    found.high_water = limits_.high_water();
+    found.full_networks = limits_.full_networks(*peers);
+    hooks_.on_looked(std::move(found));
     const auto on_peerings = [this, chosen = maintain(connected)](const Result<Bytes>& list) {
       looking_ = false;
       const auto peerings = list ? parse_peerings(*list) : list.error();

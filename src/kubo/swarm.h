@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "engine/common/ports.h"
+#include "kubo/connection_limits.h"
 #include "kubo/dial_failure.h"
 #include "kubo/retry.h"
 #include "kubo/routing.h"
@@ -64,6 +65,7 @@ class Swarm {
   using Chosen = std::map<std::string, engine::Contact>;
 
   void ask(std::string path, uint64_t timeout_ms, Api::Done done = nullptr);
+  void read_limits();
   void look_within(uint64_t ms);
   void look();
   Chosen maintain(const Connected& connected);
@@ -78,6 +80,7 @@ class Swarm {
   Hooks hooks_;
   Retry timer_;
   engine::Contact own_;
+  ConnectionLimits limits_;
   std::string marker_;
   std::map<ipld::Cid, Group> groups_;
   std::map<std::string, Dial> dials_;

@@ -2,6 +2,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -30,6 +31,8 @@ struct Connectivity {
   std::set<ipld::Cid> connected;  ///< Channels with a connection to a member's Kubo.
   std::map<ipld::Cid, std::vector<DialFailure>> failures;
   std::map<std::string, bool> forbidden_calls;  ///< Whether replication needs each of them.
+  std::optional<uint64_t> high_water;           ///< Kubo closes connections once it has more.
+  std::vector<std::string> full_networks;       ///< Kubo accepts no more connections from these.
   bool other_loopback = false;  ///< Kubo's ports for streams cannot be reached from here.
 };
 

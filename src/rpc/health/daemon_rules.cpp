@@ -141,6 +141,7 @@ Findings examine(const Facts& facts) {
     check_backup(folder, facts.now_ms, {out, "backup"});
   if (facts.is_closed) return out;
   check_kubo(facts, out);
+  check_hub(facts, {out, "network"});
   check_clock(facts, {out, "clock"});
   for (const engine::HealthProblem& problem : facts.engine.problems) {
     if (problem.kind == Kind::revoked || problem.kind == Kind::no_role)

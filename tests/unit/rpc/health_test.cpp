@@ -49,6 +49,21 @@ struct Healthy {
   }
 };
 
+TEST_CASE_FIXTURE(Healthy, "health: only a hub has notes on its Kubo's limits") {
+  facts.kubo.connectivity.high_water = 1;
+  channel.members.push_back({"did:key:third", "send", 3});
+  facts.kubo.connectivity.full_networks = {"/ip4/203.0.113.7/ipcidr/32"};
+  CHECK(found().empty());
+  channel.members[0].role = "send";
+  CHECK(found() == "network/note network/note");
+  CHECK(says("serves 2 members"));
+  facts.kubo.connectivity.high_water = 2;
+  CHECK(found() == "network/note");
+  CHECK(says("203.0.113.7"));
+  info.carries = false;
+  CHECK(found().empty());
+}
+
 TEST_CASE_FIXTURE(Healthy, "health: a missing Kubo is a problem unless it is disabled") {
   CHECK(found().empty());
   facts.kubo = {};
