@@ -299,11 +299,16 @@ def measure(fresh: Callable[[str], pathlib.Path], table: Table, binary: pathlib.
     for size in sizes:
         trials.append(Trial(Fleet(fresh("fleet"), size, binary), scale))
         trials[-1].run()
-    table.add("sensors", "; ".join(f"{size:,}" for size in sizes), "", "", "", None)
-    for what, goal in trials[0].goals.items():
-        figures = [trial.figures.get(what) for trial in trials]
+    add_rows(table, "sensors", sizes, trials[0].goals, [trial.figures for trial in trials])
+
+
+def add_rows(table: Table, title: str, sizes: Sequence[int], goals: dict[str, Goal | None], results: Sequence[dict[str, Figure]]) -> None:
+    """Adds a row with the sizes, and one for each key of `goals`. `results` has the figures of each size."""
+    table.add(title, "; ".join(f"{size:,}" for size in sizes), "", "", "", None)
+    for what, goal in goals.items():
+        figures = [result.get(what) for result in results]
         small, large = figures[0], figures[-1]
-        ratio = f"{large.value / small.value:.2f}×" if large and small.value and len(sizes) > 1 else ""
+        ratio = f"{large.value / small.value:.2f}×" if large and small.value > 0 and large.value >= 0 and len(sizes) > 1 else ""
         met = None
         if goal and (len(sizes) > 1 or not goal.compares):
             met = bool(large and not large.over and not large.busy and goal.holds(large.value, small.value, sizes[-1] / sizes[0]))

@@ -16,7 +16,7 @@ SECTIONS = (
     "databases", "tables", "own_schema", "owned", "crowd", "space", "compacted", "mirror", "bulk", "repair", "worst_cases", "django", "django_tests",
     "readings", "busy", "fleet", "postgres", "admin", "orbitdb",
 )  # fmt: skip
-ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic")  # They need root.
+ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic", "hub")  # They need root.
 # The sections that the page shows, each with a pattern that selects its rows.
 PUBLISHED = {
     "memory": "^(?!the same)", "reads": "p50", "writes": "", "orbitdb": "", "order": "(p50|clients)$|kill", "databases": "INSERT",

@@ -44,6 +44,7 @@ import fleet  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
 import kubo_nodes  # noqa: E402
+import live_sensors  # noqa: E402
 import merged_rows  # noqa: E402
 import mirror  # noqa: E402
 import orbit  # noqa: E402
@@ -204,6 +205,8 @@ class Bench:
         self.scale = 10 if quick else 1
         self.size, self.binary = size, binary
         self.sensors = sorted(set(sensors or (fleet.QUICK_SIZES if quick else fleet.SIZES)))
+        self.live_sensors = live_sensors.QUICK_SIZES if quick else live_sensors.SIZES
+        self.hub_sensors = sorted(set(sensors or (live_sensors.QUICK_HUB_SIZES if quick else live_sensors.HUB_SIZES)))
         self.table = Table()
         self.started = 0
 
@@ -446,11 +449,16 @@ class Bench:
         busy.Scenario(self.fresh, self.table, self.binary, self.size / self.scale).measure()
 
     def fleet(self):
-        """An admin's daemon with a year of daily readings from generated sensors, and many followers of a `kv` channel. One round.
-        tests/bench/README.md, "A fleet of sensors", has the method."""
+        """An admin's daemon with a year of daily readings from generated sensors, many followers of a `kv` channel, and the
+        traffic of live sensors. One round. tests/bench/README.md, "A fleet of sensors", has the method."""
         fleet.measure(self.fresh, self.table, self.binary, self.sensors, self.scale)
         with ptwop.Daemon(self.fresh("prefixes"), binary=self.binary) as one:
             prefixes.measure(one, self.table, self.scale)
+        live_sensors.measure(live_sensors.Traffic, self.fresh, self.table, self.binary, self.live_sensors, self.scale)
+
+    def hub(self):
+        """One hub with a stream to each of many real sensors. One round. tests/bench/README.md, "A hub of many sensors", has the method."""
+        live_sensors.measure(live_sensors.HubLoad, self.fresh, self.table, self.binary, self.hub_sensors, self.scale)
 
     def readings(self):
         small, large = (size // self.scale for size in readings.SIZES)
@@ -1043,10 +1051,10 @@ def main():
     options = parser.parse_args()
     if options.size is not None and options.only != "busy":
         parser.error("--size needs --only busy")
-    if options.sensors and options.only != "fleet":
-        parser.error("--sensors needs --only fleet")
-    if options.daemon and options.only not in ("busy", "fleet"):
-        parser.error("--daemon needs --only busy or --only fleet")
+    if options.sensors and options.only not in ("fleet", "hub"):
+        parser.error("--sensors needs --only fleet or --only hub")
+    if options.daemon and options.only not in ("busy", "fleet", "hub"):
+        parser.error("--daemon needs --only busy, --only fleet or --only hub")
     if options.write and options.only == "fleet" and (options.sensors or options.daemon):
         parser.error("--write measures this checkout at the default sizes, so it excludes --sensors and --daemon")
     if options.size is not None and not 0 < options.size < float("inf"):
