@@ -45,7 +45,7 @@ void Swarm::open(const list::PublicKey& me) {
 }
 
 void Swarm::set_kubo(const engine::Contact& own) {
-  if (!own.peer.empty() && own.peer != own_.peer) read_limits();
+  limits_due_ |= own.peer != own_.peer;
   if (std::exchange(own_, own) == own) return;
   // After a restart or on another network, earlier failures mean nothing.
   std::erase_if(dials_, [](const auto& item) { return !item.second.busy; });
@@ -103,6 +103,7 @@ void Swarm::look() {
   if (own_.peer.empty()) return;
   if (std::exchange(looking_, true)) return look_soon();
   if (!groups_.empty()) look_within(kLookAgainMs);
+  if (!groups_.empty() && std::exchange(limits_due_, false)) read_limits();
   ask("swarm/peers?direction=true", kSwarmCallMs, [this](const Result<Bytes>& body) {
     const auto peers = body ? parse_swarm_peers(*body) : body.error();
     looking_ = peers && !own_.peer.empty();

@@ -86,7 +86,7 @@ class Swarm {
   std::map<std::string, Dial> dials_;
   size_t dialling_ = 0, searching_ = 0;
   uint64_t look_at_ms_ = UINT64_MAX;
-  bool looking_ = false;
+  bool looking_ = false, limits_due_ = false;
 };
 
 }  // namespace ptwop::kubo

@@ -83,9 +83,10 @@ void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, By
       world_.trusted_clock.on_member_clock(clock->wall_ms);
     // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
     // Two sensors have nothing for each other.
-    const bool are_sensors = !core_.carries() && clock->digest == sync::kOwnListsOnly;
+    const bool from_carrier = clock->digest != sync::kOwnListsOnly;
+    const bool are_sensors = !core_.carries() && !from_carrier;
     if (!are_sensors && (member || by_stream || !membership_ || membership_->manifest().is_public))
-      core_.reach.lane.learn(message.sender, record_.cid, clock->peer, member);
+      core_.reach.lane.learn(message.sender, record_.cid, clock->peer, member, from_carrier);
     const bool from_admin = membership_ && membership_->is_admin(message.sender);
     if (tells_time(core_, message.sender)) world_.ports.clock.note_heard(clock->wall_ms);
     const bool from_listener = core_.reach.lane.is_listener(message.sender, record_.cid);

@@ -85,6 +85,7 @@ class Messaging {
 
   void on_kubo(const KuboState& last) {
     const KuboState& now = world_.kubo;
+    spare_at_ms_ = 0;  // A sensor without streams must not wait for its topic.
     if (!now.connected || now.pubsub == (last.connected && last.pubsub)) return;
     for (const auto& [number, channel] : channels_) {
       if (!channel->talk().online()) continue;

@@ -1,6 +1,7 @@
 // Chooses the peers that this daemon opens streams to. With pubsub, a few per channel are enough.
 // Their order follows from a hash of both identities, so that two peers tend to choose each other,
-// and no member is everybody's choice.
+// and no member is everybody's choice. Sensors come last, or an admin would miss its hub among
+// them.
 #pragma once
 #include <algorithm>
 #include <map>
@@ -23,6 +24,7 @@ class DialPlan {
     bool is_member = false, is_open = false;
     /// Raft needs a stream to this peer, or its messages have no other route.
     bool is_required = false;
+    bool is_carrier = false;  ///< It is known to store all lists of some channel.
     uint64_t seen_ms = 0;
     const std::set<ipld::Cid>* channels = nullptr;  ///< Empty after a start, until it sends.
   };
@@ -31,9 +33,9 @@ class DialPlan {
   /// added in their place.
   std::vector<list::PublicKey> choose(const list::PublicKey& me, std::vector<Candidate> candidates,
                                       uint64_t now_ms) {
-    std::multimap<std::pair<bool, uint64_t>, const Candidate*> ranked;
+    std::multimap<std::tuple<bool, bool, uint64_t>, const Candidate*> ranked;
     for (const Candidate& one : candidates)
-      ranked.emplace(std::pair(!one.is_member, pair_rank(me, one.key)), &one);
+      ranked.emplace(std::tuple(!one.is_member, !one.is_carrier, pair_rank(me, one.key)), &one);
     const auto before = std::exchange(chosen_ms_, {});
     due_ms_ = UINT64_MAX;
     std::map<ipld::Cid, size_t> covered;
@@ -54,7 +56,7 @@ class DialPlan {
     std::erase_if(candidates,
                   [this](const Candidate& one) { return !chosen_ms_.contains(one.key); });
     std::ranges::stable_sort(candidates, std::greater(), [](const Candidate& one) {
-      return std::tuple(one.is_member, one.is_required, one.is_open, one.seen_ms);
+      return std::tuple(one.is_member, one.is_required, one.is_carrier, one.is_open, one.seen_ms);
     });
     std::vector<list::PublicKey> keys;
     for (const Candidate& one : candidates)

@@ -69,7 +69,7 @@ void Lane::save(const list::PublicKey& peer, const Known& known) {
 }
 
 void Lane::learn(const list::PublicKey& peer, const ipld::Cid& channel, const std::string& id,
-                 bool member) {
+                 bool member, bool is_carrier) {
   if (peer == world_.me.key()) return;  // an echo of our last life
   const auto it = known_.find(peer);
   const uint64_t now = world_.wall_ms();
@@ -97,7 +97,8 @@ void Lane::learn(const list::PublicKey& peer, const ipld::Cid& channel, const st
   const bool old = now > known.seen_ms + kSeenAgainMs;
   if (news || old) known.seen_ms = now;
   if (known.member && (news || old)) save(peer, known);
-  unwanted_ |= known.channels.insert(channel).second || news;
+  unwanted_ |= known.channels.insert(channel).second || news || (is_carrier && !known.is_carrier);
+  known.is_carrier |= is_carrier;
 }
 
 void Lane::on_address(const list::PublicKey& peer, const std::string& id,
@@ -127,6 +128,7 @@ void Lane::want() {
          .is_member = known.member,
          .is_open = is_open,
          .is_required = !has_topics || required_.contains(key) || (is_open && !open->second.pubsub),
+         .is_carrier = known.is_carrier,
          .seen_ms = known.seen_ms,
          .channels = &known.channels});
   }

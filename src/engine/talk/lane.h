@@ -59,7 +59,7 @@ class Lane {
   Heard receive(const list::PublicKey& from, BytesView message);
   /// A signed message says where its sender is. `id` empty: it has no streams.
   void learn(const list::PublicKey& peer, const ipld::Cid& channel, const std::string& id,
-             bool member);
+             bool member, bool is_carrier);
   /// Keeps a stream to `peer` from now on, however many others there are.
   void require(const list::PublicKey& peer) { unwanted_ |= required_.insert(peer).second; }
   /// While `on`, looks for more members of the channel by routing.
@@ -125,6 +125,7 @@ class Lane {
   struct Known {
     std::string id, address;
     bool member = false;
+    bool is_carrier = false;       ///< Not stored.
     uint64_t seen_ms = 0;          ///< wall
     Bytes note;                    ///< Its last note for a twin.
     std::set<ipld::Cid> channels;  ///< Those in which it was heard since the start.

@@ -54,6 +54,19 @@ TEST_CASE_FIXTURE(Dialling, "dial plan: others are tried in place of peers that 
   CHECK(plan.due_ms() == UINT64_MAX);
 }
 
+TEST_CASE_FIXTURE(Dialling, "dial plan: a hub is dialled at once among a thousand sensors") {
+  auto candidates = members(1000, 0, false);
+  const std::set<ipld::Cid> none;
+  SUBCASE("that have been heard") {}
+  SUBCASE("that are known only from before a restart") {
+    for (DialPlan::Candidate& one : candidates) one.channels = &none;
+  }
+  DialPlan::Candidate& hub = candidates[500];
+  hub.is_carrier = true;
+  hub.channels = &shared;
+  CHECK(std::ranges::count(DialPlan().choose(numbered_key(0), candidates, 0), hub.key) == 1);
+}
+
 TEST_CASE_FIXTURE(Dialling, "dial plan: each channel and each required peer gets its stream") {
   auto candidates = members(100, 0, true);
   candidates[10].is_required = true;
