@@ -263,10 +263,11 @@ void Contacts::publish() {
 void Contacts::ask() {
   const uint64_t now = world_.now_ms();
   if (now < ask_at_ms_) return;
+  const bool hears_topic = !core_.reach.topics.is_spared(record_.cid);
   const auto due = std::ranges::find_if(entries_, [&](const Entry& entry) {
-    return entry.member && now >= entry.ask_at_ms &&
-           (shared_ != world_.own_contact ||
-            (!entry.has_spoken && entry.contact.addresses.empty()));
+    if (!entry.member || now < entry.ask_at_ms) return false;
+    if (!hears_topic && !core_.reach.lane.reaches(*entry.member, record_.cid)) return false;
+    return shared_ != world_.own_contact || (!entry.has_spoken && entry.contact.addresses.empty());
   });
   if (due == entries_.end() || !talk_.heard() || !core_.is_member(world_.me.key())) return;
   due->ask_pause_ms = std::max(2 * due->ask_pause_ms, kAskPauseMsMin);

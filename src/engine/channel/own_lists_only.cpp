@@ -73,6 +73,7 @@ bool OwnListsOnly::drop_ended() {
     }
     lists_.forget(id, false);
     replicator.ignore(id);
+    replicator.ask(world_.now_ms());  // Its next clock makes the carriers stop counting this copy.
   }
   return dropped_all;
 }

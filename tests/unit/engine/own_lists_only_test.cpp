@@ -144,6 +144,21 @@ TEST_CASE("sensors: a reading costs its own sensor a confirmation, and the other
   CHECK(net.is_caught_up(2));
 }
 
+TEST_CASE("sensors: a carrier stops counting a list that the sensor has dropped") {
+  test::Network net(2, 7, {}, true);
+  net[1].join(net[0].create("c", "kv")->address, "c", {.carry = false});
+  REQUIRE(net[0].grant("c", net[1].did(), "send").ok());
+  net.run_ms(kOneMinuteMs);
+  for (const int reading : {1, 2}) {
+    net[1].restart();
+    net.run_ms(10'000);
+    REQUIRE(net[1].write("c", types::kv_type(), {put_op(reading, "reading")}).ok());
+    net.run_ms(kOneMinuteMs);
+  }
+  CHECK(shows(net[0], 2));
+  CHECK(net[0].info("c").only_here == 1);
+}
+
 TEST_CASE("sensors: one that has left the topic learns of its revocation, and rotates its key") {
   SensorFleet net(2);
   net[0]->revoke("c", net[2].did(), [](const auto& at) { CHECK(at.ok()); });
