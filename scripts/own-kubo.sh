@@ -1,30 +1,29 @@
 #!/usr/bin/env bash
-# The Kubo of `scripts/run --with-kubo`, which sources this file. It needs `say` and `$stopping`.
+# The Kubo of `ptwop-start --with-kubo`, which sources this file. It needs `say`, `$ipfs`, `$helpers`, `$launcher` and `$stopping`.
 # shellcheck disable=SC2154
 
 kubo_pid='' kubo_private=''
 # Runs a command that gets SIGTERM when this shell ends, even by SIGKILL.
 tied=(setpriv --pdeathsig TERM)
 
-# prepare_kubo DATA: finds or builds Kubo, and locks its repository in the data folder, creating it if necessary.
+# prepare_kubo DATA [--private]: locks Kubo's repository in the data folder, creating it if necessary.
 prepare_kubo() {
   local lock
   export IPFS_PATH=$1/kubo
-  ipfs=$(scripts/kubo --current)
   mkdir -p "${1%/*}/"
   (umask 077 && mkdir -p "$IPFS_PATH")
   # Kubo inherits the lock.
   exec {lock}<"$IPFS_PATH"
   if ! flock --nonblock "$lock"; then
-    say "run: another scripts/run --with-kubo is using $1. Stop it, or choose another folder with --data."
+    say "ptwop-start: another $launcher is using $1. Stop it, or choose another folder with --data."
     exit 73
   fi
-  scripts/kubo-init "$ipfs"
   rm -f "$IPFS_PATH/api"  # left by a Kubo that was killed
+  "$helpers/kubo-init" "$ipfs" "${@:2}"
   kubo_port=$("$ipfs" config Addresses.Swarm | sed -n '/\/tcp\//{s,.*/tcp/\([0-9]*\).*,\1,p;q}')
   # Kubo sets SO_REUSEPORT, so two of them would share a port in silence, and each would get some of the other's connections.
   if grep -Eqs ":$(printf %04X "${kubo_port:-0}") 0+:0000 0A " /proc/net/tcp{,6}; then
-    say "run: Kubo's port $kubo_port is in use, so nothing was started. Stop the program that uses it,"
+    say "ptwop-start: Kubo's port $kubo_port is in use, so nothing was started. Stop the program that uses it,"
     say "or change Addresses.Swarm in $IPFS_PATH/config."
     exit 73
   fi
@@ -49,7 +48,7 @@ kubo_runs() { kill -0 "$kubo_pid" 2>/dev/null; }
 
 kubo_failed() {
   tail -n 15 "$IPFS_PATH/log" >&2
-  say "run: Kubo has exited, so ptwopd is not running either. Your data is kept. See $IPFS_PATH/log, then run this command again."
+  say "ptwop-start: Kubo has exited, so ptwopd is not running either. Your data is kept. See $IPFS_PATH/log, then run this command again."
   exit 1
 }
 
