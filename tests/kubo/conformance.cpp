@@ -105,7 +105,7 @@ TEST_CASE_FIXTURE(Pair, "a Kubo says who it is") {
   CHECK(shown.connected);
   CHECK(shown.pubsub == kubo::Pubsub::ok);
   CHECK(shown.streams == kubo::Pubsub::ok);
-  CHECK(shown.version == "0.43.0");
+  CHECK((shown.version == "0.43.1" || shown.version == "0.43.0"));
   CHECK(shown.peer_id.starts_with("12D3Koo"));
   CHECK(shown.peer_id != b.client.snapshot().peer_id);
   CHECK(shown.address == api_a);

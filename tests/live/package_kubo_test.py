@@ -79,7 +79,8 @@ class KuboPackage(fixtures.FolderCase):
         output_of("dpkg-deb", "--extract", self.deb, self.folder)
         go = output_of(REPO / "scripts/kubo", "--go").strip()
         linked = output_of(go, "version", "-m", self.folder / "usr/bin/ipfs")
-        modules = [f"{name}@{version}" for name, version in re.findall(r"^\t(?:mod|dep)\t(\S+)\t(\S+)", linked, re.MULTILINE)]
+        versions = dict(re.findall(r"^\t(?:mod|dep|=>)\t(\S+)\t(\S+)", linked, re.MULTILINE))  # a replacement follows its module
+        modules = [f"{name}@{version}" for name, version in versions.items()]
         self.assertGreater(len(modules), 100)
         licences = self.folder / "usr/share/doc/ptwopdb-kubo/licenses"
         for folder in (*(licences / module for module in modules), next(licences.glob("go@*"))):

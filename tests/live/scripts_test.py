@@ -136,6 +136,13 @@ class Started(fixtures.FolderCase):
 
 
 class Kubo(Started):
+    def test_a_users_own_kubo_serves_a_real_network_from_0_43_0(self):
+        ipfs = self.folder / "ipfs"
+        for version, code in (("0.42.0", 1), ("0.43.0", 0), ("0.43.1", 0)):
+            ipfs.write_text(f"#!/bin/sh\necho {version}\n")
+            ipfs.chmod(0o755)
+            self.assertEqual(self.start(REPO / "scripts/kubo", "--current", PTWOP_IPFS=str(ipfs)).wait(PATIENCE_S), code, version)
+
     def test_only_a_go_that_can_build_it_is_used(self):
         """Not one that is too old, and not one that is too new for the pinned modules."""
         for version in ("1.26.4", "1.27.0"):
