@@ -14,19 +14,26 @@ prepare_kubo() {
   (umask 077 && mkdir -p "$IPFS_PATH")
   # Kubo inherits the lock.
   exec {lock}<"$IPFS_PATH"
-  if ! flock --nonblock "$lock"; then
+  if ! flock --nonblock "$lock" && ! await_previous_kubo "$1" "$lock"; then
     say "ptwop-start: another $launcher is using $1. Stop it, or choose another folder with --data."
     exit 73
   fi
-  rm -f "$IPFS_PATH/api"  # left by a Kubo that was killed
   "$helpers/kubo-init" "$ipfs" "${@:2}"
   kubo_port=$("$ipfs" config Addresses.Swarm | sed -n '/\/tcp\//{s,.*/tcp/\([0-9]*\).*,\1,p;q}')
   # Kubo sets SO_REUSEPORT, so two of them would share a port in silence, and each would get some of the other's connections.
   if grep -Eqs ":$(printf %04X "${kubo_port:-0}") 0+:0000 0A " /proc/net/tcp{,6}; then
     say "ptwop-start: Kubo's port $kubo_port is in use, so nothing was started. Stop the program that uses it,"
-    say "or change Addresses.Swarm in $IPFS_PATH/config."
+    say "such as your ipfs.service, or change Addresses.Swarm in $IPFS_PATH/config."
     exit 73
   fi
+  rm -f "$IPFS_PATH/api"  # left by a Kubo that was killed
+}
+
+# await_previous_kubo DATA LOCK: after `ptwopctl system stop`, Kubo outlasts the daemon for a moment. Fails if a daemon runs.
+await_previous_kubo() {
+  (umask 077 && flock --nonblock "$1/LOCK" true) || return
+  say "Waiting for the previous Kubo to stop."
+  flock --wait 60 "$2"
 }
 
 # Returns once Kubo's API responds, or `$stopping` is set. PTWOP_KUBO is then the API's address.

@@ -84,8 +84,9 @@ Finding cannot_connect_finding(const std::vector<Tried>& tried) {
   return {"daemon", Verdict::problem, text,
           std::string(stale ? "The socket exists but refuses connections: the daemon has exited. "
                             : "") +
-              "Start it: scripts/run, systemctl start ptwopd, or systemctl --user start ptwopd. If "
-              "its socket is elsewhere, use --socket PATH or PTWOP_SOCKET."};
+              "Start it as before: scripts/run (with any --with-kubo), ptwop-start, systemctl "
+              "start ptwopd, or systemctl --user start ptwopd. If its socket is elsewhere, use "
+              "--socket PATH or PTWOP_SOCKET."};
 }
 
 std::vector<Finding> examine(const Facts& facts) {

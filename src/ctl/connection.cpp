@@ -31,9 +31,9 @@ std::string cannot_connect(const std::vector<Tried>& tried) {
         "\nThis user may not use that socket. For the system service: sudo adduser \"$USER\" "
         "ptwop, then log in again.";
   out +=
-      "\nStart it with scripts/run, systemctl start ptwopd or systemctl --user start ptwopd. If it "
-      "is still starting, use --wait. If its socket is elsewhere, use --socket PATH or "
-      "PTWOP_SOCKET.";
+      "\nStart it with scripts/run (and any --with-kubo), ptwop-start, systemctl start ptwopd or "
+      "systemctl --user start ptwopd. If it is still starting, use --wait. If its socket is "
+      "elsewhere, use --socket PATH or PTWOP_SOCKET.";
   return out;
 }
 

@@ -148,9 +148,7 @@ Result<ApiAddress> discover_api_address() {
     return fail(Code::kubo_offline, "no Kubo found: neither IPFS_PATH nor HOME is set");
   const std::string path = *repository + "/api";
   auto file = read_small_file(path);
-  if (!file)
-    return fail(Code::kubo_offline,
-                "no running Kubo found: there is no " + path + " (start `ipfs daemon`)");
+  if (!file) return fail(Code::kubo_offline, "no running Kubo found: there is no " + path);
   return parse_api_address(file->text);
 }
 

@@ -1,4 +1,5 @@
 """Kubo's package has its licences, serves our system and user units, and keeps its repository through upgrades and removal.
+Its services continue with the Kubo of a trial, and can be private.
 
 Run it when you change `scripts/package`, `scripts/debian/kubo`, `scripts/kubo-init` or the pinned Kubo.
 """
@@ -16,6 +17,7 @@ from daemon import REPO, wait_until
 from debian_root import output_of
 
 TIME_LIMIT_S = 3600  # The first run may build Kubo, and makes a root.
+INSTALL = (REPO / "src/manual/install.md").read_text()
 
 
 class KuboPackage(fixtures.FolderCase):
@@ -50,7 +52,7 @@ class KuboPackage(fixtures.FolderCase):
         wait_until(lambda: "Install Kubo" in run("ptwopctl doctor", check=False).stdout, interval_s=0.5)
         run("dpkg -i /kubo.deb")
         peer_id = self.peer_id()
-        ipfs = re.search(r"`(sudo -u ipfs .*ipfs) id`", (REPO / "src/manual/install.md").read_text())[1]
+        ipfs = re.search(r"`(sudo -u ipfs .*ipfs) id`", INSTALL)[1]
         cid = run(f"{ipfs} add --quieter", stdin="kept").stdout.strip()
         run(f"{ipfs} config Datastore.StorageMax 7GB")
         for change in (
@@ -74,6 +76,54 @@ class KuboPackage(fixtures.FolderCase):
         run(f"{session} systemctl --user enable --now ptwopd", "ann")
         self.assertEqual(self.peer_id(session, "ann"), run("ipfs id -f '<id>'", "ann").stdout)
         self.assertEqual(len(run("pgrep -x ipfs").stdout.split()), 2)
+
+    def trial(self):
+        """Boots, and leaves ann with the data and the private Kubo of a trial. Returns Kubo's peer ID and addresses."""
+        run = self.boot()
+        run("dpkg -i /kubo.deb && useradd --create-home --uid 1234 ann")
+        home = "/home/ann/.local/state/ptwop"
+        run(f"IPFS_PATH={home}/kubo /usr/libexec/ptwopdb-kubo/kubo-init /usr/bin/ipfs --private", "ann")
+        run("ptwopd & ptwopctl --wait channel create notes kv && ptwopctl kv put notes a kept && ptwopctl system stop", "ann")
+        return self.known_as(f"{home}/kubo")
+
+    def known_as(self, repository):
+        config = json.loads(self.machine.run(f"cat {repository}/config").stdout)
+        return config["Identity"]["PeerID"], config["Addresses"]["Swarm"]
+
+    def test_a_users_service_continues_a_trial(self):
+        before = self.trial()
+        run, session = self.machine.run, "XDG_RUNTIME_DIR=/run/user/1234"
+        run("systemctl start user@1234")
+        run(f"{session} systemctl --user enable --now ptwopd", "ann")
+        self.assertEqual(self.peer_id(session, "ann"), before[0])
+        self.assertEqual(self.known_as("/home/ann/.ipfs"), before)
+        self.assertEqual(run(f"{session} ptwopctl --raw kv get notes a", "ann").stdout.strip(), "kept")
+
+    def test_the_system_service_continues_a_trial(self):
+        before = self.trial()
+        run = self.machine.run
+        steps = re.search(r"```sh\n([^`]*mv -T[^`]*)```", INSTALL)[1]
+        run("bash -e", stdin=steps.replace("NAME", "ann"))
+        run("systemd-sysusers && systemd-tmpfiles --create && systemctl enable --now ptwopd")
+        self.assertEqual(self.peer_id(), before[0])
+        self.assertEqual(self.known_as("/var/lib/ipfs"), before)
+        self.assertEqual(run("ptwopctl --raw kv get notes a").stdout.strip(), "kept")
+
+    def test_the_services_can_be_private(self):
+        run = self.boot()
+        line, file = re.search(r"the line `(.*?)` in `(.*?)`", INSTALL).groups()
+        users_file = re.search(r"that line in `(.*?)`", INSTALL)[1]
+        run("dpkg -i /kubo.deb && useradd --create-home --uid 1234 ann && systemctl start user@1234")
+        for user, path, systemctl, repository in (
+            ("root", file, "systemctl", "/var/lib/ipfs"),
+            ("ann", users_file, "XDG_RUNTIME_DIR=/run/user/1234 systemctl --user", "/home/ann/.ipfs"),
+        ):
+            run(f"{systemctl} start ipfs && {systemctl} stop ipfs", user)
+            self.assertNotIn('"Type": "none"', run(f"cat {repository}/config").stdout)
+            run(f"install -D /dev/stdin {path}", user, stdin=line)
+            self.assertNotEqual(run(f"{systemctl} start ipfs", user, check=False).returncode, 0)
+            run(f"{systemctl} stop ipfs && rm -r {repository} && {systemctl} start ipfs", user)
+            self.assertIn('"Type": "none"', run(f"cat {repository}/config").stdout)
 
     def test_every_module_has_its_licence(self):
         output_of("dpkg-deb", "--extract", self.deb, self.folder)

@@ -1,9 +1,9 @@
 """`scripts/run --with-kubo` gets two machines to the README's shared write, leaves other Kubos alone, and leaves no process behind.
-`doctor` tells a missing Kubo from a stopped one.
+`--with-kubo=private` contacts only the members. `doctor` tells a missing Kubo from a stopped one, and names the command that starts it.
 
 These Kubos look for the public IPFS network, so they run in network namespaces that have no way out.
 
-Run it when you change `scripts/run`, `scripts/own-kubo.sh` or `scripts/kubo-init`.
+Run it when you change `scripts/run`, `scripts/ptwop-start`, `scripts/own-kubo.sh` or `scripts/kubo-init`.
 """
 
 import contextlib
@@ -20,7 +20,22 @@ import networks
 import processes
 from daemon import PATIENCE_S, PTWOPCTL, PTWOPD, REPO, wait_until
 
-IN_USE = 73
+USAGE, IN_USE, WRONG_SETTINGS = 64, 73, 78
+CTL = "build/src/ctl/ptwopctl"
+PRIVATE = "scripts/run --with-kubo=private"
+# Counts what a host sends, except to loopback and to the members. DNS counts wherever it goes. The kernel's own ICMPv6 does not.
+WATCH = """table inet watch {
+  counter dns {}
+  counter members {}
+  counter others {}
+  chain out {
+    type filter hook output priority 0;
+    meta l4proto { tcp, udp } th dport 53 counter name dns accept
+    oifname "lo" accept
+    ip daddr { %s } counter name members accept
+    meta l4proto != ipv6-icmp counter name others
+  }
+}"""
 
 
 def runs(pid):
@@ -79,15 +94,33 @@ class User(console.Machine):
         self.case.assertEqual(code, 0, output + errors)
         return output
 
-    def start(self, arguments=""):
-        started = Started(self, f"scripts/run --with-kubo {arguments}").ready()
+    def start(self, arguments="", command="scripts/run --with-kubo"):
+        started = Started(self, f"{command} {arguments}").ready()
         started.says("ptwopd is connected to Kubo")
         return started
 
     def kubo(self, started):
         """What the daemon knows of its Kubo, by the command that the script suggests."""
-        ctl = started.says(r"  (\S+ptwopctl.*) kv get")[1]
+        ctl = started.says(r"  (\S.*ptwopctl.*) kv get")[1]
         return json.loads(self.output(f"{ctl} system info"))["kubo"]
+
+    def advice(self, ctl=CTL):
+        (problem,) = json.loads(self.output(f"{ctl} --wait system health"))["problems"]
+        self.case.assertEqual(problem["kind"], "kubo_unreachable")
+        return problem["advice"]
+
+    def watch(self, *members):
+        """Counts packets from now on. The default routes lead to hosts that do not exist, so that any packet can be sent."""
+        self.daemon.run("ip route add default via 192.0.0.126")
+        if pathlib.Path("/proc/net/if_inet6").exists():
+            self.daemon.run("ip -6 addr add 2001:db8::2/64 dev eth0 nodad noprefixroute")
+            self.daemon.run("ip -6 route add default via fe80::1 dev eth0")
+        self.daemon.run("nft", WATCH % ", ".join(one.daemon.address.split("/")[2] for one in members))
+
+    def sent(self):
+        """The names of the counters that are not zero."""
+        listed = json.loads(self.daemon.run("nft --json list counters"))["nftables"]
+        return {one["counter"]["name"] for one in listed if "counter" in one and one["counter"]["packets"]}
 
 
 class Case(console.StepsCase):
@@ -101,12 +134,21 @@ class Case(console.StepsCase):
         (self.folder / "scripts/setup").write_text("#!/bin/sh\necho 1\n")
         for program, name in ((PTWOPD, "build/src/app/ptwopd"), (PTWOPCTL, "build/src/ctl/ptwopctl")):
             (self.folder / name).parent.mkdir(parents=True)
-            (self.folder / name).symlink_to(program.resolve())
+            shutil.copy(program, self.folder / name)  # ptwopd looks for the launcher from where it is
         (self.folder / "path").mkdir()
         for program in pathlib.Path("/usr/bin").iterdir():
             if not program.name.startswith(("ipfs", "ptwop")):
                 (self.folder / "path" / program.name).symlink_to(program)
         self.user = User(self, "one")
+        self.repository = self.user.home / ".local/state/ptwop/kubo"
+
+    def restart_as_doctor_advises(self, ptwopd, ctl=CTL):
+        """Starts the daemon alone, and then with the command in doctor's advice."""
+        alone = Started(self.user, ptwopd)
+        advice = self.user.advice(ctl)
+        self.assertNotIn("ipfs daemon", self.user.run(f"{ctl} doctor")[1])
+        self.assertEqual(alone.interrupt(), 0)
+        return self.user.start(command=re.search(r"`(.*?)`", advice)[1])
 
 
 class WithKubo(Case):
@@ -164,7 +206,7 @@ class WithKubo(Case):
 
     def test_only_the_user_reaches_the_api(self):
         started = self.user.start()
-        repository = self.user.home / ".local/state/ptwop/kubo"
+        repository = self.repository
         socket = pathlib.Path((repository / "api").read_text().removeprefix("/unix"))
         self.assertTrue(socket.is_socket())
         self.assertEqual([folder.stat().st_mode & 0o777 for folder in (socket.parent, repository, repository.parent)], [0o700] * 3)
@@ -179,7 +221,7 @@ class WithKubo(Case):
             with self.subTest(victim):
                 started = self.user.start()
                 self.assertEqual(set(started.pids), {"ipfs", "ptwo"})
-                api = (self.user.home / ".local/state/ptwop/kubo/api").read_text().removeprefix("/unix")
+                api = (self.repository / "api").read_text().removeprefix("/unix")
                 self.stack.callback(shutil.rmtree, pathlib.Path(api).parent, ignore_errors=True)
                 os.kill(started.pids.get(victim, started.process.pid), signal.SIGKILL)
                 self.assertEqual(started.process.wait(PATIENCE_S), code)
@@ -196,16 +238,132 @@ class WithKubo(Case):
 
     def test_it_excludes_another_kubo(self):
         for argument in ("--kubo none", "--kubo=none"):
-            self.assertEqual(self.user.run(f"scripts/run {argument} --with-kubo")[0], 64)
+            self.assertEqual(self.user.run(f"scripts/run {argument} --with-kubo")[0], USAGE)
+            self.assertEqual(self.user.run(f"{PRIVATE} {argument}")[0], USAGE)
+        self.assertEqual(self.user.run("scripts/run --with-kubo=privat")[0], USAGE)
         self.assertFalse((self.user.home / ".local").exists())
+
+    def test_doctor_names_the_command_that_starts_the_same_kubo(self):
+        data = "--data 'my data'"
+        started = self.user.start(data)
+        peer_id = self.user.kubo(started)["peer_id"]
+        started.interrupt()
+        self.assertEqual(self.user.kubo(self.restart_as_doctor_advises(f"build/src/app/ptwopd {data}"))["peer_id"], peer_id)
+
+    def test_a_restart_waits_until_the_previous_kubo_has_stopped(self):
+        """`system stop` returns when the daemon has exited, which is before its Kubo has."""
+        first = self.user.start()
+        peer_id = self.user.kubo(first)["peer_id"]
+        os.kill(first.pids["ipfs"], signal.SIGSTOP)
+        try:
+            self.user.output(f"{CTL} system stop")
+            second = Started(self.user, "scripts/run --with-kubo")
+            second.says("Waiting for")
+        finally:
+            os.kill(first.pids["ipfs"], signal.SIGCONT)
+        self.assertEqual(self.user.kubo(second.ready())["peer_id"], peer_id)
+
+    def test_a_users_service_takes_over_the_kubo(self):
+        """Runs the unit's commands. The suite `package_kubo` runs them under systemd."""
+        unit = (REPO / "scripts/debian/kubo/ipfs.user.service").read_text()
+        unit = unit.replace("/usr/libexec/ptwopdb-kubo", "scripts").replace("/usr/bin/ipfs", "$PTWOP_IPFS")
+        prepare, start = (re.search(f"^{key}=(.*)", unit, re.MULTILINE)[1] for key in ("ExecStartPre", "ExecStart"))
+        trial = self.user.start()
+        peer_id = self.user.kubo(trial)["peer_id"]
+        trial.interrupt()
+        self.user.output(prepare)
+        kubo = Started(self.user, start)
+        kubo.says("Daemon is ready")
+        self.assertEqual(self.user.output("$PTWOP_IPFS id -f '<id>'"), peer_id)
+
+        # The trial's command leaves the service alone.
+        self.assertEqual(self.user.run("scripts/run --with-kubo")[0], IN_USE)
+        daemon = self.user.start(command="scripts/run")
+        self.assertEqual(self.user.kubo(daemon)["peer_id"], peer_id)
+        kubo.interrupt()
+        wait_until(lambda: self.user.kubo(daemon)["state"] != "connected", interval_s=0.1)
+        self.assertRegex(self.user.advice(), "^Start Kubo.*systemctl --user start ipfs")
+        daemon.interrupt()
+
+        shutil.rmtree(self.repository.parent)
+        self.user.output(prepare)
+        self.assertRegex(self.user.output("$PTWOP_IPFS id -f '<id>'"), f"^(?!{peer_id})12D3")
+
+    def test_a_users_service_keeps_its_own_repository(self):
+        self.user.output(f"scripts/kubo-init $PTWOP_IPFS && IPFS_PATH={self.repository} scripts/kubo-init $PTWOP_IPFS")
+        own = self.user.home / ".ipfs/config"
+        before = own.read_text()
+        self.user.output("scripts/kubo-init $PTWOP_IPFS --keep-trial")
+        self.assertEqual(own.read_text(), before)
+        self.assertNotEqual(before, (self.repository / "config").read_text())
+
+
+class Private(Case):
+    def test_it_sends_only_to_members(self):
+        one, two, public = self.user, User(self, "two"), User(self, "public")
+        for user in (one, two, public):
+            user.watch(one, two)
+        first, second = one.start(command=PRIVATE), two.start(command=PRIVATE)
+        public.start()
+        one.output(f"{CTL} channel create demo kv")
+        invitation = json.loads(one.output(f"{CTL} channel invite demo write"))["invitation"]
+        two.output(f"{CTL} channel join {invitation} --sync")
+
+        def share(key):
+            value = "x" * 100_000  # too long for a message, so Kubo must find its block
+            one.output(f"{CTL} --sync kv put demo {key} {value}")
+            wait_until(lambda: two.run(f"{CTL} --raw kv get demo {key}")[1] == value, interval_s=0.1)
+
+        share("first")
+        self.assertEqual(one.run(f"{CTL} doctor")[0], 0)
+        second.interrupt()
+        second = two.start()  # without `=private`
+        share("second")
+        # The counters work, and a public Kubo that was started later has shown itself.
+        wait_until(lambda: public.sent() >= {"dns", "others"}, interval_s=0.1)
+        first.interrupt()
+        second.interrupt()
+        self.assertEqual([one.sent(), two.sent()], [{"members"}] * 2)
+
+    def test_a_public_repository_is_refused_until_it_is_converted(self):
+        started = self.user.start()
+        peer_id = self.user.kubo(started)["peer_id"]
+        started.interrupt()
+        config = self.repository / "config"
+        before = config.read_text()
+        code, _, errors = self.user.run(PRIVATE)
+        self.assertEqual((code, config.read_text()), (WRONG_SETTINGS, before))
+        for command in re.findall("^  (IPFS_PATH=.*)", errors, re.MULTILINE):
+            self.assertEqual(self.user.run(PRIVATE)[0], WRONG_SETTINGS, f"before {command}")
+            self.user.output(command)
+        self.user.watch(self.user)
+        (self.repository / "api").write_text(f"/unix{self.folder}/gone")  # as after a power failure
+        started = self.user.start(command=PRIVATE)
+        self.assertEqual(self.user.kubo(started)["peer_id"], peer_id)
+        started.interrupt()
+        self.assertEqual(self.user.sent(), set())
+
+
+class Unpacked(Case):
+    def test_the_launcher_works_beside_the_programs(self):
+        """The archive's layout, in a path with a space, and started through a link."""
+        archive, helpers = self.folder / "un packed", ("scripts/own-kubo.sh", "scripts/kubo-init")
+        for name, files in (("bin", ("scripts/ptwop-start", "build/src/app/ptwopd", CTL)), ("libexec/ptwop", helpers)):
+            (archive / name).mkdir(parents=True)
+            for file in files:
+                shutil.move(self.folder / file, archive / name)
+        (archive / "bin/ipfs").symlink_to(self.user.environment.pop("PTWOP_IPFS"))
+        (self.folder / "path/ptwop-start").symlink_to(archive / "bin/ptwop-start")
+        started = self.user.start(command="ptwop-start")
+        peer_id = self.user.kubo(started)["peer_id"]
+        self.assertEqual(started.interrupt(), 0)
+        started = self.restart_as_doctor_advises("'un packed/bin/ptwopd'", "'un packed/bin/ptwopctl'")
+        self.assertEqual(self.user.kubo(started)["peer_id"], peer_id)
+        started.interrupt()
+        self.assertEqual(set(Started(self.user, "ptwop-start --kubo none").ready().pids), {"ptwo"})
 
 
 class WithoutKubo(Case):
-    def advice(self):
-        (problem,) = json.loads(self.user.output("build/src/ctl/ptwopctl system health"))["problems"]
-        self.assertEqual(problem["kind"], "kubo_unreachable")
-        return problem["advice"]
-
     def test_doctor_tells_a_missing_kubo_from_a_stopped_one(self):
         repository = self.user.home / ".ipfs"
         repository.mkdir()
@@ -216,15 +374,15 @@ class WithoutKubo(Case):
             code, output, _ = self.user.run("build/src/ctl/ptwopctl doctor")
             self.assertEqual(code, 1)
             self.assertIn("no Kubo was found", output)
-            self.assertRegex(self.advice(), "^Install Kubo.*scripts/run --with-kubo")
+            self.assertRegex(self.user.advice(), "^Install Kubo.*scripts/run --with-kubo")
             evidence.touch(0o755)
-            wait_until(lambda: self.advice().startswith("Start Kubo"), interval_s=0.1)
+            wait_until(lambda: self.user.advice().startswith("Start Kubo"), interval_s=0.1)
             evidence.unlink()
             started.interrupt()
 
     def test_a_kubo_at_a_chosen_address_is_not_missing(self):
         Started(self.user, "scripts/run --kubo /ip4/127.0.0.1/tcp/5002").ready()
-        self.assertRegex(self.advice(), "^Start Kubo")
+        self.assertRegex(self.user.advice(), "^Start Kubo")
 
 
 if __name__ == "__main__":

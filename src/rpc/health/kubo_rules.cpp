@@ -37,6 +37,16 @@ void check_connection(const Facts& facts, const Report& report) {
   if (!facts.kubo.is_used)
     return report.note("Kubo is disabled (--kubo none), so nothing is replicated",
                        "To replicate, start ptwopd without that setting.");
+  if (!facts.own_kubo_command.empty() && !forbids(facts.kubo, "id"))
+    return report.problem(
+        Kind::kubo_unreachable,
+        fmt::format("the daemon is not connected to the Kubo in its data folder, so replication is "
+                    "paused. Local writes are kept ({} queued) and are sent once Kubo runs",
+                    counted(facts.stats.outbox, "batch")),
+        fmt::format("Stop this daemon, and run `{}` with the daemon's other arguments. For a "
+                    "service, see manual/install.md, \"Keep a trial's data and Kubo\". If you have "
+                    "changed to another Kubo, start that one instead.",
+                    facts.own_kubo_command));
   if (facts.kubo.is_missing)
     return report.problem(
         Kind::kubo_unreachable,
@@ -55,8 +65,8 @@ void check_connection(const Facts& facts, const Report& report) {
                     "queued) and are sent when Kubo is back",
                     facts.kubo.trouble.empty() ? "" : " (" + facts.kubo.trouble + ")",
                     counted(facts.stats.outbox, "batch")),
-        "Start Kubo (systemctl start ipfs, or ipfs daemon). If it is running, give ptwopd its "
-        "address with --kubo or "
+        "Start Kubo (systemctl start ipfs, systemctl --user start ipfs, or ipfs daemon). If it is "
+        "running, give ptwopd its address with --kubo or "
         "PTWOP_KUBO (see ipfs config Addresses.API). If API.Authorizations is set, pass the "
         "secret with --kubo-auth-file.");
   report.ok("connected to Kubo " + facts.kubo.version);

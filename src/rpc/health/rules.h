@@ -13,6 +13,8 @@ struct Facts {
   uint64_t now_ms = 0, uptime_ms = 0, estimated_lead_ms = 0;
   bool is_closed = false;  ///< The database is closed for a repair, so only the disk is known.
   KuboSnapshot kubo;
+  /// If Kubo is unreachable and the data folder has a Kubo of its own: the command that runs both.
+  std::string own_kubo_command = {};
   DiskStatus disk;
   std::optional<uint64_t> free_bytes;
   std::vector<std::string> set_aside;

@@ -3,10 +3,12 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <deque>
 #include <filesystem>
 #include <span>
 
+#include "base/phrases.h"
 #include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
@@ -22,6 +24,26 @@ using engine::HealthProblem;
 constexpr size_t kPartitionsListedMax = 100, kPartitionsNamedMax = 3;
 /// Other requests get their turn after this many channels or databases were inspected.
 constexpr size_t kChannelsPerTurn = 32;
+
+/// The command that starts a daemon with the Kubo in its data folder. Empty if there is none, or
+/// if ~/.ipfs links to it, because the user's ipfs.service then starts it.
+std::string own_kubo_command(const std::string& data_folder) {
+  namespace fs = std::filesystem;
+  std::error_code ignored;
+  const fs::path data = fs::absolute(data_folder, ignored);
+  const char* home = std::getenv("HOME");
+  if (!fs::exists(data / "kubo/config", ignored) ||
+      (home && fs::equivalent(data / "kubo", fs::path(home) / ".ipfs", ignored)))
+    return {};
+  // This program is bin/ptwopd in the archive, and build/src/app/ptwopd in a checkout.
+  const fs::path programs = fs::read_symlink("/proc/self/exe", ignored).parent_path();
+  fs::path launcher = programs / "ptwop-start";
+  if (!fs::exists(launcher, ignored))
+    launcher = (programs / "../../../scripts/run").lexically_normal();
+  if (!fs::exists(launcher, ignored)) launcher = "scripts/run";
+  return fmt::format("{} --with-kubo --data {}", shell_quoted(launcher.string()),
+                     shell_quoted(data.string()));
+}
 
 std::span<const std::string> first_partitions(const HealthProblem& problem, size_t count) {
   return std::span(problem.partitions).first(std::min(count, problem.partitions.size()));
@@ -233,6 +255,7 @@ class Examination : public std::enable_shared_from_this<Examination> {
     facts_.set_aside = backend_.disk.set_aside();
     facts_.backed_up = backend_.disk.is_backed_up();
     facts_.backups = backend_.backup_folders.all();
+    if (!facts_.kubo.connected) facts_.own_kubo_command = own_kubo_command(facts_.data_folder);
     std::error_code unknown;
     const auto space = std::filesystem::space(facts_.data_folder, unknown);
     if (!unknown) facts_.free_bytes = space.available;

@@ -73,6 +73,19 @@ TEST_CASE_FIXTURE(Healthy, "health: a missing Kubo is a problem unless it is dis
   CHECK(found() == "kubo/note pubsub/note streams/note clock/note peers/note");
 }
 
+TEST_CASE_FIXTURE(Healthy, "health: the Kubo in the data folder comes before any other") {
+  facts.own_kubo_command = "ptwop-start --with-kubo";
+  for (const bool is_missing : {false, true}) {
+    facts.kubo = {};
+    facts.kubo.is_missing = is_missing;
+    CHECK(found() == "kubo/kubo_unreachable pubsub/note streams/note");
+    CHECK(says("`ptwop-start --with-kubo`"));
+    CHECK_FALSE(says("ipfs daemon"));
+  }
+  facts.kubo.is_used = false;
+  CHECK_FALSE(says("ptwop-start"));
+}
+
 TEST_CASE_FIXTURE(Healthy, "health: one transport is enough") {
   facts.kubo.streams = false;
   CHECK(found() == "streams/note");
