@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"ptwopdb/ptwop/internal/pacing"
 )
 
 const retryPause = 100 * time.Millisecond
@@ -67,6 +69,9 @@ func (c *Client) Call(ctx context.Context, method string, params, result any) er
 	defer context.AfterFunc(c.lifetime, func() { cancel(net.ErrClosed) })()
 
 	value, err := c.retry(ctx, r)
+	if !r.harmless {
+		pacing.AfterWrite(c.socket.address)
+	}
 	if err != nil || result == nil {
 		return err
 	}

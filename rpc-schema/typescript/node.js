@@ -5,6 +5,8 @@ import { createConnection } from "node:net";
 import process from "node:process";
 
 import { Disconnected, OVERLOADED } from "./errors.js";
+import { METHODS } from "./methods.js";
+import { pace, pacedSockets } from "./pacing.js";
 import { parse } from "./values.js";
 
 /** Node 18 has no global `crypto`. */
@@ -213,5 +215,21 @@ export class OutageLog {
   end() { outages.delete(this.#address); }
 }
 
+/** Returns a transport that pauses after each write. @param {Watchdog} transport */
+function paced(transport) {
+  return {
+    /** @param {number} id @param {string} body @param {AbortSignal} signal @param {string} method @param {number} limitMs */
+    async send(id, body, signal, method, limitMs) {
+      const response = await transport.send(id, body, signal, method, limitMs);
+      if (!METHODS[method]?.reads) pace();
+      return response;
+    },
+    close: () => transport.close(),
+  };
+}
+
 /** `http` is the transport for a URL; without it, `path` names the socket. */
-export const transportTo = (path, http, timeoutMs) => new Watchdog(http ?? new Socket(path), timeoutMs);
+export function transportTo(path, http, timeoutMs) {
+  const transport = new Watchdog(http ?? new Socket(path), timeoutMs), socket = path || process.env.PTWOP_SOCKET;
+  return pacedSockets.has(socket) ? paced(transport) : transport;
+}

@@ -11,6 +11,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import unittest
 import unittest.mock
 
@@ -97,6 +98,17 @@ class Helper:
 
     def test_a_sync_includes_the_merge_of_duplicates(self):
         self.run_to_end(self.program, SCENARIO="pair", TYPE="tables")
+
+    def check_order(self, kind: str) -> None:
+        """Without a disk to wait for, several writes fit into a millisecond."""
+        self.temporary = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+        self.run_to_end(self.program, SCENARIO="order", TYPE=kind)
+
+    def test_the_later_call_wins(self) -> None:
+        self.check_order("kv")
+
+    def test_the_later_call_wins_through_another_connection(self) -> None:
+        self.check_order("tables")
 
     @slow
     def test_a_pair_that_cannot_be_created(self):

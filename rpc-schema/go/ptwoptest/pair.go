@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"ptwopdb/ptwop"
+	"ptwopdb/ptwop/internal/pacing"
 )
 
 const syncRoundsMax = 100
 
-// Pair is two devices that share a channel, and exchange data only in Sync.
+// Pair is two devices that share a channel, and exchange data only in Sync. Of two writes that this
+// process makes one after the other, the later one wins.
 type Pair struct {
 	A, B    *Daemon
 	channel string
@@ -26,6 +28,8 @@ func StartPair(t testing.TB, channel ptwop.ChannelCreateParams) *Pair {
 	}
 	ctx := context.Background()
 	p := &Pair{A: StartDaemon(t), B: StartDaemon(t), channel: channel.Name}
+	t.Cleanup(pacing.Add(p.A.Socket))
+	t.Cleanup(pacing.Add(p.B.Socket))
 	_, err := p.A.Channel.Create(ctx, channel)
 	check(t, err)
 	b, err := p.B.Identity.Show(ctx, ptwop.IdentityShowParams{})

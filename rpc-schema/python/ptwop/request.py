@@ -132,8 +132,9 @@ class Request:
         # would report success although the document was deleted with the first connection.
         once = method in ONCE and self.lane not in (Lane.TRANSACTION, Lane.HELD)
         self.key: str | None = given.setdefault("request", new_key()) if once else None
+        self.reads = method in READS
         # An unused transaction expires, and relaying a record again changes nothing.
-        self.repeatable = once or method in READS or method in ("sql.begin", "owned.relay")
+        self.repeatable = once or self.reads or method in ("sql.begin", "owned.relay")
         self.wait_s = 0.0
         for ms in (given.get("wait_ms"), given.get("timeout_ms")):
             if isinstance(ms, (int, float)) and self.wait_s < ms / 1000 < math.inf:

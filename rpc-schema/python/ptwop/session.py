@@ -7,7 +7,7 @@ import time
 import weakref
 from typing import Any
 
-from ptwop import errors, outages
+from ptwop import _pacing, errors, outages
 from ptwop.request import Lane, Request
 from ptwop.runtime import Runtime
 from ptwop.stream import Broken, Stream, Unresponsive
@@ -130,6 +130,8 @@ class Session:
             stream.close()
             raise
         pool.put(stream)
+        if self.wire.address in _pacing.SOCKETS and not request.reads:
+            _pacing.pause()
         return response
 
     async def _probe(self, timeout_s: float) -> bool:

@@ -9,6 +9,7 @@ import tempfile
 import time
 from typing import Any, Self
 
+from ptwop import _pacing
 from ptwop.client import Client
 from ptwop.wire import Disconnected
 
@@ -65,6 +66,7 @@ class Daemon(Client):
         if not self._is_closed and os.getpid() == self._owner:
             self._is_closed = True
             atexit.unregister(self.close)
+            _pacing.SOCKETS.discard(self.socket)
             self._log = self._supervisor.communicate(b"\n")[0]  # A line, because a forked child may keep the pipe open.
 
     def _wait_until_ready(self, program: str) -> None:
@@ -80,10 +82,14 @@ class Daemon(Client):
 
 
 class Pair:
-    """Two devices that share a channel, and exchange data only in `sync`. `start_pair` returns one."""
+    """Two devices that share a channel, and exchange data only in `sync`. `start_pair` returns one.
+
+    Of two writes that this process makes one after the other, the later one wins.
+    """
 
     def __init__(self, a: Daemon, b: Daemon, channel: str) -> None:
         self.a, self.b, self._channel = a, b, channel
+        _pacing.SOCKETS.update((a.socket, b.socket))
 
     def sync(self) -> None:
         """Returns once both devices show all writes of both, and the resulting conflicts."""

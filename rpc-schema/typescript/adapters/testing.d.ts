@@ -8,7 +8,10 @@ export interface Daemon extends PlainClient {
   close(): Promise<void>;
 }
 
-/** Two devices that share a channel, and exchange data only in `sync`. */
+/**
+ * Two devices that share a channel, and exchange data only in `sync`. Of two writes that this
+ * process makes one after the other, the later one wins.
+ */
 export interface Pair {
   readonly a: Daemon;
   readonly b: Daemon;

@@ -7,6 +7,7 @@ import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 
 import { Client, Disconnected } from "../index.js";
+import { pacedSockets } from "../pacing.js";
 
 const LIMIT_MS = 60_000;  // For a daemon to start, and to update its tables.
 const SOCKET_BYTES_MAX = 107;
@@ -66,6 +67,7 @@ class Daemon extends /** @type {new (where: string) => Client} */ (Client) {
 
   async close() {
     await super.close();
+    pacedSockets.delete(this.socket);
     for (const handle of this.#handles()) handle.ref();
     this.#supervisor.stdin.destroy();
     await this.#ended;
@@ -85,6 +87,7 @@ class Pair {
     this.a = a;
     this.b = b;
     this.#channel = channel;
+    pacedSockets.add(a.socket).add(b.socket);  // Before their first call, which chooses the transport.
   }
 
   async sync() {
@@ -153,9 +156,9 @@ export async function startPair(...channel) {
   let b;
   try {
     b = await startDaemon();
+    const pair = new Pair(a, b, name);
     await a.channel.create(...channel);
     await a.channel.grant(name, (await b.identity.show()).id, "write");
-    const pair = new Pair(a, b, name);
     await pair.sync();
     return pair;
   } catch (error) {

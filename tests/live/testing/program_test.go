@@ -50,7 +50,52 @@ func usePair(t *testing.T) {
 	}
 }
 
+func checkOrder(t *testing.T) {
+	const rounds = 100
+	ctx, kind := context.Background(), ptwop.ChannelCreateParams{Name: "c", Type: os.Getenv("TYPE")}
+	pair := ptwoptest.StartPair(t, kind)
+	devices := []*ptwoptest.Daemon{pair.A, pair.B}
+	write := func(device, n int, value string) {
+		must(devices[device].KV.Put(ctx, ptwop.KVPutParams{Channel: "c", Key: fmt.Sprint(n), Value: value}))
+	}
+	read := func(n int) any {
+		return must(pair.A.KV.Get(ctx, ptwop.KVGetParams{Channel: "c", Key: fmt.Sprint(n)})).Value
+	}
+	if kind.Type == "tables" {
+		var databases [2]*sql.DB
+		for i, device := range devices {
+			databases[i] = must(sql.Open("ptwop", device.DSN("c")))
+			defer databases[i].Close()
+		}
+		must(databases[0].Exec("CREATE TABLE t(id INTEGER PRIMARY KEY, value)"))
+		pair.Sync(t)
+		write = func(device, n int, value string) {
+			must(databases[device].Exec("REPLACE INTO t VALUES (?, ?)", n, value))
+		}
+		read = func(n int) (value any) {
+			must(0, databases[0].QueryRow("SELECT value FROM t WHERE id = ?", n).Scan(&value))
+			return value
+		}
+	}
+	for n := range rounds {
+		for _, value := range []string{"a", "b", "c"} {
+			write(n%2, n, value)
+		}
+		write(1-n%2, n, "last")
+	}
+	pair.Sync(t)
+	for n := range rounds {
+		if value := read(n); value != "last" {
+			t.Errorf("%v won in round %d", value, n)
+		}
+	}
+}
+
 func TestProgram(t *testing.T) {
+	if os.Getenv("SCENARIO") == "order" {
+		checkOrder(t)
+		return
+	}
 	if os.Getenv("SCENARIO") == "pair" {
 		t.Run("pair", usePair)
 		if left := must(os.ReadDir(os.Getenv("TMPDIR"))); len(left) > 0 {
