@@ -214,10 +214,12 @@ class Package(fixtures.FolderCase):
 
     def test_the_manual_is_included(self):
         listed = subprocess.run(["dpkg-deb", "--contents", self.packages["deb"]], check=True, capture_output=True, text=True).stdout
-        manual = REPO / "src/manual"
+        manual, clients = REPO / "src/manual", REPO / "rpc-schema"
+        pages = ["clients" / page.relative_to(clients) for page in clients.glob("*/*.md")]
         self.assertEqual(
             {name.rstrip("/") for name in re.findall(r"/usr/share/doc/ptwopdb/manual/(\S+)", listed)},
-            {str(path.relative_to(manual)) for path in manual.rglob("*")},
+            {str(path.relative_to(manual)) for path in manual.rglob("*")}
+            | {str(path) for page in pages for path in (page, *page.parents[:-1])},
         )
 
     def test_no_link_leaves_the_installed_manual(self):

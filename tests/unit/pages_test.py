@@ -2,10 +2,8 @@
 
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
-import tempfile
 import unittest
 
 import page_links
@@ -37,17 +35,6 @@ class Pages(unittest.TestCase):
         pages = files("*.md")
         self.assertIn(REPO / "README.md", pages)
         self.assertEqual(page_links.broken(pages, REPO), [])
-
-    def test_no_link_leaves_the_installed_manual(self):
-        """Meson installs the folder as it is, without the rest of the source tree."""
-        with tempfile.TemporaryDirectory() as folder:
-            installed = shutil.copytree(MANUAL, pathlib.Path(folder) / "manual")
-            self.assertEqual(page_links.broken_in(installed), [])
-
-            (installed.parent / "outside.md").touch()
-            wrong = ["../../outside.md", "missing.md", "limits.md#missing"]
-            (installed / "reference/new.md").write_text(" ".join(f"[text]({link})" for link in wrong))
-            self.assertEqual(page_links.broken_in(installed), [("reference/new.md", link) for link in wrong])
 
     def test_generated_pages_are_current(self):
         subprocess.run([sys.executable, "-B", REPO / "rpc-schema/reference.py", "--check"], check=True)
