@@ -35,7 +35,7 @@ QUICK = live("""
     client_api client_outages clients clock_jump clocks connections ctl ctl_csv cut_off data dbapi dbapi_subclasses disconnect documents
     examples expired_invitation findings first_minutes first_sync gateway gateway_writes generated_sensors go_client http http_headers keep
     kv_cache last_copy limits lock long_work manual many_lists members mirror_model_quick mirror_quick names networks node own_schema owned
-    page_quick past paths query query_random raft raft_snapshot raft_wait released released_programs repair restore retention rpc
+    page_quick past paths query query_random raft raft_snapshot raft_wait recipes released released_programs repair restore retention rpc
     silent_members sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_read_only sql_scripts sql_shell sql_split sql_timeouts
     sqlite_oracle start streams sync sync_state tables tables_import taking_turns testing typed unseen_histories voters waiting
 """) | {"crash damage", "crash kill", "crash order"}

@@ -1,7 +1,7 @@
 """Runs the `console` blocks of a page as printed, on real daemons and Kubos.
 
-Each prompt (`one$`) is a machine with its own daemon, Kubo and shell variables. All machines share
-a working folder. Standard output is a terminal.
+Each prompt (`one$`) is a machine with its own daemon, Kubo, shell variables and options. All machines
+share a working folder. Standard output is a terminal.
 
 - The lines below a command are its exact output. If there are none, only the exit code is checked.
 - `<name>` in an output captures a word, which replaces `<name>` in later commands and outputs.
@@ -82,7 +82,7 @@ class Machine:
                 while chunk := reader.read(4096):
                     output += chunk
             errors = process.stderr.read()
-        if re.fullmatch(r'\w+=("[^"]*"|\S*)', command):  # and not `NAME=VALUE COMMAND`
+        if re.fullmatch(r'\w+=("[^"]*"|\S*)|set -o .*', command):  # and not `NAME=VALUE COMMAND`
             self.assignments.append(command)
         return process.returncode, output.decode().replace("\r", "").rstrip("\n"), errors
 
