@@ -81,7 +81,10 @@ def cached(release, packages, pins=""):
 
 
 def extract(release, architecture, package, folder):
-    """Unpacks a .deb into `folder`, with the packages that apt chooses for its dependencies and nothing else."""
+    """Unpacks a package into `folder`, with the packages that apt chooses for its dependencies and nothing else.
+
+    `package` is a name, or the path of a .deb.
+    """
     with tempfile.NamedTemporaryFile("w") as options:
         print(apt_options(), file=options, flush=True)
         made = subprocess.run(
@@ -93,7 +96,7 @@ def extract(release, architecture, package, folder):
                 f"--architectures={architecture}",
                 f"--aptopt={options.name}",
                 f"--include={package}",
-                f'--setup-hook=install -D "{package}" "$1{package}"',
+                *([f'--setup-hook=install -D "{package}" "$1{package}"'] if os.path.isabs(package) else []),
                 release,
                 folder,
                 *apt_sources(release),

@@ -103,8 +103,10 @@ class Terminal:
 class FreshSystem:
     """Add files under `path()`, then call `start`. `stop` ends everything that runs in it."""
 
+    PACKAGES = "sudo"
+
     def __init__(self, folder, release, pins=""):
-        self.root = debian_root.cached(RELEASES[release], "sudo", pins)
+        self.root = debian_root.cached(RELEASES[release], self.PACKAGES, pins)
         self.folder = folder
         self.shared = folder / "empty"  # mounted read-only at SHARED
         self.password = secrets.token_hex(8)
@@ -192,7 +194,8 @@ class FreshSystem:
             *map(str, command),
         ]
 
-    def _as_user(self, line, folder):
+    def as_user(self, line, folder):
+        """The program and arguments that run a shell command as the user."""
         return self._enter(
             "setpriv",
             "--reuid",
@@ -212,9 +215,9 @@ class FreshSystem:
     def run(self, line, folder):
         """Runs a shell command as the user and returns its output."""
         return subprocess.run(
-            self._as_user(line, folder), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True, timeout=PATIENCE_S
+            self.as_user(line, folder), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True, timeout=PATIENCE_S
         ).stdout
 
     def terminal(self, line, folder):
         """Starts a shell command as the user on a terminal. The prompts of sudo and scripts/setup are answered."""
-        return Terminal(self._as_user(line, folder), {f"password for {USER}: ": self.password, QUESTION: "y"})
+        return Terminal(self.as_user(line, folder), {f"password for {USER}: ": self.password, QUESTION: "y"})

@@ -115,6 +115,12 @@ class World(Namespace):
         self.run(f"ip link set {cable} master br0")
         return address, cable
 
+    def bare(self):
+        """A namespace with a public address, and without a Kubo."""
+        namespace = Namespace(self.stack)
+        self._plug(namespace)
+        return namespace
+
     def public(self, name, routing="none", transport=TCP):
         host = Host(self, name, routing, transport)
         address, host.cable = self._plug(host)
