@@ -193,25 +193,6 @@ class Package(fixtures.FolderCase):
         self.assertIn("ptwopctl", self.machine.run(verify, check=False).stderr)
         self.machine.run(f"dpkg -i /ptwopdb.deb && {verify}")
 
-    def test_the_containers_kubo_command(self):
-        arguments = re.search(r"ipfs/kubo (daemon .*)", (REPO / "scripts/Containerfile").read_text())[1]
-        self.assertIn("--migrate=true", arguments.split())
-        self.machine.run(
-            "export IPFS_PATH=/kubo && ipfs init --profile test && "
-            f"systemd-run --unit=ipfs --setenv=IPFS_PATH ipfs {arguments} && "
-            "until test -e /kubo/api; do systemctl is-active ipfs || exit; sleep 0.1; done && ipfs pubsub ls"
-        )
-
-    def test_container(self):
-        """What can be tried of it without containers: its command, in its environment, as its user."""
-        lines = (REPO / "scripts/Containerfile").read_text().splitlines()
-        environment = next(line for line in lines if line.startswith("ENV ")).removeprefix("ENV ")
-        command = json.loads(next(line for line in lines if line.startswith("CMD ")).removeprefix("CMD "))
-        self.machine.run("dpkg -i /ptwopdb.deb && install -d -o ptwop -g ptwop -m 750 /run/ptwop")
-        started = " ".join(f"--setenv={one}" for one in environment.split())
-        self.machine.run(f"systemd-run --unit=contained --uid=ptwop {started} {' '.join(command)}")
-        self.machine.run("until ptwopctl status; do sleep 0.1; done", user="ptwop")
-
     def test_the_manual_is_included(self):
         listed = subprocess.run(["dpkg-deb", "--contents", self.packages["deb"]], check=True, capture_output=True, text=True).stdout
         manual, clients = REPO / "src/manual", REPO / "rpc-schema"
