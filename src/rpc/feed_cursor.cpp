@@ -35,6 +35,68 @@ Bytes ids_of(const list::ClockMap& clock) {
 /// - `digest`: a digest of IDs and positions, so any write invalidates it.
 enum class Lists : uint8_t { named, in_order, digest, abbreviated, relative = digest + 4 };
 
+/// The bits of a cursor's first byte. Its lowest two are the form.
+enum CursorFlag : uint8_t {
+  kFormMask = 3,
+  kHasListed = 4,
+  kHasRows = 8,
+  kIsBackwards = 16,
+  kHasAhead = 32,
+  kHasExpired = 64,
+  kHasCompacted = 128,
+};
+
+int flags_of(const FeedCursor& at, Lists form) {
+  int flags = static_cast<int>(form) & kFormMask;
+  if (at.listed) flags |= kHasListed;
+  if (at.rows) flags |= kHasRows;
+  if (at.back) flags |= kIsBackwards;
+  if (!at.ahead.empty()) flags |= kHasAhead;
+  if (!at.expired.empty()) flags |= kHasExpired;
+  if (at.gone_digest || at.traceless_ms) flags |= kHasCompacted;
+  return flags;
+}
+
+// Each `take_` function removes what it reads from `in`, and returns false if that is malformed.
+
+bool take_be64(BytesView& in, uint64_t& out) {
+  if (in.size() < 8) return false;
+  out = read_be64(in);
+  in.remove_prefix(8);
+  return true;
+}
+
+bool take_list_id(BytesView& in, list::ListId& out) {
+  if (in.size() < list::ListId::kSize) return false;
+  out = list::ListId::from(in.substr(0, list::ListId::kSize));
+  in.remove_prefix(list::ListId::kSize);
+  return true;
+}
+
+bool take_row_key(BytesView& in, Bytes& out) {
+  const auto size = read_varint(in);
+  if (!size || *size > in.size()) return false;
+  out = in.substr(0, *size);
+  in.remove_prefix(*size);
+  return true;
+}
+
+/// Reads the fields between the flags and the lists.
+bool take_fields(BytesView& in, int flags, FeedCursor& at) {
+  if (!take_be64(in, at.wall_ms) || !take_be64(in, at.latest_ms)) return false;
+  if (flags & kHasCompacted) {
+    if (!take_be64(in, at.gone_digest) || !take_be64(in, at.traceless_ms)) return false;
+  }
+  if ((flags & kHasListed) && !take_row_key(in, at.listed.emplace())) return false;
+  if ((flags & kHasExpired) && !take_row_key(in, at.expired)) return false;
+  if (!(flags & kHasRows)) return true;
+  if (!take_list_id(in, at.partly)) return false;
+  const auto rows = read_varint(in);
+  at.rows = rows.value_or(0);
+  at.back = flags & kIsBackwards;
+  return rows.has_value();
+}
+
 /// Follows the form `relative`, which must not end like `encode_origin`.
 constexpr char kRelativeEnd = 1;
 
@@ -53,9 +115,8 @@ bool take_relative_clock(BytesView& in, engine::RelativeClock& clock) {
   in.remove_prefix(8);
   const auto count = read_varint(in);
   for (uint64_t left = count.value_or(0); left > 0; --left) {
-    if (in.size() < list::ListId::kSize) return false;
-    const auto id = list::ListId::from(in.substr(0, list::ListId::kSize));
-    in.remove_prefix(list::ListId::kSize);
+    list::ListId id;
+    if (!take_list_id(in, id)) return false;
     const auto number = read_varint(in);
     if (!number) return false;
     clock.differences[id].number = *number;
@@ -81,14 +142,12 @@ Bytes digest_of(const list::ClockMap& clock) {
 }
 
 Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
-  const bool compacted = at.gone_digest || at.traceless_ms;
+  const int flags = flags_of(at, form);
   Bytes out = Bytes(kMagic) + mark_of(channel);
-  out += static_cast<char>((static_cast<int>(form) & 3) | (at.listed ? 4 : 0) | (at.rows ? 8 : 0) |
-                           (at.back ? 16 : 0) | (at.ahead.empty() ? 0 : 32) |
-                           (at.expired.empty() ? 0 : 64) | (compacted ? 128 : 0));
+  out += static_cast<char>(flags);
   append_be64(out, at.wall_ms);
   append_be64(out, at.latest_ms);
-  if (compacted) {
+  if (flags & kHasCompacted) {
     append_be64(out, at.gone_digest);
     append_be64(out, at.traceless_ms);
   }
@@ -206,6 +265,45 @@ bool take_abbreviated(BytesView in, bool has_ahead, const engine::WatchView& now
   return false;
 }
 
+bool take_position(BytesView& in, bool has_ahead, const list::ListId& id, FeedCursor& at) {
+  const auto reported = read_varint(in);
+  const auto ahead = has_ahead ? read_varint(in) : 0;
+  if (!reported || !ahead) return false;
+  if (*reported > 0) at.clock[id].number = *reported;
+  if (*ahead > 0) at.ahead[id].number = *ahead;
+  return true;
+}
+
+bool take_named(BytesView in, bool has_ahead, FeedCursor& at) {
+  for (list::ListId id; !in.empty();)
+    if (!take_list_id(in, id) || !take_position(in, has_ahead, id, at)) return false;
+  return true;
+}
+
+bool take_in_order(BytesView in, bool has_ahead, const list::ClockMap& now, FeedCursor& at) {
+  const Bytes ids = ids_of(now);
+  if (!in.starts_with(ids)) return false;
+  in.remove_prefix(ids.size());
+  for (const auto& [id, position] : now)
+    if (!take_position(in, has_ahead, id, at)) return false;
+  return in.empty();
+}
+
+/// Reads the rest of a cursor, in the form that `flags` name.
+bool take_lists(BytesView in, int flags, const engine::WatchView& view, FeedCursor& at) {
+  const auto form = static_cast<Lists>(flags & kFormMask);
+  const bool has_ahead = flags & kHasAhead;
+  const bool is_relative = form == Lists::digest && in.size() > 8;
+  if (is_relative) return take_relative(in, has_ahead, at);
+  if (view.is_partial) return false;
+  if (form == Lists::named) return take_named(in, has_ahead, at);
+  if (form == Lists::abbreviated) return take_abbreviated(in, has_ahead, view, at);
+  if (form == Lists::in_order) return take_in_order(in, has_ahead, view.clock, at);
+  at.clock = view.clock;
+  if (has_ahead) at.ahead = view.clock;
+  return in == digest_of(view.clock);
+}
+
 }  // namespace
 
 bool is_feed_cursor(BytesView bytes) {
@@ -227,81 +325,15 @@ Bytes encode_feed_cursor(const FeedCursor& at, const ipld::Cid& channel) {
 }
 
 std::optional<FeedCursor> decode_feed_cursor(BytesView in, const engine::WatchView& view) {
-  const list::ClockMap& now = view.clock;
   in.remove_prefix(kMagic.size() + kMarkBytes);
-  constexpr size_t kHeadBytes = 1 + 8 + 8;
-  if (in.size() < kHeadBytes) return std::nullopt;
+  if (in.empty()) return std::nullopt;
   const int flags = static_cast<unsigned char>(in[0]);
-  const auto form = static_cast<Lists>(flags & 3);
+  in.remove_prefix(1);
   FeedCursor at;
-  at.wall_ms = read_be64(in.substr(1));
-  at.latest_ms = read_be64(in.substr(9));
-  in.remove_prefix(kHeadBytes);
-  const auto take = [&in](uint64_t size) -> std::optional<Bytes> {
-    if (size > in.size()) return std::nullopt;
-    const Bytes taken(in.substr(0, size));
-    in.remove_prefix(size);
-    return taken;
-  };
-  const auto take_row = [&] {
-    const auto size = read_varint(in);
-    return size ? take(*size) : std::nullopt;
-  };
-  const auto take_id = [&](list::ListId& id) {
-    const auto bytes = take(list::ListId::kSize);
-    if (bytes) id = list::ListId::from(*bytes);
-    return bytes.has_value();
-  };
-  if (flags & 128) {
-    const auto both = take(16);
-    if (!both) return std::nullopt;
-    at.gone_digest = read_be64(*both);
-    at.traceless_ms = read_be64(both->substr(8));
-  }
-  if (flags & 4) {
-    at.listed = take_row();
-    if (!at.listed) return std::nullopt;
-  }
-  if (flags & 64) {
-    auto row = take_row();
-    if (!row) return std::nullopt;
-    at.expired = std::move(*row);
-  }
-  if (flags & 8) {
-    const bool there = take_id(at.partly);
-    const auto rows = there ? read_varint(in) : std::nullopt;
-    if (!rows) return std::nullopt;
-    at.rows = *rows;
-    at.back = flags & 16;
-  }
-  take_origin(in, flags & 32, at);
-  if (form == Lists::digest && in.size() > 8)
-    return take_relative(in, flags & 32, at) ? std::optional(std::move(at)) : std::nullopt;
-  if (view.is_partial) return std::nullopt;
-  if (form == Lists::abbreviated)
-    return take_abbreviated(in, flags & 32, view, at) ? std::optional(std::move(at)) : std::nullopt;
-  if (form == Lists::digest) {
-    at.clock = now;
-    if (flags & 32) at.ahead = now;
-    return in == digest_of(now) ? std::optional(std::move(at)) : std::nullopt;
-  }
-  const auto take_position = [&](const list::ListId& id) {
-    const auto reported = read_varint(in);
-    const auto ahead = flags & 32 ? read_varint(in) : 0;
-    if (reported && *reported > 0) at.clock[id].number = *reported;
-    if (ahead && *ahead > 0) at.ahead[id].number = *ahead;
-    return reported && ahead;
-  };
-  if (form == Lists::named) {
-    list::ListId id;
-    while (!in.empty())
-      if (!take_id(id) || !take_position(id)) return std::nullopt;
-    return at;
-  }
-  if (take(8) != ids_of(now)) return std::nullopt;
-  for (const auto& [id, position] : now)
-    if (!take_position(id)) return std::nullopt;
-  return in.empty() ? std::optional(std::move(at)) : std::nullopt;
+  if (!take_fields(in, flags, at)) return std::nullopt;
+  take_origin(in, flags & kHasAhead, at);
+  if (!take_lists(in, flags, view, at)) return std::nullopt;
+  return at;
 }
 
 }  // namespace ptwop::rpc

@@ -144,48 +144,72 @@ Result<void> set_csv_flag(LoadOptions& load, std::string_view name, const std::s
   return {};
 }
 
+bool has_load_flag(const Options& options, std::string_view name) {
+  return std::ranges::any_of(options.command_flags, [&](auto& one) { return one.first == name; });
+}
+
+/// Applies each flag. Returns the last one that only CSV can have, or "".
+Result<std::string> set_flags(LoadOptions& load, const Options& options) {
+  const bool to_table = !load.file.table.empty();
+  const bool follows = has_load_flag(options, "--follow");
+  std::string csv_only;
+  if (options.value_as == ValueAs::text) csv_only = "--text";
+  for (const auto& [name, value] : options.command_flags) {
+    const std::string_view summary = std::ranges::find(kLoadFlags, name, &Flag::name)->summary;
+    if (to_table && !is_for_tables(name)) return wrong("{} cannot be used with a table.", name);
+    if (!to_table && summary.starts_with("Tables"))
+      return wrong("{} applies only to a table.", name);
+    const bool is_csv_flag = summary.starts_with("CSV");
+    if (is_csv_flag || (name == "--ignore-extra" && !to_table)) csv_only = name;
+    const auto set_flag = is_csv_flag ? set_csv_flag : set_general_flag;
+    PTWOP_CHECK(set_flag(load, name, value.value_or("")));
+    if (follows && (name == "--skip" || name == "--label"))
+      return wrong("--follow and {} cannot be combined.", name);
+    if (!follows && name == "--max-delay") return wrong("--max-delay needs --follow.");
+    if (name == "--skip") continue;
+    load.given += ' ' + name;
+    if (value) load.given += ' ' + shell_quoted(*value);
+  }
+  return csv_only;
+}
+
+Result<void> check_follow(const Options& options, bool has_csv_flag) {
+  const bool reads_stdin = options.words[2].text == "-" && !options.words[2].literal;
+  if (!reads_stdin)
+    return wrong(
+        "--follow reads only standard input. Write - for the file, and pipe the lines in.");
+  if (options.csv || has_csv_flag)
+    return wrong("--follow reads only JSON Lines. Convert other lines with `jq -cR --unbuffered`.");
+  return {};
+}
+
+bool reads_csv(const LoadOptions& load, const Options& options) {
+  if (options.csv) return true;
+  if (load.jsonl) return false;
+  const std::string path = lower(load.file.source.path);
+  return load.in_shell || path.ends_with(".csv") || path.ends_with(".tsv");
+}
+
 /// Applies `options.command_flags`, which are among kLoadFlags, to the defaults in `load`.
 Result<LoadOptions> with_flags(LoadOptions load, const Options& options) {
   ImportOptions& file = load.file;
-  const bool to_table = !file.table.empty();
-  const auto has = [&](std::string_view name) {
-    return std::ranges::any_of(options.command_flags, [&](auto& one) { return one.first == name; });
-  };
-  std::string csv_only = options.value_as == ValueAs::text ? "--text" : "";
-  for (const auto& [name, value] : options.command_flags) {
-    const std::string_view summary = std::ranges::find(kLoadFlags, name, &Flag::name)->summary;
-    if (to_table ? !is_for_tables(name) : summary.starts_with("Tables"))
-      return wrong("{} {} a table.", name, to_table ? "cannot be used with" : "applies only to");
-    if (summary.starts_with("CSV") || (name == "--ignore-extra" && !to_table)) csv_only = name;
-    PTWOP_CHECK((summary.starts_with("CSV") ? set_csv_flag : set_general_flag)(load, name,
-                                                                               value.value_or("")));
-    if (name != "--skip") load.given += ' ' + name + (value ? ' ' + shell_quoted(*value) : "");
-    if (has("--follow") ? name == "--skip" || name == "--label" : name == "--max-delay")
-      return wrong(has("--follow") ? fmt::format("--follow and {} cannot be combined.", name)
-                                   : "--max-delay needs --follow.");
-  }
-  if (has("--no-header")) {
+  PTWOP_TRY(const std::string csv_only, set_flags(load, options));
+  if (has_load_flag(options, "--no-header")) {
     if (file.header || file.ignore_extra)
       return wrong(
           "--no-header cannot be combined with --header, --header-line or --ignore-extra.");
     file.header = false;
   }
   if (file.as_is && file.decimal) return wrong("--as-is cannot be combined with --decimal.");
-  if (load.follow && (options.words[2].text != "-" || options.words[2].literal))
-    return wrong(
-        "--follow reads only standard input. Write - for the file, and pipe the lines in.");
-  if (load.follow && (options.csv || !csv_only.empty()))
-    return wrong("--follow reads only JSON Lines. Convert other lines with `jq -cR --unbuffered`.");
+  if (load.follow) PTWOP_CHECK(check_follow(options, !csv_only.empty()));
   if (load.jsonl && options.csv)
     return wrong("--jsonl and {} cannot be combined.", csv_flag(options));
-  const std::string path = lower(file.source.path);
-  load.csv = options.csv ||
-             (!load.jsonl && (load.in_shell || path.ends_with(".csv") || path.ends_with(".tsv")));
+  load.csv = reads_csv(load, options);
   if (!load.csv && !csv_only.empty())
     return wrong("{} applies only to CSV. If the input is CSV, add --csv.", csv_only);
   if (load.value && load.whole_row) return wrong("--value and --whole-row cannot be combined.");
   file.apostrophes = options.csv == CsvStyle::spreadsheet;
-  if (to_table && load.csv) file.skip = std::exchange(load.skip, 0);
+  if (load.csv && !file.table.empty()) file.skip = std::exchange(load.skip, 0);
   if (file.typed) file.source.row_mib = 4;  // A row of 1 MiB grows if it has blobs or escapes.
   return load;
 }

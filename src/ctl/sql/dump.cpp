@@ -119,6 +119,23 @@ bool is_external_content(std::span<const json::Value> schema, const std::string&
   });
 }
 
+/// Whether the dump of the table `only`, or of all tables, has this row of kDumpedSchemaSql.
+bool is_dumped(const json::Value& row, std::span<const json::Value> schema,
+               const std::string& only) {
+  const std::string table = lower(row.items[2].text);
+  if (lower(row.items[1].text).starts_with("sqlite_")) return false;
+  if (!only.empty() && table != only) return false;
+  const bool is_shadow = row.items[4].integer != 0;  // A virtual table creates these itself.
+  return !is_shadow || is_external_content(schema, table);
+}
+
+/// Takes a result of for_script(). Returns "" if the definition can be dumped.
+std::string_view why_not_dumpable(const std::string& sql) {
+  if (sql.empty()) return "its definition is not UTF-8";
+  if (sql_fts5_content(sql) == "") return "a contentless FTS5 table does not keep its rows";
+  return "";
+}
+
 bool is_fts5_with_text(std::string_view sql) {
   return sql_module(sql) == "fts5" && !sql_fts5_content(sql);
 }
@@ -192,6 +209,13 @@ struct SqlShell::DumpProgress {
   size_t bytes = 0;                            ///< Counted since the last BEGIN.
 };
 
+/// The definitions that a dump prints.
+struct SqlShell::DumpPlan {
+  std::vector<DumpedTable> tables;
+  std::vector<std::string> last;  ///< Views and triggers, and what must follow all rows.
+  bool has_sequences = false;
+};
+
 int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   const std::string only = words.empty() ? "" : lower(words[0]);
   const auto info =
@@ -203,78 +227,94 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
                       [&](const json::Value& row) { schema.push_back(row); });
   if (code != kDone) return code;
   if (progress.is_crdt) progress.renamed = names_for_displaced(schema, only);
+  DumpPlan plan;
+  code = plan_dump(schema, only, piece.line, progress, plan);
+  if (code != kDone) return code;
+  if (!only.empty() && plan.tables.empty() && plan.last.empty())
+    return report_error(piece.line, fmt::format("There is no table {}.", words[0]));
+
+  print_sql("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;");
+  code = dump_tables(plan.tables, info->body, progress);
+  if (code == kDone && plan.has_sequences) code = dump_sequences(plan.tables);
+  if (code == kDone && only.empty()) code = dump_header_fields();
+  if (code != kDone) return code;
+  for (const std::string& sql : plan.last) print_dumped(sql, kDefinitionBytes, progress);
+  if (progress.is_crdt) code = dump_indexed_text(plan.tables, progress);
+  if (code != kDone) return code;
+  print_sql("COMMIT;");
+  return progress.problem.empty() ? kDone : report_error(piece.line, progress.problem);
+}
+
+/// Fills `plan` from the rows of kDumpedSchemaSql. `only` is a table's lower-case name, or "".
+int SqlShell::plan_dump(std::span<const json::Value> schema, const std::string& only, size_t line,
+                        const DumpProgress& progress, DumpPlan& plan) {
   // Hidden rowids differ between the replicas of a `tables` channel, but FTS5 may refer to them.
   const bool omits_rowids = progress.is_crdt && std::ranges::none_of(schema, [](const auto& row) {
                               return is_fts5_with_text(row.items[3].text);
                             });
-  std::vector<DumpedTable> tables;
   std::map<std::string, std::vector<std::string>> indexes;
-  std::vector<std::string> last;  // views and triggers
-  bool has_sequences = false;
   for (const json::Value& row : schema) {
     const auto& cells = row.items;
-    const std::string &type = cells[0].text, &name = cells[1].text, table = lower(cells[2].text);
-    has_sequences = has_sequences || name == "sqlite_sequence";
-    if (lower(name).starts_with("sqlite_") || (!only.empty() && table != only)) continue;
-    // A virtual table creates its own shadow tables.
-    if (cells[4].integer != 0 && !is_external_content(schema, table)) continue;
+    const std::string &type = cells[0].text, &name = cells[1].text;
+    if (name == "sqlite_sequence") plan.has_sequences = true;
+    if (!is_dumped(row, schema, only)) continue;
     std::string sql = for_script(cells[3].text);
-    if (sql.empty() || sql_fts5_content(sql) == "")
-      return report_error(
-          piece.line, fmt::format("{} cannot be dumped: {}. Copy the database with `ptwopctl sql "
-                                  "export CHANNEL FILE`.",
-                                  sql_quoted_name(name),
-                                  sql.empty() ? "its definition is not UTF-8"
-                                              : "a contentless FTS5 table does not keep its rows"));
-    if (progress.is_crdt) code = undo_merge_effects(sql, type == "table" ? name : "", progress);
-    if (code != kDone) return code;
-    if (progress.is_crdt && sql_fts5_content(sql))  // Its rowids may change, like the hidden ones.
-      last.push_back(fmt::format("INSERT INTO {0}({0}) VALUES('rebuild');", sql_quoted_name(name)));
-    if (type == "table")
-      tables.push_back({name,
-                        sql,
-                        omits_rowids && cells[6].integer == 0 ? "" : cells[5].text,
-                        cells[6].integer != 0,
-                        {}});
-    else
-      (type == "index" ? indexes[table] : last).push_back(sql_terminated(sql));
-  }
-  if (!only.empty() && tables.empty() && last.empty())
-    return report_error(piece.line, fmt::format("There is no table {}.", words[0]));
-
-  print_sql("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;");
-  // Only a migration may write the local state of a channel with `schema=own`. The other rows stay
-  // outside it, because they would become seeds.
-  const bool is_own = has_feature(info->body, "own_schema");
-  const std::string_view journal = member_text(info->body, "journal");
-  const auto is_journal = [&](const std::string& name) {
-    return std::ranges::count(sql::kJournals, name) > 0 || (!journal.empty() && name == journal);
-  };
-  for (const bool local : {false, true}) {
-    if (local && is_own)
-      print_sql(fmt::format("COMMIT;\n{};\nBEGIN TRANSACTION;", kMigrationPragma));
-    for (DumpedTable& table : tables) {
-      if (local != (is_own && is_journal(lower(table.name)))) continue;
-      table.indexes = std::move(indexes[lower(table.name)]);
-      code = dump_table(table, progress);
+    if (const std::string_view why = why_not_dumpable(sql); !why.empty())
+      return report_error(line, fmt::format("{} cannot be dumped: {}. Copy the database with "
+                                            "`ptwopctl sql export CHANNEL FILE`.",
+                                            sql_quoted_name(name), why));
+    if (progress.is_crdt) {
+      const int code = undo_merge_effects(sql, type == "table" ? name : "", progress);
       if (code != kDone) return code;
+      if (sql_fts5_content(sql))  // Its rowids may change, like the hidden ones.
+        plan.last.push_back(
+            fmt::format("INSERT INTO {0}({0}) VALUES('rebuild');", sql_quoted_name(name)));
+    }
+    if (type == "table") {
+      const bool rowid_is_column = cells[6].integer != 0;
+      const bool keeps_rowid = rowid_is_column || !omits_rowids;
+      plan.tables.push_back({name, sql, keeps_rowid ? cells[5].text : "", rowid_is_column, {}});
+    } else if (type == "index") {
+      indexes[lower(cells[2].text)].push_back(sql_terminated(sql));
+    } else {
+      plan.last.push_back(sql_terminated(sql));
     }
   }
-  if (has_sequences) code = dump_sequences(tables);
-  if (code == kDone && only.empty()) code = dump_header_fields();
-  if (code != kDone) return code;
-  for (const std::string& sql : last) print_dumped(sql, kDefinitionBytes, progress);
-  // A `tables` channel accepts an index's text only after its trigger, and fills the index by
-  // itself at each commit from then on.
+  for (DumpedTable& table : plan.tables) table.indexes = std::move(indexes[lower(table.name)]);
+  return kDone;
+}
+
+// Only a migration may write the local state of a channel with `schema=own`. The other rows stay
+// outside it, because they would become seeds.
+int SqlShell::dump_tables(std::span<const DumpedTable> tables, const json::Value& channel,
+                          DumpProgress& progress) {
+  const bool has_own_schema = has_feature(channel, "own_schema");
+  const std::string_view journal = member_text(channel, "journal");
+  const auto is_local = [&](const std::string& name) {
+    const bool is_chosen_journal = !journal.empty() && name == journal;
+    return has_own_schema && (is_chosen_journal || std::ranges::count(sql::kJournals, name) > 0);
+  };
+  for (const bool local : {false, true}) {
+    if (local && has_own_schema)
+      print_sql(fmt::format("COMMIT;\n{};\nBEGIN TRANSACTION;", kMigrationPragma));
+    for (const DumpedTable& table : tables) {
+      if (local != is_local(lower(table.name))) continue;
+      if (const int code = dump_table(table, progress); code != kDone) return code;
+    }
+  }
+  return kDone;
+}
+
+// A `tables` channel accepts an index's text only after its trigger, and fills the index by itself
+// at each commit from then on.
+int SqlShell::dump_indexed_text(std::span<const DumpedTable> tables, DumpProgress& progress) {
   progress.may_split = false;
   for (const DumpedTable& table : tables) {
-    if (!progress.is_crdt || !is_fts5_with_text(table.sql)) continue;
+    if (!is_fts5_with_text(table.sql)) continue;
     print_sql(fmt::format("DELETE FROM {};", sql_quoted_name(table.name)));
-    code = dump_rows(table, progress);
-    if (code != kDone) return code;
+    if (const int code = dump_rows(table, progress); code != kDone) return code;
   }
-  print_sql("COMMIT;");
-  return progress.problem.empty() ? kDone : report_error(piece.line, progress.problem);
+  return kDone;
 }
 
 /// Changes a definition of a `tables` channel so that it loads with its rows. `table` is the table

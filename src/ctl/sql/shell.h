@@ -59,6 +59,7 @@ class SqlShell {
   };
   struct DumpedTable;
   struct DumpProgress;
+  struct DumpPlan;
   struct Source {
     std::string name;
     bool at_prompt = false;
@@ -96,6 +97,11 @@ class SqlShell {
 
   // dump.cpp
   int dump(std::span<const std::string> words, const SqlPiece& piece);
+  int plan_dump(std::span<const json::Value> schema, const std::string& only, size_t line,
+                const DumpProgress& progress, DumpPlan& plan);
+  int dump_tables(std::span<const DumpedTable> tables, const json::Value& channel,
+                  DumpProgress& progress);
+  int dump_indexed_text(std::span<const DumpedTable> tables, DumpProgress& progress);
   int undo_merge_effects(std::string& sql, const std::string& table, const DumpProgress& progress);
   void print_dumped(const std::string& sql, size_t more, DumpProgress& progress);
   int dump_table(const DumpedTable& table, DumpProgress& progress);

@@ -47,76 +47,112 @@ void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, By
       talk_.receive(from, peer, bytes, [this](const auto& key) { return core_.is_member(key); });
   if (!received) return;
   sync::Message& message = *received;
+  const list::PublicKey& sender = message.sender;
   const bool by_stream = peer != nullptr;
-  const uint64_t now = world_.now_ms();
-  sync::Replicator& replicator = talk_.replicator();
-  if (const auto* own = std::get_if<sync::ClockMessage>(&message.body);
-      (own || !by_stream) && core_.is_member(message.sender))
-    contacts_.on_heard(message.sender, by_stream ? own->peer : from);
-  if (auto* nodes = std::get_if<sync::Nodes>(&message.body)) {
-    if (!nodes->manifest.empty()) roles_.take_manifest(nodes->manifest);
-    const bool trusted = core_.is_member(message.sender);
-    for (const sync::LargeNode& large : nodes->large) {
-      const ListState* state = lists_.find(large.list);
-      const uint64_t held = state ? state->record.held.number : 0;
-      const bool stray = fork_recovery_.follows(large.list) && large.number >= state->record.cut;
-      const bool may_open = trusted ? core_.carries() || large.number == 1
-                                    : large.number == 1 && replicator.is_fetching(large.list);
-      const bool useful =
-          stray || lists_.would_fork(large.list, large.number, large.cid) ||
-          ((state || may_open) && large.number > held && large.number - held <= kLargeAheadMax);
-      if (useful && talk_.fetch(large.cid, trusted)) core_.get_block(large.cid, message.sender);
-      if (useful) replicator.on_named(message.sender, large.list, large.number);
-    }
-    const uint64_t refused = world_.turn.refusals;
-    // The sender evidently holds the nodes that it sends.
-    std::map<list::ListId, list::At> there;
-    if (membership_) there = take_nodes(std::move(nodes->nodes));
-    talk_.charge(trusted ? Talk::account_of(message.sender) : Bytes(from),
-                 world_.turn.refusals - refused);
-    replicator.on_nodes(message.sender, there, nodes->last, now);
-  } else if (auto* clock = std::get_if<sync::ClockMessage>(&message.body)) {
-    const bool member = core_.is_member(message.sender);
-    if (member) writer_.note_own(*clock);
-    if ((member || invitations_.is_new_key_of_member(message.sender)) &&
-        message.sender != world_.me.key() && world_.ports.clock.estimated_lead_ms() == 0)
-      world_.trusted_clock.on_member_clock(clock->wall_ms);
-    // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
-    // Two sensors have nothing for each other.
-    const bool from_carrier = clock->digest != sync::kOwnListsOnly;
-    const bool are_sensors = !core_.carries() && !from_carrier;
-    if (!are_sensors && (member || by_stream || !membership_ || membership_->manifest().is_public))
-      core_.reach.lane.learn(message.sender, record_.cid, clock->peer, member, from_carrier);
-    const bool from_admin = membership_ && membership_->is_admin(message.sender);
-    if (tells_time(core_, message.sender)) world_.ports.clock.note_heard(clock->wall_ms);
-    const bool from_listener = core_.reach.lane.is_listener(message.sender, record_.cid);
-    replicator.on_clock(message, member, now, world_.wall_ms(),
-                        {by_stream, from_admin, from_listener});
-    for (const sync::ClockEntry& entry : clock->entries)
-      if (member && may_fork_earlier(lists_, entry))
-        replicator.on_branch({entry.at.list, {entry.cut - 1, 0}}, now);
-    if (member) head_queries_.on_member_clock();
-    if (from_admin) invitations_.on_admin_heard();
-    if (member && replicator.wanted() > 0) {
-      core_.reach.topics.use(record_.cid, now);
-      core_.bulk.offer(std::move(clock->roots));
-    }
-  } else if (auto* want = std::get_if<sync::Want>(&message.body)) {
-    if (want->to == world_.me.key() && (want->to_boot == 0 || want->to_boot == world_.boot)) {
-      if (core_.is_member(message.sender)) core_.reach.topics.use(record_.cid, now);
-      serve(*want, message.sender);
-    } else if (!by_stream && core_.is_member(message.sender)) {
-      replicator.on_overheard(*want, now);
-    }
-  } else if (auto* redeem = std::get_if<sync::Redeem>(&message.body)) {
-    invitations_.take(*redeem, message.sender);
-  } else if (auto* direct = std::get_if<sync::Direct>(&message.body)) {
-    if (direct->to != world_.me.key()) return;
-    if (Contacts::is_for(direct->bytes)) return contacts_.on_message(message.sender, direct->bytes);
-    if (HeadQueries::is_for(direct->bytes))
-      return head_queries_.on_message(message.sender, direct->bytes);
-    direct_(message.sender, direct->bytes);
+  const auto* clock = std::get_if<sync::ClockMessage>(&message.body);
+  if (core_.is_member(sender)) {
+    // On a stream, only a clock names the sender's Kubo.
+    if (!by_stream) contacts_.on_heard(sender, from);
+    if (by_stream && clock) contacts_.on_heard(sender, clock->peer);
   }
+  if (clock) return on_clock(message, by_stream);
+  if (auto* nodes = std::get_if<sync::Nodes>(&message.body)) return on_nodes(*nodes, sender, from);
+  if (const auto* want = std::get_if<sync::Want>(&message.body))
+    return on_want(*want, sender, by_stream);
+  if (const auto* redeem = std::get_if<sync::Redeem>(&message.body))
+    return invitations_.take(*redeem, sender);
+  if (const auto* direct = std::get_if<sync::Direct>(&message.body)) on_direct(*direct, sender);
+}
+
+void Arrivals::on_nodes(sync::Nodes& nodes, const list::PublicKey& sender, std::string_view from) {
+  const uint64_t now = world_.now_ms();
+  if (!nodes.manifest.empty()) roles_.take_manifest(nodes.manifest);
+  const bool from_member = core_.is_member(sender);
+  for (const sync::LargeNode& large : nodes.large) {
+    if (!is_useful(large, from_member)) continue;
+    if (talk_.fetch(large.cid, from_member)) core_.get_block(large.cid, sender);
+    talk_.replicator().on_named(sender, large.list, large.number);
+  }
+  const uint64_t refusals_before = world_.turn.refusals;
+  // The sender evidently holds the nodes that it sends.
+  std::map<list::ListId, list::At> there;
+  if (membership_) there = take_nodes(std::move(nodes.nodes));
+  const Bytes account = from_member ? Talk::account_of(sender) : Bytes(from);
+  talk_.charge(account, world_.turn.refusals - refusals_before);
+  talk_.replicator().on_nodes(sender, there, nodes.last, now);
+}
+
+bool Arrivals::is_useful(const sync::LargeNode& large, bool from_member) const {
+  const ListState* state = lists_.find(large.list);
+  const bool is_on_other_branch =
+      fork_recovery_.follows(large.list) && large.number >= state->record.cut;
+  if (is_on_other_branch || lists_.would_fork(large.list, large.number, large.cid)) return true;
+  if (state) {
+    const uint64_t held = state->record.held.number;
+    return large.number > held && large.number - held <= kLargeAheadMax;
+  }
+  if (large.number == 1) return from_member || talk_.replicator().is_fetching(large.list);
+  return from_member && core_.carries() && large.number > 1 && large.number <= kLargeAheadMax;
+}
+
+void Arrivals::on_clock(sync::Message& message, bool by_stream) {
+  auto& clock = std::get<sync::ClockMessage>(message.body);
+  const list::PublicKey& sender = message.sender;
+  const uint64_t now = world_.now_ms();
+  const bool from_member = core_.is_member(sender);
+  if (from_member) writer_.note_own(clock);
+  note_time(clock, sender);
+  note_address(clock, sender, by_stream);
+  const bool from_admin = membership_ && membership_->is_admin(sender);
+  const bool from_listener = core_.reach.lane.is_listener(sender, record_.cid);
+  sync::Replicator& replicator = talk_.replicator();
+  replicator.on_clock(message, from_member, now, world_.wall_ms(),
+                      {by_stream, from_admin, from_listener});
+  if (!from_member) return;
+  for (const sync::ClockEntry& entry : clock.entries)
+    if (may_fork_earlier(lists_, entry))
+      replicator.on_branch({entry.at.list, {entry.cut - 1, 0}}, now);
+  head_queries_.on_member_clock();
+  if (from_admin) invitations_.on_admin_heard();
+  if (replicator.wanted() == 0) return;
+  core_.reach.topics.use(record_.cid, now);
+  core_.bulk.offer(std::move(clock.roots));
+}
+
+void Arrivals::note_time(const sync::ClockMessage& clock, const list::PublicKey& sender) {
+  const bool is_trusted = core_.is_member(sender) || invitations_.is_new_key_of_member(sender);
+  const bool is_own_clock_set = world_.ports.clock.estimated_lead_ms() == 0;
+  if (is_trusted && is_own_clock_set && sender != world_.me.key())
+    world_.trusted_clock.on_member_clock(clock.wall_ms);
+  if (tells_time(core_, sender)) world_.ports.clock.note_heard(clock.wall_ms);
+}
+
+void Arrivals::note_address(const sync::ClockMessage& clock, const list::PublicKey& sender,
+                            bool by_stream) {
+  const bool from_carrier = clock.digest != sync::kOwnListsOnly;
+  if (!from_carrier && !core_.carries()) return;  // Two sensors have nothing for each other.
+  // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
+  const bool from_member = core_.is_member(sender);
+  const bool is_private = membership_ && !membership_->manifest().is_public;
+  if (is_private && !from_member && !by_stream) return;
+  core_.reach.lane.learn(sender, record_.cid, clock.peer, from_member, from_carrier);
+}
+
+void Arrivals::on_want(const sync::Want& want, const list::PublicKey& sender, bool by_stream) {
+  const bool from_member = core_.is_member(sender);
+  const bool is_for_this_run = want.to_boot == 0 || want.to_boot == world_.boot;
+  if (want.to == world_.me.key() && is_for_this_run) {
+    if (from_member) core_.reach.topics.use(record_.cid, world_.now_ms());
+    return serve(want, sender);
+  }
+  if (from_member && !by_stream) talk_.replicator().on_overheard(want, world_.now_ms());
+}
+
+void Arrivals::on_direct(const sync::Direct& direct, const list::PublicKey& sender) {
+  if (direct.to != world_.me.key()) return;
+  if (Contacts::is_for(direct.bytes)) return contacts_.on_message(sender, direct.bytes);
+  if (HeadQueries::is_for(direct.bytes)) return head_queries_.on_message(sender, direct.bytes);
+  direct_(sender, direct.bytes);
 }
 
 // Offers received nodes to their lists. Returns the highest position received for each list.

@@ -38,6 +38,14 @@ class Arrivals : ChannelPart {
                          const std::function<void(list::Node)>& on_revoked);
 
  private:
+  void on_nodes(sync::Nodes& nodes, const list::PublicKey& sender, std::string_view from);
+  /// True if a node that a message only names is worth fetching.
+  bool is_useful(const sync::LargeNode& large, bool from_member) const;
+  void on_clock(sync::Message& message, bool by_stream);
+  void note_time(const sync::ClockMessage& clock, const list::PublicKey& sender);
+  void note_address(const sync::ClockMessage& clock, const list::PublicKey& sender, bool by_stream);
+  void on_want(const sync::Want& want, const list::PublicKey& sender, bool by_stream);
+  void on_direct(const sync::Direct& direct, const list::PublicKey& sender);
   std::map<list::ListId, list::At> take_nodes(std::vector<Bytes> blocks);
   void serve(const sync::Want& want, const list::PublicKey& requester);
   bool keeps(const list::At& at) const;

@@ -11,6 +11,32 @@
 #include "engine/lists/side_list.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// Returns "" if the list is not cut off.
+const char* why_cut_off(const ListState& list) {
+  if (list.record.cut) return "fork";
+  return list.revoked ? "revoked" : "";
+}
+
+/// The CID of a list's node, or of the manifest for number 0.
+ipld::Cid cid_at(const ChannelCore& core, const list::ListId& id, const ListRecord& list,
+                 uint64_t number) {
+  if (number == 0) return core.record.cid;
+  if (number == list.held.number) return list.head;
+  // The node itself may have been erased.
+  const auto next = core.lists.node(id, number + 1);
+  return next ? next->prev : list.head;
+}
+
+/// Returns "" if the list has no root.
+std::string root_text(const Lists& lists, const list::ListId& id) {
+  const auto held = lists.holdings().find(id);
+  if (held == lists.holdings().end() || !held->second.root) return "";
+  return held->second.root.text();
+}
+
+}  // namespace
 
 Result<bool> Channel::reached(const list::At& at) const {
   const ListState* list = core_.lists.find(at.list);
@@ -163,36 +189,26 @@ bool Channel::has_new_forms() const {
   });
 }
 
-ChannelInfo Channel::info(ShownLists shown) const {
-  ChannelInfo out;
-  out.channel = core_.view;
-  if (const access::Ticket* ticket = unredeemed_ticket()) {
-    out.ticket_expires_ms = ticket->expires_ms;
-    out.ticket_role = access::role_name(ticket->role);
-  }
+void Channel::add_lists(ChannelInfo& out, ShownLists shown) const {
   const bool readable = core_.membership && core_.membership->readable();
   const list::ClockMap of_peers = held_by_peers();
   for (const bool control : {false, true})
     for (const auto& [id, state] : core_.lists.all()) {
-      const ListRecord& r = state.record;
-      const uint64_t count =
-          readable || r.name.control ? r.applied.number : state.record.countable();
-      if (core_.feed.dropped()->contains(id)) continue;
-      const char* cut = r.cut ? "fork" : state.revoked ? "revoked" : "";
-      if (r.name.control != control || (count == 0 && !*cut)) continue;
+      const ListRecord& list = state.record;
+      if (list.name.control != control || core_.feed.dropped()->contains(id)) continue;
+      // Without the key, data nodes are held but not applied.
+      const uint64_t count = readable || control ? list.applied.number : list.countable();
       out.nodes += count;
-      if (shown == ShownLists::cut_off && !*cut) continue;
-      ipld::Cid head = count ? r.head : core_.record.cid;
-      // The node itself may have been erased.
-      if (count && count != r.held.number)
-        if (const auto next = core_.lists.node(id, count + 1)) head = next->prev;
-      const auto told = core_.lists.holdings().find(id);
-      const ipld::Cid root = told == core_.lists.holdings().end() ? ipld::Cid{} : told->second.root;
-      out.lists.push_back({hex(id.view()), access::did_from(r.name.writer), control, count,
-                           head.text(), cut, root ? root.text() : "",
-                           only_here_of(id, r, of_peers)});
+      const char* const cut = why_cut_off(state);
+      const bool is_shown = *cut || (count > 0 && shown != ShownLists::cut_off);
+      if (!is_shown) continue;
+      out.lists.push_back({hex(id.view()), access::did_from(list.name.writer), control, count,
+                           cid_at(core_, id, list, count).text(), cut, root_text(core_.lists, id),
+                           only_here_of(id, list, of_peers)});
     }
-  add_space(out);
+}
+
+void Channel::add_peers(ChannelInfo& out) const {
   const auto& peers = core_.talk.replicator().peers();
   std::set<uint64_t> members;  // Boot IDs of the peers that are members.
   for (const auto& [key, peer] : peers)
@@ -202,32 +218,48 @@ ChannelInfo Channel::info(ShownLists shown) const {
     if (peer.member || !members.contains(peer.boot))
       out.peers.push_back({access::did_from(key), peer.last_seen_wall_ms, peer.wall_lead_ms,
                            core_.reach.lane.reaches(key, core_.record.cid)});
+}
+
+void Channel::add_settings(ChannelInfo& out) const {
+  const access::Membership& membership = *core_.membership;
+  out.epoch = membership.generation();
+  out.silent = silent_members(core_);
+  const access::KeepOp kept = membership.kept();
+  out.kept.history_ms = kept.history_ms;
+  if (kept.keep_ms) out.kept.keep_ms = kept.keep_ms;
+  if (kept.forgets()) {
+    if (core_.rules().drops_tombstones) out.kept.tombstone_ms = membership.tombstone_ms();
+    out.older = unready().older;
+  }
+  if (core_.view->has(types::Feature::own_schema))
+    out.upgrades = {membership.requires_upgrade(), membership.journal()};
+  if (out.upgrades.is_required || !out.upgrades.journal.empty())
+    out.ignoring_upgrades = unready(sync::since::kUpgradeSettings).older;
+  out.not_for_older = has_new_forms();
+  const auto all = membership.members();
+  const auto admins = std::ranges::count(all, access::Role::admin, &access::Member::role);
+  out.only_admin = all.size() > 1 && admins == 1 && membership.is_admin(core_.world.me.key());
+}
+
+ChannelInfo Channel::info(ShownLists shown) const {
+  ChannelInfo out;
+  out.channel = core_.view;
+  if (const access::Ticket* ticket = unredeemed_ticket()) {
+    out.ticket_expires_ms = ticket->expires_ms;
+    out.ticket_role = access::role_name(ticket->role);
+  }
+  add_lists(out, shown);
+  add_space(out);
+  add_peers(out);
   if (core_.membership) {
-    out.epoch = core_.membership->generation();
-    out.silent = silent_members(core_);
-    const access::KeepOp kept = core_.membership->kept();
-    out.kept = {kept.history_ms, kept.keep_ms ? std::optional(kept.keep_ms) : std::nullopt};
-    if (kept.forgets() && core_.rules().drops_tombstones)
-      out.kept.tombstone_ms = core_.membership->tombstone_ms();
-    if (kept.forgets()) out.older = unready().older;
-    if (core_.view->has(types::Feature::own_schema))
-      out.upgrades = {core_.membership->requires_upgrade(), core_.membership->journal()};
-    if (out.upgrades.is_required || !out.upgrades.journal.empty())
-      out.ignoring_upgrades = unready(sync::since::kUpgradeSettings).older;
-    out.not_for_older = has_new_forms();
-    const auto all = core_.membership->members();
-    out.only_admin = all.size() > 1 && core_.membership->is_admin(core_.world.me.key()) &&
-                     std::ranges::count(all, access::Role::admin, &access::Member::role) == 1;
+    add_settings(out);
     add_losses(out);
   }
   out.late = {core_.marks.late_nodes, core_.marks.late_writer, core_.marks.late_seen_ms};
   out.carries = core_.carries();
   add_sync_facts(out);
   out.listening = core_.reach.topics.listens(core_.record.cid);
-  const sync::Holdings& holdings = core_.lists.holdings();
-  if (const auto own = holdings.find(list::list_id(core_.record.cid, core_.own_list(false)));
-      own != holdings.end() && own->second.root)
-    out.root = own->second.root.text();
+  out.root = root_text(core_.lists, list::list_id(core_.record.cid, core_.own_list(false)));
   if (core_.quarantine) out.damaged = core_.quarantine->message;
   out.outdated = core_.outdated || (core_.membership && !core_.type());
   return out;

@@ -158,6 +158,9 @@ class Channel {
   OwnListsOnly own_lists_only_{core_};
 
  private:
+  void add_lists(ChannelInfo& out, ShownLists shown) const;
+  void add_peers(ChannelInfo& out) const;
+  void add_settings(ChannelInfo& out) const;  ///< Requires the manifest.
   uint64_t only_here_of(const list::ListId& id, const ListRecord& list,
                         const list::ClockMap& of_peers) const;
   /// The highest number of each list that some peer has reported. Without tags.

@@ -26,6 +26,12 @@ bool is_raft_status(BytesView bytes) {
           message->kind == raft::Message::Kind::append_response);
 }
 
+/// Read-only members may follow the log and request reads, but take no part in elections.
+bool may_come_from_reader(raft::Message::Kind kind) {
+  using Kind = raft::Message::Kind;
+  return kind == Kind::follow || kind == Kind::read_index || kind == Kind::append_response;
+}
+
 }  // namespace
 
 // --- persistence ---------------------------------------------------------------------------------
@@ -108,45 +114,51 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   if (role == access::Role::none) return world_.refuse("stranger");
   const BytesView rest = message.substr(1);
   if (message[0] != 'r') wake();
+  const bool may_send_snapshot = role != access::Role::read || (source_ && source_->id == from);
   if (message[0] == 'p') return on_proposal(from, rest);
-  if (message[0] == 's' && (role != access::Role::read || (source_ && source_->id == from)))
-    return on_snapshot(from, rest);
+  if (message[0] == 's' && may_send_snapshot) return on_snapshot(from, rest);
   if (message[0] == 'w') return transfer_.request_for(from);
   if (message[0] == 'm') return voters_.on_message(*raft_, group_ms(), from, rest);
   auto decoded = raft::decode(rest);
   if (!decoded) return world_.refuse("malformed_message");
-  using Kind = raft::Message::Kind;
-  // Read-only members may follow the log and request reads, but take no part in elections.
-  if (role == access::Role::read && decoded->kind != Kind::follow &&
-      decoded->kind != Kind::read_index && decoded->kind != Kind::append_response)
-    return world_.refuse("no_role");
+  const bool from_reader = role == access::Role::read;
+  if (from_reader && !may_come_from_reader(decoded->kind)) return world_.refuse("no_role");
   if (!handle_earlier_restore(*decoded)) return;
-  if (role == access::Role::read && decoded->term > raft_->persistent().term) return;
-  if (decoded->kind == Kind::redirect && decoded->leader && *decoded->leader != world_.me.key())
-    outgoing_.emplace_back(*decoded->leader, 'r', raft::encode(raft_->follow(*decoded->leader)));
+  if (from_reader && decoded->term > raft_->persistent().term) return;
   decoded->from = from;
   decoded->to = world_.me.key();
-  voters_.heard(*decoded);
-  note_progress(*decoded);
-  if (decoded->kind == Kind::append) leader_by_topic_ = !core_.reaches(from);
-  if (decoded->kind == Kind::append && decoded->term >= raft_->persistent().term) {
-    leader_commit_ = decoded->committed;
-    leader_commit_term_ = decoded->term;
+  receive(std::move(*decoded));
+}
+
+void Group::receive(raft::Message message) {
+  using Kind = raft::Message::Kind;
+  if (message.kind == Kind::redirect && message.leader && *message.leader != world_.me.key())
+    outgoing_.emplace_back(*message.leader, 'r', raft::encode(raft_->follow(*message.leader)));
+  voters_.heard(message);
+  note_progress(message);
+  if (message.kind == Kind::append) {
+    leader_by_topic_ = !core_.reaches(message.from);
+    if (message.term >= raft_->persistent().term) {
+      leader_commit_ = message.committed;
+      leader_commit_term_ = message.term;
+    }
   }
-  const bool quiesces = decoded->quiesce,
-             answer = decoded->kind == Kind::append_response && !decoded->refused;
-  // Acknowledgements that arrive after the leader has quiesced must not wake the group.
-  if (!quiesces && !(quiesced_ && answer)) {
-    const bool heartbeat = decoded->kind == Kind::append && decoded->entries.empty();
-    const uint64_t active = active_ms_;
-    wake();
-    if (heartbeat || answer) active_ms_ = active;
-  }
-  raft_->receive(std::move(*decoded));
-  if (quiesces && !is_leader() && idle() && raft_->committed() == raft_->log().last_index()) {
-    raft_->quiesce();
-    quiesced_ = true;
-  }
+  const bool leader_quiesces = message.quiesce;
+  if (!leader_quiesces) wake_for(message);
+  raft_->receive(std::move(message));
+  if (!leader_quiesces || is_leader()) return;
+  if (idle() && raft_->committed() == raft_->log().last_index()) quiesce();
+}
+
+void Group::wake_for(const raft::Message& message) {
+  using Kind = raft::Message::Kind;
+  const bool is_acknowledgement = message.kind == Kind::append_response && !message.refused;
+  if (is_acknowledgement && quiesced_) return;  // It was on its way when this leader quiesced.
+  const bool is_heartbeat = message.kind == Kind::append && message.entries.empty();
+  const uint64_t active_ms = active_ms_;
+  wake();
+  // These are no activity, or the group would never quiesce.
+  if (is_heartbeat || is_acknowledgement) active_ms_ = active_ms;
 }
 
 void Group::on_time(const list::PublicKey& from, BytesView payload) {
@@ -230,15 +242,24 @@ void Group::wake() {
   if (std::exchange(quiesced_, false)) next_tick_ms_ = active_ms_;
 }
 
+void Group::quiesce() {
+  raft_->quiesce();
+  quiesced_ = true;
+}
+
 void Group::tick() {
+  if (!raft_) return;
   const uint64_t now = world_.now_ms();
-  if (raft_) expiry_.save_clock_if_due(quiesced_);
-  if (!raft_ || !core_.carries() || now < (quiesced_ ? expiry_.due_ms(is_leader()) : next_tick_ms_))
-    return;
+  const auto is_expiry_due = [&] { return now >= expiry_.due_ms(is_leader()); };
+  expiry_.save_clock_if_due(quiesced_);
+  if (!core_.carries()) return;
   if (quiesced_) {
+    if (!is_expiry_due()) return;
     state_machine_.find_next_expiry();  // the expiring item may have been deleted
-    if (now < expiry_.due_ms(is_leader())) return;
+    if (!is_expiry_due()) return;
     wake();
+  } else if (now < next_tick_ms_) {
+    return;
   }
   // Align the ticks of all groups, so that their messages to the same daemon are batched.
   const uint64_t pause = tick_ms();
@@ -246,24 +267,32 @@ void Group::tick() {
   for (const raft::Id& id : raft_->members().voters) core_.reach.lane.require(id);
   if (raft_->has_leader() || can_store()) raft_->tick();
   maintain_voters();
-  if (membership_) tick_copies();
-  if (membership_) log_store_.renew_kept_snapshot(*raft_, outgoing_);
-  if (raft_->can_quiesce() && idle() && now > active_ms_ + kQuiesceAfterMs &&
-      now < expiry_.due_ms(is_leader())) {
-    raft_->quiesce();
-    quiesced_ = true;
+  if (membership_) {
+    tick_copies();
+    log_store_.renew_kept_snapshot(*raft_, outgoing_);
   }
+  const bool is_inactive = idle() && now > active_ms_ + kQuiesceAfterMs;
+  if (raft_->can_quiesce() && is_inactive && !is_expiry_due()) quiesce();
   if (expiry_.is_pending()) clock_.share(*raft_, quiesced_);
   if (now < follow_at_ms_) return;
   follow_at_ms_ = now + kResendMs;
-  const bool lacks = membership_ && membership_->readable() && !transfer_.receiving() &&
-                     state_machine_.number() < raft_->log().base().index;
-  if (raft_->leader() &&
-      (lacks || (raft_->diverged() && !transfer_.receiving()) || transfer_.take_interrupted()))
+  request_snapshot_if_needed();
+  look_for_leader(now);
+}
+
+void Group::request_snapshot_if_needed() {
+  if (!raft_->leader()) return;
+  const bool lacks_state = membership_ && membership_->readable() &&
+                           state_machine_.number() < raft_->log().base().index;
+  const bool needs_first_request = (lacks_state || raft_->diverged()) && !transfer_.receiving();
+  if (needs_first_request || transfer_.take_interrupted())
     outgoing_.emplace_back(*raft_->leader(), 'w', "");
-  // Look for the current leader. A leader also does this, less often, to discover a group that was
-  // split off by `raft.restore`.
-  if (!membership_ || (is_leader() ? now < announce_at_ms_ : raft_->has_leader())) return;
+}
+
+// A leader also does this, less often, to discover a group that was split off by `raft.restore`.
+void Group::look_for_leader(uint64_t now) {
+  const bool is_due = is_leader() ? now >= announce_at_ms_ : !raft_->has_leader();
+  if (!is_due || !membership_) return;
   // Voters ignore a replica without a role, and its polls could displace its ticket on the topic.
   if (membership_->role(world_.me.key()) == access::Role::none) return;
   announce_at_ms_ = now + kAnnounceMs;

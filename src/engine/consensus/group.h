@@ -195,6 +195,12 @@ class Group : GroupPart {
     proposals_.send_to_leader(*raft_, group_ms(), outgoing_);
     voters_.send_to_leader(*raft_, group_ms(), outgoing_);
   }
+  /// Passes a checked message to the Raft core.
+  void receive(raft::Message message);
+  void wake_for(const raft::Message& message);
+  void quiesce();
+  void request_snapshot_if_needed();
+  void look_for_leader(uint64_t now);
   void on_proposal(const list::PublicKey& from, BytesView block);
   void persist(const raft::Output& out);
   void on_snapshot(const list::PublicKey& from, BytesView block);

@@ -69,6 +69,14 @@ class RowRepair {
   // row_repair_lists.cpp
   /// Returns false if the damage has not touched the lists or what is derived from them.
   Result<bool> repair_lists(RepairedChannel& channel, const types::Type* type);
+  /// True if the list records say exactly which nodes there should be.
+  bool are_list_records_exact(uint32_t number) const;
+  /// Adds an empty record for each list that has nodes, but no record.
+  Result<void> add_unrecorded_lists(const RepairedChannel& channel, bool is_crdt,
+                                    Lists& lists) const;
+  /// Stores a list's record so that the engine applies its nodes again.
+  Result<void> store_unapplied(uint32_t number, const types::Type* type, const list::ListId& id,
+                               ListRecord list);
   /// Returns how far the channel's lists reached before the damage, as far as that is known.
   std::map<list::ListId, uint64_t> known_ends(uint32_t number) const;
   Result<void> fetch_nodes(RepairedChannel& channel, const Lists& lists, bool exact);

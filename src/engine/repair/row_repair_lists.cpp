@@ -33,23 +33,20 @@ Result<std::vector<std::pair<uint64_t, uint64_t>>> find_gaps(const StoreReader& 
 Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type* type) {
   const uint32_t number = channel.number;
   const Bytes prefix = channel_prefix(number);
-  const bool is_crdt = !type || type->is_crdt(), suspect = input_.suspects.contains(number);
-  // True if the list records say exactly which nodes there should be.
-  const bool exact = !damage_.commits_lost && !suspect &&
-                     !is_meta_damaged({Meta::channel}, number) &&
-                     !is_meta_damaged(meta_kinds(IfLost::relisted), number);
+  const bool is_crdt = !type || type->is_crdt();
+  const bool exact = are_list_records_exact(number);
   const bool state_intact = exact && !(is_crdt && is_state_damaged(number));
   const bool lacks_nodes = damage_.commits_lost || damage_.touches(Table::nodes, prefix);
-  if (state_intact && !lacks_nodes && !damage_.touches(Table::outbox, prefix)) return false;
+  const bool outbox_intact = !damage_.touches(Table::outbox, prefix);
+  if (state_intact && outbox_intact && !lacks_nodes) return false;
 
   auto stored = read_lists(store_, number);
   if (!stored && exact) return stored.error();
-  Lists old = stored ? std::move(*stored) : Lists(), now;
-  if (lacks_nodes || suspect) PTWOP_CHECK(fetch_nodes(channel, old, exact));
-  PTWOP_TRY(const auto ids, parts_after(Table::nodes, prefix, list::ListId::kSize));
-  for (const Bytes& id : ids)
-    if (is_crdt || !holds_raft_rows(channel.record.cid, list::ListId::from(id)))
-      old.try_emplace(list::ListId::from(id));
+  Lists old, now;
+  if (stored) old = std::move(*stored);
+  if (lacks_nodes || input_.suspects.contains(number))
+    PTWOP_CHECK(fetch_nodes(channel, old, exact));
+  PTWOP_CHECK(add_unrecorded_lists(channel, is_crdt, old));
   auto ends = known_ends(number);
   for (const auto& [id, end] : ends) old.try_emplace(id);
   bool whole = true, all_applied = true;
@@ -60,27 +57,46 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
     whole &= now[id].held == list.held;
     all_applied &= list.applied.number == list.countable();
   }
-  if (!exact || !whole || damage_.touches(Table::outbox, prefix))
-    PTWOP_CHECK(rows_.erase_prefix(Table::outbox, prefix));
+  if (!exact || !whole || !outbox_intact) PTWOP_CHECK(rows_.erase_prefix(Table::outbox, prefix));
   if (state_intact && whole) return true;
 
   channel.loss.uncertain |= lacks_nodes && !exact && !input_.ends;
   channel.has_old_state = is_crdt && state_intact && all_applied;
   channel.may_lose_conflicts = type && type->lists_conflicts();
   PTWOP_CHECK(erase_derived(number, is_crdt));
-  for (auto& [id, list] : now) {
-    // The sums that replace a compacted list are not applied yet either.
-    list.applied = type && type->is_sum() ? list::Position{} : list.compacted;
-    const Bytes fork = meta_key(Meta::fork, number, id.view());
-    PTWOP_TRY(const auto proof, store_.get(Table::meta, fork));
-    const auto other = list::decode(proof.value_or(Bytes()));
-    const bool forked = other && list.stores(other->number);
-    list.cut = forked ? other->number : 0;
-    if (proof && !forked) PTWOP_CHECK(rows_.erase(Table::meta, fork));
-    if (list.held.number > 0)
-      PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::list, number, id.view()), encode(list)));
-  }
+  for (const auto& [id, list] : now) PTWOP_CHECK(store_unapplied(number, type, id, list));
   return true;
+}
+
+bool RowRepair::are_list_records_exact(uint32_t number) const {
+  if (damage_.commits_lost || input_.suspects.contains(number)) return false;
+  return !is_meta_damaged({Meta::channel}, number) &&
+         !is_meta_damaged(meta_kinds(IfLost::relisted), number);
+}
+
+Result<void> RowRepair::add_unrecorded_lists(const RepairedChannel& channel, bool is_crdt,
+                                             Lists& lists) const {
+  PTWOP_TRY(const auto ids,
+            parts_after(Table::nodes, channel_prefix(channel.number), list::ListId::kSize));
+  for (const Bytes& bytes : ids) {
+    const auto id = list::ListId::from(bytes);
+    if (is_crdt || !holds_raft_rows(channel.record.cid, id)) lists.try_emplace(id);
+  }
+  return {};
+}
+
+Result<void> RowRepair::store_unapplied(uint32_t number, const types::Type* type,
+                                        const list::ListId& id, ListRecord list) {
+  // The sums that replace a compacted list are not applied yet either.
+  list.applied = type && type->is_sum() ? list::Position{} : list.compacted;
+  const Bytes fork = meta_key(Meta::fork, number, id.view());
+  PTWOP_TRY(const auto proof, store_.get(Table::meta, fork));
+  const auto other = list::decode(proof.value_or(Bytes()));
+  const bool forked = other && list.stores(other->number);
+  list.cut = forked ? other->number : 0;
+  if (proof && !forked) PTWOP_CHECK(rows_.erase(Table::meta, fork));
+  if (list.held.number == 0) return {};
+  return rows_.put(Table::meta, meta_key(Meta::list, number, id.view()), encode(list));
 }
 
 std::map<list::ListId, uint64_t> RowRepair::known_ends(uint32_t number) const {

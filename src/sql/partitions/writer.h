@@ -113,6 +113,12 @@ class Writer final : public DatabaseWriter {
   void look_up(const SqlTask& task, Bytes key, Bytes fingerprint, OnOutcome done);
   void on_staged_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
   void on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result);
+  /// The last two concern an earlier attempt with the same idempotency key.
+  enum class Outcome : uint8_t { error, conflict, committed, committed_earlier, failed_earlier };
+  static Outcome outcome_of(const Proposal& proposal, const Result<engine::ProposalResult>& result);
+  static bool runs_again(const SqlTask& task, Outcome outcome);
+  void end_flight(const Proposal& proposal, Outcome outcome) PTWOP_REQUIRES(mutex_);
+  void respond(const Proposal& proposal, Outcome outcome, const engine::ProposalResult& result);
   void vacuum_after(const SqlTask& task);
   bool forward_if_contended(SqlTask& task);
   void on_forwarded(SqlTask task, std::optional<Result<std::string>> response);

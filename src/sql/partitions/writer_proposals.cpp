@@ -268,66 +268,88 @@ void Writer::submit(const SqlTask& task, std::vector<Bytes> ops, IfMissing missi
 }
 
 void Writer::on_outcome(Proposal proposal, const Result<engine::ProposalResult>& result) {
-  if (!result && result.error().code == Code::invalid_params &&
-      !proposal.other_fingerprint.empty()) {
+  const bool key_is_taken = !result && result.error().code == Code::invalid_params;
+  if (key_is_taken && !proposal.other_fingerprint.empty()) {
     const auto again = std::make_shared<Proposal>(std::move(proposal));
     return look_up(again->task, again->task.request, std::exchange(again->other_fingerprint, {}),
                    [self = shared(), again](const auto& recorded) {
                      self->on_outcome(std::move(*again), recorded);
                    });
   }
-  const bool held = result && result->outcome.held;
-  const auto its = held ? stored_response(result->outcome) : std::nullopt;
-  const bool repeated = held && (!its || its->id != proposal.id);  // an earlier attempt committed
-  const bool has_failed = repeated && its && its->answer == kFailedRequest;
-  const bool conflict = result && !held;
-  // An interactive transaction cannot be rerun: its client has acted on the results. The daemon's
-  // own migrations run again before the next task.
-  const bool reruns = proposal.task.kind == SqlTask::Kind::exec ||
-                      (proposal.task.kind == SqlTask::Kind::migrate && !proposal.task.background);
-  const bool is_fence = proposal.task.kind == SqlTask::Kind::begin;
-  const bool runs_again = is_fence ? result.ok() : conflict && reruns;
+  const Outcome outcome = outcome_of(proposal, result);
+  const bool is_rerun = runs_again(proposal.task, outcome);
   Error error;
   {
     const MutexLock lock(mutex_);
     if (!result) error = unknown_.error_for(proposal.task, result.error());
-    --in_flight_;
-    in_flight_bytes_ -= proposal.bytes;
-    if (held && !repeated) {
-      applied_ = std::max(applied_, proposal.number);
-      arbiter_.on_committed(proposal.task, proposal.bulk);
-    } else {
-      conflicted_ = true;
-    }
-    if (result && !has_failed)
-      unknown_.erase(proposal.task.request);
-    else if (!result && result.error().code == Code::outcome_unknown)
+    if (!result && result.error().code == Code::outcome_unknown)
       unknown_.add(proposal.task.request, ports_.clock.mono_ms());
-    if (conflict && !proposal.task.partition.starts_with(types::kSqlReserved)) {
-      if (proposal.task.kind == SqlTask::Kind::migrate && proposal.task.background)
-        contested_version_ = proposal.schema;
-      else
-        arbiter_.on_conflict(proposal.task, proposal.bulk);
-    }
-    if (runs_again) retry(std::move(proposal.task));
+    if (result && outcome != Outcome::failed_earlier) unknown_.erase(proposal.task.request);
+    end_flight(proposal, outcome);
+    if (is_rerun) retry(std::move(proposal.task));
     start();
   }
-  if (runs_again) return;
-  if (is_fence && error.code == Code::outcome_unknown)
+  if (is_rerun) return;
+  if (result) return respond(proposal, outcome, *result);
+  if (proposal.task.kind == SqlTask::Kind::begin && error.code == Code::outcome_unknown)
     error = fail(
         Code::no_majority,
         "No quorum confirmed the write lock in time. Nothing was written. Run ptwopctl doctor.");
-  if (conflict) return proposal.task.done(lost_conflict());
+  proposal.task.done(error);
+}
+
+Writer::Outcome Writer::outcome_of(const Proposal& proposal,
+                                   const Result<engine::ProposalResult>& result) {
+  if (!result) return Outcome::error;
+  if (!result->outcome.held) return Outcome::conflict;
+  const auto stored = stored_response(result->outcome);
+  if (stored && stored->id == proposal.id) return Outcome::committed;
+  if (stored && stored->answer == kFailedRequest) return Outcome::failed_earlier;
+  return Outcome::committed_earlier;
+}
+
+bool Writer::runs_again(const SqlTask& task, Outcome outcome) {
+  // The proposal was only a fence, and the transaction has yet to begin.
+  if (task.kind == SqlTask::Kind::begin) return outcome != Outcome::error;
+  if (outcome != Outcome::conflict) return false;
+  // The daemon's own migrations run again before the next task.
+  if (task.kind == SqlTask::Kind::migrate) return !task.background;
+  // An interactive transaction cannot be rerun: its client has acted on the results.
+  return task.kind == SqlTask::Kind::exec;
+}
+
+void Writer::end_flight(const Proposal& proposal, Outcome outcome) {
+  const SqlTask& task = proposal.task;
+  --in_flight_;
+  in_flight_bytes_ -= proposal.bytes;
+  if (outcome == Outcome::committed) {
+    applied_ = std::max(applied_, proposal.number);
+    return arbiter_.on_committed(task, proposal.bulk);
+  }
+  conflicted_ = true;
+  if (outcome != Outcome::conflict || task.partition.starts_with(types::kSqlReserved)) return;
+  if (task.kind == SqlTask::Kind::migrate && task.background)
+    contested_version_ = proposal.schema;
+  else
+    arbiter_.on_conflict(task, proposal.bulk);
+}
+
+void Writer::respond(const Proposal& proposal, Outcome outcome,
+                     const engine::ProposalResult& result) {
   const auto& done = proposal.task.done;
-  if (!result) return done(error);
-  if (!repeated && proposal.vacuum_next) vacuum_after(proposal.task);
-  if (!repeated && !proposal.answer) return done(proposal.answer.error());
-  if (has_failed) return done(failed_before());
-  if (repeated && (!its || its->answer.size() < 2))
+  if (outcome == Outcome::conflict) return done(lost_conflict());
+  if (outcome == Outcome::failed_earlier) return done(failed_before());
+  if (outcome == Outcome::committed) {
+    if (proposal.vacuum_next) vacuum_after(proposal.task);
+    if (!proposal.answer) return done(proposal.answer.error());
+    return done(with_token(*proposal.answer, result.at));
+  }
+  const auto stored = stored_response(result.outcome);
+  if (!stored || stored->answer.size() < 2)
     return done(
         fail(Code::too_large,
              "This request has already committed, but its response was too large to store."));
-  done(with_token(repeated ? its->answer : *proposal.answer, result->at));
+  done(with_token(stored->answer, result.at));
 }
 
 /// Sends `task` to the leader if this daemon has recently lost a conflict. Returns false if the
