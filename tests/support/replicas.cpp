@@ -105,7 +105,7 @@ uint64_t Replica::wall_ms() const {
   return static_cast<uint64_t>(static_cast<int64_t>(kWallStartMs + network_.now_ms) +
                                clock_offset_ms);
 }
-uint64_t Replica::mono_ms() const { return network_.now_ms; }
+uint64_t Replica::mono_ms() const { return network_.now_ms + (gained_ms_ += ms_per_clock_read); }
 void Replica::fill(unsigned char* out, size_t size) {
   for (size_t i = 0; i < size; ++i) out[i] = static_cast<unsigned char>(network_.random());
 }

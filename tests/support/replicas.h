@@ -82,6 +82,7 @@ class Replica : engine::Gossip,
   bool clock_is_guess = false;
   /// Unless 0, the wall clock gains a millisecond after this many reads, as it may within a turn.
   mutable uint64_t clock_ticks_after_reads = 0;
+  uint64_t ms_per_clock_read = 0;  ///< The monotonic clock gains this much whenever it is read.
   /// Applies from the next start. With 0, moving the wall clock passes time.
   uint64_t trust_clock_after_ms = 0;
   uint64_t share_steps = engine::ShareSize().steps;  ///< Applies from the next start.
@@ -142,6 +143,7 @@ class Replica : engine::Gossip,
   engine::StateStore* used_ = &store_;
   std::unique_ptr<engine::Engine> engine_;
   uint64_t generation_ = 0, boots_ = 0;
+  mutable uint64_t gained_ms_ = 0;
   bool reaches(const Replica& peer) const { return peer.online_ && peer.side_ == side_; }
   std::set<ipld::Cid> topics_;
   size_t topics_max_ = limits::kTopicsDefault;

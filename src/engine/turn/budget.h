@@ -8,9 +8,11 @@
 
 namespace ptwop::engine {
 
-/// Ends after a number of steps or at a time, whichever comes first.
+/// Ends after a number of steps or at a time, whichever comes first. Time alone does not end it
+/// before its first step, so that a turn makes progress however slow the machine is.
 struct Share {
   uint64_t until_steps = 0, until_ms = 0;
+  uint64_t from_steps = 0;
 };
 
 class Budget {
@@ -21,10 +23,11 @@ class Budget {
   /// for a later job once it is spent.
   Share share(uint64_t count = 1) const {
     if (job_ && job_->postpones_backlog) return {};
-    return {steps_ + count * size_.steps, clock_.mono_ms() + count * size_.ms};
+    return {steps_ + count * size_.steps, clock_.mono_ms() + count * size_.ms, steps_};
   }
   bool is_spent(const Share& share) const {
-    return steps_ >= share.until_steps || clock_.mono_ms() >= share.until_ms;
+    if (steps_ >= share.until_steps) return true;
+    return steps_ > share.from_steps && clock_.mono_ms() >= share.until_ms;
   }
 
   void spend(uint64_t steps) { steps_ += steps; }

@@ -121,6 +121,22 @@ TEST_CASE_FIXTURE(BusyDaemon, "fair turns: a large write is shown and published 
   CHECK(has_info);
 }
 
+TEST_CASE("fair turns: writes and received nodes are applied if a share passes at each clock read") {
+  BusyDaemon daemon(2);
+  test::Network& net = daemon.net;
+  net[0].ms_per_clock_read = engine::ShareSize().ms + 1;
+  REQUIRE(net[1].write("big", types::doc_type(), document_puts(3, "theirs")).ok());
+  net[0]->write("big", types::doc_type(), document_puts(3, "ours"), "",
+                [&](Result<engine::Written> result) { daemon.written = std::move(result); });
+  for (int turns = 0; turns < 1'000 && daemon.stored_documents() < 6; ++turns) {
+    net.run_ms(1);
+    net[0]->tick();
+    net[0]->turn();
+  }
+  CHECK(daemon.stored_documents() == 6);
+  CHECK((daemon.written && daemon.written->ok()));
+}
+
 TEST_CASE_FIXTURE(BusyDaemon, "fair turns: a crash loses an open job, and keeps the other writes") {
   begin_large_write();
   turn_with_put();
