@@ -81,7 +81,7 @@ Channel& Engine::Impl::add_channel(ChannelRecord record) {
   Channel& channel = channels.add(make_channel(number, std::move(record)));
   channel.save();
   channels_changed = true;
-  return touch(channel);
+  return seize(channel);
 }
 
 void Engine::create(std::string name, std::string type, bool is_public, Done<ChannelRef> done,
@@ -153,7 +153,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
                                "this replica already carries the channel, and nothing was changed; "
                                "leave it first to join with carry=false"));
   if (here && (ticket || !via.empty())) {
-    e.touch(*here).contacts().add(invited, via);
+    e.seize(*here).contacts().add(invited, via);
     if (ticket) here->set_ticket(std::move(ticket));
     return e.world.turn.reply(std::move(done), here->view());
   }
@@ -199,7 +199,7 @@ void Engine::import_channel(Bytes manifest, std::string name, Done<ChannelRef> d
     if (e.channels.find(name)) return e.refuse(done, name_taken(name));
     channel = &e.add_channel({.name = std::move(name), .cid = read->cid});
   }
-  e.touch(*channel).take_manifest(manifest);
+  e.seize(*channel).take_manifest(manifest);
   e.end_first_sync(*channel->view());
   e.world.turn.reply(std::move(done), channel->view());
 }
@@ -216,7 +216,7 @@ void Engine::mend(const ipld::Cid& cid, std::vector<Bytes> blocks, Done<uint64_t
   Impl& e = *impl_;
   Channel* channel = e.channels.find(cid);
   if (!channel) return e.refuse(done, no_channel(cid.text()));
-  e.touch(*channel);
+  e.seize(*channel);
   uint64_t mended = 0;
   for (const Bytes& block : blocks)
     if (const auto node = list::decode(block)) mended += channel->lists().mend(*node, block);
@@ -257,7 +257,7 @@ void Engine::leave(const std::string& name, Done<uint64_t> done) {
   Impl& e = *impl_;
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));
-  e.touch(*channel).apply();  // what is open belongs to writes that will be answered
+  e.seize(*channel).apply();  // what is open belongs to writes that will be answered
   const uint64_t only_here = channel->only_here();
   const uint32_t number = channel->view()->number;
   World& world = e.world;

@@ -180,7 +180,7 @@ void Engine::tick() {
   for (Channel* channel : e.channels.take_due())
     as_raft(channel) ? e.touch(*channel).tick() : e.scheduler.add_tick(*channel);
   for (Channel* channel : e.channels.try_damaged())
-    e.in_kubo.on_loaded(e.touch(*channel).view()->number);
+    e.in_kubo.on_loaded(e.seize(*channel).view()->number);
   e.fetch_manifests();
   e.talks.blocks().tick();
   e.upkeep.tick();

@@ -223,7 +223,7 @@ void Engine::rekey(const std::string& name, Done<std::string> done) {
 void Engine::hand_over(const access::PublicKey& next, Done<bool> done) {
   Impl& e = *impl_;
   for (auto& [number, channel] : e.channels)
-    if (const auto handed = e.touch(*channel).hand_over(next); !handed) {
+    if (const auto handed = e.seize(*channel).hand_over(next); !handed) {
       e.world.turn.broken = handed.error();
       break;
     }

@@ -1,6 +1,7 @@
 // What an Engine is made of. Internal to this room: startup.cpp has the start, engine.cpp the use
 // cases, governing.cpp those of admins, events.cpp what comes in, turn.cpp the turn's end.
 #pragma once
+#include <cassert>
 #include <map>
 #include <memory>
 #include <set>
@@ -71,12 +72,17 @@ struct Engine::Impl {
   /// Declared last, because it ends the open jobs when it is destroyed.
   Scheduler scheduler{world, channels};
 
-  /// Call before changing a channel. Outside its job, see Scheduler::seize.
+  /// Call before changing a channel. A CRDT channel changes only in its job, so a request that
+  /// gets here without `queues` fails the assertion.
   Channel& touch(Channel& channel) {
-    if (as_crdt(&channel))
-      scheduler.seize(channel);
-    else
-      touched.insert(channel.view()->number);
+    assert(!scheduler.must_queue(&channel));
+    if (!as_crdt(&channel)) touched.insert(channel.view()->number);
+    return channel;
+  }
+  /// Replaces `touch` in the few requests that cannot wait for a job. See Scheduler::seize.
+  Channel& seize(Channel& channel) {
+    if (!as_crdt(&channel)) return touch(channel);
+    scheduler.seize(channel);
     return channel;
   }
   /// Begins each request that belongs in a job of the channel `which`. Returns true if it has moved

@@ -144,7 +144,7 @@ Result<std::vector<std::string>> Engine::rebuild(const Rebuild& input) {
   for (const RepairedChannel& one : repaired) {
     const auto run_turn = [&]() -> Result<void> {
       // A partition applies its log only while it is loaded.
-      if (RaftChannel* raft = as_raft(&e.touch(*e.channels.at(one.number)));
+      if (RaftChannel* raft = as_raft(&e.seize(*e.channels.at(one.number)));
           raft && !raft->quarantine())
         raft->partitions().each([](Group&) {});
       turn();
@@ -179,7 +179,7 @@ void Engine::accept_losses(bool force, Done<std::vector<std::string>> done) {
     if (losses.lost.empty() && !channel->recovery().has_loss() &&
         !channel->recovery().has_lost_state())
       continue;
-    impl_->touch(*channel).recovery().accept_lost_lists_and_state();
+    impl_->seize(*channel).recovery().accept_lost_lists_and_state();
     channel->recovery().accept_loss();
     names.push_back(channel->view()->name);
   }
