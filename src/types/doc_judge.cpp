@@ -1,5 +1,6 @@
 // Decides which operations on documents compaction may drop or reduce. README.md states the rules.
 #include <algorithm>
+#include <cassert>
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
@@ -85,7 +86,10 @@ class DocJudge final : public Judge {
   static bool holds_data(const Subject& subject) {
     return has_value(subject.word) && !is_tombstone(subject.rank);
   }
-  static Verdict dead_by(const Subject& subject, const Rank& by) {
+  Verdict dead_by(const Subject& subject, const Rank& by) const {
+    // Reads inside the window must not change, so only another past operation supersedes.
+    assert(is_past(subject.rank) && by != subject.rank);
+    assert(by == Rank{} || is_past(by));
     Verdict verdict{.fate = dead, .has_dead_value = holds_data(subject)};
     if (by != Rank{}) verdict.by = {by.id};
     return verdict;
@@ -108,6 +112,7 @@ class DocJudge final : public Judge {
   /// Judges a tombstone that is older than the horizon. It must not go before a `put` below it,
   /// which reads would then return as an empty document (see missing_reset()).
   Result<Verdict> drop(const Subject& subject, Bytes tombstone) const {
+    assert(subject.rank.stamp >> 16 < window_.horizon_ms);
     Verdict verdict{.fate = dead};
     PTWOP_CHECK(Document::operations(state_, subject.op.key, subject.row, subject.rank,
                                      [&](const Rank& lower, DocWord word) {

@@ -1,6 +1,7 @@
 #include "types/document.h"
 
 #include <algorithm>
+#include <cassert>
 #include <set>
 
 #include "base/mutant.h"
@@ -527,6 +528,7 @@ Result<void> Document::mark() {
 }
 
 Result<void> Document::undo(const OpContext& at, const Operation& op, const NodeSource& source) {
+  assert(op.key == id_);
   const Rank rank = rank_of(at.id, op.stamp);
   if (at.causality) at.causality->conflicts.note_undone(id_, at.id);
   Rank gone = rank;

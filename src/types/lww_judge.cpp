@@ -1,5 +1,6 @@
 // Decides which operations of a LwwType compaction may drop. README.md states the rules.
 #include <algorithm>
+#include <cassert>
 
 #include "base/mutant.h"
 #include "ipld/dag_cbor.h"
@@ -24,6 +25,7 @@ class LwwJudge final : public Judge {
     const bool is_put = op.word != kDel, expired = op.time_ms && op.time_ms <= window_.since_ms;
     PTWOP_TRY(const auto by,
               is_tombstone(subject.rank) ? tombstone_superseder(subject) : superseder(subject));
+    assert(by != at.id);  // Another write takes the place of a dead one.
     if (by) return Verdict{.fate = dead, .by = {*by}, .has_dead_value = is_put};
     // A deletion stays as it is while its stamp can still outrank new writes.
     if ((is_put && !expired) || subject.rank.stamp >> 16 >= window_.since_ms)
@@ -215,6 +217,7 @@ class LwwJudge final : public Judge {
   /// Judges a deletion, tombstone or expired write that predates the window and is not superseded.
   Result<Verdict> judge_deletion(const Subject& subject, bool expired) const {
     const Rank& rank = subject.rank;
+    assert(is_past(rank));  // Reads inside the window must not change.
     const bool real = !is_tombstone(rank);
     PTWOP_TRY(const KeyWinner winner, read_winner(subject));
     if (real && !expired && winner.rank != rank) return Verdict{};  // it may be a sibling

@@ -1,5 +1,7 @@
 #include "types/owned.h"
 
+#include <cassert>
+
 #include "ipld/dag_cbor.h"
 #include "types/owned_paths.h"
 #include "types/owned_row.h"
@@ -42,6 +44,7 @@ Result<void> set_hidden(State& state, const list::PublicKey& author, bool hidden
 
 /// Puts `next` into effect in place of `last`. Either may be null.
 Result<void> replace_row(State& state, BytesView key, const OwnedRow* last, const OwnedRow* next) {
+  assert(last || next);
   PTWOP_CHECK(move_expiry(state, key, last ? last->op.time_ms : 0, next ? next->op.time_ms : 0));
   PTWOP_CHECK(move_path_entry(state, key, last ? last->gone_ms() : 0, next ? next->gone_ms() : 0));
   PTWOP_CHECK(next ? state.put(Space::state, key, next->bytes()) : state.erase(Space::state, key));
@@ -98,7 +101,8 @@ class OwnedJudge final : public Judge {
     return row.blocks() && is_past(row.rank) ? row.rank.id : none;
   }
 
-  static Verdict restated(const OwnedRow& subject, std::vector<OpId> by) {
+  Verdict restated(const OwnedRow& subject, std::vector<OpId> by) const {
+    assert(is_past(subject.rank));  // Reads inside the window must not change.
     ipld::CborWriter tombstone;
     tombstone.array(4).text("erased").text(subject.op.key);
     tombstone.unsigned_integer(subject.rank.time_ms).bytes(subject.rank.hash.view());

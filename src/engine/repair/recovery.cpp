@@ -1,5 +1,7 @@
 #include "engine/repair/recovery.h"
 
+#include <cassert>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -152,6 +154,7 @@ bool Recovery::can_write() const { return core_.type() && membership_->can_write
 // A row that has changed since has its node back, or a later write. A later addition does not
 // replace a sum, so a sum is corrected anyway unless nodes have come back.
 Result<bool> Recovery::write_saved_values() {
+  assert(loss_ && loss_->accepted);  // These writes could hide later ones, so the operator decides.
   if (!can_write()) return false;
   const bool always = core_.type()->is_sum() && missing_nodes() == loss_->missing_when_saved;
   const auto on_written = [name = record_.name](const Result<Written>& written) {

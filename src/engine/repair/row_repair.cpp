@@ -1,6 +1,8 @@
 // The part of RowRepair that finds the channels.
 #include "engine/repair/row_repair.h"
 
+#include <cassert>
+
 #include <fmt/format.h>
 
 #include "access/manifest.h"
@@ -23,6 +25,7 @@ Result<std::vector<RepairedChannel>> RowRepair::run() {
     PTWOP_TRY(const bool touched, repair_channel(channels[i]));
     if (touched) repaired.push_back(std::move(channels[i]));
   }
+  assert(std::ranges::all_of(repaired, [&](auto& one) { return owned_.contains(one.number); }));
   PTWOP_CHECK(erase_unowned());
   if (!repaired.empty() || damage_.touches(Table::meta, meta_key(Meta::restored)))
     PTWOP_CHECK(rows_.put(Table::meta, meta_key(Meta::restored), be64(world_.wall_ms())));

@@ -1,4 +1,6 @@
 // The part of RowRepair that repairs Raft groups.
+#include <cassert>
+
 #include "engine/common/databases.h"
 #include "engine/common/directory.h"
 #include "engine/repair/row_repair.h"
@@ -93,6 +95,8 @@ Result<bool> RowRepair::repair_group(RepairedChannel& channel, const GroupHome& 
   }
   channel.loss.uncertain |= damage_.commits_lost || channel.has_partial_state;
 
+  // A replica that loses the end of its log must know that, or it could vote for a shorter one.
+  assert(last == UINT64_MAX || group.lost_log);
   const Bytes base_key = key_of(group.base.index), last_key = key_of(last);
   PTWOP_CHECK(each_row(
       store_, Table::nodes, list_prefix(home.number, home.log), [&](BytesView key, BytesView) {

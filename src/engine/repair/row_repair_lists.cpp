@@ -1,4 +1,6 @@
 // The part of RowRepair that completes a channel's lists from Kubo, and ends each at its first gap.
+#include <cassert>
+
 #include "engine/blocks/pins.h"
 #include "engine/blocks/verify.h"
 #include "engine/lists/again.h"
@@ -63,6 +65,7 @@ Result<bool> RowRepair::repair_lists(RepairedChannel& channel, const types::Type
   channel.loss.uncertain |= lacks_nodes && !exact && !input_.ends;
   channel.has_old_state = is_crdt && state_intact && all_applied;
   channel.may_lose_conflicts = type && type->lists_conflicts();
+  assert(now.size() == old.size());  // Every erased list record is considered again below.
   PTWOP_CHECK(erase_derived(number, is_crdt));
   for (const auto& [id, list] : now) PTWOP_CHECK(store_unapplied(number, type, id, list));
   return true;

@@ -1,5 +1,6 @@
 // Writes any number of rows in commits of bounded size, for a store that nobody else uses.
 #pragma once
+#include <cassert>
 #include <utility>
 
 #include "engine/common/ports.h"
@@ -23,6 +24,7 @@ class RowWriter {
     return add({Change::Kind::erase, table, Bytes(key), {}});
   }
   Result<void> erase_prefix(Table table, BytesView prefix) {
+    assert(!prefix.empty());  // Channels that the damage has not touched stay as they are.
     return add({Change::Kind::erase_prefix, table, Bytes(prefix), {}});
   }
   Result<void> flush() {

@@ -1,6 +1,7 @@
 #include "engine/rescue/adoption.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "access/excerpt.h"
 #include "access/quotes.h"
@@ -233,6 +234,7 @@ std::optional<list::At> Adoption::reappend(const std::vector<Waiting>& nodes, bo
   std::optional<list::At> last;
   std::vector<access::Repeated> copies;
   for (const auto& [part, needed, totals] : nodes) {
+    assert(!part.ops.empty());  // A node is removed only for a copy that can be read.
     if (only_needed && !nodes_.is_beyond_doubt(part.node, 0) && !will_be_summed(core_, part.node))
       for (const uint32_t index : needed) note_kept(part, index);
     if (!totals.empty()) {

@@ -1,6 +1,7 @@
 #include "engine/rescue/rescue.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "access/admin_list.h"
 #include "base/limits.h"
@@ -145,6 +146,8 @@ Result<void> Rescue::add_other_orphans(Nodes& nodes) const {
 // An orphan that waits for `channel.adopt` on an admin must not apply here either. Admins re-append
 // the others themselves, once their time has come. If no copy follows, it was refused or discarded.
 Result<void> Rescue::offer_as_cut_off(const Nodes& orphans) {
+  // An orphan of a validly compacted list applies until it is re-appended or dead.
+  assert(!orphans.empty() && !membership_->compactions().contains(orphans.front().node.id));
   for (const access::Repeated& orphan : orphans) PTWOP_CHECK(cut_off_.add_orphan(orphan.node));
   const list::Node& first = orphans.front().node;
   const bool vouches =
@@ -360,6 +363,7 @@ bool Rescue::on_imported(BytesView block) {
 }
 
 Result<void> Rescue::take_offer(const list::PublicKey& from, const Offer& offer) {
+  assert(offer.is_complete());  // The receipt lets the sender erase its nodes.
   if (!membership_->readable()) return {};
   Bytes all;
   for (const Bytes& piece : offer.pieces) all += piece;
@@ -399,6 +403,7 @@ Result<void> Rescue::take_receipt() {
     if (const ListState* list = lists_.find(at.list);
         !list || list->record.countable() < at.position.number)
       return {};
+  assert(!offered_.empty());  // A receipt is kept only for the last offer.
   const Nodes nodes = std::exchange(offered_, {});
   const std::vector<uint64_t> discarded = std::move(receipt_->discarded);
   receipt_.reset();

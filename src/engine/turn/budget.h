@@ -1,6 +1,7 @@
 // Counts the engine's work in steps, such as a store access, and hands it out in shares. It is the
 // only limit on the work in a turn. See "Fair turns" in engine/README.md.
 #pragma once
+#include <cassert>
 #include <functional>
 #include <optional>
 
@@ -70,7 +71,10 @@ class Budget {
     bool postpones_backlog = false;  ///< Its shares are empty.
   };
   /// Null while no job runs.
-  void set_job(Job* job) { job_ = job; }
+  void set_job(Job* job) {
+    assert(pins_ == 0);  // No job begins, pauses or ends within a scan.
+    job_ = job;
+  }
   /// Returns the number of steps at which a job could have paused, since the last call.
   uint64_t take_pausable_steps() { return std::exchange(pausable_steps_, 0); }
 

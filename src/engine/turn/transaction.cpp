@@ -1,6 +1,7 @@
 #include "engine/turn/transaction.h"
 
 #include <algorithm>
+#include <cassert>
 #include <iterator>
 #include <utility>
 
@@ -68,6 +69,7 @@ Bytes* Transaction::find_pending(Table table, BytesView key) {
 }
 
 void Transaction::erase_prefix(Table table, BytesView prefix) {
+  assert(!prefix.empty());  // A table holds the rows of all channels.
   std::erase_if(pending_[index(table)],
                 [&](const auto& item) { return item.first.starts_with(prefix); });
   prefixes_.push_back({Change::Kind::erase_prefix, table, Bytes(prefix), {}});
@@ -79,6 +81,7 @@ void Transaction::erase_prefix_now(Table table, BytesView prefix) {
 }
 
 void Transaction::exchange(Transaction& other, bool lies_over) {
+  assert(below_ == (lies_over ? nullptr : &other));  // Jobs do not nest.
   pending_.swap(other.pending_);
   prefixes_.swap(other.prefixes_);
   hidden_.swap(other.hidden_);
@@ -86,6 +89,7 @@ void Transaction::exchange(Transaction& other, bool lies_over) {
 }
 
 void Transaction::absorb(Transaction& later) {
+  assert(!below_ && !later.below_);  // Neither is in use by a running job.
   for (const Change& erased : later.prefixes_) erase_prefix(erased.table, erased.key);
   std::ranges::move(later.hidden_, std::back_inserter(hidden_));
   for (size_t i = 0; i < kTables; ++i) {
@@ -114,6 +118,7 @@ void Transaction::clear() {
 }
 
 Changes Transaction::take() {
+  assert(!below_);  // A job commits only as a part of the turn in which it ends.
   const size_t count = size();
   Changes out = std::exchange(prefixes_, {});
   hidden_.clear();
