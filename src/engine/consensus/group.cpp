@@ -282,8 +282,8 @@ void Group::tick() {
 
 void Group::request_snapshot_if_needed() {
   if (!raft_->leader()) return;
-  const bool lacks_state = membership_ && membership_->readable() &&
-                           state_machine_.number() < raft_->log().base().index;
+  const bool lacks_state =
+      membership_ && membership_->readable() && state_machine_.number() < raft_->log().base().index;
   const bool needs_first_request = (lacks_state || raft_->diverged()) && !transfer_.receiving();
   if (needs_first_request || transfer_.take_interrupted())
     outgoing_.emplace_back(*raft_->leader(), 'w', "");

@@ -121,7 +121,8 @@ TEST_CASE_FIXTURE(BusyDaemon, "fair turns: a large write is shown and published 
   CHECK(has_info);
 }
 
-TEST_CASE("fair turns: writes and received nodes are applied if a share passes at each clock read") {
+TEST_CASE(
+    "fair turns: writes and received nodes are applied if a share passes at each clock read") {
   BusyDaemon daemon(2);
   test::Network& net = daemon.net;
   net[0].ms_per_clock_read = engine::ShareSize().ms + 1;
