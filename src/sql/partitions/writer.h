@@ -117,7 +117,7 @@ class Writer final : public DatabaseWriter {
   enum class Outcome : uint8_t { error, conflict, committed, committed_earlier, failed_earlier };
   static Outcome outcome_of(const Proposal& proposal, const Result<engine::ProposalResult>& result);
   static bool runs_again(const SqlTask& task, Outcome outcome);
-  void end_flight(const Proposal& proposal, Outcome outcome) PTWOP_REQUIRES(mutex_);
+  void end_flight(Proposal& proposal, Outcome outcome) PTWOP_REQUIRES(mutex_);
   void respond(const Proposal& proposal, Outcome outcome, const engine::ProposalResult& result);
   void vacuum_after(const SqlTask& task);
   bool forward_if_contended(SqlTask& task);

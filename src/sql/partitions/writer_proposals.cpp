@@ -318,8 +318,8 @@ bool Writer::runs_again(const SqlTask& task, Outcome outcome) {
   return task.kind == SqlTask::Kind::exec;
 }
 
-void Writer::end_flight(const Proposal& proposal, Outcome outcome) {
-  const SqlTask& task = proposal.task;
+void Writer::end_flight(Proposal& proposal, Outcome outcome) {
+  SqlTask& task = proposal.task;
   --in_flight_;
   in_flight_bytes_ -= proposal.bytes;
   if (outcome == Outcome::committed) {
