@@ -22,7 +22,7 @@ struct Call {
   bool tells_timeout = false;    ///< Kubo is to end the call itself. `path` must have a query.
   size_t body_bytes_max = 64 << 10;
   size_t error_bytes_max = kErrorBytesMax;
-  bool optional = false;                        ///< Nothing is amiss where Kubo does not allow it.
+  bool optional = false;                        ///< The daemon works if Kubo forbids it.
   bool advised = true;                          ///< If false, `forbidden` never lists it.
   std::function<void(BytesView data)> on_data;  ///< As net::HttpRequest's.
 };

@@ -152,6 +152,17 @@ TEST_CASE("upgrades: journals name their steps, whatever else they hold") {
            });
 }
 
+TEST_CASE("upgrades: a named journal records steps, also if its name resembles a lock table's") {
+  const auto steps = [](const std::string& name) {
+    const tables::SchemaObject table{
+        .type = "table", .name = name, .sql = fmt::format("CREATE TABLE {}(version)", name)};
+    const std::string row = fmt::format("INSERT INTO {} VALUES (1)", name);
+    return tables::steps_in({table}, {row}, {"app_metadata"}).size();
+  };
+  CHECK(steps("app_metadata") == 1);
+  CHECK(steps("ar_internal_metadata") == 0);
+}
+
 TEST_CASE("upgrades: a later release changes an earlier backfill, and replaces a seed") {
   const Script add = release(2, {"ALTER TABLE item ADD code", "UPDATE item SET code = 'same'",
                                  "INSERT INTO item VALUES (9, 'seed', 0, 'same')"});

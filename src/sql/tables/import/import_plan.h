@@ -1,4 +1,5 @@
-// Decides what the import of a SQLite file does to a `tables` channel. README.md has the rules.
+// Decides what the import of a SQLite file does to a `tables` channel. The rules are in
+// manual/reference/tables.md.
 // An import never drops or replaces a part of the schema.
 #pragma once
 #include "sql/tables/import/table_import.h"

@@ -17,7 +17,10 @@ constexpr Step kFirstHash = Step{1} << 63;
 std::vector<size_t> naming_columns(const SchemaObject& journal) {
   const std::string name = lower(journal.name);
   const auto text = split_table(journal.sql);
-  if (!text || name.ends_with("lock") || name.ends_with("metadata")) return {};
+  // Some tools keep such a table beside their journal. A journal that the channel names is none.
+  const bool is_auxiliary = std::ranges::count(sql::kJournals, name) > 0 &&
+                            (name.ends_with("lock") || name.ends_with("metadata"));
+  if (!text || is_auxiliary) return {};
   std::vector<size_t> columns;
   for (size_t i = 0; i < text->columns.size(); ++i) {
     std::string_view column = text->columns[i];

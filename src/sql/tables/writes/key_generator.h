@@ -1,5 +1,5 @@
 // Generates the values of INTEGER PRIMARY KEY columns, for the statements that generated_keys.h has
-// rewritten. README.md has the rules, and the chance that two devices choose the same key.
+// rewritten. ../README.md has the rules, and the chance that two devices choose the same key.
 #pragma once
 #include <deque>
 #include <unordered_map>
