@@ -37,6 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       Bytes again;
       ipld::append_car_block(again, *cid, (*block)->bytes);
       fuzz::expect(in.substr(before, again.size()) == again, "a block has one form");
+      fuzz::reached("a block of ours");
     }
   }
   return 0;

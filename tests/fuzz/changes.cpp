@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
                               R"("doc.put","params":{"channel":"doc","id":"a","value":{"b":1})",
                               R"("log.add","params":{"channel":"log","value":1)",
                               R"("count.add","params":{"channel":"count","key":"a")"})
-      daemon.say(std::string(R"({"jsonrpc":"2.0","id":1,"method":)") + write + "}}\n");
+      daemon.prepare(write);
     return true;
   }();
   (void)filled;
@@ -49,6 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   auto answer = changes(daemon, channel, base64url(since));
   for (int pages = 0; answer && answer->find("more")->boolean; ++pages) {
     fuzz::expect(pages < 100, "it comes to an end");
+    fuzz::reached("a second page");
     answer = changes(daemon, channel, answer->find("at")->text);
     fuzz::expect(answer.has_value(), "what was answered is good for the next question");
   }

@@ -14,6 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto bytes = ipld::cid_bytes_from_text(in)) {
     const auto text = ipld::cid_text_from_bytes(*bytes);
     fuzz::expect(text.ok(), "a CID that was read has a text");
+    fuzz::reached("a CID as text");
     fuzz::expect(*ipld::cid_bytes_from_text(*text) == *bytes, "that means the same");
   }
   fuzz::expect(ipld::valid_cid_bytes(in) == ipld::cid_text_from_bytes(in).ok(),

@@ -17,6 +17,7 @@ void apply_and_check(const ConsensusType& type, test::MemoryState& state, uint64
   if (result) {
     fuzz::expect(!is_unknown_operation(type, op), "an unknown operation is not applied");
     fuzz::expect(command_result_from(encode(*result)).ok(), "a result can be decoded");
+    fuzz::reached("an applied operation");
   } else {
     const Code code = result.error().code;
     fuzz::expect(
@@ -40,6 +41,7 @@ void expire_all(const ConsensusType& type, test::MemoryState& state) {
     fuzz::expect(op != previous, "expiry makes progress");
     fuzz::expect(apply_command(type, state, {{}, kEndMs, kEndMs}, op).ok(), "expiry is applied");
     previous = op;
+    fuzz::reached("an expiry");
   }
 }
 

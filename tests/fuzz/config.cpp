@@ -36,6 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     file.set(text);
     const auto again = app::reread_config(running, why);
     fuzz::expect(again.has_value(), "a described configuration can be read");
+    if (!config->clients.empty()) fuzz::reached("a configuration with clients");
     fuzz::expect(again->data == config->data && again->socket == config->socket &&
                      again->kubo == config->kubo && again->clients == config->clients,
                  "and is the same");

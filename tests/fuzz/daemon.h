@@ -22,11 +22,12 @@ namespace ptwop::fuzz {
 struct Daemon {
   Ports ports;
   test::MemoryStore store;
+  /// Outlives the engine and the databases, whose queued requests respond through it when they end.
+  boost::asio::io_context loop;
   std::unique_ptr<sqldb::Databases> databases;
   std::multimap<uint64_t, std::function<void()>> timers;  ///< By due time on `ports.mono`.
   engine::Engine engine{{store, ports, ports, ports, ports},
                         std::move(*access::Identity::from_seed(Bytes(32, 'm')))};
-  boost::asio::io_context loop;
   rpc::Backend backend;
   std::string folder;
   std::unique_ptr<rpc::Server> server;
@@ -78,6 +79,12 @@ struct Daemon {
     loop.poll();
     unlink((folder + "/rpc.sock").c_str());
     rmdir(folder.c_str());
+  }
+
+  /// Sends a request that must succeed. `call` begins with the method and lacks the closing braces.
+  void prepare(const std::string& call) {
+    const std::string response = say(R"({"jsonrpc":"2.0","id":1,"method":)" + call + "}}\n");
+    expect(response.find(R"("result":)") != std::string::npos, response.c_str());
   }
 
   /// Says it all, ends, and gives what was answered.

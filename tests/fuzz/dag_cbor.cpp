@@ -51,5 +51,6 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   fuzz::expect(value.ok(), "it is JSON");
   const auto again = ipld::cbor_from_json(*value);
   fuzz::expect(again.ok() && *again == bytes, "JSON gives the same bytes again");
+  fuzz::reached("a round trip");
   return 0;
 }

@@ -19,5 +19,6 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   fuzz::expect(ipld::append_json_from_cbor(shown, *cbor).ok(), "it can be shown");
   const auto again = ipld::cbor_from_json(*json::parse(shown, 1000));
   fuzz::expect(again.ok() && *again == *cbor, "and read again");
+  fuzz::reached("a round trip");
   return 0;
 }

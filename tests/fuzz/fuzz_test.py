@@ -29,6 +29,7 @@ ASAN_TARGETS = ("fuzz",)
 TARGETS = sorted(path.stem for path in pathlib.Path(__file__).parent.glob("*.cpp") if path.stem not in ("seeds", "verdicts"))
 # What one input may cost: memory with the sanitizers' own, and time beside other work.
 LIMITS = ["-rss_limit_mb=2048", "-timeout=20"]
+MARK = re.compile(r'fuzz::reached\("(.*?)"\)')
 LENGTHS = {"replica": 4096, "request": 16384, "config": 2048}
 
 
@@ -99,9 +100,7 @@ class Fuzz(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         if not (BUILD / "fuzz_seeds").exists():
-            if os.environ.get("CI"):
-                raise AssertionError(f"no fuzz targets in {BUILD}: they need clang")
-            raise unittest.SkipTest("no fuzz targets: they are built with clang, by scripts/test --sanitize")
+            raise AssertionError(f"no fuzz targets in {BUILD}: `scripts/test fuzz` builds them with clang")
         stack = contextlib.ExitStack()
         cls.addClassCleanup(stack.close)
         kept = os.environ.get("PTWOP_FUZZ_CORPUS")
@@ -179,14 +178,18 @@ class Fuzz(unittest.TestCase):
         said = done.stderr.decode(errors="replace")
         runs = re.search(r"stat::number_of_executed_units: (\d+)", said)
         findings = [f"{path.name}: {base64.b64encode(path.read_bytes()).decode()}" for path in folder.glob("finding-*")]
-        return target, done.returncode, int(runs[1]) if runs else 0, said[-4000:] + "\n".join(findings)
+        reached = set(re.findall("^reached: (.*)", said, re.MULTILINE))
+        return target, done.returncode, int(runs[1]) if runs else 0, reached, said[-4000:] + "\n".join(findings)
 
     def test_targets(self):
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count() or 1) as pool:
-            for target, code, runs, said in pool.map(self.fuzz, TARGETS):
+            for target, code, runs, reached, said in pool.map(self.fuzz, TARGETS):
                 with self.subTest(target):
                     self.assertEqual(code, 0, said)
                     self.assertGreater(runs, 10, said)
+                    marks = set(MARK.findall((pathlib.Path(__file__).parent / f"{target}.cpp").read_text()))
+                    self.assertTrue(marks, "the target must mark the code that it is for, with fuzz::reached")
+                    self.assertEqual(marks - reached, set(), "no input has reached these marks")
                     print(f"  {target}: {runs} runs", flush=True)
         ours = self.verdicts(sorted((self.corpus / "dag_cbor").iterdir()))
         theirs = {path: strict_dag_cbor(path.read_bytes()) for path in ours}

@@ -18,6 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       (read_be32(file.substr(46)) > 4 || read_be32(file.substr(50)) > 64))
     return 0;
   const auto opened = access::open_key_file(file, "p");
+  if (opened) fuzz::reached("an opened key");
   if (opened) fuzz::expect(opened->key() == *owner, "it is whose it says it is");
   return 0;
 }

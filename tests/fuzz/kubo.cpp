@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   kubo::LineSplitter one(256), many(256);
   const bool fits = one.feed(in, [&](std::string_view line) {
     whole.emplace_back(line);
-    (void)kubo::parse_message(line);
+    if (kubo::parse_message(line)) fuzz::reached("a pubsub message");
     return true;
   });
   bool fits_too = true;

@@ -73,6 +73,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   (void)say(me, 4, halves, {});
   if (const auto op = access::read_control(whole)) {
     fuzz::expect(access::encode(*op) == whole, "an operation has one form");
+    fuzz::reached("a control operation");
     if (membership.readable())
       (void)say(me, 5,
                 {access::seal_control(*op, membership.current_epoch()->key,

@@ -28,6 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (uint64_t now = 1'000; now < 5'000; now += 500)
       (void)replicator.tick(now, true, no_root, no_stream);
     (void)replicator.missing();
+    fuzz::reached("an admitted message");
   }
   return 0;
 }

@@ -45,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (Entry& entry : core.take().committed) {
       fuzz::expect(entry.at.index == decided.size() + 1, "all is applied once, and in order");
       decided.push_back(std::move(entry));
+      fuzz::reached("a committed entry");
     }
   }
   return 0;

@@ -41,6 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (uint32_t page = 1; page <= std::min(after->count, 8u); ++page) {
       const auto its = sql_page(state, after->place, page);
       fuzz::expect(its.ok() && its->size() == kSqlPageBytes, "a page is whole");
+      fuzz::reached("a written page");
     }
   }
   return 0;

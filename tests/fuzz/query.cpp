@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
           R"("doc.index","params":{"channel":"doc","path":"/p")",
           R"("log.add","params":{"channel":"log","value":1)",
           R"("count.add","params":{"channel":"count","key":"a")"})
-      daemon.say(std::string(R"({"jsonrpc":"2.0","id":1,"method":)") + request + "}}\n");
+      daemon.prepare(request);
     return true;
   }();
   (void)filled;
@@ -31,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   json::Writer(request).string(fuzz::view(data, size));
   const std::string answer = daemon.say(request + R"(,"limit":50,"timeout_ms":1000}})" + "\n");
   fuzz::expect(json::parse(answer).ok(), "an answer is JSON");
+  if (answer.find("\"rows\":[[\"a\"") != std::string::npos) fuzz::reached("a stored row");
   fuzz::expect(before == state(), "a question changes nothing");
   return 0;
 }

@@ -22,6 +22,7 @@ void check_key(BytesView key) {
 
 void check_record(BytesView bytes, const types::Operation& op) {
   static const auto author = std::move(*access::Identity::from_seed(Bytes(32, 'm')));
+  fuzz::reached("a signed record");
   if (const auto record = types::read_record(bytes)) {
     fuzz::expect(record->key.starts_with(types::author_prefix(record->author)),
                  "the key names the author");

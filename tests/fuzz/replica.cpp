@@ -312,5 +312,6 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }();
   fuzz::expect(info.damaged.empty(), "nothing that is sent damages a channel");
   fuzz::expect(before == state(), "a restart changes no state");
+  if (!before.first.empty()) fuzz::reached("an applied operation");
   return 0;
 }

@@ -14,6 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   const std::string answers = daemon->say(fuzz::view(data, size));
   fuzz::expect(answers.empty() || answers.back() == '\n', "answers are lines");
+  if (answers.find("\"at\":") != std::string::npos) fuzz::reached("a committed write");
   for (size_t from = 0, end; from < answers.size(); from = end + 1) {
     end = answers.find('\n', from);
     fuzz::expect(json::parse(std::string_view(answers).substr(from, end - from), 1000).ok(),

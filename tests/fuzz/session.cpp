@@ -67,6 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   fuzz::expect(proven || honest_step || !end.established(), "nobody gets in by chance");
   fuzz::expect(honest || fed == 0, "nothing is heard of what was not sealed");
+  if (fed > 0) fuzz::reached("a sealed message");
   (void)written(end);
   (void)end.tick(2);
   return 0;

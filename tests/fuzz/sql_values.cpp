@@ -10,6 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::set<std::string> indexed;
   const auto kind = sqldb::read_kind(definition, indexed);
   if (definition.ok()) {
+    fuzz::reached("a table definition");
     ipld::CborWriter out;
     sqldb::write_kind(out, kind, indexed);
     ipld::CborReader in(out.out());
@@ -25,6 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     ipld::CborReader in(out.out());
     const auto again = sqldb::read_value(in);
     fuzz::expect(in.ok() && again == value, "a value is decoded as it was encoded");
+    fuzz::reached("a value");
   }
   return 0;
 }

@@ -11,6 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto ticket = access::ticket_from(text);
   if (!ticket) return 0;
   fuzz::expect(access::text_of(*ticket) == text, "a ticket has one form");
+  fuzz::reached("a ticket");
   const auto newcomer = std::move(*access::Identity::from_seed(Bytes(32, 'n')));
   fuzz::expect(
       access::proves(*access::read_claim(access::make_claim(*ticket, newcomer)), ticket->channel),
