@@ -2201,7 +2201,8 @@ type ChannelInfoResult struct {
 	// address.
 	OnlyHere int64 `json:"only_here"`
 	// True if the daemon is subscribed to the channel's topic now. With more channels than ptwopd's
-	// --topics, idle channels take turns.
+	// --topics, idle channels take turns. A member with `carry=false` is not subscribed while it has a
+	// stream to a hub.
 	Listening bool `json:"listening"`
 	// The root block of this replica's own list.
 	Root *string `json:"root"`
@@ -2360,7 +2361,7 @@ type ChannelLeaveResult struct {
 	Left bool `json:"left"`
 	// The number of data batches that no other replica had confirmed holding. They are lost.
 	OnlyHere int64 `json:"only_here"`
-	// Present if all other members had left, so that this was the last copy, or if this daemon is
+	// Present if this may have been the last copy of a shared channel's data, or if this daemon is
 	// still a voter. Says what is at risk, and what to do.
 	Warning string `json:"warning,omitzero"`
 }
