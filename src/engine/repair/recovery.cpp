@@ -46,7 +46,10 @@ Result<void> Recovery::step() {
   if (!busy_ && loss_->accepted) {
     PTWOP_TRY(busy_, write_saved_values());
   }
-  if (busy_ || (!loss_->accepted && (loss_->uncertain || missing_nodes() > 0))) return {};
+  if (busy_) return {};
+  // A member re-appends its detached nodes once it has the key.
+  const bool awaits_key = has_detached_ && core_.is_member(world_.me.key());
+  if (!loss_->accepted && (awaits_key || loss_->uncertain || missing_nodes() > 0)) return {};
   loss_.reset();
   turn_.txn.erase(Table::meta, meta_key(Meta::loss, core_.number));
   for (const Meta kind : {Meta::detached, Meta::salvage})
@@ -97,8 +100,9 @@ Result<std::vector<std::pair<Bytes, Bytes>>> Recovery::first_rows(Meta kind) con
 // A copy applies only while its original does not, so it is harmless if a member fills the gap.
 Result<bool> Recovery::adopt_detached() {
   const list::PublicKey& me = world_.me.key();
-  if (!membership_->has_key_to_write(me)) return false;
   PTWOP_TRY(auto rows, first_rows(Meta::detached));
+  has_detached_ = !rows.empty();
+  if (!membership_->has_key_to_write(me)) return false;
   std::vector<access::Repeated> own;
   for (auto& [key, block] : rows) {
     turn_.txn.erase(Table::meta, key);
@@ -118,7 +122,7 @@ Result<bool> Recovery::adopt_detached() {
     }
   }
   if (!own.empty()) writer_.write_again(own);
-  return has_detached_ = !rows.empty();
+  return has_detached_;
 }
 
 Result<Bytes> Recovery::hash_of_row(BytesView row) const {

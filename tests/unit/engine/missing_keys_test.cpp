@@ -1,5 +1,6 @@
 // Readers that have the channel's current key, and lack another one.
 #include "access/again.h"
+#include "engine/turn/transaction.h"
 #include "firm_fixture.h"
 
 using namespace ptwop;
@@ -26,6 +27,22 @@ std::pair<list::Node, Bytes> newest_epoch(test::Replica& replica) {
   return newest;
 }
 
+/// The liar makes the deputy an admin again, with a share that contains no key. The owner is off.
+void withhold_key_from_deputy(Firm& net, Puppet& liar) {
+  net.revoke(net[kDeputy].did());
+  net.set(kOwner, 1, 7);
+  net.run_ms(kOneMinuteMs);
+  net[kOwner].set_online(false);
+  const auto [epoch, key] = newest_epoch(net[kShop]);
+  list::Node grant =
+      liar.node({access::encode(access::GrantOp{net.key_of(kDeputy), access::Role::admin}),
+                 access::encode(access::ShareOp{key, key, Bytes(access::kBoxBytes, 'x')})},
+                nullptr, true);
+  grant.seen = {epoch.at()};
+  net.import(kShop, {list::encode(liar.sign(grant))});
+  net.run_ms(kOneMinuteMs);
+}
+
 std::string problem_kinds(test::Replica& replica) {
   std::string kinds = "no response";
   replica->health([&](const Result<engine::Health>& health) {
@@ -43,20 +60,7 @@ std::string problem_kinds(test::Replica& replica) {
 TEST_CASE("members: a key that was withheld from an admin is reported, and then passed on") {
   Firm net;
   Puppet liar(net, 'a', "admin");
-  net.revoke(net[kDeputy].did());
-  net.set(kOwner, 1, 7);
-  net.run_ms(kOneMinuteMs);
-  net[kOwner].set_online(false);
-
-  // The liar makes the deputy an admin again, with a share that contains no key.
-  const auto [epoch, key] = newest_epoch(net[kShop]);
-  list::Node grant =
-      liar.node({access::encode(access::GrantOp{net.key_of(kDeputy), access::Role::admin}),
-                 access::encode(access::ShareOp{key, key, Bytes(access::kBoxBytes, 'x')})},
-                nullptr, true);
-  grant.seen = {epoch.at()};
-  net.import(kShop, {list::encode(liar.sign(grant))});
-  net.run_ms(kOneMinuteMs);
+  withhold_key_from_deputy(net, liar);
   net[kDeputy]->rekey("c", [](const auto& at) { REQUIRE(at.ok()); });
   net[kDeputy]->turn();
   net.run_ms(3 * kOneMinuteMs);
@@ -71,6 +75,35 @@ TEST_CASE("members: a key that was withheld from an admin is reported, and then 
   CHECK(net.numbers(kDeputy) == Firm::Numbers{{1, 7}});
   CHECK(problem_kinds(net[kDeputy]).empty());
   CHECK(net[kDeputy].info("c").epoch == epochs + 1);
+}
+
+TEST_CASE("recovery: detached nodes stay while a member waits for the key") {
+  Firm net;
+  Puppet liar(net, 'a', "admin");
+  withhold_key_from_deputy(net, liar);
+  const uint32_t number = net[kDeputy]->directory().find("c")->number;
+  const list::Node node = newest_epoch(net[kShop]).first;
+  const Bytes detached =
+      engine::meta_key(engine::Meta::detached, engine::node_key(number, node.id, node.number));
+  test::MemoryStore repaired;
+  repaired.copy_from(net[kDeputy].store());
+  engine::Transaction txn(repaired);
+  txn.put(engine::Table::meta, detached, list::encode(node));
+  txn.put(engine::Table::meta, engine::meta_key(engine::Meta::loss, number),
+          encode(engine::LossRecord()));
+  REQUIRE(repaired.commit(txn.take(), true).ok());
+  net[kDeputy].restart_from(repaired, true);
+  const auto is_kept = [&] {
+    return net[kDeputy].store().get(engine::Table::meta, detached)->has_value();
+  };
+  net.run_ms(kOneMinuteMs);
+  CHECK(is_kept());
+  CHECK(problem_kinds(net[kDeputy]).find("data_missing") != std::string::npos);
+
+  net[kOwner].set_online(true);
+  net.run_ms(5 * kOneMinuteMs);
+  CHECK(!is_kept());
+  CHECK(problem_kinds(net[kDeputy]).empty());
 }
 
 TEST_CASE("health: a node that only waits for its dependencies is not reported as stuck") {
