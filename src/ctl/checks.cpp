@@ -84,8 +84,8 @@ Finding cannot_connect_finding(const std::vector<Tried>& tried) {
   return {"daemon", Verdict::problem, text,
           std::string(stale ? "The socket exists but refuses connections: the daemon has exited. "
                             : "") +
-              "Start it as before: scripts/run (with any --with-kubo), ptwop-start, systemctl "
-              "start ptwopd, or systemctl --user start ptwopd. If its socket is elsewhere, use "
+              "Start it as before: systemctl start ptwopd, systemctl --user start ptwopd, "
+              "ptwop-start, or scripts/run (with any --with-kubo). If its socket is elsewhere, use "
               "--socket PATH or PTWOP_SOCKET."};
 }
 

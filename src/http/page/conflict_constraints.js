@@ -13,7 +13,8 @@ import {assignment, isRow, isUnchanged, valuesIn} from "./table_reader.js";
 const change = (conflict, {reader, table, row}, statement, guards = []) =>
   reader.write(sql`${statement} WHERE ${isRow(table, row)}`, [isUnchanged(table, row), areOpen([conflict]), ...guards]);
 
-const assign = (conflict, subject, pairs, guards) => change(conflict, subject, assignment(subject.table, pairs), guards);
+const assign = (conflict, subject, pairs, guards) =>
+  change(conflict, subject, assignment(subject.table, pairs), guards);
 
 const deletion = (conflict, subject) => ({label: "Delete the row", kind: "danger", async run() {
   const {reader, table, row} = subject;

@@ -61,7 +61,8 @@ async function confirmMerge(conflict, subject, shown, differing) {
     title: "Merge the two rows?", verb: "Merge", effects: await removal(subject, "moved"),
     text: `The shown row stays${offers.length ? ", and gets the values that you select" : " as it is"}.${
       discarded.length ? ` The hidden row's values for ${discarded.join(", ")} are discarded.` : ""}`,
-    options: offers.map(({name, box}) => checkbox(h("span", {}, "Keep ", h("bdi", {}, name), ": ", cell(row[name])), box)),
+    options: offers.map(({name, box}) =>
+      checkbox(h("span", {}, "Keep ", h("bdi", {}, name), ": ", cell(row[name])), box)),
     write(guards) {
       const kept = offers.filter(({box}) => box.checked).map(({name}) => [name, row[name]]);
       return resolve(reader, MERGE, [conflict], [isUnchanged(table, shown), ...guards],
@@ -75,7 +76,8 @@ async function confirmReplacement(conflicts, {reader, table, row}, indexes, show
   const certain = indexes.filter(({clash, isPartial}) => clash && !isPartial).map(({clash}) => clash);
   const isUnsure = certain.length < indexes.length && (indexes.length > 1 || !shown);
   const effects = await deletionEffects(reader, table, anyOf([shown ? isRow(table, shown) : sql`0`, ...certain]), row);
-  const write = (guards) => resolve(reader, RESTORE, conflicts, [...(shown ? [isUnchanged(table, shown)] : []), ...guards]);
+  const write = (guards) =>
+    resolve(reader, RESTORE, conflicts, [...(shown ? [isUnchanged(table, shown)] : []), ...guards]);
   if (!shown && !isUnsure && !effects.some(({count}) => count > 0)) {
     await write(effects.map(({guard}) => guard));
     return;

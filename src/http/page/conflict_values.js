@@ -6,7 +6,8 @@ import {isUnchanged} from "./table_reader.js";
 
 const CAUSES = {
   duplicate: "This row was a hidden duplicate. It was removed when an app replaced or deleted the row that hid it.",
-  app_behind: "An older version of the app deleted this row. It may have misread values that a newer version had converted.",
+  app_behind: "An older version of the app deleted this row. " +
+    "It may have misread values that a newer version had converted.",
 };
 
 export async function overwritten(conflicts, {reader, table, row, isShown, describe}) {
@@ -28,7 +29,8 @@ export async function overwritten(conflicts, {reader, table, row, isShown, descr
 /** Restoring any value brings the whole row back, so there is one choice for all of them. */
 export async function deletedRow(conflicts, subject) {
   const {reader, table, describe} = subject, cause = conflicts.find((one) => one.cause !== null)?.cause;
-  const restore = () => (cause === "duplicate" ? restoreDuplicate(conflicts, subject) : resolve(reader, RESTORE, conflicts));
+  const restore = () =>
+    (cause === "duplicate" ? restoreDuplicate(conflicts, subject) : resolve(reader, RESTORE, conflicts));
   const lines = await Promise.all(conflicts.map(async (conflict) => {
     const {column_name: column, lost_value: value} = conflict;
     return {name: column ?? "the row", versions: [{},

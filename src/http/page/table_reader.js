@@ -42,7 +42,7 @@ export function keyValues(table, key) {
 export const valuesIn = (row, columns) => columns.map((name) => row[name] ?? null);
 export const isRow = (table, row) => hasValues(table.key, valuesIn(row, table.key));
 
-/** Begins an UPDATE of the table, with the alias t. OR ABORT overrides ON CONFLICT REPLACE, which would delete a row. */
+/** Begins an UPDATE of the table, as t. OR ABORT overrides ON CONFLICT REPLACE, which would delete a row. */
 export const assignment = (table, pairs) => sql`UPDATE OR ABORT ${named(table.name)} AS t
   SET ${joined(pairs.map(([name, value]) => sql`${named(name)} = ${value}`))}`;
 

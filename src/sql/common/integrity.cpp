@@ -32,7 +32,7 @@ Result<std::string> run_check(const std::shared_ptr<const sql::Pages>& pages, bo
   // An index can call a function that this SQLite lacks. The quick check computes no index keys.
   if (!ran && ran.error().code == Code::invalid_params && has_newer_writer(*pages))
     ran = connection.run_query("PRAGMA quick_check", nullptr, bounds, text);
-  PTWOP_CHECK(ran);
+  if (!ran) return ran.error();
   return text;
 }
 

@@ -325,7 +325,7 @@ Result<Effects::Columns> Connection::columns_read_by(std::string_view sql, const
   const Result<void> checked = check(sql, bounds);
   rights_.record_uses(recorded);
   Effects::Columns read = std::exchange(prepared_, last).read;
-  PTWOP_CHECK(checked);
+  if (!checked) return checked.error();
   return read;
 }
 

@@ -216,7 +216,7 @@ Result<void> Transaction::check_writes_no_rows(std::string_view sql, const sql::
 
 Result<void> Transaction::manipulate(std::string_view sql, const json::Value* args,
                                      const sql::Bounds& bounds, std::string& out) {
-  const Result<void> done = run_on_rows(sql, args, bounds, out);
+  Result<void> done = run_on_rows(sql, args, bounds, out);
   if (!connection_.in_transaction()) return done;
   const auto hidden = open_->duplicates.end_statement(connection_, sql, done.ok(), bounds);
   const Result<void> removed = hidden ? open_->rows.remove_hidden(*hidden) : hidden.error();

@@ -178,7 +178,7 @@ TEST_CASE("sync state: a Raft follower that returns is not caught up before it h
   CHECK(net[1].info("c").channel->nodes == channel->nodes);
 }
 
-TEST_CASE("sync state: a copy counts while its holder is off, and not once it has left or lost it") {
+TEST_CASE("sync state: a copy counts while its holder is off, but not after it left or lost it") {
   test::Network net(2, 37, {}, true);
   const auto channel = net[0].create("c", "kv");
   net[1].join(channel->address, "c");

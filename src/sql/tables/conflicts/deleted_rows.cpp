@@ -78,7 +78,7 @@ Result<Bytes> dated_copy(const Definition& table, const RowWrites& row, CellVers
 
 /// Returns SQL for the value that SQLite looks up in the parent's column, which has this affinity.
 std::string as_parent_value(const std::string& child_column, Affinity affinity) {
-  const std::string name = sql::quote_name(child_column);
+  std::string name = sql::quote_name(child_column);
   if (affinity == Affinity::blob) return name;
   if (affinity == Affinity::text)
     return fmt::format("iif(typeof({0}) = 'blob', {0}, CAST({0} AS TEXT))", name);

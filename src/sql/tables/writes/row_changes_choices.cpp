@@ -10,10 +10,10 @@ namespace {
 /// Does nothing if the table has a row with that key. `action` applies to the other constraints.
 Result<void> insert_missing(sqlite3* connection, const Definition& table, std::string_view action,
                             const std::string& id, const Cells& row) {
-  const Result<void> done = run_with(connection,
-                                     fmt::format("INSERT OR {} {} ON CONFLICT ({}) DO NOTHING",
-                                                 action, table.into_values(), table.key_list()),
-                                     row);
+  Result<void> done = run_with(connection,
+                               fmt::format("INSERT OR {} {} ON CONFLICT ({}) DO NOTHING", action,
+                                           table.into_values(), table.key_list()),
+                               row);
   if (done || done.error().code != Code::invalid_params) return done;
   Error error = done.error();
   error.message = fmt::format(
@@ -145,7 +145,7 @@ Result<void> RowChanges::restore_parent(sqlite3* connection, const Conflict& con
     const Result<void> done =
         insert_missing(connection, *row.table, "ABORT", row.writes.id, row.cells());
     PTWOP_CHECK(end_choice(assigned));
-    PTWOP_CHECK(done);
+    if (!done) return done.error();
   }
   return {};
 }
