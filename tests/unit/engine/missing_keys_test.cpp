@@ -100,6 +100,9 @@ TEST_CASE("recovery: detached nodes stay while a member waits for the key") {
   CHECK(is_kept());
   CHECK(problem_kinds(net[kDeputy]).find("data_missing") != std::string::npos);
 
+  REQUIRE(!net[kDeputy]->directory().find("c")->readable);
+  net[kDeputy]->rekey("c", [](const auto& at) { REQUIRE(at.ok()); });
+  net[kDeputy]->turn();
   net[kOwner].set_online(true);
   net.run_ms(5 * kOneMinuteMs);
   CHECK(!is_kept());
