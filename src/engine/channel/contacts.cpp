@@ -244,18 +244,34 @@ void Contacts::publish() {
     for (const list::PublicKey& requester : std::exchange(requesters_, {})) send(requester, false);
     ask();
   }
-  // A sensor pays for every connection and every failed dial, so it first tries only its carriers.
   const bool is_served = core_.reach.topics.is_spared(record_.cid);
-  changed_ |= std::exchange(was_served_, is_served) != is_served;
+  changed_ |= std::exchange(was_served_, is_served) || is_served;  // Its streams may have changed.
   if (!std::exchange(changed_, false)) return;
-  std::vector<Contact> contacts;
-  for (const Entry& entry : entries_)
-    if (!is_served || !entry.confirmed.empty() ||
-        core_.reach.lane.knows_member_at(entry.contact.peer))
-      contacts.push_back(entry.merged());
+  std::vector<Contact> contacts = is_served ? carriers() : select([](auto&) { return true; });
   const bool has_others = !membership_ || membership_->manifest().is_public ||
                           membership_->members().size() > 1 || !membership_->invites().empty();
   world_.ports.connections->keep(record_.cid, std::move(contacts), has_others);
+}
+
+std::vector<Contact> Contacts::select(const std::function<bool(const Entry&)>& is_wanted) const {
+  std::vector<Contact> contacts;
+  for (const Entry& entry : entries_)
+    if (is_wanted(entry)) contacts.push_back(entry.merged());
+  return contacts;
+}
+
+// A sensor pays for every failed dial, such as to an admin behind NAT. So it leaves out unproven
+// addresses while it has better ones. Without a stream for ten seconds, it dials all members.
+std::vector<Contact> Contacts::carriers() const {
+  const auto is_carrier = [this](const Entry& entry) {
+    return core_.reach.lane.knows_member_at(entry.contact.peer);
+  };
+  std::vector<Contact> proven = select([&](const Entry& entry) {
+    const bool has_stream = entry.member && core_.reaches(*entry.member);
+    return !entry.confirmed.empty() || (has_stream && is_carrier(entry));
+  });
+  if (proven.empty()) return select(is_carrier);
+  return proven;
 }
 
 // Asks after a start or a move, and members whose addresses are unknown. Released daemons never

@@ -7,6 +7,7 @@
 // A contact that is repeated with the time 0 lists its confirmed addresses. Older daemons ignore
 // it.
 #pragma once
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -57,6 +58,9 @@ class Contacts : ChannelPart {
   Entry* admit(Entry entry);
   Entry& move_to_front(std::string_view peer);
   void save();
+  std::vector<Contact> select(const std::function<bool(const Entry&)>& is_wanted) const;
+  /// The members that a sensor connects to while it relies on streams.
+  std::vector<Contact> carriers() const;
   void ask();
   void send(const list::PublicKey& to, bool is_request);
 

@@ -1,4 +1,6 @@
 // A sensor that joined with carry=false.
+#include <fmt/ranges.h>
+
 #include "engine/common/sync_state.h"
 #include "erasure_fixture.h"
 #include "sync/replicator.h"
@@ -184,6 +186,28 @@ TEST_CASE("sensors: one without a stream to a carrier listens on the topic") {
   net.run_ms(15'000);
   CHECK_FALSE(net.listens(2));
   CHECK(shows(net[0], net.readings));
+}
+
+TEST_CASE("sensors: one that a hub serves does not dial an admin that it cannot reach") {
+  SensorFleet net(1);
+  for (size_t i = 0; i < net.size(); ++i) net[i].move_to("10.0.0." + std::to_string(i));
+  const std::string address = net[2]->directory().find("c")->address;
+  net[2].join(address, "c", {.via = {"/ip4/10.0.0.1/tcp/4001/p2p/peer1"}, .carry = false});
+  net.run_ms(kOneMinuteMs);
+  const auto dialled = [&] {
+    std::set<std::string> peers;
+    for (const engine::Contact& contact : net[2].contacts) peers.insert(contact.peer);
+    return fmt::to_string(fmt::join(peers, " "));
+  };
+  CHECK(dialled() == "peer0 peer1");
+  net[0].set_side(1);
+  net[2].restart();
+  CHECK(dialled() == "peer1");
+  net.run_ms(kOneMinuteMs);
+  CHECK(dialled() == "peer1");
+  net[1].set_side(1);
+  net.run_ms(15'000);
+  CHECK(dialled() == "peer0 peer1");
 }
 
 TEST_CASE("sensors: one that starts among many others on the topic catches up") {
