@@ -11,6 +11,8 @@ namespace {
 using DialCause = engine::DialFailure::Cause;
 
 constexpr std::string_view kHandshake = "failed to negotiate security protocol";
+/// Our own Kubo limits how often it opens connections to one IP address.
+constexpr std::string_view kNotTried = "rate limit exceeded";
 /// In the words of go-libp2p, the most specific first.
 constexpr auto kDialCauses = std::to_array<std::pair<std::string_view, DialCause>>(
     {{"but remote key matches ", DialCause::other_peer},
@@ -54,15 +56,18 @@ std::string public_results(std::string_view error) {
 
 // The best address that Kubo could try decides. A hub that is switched off also has private
 // addresses, which may be filtered here or belong to another machine.
-engine::DialFailure read_dial_failure(std::string_view error,
-                                      const std::vector<std::string>& addresses) {
+std::optional<engine::DialFailure> read_dial_failure(std::string_view error,
+                                                     const std::vector<std::string>& addresses) {
   std::optional<engine::DialFailure> failure;
   for (const std::string& address : addresses) {
-    if (const std::string_view result = result_for(address, error); !result.empty())
-      failure = failure_at(address, result);
-    else if (address.starts_with("/dns"))  // Kubo names only the resolved addresses.
-      failure = failure_at(address, public_results(error));
-    if (failure && failure->cause != DialCause::no_transport) break;
+    std::string result(result_for(address, error));
+    const bool is_name = address.starts_with("/dns");  // Kubo names only the resolved addresses.
+    if (result.empty() && !is_name) continue;
+    if (result.empty()) result = public_results(error);
+    failure = failure_at(address, result);
+    if (failure->cause == DialCause::unreachable && result.find(kNotTried) != std::string::npos)
+      return std::nullopt;
+    if (failure->cause != DialCause::no_transport) break;
   }
   return failure.value_or(failure_at(addresses.front(), {}));
 }

@@ -228,9 +228,10 @@ void Swarm::dial(const engine::Contact& contact, bool is_urgent) {
   const auto done = [this, target](const Result<Bytes>& body) {
     --dialling_;
     Dial& tried = dials_.at(target.peer);
-    tried.failure.reset();
-    if (!body && !target.addresses.empty())
-      tried.failure = read_dial_failure(body.error().message, target.addresses);
+    if (body || target.addresses.empty())
+      tried.failure.reset();
+    else if (auto failure = read_dial_failure(body.error().message, target.addresses))
+      tried.failure = std::move(failure);
     tried.busy = false;
     tried.last_ms = steady_ms();
     look_soon();
