@@ -302,13 +302,17 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
   if (membership->manifest().type != type.manifest_name())
     return fail(Code::wrong_type, "the channel is of type {}, not {}", membership->manifest().type,
                 type.name());
-  if (!membership->may_write(world.me.key()))
-    return fail(
-        Code::no_write_role,
-        membership->revoked(world.me.key())
-            ? "this replica's role in the channel was revoked: it cannot write until an admin "
-              "grants it the role write again"
-            : "this replica may not write to the channel: an admin must grant it the role write");
+  if (!membership->may_write(world.me.key())) {
+    const char* const role = channel->carries() ? "write" : "send";
+    if (membership->revoked(world.me.key()))
+      return fail(Code::no_write_role,
+                  "this replica's role in the channel was revoked: it cannot write until an admin "
+                  "grants it the role {} again",
+                  role);
+    return fail(Code::no_write_role,
+                "this replica may not write to the channel: an admin must grant it the role {}",
+                role);
+  }
   if (!membership->has_key_to_write(world.me.key()))
     return fail(Code::no_read_key,
                 "the channel's key has not arrived yet: it comes with the grant; try again");

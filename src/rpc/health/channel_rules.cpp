@@ -32,11 +32,14 @@ void explain_expiry(const Facts& facts, const ChannelInfo& info, std::optional<K
                              grant_advice(facts, info, info.ticket_role)));
 }
 
+std::string missing_role_advice(const Facts& facts, const ChannelInfo& info) {
+  if (!info.ticket_role.empty()) return grant_advice(facts, info, info.ticket_role);
+  if (!info.carries) return grant_advice(facts, info, "send");  // A sensor must not read.
+  return grant_advice(facts, info, "read") + " The role can also be write, or send for a hub.";
+}
+
 void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& report) {
-  std::string advice =
-      info.ticket_role.empty()
-          ? grant_advice(facts, info, "read") + " The role can also be write, or send for a hub."
-          : grant_advice(facts, info, info.ticket_role);
+  std::string advice = missing_role_advice(facts, info);
   const auto cut = std::ranges::find_if(info.lists, [&](const engine::ListInfo& list) {
     return list.writer == facts.identity && list.cut == "revoked";
   });

@@ -166,6 +166,8 @@ TEST_CASE("sensors: one that has left the topic learns of its revocation, and ro
   net[0]->revoke("c", net[2].did(), [](const auto& at) { CHECK(at.ok()); });
   net[0]->turn();
   CHECK(net.run_until(5'000, [&] { return !net[2]->directory().find("c")->writable; }));
+  const auto refused = net[2].write("c", types::kv_type(), {put_op(0, "reading")});
+  CHECK((!refused && refused.error().message.ends_with("the role send again")));
   net[3].rotate();
   net.run_ms(kOneMinuteMs);
   net.report(3);

@@ -86,6 +86,15 @@ TEST_CASE_FIXTURE(Healthy, "health: the Kubo in the data folder comes before any
   CHECK_FALSE(says("ptwop-start"));
 }
 
+TEST_CASE_FIXTURE(Healthy, "health: a sensor without a role is not advised to become a reader") {
+  channel.members.erase(channel.members.begin());
+  view.readable = view.writable = false;
+  info.carries = false;
+  CHECK(says("did:key:me send."));
+  info.carries = true;
+  CHECK(says("did:key:me read."));
+}
+
 TEST_CASE_FIXTURE(Healthy, "health: one transport is enough") {
   facts.kubo.streams = false;
   CHECK(found() == "streams/note");
