@@ -90,7 +90,8 @@ Result<void> Contacts::load() {
     entries_ = read(in);
     if (!in.finish("contacts")) entries_.clear();  // They are only hints.
   }
-  publish();
+  // A sensor starts by relying on streams (OwnListsOnly::relies_on_streams).
+  if (world_.ports.connections) connect(!core_.carries());
   return {};
 }
 
@@ -244,7 +245,10 @@ void Contacts::publish() {
     for (const list::PublicKey& requester : std::exchange(requesters_, {})) send(requester, false);
     ask();
   }
-  const bool is_served = core_.reach.topics.is_spared(record_.cid);
+  connect(core_.reach.topics.is_spared(record_.cid));
+}
+
+void Contacts::connect(bool is_served) {
   changed_ |= std::exchange(was_served_, is_served) || is_served;  // Its streams may have changed.
   if (!std::exchange(changed_, false)) return;
   std::vector<Contact> contacts = is_served ? carriers() : select([](auto&) { return true; });

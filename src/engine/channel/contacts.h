@@ -18,7 +18,7 @@ namespace ptwop::engine {
 class Contacts : ChannelPart {
  public:
   explicit Contacts(ChannelCore& core) : ChannelPart(core) {}
-  /// Call once the membership is loaded.
+  /// Call once the membership and the setting `carry` are loaded.
   Result<void> load();
 
   /// Adds the addresses of an invitation, and those that the operator has given.
@@ -58,6 +58,8 @@ class Contacts : ChannelPart {
   Entry* admit(Entry entry);
   Entry& move_to_front(std::string_view peer);
   void save();
+  /// Tells Kubo whom to connect to. `is_served`: this is a sensor that relies on streams.
+  void connect(bool is_served);
   std::vector<Contact> select(const std::function<bool(const Entry&)>& is_wanted) const;
   /// The members that a sensor connects to while it relies on streams.
   std::vector<Contact> carriers() const;

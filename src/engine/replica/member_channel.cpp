@@ -44,8 +44,8 @@ Result<void> MemberChannel::load() {
   if (!known) PTWOP_CHECK(applier_.apply_unread());
   if (stamps_.version() < types::StateVersion::current) PTWOP_CHECK(applier_.upgrade());
   PTWOP_CHECK(applier_.restore_partly_undone());
-  PTWOP_CHECK(contacts_.load());
   PTWOP_CHECK(own_lists_only_.load());
+  PTWOP_CHECK(contacts_.load());
   PTWOP_CHECK(recovery_.load());
   if (core_.membership && core_.carries()) eraser_.look();
   core_.view->since_ms = eraser_.since_ms();

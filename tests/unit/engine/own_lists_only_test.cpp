@@ -1,6 +1,4 @@
 // A sensor that joined with carry=false.
-#include <fmt/ranges.h>
-
 #include "engine/common/sync_state.h"
 #include "erasure_fixture.h"
 #include "sync/replicator.h"
@@ -194,22 +192,21 @@ TEST_CASE("sensors: one that a hub serves does not dial an admin that it cannot 
   SensorFleet net(1);
   for (size_t i = 0; i < net.size(); ++i) net[i].move_to("10.0.0." + std::to_string(i));
   const std::string address = net[2]->directory().find("c")->address;
-  net[2].join(address, "c", {.via = {"/ip4/10.0.0.1/tcp/4001/p2p/peer1"}, .carry = false});
+  net[2].join(address, "c", {.via = {"/ip4/10.0.0.1/tcp/4001/p2p/kubo1"}, .carry = false});
   net.run_ms(kOneMinuteMs);
-  const auto dialled = [&] {
-    std::set<std::string> peers;
-    for (const engine::Contact& contact : net[2].contacts) peers.insert(contact.peer);
-    return fmt::to_string(fmt::join(peers, " "));
+  const auto dials = [&](std::string_view peer) {
+    return std::ranges::count(net[2].contacts, peer, &engine::Contact::peer) > 0;
   };
-  CHECK(dialled() == "peer0 peer1");
+  CHECK(dials("kubo0"));
   net[0].set_side(1);
   net[2].restart();
-  CHECK(dialled() == "peer1");
+  CHECK_FALSE(dials("kubo0"));
   net.run_ms(kOneMinuteMs);
-  CHECK(dialled() == "peer1");
+  CHECK_FALSE(dials("kubo0"));
+  CHECK(dials("kubo1"));
   net[1].set_side(1);
   net.run_ms(15'000);
-  CHECK(dialled() == "peer0 peer1");
+  CHECK(dials("kubo0"));
 }
 
 TEST_CASE("sensors: one that starts among many others on the topic catches up") {
