@@ -2,7 +2,7 @@
 # The Kubo of `ptwop-start --with-kubo`, which sources this file. It needs `say`, `$ipfs`, `$helpers`, `$launcher` and `$stopping`.
 # shellcheck disable=SC2154
 
-kubo_pid='' kubo_private=''
+kubo_pid='' kubo_private='' kubo_network=''
 # Runs a command that gets SIGTERM when this shell ends, even by SIGKILL.
 tied=(setpriv --pdeathsig TERM)
 
@@ -19,6 +19,9 @@ prepare_kubo() {
     exit 73
   fi
   "$helpers/kubo-init" "$ipfs" "${@:2}"
+  kubo_network="Its Kubo is private: it contacts only the members of your channels."
+  "$helpers/kubo-init" "$ipfs" --private &>/dev/null ||
+    kubo_network="Its Kubo is not private, and joins the public IPFS network. --with-kubo=private says how to change that."
   kubo_port=$("$ipfs" config Addresses.Swarm | sed -n '/\/tcp\//{s,.*/tcp/\([0-9]*\).*,\1,p;q}')
   # Kubo sets SO_REUSEPORT, so two of them would share a port in silence, and each would get some of the other's connections.
   if grep -Eqs ":$(printf %04X "${kubo_port:-0}") 0+:0000 0A " /proc/net/tcp{,6}; then
@@ -69,6 +72,7 @@ stop_kubo() {
 }
 
 introduce_kubo() {
+  say "$kubo_network"
   say "Other machines reach its Kubo on port $kubo_port (TCP and UDP). To run Kubo's own commands:"
   say "  IPFS_PATH=$(printf %q "$IPFS_PATH") $(printf %q "$ipfs") id"
 }

@@ -250,6 +250,12 @@ class WithKubo(Case):
         started.interrupt()
         self.assertEqual(self.user.kubo(self.restart_as_doctor_advises(f"build/src/app/ptwopd {data}"))["peer_id"], peer_id)
 
+    def test_a_failed_start_does_not_introduce_another_daemon(self):
+        Started(self.user, "scripts/run --kubo none").ready()
+        code, _, errors = self.user.run("scripts/run --with-kubo")
+        self.assertEqual(code, IN_USE)
+        self.assertNotIn("Press Ctrl-C", errors)
+
     def test_a_restart_waits_until_the_previous_kubo_has_stopped(self):
         """`system stop` returns when the daemon has exited, which is before its Kubo has."""
         first = self.user.start()
@@ -304,7 +310,7 @@ class Private(Case):
         for user in (one, two, public):
             user.watch(one, two)
         first, second = one.start(command=PRIVATE), two.start(command=PRIVATE)
-        public.start()
+        public.start().says("Its Kubo is not private")
         one.output(f"{CTL} channel create demo kv")
         invitation = json.loads(one.output(f"{CTL} channel invite demo write"))["invitation"]
         two.output(f"{CTL} channel join {invitation} --sync")
@@ -318,6 +324,7 @@ class Private(Case):
         self.assertEqual(one.run(f"{CTL} doctor")[0], 0)
         second.interrupt()
         second = two.start()  # without `=private`
+        second.says("Its Kubo is private")
         share("second")
         # The counters work, and a public Kubo that was started later has shown itself.
         wait_until(lambda: public.sent() >= {"dns", "others"}, interval_s=0.1)
