@@ -47,7 +47,7 @@ DEEP = live("conversions mirror_patch mirror_restore node_adapters older_sql own
     "sim compilers",
     "sim older",
 }
-DEEP |= live("compiler_cache crowded_hub upgrade_histories upgrade_histories_released with_kubo")
+DEEP |= live("compiler_cache crowded_hub hostile hostile_peer upgrade_histories upgrade_histories_released with_kubo")
 DEEP |= {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_cursors sql_functions sql_lock sql_read_only streams sync tables")

@@ -44,13 +44,20 @@ class Case(TrioCase):
         self.heard = list(self.ear.messages)
         self.assertGreater(len(self.heard), 6)
         self.before = self.state()
-        self.members = self.a.call("channel.members", channel=self.name)
+        self.members = self.membership()
         self.resident = [one.resident_bytes() for one in (self.a, self.b)]
         self.logged = [one.log_path.stat().st_size for one in (self.a, self.b)]
         self.refused = [self.refusals(one) for one in (self.a, self.b)]
 
     def state(self):
         return [one.call("log.list", channel=self.name, limit=1000)["entries"] for one in (self.a, self.b)]
+
+    def membership(self):
+        """Without the time of each member's last message, which its honest messages advance."""
+        result = self.a.call("channel.members", channel=self.name)
+        for member in result["members"]:
+            member.pop("active_ms", None)
+        return result
 
     def refusals(self, daemon):
         return sum(daemon.call("system.stats")["refused"].values())
@@ -68,7 +75,7 @@ class Case(TrioCase):
     def tearDown(self):
         with self.ear:
             self.assertEqual(self.state(), self.before)
-            self.assertEqual(self.a.call("channel.members", channel=self.name), self.members)
+            self.assertEqual(self.membership(), self.members)
             for writer, reader in ((self.a, self.b), (self.b, self.a)):
                 wait_for(reader, self.name, writer.call("log.add", channel=self.name, value="and on")["at"])
             listed = self.state()

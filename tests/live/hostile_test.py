@@ -19,6 +19,7 @@ from fixtures import NO_TOKEN
 REQUEST_BYTES_MAX = 4 << 20
 DEPTH_MAX = 64
 IN_FLIGHT_MAX = 64
+WAITING_MAX = 1024
 UNREAD_BYTES_MAX = 1 << 20
 UNREAD_TOTAL_BYTES_MAX = 64 << 20
 GROWTH_BYTES_MAX = 24 << 20  # what any one attack may leave behind
@@ -110,17 +111,14 @@ class Bounds(Case):
                     connection.send(attack)  # no newline: it is not waited for
                 self.refused_and_closed(connection)
 
-    def test_requests_in_flight(self):
-        waits = b"".join(request("channel.wait", number, channel="kv", at=NO_TOKEN, timeout_ms=700)
-                         for number in range(IN_FLIGHT_MAX))
-        self.connection.send(waits + request("system.ready", "last"))
-        first = self.connection.read_reply()
-        self.assertEqual(first["error"]["code"], 302, "the last one was started while 64 were in flight")
-        ids = {first["id"]} | {self.connection.read_reply()["id"] for _ in range(IN_FLIGHT_MAX)}
-        self.assertEqual(ids, {*range(IN_FLIGHT_MAX), "last"})
-        # One fewer leaves room.
-        self.connection.send(waits[: waits.rindex(b"\n", 0, -1) + 1] + request("system.ready", "last"))
-        self.assertEqual(self.connection.read_reply()["id"], "last")
+    def test_waiting_requests(self):
+        """They do not count as in flight, so they have a limit of their own, and other requests pass them."""
+        waits = (request("channel.wait", number, channel="kv", at=NO_TOKEN, timeout_ms=60_000) for number in range(WAITING_MAX + 1))
+        self.connection.send(b"".join(waits) + request("system.ready", "last"))
+        excess, last = self.connection.read_reply(), self.connection.read_reply()
+        self.assertEqual((excess["id"], excess["error"]["data"]["kind"]), (WAITING_MAX, "overloaded"))
+        self.assertEqual(last["id"], "last")
+        self.assertIn("result", last)
 
     def test_unread_answers(self):
         """Who does not read is not served on, and costs no more than the bound."""
