@@ -21,7 +21,7 @@ ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic", "hub")  # 
 PUBLISHED = {
     "memory": "^(?!the same)", "reads": "p50", "writes": "", "orbitdb": "", "order": "(p50|clients)$|kill", "databases": "INSERT",
     "postgres": "", "django_tests": "", "tables": "inserts|replica", "mirror": "", "networks": "invitation|one call|time$",
-    "traffic": "idle", "device_wear": "", "device_traffic": "", "fleet": "", "admin": "",
+    "traffic": "idle", "device_wear": "", "device_traffic": "", "fleet": "", "hub": "", "admin": "",
 }  # fmt: skip
 HEADLINES = ("orbitdb", "order", "databases", "postgres", "admin", "memory")
 PAGES = ("tests/bench/README.md", "README.md")
