@@ -82,7 +82,7 @@ class Machine:
                 while chunk := reader.read(4096):
                     output += chunk
             errors = process.stderr.read()
-        if re.fullmatch(r'\w+=("[^"]*"|\S*)|set -o .*', command):  # and not `NAME=VALUE COMMAND`
+        if re.fullmatch(r'\w+=("[^"]*"|\S*)|set -o \w+( +#.*)?', command):  # and not `NAME=VALUE COMMAND`
             self.assignments.append(command)
         return process.returncode, output.decode().replace("\r", "").rstrip("\n"), errors
 
