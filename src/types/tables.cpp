@@ -50,13 +50,16 @@ const CrdtType& own_tables_type() {
   return type;
 }
 
+bool is_seed(std::string_view name, BytesView values) {
+  ipld::CborReader in(values);
+  return name.starts_with(kWeakPrefix) && in.map() > 0 && in.try_key(kWeakPrefix);
+}
+
 std::string_view first_seed(BytesView object) {
   ipld::CborReader in(object);
   for (size_t left = in.map(); left > 0 && in.ok(); --left) {
     const std::string_view name = in.key();
-    ipld::CborReader values(in.item());
-    if (name.starts_with(kWeakPrefix) && values.map() > 0 && values.try_key(kWeakPrefix))
-      return name;
+    if (is_seed(name, in.item())) return name;
   }
   return {};
 }

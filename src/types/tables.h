@@ -15,6 +15,8 @@ const CrdtType& own_tables_type();
 /// With `schema=own`, a member whose name begins with this holds weak values
 /// (sql/tables/documents/weak_values.h). If it has a member of just this name, it is a seed.
 inline constexpr std::string_view kWeakPrefix = "\x01";
+/// Takes the name and the value of a document's member.
+bool is_seed(std::string_view name, BytesView values);
 /// Returns the name of the document's oldest seed, or an empty string.
 std::string_view first_seed(BytesView object);
 

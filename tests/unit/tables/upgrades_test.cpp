@@ -163,6 +163,21 @@ TEST_CASE("upgrades: a named journal records steps, also if its name resembles a
   CHECK(steps("ar_internal_metadata") == 0);
 }
 
+TEST_CASE("upgrades: a seed that both devices have written is each one's own in the next step") {
+  const std::string seed = "INSERT INTO item(name, price) VALUES ('seed', 1)";
+  Devices all;
+  all.separate();
+  for (const size_t i : {kTill, kVan}) all.upgrade(i, release(1, {kItems[0], seed}));
+  all.sync();
+  all.separate();
+  for (const size_t i : {kTill, kVan}) {
+    all.upgrade(i, release(2, {seed, kCents[0]}));
+    CHECK(all.on(i, kPrices) == "[[100],[100]]");
+  }
+  CHECK(all.on_both(kPrices) == "[[100],[100]]");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
 TEST_CASE("upgrades: a later release changes an earlier backfill, and replaces a seed") {
   const Script add = release(2, {"ALTER TABLE item ADD code", "UPDATE item SET code = 'same'",
                                  "INSERT INTO item VALUES (9, 'seed', 0, 'same')"});

@@ -22,11 +22,17 @@ inline std::string weak_name(const Clock& clock, Entropy& entropy) {
 }
 
 /// Whether the row is a seed that this device has written in a migration which has committed.
+/// Another device may have written the same seed earlier.
 inline Result<bool> is_own_seed(const types::StateReader& state, const Schema::Own& own,
                                 std::string_view id) {
   if (own.history.runs.empty()) return false;
   PTWOP_TRY(const auto object, document_at(state, id, true));
-  return object && own.history.runs.contains(types::first_seed(*object));
+  if (!object) return false;
+  bool is_own = false;
+  each_member(*object, [&](std::string_view name, BytesView values) {
+    is_own |= own.history.runs.contains(name) && types::is_seed(name, values);
+  });
+  return is_own;
 }
 
 /// Returns a patch that adds the cells of `object` as weak values.
