@@ -13,8 +13,7 @@
 namespace ptwop::ctl {
 
 inline constexpr std::string_view kManualLocation =
-    "The manual is in /usr/share/doc/ptwopdb/manual, in the archive's share/doc/ptwopdb/manual,\n"
-    "or in src/manual of the source tree.";
+    "The manual is in share/doc/ptwopdb/manual, under /usr or in the archive.";
 
 inline constexpr std::array<std::string_view, 5> kHelpTopics = {"commands", "flags", "arguments",
                                                                 "exit-codes", "all"};
