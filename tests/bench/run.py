@@ -1055,7 +1055,7 @@ def main():
         parser.error("--sensors needs --only fleet or --only hub")
     if options.daemon and options.only not in ("busy", "fleet", "hub"):
         parser.error("--daemon needs --only busy, --only fleet or --only hub")
-    if options.write and options.only == "fleet" and (options.sensors or options.daemon):
+    if options.write and options.only in ("fleet", "hub") and (options.sensors or options.daemon):
         parser.error("--write measures this checkout at the default sizes, so it excludes --sensors and --daemon")
     if options.size is not None and not 0 < options.size < float("inf"):
         parser.error("--size must be a positive number")
