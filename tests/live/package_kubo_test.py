@@ -6,6 +6,7 @@ Run it when you change `scripts/package`, `scripts/debian/kubo`, `scripts/kubo-i
 
 import contextlib
 import json
+import os
 import re
 import shutil
 import unittest
@@ -120,7 +121,7 @@ class KuboPackage(fixtures.FolderCase):
         ):
             run(f"{systemctl} start ipfs && {systemctl} stop ipfs", user)
             self.assertNotIn('"Type": "none"', run(f"cat {repository}/config").stdout)
-            run(f"install -D /dev/stdin {path}", user, stdin=line)
+            run(f"mkdir -p {os.path.dirname(path)} && cat >{path}", user, stdin=line)
             self.assertNotEqual(run(f"{systemctl} start ipfs", user, check=False).returncode, 0)
             run(f"{systemctl} stop ipfs && rm -r {repository} && {systemctl} start ipfs", user)
             self.assertIn('"Type": "none"', run(f"cat {repository}/config").stdout)
