@@ -13,6 +13,8 @@ extern "C" {
 [[gnu::weak]] void __sanitizer_start_switch_fiber(void** saved, const void* bottom, size_t size);
 [[gnu::weak]] void __sanitizer_finish_switch_fiber(void* saved, const void** bottom, size_t* size);
 [[gnu::weak]] void __asan_unpoison_memory_region(const volatile void* address, size_t size);
+[[gnu::weak]] void __lsan_register_root_region(const void* begin, size_t size);
+[[gnu::weak]] void __lsan_unregister_root_region(const void* begin, size_t size);
 [[gnu::weak]] void* __tsan_get_current_fiber();
 [[gnu::weak]] void* __tsan_create_fiber(unsigned flags);
 [[gnu::weak]] void __tsan_destroy_fiber(void* fiber);
@@ -36,6 +38,8 @@ Fiber::Fiber()
     throw std::bad_alloc();
   own_.bottom = memory_;
   own_.size = kStackBytes;
+  // A paused function may hold the only pointer to an object, which is no leak.
+  if (__lsan_register_root_region) __lsan_register_root_region(memory_, kStackBytes);
   if (__tsan_create_fiber) own_.thread = __tsan_create_fiber(0);
   getcontext(&own_.context);
   own_.context.uc_stack = {.ss_sp = memory_, .ss_size = kStackBytes};
@@ -51,6 +55,7 @@ Fiber::~Fiber() {
   resume();  // Without a function, `main` ends.
   if (__tsan_destroy_fiber) __tsan_destroy_fiber(own_.thread);
   if (__asan_unpoison_memory_region) __asan_unpoison_memory_region(memory_, kStackBytes);
+  if (__lsan_unregister_root_region) __lsan_unregister_root_region(memory_, kStackBytes);
   munmap(memory_, kStackBytes);
 }
 

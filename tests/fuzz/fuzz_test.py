@@ -13,6 +13,7 @@ import io
 import json
 import os
 import pathlib
+import random
 import re
 import struct
 import subprocess
@@ -114,6 +115,8 @@ class Fuzz(unittest.TestCase):
 
     @classmethod
     def more_seeds(cls):
+        for number in range(40):  # It reads its input as a series of choices, and needs a long one to apply an operation.
+            (cls.corpus / "replica" / f"random-{number}").write_bytes(random.Random(number).randbytes(LENGTHS["replica"]))
         for name, schema in Schemas().methods.items():
             for number, example in enumerate(schema["examples"]):
                 request = {"jsonrpc": "2.0", "id": number, "method": name, "params": example["params"]}
