@@ -3,7 +3,6 @@
 #pragma once
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <cstdlib>
@@ -53,8 +52,8 @@ inline constexpr Release kNumbered{"0.4.0"};    ///< Sends its version number.
 inline constexpr Release kWriteQueue{"0.4.0"};  ///< As a leader, grants write leases.
 /// Responds to the requests of engine/channel/head_queries.h.
 inline constexpr Release kHeadQueries{"0.4.0"};
-/// Knows `require_upgrade` and `journal`: every release after 0.6.0, and this build.
-inline constexpr Release kUpgradeSettings = std::min(Release{"0.6.1"}, kThisRelease);
+/// Knows `require_upgrade` and `journal`.
+inline constexpr Release kUpgradeSettings{"0.7.0"};
 }  // namespace since
 
 inline Release Release::of(uint64_t count) {

@@ -76,7 +76,7 @@ def entry_point_facts(root):
 class ClientApi(fixtures.FolderCase):
     def compare(self, facts_of, example, current=None):
         current = current or facts_of(REPO)
-        for commit in (*older.RELEASES_WITH_CLIENTS, older.RELEASED_WITH_CONVERSIONS):
+        for commit in older.RELEASES_WITH_CLIENTS:
             with self.subTest(commit):
                 released = facts_of(older.extract(commit, self.folder / commit, "rpc-schema"))
                 self.assertIn(example, released)

@@ -57,6 +57,7 @@ EDITS = {
     ("77dcc7f", "bundle_test.py"): {"20_000": "30_000"},  # The mirror has grown.
     ("2e5300a", "bundle_test.py"): {"25_000": "30_000"},
     ("71d24cb", "bundle_test.py"): {"25_000": "30_000"},
+    ("51160e41", "bundle_test.py"): {"28_000": "30_000"},
     ("71d24cb", "dbapi_test.py"): CASE_SENSITIVE_LIKE,
     ("2e5300a", "dbapi_test.py"): CASE_SENSITIVE_LIKE,
     ("2e5300a", "../support/sites/library/test_foreign_keys.py"): INTERRUPTED_WRITE,

@@ -1,4 +1,5 @@
-"""Three voters of each of the last three releases are upgraded one at a time, while clients write to all of them.
+"""Three voters of each of the last four releases are upgraded one at a time, while clients write to all of them. With the last
+release, an app on a `schema=own` channel is in the middle of its own upgrade.
 
 Run it when you change formats, peer messages, `engine/consensus`.
 """
@@ -27,6 +28,10 @@ WRITES = {
 }
 WRITES["tables"] = WRITES["own"] = WRITES["sql"]
 CREATE_TABLE = [{"sql": "CREATE TABLE t(key PRIMARY KEY, value)"}]
+# The migrations of the app on the channel `app`. Its second version stores prices in cents.
+APP_IN_EUROS = [{"sql": "CREATE TABLE t(key PRIMARY KEY, value, price)"}, {"sql": "PRAGMA user_version = 1"}]
+APP_IN_CENTS = [{"sql": "UPDATE t SET price = price * 100"}, {"sql": "PRAGMA user_version = 2"}]
+EUROS, CENTS = 7, 700
 
 
 class Client:
@@ -50,15 +55,37 @@ class Client:
                 while not stopping.wait(PAUSE_S):
                     key = f"{self.daemon.folder.name}/{len(self.sent)}"
                     self.sent.add(key)
-                    method, params = WRITES[self.channel](key)
-                    connection.call(method, channel=self.channel, **params)
+                    self.write(connection, key)
                     self.acknowledged.add(key)
             time.sleep(PAUSE_S)
+
+    def write(self, connection, key):
+        method, params = WRITES[self.channel](key)
+        connection.call(method, channel=self.channel, **params)
+
+
+class App(Client):
+    """Writes prices in the unit of its version. Like a real app, it does not write while it migrates."""
+
+    def __init__(self, daemon):
+        super().__init__(daemon, "app")
+        self.price = EUROS
+        self.lock = threading.Lock()
+
+    def write(self, connection, key):
+        with self.lock:
+            insert = {"sql": "INSERT INTO t VALUES (?1, ?1, ?2)", "args": [key, self.price]}
+            connection.call("sql.exec", channel="app", statements=[insert])
+
+    def upgrade(self):
+        with self.lock:
+            self.daemon.call("sql.exec", channel="app", statements=APP_IN_CENTS, migration=True)
+            self.price = CENTS
 
 
 def keys_of(daemon, channel):
     """Returns the keys that have the value that was written."""
-    if channel in ("sql", "tables", "own", "new"):
+    if channel in ("sql", "tables", "own", "app", "new"):
         return {
             key for (key,) in daemon.call("sql.query", channel=channel, sql="SELECT key FROM t WHERE value = key", limit=100_000)["rows"]
         }
@@ -67,8 +94,8 @@ def keys_of(daemon, channel):
 
 
 class FromLastRelease(fixtures.FolderCase):
-    RELEASE = older.OlderGoDaemon
-    CRDTS = ("kv", "doc", "tables", "own")
+    RELEASE = older.OlderConvertingDaemon
+    CRDTS = ("kv", "doc", "tables", "own", "app")
     NEW_SCHEMA = "own"  # The newest kind of `tables` channel, which an earlier release does not know.
 
     @classmethod
@@ -81,21 +108,20 @@ class FromLastRelease(fixtures.FolderCase):
         wait_until(lambda: all(map(fixtures.connected, daemons)))
         for kind in ("raft", "sql"):
             voters.begin(daemons, kind, kind)
-        for kind in self.CRDTS:
-            if kind == "own":
-                fixtures.share(kind, "tables", *daemons, schema="own")
-                for daemon in daemons:
-                    daemon.call("sql.exec", channel=kind, statements=CREATE_TABLE)
-            else:
-                fixtures.share(kind, kind, *daemons)
+        for channel in self.CRDTS:
+            self.share(channel, daemons)
         channels = ("raft", "sql", *self.CRDTS)
         for channel in {"sql", "tables"}.intersection(channels):
             daemons[0].call("sql.exec", channel=channel, statements=CREATE_TABLE)
         leader = wait_until(lambda: voters.leader_of(daemons, "raft"))
         daemons.sort(key=lambda daemon: (daemon is leader) != leader_first)
-        clients = [Client(daemon, channel) for daemon in daemons for channel in channels]
+        apps = {daemon: App(daemon) for daemon in daemons if "app" in channels}
+        clients = [apps[daemon] if channel == "app" else Client(daemon, channel) for daemon in daemons for channel in channels]
         with self.load(clients):
             self.wait_for_writes(clients)
+            if apps:  # The first app migrates on the released daemon, and each other app after the upgrade of its daemon.
+                apps[daemons[0]].upgrade()
+                self.wait_for_writes(clients)
             for daemon in daemons:
                 daemon.stop()
                 self.wait_for_writes([client for client in clients if client.daemon is not daemon])
@@ -104,14 +130,31 @@ class FromLastRelease(fixtures.FolderCase):
                 daemon.start()
                 if daemon is daemons[0]:
                     self.share_new_type(*daemons)
+                elif apps:
+                    apps[daemon].upgrade()
                 self.wait_for_writes(clients)
         for channel in channels:
             self.check_channel(daemons, channel, [client for client in clients if client.channel == channel])
+        for daemon in apps:
+            self.check_prices(daemon)
         for daemon in daemons:
             if self.NEW_SCHEMA == "own" and daemon is not daemons[0]:
                 daemon.call("sql.exec", channel="new", statements=CREATE_TABLE)
             wait_until(lambda daemon=daemon: keys_of(daemon, "new") == {"early"})
             wait_until(lambda daemon=daemon: daemon.ctl("doctor").returncode == 0)
+
+    def share(self, channel, daemons):
+        if channel not in ("own", "app"):
+            fixtures.share(channel, channel, *daemons)
+            return
+        fixtures.share(channel, "tables", *daemons, schema="own")
+        for daemon in daemons:
+            daemon.call("sql.exec", channel=channel, statements=APP_IN_EUROS if channel == "app" else CREATE_TABLE)
+
+    def check_prices(self, daemon):
+        """Every price has been converted exactly once, so nothing is left to list."""
+        self.assertEqual(daemon.call("sql.query", channel="app", sql="SELECT DISTINCT price FROM t")["rows"], [[CENTS]])
+        self.assertEqual(daemon.call("sql.query", channel="app", sql="SELECT * FROM ptwop_conflicts")["rows"], [])
 
     @contextlib.contextmanager
     def load(self, clients):
@@ -182,11 +225,16 @@ class NewSettings(DevicesCase):
 
 
 class SkippingARelease(FromLastRelease):
+    RELEASE = older.OlderGoDaemon
+    CRDTS = ("kv", "doc", "tables", "own")
+
+
+class SkippingTwoReleases(FromLastRelease):
     RELEASE = older.OlderTablesDaemon
     CRDTS = ("kv", "doc", "tables")
 
 
-class SkippingTwoReleases(FromLastRelease):
+class SkippingThreeReleases(FromLastRelease):
     RELEASE = older.OlderOwnedDaemon
     CRDTS = ("kv", "doc")
     NEW_SCHEMA = "shared"
