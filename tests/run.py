@@ -208,6 +208,8 @@ def environment_for(build, level, by_name):
     if level != "all":
         environment.setdefault("PTWOP_KILLS", KILLS[level])
         environment.setdefault("PTWOP_SHARE_INPUTS", "1")
+    if level == "deep":
+        environment.setdefault("PTWOP_FUZZ_S", "5")
     if level == "quick" and not by_name:
         environment["PTWOP_SHORT"] = "1"
     if level == "quick":

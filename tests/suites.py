@@ -29,7 +29,7 @@ def live(names):
     return {f"live {name}" for name in names.split()}
 
 
-# The Python suites of the quick check, besides those in tests/unit that are not in DEEP.
+# The Python suites of the quick check, besides those in tests/unit that are not in SLOW_UNITS.
 QUICK = live("""
     advice author backup_monitor backup_quick bulk bulk_cells bulk_tables changes changes_compaction changes_fleet changes_replicas children
     client_api client_outages clients clock_jump clocks connections ctl ctl_csv cut_off data dbapi dbapi_subclasses disconnect documents
@@ -39,16 +39,12 @@ QUICK = live("""
     silent_members sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_read_only sql_scripts sql_shell sql_split sql_timeouts
     sqlite_oracle start streams sync sync_state tables tables_import taking_turns testing typed unseen_histories voters waiting
 """) | {"crash damage", "crash kill", "crash order"}
-# The Python suites of --deep, besides those that have a short form (support/slow.py).
-DEEP = live("conversions mirror_patch mirror_restore node_adapters older_sql own_schema_tools upgrade") | {
-    "crash kill",
-    "crash order",
-    "sim beside",
-    "sim compilers",
-    "sim older",
-}
-DEEP |= live("compiler_cache crowded_hub hostile hostile_peer upgrade_histories upgrade_histories_released with_kubo")
-DEEP |= {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
+SLOW_UNITS = {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
+# --deep repeats these suites of the quick check with more kills. It also repeats those that have a short form (support/slow.py).
+REPEATED = {"crash kill", "crash order"}
+# --deep runs every other Python suite, except these. They need a system image or a cross build, or are long campaigns of seeds.
+ONLY_IN_ALL = live("archive archive_arm64 arm64 container package package_kubo plain_build readme systemd")
+ONLY_IN_ALL |= live("mirror_model sqlite_oracle_released")
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_cursors sql_functions sql_lock sql_read_only streams sync tables")
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.
@@ -98,6 +94,13 @@ def meson_suites(build):
         )
 
 
+def python_levels(name, has_short_form):
+    quick = name in QUICK or (name.startswith("unit ") and name not in SLOW_UNITS)
+    if quick:
+        return levels(quick=True, deep=has_short_form or name in REPEATED)
+    return levels(deep=name not in ONLY_IN_ALL)
+
+
 def python_suite(path, build):
     """Reads the suite's settings without importing it. Parsing all suites whole would take a second."""
     text = path.read_text()
@@ -118,7 +121,7 @@ def python_suite(path, build):
         setting("TIME_LIMIT_S", SUITE_LIMIT_S),
         {},
         description=" ".join((docstring[1] if docstring else "").partition("\n\n")[0].split()),
-        levels=levels(name in QUICK or (kind == "unit" and name not in DEEP), name in DEEP or "\nfrom slow import" in text),
+        levels=python_levels(name, has_short_form="\nfrom slow import" in text),
         targets=tuple(targets),
         alone=setting("RUNS_ALONE", False),
     )

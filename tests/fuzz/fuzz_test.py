@@ -1,4 +1,5 @@
-"""libFuzzer on every decoder, the socket and a replica, for 20 s each (`PTWOP_FUZZ_S`). DAG-CBOR is compared with `cbor2`.
+"""libFuzzer on every decoder, the socket and a replica, for 20 s each (`PTWOP_FUZZ_S`; 5 s in --deep). DAG-CBOR is compared
+with `cbor2`.
 
 A finding fails, prints its input in base64, and keeps it in the target's corpus folder ($PTWOP_FUZZ_CORPUS, else one that is gone
 afterwards). What the target for DAG-CBOR came upon is then held against cbor2, a decoder of other people's.

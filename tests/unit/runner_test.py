@@ -214,8 +214,12 @@ class Catalogue(unittest.TestCase):
         self.assertEqual(self.compiled - set(suites.meson_descriptions()), set())
 
     def test_the_lists_name_suites_that_exist(self):
-        self.assertEqual((suites.QUICK | suites.DEEP | suites.THREADED) - {suite.name for suite in self.python}, set())
+        listed = suites.QUICK | suites.SLOW_UNITS | suites.REPEATED | suites.ONLY_IN_ALL | suites.THREADED
+        self.assertEqual(listed - {suite.name for suite in self.python}, set())
         self.assertEqual(suites.DEEP_ASAN - self.compiled, set())
+
+    def test_deep_runs_a_suite_that_no_list_names(self):
+        self.assertEqual(suites.python_levels("live new", has_short_form=False), {"deep"})
 
     def test_deep_runs_every_program_with_slow_cases(self):
         marked = {path.parent for path in TESTS.rglob("*.cpp") if 'test_suite("slow")' in path.read_text()}
