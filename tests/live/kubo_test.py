@@ -193,6 +193,7 @@ class Secrets(Case):
         daemon = self.daemon("a", node, extra=["--kubo-auth-file", self.secret_file("bearer:s")])
         paths = re.findall(r"/api/v0/[\w/]+", self.doctor(daemon, "pubsub/ls").split("AllowedPaths")[1])
         source = "".join(path.read_text() for path in (REPO / "src/kubo").glob("*.[ch]*"))
+        source = re.sub(r".*\.advised = false.*", "", source)  # The end of this test shows that doctor does not ask for these.
         calls = set(re.findall(r'(?:path = |\bask\(|\bcall\()"([a-z][a-z0-9/]+)', source)) - {"version"}
         self.assertGreater(len(calls), 20)
         for call in calls | {"provide/once", "routing/provide", "routing/findprovs"}:
