@@ -234,7 +234,7 @@ def migrate(daemon, versions):
 def write_own_schema(daemon, other):
     """`daemon` upgrades its app, while `other` goes on writing with the first version. Returns the channel's name."""
     names = ("stock",)
-    daemon.call("channel.create", name="stock", type="tables", schema="own")
+    daemon.call("channel.create", name="stock", type="tables", schema="own", require_upgrade=True, journal="applied")
     daemon.call("channel.grant", channel="stock", id=other.call("identity.show")["id"], role="write")
     migrate(daemon, MIGRATIONS[:1])
     execute(
@@ -243,6 +243,8 @@ def write_own_schema(daemon, other):
     carry(daemon, other, names)
     migrate(other, MIGRATIONS[:1])
     migrate(daemon, MIGRATIONS[1:])
+    migrate(daemon, [("CREATE TABLE trial(id INTEGER PRIMARY KEY)", "PRAGMA user_version = 3")])
+    migrate(daemon, [("DROP TABLE trial", "PRAGMA user_version = 2")])  # a downgrade
     execute(daemon, "INSERT INTO people VALUES (100, 'twice', x'00ff')", "UPDATE people SET name = 'here', more = NULL WHERE id = 2")
     execute(
         other,
@@ -250,7 +252,7 @@ def write_own_schema(daemon, other):
         "UPDATE people SET title = 'there ' || id WHERE id IN (2, 3)",
     )
     carry(other, daemon, names)
-    assert {conflict["kind"] for conflict in show(daemon, "stock")["conflicts"]} == {"unique", "value"}
+    assert {conflict["kind"] for conflict in show(daemon, "stock")["conflicts"]} == {"unconverted", "unique", "value"}
     return names
 
 
