@@ -9,6 +9,7 @@ import contextlib
 import threading
 import time
 
+import advice
 import fixtures
 import older
 import voters
@@ -222,6 +223,14 @@ class NewSettings(DevicesCase):
         van.start()
         info = van.call("channel.info", channel="shop")
         self.assertEqual((info["require_upgrade"], info["journal"]), (True, "applied"))
+
+    def test_doctor_names_a_release_that_ignores_them(self):
+        nodes = voters.start_nodes(self.stack, self.folder)
+        current = self.stack.enter_context(Daemon(self.folder / "current", kubo=nodes[0]))
+        released = self.stack.enter_context(FromLastRelease.RELEASE(self.folder / "released", kubo=nodes[1]))
+        wait_until(lambda: fixtures.connected(current) and fixtures.connected(released))
+        fixtures.share("shop", "tables", current, released, schema="own", require_upgrade=True)
+        self.assertIn(fixtures.identity(released), advice.note(current, "ignore the channel's require_upgrade")["message"])
 
 
 class SkippingARelease(FromLastRelease):
