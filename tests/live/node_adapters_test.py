@@ -146,18 +146,19 @@ class Failover(voters.ThreeCase):
     def start_example(self, name, daemon):
         """Repeats the README's example, which prints how often it has run. Returns the process, and a function that lists its output."""
         script, log = APPS["main"] / f"example_{name}.mjs", self.folder / f"{name}.txt"
+        errors = log.with_suffix(".errors")  # The client warns there while it waits for a daemon.
         script.write_text(example(f"ptwop/{name}") + "await client.close();")
         process = subprocess.Popen(
             ["node", "--input-type=module", "-e", REPEAT, script, self.folder / "stop"],
             env=os.environ | {"PTWOP_SOCKET": str(daemon.socket_path)},
             stdout=self.stack.enter_context(log.open("w")),
-            stderr=subprocess.STDOUT,
+            stderr=self.stack.enter_context(errors.open("w")),
         )
         self.stack.enter_context(process)
         self.stack.callback(process.kill)
 
         def printed():
-            self.assertFalse(process.poll(), log.read_text()[-3000:])
+            self.assertFalse(process.poll(), errors.read_text()[-3000:])
             return log.read_text().split()
 
         return process, printed
