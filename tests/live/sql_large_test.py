@@ -10,6 +10,7 @@ import contextlib
 import sqlite3
 import threading
 import unittest
+import uuid
 
 import fixtures
 import voters
@@ -46,11 +47,22 @@ def rows(count):
     )
 
 
+def insert_20_mib(daemon, **params):
+    """On a busy machine a voter can fall behind and catch up from a snapshot, which does not have the result of its own write."""
+    request = str(uuid.uuid4())
+    try:
+        change(daemon, rows(20 << 10), request=request, **params)
+    except RpcError as error:
+        if error.data["kind"] != "outcome_unknown":
+            raise
+        change(daemon, rows(20 << 10), request=request, **params)
+
+
 def fill(daemon, mib, **params):
     """Creates the table `events` with about `mib` MiB of rows, and the small table `ticks`."""
     change(daemon, "create table events(id integer primary key, name text, spare text)", "create table ticks(who)", **params)
     for _ in range(mib // 20):
-        change(daemon, rows(20 << 10), **params)
+        insert_20_mib(daemon, **params)
     return content(daemon, **params)
 
 
