@@ -118,6 +118,8 @@ class Fuzz(unittest.TestCase):
     def more_seeds(cls):
         for number in range(40):  # It reads its input as a series of choices, and needs a long one to apply an operation.
             (cls.corpus / "replica" / f"random-{number}").write_bytes(random.Random(number).randbytes(LENGTHS["replica"]))
+        for number in range(8):  # One byte chooses the channel. The rest is a cursor before all of its writes.
+            (cls.corpus / "changes" / f"start-{number}").write_bytes(bytes([number]) + bytes(17))
         for name, schema in Schemas().methods.items():
             for number, example in enumerate(schema["examples"]):
                 request = {"jsonrpc": "2.0", "id": number, "method": name, "params": example["params"]}
