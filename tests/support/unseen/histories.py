@@ -12,6 +12,7 @@ from .steps import Sync
 from .users import Users
 
 FINAL_ROUNDS_MAX = 10
+REFUSALS = ("constraint failed", "has concurrent values in the column")
 
 
 class Fault(typing.NamedTuple):
@@ -76,7 +77,7 @@ class History:
             before = self._commit(statement)
         except RpcError as error:
             self.events.append(f"{statement}  -- refused: {error.message}")
-            if "constraint failed" not in error.message and error.data["kind"] != "other_version":
+            if not any(words in error.message for words in REFUSALS) and error.data["kind"] != "other_version":
                 self.faults.append(Fault("unexpected error", self.events[-1]))
             return
         self.events.append(str(statement))

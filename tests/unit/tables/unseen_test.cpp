@@ -153,6 +153,44 @@ TEST_CASE(
   CHECK(all.on_both(kListed) == "[]");
 }
 
+TEST_CASE("hidden duplicates: a restore does not choose between concurrent values of a column") {
+  const Script schema{"CREATE TABLE t(id INTEGER PRIMARY KEY, name UNIQUE, a, b)"};
+  Devices all(schema);
+  all.upgrade(kPhone, schema);
+  all.separate();
+  all.write(kTill, "INSERT INTO t VALUES (1, 'x', 1, 1)");
+  all.write(kVan, "INSERT INTO t VALUES (2, 'x', 2, 2)");
+  all[kPhone].set_side(static_cast<int>(kVan));
+  all.run_ms(30'000);
+  all[kPhone].set_side(static_cast<int>(kPhone));
+  all.write(kPhone, "UPDATE t SET a = 'phone', b = 'phone'");
+  all[kPhone].set_side(static_cast<int>(kTill));
+  all.run_ms(30'000);
+  all.write(kTill, "DELETE FROM t WHERE name = 'x'");
+  all.run_ms(1'000);
+  all.write(kVan, "UPDATE t SET b = 'van'");
+  REQUIRE(
+      all.on_both("SELECT lost_value FROM ptwop_conflicts WHERE column_name = 'b' ORDER BY 1") ==
+      R"([["phone"],["van"]])");
+
+  const std::string restore_name = kRestore + " AND column_name = 'name'";
+  CHECK(all.error_of(kTill, {restore_name}).find("column b") != std::string::npos);
+  std::string shown = R"([[2,"x","phone","phone"]])";
+  SUBCASE("the copy's value") {
+    all.write(kTill, kRestore + " AND column_name = 'b' AND lost_value = 'phone'");
+  }
+  SUBCASE("the edit's value") {
+    all.write(kTill, kRestore + " AND lost_value = 'van'");
+    shown = R"([[2,"x","phone","van"]])";
+  }
+  SUBCASE("after the other is dismissed") {
+    all.write(kTill, "DELETE FROM ptwop_conflicts WHERE lost_value = 'van'");
+    all.write(kTill, restore_name);
+  }
+  CHECK(all.on_both("SELECT * FROM t") == shown);
+  CHECK(all.on_both(kListed) == "[]");
+}
+
 TEST_CASE("hidden duplicates: a restored value that has missed a conversion is listed") {
   Devices all({kRatings, "PRAGMA user_version = 1"});
   rate_on_both(all);

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "sql/tables/conflicts/duplicates.h"
+#include "types/conflict_search.h"
 #include "types/doc.h"
 #include "types/memory_rows.h"
 
@@ -158,22 +159,84 @@ Result<Bytes> DeletedRows::copy_of(const Conflict& conflict) {
   return cause_in(op.value) ? Bytes(op.value) : Bytes();
 }
 
-Result<std::vector<Conflict>> DeletedRows::lost_edits(const std::string& id) {
-  std::vector<Conflict> edits;
+Result<DeletedRows::LostValues> DeletedRows::lost_values(const std::string& id) {
+  LostValues values;
   const Definition* const table = schema_.table_of(id);
   PTWOP_TRY(const auto object, document_at(state_, id, true));
-  if (!table || object) return edits;
+  if (!table || object) return values;
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state_, id));
   for (const types::DocConflict& lost : conflicts.lost) {
     const auto column = std::ranges::find(table->columns, member_at(lost.path), &Column::member);
     if (column == table->columns.end() || !decode_cell(lost.value)) continue;
-    Conflict edit{"value", table->name(), key_in_id(id),  column->name, lost.value,
-                  {},      lost.writer,   lost.time_ms(), id,           lost.marker()};
-    edit.rank = lost.rank;
-    PTWOP_TRY(const Bytes copy, copy_of(edit));
-    if (copy.empty()) edits.push_back(std::move(edit));
+    Conflict value{"value", table->name(), key_in_id(id),  column->name, lost.value,
+                   {},      lost.writer,   lost.time_ms(), id,           lost.marker()};
+    value.rank = lost.rank;
+    PTWOP_TRY(const Bytes copy, copy_of(value));
+    (copy.empty() ? values.edits : values.copied).push_back(std::move(value));
   }
-  return edits;
+  return values;
+}
+
+// A copy does not say who wrote its values, so this looks for them in the row's operations.
+Result<bool> DeletedRows::is_contested(const Conflict& edit, const LostValues& lost) {
+  std::set<BytesView> others;
+  for (const auto* values : {&lost.copied, &lost.edits})
+    for (const Conflict& one : *values)
+      if (one.column == edit.column && one.value != edit.value) others.insert(one.value);
+  PTWOP_TRY(const auto row, types::Document::row(state_, edit.id));
+  if (others.empty() || !row) return false;
+  std::vector<types::OpId> history;
+  PTWOP_CHECK(types::Document::operations(state_, edit.id, *row, {}, [&history](auto rank, auto) {
+    history.push_back(rank.id);
+    return true;
+  }));
+  if (std::ranges::count(history, edit.rank.id) == 0) return false;  // It was compacted.
+  PTWOP_TRY(const types::SourceNode edit_node, source().node(edit.rank.id));
+  const std::string& member = schema_.table_of(edit.id)->column_named(edit.column)->member;
+  for (const types::OpId& id : history) {
+    PTWOP_TRY(const types::SourceNode node, source().node(id));
+    if (types::had_seen({}, edit_node, edit.rank, id, node.writer)) continue;
+    PTWOP_TRY(const Bytes bytes, source().operation(id));
+    PTWOP_TRY(const types::Operation op, types::doc_type().read(bytes));
+    bool writes_other = false;
+    each_member(op.value, [&](std::string_view name, BytesView cell) {
+      writes_other |= name == member && others.contains(cell);
+    });
+    if (writes_other && !cause_in(op.value)) return true;
+  }
+  return false;
+}
+
+Result<std::vector<Conflict>> DeletedRows::rest_of_rows(const std::vector<Conflict>& chosen) {
+  struct Choice {
+    std::set<std::string> columns;
+    bool has_copy = false;
+  };
+  std::map<std::string, Choice> rows;
+  for (const Conflict& conflict : chosen) {
+    if (!schema_.own || conflict.kind != "value") continue;
+    PTWOP_TRY(const Bytes copy, copy_of(conflict));
+    rows[conflict.id].columns.insert(conflict.column);
+    rows[conflict.id].has_copy |= !copy.empty();
+  }
+  std::vector<Conflict> rest;
+  for (const auto& [id, choice] : rows) {
+    PTWOP_TRY(const LostValues lost, lost_values(id));
+    if (!choice.has_copy && lost.copied.empty()) continue;
+    if (!choice.has_copy) rest.push_back(lost.copied.front());
+    for (const Conflict& edit : lost.edits) {
+      PTWOP_TRY(const bool is_ambiguous, is_contested(edit, lost));
+      if (!is_ambiguous)
+        rest.push_back(edit);
+      else if (!choice.columns.contains(edit.column))
+        return fail(Code::invalid_params,
+                    "The deleted row {} has concurrent values in the column {}, so the statement "
+                    "has changed nothing. Restore the one that you want, or first DELETE the "
+                    "other from ptwop_conflicts.",
+                    describe_row(id), edit.column);
+    }
+  }
+  return rest;
 }
 
 Result<Bytes> DeletedRows::Row::copy(CellVersions* versions) const {

@@ -38,8 +38,10 @@ class DeletedRows {
 
   /// Returns the copy that holds a lost value, or an empty string if an app has written that value.
   Result<Bytes> copy_of(const Conflict& conflict);
-  /// Returns the conflicts of a deleted row that belong to no copy, in the table's columns.
-  Result<std::vector<Conflict>> lost_edits(const std::string& id);
+  /// A row that has a copy is restored whole, because inserting it ends all of its conflicts.
+  /// Returns the conflicts to restore besides `chosen`: a copy, and the edits that have lost to the
+  /// deletion. Fails if a column has concurrent values, and none of them is chosen.
+  Result<std::vector<Conflict>> rest_of_rows(const std::vector<Conflict>& chosen);
 
   struct Row {
     const Definition* table;
@@ -57,6 +59,13 @@ class DeletedRows {
   Result<std::vector<Row>> with_ancestors(Row row);
 
  private:
+  /// The listed values of a deleted row, in the table's columns.
+  struct LostValues {
+    std::vector<Conflict> copied, edits;
+  };
+  Result<LostValues> lost_values(const std::string& id);
+  /// Whether another of the values in the edit's column has a write that the edit had not seen.
+  Result<bool> is_contested(const Conflict& edit, const LostValues& lost);
   Result<std::optional<Row>> find(const Definition& table, const std::string& id);
   /// Applies the operations of one document, oldest first, and returns the resulting row.
   Result<std::optional<RowWrites>> replay(const std::string& id, std::span<const types::Rank> ops);

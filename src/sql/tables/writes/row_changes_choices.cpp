@@ -52,19 +52,16 @@ void RowChanges::Assigned::restore_from(const Definition& table, Bytes its_copy,
 }
 
 // Of several lost values the newest wins. Those of a copy are older than the edits that have lost
-// to its deletion, although they were written later. Inserting the row would end the conflicts of
-// those edits, so they are restored with it.
+// to its deletion, although they were written later.
 Result<void> RowChanges::restore(sqlite3* connection, std::vector<Conflict> conflicts) {
+  PTWOP_TRY(auto rest, deleted_.rest_of_rows(conflicts));
+  std::ranges::move(rest, std::back_inserter(conflicts));
   std::vector<std::tuple<bool, uint64_t, size_t>> order;
-  std::set<std::string> copied, duplicates;
+  std::set<std::string> duplicates;
   for (size_t i = 0; i < conflicts.size(); ++i) {
-    const std::string id = conflicts[i].id;
     PTWOP_TRY(const Bytes copy, deleted_.copy_of(conflicts[i]));
     order.emplace_back(copy.empty(), conflicts[i].time_ms, i);
-    if (cause_in(copy) == Unseen::duplicate) duplicates.insert(id);
-    if (copy.empty() || !copied.insert(id).second) continue;
-    PTWOP_TRY(auto edits, deleted_.lost_edits(id));
-    std::ranges::move(edits, std::back_inserter(conflicts));
+    if (cause_in(copy) == Unseen::duplicate) duplicates.insert(conflicts[i].id);
   }
   std::ranges::sort(order);
   for (const auto& [is_edit, time_ms, i] : order) PTWOP_CHECK(restore(connection, conflicts[i]));
