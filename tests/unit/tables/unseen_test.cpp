@@ -330,6 +330,24 @@ TEST_CASE("a deleted parent is shown and restored, with its own parents and its 
   CHECK(shop.conflicts() == "[]");
 }
 
+TEST_CASE("a deleted parent is not restored over a listed value") {
+  Shop shop({"CREATE TABLE item(id INTEGER PRIMARY KEY, cents)",
+             "CREATE TABLE sale(id INTEGER PRIMARY KEY, item REFERENCES item)",
+             "INSERT INTO item VALUES (1, 700)"});
+  shop.separate();
+  shop.write(kVan, "INSERT INTO sale VALUES (1, 1)");
+  shop.write(kVan, "UPDATE item SET cents = 800");
+  shop.run_ms(1'000);
+  shop.write(kTill, "UPDATE item SET cents = 900");
+  shop.write(kTill, "DELETE FROM item");
+  REQUIRE(shop.merged("SELECT lost_value FROM ptwop_conflicts WHERE kind = 'value'") == "[[800]]");
+  CHECK(mentions(shop.error_of(kTill, kRestoreParent), "column cents"));
+  shop.write(kTill, "DELETE FROM ptwop_conflicts WHERE kind = 'value'");
+  shop.write(kTill, kRestoreParent);
+  CHECK(shop.merged("SELECT * FROM item") == "[[1,900]]");
+  CHECK(shop.conflicts() == "[]");
+}
+
 TEST_CASE("a deleted parent needs a primary key, and a deletion within the history window") {
   Devices all({"CREATE TABLE item(a, b, code UNIQUE, PRIMARY KEY (a, b))",
                "CREATE TABLE sale(id INTEGER PRIMARY KEY, x, y, code REFERENCES item(code), "

@@ -106,6 +106,14 @@ Result<std::string> parent_id(sqlite3* connection, const Reference& reference, c
   return id ? std::move(*id) : std::string();
 }
 
+Error contested(const Conflict& edit) {
+  return fail(Code::invalid_params,
+              "The deleted row {} has concurrent values in the column {}, so the statement has "
+              "changed nothing. In ptwop_conflicts, restore the value that you want, or first "
+              "DELETE the one that you do not want.",
+              describe_row(edit.id), edit.column);
+}
+
 }  // namespace
 
 std::optional<Unseen> cause_in(BytesView copy) {
@@ -162,8 +170,9 @@ Result<Bytes> DeletedRows::copy_of(const Conflict& conflict) {
 Result<DeletedRows::LostValues> DeletedRows::lost_values(const std::string& id) {
   LostValues values;
   const Definition* const table = schema_.table_of(id);
-  PTWOP_TRY(const auto object, document_at(state_, id, true));
-  if (!table || object) return values;
+  if (!table) return values;
+  PTWOP_TRY(const auto object, document_at(state_, id, table->is_own));
+  if (object) return values;
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state_, id));
   for (const types::DocConflict& lost : conflicts.lost) {
     const auto column = std::ranges::find(table->columns, member_at(lost.path), &Column::member);
@@ -229,14 +238,21 @@ Result<std::vector<Conflict>> DeletedRows::rest_of_rows(const std::vector<Confli
       if (!is_ambiguous)
         rest.push_back(edit);
       else if (!choice.columns.contains(edit.column))
-        return fail(Code::invalid_params,
-                    "The deleted row {} has concurrent values in the column {}, so the statement "
-                    "has changed nothing. Restore the one that you want, or first DELETE the "
-                    "other from ptwop_conflicts.",
-                    describe_row(id), edit.column);
+        return contested(edit);
     }
   }
   return rest;
+}
+
+Result<void> DeletedRows::check_uncontested(const Row& row) {
+  PTWOP_TRY(const LostValues lost, lost_values(row.writes.id));
+  const Cells cells = row.cells();
+  for (const Conflict& edit : lost.edits) {
+    const Bytes& restored = cells[row.table->index_of(*row.table->column_named(edit.column))];
+    PTWOP_TRY(const bool is_ambiguous, is_contested(edit, lost));
+    if (is_ambiguous || restored != edit.value) return contested(edit);
+  }
+  return {};
 }
 
 Result<Bytes> DeletedRows::Row::copy(CellVersions* versions) const {

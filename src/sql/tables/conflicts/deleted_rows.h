@@ -57,6 +57,8 @@ class DeletedRows {
   Result<std::optional<Row>> parent_of(sqlite3* connection, const Conflict& conflict);
   /// Returns `row` and the deleted rows that it refers to, also indirectly.
   Result<std::vector<Row>> with_ancestors(Row row);
+  /// Fails if inserting `row` would end the conflict of a value that a concurrent one replaces.
+  Result<void> check_uncontested(const Row& row);
 
  private:
   /// The listed values of a deleted row, in the table's columns.

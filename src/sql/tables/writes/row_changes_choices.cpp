@@ -136,6 +136,7 @@ Result<void> RowChanges::restore_parent(sqlite3* connection, const Conflict& con
   }
   PTWOP_TRY(const auto rows, deleted_.with_ancestors(std::move(*parent)));
   for (const DeletedRows::Row& row : rows) {
+    PTWOP_CHECK(deleted_.check_uncontested(row));
     PTWOP_TRY(Bytes copy, row.copy(version_ ? &version_->cells() : nullptr));
     Assigned assigned;
     assigned.restore_from(*row.table, std::move(copy), version_);
