@@ -101,6 +101,7 @@ class WithoutDaemon(Case):
 
     def test_a_copy_into_a_new_channel_fails_with_its_source(self) -> None:
         self.stub("ptwopctl", script='#!/bin/sh\ncase "$*" in *notes2* | *shop2* | batch) cat;; *) exit 1;; esac\n')
+        self.stub("jq", script="#!/bin/sh\ncat\n")
         steps = re.findall(r"^two\$ (.*)", (MANUAL / "recover.md").read_text().split("\n## Move to a new channel")[1], re.MULTILINE)
         options = "".join(f"{step}\n" for step in steps if step.startswith("set "))
         copies = [step for step in steps if " | " in step]
