@@ -62,8 +62,8 @@ net::HttpClient::Id Api::start(Call call, Done done) {
     auto meaning = meaning_of(std::move(response), error_bytes_max);
     if (advised && !meaning && meaning.error().code == Code::not_permitted)
       forbidden_[name] = !optional;
-    else if (!gone)
-      forbidden_.erase(name);
+    else if (!gone && forbidden_.contains(name))
+      forbidden_.clear();  // The secret's paths have changed, in a restart that went unnoticed.
     if (!meaning && !optional) tell_refusal(name, meaning.error());
     if (done) done(std::move(meaning));
   };

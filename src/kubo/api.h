@@ -49,7 +49,8 @@ class Api {
   void set_on_trouble(std::function<void()> on_trouble) { on_trouble_ = std::move(on_trouble); }
   net::HttpClient::Id start(Call call, Done done);  ///< `done` may be null.
   void cancel(net::HttpClient::Id id) { http_.cancel(id); }
-  /// The calls that Kubo last answered with 401 or 403, and whether each is required.
+  /// The calls that Kubo has answered with 401 or 403, and whether each is required. All are
+  /// forgotten once it permits one of them.
   const std::map<std::string, bool>& forbidden() const { return forbidden_; }
   void clear_forbidden() { forbidden_.clear(); }
 

@@ -198,7 +198,12 @@ class Secrets(Case):
         self.assertGreater(len(calls), 20)
         for call in calls | {"provide/once", "routing/provide", "routing/findprovs"}:
             self.assertTrue(f"/api/v0/{call}".startswith(tuple(paths)), call)
-        self.allow(node, paths).restart()
+        wait_until(lambda: "/api/v0/swarm/peers" in daemon.ctl("doctor").stdout, interval_s=0.2)
+        daemon.process.send_signal(signal.SIGSTOP)  # A daemon need not notice a quick restart.
+        try:
+            self.allow(node, paths).restart()
+        finally:
+            daemon.process.send_signal(signal.SIGCONT)
         daemon.call("channel.create", name="c", type="kv")
         wait_until(lambda: "pubsub is on" in daemon.ctl("doctor").stdout and daemon.call("system.info")["outbox"] == 0, interval_s=0.2)
         self.assertNotIn("AllowedPaths", daemon.ctl("doctor").stdout)
