@@ -25,7 +25,8 @@ class PlainBuild(fixtures.FolderCase):
         commands = commands.replace("--buildtype=release", "--buildtype=plain")
         for line in (
             "scripts/setup --packages-only && sudo apt-get install --yes --no-install-recommends g++-13",
-            "export CXX='ccache g++-13' CCACHE_BASEDIR=$PWD DESTDIR=~/installed && " + commands,
+            # Debian's g++ 13 links against its own older libstdc++, which lacks symbols that the system's libraries use.
+            "export CXX='ccache g++-13' LDFLAGS=-Wl,--allow-shlib-undefined CCACHE_BASEDIR=$PWD DESTDIR=~/installed && " + commands,
         ):
             self.assertEqual(system.terminal(line, REPO).finish(), 0, line)
         self.assertIn("ptwopd", system.run("~/installed/usr/local/bin/ptwopd --version", REPO))

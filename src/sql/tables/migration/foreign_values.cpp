@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <ranges>
+
 namespace ptwop::tables {
 
 Steps ForeignValues::pending_steps(const ColumnId& column) const {

@@ -1,4 +1,5 @@
 // Turns a transaction's changes to a shared schema into operations.
+#include "sql/tables/schema/constraints.h"
 #include "sql/tables/writes/schema_change.h"
 #include "types/doc.h"
 
