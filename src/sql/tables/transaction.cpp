@@ -84,7 +84,7 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, const Options&
   PTWOP_CHECK(connection_.begin(view, cached == version));
   if (!schema->own) {
     open_.emplace(std::move(view), shared_schema_change(schema), options.splits);
-    keys_.begin(*open_->view, *open_->schema, clock_, entropy_, false);
+    keys_.begin(*open_->view, *open_->schema, clock_, entropy_, nullptr);
     return {};
   }
   auto change = std::make_unique<OwnSchemaChange>(schema, options.is_migration);
@@ -98,7 +98,8 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, const Options&
                weak_name(clock_, entropy_))
       .own = &own;
   open_->is_behind = is_behind;
-  keys_.begin(*open_->view, own, clock_, entropy_, options.is_migration);
+  keys_.begin(*open_->view, own, clock_, entropy_,
+              options.is_migration ? &open_->version->cells() : nullptr);
   if (!options.is_migration && schema->own->triggers.empty()) return {};
   auto begun = connection_.use(bounds, [&](sqlite3* handle) {
     if (options.skips_triggers) return use_triggers(handle, {});

@@ -208,3 +208,58 @@ TEST_CASE("default rows: a copy is listed if the app makes none after a late edi
   all.upgrade(kVan, release(2, start));
   CHECK(all.on_both(kListedTables) == R"([["plan"]])");
 }
+
+TEST_CASE("default rows: a later step's equal row is another one, also where the first arrived") {
+  const std::string insert = "INSERT INTO item(name, price) VALUES ('Free', 1)";
+  Script first = release(2, {insert});
+  SUBCASE("the step comes last") {}
+  SUBCASE("the step comes first") { std::ranges::reverse(first); }
+  const Script second = release(3, {kCents[0], insert});
+  Devices all(kItems);
+  all.upgrade(kTill, first);
+  all.sync();
+  all.upgrade(kVan, first);
+  all.upgrade(kVan, second);
+  CHECK(all.on_both("SELECT price FROM item ORDER BY 1") == "[[1],[100]]");
+  all.upgrade(kTill, second);
+  CHECK(all.on_both("SELECT price FROM item ORDER BY 1") == "[[1],[100]]");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("default rows: equal ones of several steps get the same keys in any grouping") {
+  const auto step = [](int version) {
+    return release(version, {"INSERT INTO item(name, price) VALUES ('Free', 1)"});
+  };
+  Devices all(kItems);
+  all.upgrade(kTill, step(2) + step(3));
+  all.sync();
+  all.upgrade(kVan, step(2));
+  all.upgrade(kVan, step(3) + step(4));
+  CHECK(all.on_both("SELECT count(*) FROM item") == "[[3]]");
+  all.upgrade(kTill, step(4));
+  CHECK(all.on_both("SELECT count(*) FROM item") == "[[3]]");
+  CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("default rows: a later step replaces one that has arrived from another device") {
+  std::string insert = "INSERT INTO plan(name, token) VALUES ('Free', 1)", replace, rows = "[[2]]";
+  SUBCASE("by its name") { replace = "REPLACE INTO plan(name, token) VALUES ('Free', 2)"; }
+  SUBCASE("with the same values") {
+    replace = "REPLACE INTO plan(name, token) VALUES ('Free', 1)";
+    rows = "[[1]]";
+  }
+  SUBCASE("by its key") {
+    insert = "INSERT INTO plan VALUES (1, 'Free', 1)";
+    replace = "REPLACE INTO plan VALUES (1, 'Free', 2)";
+  }
+  const Script first = release(2, {kPlanTable, "CREATE UNIQUE INDEX once ON plan(name)", insert});
+  Devices all(kItems);
+  all.upgrade(kTill, first);
+  all.sync();
+  all.upgrade(kVan, first);
+  for (const size_t device : {kVan, kTill}) {
+    all.upgrade(device, release(3, {replace}));
+    CHECK(all.on_both("SELECT token FROM plan") == rows);
+    CHECK(all.on_both(kConflicts) == "[]");
+  }
+}

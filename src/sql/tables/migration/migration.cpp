@@ -206,13 +206,17 @@ Result<void> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
   return {};
 }
 
-/// Whether this migration or an earlier one of this device has inserted the row. If the store
-/// cannot be read, check() fails.
+/// Whether this migration or an earlier one of this device has inserted the row, or has found it
+/// inserted by another device. If the store cannot be read, check() fails.
 bool Migration::is_own_row(const std::string& id) const {
   const Schema& base = schema_.base();
   if (!base.table_of(id) || log_.has_seed(id)) return true;
   const auto is_own = is_own_seed(view_.state(), *base.own, id);
-  return is_own && *is_own;
+  if (is_own && *is_own) return true;
+  // Another device's seed may stem from rows that this one never had, so it fails no statement.
+  if (statement_.is_repeated) return false;
+  const auto is_earlier = version_.cells().is_earlier_seed(id);
+  return is_earlier && *is_earlier;
 }
 
 // A seed gives way to the rows that it displaces, unless they are this device's own seeds. To

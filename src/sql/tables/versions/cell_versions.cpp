@@ -1,5 +1,7 @@
 #include "sql/tables/versions/cell_versions.h"
 
+#include "sql/tables/documents/weak_values.h"
+
 namespace ptwop::tables {
 
 Provenance CellVersions::origin_of(const list::PublicKey& writer, const types::OpId& op) const {
@@ -50,6 +52,23 @@ bool CellVersions::includes(const Version& version, const Version& other) const 
 
 bool CellVersions::is_known(const Provenance& origin) const {
   return origin.version && includes(own_, *origin.version);
+}
+
+// A seed that names no step counts for all steps of the upgrade that has written it.
+Result<bool> CellVersions::is_earlier_seed(const std::string& id) {
+  PTWOP_TRY(const auto row, RowWrites::read(state_, id));
+  if (!row || types::has_put(row->stored)) return false;
+  std::map<std::string_view, std::optional<Step>> seeds;
+  each_member(row->object, [&](std::string_view name, BytesView values) {
+    if (types::is_seed(name, values)) seeds.emplace(name, step_of_seed(values));
+  });
+  for (const auto& [name, step] : seeds) {
+    PTWOP_TRY(const Provenance origin,
+              origin_of(row->stored, row->of_weak(name, types::kWeakPrefix)));
+    const bool is_earlier = step ? own_.has(*step) : origin.run && is_known(origin);
+    if (!is_earlier) return false;
+  }
+  return !seeds.empty();
 }
 
 const std::vector<const Run*>& CellVersions::runs_after(const Version* version, Step step) {

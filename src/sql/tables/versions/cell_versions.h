@@ -54,6 +54,9 @@ class CellVersions {
 
   /// Whether this device has run all steps that the writer had.
   bool is_known(const Provenance& origin) const;
+  /// Whether the row is a seed that only steps of this device's version have inserted, on any
+  /// device.
+  Result<bool> is_earlier_seed(const std::string& id);
   /// Whether `version` has all steps of this device, and more.
   bool is_later(const Version& version) const {
     return includes(version, own_) && !includes(own_, version);

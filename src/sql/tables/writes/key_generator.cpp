@@ -64,11 +64,12 @@ Result<void> KeyGenerator::add_functions(sqlite3* connection) {
 }
 
 void KeyGenerator::begin(const View& view, const SchemaChange& schema, const Clock& clock,
-                         Entropy& entropy, bool is_migration) {
+                         Entropy& entropy, CellVersions* migrated) {
   view_ = &view;
   schema_ = &schema;
   present_.reset();
-  if (is_migration) present_.emplace(view, clock);
+  versions_ = migrated;
+  if (migrated) present_.emplace(view, clock);
   random_seed_ = entropy.bytes(16);
   repeated_ = std::exchange(tables_, {});
   if (!std::exchange(repeats_, false)) repeated_.clear();
@@ -180,8 +181,8 @@ Result<int64_t> KeyGenerator::hashed_key(sqlite3* connection, const Definition& 
   return next_key(connection, table);
 }
 
-// A row that has the key is this seed as another device has sent it, unless this device has
-// inserted it in an earlier migration.
+// A row that has the key is this seed as another device has sent it, unless it belongs to an
+// earlier migration of this device.
 Result<int64_t> KeyGenerator::seed_key(const Definition& table, BytesView values) {
   const uint64_t hash = read_be64(ipld::sha256(table.name() + Bytes(values)));
   const Schema& base = schema_->base();
@@ -189,8 +190,11 @@ Result<int64_t> KeyGenerator::seed_key(const Definition& table, BytesView values
     counted_.push_back(hash);
     const int64_t key = key_from(values, seeds_[hash]++);
     if (reuses_seeds_ || !base.table_of(table.prefix)) return key;
-    PTWOP_TRY(const bool is_taken, is_own_seed(view_->state(), *base.own, row_id(table, key)));
-    if (!is_taken) return key;
+    const std::string id = row_id(table, key);
+    PTWOP_TRY(const bool is_own, is_own_seed(view_->state(), *base.own, id));
+    if (is_own) continue;
+    PTWOP_TRY(const bool is_earlier, versions_->is_earlier_seed(id));
+    if (!is_earlier) return key;
   }
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "sql/tables/documents/view.h"
+#include "sql/tables/versions/cell_versions.h"
 #include "sql/tables/writes/present_time.h"
 #include "sql/tables/writes/schema_change.h"
 
@@ -22,9 +23,10 @@ class KeyGenerator {
   /// Registers the functions that rewritten statements call.
   Result<void> add_functions(sqlite3* connection);
 
-  /// `view` and `schema` must stay valid while the transaction runs statements.
+  /// The arguments must stay valid while the transaction runs statements. `migrated` is null unless
+  /// the transaction is a migration.
   void begin(const View& view, const SchemaChange& schema, const Clock& clock, Entropy& entropy,
-             bool is_migration);
+             CellVersions* migrated);
   /// Makes the next transaction generate the keys of the last one, except the hashed ones, which
   /// repeat anyway.
   void repeat() { repeats_ = true; }
@@ -66,7 +68,9 @@ class KeyGenerator {
 
   const View* view_ = nullptr;
   const SchemaChange* schema_ = nullptr;
-  std::optional<PresentTime> present_;  ///< Set in a migration.
+  /// These two are set in a migration.
+  CellVersions* versions_ = nullptr;
+  std::optional<PresentTime> present_;
   bool repeats_ = false, reuses_seeds_ = false;
   Bytes random_seed_;
   uint64_t drawn_ = 0;
