@@ -32,7 +32,15 @@ std::string Checker::false_claim(size_t replica, const engine::ChannelInfo& info
   for (const engine::ListInfo& list : info.lists) {
     const auto id = list::ListId::from(*from_hex(list.list));
     const engine::ListRecord& record = own->lists.at(id);
-    const uint64_t end = std::min(record.countable(), record.held.number - list.only_here);
+    // The count omits a fork's branch that is written again, and what another writer has lost to a
+    // revocation.
+    uint64_t counted = record.held.number;
+    if (record.name.writer != subjects_[replica].key) counted = std::min(counted, record.limit);
+    if (record.cut && written_again(*own, {id, record.held})) counted = record.countable();
+    if (list.only_here > counted)
+      return fmt::format("{} says that it alone has {} nodes of a list with {}", name(replica),
+                         list.only_here, counted);
+    const uint64_t end = std::min(record.countable(), counted - list.only_here);
     for (uint64_t number = record.compacted.number + 1; !list.control && number <= end; ++number)
       if (const Made& made = made_.at(own->chains.at(id)[number - 1]); !has_copy(made))
         return fmt::format("{} says that another member has {}", name(replica), where(made));
@@ -43,7 +51,11 @@ std::string Checker::false_claim(size_t replica, const engine::ChannelInfo& info
     const Mirror* const other = mirror_of(r, channel);
     if (!other || !is_member(r)) continue;
     for (const auto& [id, record] : other->lists) {
-      const uint64_t last = std::min(record.countable(), ceiling(*own, id));
+      uint64_t last = record.countable();
+      if (own->lists.contains(id))
+        last = std::min(last, ceiling(*own, id));
+      else if (own->limits.contains(id))
+        last = std::min(last, own->limits.at(id).number);
       if (last <= record.compacted.number) continue;
       if (const Made& made = made_.at(other->chains.at(id)[last - 1]); !has(replica, made.node))
         return fmt::format("{} says that it is caught up, and lacks {} of {}", name(replica),
