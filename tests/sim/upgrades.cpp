@@ -139,29 +139,41 @@ class UpgradesWorld {
     }
     const uint64_t id = ids_[random_.below(ids_.size())];
     note_write(id, i);
-    must(run_once(i,
-                  {dice < 90 ? fmt::format("UPDATE item SET {} = {} WHERE id = {}",
-                                           dice % 2 == 0 ? "a" : "b", value(), id)
-                             : fmt::format("REPLACE INTO item SELECT id, a, {}, doomed FROM item "
-                                           "WHERE id = {} AND NOT doomed",
-                                           value(), id)},
-                  false));
+    const std::string column = dice < 90 && dice % 2 == 0 ? "a" : "b", edit = value();
+    writes_[std::to_string(id)].last_edits[column] = edit.substr(1, edit.size() - 2);
+    must(
+        run_once(i,
+                 {dice < 90 ? fmt::format("UPDATE item SET {} = {} WHERE id = {}", column, edit, id)
+                            : fmt::format("REPLACE INTO item SELECT id, a, {}, doomed FROM item "
+                                          "WHERE id = {} AND NOT doomed",
+                                          edit, id)},
+                 false));
   }
 
   std::vector<json::Value> select(size_t i, const std::string& sql) {
     return must(json::parse(must(all_.query(i, sql)))).items;
   }
 
-  /// Whether a device on `version` may list the row as doubtful.
-  bool has_cause(const std::string& id, const std::string& detail, int version,
-                 bool is_final) const {
+  /// Whether the device shows another value than the last edit. That edit may have lost to another
+  /// device's conversion of the previous value.
+  bool lacks_last_edit(size_t i, const std::string& id, const std::string& column) {
+    const auto& edits = writes_.at(id).last_edits;
+    if (!edits.contains(column)) return false;
+    const auto rows = select(i, fmt::format("SELECT {} FROM item WHERE id = {}", column, id));
+    return !rows.empty() && !rows[0].items[0].text.starts_with(edits.at(column));
+  }
+
+  /// Whether the device may list the row as doubtful.
+  bool has_cause(size_t i, const std::string& id, const std::string& column,
+                 const std::string& detail, bool is_final) {
     const Writes& writes = writes_.at(id);
-    if (detail.find("was in conflict") != std::string::npos) return writes.devices.size() > 1;
+    if (detail.find("was in conflict") != std::string::npos)
+      return writes.devices.size() > 1 || lacks_last_edit(i, id, column);
     // A single database would have deleted the row.
     if (detail.find("computed this row") != std::string::npos)
       return doomed_.contains(id) && !must_stay_.contains(id);
-    return detail.find("has not read it") != std::string::npos && writes.oldest_version < version &&
-           !is_final;
+    return detail.find("has not read it") != std::string::npos &&
+           writes.oldest_version < versions_[i] && !is_final;
   }
 
   void note_write(uint64_t id, size_t i) {
@@ -186,7 +198,7 @@ class UpgradesWorld {
         continue;
       }
       ++doubts;
-      fail_unless(has_cause(id, detail, versions_[i], is_final),
+      fail_unless(has_cause(i, id, column, detail, is_final),
                   fmt::format("lists {}{}: {}", id, column, detail));
     }
     // A migration cannot convert the values of a row that it would have deleted.
@@ -230,6 +242,7 @@ class UpgradesWorld {
   struct Writes {
     std::set<size_t> devices;
     int oldest_version = kLastStep;
+    std::map<std::string, std::string> last_edits;  ///< By column.
   };
   std::map<std::string, Writes> writes_;  ///< By the row's key.
   std::set<std::string> must_stay_, doomed_;
