@@ -14,7 +14,8 @@ export const MUTANTS = {
   spare_turns_back: ["spare.js", "ahead: [...others, left], stale:", "stale: true ||", "went back"],
   behind_untold: ["sync.js", "if (!isHeld(meta) ||", "if (true ||", "false status"],
   lost_records_not_resent: ["sender.js", "await this.#resendOwn()", "", "undone write"],
-  lost_writes_untold: ["sender.js", "await this.#checkReceipts()", ";", "undone write"],
+  lost_writes_untold: ["sender.js", "await keepReceipt(stores, gateway, write, { ...outcome, id })", "", "undone write"],
+  receipts_unchecked: ["sender.js", "await this.#checkReceipts()", ";", "stuck"],
   replacement_untold: ["relay.js", "if (isNew)", "if (false)", "replaced unseen"],
   snapshot_kept: ["mirror.js", "this.#entries = null", "", "outdated snapshot"],
 };

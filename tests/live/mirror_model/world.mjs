@@ -42,12 +42,15 @@ export class World {
     for (let step = 0; step < STEPS; step++) {
       const tab = time.pick(this.running());
       const name = time.pick(tab && time.chance(0.65) ? ["write", "write", "write", "write", "other", "other", ...Object.keys(USE)] : faults);
-      const note = await (USE[name] ?? FAULTS[name])(this, tab);
-      this.#trace?.(`* ${name} ${note}`);
+      this.#note(name, await (USE[name] ?? FAULTS[name])(this, tab));
       await this.#pass(time.chance(0.015) ? 40_000 : time.pick(PAUSES_MS));
     }
+    // After an earlier loss, further writes to the same keys usually hide whether it was reported.
+    if (faults.includes("image")) this.#note("image", FAULTS.image(this));
     await this.#recover();
   }
+
+  #note(action, text) { this.#trace?.(`* ${action} ${text}`); }
 
   running() { return this.browser.tabs.filter(({ mirror, suspended }) => mirror && !suspended); }
 
