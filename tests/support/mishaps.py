@@ -128,6 +128,7 @@ class Mishaps:
 
     def restore_from_backup(self, victim, witness, third):
         backup = victim.folder / "backup"
+        shutil.rmtree(backup, ignore_errors=True)  # The daemon does not overwrite the backup of a folder that was wiped since.
         victim.call("system.backup", to=str(backup))
         self.lose_state(victim, witness, third, lambda: restore(victim, backup))
 
