@@ -74,6 +74,7 @@ class Immediate(fixtures.FolderCase):
         return done.stdout
 
     def test_a_worker_runs_jobs(self):
+        self.run_python(DECLARE)  # kombu fails if two processes create its tables at once, also with SQLite itself.
         command = [self.python, "-m", "celery", "--quiet", "--app=jobs", "worker", "--concurrency=2"]
         worker = self.stack.enter_context(subprocess.Popen(command, env=self.environment))
         self.stack.callback(worker.terminate)
