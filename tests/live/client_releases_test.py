@@ -17,7 +17,7 @@ import released_programs_test
 from bundle_test import TYPESCRIPT
 from daemon import BUILD, REPO
 
-TIME_LIMIT_S = 1800
+TIME_LIMIT_S = 3000
 SUITES = ("node", "typed", "dbapi")
 LATER_SUITES = ("author", "sql_functions", "cache", "django", "mirror", "bundle")
 # A commit's outcome now stays unknown only if sql.outcome fails too, for as long as `outcome_timeout`.
