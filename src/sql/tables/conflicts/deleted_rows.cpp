@@ -181,7 +181,7 @@ Result<DeletedRows::LostValues> DeletedRows::lost_values(const std::string& id) 
                    {},      lost.writer,   lost.time_ms(), id,           lost.marker()};
     value.rank = lost.rank;
     PTWOP_TRY(const Bytes copy, copy_of(value));
-    (copy.empty() ? values.edits : values.copied).push_back(std::move(value));
+    (copy.empty() ? values.edits : values.copied).push_back({std::move(value), cause_in(copy)});
   }
   return values;
 }
@@ -190,7 +190,7 @@ Result<DeletedRows::LostValues> DeletedRows::lost_values(const std::string& id) 
 Result<bool> DeletedRows::is_contested(const Conflict& edit, const LostValues& lost) {
   std::set<BytesView> others;
   for (const auto* values : {&lost.copied, &lost.edits})
-    for (const Conflict& one : *values)
+    for (const auto& [one, cause] : *values)
       if (one.column == edit.column && one.value != edit.value) others.insert(one.value);
   PTWOP_TRY(const auto row, types::Document::row(state_, edit.id));
   if (others.empty() || !row) return false;
@@ -216,38 +216,40 @@ Result<bool> DeletedRows::is_contested(const Conflict& edit, const LostValues& l
   return false;
 }
 
-Result<std::vector<Conflict>> DeletedRows::rest_of_rows(const std::vector<Conflict>& chosen) {
+Result<std::vector<DeletedRows::Listed>> DeletedRows::whole_rows(std::vector<Conflict> chosen) {
   struct Choice {
     std::set<std::string> columns;
     bool has_copy = false;
   };
   std::map<std::string, Choice> rows;
-  for (const Conflict& conflict : chosen) {
-    if (!schema_.own || conflict.kind != "value") continue;
+  std::vector<Listed> all;
+  for (Conflict& conflict : chosen) {
     PTWOP_TRY(const Bytes copy, copy_of(conflict));
-    rows[conflict.id].columns.insert(conflict.column);
-    rows[conflict.id].has_copy |= !copy.empty();
+    if (schema_.own && conflict.kind == "value") {
+      rows[conflict.id].columns.insert(conflict.column);
+      rows[conflict.id].has_copy |= !copy.empty();
+    }
+    all.push_back({std::move(conflict), cause_in(copy)});
   }
-  std::vector<Conflict> rest;
   for (const auto& [id, choice] : rows) {
     PTWOP_TRY(const LostValues lost, lost_values(id));
     if (!choice.has_copy && lost.copied.empty()) continue;
-    if (!choice.has_copy) rest.push_back(lost.copied.front());
-    for (const Conflict& edit : lost.edits) {
+    if (!choice.has_copy) all.push_back(lost.copied.front());
+    for (const auto& [edit, cause] : lost.edits) {
       PTWOP_TRY(const bool is_ambiguous, is_contested(edit, lost));
       if (!is_ambiguous)
-        rest.push_back(edit);
+        all.push_back({edit});
       else if (!choice.columns.contains(edit.column))
         return contested(edit);
     }
   }
-  return rest;
+  return all;
 }
 
 Result<void> DeletedRows::check_uncontested(const Row& row) {
   PTWOP_TRY(const LostValues lost, lost_values(row.writes.id));
   const Cells cells = row.cells();
-  for (const Conflict& edit : lost.edits) {
+  for (const auto& [edit, cause] : lost.edits) {
     const Bytes& restored = cells[row.table->index_of(*row.table->column_named(edit.column))];
     PTWOP_TRY(const bool is_ambiguous, is_contested(edit, lost));
     if (is_ambiguous || restored != edit.value) return contested(edit);

@@ -38,10 +38,15 @@ class DeletedRows {
 
   /// Returns the copy that holds a lost value, or an empty string if an app has written that value.
   Result<Bytes> copy_of(const Conflict& conflict);
+
+  struct Listed {
+    Conflict conflict;
+    std::optional<Unseen> cause = {};  ///< Set if a copy holds the value.
+  };
   /// A row that has a copy is restored whole, because inserting it ends all of its conflicts.
-  /// Returns the conflicts to restore besides `chosen`: a copy, and the edits that have lost to the
-  /// deletion. Fails if a column has concurrent values, and none of them is chosen.
-  Result<std::vector<Conflict>> rest_of_rows(const std::vector<Conflict>& chosen);
+  /// Returns `chosen`, followed by the rest of such rows: a copy, and the edits that have lost to
+  /// the deletion. Fails if a column has concurrent values, and none of them is chosen.
+  Result<std::vector<Listed>> whole_rows(std::vector<Conflict> chosen);
 
   struct Row {
     const Definition* table;
@@ -63,7 +68,7 @@ class DeletedRows {
  private:
   /// The listed values of a deleted row, in the table's columns.
   struct LostValues {
-    std::vector<Conflict> copied, edits;
+    std::vector<Listed> copied, edits;
   };
   Result<LostValues> lost_values(const std::string& id);
   /// Whether another of the values in the edit's column has a write that the edit had not seen.

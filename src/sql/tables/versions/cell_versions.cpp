@@ -63,10 +63,13 @@ Result<bool> CellVersions::is_earlier_seed(const std::string& id) {
     if (types::is_seed(name, values)) seeds.emplace(name, step_of_seed(values));
   });
   for (const auto& [name, step] : seeds) {
+    if (step) {
+      if (!own_.has(*step)) return false;
+      continue;
+    }
     PTWOP_TRY(const Provenance origin,
               origin_of(row->stored, row->of_weak(name, types::kWeakPrefix)));
-    const bool is_earlier = step ? own_.has(*step) : origin.run && is_known(origin);
-    if (!is_earlier) return false;
+    if (!origin.run || !is_known(origin)) return false;
   }
   return !seeds.empty();
 }

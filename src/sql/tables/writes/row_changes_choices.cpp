@@ -54,17 +54,16 @@ void RowChanges::Assigned::restore_from(const Definition& table, Bytes its_copy,
 // Of several lost values the newest wins. Those of a copy are older than the edits that have lost
 // to its deletion, although they were written later.
 Result<void> RowChanges::restore(sqlite3* connection, std::vector<Conflict> conflicts) {
-  PTWOP_TRY(auto rest, deleted_.rest_of_rows(conflicts));
-  std::ranges::move(rest, std::back_inserter(conflicts));
-  std::vector<std::tuple<bool, uint64_t, size_t>> order;
+  PTWOP_TRY(auto values, deleted_.whole_rows(std::move(conflicts)));
+  std::ranges::stable_sort(values, {}, [](const DeletedRows::Listed& one) {
+    const bool is_edit = !one.cause;
+    return std::pair(is_edit, one.conflict.time_ms);
+  });
   std::set<std::string> duplicates;
-  for (size_t i = 0; i < conflicts.size(); ++i) {
-    PTWOP_TRY(const Bytes copy, deleted_.copy_of(conflicts[i]));
-    order.emplace_back(copy.empty(), conflicts[i].time_ms, i);
-    if (cause_in(copy) == Unseen::duplicate) duplicates.insert(conflicts[i].id);
+  for (const auto& [conflict, cause] : values) {
+    PTWOP_CHECK(restore(connection, conflict));
+    if (cause == Unseen::duplicate) duplicates.insert(conflict.id);
   }
-  std::ranges::sort(order);
-  for (const auto& [is_edit, time_ms, i] : order) PTWOP_CHECK(restore(connection, conflicts[i]));
   for (const std::string& id : duplicates) {
     PTWOP_TRY(const Cells row, shown_row(connection, *schema_.table_of(id), id));
     if (row.empty())
