@@ -388,3 +388,43 @@ TEST_CASE("a deleted parent that a migration has missed is listed once it is res
     CHECK(all.on(kTill, kKinds) == (is_missed ? R"([["unconverted",1],["unconverted",2]])" : "[]"));
   }
 }
+
+TEST_CASE("hidden duplicates: showing a hidden row keeps its lost values") {
+  const Script schema{"CREATE TABLE t(id INTEGER PRIMARY KEY, name UNIQUE, a)"};
+  Devices all(schema);
+  all.upgrade(kPhone, schema);
+  all.separate();
+  all.write(kTill, "INSERT INTO t VALUES (1, 'x', 1)");
+  all.write(kVan, "INSERT INTO t VALUES (2, 'x', 2)");
+  all[kPhone].set_side(static_cast<int>(kVan));
+  all.run_ms(30'000);
+  all[kPhone].set_side(static_cast<int>(kPhone));
+  all.write(kPhone, "UPDATE t SET a = 'phone'");
+  all.run_ms(1'000);
+  all.write(kVan, "UPDATE t SET a = 'van'");
+  all[kPhone].set_side(static_cast<int>(kTill));
+  all.run_ms(30'000);
+  REQUIRE(all.on_both(kKinds) == R"([["unique",2],["value",2]])");
+
+  std::string rows = R"([[2,"x","van"]])", lost = R"([["phone"]])";
+  SUBCASE("it is restored") {
+    all.write(kTill, "UPDATE ptwop_conflicts SET restore = 1 WHERE kind = 'unique'");
+  }
+  SUBCASE("it is corrected") {
+    all.write(kTill,
+              "UPDATE ptwop_conflicts SET lost_value = json_set(lost_value, '$.name', 'y') "
+              "WHERE kind = 'unique'");
+    rows = R"([[1,"x",1],[2,"y","van"]])";
+  }
+  SUBCASE("it is restored with its lost value") {
+    all.write(kTill, "UPDATE ptwop_conflicts SET restore = 1");
+    rows = R"([[2,"x","phone"]])";
+    lost = "[]";
+  }
+  SUBCASE("only its lost value is restored") {
+    CHECK(all.error_of(kTill, {kRestore}).find("hidden row") != std::string::npos);
+    rows = R"([[1,"x",1]])";
+  }
+  CHECK(all.on_both("SELECT * FROM t ORDER BY id") == rows);
+  CHECK(all.on_both("SELECT lost_value FROM ptwop_conflicts WHERE kind = 'value'") == lost);
+}

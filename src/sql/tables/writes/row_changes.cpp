@@ -296,6 +296,11 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
   if (is_own_ && row.object && row.touches.front().inserts)
     return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
   if (row.now && (is_inserted || !row.object)) {
+    if (row.is_unhidden()) {
+      // An insert would end the conflicts of its values.
+      PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
+      if (!conflicts.lost.empty()) return replacing_update_ops(row);
+    }
     // An insert would date all values that it repeats with this device's version.
     PTWOP_TRY(const auto foreign, foreign_members(row.id));
     return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);

@@ -35,6 +35,7 @@ class RowChanges {
     /// If it restores a row: the copy (deleted_rows.h), and whether a step has missed the row.
     Bytes copy = {};
     bool is_doubtful = false;
+    bool unhides = false;  ///< It inserts a hidden row again, in order to show it.
 
     /// `version` is null unless the channel has `schema=own`.
     void restore_from(const Definition& table, Bytes its_copy, VersionChange* version);
@@ -110,8 +111,18 @@ class RowChanges {
       return table && table->is_own &&
              (first.is_hidden || (first.inserts && first.assigned && first.assigned->replaces));
     }
+    /// Whether it was inserted only in order to show it, so that no user has chosen its values.
+    bool is_unhidden() const {
+      const auto is_users_insert = [](const Touch& one) {
+        return one.inserts && !(one.assigned && one.assigned->unhides);
+      };
+      return object && std::ranges::none_of(touches, is_users_insert);
+    }
   };
   Result<void> restore(sqlite3* connection, const Conflict& conflict);
+  /// Fails if the row is hidden, so that an update would not find it.
+  Result<void> check_not_hidden(sqlite3* connection, const Definition& table,
+                                const std::string& id);
   /// Like end_statement(), for the statements that carry out a choice in ptwop_conflicts.
   Result<void> end_choice(const Assigned& assigned);
   /// These return the operations for one document.

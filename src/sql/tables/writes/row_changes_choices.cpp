@@ -52,12 +52,12 @@ void RowChanges::Assigned::restore_from(const Definition& table, Bytes its_copy,
 }
 
 // Of several lost values the newest wins. Those of a copy are older than the edits that have lost
-// to its deletion, although they were written later.
+// to its deletion, although they were written later. A hidden row is shown before it is edited.
 Result<void> RowChanges::restore(sqlite3* connection, std::vector<Conflict> conflicts) {
   PTWOP_TRY(auto values, deleted_.whole_rows(std::move(conflicts)));
   std::ranges::stable_sort(values, {}, [](const DeletedRows::Listed& one) {
     const bool is_edit = !one.cause;
-    return std::pair(is_edit, one.conflict.time_ms);
+    return std::tuple(is_edit, one.conflict.kind != "unique", one.conflict.time_ms);
   });
   std::set<std::string> duplicates;
   for (const auto& [conflict, cause] : values) {
@@ -76,6 +76,19 @@ Result<void> RowChanges::restore(sqlite3* connection, std::vector<Conflict> conf
   return {};
 }
 
+Result<void> RowChanges::check_not_hidden(sqlite3* connection, const Definition& table,
+                                          const std::string& id) {
+  PTWOP_TRY(const Bytes hidden, view_.note(kHiddenNote + id));
+  if (hidden.empty()) return {};
+  PTWOP_TRY(const Cells row, shown_row(connection, table, id));
+  if (!row.empty()) return {};
+  return fail(Code::invalid_params,
+              "A value of the hidden row {} cannot be restored, so the statement has changed "
+              "nothing. First settle the row's conflict of the kind 'unique' or 'rejected', or "
+              "select other conflicts by row_key.",
+              describe_row(id));
+}
+
 Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) {
   const Definition* const table = schema_.table_of(conflict.id);
   PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
@@ -87,6 +100,7 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
                 "This replica lacks the table or the column of a value of {}, so nothing was "
                 "restored. Create that first.",
                 describe_row(conflict.id));
+  if (has_column) PTWOP_CHECK(check_not_hidden(connection, *table, conflict.id));
   if (!conflict.marker.empty()) PTWOP_CHECK(keep(conflict));
   Assigned assigned{{{conflict.table, conflict.column}}};
   if (copy.empty()) {
@@ -96,6 +110,7 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
   }
   Result<void> done;
   if (conflict.kind == "unique") {
+    assigned.unhides = true;
     touches_.push_back({conflict.id});
     done = run_with(connection, "REPLACE " + table->into_values(),
                     row_from(*table, conflict.key, object.value_or("")));
@@ -169,7 +184,7 @@ Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
   }
   touches_.push_back({conflict.id});
   Result<void> done = run_with(connection, "INSERT OR ABORT " + table->into_values(), row);
-  PTWOP_CHECK(end_choice({}));
+  PTWOP_CHECK(end_choice({.columns = {}, .unhides = true}));
   return done;
 }
 
