@@ -18,6 +18,7 @@ import subprocess
 import sys
 
 REPO = pathlib.Path(__file__).resolve().parents[1]
+LIVE = REPO / "tests/live"
 PYTHON_KINDS = ("live", "kubo", "crash", "sim", "fuzz", "unit")
 SETTING = re.compile(r"^(?:TIME_LIMIT_S|RUNS_ALONE|BUILD_TARGETS|ASAN_TARGETS) = .*", re.MULTILINE)
 SUITE_LIMIT_S = 900
@@ -31,20 +32,22 @@ def live(names):
 
 # The Python suites of the quick check, besides those in tests/unit that are not in SLOW_UNITS.
 QUICK = live("""
-    advice author backup_monitor backup_quick bulk bulk_cells bulk_tables changes changes_compaction changes_fleet changes_replicas children
-    client_api client_outages clients clock_jump clocks connections ctl ctl_csv cut_off data dbapi dbapi_subclasses disconnect documents
-    examples expired_invitation findings first_minutes first_sync gateway gateway_writes generated_sensors go_client http http_headers keep
-    kv_cache last_copy limits lock long_work manual many_lists members mirror_model_quick mirror_quick names networks node own_schema owned
-    page_quick past paths query query_random raft raft_snapshot raft_wait recipes released released_programs repair restore retention rpc
-    silent_members sql sql_cursors sql_flags sql_functions sql_import sql_lock sql_read_only sql_scripts sql_shell sql_split sql_timeouts
-    sqlite_oracle start streams sync sync_state tables tables_import taking_turns testing typed unseen_histories voters waiting
+    backup_monitor backup_quick changes changes_compaction changes_fleet changes_replicas client_disconnect client_outages clients
+    conflict_histories connection_scenarios ctl ctl_child_processes ctl_csv ctl_keep ctl_lock ctl_stop_and_invite cut_off data dbapi
+    dbapi_subclasses doctor_advice doctor_findings documents expired_invitation first_sync gateway gateway_writes generated_sensors
+    go_client history_and_revert http http_headers index_builds intermittent_members kv_cache last_copy limits load_dump load_dump_cells
+    load_dump_tables manual_commands many_lists_conflicts members mirror_model_quick mirror_quick names nat_and_dht node_client own_schema
+    owned owned_paths page_quick python_client query query_random raft raft_snapshot raft_voters raft_wait readme_examples released_data
+    released_programs repair restore retention retention_clock_jump rpc shell_recipes signed_records silent_members sql sql_cursors
+    sql_functions sql_import sql_lock sql_pragma_flags sql_read_only sql_scripts sql_shell sql_split sql_timeouts sqlite_oracle start
+    streams sync sync_state tables tables_import testing_helpers waiting_requests wrong_clocks
 """) | {"crash damage", "crash kill", "crash order"}
 SLOW_UNITS = {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
 # --deep repeats these suites of the quick check with more kills. It also repeats those that have a short form (support/slow.py).
 REPEATED = {"crash kill", "crash order"}
 # --deep runs every other Python suite, except these. They need a system image or a cross build, or are long campaigns of seeds.
-ONLY_IN_ALL = live("archive archive_arm64 arm64 container package package_kubo plain_build readme systemd")
-ONLY_IN_ALL |= live("mirror_model sqlite_oracle_released")
+ONLY_IN_ALL = live("archive archive_arm64 arm64 container package package_kubo plain_build readme_install systemd")
+ONLY_IN_ALL |= live("mirror_model")
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_cursors sql_functions sql_lock sql_read_only streams sync tables")
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.
@@ -111,7 +114,7 @@ def python_suite(path, build):
     def setting(name, default):
         return ast.literal_eval(assigned[name]) if name in assigned else default
 
-    kind = path.parent.name
+    kind = path.relative_to(REPO / "tests").parts[0]
     name = f"{kind} {path.stem.removesuffix('_test')}"
     targets = [(build, target) for target in (*(() if kind == "unit" else ("programs",)), *setting("BUILD_TARGETS", ()))]
     targets += [(REPO / "build-asan", target) for target in setting("ASAN_TARGETS", ())]
@@ -128,7 +131,7 @@ def python_suite(path, build):
 
 
 def python_files():
-    return [path for kind in PYTHON_KINDS for path in sorted((REPO / "tests" / kind).glob("*_test.py"))]
+    return [path for kind in PYTHON_KINDS for path in sorted((REPO / "tests" / kind).glob("*_test.py"))] + sorted(LIVE.glob("*/*_test.py"))
 
 
 def python_suites(build):

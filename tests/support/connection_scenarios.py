@@ -1,6 +1,6 @@
 """Runs the scenarios of rpc-schema/connections.toml, which describes their format.
 
-Each connection of a scenario is a process: an agent from tests/live/connections, which drives one client. It reads one JSON
+Each connection of a scenario is a process: an agent from tests/live/clients/connections, which drives one client. It reads one JSON
 command per line, and prints one outcome per line: `error`, `rows`, or `changed` and `last_id`. Its commands are the file's
 actions, and `exec` and `query` for statements. If a command has `cancel`, the agent first prints a line, and then cancels the
 command on SIGINT.

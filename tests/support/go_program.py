@@ -1,5 +1,6 @@
 """Programs in Go that some suites ask."""
 
+import functools
 import hashlib
 import os
 import pathlib
@@ -7,7 +8,9 @@ import subprocess
 import tempfile
 import unittest
 
-from daemon import REPO
+from daemon import PTWOPD, REPO
+
+ENVIRONMENT = os.environ | {"GOTOOLCHAIN": "local", "GOWORK": "off", "CGO_ENABLED": "0", "PTWOPD": str(PTWOPD)}
 
 
 def run_or_skip(failure, command, **options):
@@ -18,6 +21,11 @@ def run_or_skip(failure, command, **options):
     return done.stdout
 
 
+@functools.cache
+def go():
+    return run_or_skip("no suitable Go could be found or installed", [REPO / "scripts/kubo", "--go"]).strip()
+
+
 def go_program(folder):
     """The one in tests/support/`folder`: built once and kept, as scripts/kubo does with Kubo."""
     source = REPO / "tests/support" / folder
@@ -25,17 +33,16 @@ def go_program(folder):
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/bin"
     built = cache / f"{folder}-{version}"
     if not built.exists():
-        go = run_or_skip("no suitable Go could be found or installed", [REPO / "scripts/kubo", "--go"]).strip()
         cache.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=cache) as new:
             run_or_skip(
                 f"the Go modules of {folder} could not be downloaded",
-                [go, "list", "-deps", "."],
+                [go(), "list", "-deps", "."],
                 cwd=source,
                 env={**os.environ, "GOTOOLCHAIN": "local"},
             )
             subprocess.run(
-                [go, "build", "-trimpath", "-buildvcs=false", "-o", f"{new}/new", "."],
+                [go(), "build", "-trimpath", "-buildvcs=false", "-o", f"{new}/new", "."],
                 cwd=source,
                 check=True,
                 env={**os.environ, "GOTOOLCHAIN": "local"},

@@ -81,7 +81,8 @@ def cases_of(suite):
 
 def main(path, *names):
     path = pathlib.Path(path).resolve()
-    sys.path[:0] = [str(SUPPORT), str(path.parent)]
+    # A suite can import the suites in its own folder, and those directly in tests/live, which hold base classes.
+    sys.path[:0] = [str(SUPPORT), str(path.parent), str(SUPPORT.parent / "live")]
     spec = importlib.util.spec_from_file_location(path.stem, path)
     module = importlib.util.module_from_spec(spec)
     sys.modules[path.stem] = module

@@ -34,9 +34,6 @@ class Transaction:
     statements: list = dataclasses.field(default_factory=list)
     is_committed: bool = False
     refusal: str = ""
-    # A query that describes the data, and SQLite's rows for it after the last statement.
-    query: str = ""
-    expected: list = dataclasses.field(default_factory=list)
 
 
 class Device:
@@ -77,12 +74,12 @@ class Device:
         self.call("channel.wait", at=other.call("channel.clock")["at"], **WAIT)
 
 
-def with_daemons(seeds, folder, classes=(Daemon, Daemon)):
-    """Yields each seed with connections to daemons. They are replaced at times, because hundreds of left channels slow them down."""
+def with_daemons(seeds, folder):
+    """Yields each seed with connections to two daemons. They are replaced at times, because hundreds of left channels slow them down."""
     for first in range(0, len(seeds), SEEDS_PER_DAEMON):
         with contextlib.ExitStack() as stack:
-            folders = [stack.enter_context(tempfile.TemporaryDirectory(dir=folder)) for _ in classes]
-            daemons = [stack.enter_context(start(its)) for start, its in zip(classes, folders, strict=True)]
+            folders = [stack.enter_context(tempfile.TemporaryDirectory(dir=folder)) for _ in range(2)]
+            daemons = [stack.enter_context(Daemon(its)) for its in folders]
             connections = [stack.enter_context(daemon.connect(validate=False)) for daemon in daemons]
             for seed in seeds[first : first + SEEDS_PER_DAEMON]:
                 yield seed, connections
@@ -151,8 +148,6 @@ class Run:
             transaction.statements.append(sql)
             if (not self.compare_statement(sql, tx, is_migration) and is_upgrade) or not self.plain.in_transaction:
                 return False
-        transaction.query = description(self.app.tables, self.kind)
-        transaction.expected = self.read(transaction.query)
         failure = None
         try:
             self.first.commit(tx)

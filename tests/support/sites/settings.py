@@ -1,4 +1,4 @@
-"""A Django site for `live cache` and `live django`. SITE_OPTIONS and SITE_TEST hold the database's OPTIONS and TEST as JSON."""
+"""A Django site for `live cache_backends` and `live django`. SITE_OPTIONS and SITE_TEST hold the database's OPTIONS and TEST as JSON."""
 
 import json
 import os

@@ -1,1 +1,1 @@
-"""Plays users' writes on four devices, and finds values that vanish unseen (live/unseen_histories_test.py)."""
+"""Plays users' writes on four devices, and finds values that vanish unseen (live/tables/conflict_histories_test.py)."""

@@ -1,4 +1,4 @@
-"""The command line of live/unseen_histories_test.py: prints the counts of faults by kind, or replays a history."""
+"""The command line of live/tables/conflict_histories_test.py: prints the counts of faults by kind, or replays a history."""
 
 import argparse
 import collections
@@ -9,7 +9,7 @@ from upgrades.devices import DEVICES, Fleet
 
 from .histories import play_seed, shorten
 
-COMMAND = "PYTHONPATH=tests/support python3 tests/live/unseen_histories_test.py"
+COMMAND = "PYTHONPATH=tests/support python3 tests/live/tables/conflict_histories_test.py"
 
 
 def start_fleet(stack):

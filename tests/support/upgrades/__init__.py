@@ -1,4 +1,4 @@
-"""Plays upgrades of an app on four devices, and compares the result with plain SQLite (live/upgrade_histories_test.py).
+"""Plays upgrades of an app on four devices, and compares the result with plain SQLite (live/tables/upgrade_histories_test.py).
 
 shapes     the kinds of migration
 app        the three versions of an app that has one of them

@@ -1,4 +1,4 @@
-"""The command line of live/upgrade_histories_test.py: prints the counts of verdicts for each shape, or replays a history."""
+"""The command line of live/tables/upgrade_histories_test.py: prints the counts of verdicts for each shape, or replays a history."""
 
 import argparse
 import collections
@@ -14,7 +14,7 @@ from .histories import Scenario, play
 from .scoring import VERDICTS, Score
 from .shapes import DATA_SHAPES, SCHEMA_SHAPES, SHAPES
 
-COMMAND = "PYTHONPATH=tests/support python3 tests/live/upgrade_histories_test.py"
+COMMAND = "PYTHONPATH=tests/support python3 tests/live/tables/upgrade_histories_test.py"
 ALL_CURRENT = ("current",) * len(DEVICES)
 RELEASES = {"0.5.0": OlderGoDaemon, "0.6.0": OlderConvertingDaemon}
 COLUMNS = VERDICTS | {"refused": "the number of histories in which an upgrade has failed"}

@@ -153,7 +153,7 @@ Crowd settled_crowd(uint64_t delivery_ms, uint64_t seed) {
 }  // namespace
 
 TEST_CASE("crowd: a few requests repair the messages that most members have missed") {
-  // 40 messages a second is what `live crowd` gets on two slow cores.
+  // 40 messages a second is what `live hundred_daemons` gets on two slow cores.
   for (const uint64_t delivery_ms : {25, 125})
     for (uint64_t seed = 0; seed < 3; ++seed) {
       CAPTURE(delivery_ms);
