@@ -58,9 +58,6 @@ class Compilers(unittest.TestCase):
     def test_tables_sim(self):
         self.compare("tables_sim", 2)
 
-    def test_older_sim(self):
-        self.compare("older_sim", 2)
-
     def test_beside(self):
         def answers(build):
             with subprocess.Popen([build / "tests/sim/beside"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as core:

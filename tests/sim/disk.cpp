@@ -1,10 +1,6 @@
 #include "disk.h"
 
-#ifdef PTWOP_RELEASED
-#include "engine/records.h"
-#else
 #include "engine/common/records.h"
-#endif
 
 namespace ptwop::sim {
 

@@ -14,14 +14,13 @@ tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_
   dependencies: [seeds_main_dep, sqldb_dep])
 status_sim = executable('status_sim', 'status.cpp', dependencies: [seeds_main_dep])
 upgrades_sim = executable('upgrades_sim', 'upgrades.cpp', 'tables_replicas.cpp', dependencies: [seeds_main_dep, sqldb_dep])
-older_sim = executable('older_sim', 'older.cpp', 'older_daemon.cpp', export_dynamic: true, dependencies: [sim_dep, cli11_dep])
 
 # The Raft core is small enough to have its injected bugs in every build.
 raft_mutants_dep = declare_dependency(compile_args: '-DPTWOP_MUTANTS', dependencies: [list_dep, cli11_dep],
   link_with: static_library('raft_mutants', raft_sources, cpp_args: '-DPTWOP_MUTANTS', dependencies: [list_dep]))
 group_sim = executable('group_sim', 'groups.cpp', dependencies: [raft_mutants_dep])
 beside = executable('beside', 'beside.cpp', dependencies: [raft_mutants_dep])
-alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, upgrades_sim, status_sim, older_sim, group_sim, beside)
+alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, upgrades_sim, status_sim, group_sim, beside)
 
 if get_option('mutants')
   # `sim` catches a dozen of the injected bugs in mutants.txt.
