@@ -197,7 +197,7 @@ def parse_arguments():
                         help="print the value of `scripts/setup --for` that the selected suites need, and exit")
     parser.add_argument("--targets", type=pathlib.Path, metavar="DIR",
                         help="print the targets of this build folder that the selected suites need, and exit")
-    parser.add_argument("names", nargs="*", help="run the suites whose name contains one of these")
+    parser.add_argument("names", nargs="*", help="run the suites of these areas, or those whose name contains one of these")
     return parser.parse_args()
 
 
@@ -223,23 +223,24 @@ def main():
     arguments = parse_arguments()
     build, names, level = arguments.build.resolve(), arguments.names, arguments.level
 
-    # Those that take long and use little of the processor come first.
     suites = [catalogue.lint_suite(), *catalogue.python_suites(build)]
     if arguments.purposes:  # before the build; meson's suites need no packages of their own
         print(",".join(catalogue.package_purposes(catalogue.chosen(suites, names, level))))
         return 0
-    suites += catalogue.meson_suites(build)
+    suites = catalogue.longest_first([*suites, *catalogue.meson_suites(build)])
     for folder in arguments.sanitized:
         suites += catalogue.instrumented_suites(folder.resolve(), level)
     for name in names:
         if not catalogue.chosen(suites, [name], level):
-            print(f"No suite's name contains '{name}', so nothing was run. --list shows the names; "
+            print(f"'{name}' is no area, and no suite's name contains it, so nothing was run. --list shows the names; "
                   "the mutants and the sanitized builds also need --all.", file=sys.stderr)
             return 1
     suites = catalogue.chosen(suites, names, "all" if arguments.list and level == "quick" else level)
     if arguments.list:
-        for suite in suites:
+        for suite in sorted(suites, key=lambda suite: suite.name):
             print(f"{suite.name:34} {'+'.join(sorted(suite.levels, reverse=True)) or 'all':11} {suite.description}")
+        if not names:
+            print("\nAreas (--list AREA shows their suites):", *catalogue.AREAS)
         return 0
     if arguments.targets:
         print(*catalogue.targets_in(arguments.targets.resolve(), suites))

@@ -1,8 +1,9 @@
 """The catalogue of suites: which exist, when they run, and what they need. tests/run.py runs them.
 
-A suite is a test of meson, a file tests/KIND/NAME_test.py, or the linters. A Python file may set these to literals, on one line each:
+A suite is a test of meson, a file tests/KIND/NAME_test.py or tests/live/AREA/NAME_test.py, or the linters. A Python file may set
+these to literals, on one line each:
 
-    TIME_LIMIT_S = 1800                    the runner kills the suite after this time
+    TIME_LIMIT_S = 1800                    the runner kills the suite after this time; suites with a longer limit start earlier
     RUNS_ALONE = True                      it runs after the other suites, by itself
     BUILD_TARGETS = ("tests/sim/beside",)  what it needs from the build, besides the daemon and ptwopctl
     ASAN_TARGETS = ("tests/sim/sim",)      the same, from build-asan
@@ -10,6 +11,7 @@ A suite is a test of meson, a file tests/KIND/NAME_test.py, or the linters. A Py
 
 import ast
 import dataclasses
+import functools
 import json
 import os
 import pathlib
@@ -53,6 +55,53 @@ THREADED = live("cut_off gateway gateway_writes repair rpc sql_cursors sql_funct
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.
 DEEP_ASAN = {f"unit {name}" for name in ("access", "sync", "lane", "net", "kubo", "sql", "tables", "rpc", "ctl")} | {
     f"sim {name}" for name in ("short", "sql", "owned", "tables")
+}
+
+
+def named(**kinds):
+    """`named(unit="sync lane")` is {"unit sync", "unit lane"}. A name's second and later words are joined with hyphens."""
+    return {f"{kind} {name.replace('-', ' ')}" for kind, names in kinds.items() for name in names.split()}
+
+
+# An area is the suites in tests/live/AREA, and those listed here. A suite can belong to several areas.
+AREAS = {
+    "api": named(
+        live="clients data hostile rpc start",
+        unit="app base engine ipld limits net rpc rpc-schemas types",
+        sim="owned owned-mutants short",
+        fuzz="fuzz",
+    ),
+    "clients": named(unit="python_imports rpc-schemas"),
+    "console": named(),
+    "ctl": named(live="ctl sql_import sql_scripts", unit="ctl"),
+    "http": named(unit="net rpc"),
+    "membership": named(live="hostile_peer identity members", unit="access engine", sim="short status"),
+    "mirror": named(live="bundle"),
+    "network": named(
+        live="hostile_peer kubo members offline routing streams sync topics verify",
+        unit="engine kubo lane list net sync",
+        sim="fixed long more short status",
+        crash="bad_kubo",
+        kubo="conformance-fake conformance-real",
+    ),
+    "packaging": named(live="scripts start systemd", unit="installed_manual pages"),
+    "raft": named(live="recovery_procedures", unit="engine raft", sim="beside group-mutants groups sql", crash="order sql"),
+    "releases": named(live="mirror_storage"),
+    "sql": named(
+        live="connection_scenarios dbapi partition_forwarding sql_shell sqlite_oracle",
+        unit="sql sqldb",
+        sim="sql sql-mutants",
+        crash="sql",
+    ),
+    "storage": named(
+        live="backup carry disk released_data rest verify",
+        unit="engine mutants store",
+        sim="forgetting mutants rows short",
+        crash="damage kill slow_disk",
+    ),
+    "tables": named(
+        live="load_dump_tables page_conflicts upgrade_histories_released", unit="sql tables", sim="tables tables-mutants upgrades"
+    ),
 }
 
 
@@ -104,6 +153,10 @@ def python_levels(name, has_short_form):
     return levels(deep=name not in ONLY_IN_ALL)
 
 
+def python_name(path):
+    return f"{path.relative_to(REPO / 'tests').parts[0]} {path.stem.removesuffix('_test')}"
+
+
 def python_suite(path, build):
     """Reads the suite's settings without importing it. Parsing all suites whole would take a second."""
     text = path.read_text()
@@ -114,9 +167,8 @@ def python_suite(path, build):
     def setting(name, default):
         return ast.literal_eval(assigned[name]) if name in assigned else default
 
-    kind = path.relative_to(REPO / "tests").parts[0]
-    name = f"{kind} {path.stem.removesuffix('_test')}"
-    targets = [(build, target) for target in (*(() if kind == "unit" else ("programs",)), *setting("BUILD_TARGETS", ()))]
+    name = python_name(path)
+    targets = [(build, target) for target in (*(() if name.startswith("unit ") else ("programs",)), *setting("BUILD_TARGETS", ()))]
     targets += [(REPO / "build-asan", target) for target in setting("ASAN_TARGETS", ())]
     return Suite(
         name,
@@ -165,11 +217,28 @@ def instrumented_suites(build, level):
             yield labelled(suite, build.name == "build-asan" and suite.name in DEEP_ASAN)
 
 
+@functools.cache
+def area_members(area):
+    return AREAS[area] | {python_name(path) for path in (LIVE / area).glob("*_test.py")}
+
+
+def selects(name, suite, level):
+    """An area's name selects its suites, except that those of --all still need that level. Any other name selects by substring."""
+    if name not in AREAS:
+        return name in suite.name
+    return suite.name.partition(" [")[0] in area_members(name) and (level == "all" or bool(suite.levels))
+
+
 def chosen(suites, names, level):
-    """The suites whose names contain one of `names`. Without names, those of the level "quick", "deep" or "all"."""
+    """The suites that one of `names` selects. Without names, those of the level "quick", "deep" or "all"."""
     if names:
-        return [suite for suite in suites if any(name in suite.name for name in names)]
+        return [suite for suite in suites if any(selects(name, suite, level) for name in names)]
     return [suite for suite in suites if level == "all" or level in suite.levels]
+
+
+def longest_first(suites):
+    """A long suite that started last would keep the run going on one core. A raised time limit marks a suite as long."""
+    return sorted(suites, key=lambda suite: -max(suite.limit_s, SUITE_LIMIT_S))
 
 
 def package_purposes(suites):

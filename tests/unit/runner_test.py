@@ -178,6 +178,28 @@ class Selection(unittest.TestCase):
         self.assertEqual([one["PTWOP_SEED"] == "1" for one in (quick, named, deep)], [True, True, False])
         self.assertIn(deep["PTWOP_SEED"], shown.getvalue())
 
+    def test_list_names_the_areas(self):
+        self.assertEqual(self.run_py("--list").stdout.splitlines()[-1].partition(": ")[2].split(), list(suites.AREAS))
+
+    def test_an_area_selects_its_folder_and_its_listed_suites(self):
+        listed = {line[:34].strip() for line in self.run_py("--list", "network").stdout.splitlines()}
+        self.assertLessEqual({"live hubs", "live sync", "crash bad_kubo", "sim long"}, listed)
+        self.assertNotIn("live tables", listed)
+
+    def test_an_area_has_the_suites_of_all_only_at_that_level(self):
+        self.assertNotIn("live-systemd", self.purposes("packaging"))
+        self.assertNotIn("live-systemd", self.purposes("--deep", "packaging"))
+        self.assertIn("live-systemd", self.purposes("--all", "packaging"))
+
+    def test_an_area_has_its_sanitized_suites_and_is_no_substring(self):
+        offered = [suites.Suite(name, [], 1, {}, levels={"deep"}) for name in ("unit sql [build-asan]", "live page_tables")]
+        self.assertEqual(suites.chosen(offered, ["tables"], "deep"), offered[:1])
+        self.assertEqual(suites.chosen(offered, ["_tables"], "deep"), offered[1:])
+
+    def test_suites_with_a_raised_limit_start_first(self):
+        offered = [suites.Suite(name, [], limit_s, {}) for name, limit_s in (("a", 300), ("b", 900), ("c", 1800), ("d", 3600))]
+        self.assertEqual([suite.name for suite in suites.longest_first(offered)], ["d", "c", "a", "b"])
+
     def test_a_name_that_selects_nothing_is_an_error(self):
         done = self.run_py("--list", "live rpc", "live rcp")
         self.assertEqual((done.returncode, done.stdout), (1, ""))
@@ -217,6 +239,15 @@ class Catalogue(unittest.TestCase):
         listed = suites.QUICK | suites.SLOW_UNITS | suites.REPEATED | suites.ONLY_IN_ALL | suites.THREADED
         self.assertEqual(listed - {suite.name for suite in self.python}, set())
         self.assertEqual(suites.DEEP_ASAN - self.compiled, set())
+        self.assertEqual(set().union(*suites.AREAS.values()) - self.compiled - {suite.name for suite in self.python}, set())
+
+    def test_every_live_suite_has_an_area(self):
+        in_areas = set().union(*map(suites.area_members, suites.AREAS))
+        self.assertEqual({suites.python_name(path) for path in suites.LIVE.rglob("*_test.py")} - in_areas, set())
+
+    def test_no_two_suites_have_the_same_name(self):
+        names = [*(suite.name for suite in self.python), *self.compiled]
+        self.assertEqual({name for name in names if names.count(name) > 1}, set())
 
     def test_deep_runs_a_suite_that_no_list_names(self):
         self.assertEqual(suites.python_levels("live new", has_short_form=False), {"deep"})
