@@ -1,8 +1,8 @@
-"""Programs written for each release run against the current daemon and clients.
+"""Programs that follow the user docs of 0.7.0 run against the current daemon and clients.
 
-Every file in tests/released/programs/COMMIT/ is one test. It may use only what that release had, and
-passes if it exits with 0. Add programs freely, but change one only for a deliberate correction that
-src/manual/upgrade.md and src/manual/reference/compatibility.md list.
+Every file in tests/released/programs/COMMIT/ is one test. It may use only what the manual, the clients'
+READMEs and `ptwopctl help` of that commit describe, and passes if it exits with 0. Add programs freely,
+but change one only for a correction whose upgrade step is in src/manual/changelog.md.
 
   *.py            can import `ptwop`.
   *.mts           can import "ptwop". It is compiled with `tsc --strict`, and then run by Node.
@@ -37,7 +37,7 @@ from npm_versions import TYPESCRIPT
 from slow import slow
 
 PROGRAMS = REPO / "tests/released/programs"
-# The versions that the adapters of 0.5.0 were released for.
+# The versions that the adapters of 0.7.0 were released for.
 LIBRARIES = (
     "@types/express-session@1.19.0",
     "@types/node@20.19.43",

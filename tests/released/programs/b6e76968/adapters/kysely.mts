@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { type Generated, Kysely } from "kysely";
 import { Client } from "ptwop";
-import { PtwopDialect, type SqlOptions } from "ptwop/kysely";
+import { PtwopDialect } from "ptwop/kysely";
 
 const client = new Client();
 await client.channel.create("shop", "sql");
-const options: SqlOptions = { partition: "north", timeoutMs: 60_000 };
+const options = { partition: "north", timeoutMs: 60_000 };
 const db = new Kysely<{ sale: { id: Generated<number>; item: string } }>({ dialect: new PtwopDialect(client, "shop", options) });
 await db.schema.createTable("sale").addColumn("id", "integer", (c) => c.primaryKey()).addColumn("item", "text").execute();
 

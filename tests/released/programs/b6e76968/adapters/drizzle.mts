@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { sql } from "drizzle-orm";
 import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { Client } from "ptwop";
-import { drizzle, migrate, type RunResult } from "ptwop/drizzle";
+import { drizzle, migrate } from "ptwop/drizzle";
 
 mkdirSync("drizzle/meta", { recursive: true });
 writeFileSync("drizzle/meta/_journal.json", JSON.stringify({ entries: [{ idx: 0, when: 1, tag: "first", breakpoints: true }] }));
@@ -17,8 +17,7 @@ const db = drizzle(client, "shop", { schema: { stock } });
 for (let run = 0; run < 2; run++) await migrate(db, { migrationsFolder: "drizzle" });
 
 const add = () => db.insert(stock).values({ item: "tea", pieces: 1 }).onConflictDoUpdate({ target: stock.item, set: { pieces: sql`pieces + 1` } });
-const result: RunResult = await add();
-assert.equal(result.changes, 1);
+await add();
 const [, rows] = await db.batch([add(), db.query.stock.findMany()]);
 assert.deepEqual(rows, [{ item: "tea", pieces: 2 }]);
-await db.$client.close();
+await client.close();

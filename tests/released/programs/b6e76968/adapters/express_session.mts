@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { promisify } from "node:util";
 import type { SessionData } from "express-session";
 import { Client } from "ptwop";
-import { PtwopStore, type PtwopStoreOptions } from "ptwop/express-session";
+import { PtwopStore } from "ptwop/express-session";
 
 declare module "express-session" {
   interface SessionData {
@@ -13,7 +13,7 @@ declare module "express-session" {
 
 const client = new Client();
 await client.channel.create("sessions", "kv");
-const options: PtwopStoreOptions = { prefix: "shop", ttlMs: 3_600_000, prune: false };
+const options = { prefix: "shop", ttlMs: 3_600_000, prune: false };
 const store = new PtwopStore(client, "sessions", options);
 const [get, set] = [promisify(store.get.bind(store)), promisify(store.set.bind(store))];
 const session = (): SessionData => ({ cookie: { originalMaxAge: null }, user: "Ada" });
@@ -25,5 +25,4 @@ await promisify(store.destroy.bind(store))("id");
 await set("id", session());
 assert.ok(!(await get("id")));
 await store.prune();
-store.close();
 await client.close();

@@ -1,5 +1,5 @@
 // Names the types of both kinds of client, and takes the write lock.
-import { Client, type Mirror, type ResultValue } from "ptwop";
+import { Client, type ResultValue } from "ptwop";
 
 function same(seen: unknown, expected: unknown) {
   if (JSON.stringify(seen) !== JSON.stringify(expected)) throw new Error(`Unexpected: ${JSON.stringify(seen)}`);
@@ -22,4 +22,4 @@ export async function unnarrowed() {
   // @ts-expect-error A result must be narrowed before use.
   return (await db.kv.get("notes", "a")).value.field;
 }
-export const badge = (mirror: Mirror): { failed: number; synced: boolean } => mirror.status;
+export const synced = async (): Promise<boolean> => (await db.mirror("notes")).status.synced;

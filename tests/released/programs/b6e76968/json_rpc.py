@@ -1,4 +1,4 @@
-"""Speaks JSON-RPC on the socket, because this release had no client library."""
+"""Speaks JSON-RPC on the socket, without a client library."""
 
 import json
 import os

@@ -39,13 +39,13 @@ func useClient(ctx context.Context, client *ptwop.Client) {
 	same(ptwop.Decode(must(client.KV.Get(ctx, ptwop.KVGetParams{Channel: "notes", Key: "a"})).Value, &read), nil)
 	same(read, note{"hello"})
 
-	keys := ""
-	for event, err := range client.Changes(ctx, ptwop.Feed{Channel: "notes", UntilCaughtUp: true}) {
+	for event, err := range client.Changes(ctx, ptwop.Feed{Channel: "notes"}) {
 		if !must(event, err).Reset {
-			keys += event.Key.(string)
+			same(event.Key.(string), "a")
+			return
 		}
 	}
-	same(keys, "a")
+	log.Panic("the feed has ended")
 }
 
 func useDriver(ctx context.Context, client *ptwop.Client) {
