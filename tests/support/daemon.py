@@ -40,10 +40,9 @@ class Schemas:
     COMMON_ERRORS = {"internal", "overloaded", "not_permitted", "starting", "shutting_down"}
 
     def __init__(self, folder=REPO / "rpc-schema"):
-        # A file has the methods of one noun; of 34ecff3 it has one method.
+        # A file that holds a list has the methods of one noun.
         described = [json.loads(path.read_text()) for path in folder.glob("*.json")]
-        methods = itertools.chain(*(one if isinstance(one, list) else [one] for one in described))
-        self.methods = {method["name"]: method for method in methods if "name" in method}
+        self.methods = {method["name"]: method for methods in described if isinstance(methods, list) for method in methods}
         self.errors = json.loads((folder / "errors.json").read_text())["errors"]
         self._validators = {}
         try:

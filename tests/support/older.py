@@ -1,4 +1,4 @@
-"""The daemon of a released main, built from the history and kept in the cache."""
+"""The files and daemons of two releases, taken from the git history. Each daemon is built once, and kept in the cache."""
 
 import contextlib
 import fcntl
@@ -10,71 +10,63 @@ import tempfile
 import unittest
 
 from daemon import REPO, Daemon, Schemas
+from slow import SHORT
 
-RELEASED, RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_WITH_TABLES = "34ecff3", "9542e76", "77dcc7f", "2e5300a"
-RELEASED_WITH_GO = "71d24cb"
-RELEASED_LAST = RELEASED_WITH_CONVERSIONS = "51160e41"
-RELEASES_WITH_CLIENTS = (RELEASED_WITH_SQL, RELEASED_WITH_OWNED, RELEASED_WITH_TABLES, RELEASED_WITH_GO, RELEASED_WITH_CONVERSIONS)
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb/released"
 
 
 def extract(commit, folder, *paths):
-    """Writes the commit's files, or only `paths`, into `folder`. Skips the test in a shallow clone."""
+    """Writes the commit's files, or only `paths`, into `folder`. In a shallow clone the test is skipped, or fails if CI is set."""
     if subprocess.run(["git", "cat-file", "-e", commit], cwd=REPO, capture_output=True).returncode:
-        raise unittest.SkipTest(f"the history of this checkout does not go back to {commit}")
+        missing = f"the history of this checkout does not go back to {commit}; run `git fetch --unshallow`"
+        raise AssertionError(missing) if os.environ.get("CI") else unittest.SkipTest(missing)
     folder.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "-x"], cwd=folder, input=subprocess.check_output(["git", "archive", commit, *paths], cwd=REPO), check=True)
     return folder
 
 
-def build(commit=RELEASED):
-    """The folder of its sources, with its programs in `build`: some minutes, once."""
-    # The others run in a simulator or under load. Unoptimized, they cannot keep up with what current daemons write.
-    optimization = 0 if commit == RELEASED_WITH_SQL else 1
-    folder = CACHE / f"{commit}-O{optimization}"
-    if folder.exists():
-        return folder
-    CACHE.mkdir(parents=True, exist_ok=True)
-    with contextlib.ExitStack() as stack:
-        fcntl.flock(stack.enter_context((CACHE / ".lock").open("w")), fcntl.LOCK_EX)  # another suite may be building it
-        if folder.exists():
-            return folder
-        new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
-        stack.callback(shutil.rmtree, new, ignore_errors=True)
-        extract(commit, new)
-        options = ["--buildtype=release", f"-Doptimization={optimization}", "-Dunity=on", "-Dunity_size=100"]
-        subprocess.run(["meson", "setup", "build", *options], cwd=new, check=True)
-        subprocess.run(["ninja", "-C", "build", "src/app/ptwopd"], cwd=new, check=True)
-        new.rename(folder)
-    return folder
+class ReleasedDaemon(Daemon):
+    """The daemon of COMMIT. Its requests and responses are validated against the schemas of that commit."""
 
-
-class OlderDaemon(Daemon):
-    """What it takes and answers is held against the schemas of then."""
-
-    COMMIT = RELEASED
+    COMMIT: str
+    OPTIMIZATION: int
 
     def __init__(self, folder, **more):
-        released = build(self.COMMIT)
-        super().__init__(folder, binary=released / "build/src/app/ptwopd", **more)
-        self.schemas = Schemas(released / "rpc-schema")
+        release = self.build()
+        super().__init__(folder, binary=release / "build/src/app/ptwopd", **more)
+        self.schemas = Schemas(release / "rpc-schema")
+
+    @classmethod
+    def build(cls):
+        """Returns the folder of the release's sources, with the daemon in `build`. The first call takes minutes."""
+        assert not SHORT, "the quick check must not build a released daemon: mark this test @slow"
+        folder = CACHE / f"{cls.COMMIT}-O{cls.OPTIMIZATION}"
+        if folder.exists():
+            return folder
+        CACHE.mkdir(parents=True, exist_ok=True)
+        with contextlib.ExitStack() as stack:
+            fcntl.flock(stack.enter_context((CACHE / ".lock").open("w")), fcntl.LOCK_EX)  # Another suite may be building it.
+            if folder.exists():
+                return folder
+            new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
+            stack.callback(shutil.rmtree, new, ignore_errors=True)
+            extract(cls.COMMIT, new)
+            setup = [new / "scripts/setup", "--no-packages", f"-Doptimization={cls.OPTIMIZATION}", "src/app/ptwopd"]
+            subprocess.run(setup, check=True)
+            new.rename(folder)
+        return folder
 
 
-class OlderSqlDaemon(OlderDaemon):
-    COMMIT = RELEASED_WITH_SQL
+class PreviousDaemon(ReleasedDaemon):
+    """0.7.0, the previous release, with which the current daemon must sync.
+
+    It runs under load, so it is optimized. That is the default of its scripts/setup, so ccache may have its objects already.
+    """
+
+    COMMIT, OPTIMIZATION = "b6e76968", 1
 
 
-class OlderOwnedDaemon(OlderDaemon):
-    COMMIT = RELEASED_WITH_OWNED
+class RefusedDaemon(ReleasedDaemon):
+    """0.6.0, the newest release whose messages the current daemon refuses. It is unoptimized, which builds faster."""
 
-
-class OlderGoDaemon(OlderDaemon):
-    COMMIT = RELEASED_WITH_GO
-
-
-class OlderTablesDaemon(OlderDaemon):
-    COMMIT = RELEASED_WITH_TABLES
-
-
-class OlderConvertingDaemon(OlderDaemon):
-    COMMIT = RELEASED_WITH_CONVERSIONS
+    COMMIT, OPTIMIZATION = "51160e41", 0

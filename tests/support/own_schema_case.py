@@ -13,9 +13,9 @@ class DevicesCase(fixtures.FolderCase):
         self.till = self.stack.enter_context(Daemon(self.folder / "till"))
         self.till.call("channel.create", name="shop", type="tables", schema="own")
 
-    def device(self, name: str, role: str = "write", kind: type = Daemon) -> Daemon:
+    def device(self, name: str, role: str = "write") -> Daemon:
         """A new member that has all that the till has."""
-        daemon = self.stack.enter_context(kind(self.folder / name))
+        daemon = self.stack.enter_context(Daemon(self.folder / name))
         self.till.call("channel.grant", channel="shop", id=fixtures.identity(daemon), role=role)
         self.carry(self.till, daemon)
         return daemon

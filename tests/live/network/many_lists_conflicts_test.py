@@ -3,8 +3,7 @@
 Run it when you change `engine/channel/writer_seen`, `types/replaced_values`, `types/conflict_search`.
 """
 
-import older
-from daemon import BUILD, Daemon, wait_until
+from daemon import BUILD, wait_until
 from fixtures import FolderCase, identity
 from slow import slow
 
@@ -15,14 +14,9 @@ SCHEMA = "CREATE TABLE job(id INTEGER PRIMARY KEY, state TEXT, note TEXT)"
 class ManyLists(FolderCase):
     """`office` writes, and `observer` receives all its nodes. `device` starts a new list whenever it joins."""
 
-    OBSERVER = Daemon
-
     def setUp(self):
         super().setUp()
-        self.office, self.device, self.away = (self.daemon(name, None) for name in ("office", "device", "away"))
-        self.observer = self.OBSERVER(self.folder / "observer")
-        self.stack.callback(self.observer.kill)
-        self.observer.start()
+        self.office, self.device, self.away, self.observer = (self.daemon(name, None) for name in ("office", "device", "away", "observer"))
 
     def carry(self, source, target):
         path = str(self.folder / "carried.car")
@@ -209,8 +203,3 @@ class ManyLists(FolderCase):
         self.doc(self.office, "patch", id="c", patch={"state": "done"})
         self.assertEqual(self.conflicts(), [])
         self.assertEqual(self.on_all(lambda daemon: [one["id"] for one in self.doc(daemon, "list")["entries"]]), ["a", "c"])
-
-
-@slow
-class ReleasedObserver(ManyLists):
-    OBSERVER = older.OlderGoDaemon

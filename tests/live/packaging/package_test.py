@@ -92,19 +92,16 @@ class Package(fixtures.FolderCase):
         self.assertEqual(count(), wanted)
 
     def test_upgrade_from_the_last_release(self):
-        shutil.copy(packages.released(older.RELEASED_LAST), self.machine.file("/tmp/last.deb"))
+        shutil.copy(packages.released(older.PreviousDaemon.COMMIT), self.machine.file("/tmp/last.deb"))
         self.machine.run(TWO_KUBOS)
         self.machine.run("dpkg -i /tmp/last.deb && systemctl enable --now ptwopd && systemctl enable --now ptwopd-backup.timer")
         self.assertEqual(self.machine.run(MAIN_JOB).stdout.strip(), "hello")
         self.machine.run("echo '# edited' >>/etc/ptwop/ptwopd.toml && systemctl start ptwopd-backup")
-
-        def running_version():
-            return json.loads(self.machine.run("ptwopctl --wait --json system info").stdout)["version"]
-
-        before = running_version()
+        before = self.pid()
         self.machine.run("dpkg -i /ptwopdb.deb")
-        self.assertNotEqual(running_version(), before)
-        self.assertIn(f"_{running_version()}-", self.packages["deb"].name)
+        version = json.loads(self.machine.run("ptwopctl --wait --json system info").stdout)["version"]
+        self.assertNotIn(self.pid(), (0, before))
+        self.assertIn(f"_{version}-", self.packages["deb"].name)
         self.assertEqual(self.units(), ["enabled", "disabled", "active", "inactive"])
         self.assertEqual(self.machine.run("ptwopctl --raw kv get notes greeting").stdout.strip(), "hello")
         # The second daemon still runs the released program.
@@ -164,21 +161,6 @@ class Package(fixtures.FolderCase):
         policy.unlink()
         self.machine.run("dpkg -i /ptwopdb.deb")
         self.assertNotIn(self.pid(), (0, before))
-
-    def test_upgrade_from_the_released_maintainer_scripts(self):
-        script = subprocess.run(["git", "show", f"{older.RELEASED_WITH_SQL}:scripts/package"], cwd=REPO, capture_output=True, text=True)
-        if script.returncode:
-            self.skipTest("the history of this checkout does not go back to the release")
-        self.machine.run("dpkg-deb --raw-extract /ptwopdb.deb /old && sed -i 's/^Version: .*/&~old/' /old/DEBIAN/control")
-        for name in ("postinst", "prerm", "postrm"):
-            self.machine.file(f"/old/DEBIAN/{name}").write_text(re.search(rf"{name}\(\) {{\n.*?\n(.*?)END\n", script.stdout, re.DOTALL)[1])
-        self.machine.run("dpkg-deb -Znone --build /old /old.deb && dpkg -i /old.deb && systemctl enable --now ptwopd")
-        before = self.pid()
-        self.machine.run("dpkg -i /ptwopdb.deb")
-        self.assertEqual(self.units(), ["enabled", "disabled", "active", "inactive"])
-        self.assertNotEqual(self.pid(), before)
-        self.machine.run("dpkg --purge ptwopdb")
-        self.assertEqual(self.links(), [])
 
     def test_zsh_finds_the_completion(self):
         self.machine.run("dpkg -i /ptwopdb.deb")

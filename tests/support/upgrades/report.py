@@ -6,7 +6,7 @@ import contextlib
 import shlex
 
 from daemon import Daemon
-from older import OlderConvertingDaemon, OlderGoDaemon
+from older import PreviousDaemon
 
 from .checks import NOT_RIGHT, faults_of
 from .devices import DEVICES, Fleet
@@ -16,13 +16,13 @@ from .shapes import DATA_SHAPES, SCHEMA_SHAPES, SHAPES
 
 COMMAND = "PYTHONPATH=tests/support python3 tests/live/tables/upgrade_histories_test.py"
 ALL_CURRENT = ("current",) * len(DEVICES)
-RELEASES = {"0.5.0": OlderGoDaemon, "0.6.0": OlderConvertingDaemon}
+DAEMONS = {"current": Daemon, "previous": PreviousDaemon}
 COLUMNS = VERDICTS | {"refused": "the number of histories in which an upgrade has failed"}
 
 
 def start_fleet(stack, daemons):
-    """`daemons` has "current" or a key of RELEASES for each device."""
-    return Fleet(stack, [Daemon if name == "current" else RELEASES[name] for name in daemons])
+    """`daemons` has a key of DAEMONS for each device."""
+    return Fleet(stack, [DAEMONS[name] for name in daemons])
 
 
 def replay_command(scenario, daemons=ALL_CURRENT):
@@ -47,7 +47,7 @@ def parse_arguments():
     parser.add_argument("--seeds", type=int, default=10, help="the number of histories for each shape (default: 10)")
     parser.add_argument("--gated", action="store_true", help="set require_upgrade")
     parser.add_argument("--orderly", action="store_true", help="each device syncs before it upgrades, and no old app writes")
-    parser.add_argument("--daemons", nargs=len(DEVICES), choices=("current", *RELEASES), default=ALL_CURRENT, help="one for each device")
+    parser.add_argument("--daemons", nargs=len(DEVICES), choices=DAEMONS, default=ALL_CURRENT, help="one for each device")
     parser.add_argument("--events", action="store_true", help="print each event, and each row that is wrong or listed")
     return parser.parse_args()
 
