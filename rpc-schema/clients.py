@@ -165,7 +165,7 @@ def python_method(method: dict[str, Any], types: Python, waits: bool) -> str:
 
 
 def python_class(noun: str) -> str:
-    """Returns the name of the class with a noun's methods. `Member` is the released name of a type."""
+    """Returns the name of the class with a noun's methods. `Member` is already the name of a type."""
     return "Members" if noun == "member" else camel(noun)
 
 

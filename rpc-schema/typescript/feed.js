@@ -76,7 +76,6 @@ export class Feed {
 
   #params(since, limit, paused) {
     const { prefix, path, reverse, limit: windowed } = this.#options, records = this.#gateway.channel.type === "owned" || undefined;
-    if (path !== undefined) this.#gateway.requirePaths();
     return { prefix: prefix || undefined, path, since, limit, records, ...(windowed && { reverse: Boolean(reverse), paused }) };
   }
 
@@ -105,7 +104,7 @@ export class Feed {
     const held = isHeld(meta), isOwn = ({ key }) => author && key.startsWith(author.prefix);
     let rows = items.map(({ row }) => row);
     if (held) {
-      const listed_ms = !limit && (reset || gateway.has("behind")) ? meta.ahead[0].time_ms : 0;
+      const listed_ms = limit ? 0 : meta.ahead[0].time_ms;
       rows = rows.filter((row) => isProgress(row, copy.rows.get(row.key), isOwn(row) ? 0 : listed_ms));
     }
     Object.assign(meta, { address, type, gateway: gateway.url, time_ms: gateway.now(), audit: meta.audit || reset, scoped: true });

@@ -18,7 +18,6 @@ export class Gateway {
   #caller;
   #signal;
   #described;
-  #features;
   #now_ms;
   #since;
 
@@ -37,12 +36,6 @@ export class Gateway {
   }
 
   forget() { this.#described = null; }
-
-  has(feature) { return Array.isArray(this.#features) && this.#features.includes(feature); }
-
-  requirePaths() {
-    if (!this.has("path")) throw invalidRequest(`${this.url} cannot list or count by path. Upgrade its daemon.`);
-  }
 
   /** The gateway's time. It may be too early if `jumped()`. */
   now() { return this.#now_ms + this.#since.least(); }
@@ -74,10 +67,12 @@ export class Gateway {
     if (!again && trip.most() > CLOCK_ROUND_TRIP_MS) return this.#describe(true);
     if (!ADDRESS.test(address) || address !== (channel.address ?? address) || !isTime(now_ms))
       throw invalidRequest(`${url} described another channel than ${channel.name}.`);
+    // Without its features, a gateway that is behind could take the copy back in time unnoticed.
+    if (!features) throw invalidRequest(`${url} is too old for this client. Upgrade its daemon.`);
     if (type !== (channel.type ?? type))
       throw invalidRequest(`${url} reports the channel's type as ${type}, but the mirror expects ${channel.type}.`);
     if (![...WRITABLE, "count", "log", "raft"].includes(type)) throw invalidRequest(`A channel of type ${type} cannot be mirrored.`);
     Object.assign(channel, { address, type });
-    [this.#features, this.#now_ms, this.#since] = [features, now_ms, new Stopwatch()];
+    [this.#now_ms, this.#since] = [now_ms, new Stopwatch()];
   }
 }

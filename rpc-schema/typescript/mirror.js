@@ -121,7 +121,6 @@ export class Mirror {
     for (const gateway of [...this.#gateways].sort((a, b) => isCurrent(b) - isCurrent(a))) {
       try {
         await gateway.describe();
-        gateway.requirePaths();
         const counts = [];
         for (let at = 0; at < paths.length; at += COUNTS_PER_CALL)
           counts.push(...(await gateway.call("owned.count", { paths: paths.slice(at, at + COUNTS_PER_CALL), exact, limit })).counts);

@@ -24,14 +24,6 @@ async function sign(gateway, write, author) {
   return { record, time_ms, expires_ms, signed: [...new Set([...signed, time_ms])], backdated: believed_ms < made_ms };
 }
 
-/** Relays the record, unless it would replace a value whose time is not `seen_ms`. */
-async function relay(gateway, { key, record, time_ms }, seen_ms) {
-  if (gateway.has("seen_ms")) return gateway.call("owned.relay", { record, seen_ms });
-  const { changes: [shown] } = await gateway.call("channel.changes", { prefix: key, limit: 1, records: true });
-  const unseen = shown?.key === key && !shown.deleted && shown.time_ms !== seen_ms && shown.time_ms < time_ms;
-  return unseen ? { ...shown, status: "unseen" } : gateway.call("owned.relay", { record });
-}
-
 /** Resolves with the outcome for `settle`, or with nothing if the write has left the queue. Updates `write`. */
 export async function sendSigned(store, gateway, write, author) {
   const { key, json } = write, corrected = write.backdated && gateway.now() <= Date.now() + OFFSET_MAX_MS;
@@ -42,7 +34,8 @@ export async function sendSigned(store, gateway, write, author) {
     Object.assign(write, stored);
   }
   for (let attempt = 0, { seen_ms } = write; attempt < ATTEMPTS_MAX; attempt++) {
-    const { status, time_ms, record } = await relay(gateway, write, seen_ms);
+    // The status is "unseen" if the record would replace a value whose time is not `seen_ms`.
+    const { status, time_ms, record } = await gateway.call("owned.relay", { record: write.record, seen_ms });
     if (status === "stored" || status === "duplicate") return { state: "sent", seen_ms: write.time_ms };
     if (status === "superseded") return { state: "conflict", floor_ms: believedTime(time_ms, gateway.now()) };
     const { row, error } = await readChange(gateway, author, { key, record });

@@ -9,8 +9,7 @@ export const isHeld = (meta) => meta.ahead?.length > 0;
 
 /** The fields of `meta` that change when `gateway` responds with `page` to a position of another gateway. */
 export function afterSwitch(meta, gateway, page) {
-  // An older daemon does not say whether it is behind.
-  if (!page.behind && gateway.has("behind")) return { audit: true };
+  if (!page.behind) return { audit: true };
   const { ahead = [], at, time_ms } = meta, others = ahead.filter((one) => one.gateway !== meta.gateway);
   const left = { gateway: meta.gateway, at, time_ms, since_ms: gateway.now() };
   return { audit: true, ahead: [...others, left], stale: meta.stale || others.length < ahead.length };
@@ -26,11 +25,11 @@ export function isProgress(row, known, listed_ms) {
 const asReset = (error) => (error.kind === "invalid_params" ? { anew: true } : Promise.reject(error));
 
 /** Resolves with `meta`, less the positions that `gateway` has reached or never will. `probe(at)` reads its feed. */
-export async function release(meta, gateway, isFirst, probe) {
+export async function release(meta, gateway, probe) {
   const next = { ...meta, ahead: [] };
   for (const position of meta.ahead) {
-    const reports = gateway.has("behind"), { behind, anew } = reports ? await probe(position.at).catch(asReset) : { behind: true };
-    const lost = position.gateway === gateway.url || Math.abs(gateway.now() - position.since_ms) > HOLD_MS || (isFirst && !reports);
+    const { behind, anew } = await probe(position.at).catch(asReset);
+    const lost = position.gateway === gateway.url || Math.abs(gateway.now() - position.since_ms) > HOLD_MS;
     if (behind && !lost) next.ahead.push(position);
     else next.stale ||= behind || anew;
   }

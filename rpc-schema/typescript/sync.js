@@ -121,7 +121,7 @@ export class Sync {
   async #tidy(gateway, feed) {
     const store = this.#store, { copy } = store, { author, limit } = this.#options;
     if (isHeld(copy.meta)) {
-      const meta = await release(copy.meta, gateway, gateway === this.#gateways[0], (at) => feed.probe(at));
+      const meta = await release(copy.meta, gateway, (at) => feed.probe(at));
       if (meta.ahead.length < copy.meta.ahead?.length) {
         await store.publish((stores) => copy.commit(stores, meta));
         return false;
@@ -134,7 +134,7 @@ export class Sync {
   #doubt(gateway, feed) {
     const { meta } = this.#store.copy;
     if (feed.forged) return mirrorError("gateway_forged", `${gateway.url} sent forged records, which are not shown.`);
-    if (!isHeld(meta) || !(gateway.has("behind") || meta.stale)) return undefined;
+    if (!isHeld(meta)) return undefined;
     return mirrorError("gateway_behind", `${gateway.url} lacks writes that ${meta.ahead[0].gateway} has shown. The mirror keeps them.`);
   }
 
@@ -167,7 +167,7 @@ export class Sync {
         const probe = (at) => other.describe().then(() => new Feed(this.#store, other, this.#options).probe(at)).catch(() => null);
         const pages = await Promise.all([meta, ...(earlier ? [] : meta.ahead ?? [])].map(({ at }) => probe(at)));
         const better = pages.every((page) => page && (!page.behind || (earlier && (behind || page.changes?.length))));
-        if (better && current === this.#current && (earlier || other.has("behind"))) this.#moveTo(other);
+        if (better && current === this.#current) this.#moveTo(other);
       }
     }
   }

@@ -4,12 +4,6 @@ import { OTHER_VERSION, OUTCOME_UNKNOWN } from "./errors.js";
 
 const HEARTBEAT_MS = 1000, WAIT_MS = 5000, LAST_WAIT_MS = 1000, OUTCOME_MS = 120_000, RETRY_PAUSE_MS = 200, MIGRATION_MS = 600_000;
 
-/** Begins a plain transaction instead if the daemon is too old. */
-function beginImmediate(caller, params) {
-  return caller.call("sql.begin", { ...params, immediate: true })
-    .catch((error) => (error.message.includes('has no parameter "immediate"') ? caller.call("sql.begin", params) : Promise.reject(error)));
-}
-
 export class Transactions {
   #client;
   #newCaller;
@@ -67,7 +61,7 @@ export class Transactions {
     const caller = this.#newCaller();
     let tx, heartbeat;
     try {
-      ({ tx } = await beginImmediate(caller, params));
+      ({ tx } = await caller.call("sql.begin", { ...params, immediate: true }));
       granted();
       this.#callers.set(tx, caller);
       // Over HTTP, only requests tell the daemon that the client is alive.

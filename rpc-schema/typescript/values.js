@@ -59,7 +59,7 @@ function checkNumber(number, path, rules) {
   const problem = `is ${number}, an integer beyond 2^53 that may have been rounded`;
   if (Math.abs(number) === 2 ** 63) refuse(path, problem, "Use a BigInt");
   warn(`${nameOf(path)} ${problem}`, "Use a BigInt");
-  return rules.keepsNumbers ? number : BigInt(String(number));  // The printed digits match what released clients stored.
+  return rules.keepsNumbers ? number : BigInt(String(number));  // The digits that it prints as, not its exact value.
 }
 
 function objectToJson(object, path, rules) {

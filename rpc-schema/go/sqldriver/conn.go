@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
-	"regexp"
 	"sync"
 	"time"
 
@@ -19,28 +18,12 @@ type conn struct {
 	session   *ptwop.Session // SQLite's per-connection state, which travels with the requests.
 	tx        *tx            // The open transaction, if any.
 	releasing sync.WaitGroup // Rollbacks that run in the background.
-	isOlder   bool           // The daemon has neither cancel_on_close nor read_only.
 }
-
-// withFallback calls send, and once more with isOlder set if the daemon lacks a parameter.
-func withFallback[Result any](c *conn, send func() (Result, error)) (Result, error) {
-	result, err := send()
-	var refusal *ptwop.Error
-	if !c.isOlder && errors.As(err, &refusal) && lacksParameter.MatchString(refusal.Message) {
-		c.isOlder = true
-		return send()
-	}
-	return result, err
-}
-
-var lacksParameter = regexp.MustCompile(`^sql\.\w+ has no parameter "(cancel_on_close|read_only)"`)
 
 // exec has the daemon stop the statements if ctx ends, which closes the call's socket.
 func (c *conn) exec(ctx context.Context, params ptwop.SQLExecParams) (ptwop.SQLExecResult, error) {
-	return withFallback(c, func() (ptwop.SQLExecResult, error) {
-		params.CancelOnClose = !c.isOlder
-		return c.client.SQL.Exec(ctx, params)
-	})
+	params.CancelOnClose = true
+	return c.client.SQL.Exec(ctx, params)
 }
 
 func (c *conn) Close() error {
@@ -175,8 +158,7 @@ func (c *conn) query(ctx context.Context, s ptwop.SQLExecStatements) (*rows, err
 	return rows, rows.add(ptwop.QueryNextResult{Rows: reply.Rows, More: reply.More, Cursor: reply.Cursor, Omitted: reply.Omitted})
 }
 
-// timeoutMs lets the daemon end a statement just after the deadline of ctx. An older daemon finishes
-// a write even if its client has left, and other writers would wait for it.
+// timeoutMs lets the daemon end a statement just after the deadline of ctx.
 func timeoutMs(ctx context.Context) int64 {
 	const margin = 100 * time.Millisecond
 	deadline, ok := ctx.Deadline()

@@ -35,16 +35,14 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	if sql.IsolationLevel(options.Isolation) > sql.LevelSerializable {
 		return nil, errors.New("ptwop: the highest isolation level is sql.LevelSerializable")
 	}
-	begun, err := withFallback(c, func() (ptwop.SQLBeginResult, error) {
-		params := ptwop.SQLBeginParams{
-			Channel: c.channel, Partition: c.partition, WaitMs: c.busyTimeout.Milliseconds(),
-			ReadOnly: options.ReadOnly && !c.isOlder, CancelOnClose: !c.isOlder,
-		}
-		if !params.ReadOnly {
-			params.Immediate, params.Split, params.Migration = true, c.split, c.migration
-		}
-		return c.client.SQL.Begin(ctx, params)
-	})
+	params := ptwop.SQLBeginParams{
+		Channel: c.channel, Partition: c.partition, WaitMs: c.busyTimeout.Milliseconds(),
+		ReadOnly: options.ReadOnly, CancelOnClose: true,
+	}
+	if !options.ReadOnly {
+		params.Immediate, params.Split, params.Migration = true, c.split, c.migration
+	}
+	begun, err := c.client.SQL.Begin(ctx, params)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,6 @@ from typing import Any
 
 from ptwop import errors
 from ptwop.breaker import OUTAGES, BreakerClient
-from ptwop.client import Client as Client  # For released programs.
 
 KEY_BYTES = 1024
 PART_BYTES = 899 * 1024  # The daemon's limit for a value, less room for an entry's other fields.

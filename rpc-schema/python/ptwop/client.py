@@ -9,14 +9,12 @@ from collections.abc import AsyncIterator, Iterator
 from types import TracebackType
 from typing import Any, Self
 
-from ptwop.changes import WAIT_S as WAIT_S  # For released programs.
 from ptwop.changes import Change, Follower, Position
 from ptwop.http_wire import Http
 from ptwop.methods import AsyncMethods, Methods
 from ptwop.request import Lane, Request
 from ptwop.runtime import Asyncio, Blocking, finish
 from ptwop.session import Session
-from ptwop.wire import Disconnected as Disconnected  # For released programs.
 from ptwop.wire import Socket, Wire
 
 # The maximum number of concurrent calls per client and lane; further calls queue. The daemon

@@ -9,7 +9,6 @@ import functools
 import itertools
 import logging
 import os
-import re
 import sqlite3
 import sqlite3.dump
 import threading
@@ -53,17 +52,13 @@ from ptwop.cursor_core import CursorCore
 from ptwop.functions import Registry, Used
 from ptwop.methods import Session, SqlExecStatements
 from ptwop.migration import NOTHING_WRITTEN, Migration
-from ptwop.paging import all_rows
 from ptwop.placeholder import Placeholder
 from ptwop.pragmas import SESSION_FLAGS, Settings
 from ptwop.request import new_key
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
 from ptwop.statements import PLACES_MAX, Statement, parsed
 from ptwop.step import EMPTY_RESULT, Result, Step, error_text
-from ptwop.timeouts import DEFAULT_TIMEOUT, OUTCOME_S, Timeouts, lacks, within
-from ptwop.timeouts import STATEMENT_MS as STATEMENT_MS  # For released programs, like the next two.
-from ptwop.timeouts import TIMEOUT_MS_MAX as TIMEOUT_MS_MAX
-from ptwop.timeouts import WAIT_MS as WAIT_MS
+from ptwop.timeouts import DEFAULT_TIMEOUT, OUTCOME_S, Timeouts, within
 from ptwop.transactions import Transactions, UnknownOutcome
 from ptwop.wire import Disconnected
 
@@ -211,7 +206,6 @@ class Connection(BaseConnection):
         self._empty = Placeholder()
         self._lock, self._pid = threading.RLock(), os.getpid()
         self._closed = False
-        self._has_cursors = True  # False once the daemon has refused the parameter `cursor`.
         self._functions = Registry(client, self._timeouts)
         self._migration: Migration | None = None
         self._is_for_migrations = False  # Connected with `migration=True`.
@@ -496,15 +490,15 @@ class Connection(BaseConnection):
             response = self._functions.run(
                 functions,
                 writes=True,
-                send=lambda declared: self._transactions.cancellable(
-                    self._client.sql.exec,
+                send=lambda declared: self._client.sql.exec(
                     self._channel,
                     statements,
                     tx=self._daemon_tx,
                     timeout_ms=self._timeouts.run_ms,
                     session=self._unsent_session,
-                    cursor=(self._has_cursors and len(statements) == 1) or None,
+                    cursor=len(statements) == 1 or None,
                     functions=declared,
+                    cancel_on_close=True,
                 ),
             )
             if cursor := response.get("cursor"):
@@ -512,7 +506,7 @@ class Connection(BaseConnection):
         except errors.InvalidParams as error:
             if "constraint" in error.data:  # The statement ran, so the daemon's session is the newer one.
                 self._unsent_session = {}
-            return self._attempt(statements, functions) if self._gives_up_cursors(error) else error
+            return error
         except (errors.Error, Disconnected, NotSupportedError):
             raise
         except BaseException:  # Such as KeyboardInterrupt: the statements may have run, but are not recorded for replay.
@@ -546,18 +540,18 @@ class Connection(BaseConnection):
                 self._replay(error, until := until or self._timeouts.retry_deadline())
         if isinstance(results, errors.Error):
             self._steps.append(Step(statements, [], functions, error_text(results)))
-            self._check_after_error(statements[0]["sql"], results)
+            self._check_after_error(results)
             raise results
         self._steps.append(step := Step(statements, results, functions))
         return step
 
-    def _check_after_error(self, sql: str, error: errors.Error) -> None:
+    def _check_after_error(self, error: errors.Error) -> None:
         """Detects whether a failed statement rolled back the transaction, as ON CONFLICT ROLLBACK does."""
-        if error.data.get("rolled_back") or re.match(r"\s*\w+\s+or\s+rollback\b", sql, re.IGNORECASE):
+        if error.data.get("rolled_back"):
             return self._end()
         try:
             self._attempt([{"sql": "SELECT 1"}])
-        except errors.NotFound:  # It has just expired, or an older daemon rolled it back.
+        except errors.NotFound:  # It has just expired.
             self._fail_transaction("A failed statement ended the transaction. Nothing was written")
         except (errors.Error, Disconnected):
             pass  # The next statement will detect it.
@@ -639,9 +633,8 @@ class Connection(BaseConnection):
             if outermost:  # A SAVEPOINT that fails begins no transaction.
                 self._rollback()
             raise
-        if step.results[0].get("more"):
-            rows = all_rows(statement, bound, self._run_page, self._timeouts.retry_deadline())
-            step = Step([], [{**step.results[0], "rows": rows}])
+        if step.results[0].get("more"):  # Outside a transaction, sql.exec has no cursor.
+            raise DataError("The statement was executed, but its result exceeds the response limit (4 MiB)")
         if outermost or (self._savepoints and verb in ("savepoint", "release", "rollback")):
             self._track_savepoint(verb, statement.last)
         return step
@@ -665,14 +658,12 @@ class Connection(BaseConnection):
             return EMPTY_RESULT  # SQLite does not report this flag.
         if self._daemon_tx or on is None or name not in SESSION_FLAGS:
             return None
-        session: dict[str, Any] = {**self._session, name: on}
-        is_optional = not SESSION_FLAGS[name]  # Older daemons do not know the flags that are initially off.
-        if is_optional and not on:
-            del session[name]
-        elif is_optional and (self._partition != "*" or name == "case_sensitive_like"):  # The others do not affect a query.
-            # If the daemon cannot apply the flag, it refuses this query, and not every later statement.
-            self._client.sql.query(self._channel, "SELECT 1", partition=self._partition, stale=True, session=cast(Session, session))
-        self._session = cast(Session, session)
+        session = cast(Session, {**self._session, name: on})
+        if name == "case_sensitive_like" and on:
+            # The daemon refuses this flag if the schema uses LIKE, and for the partition "*". It then refuses this
+            # query, and not every later statement.
+            self._client.sql.query(self._channel, "SELECT 1", partition=self._partition, stale=True, session=session)
+        self._session = session
         return EMPTY_RESULT
 
     def _track_savepoint(self, verb: str, name: str) -> None:
@@ -715,15 +706,8 @@ class Connection(BaseConnection):
         except UnknownOutcome as error:
             failure = OperationalError("It is not known whether the statement was committed. Check before you repeat it.")
             raise with_code(failure, "SQLITE_IOERR" if isinstance(error.__cause__, Disconnected) else "SQLITE_ERROR") from error.__cause__
-        self._session = result.get("session", self._session)  # an older daemon that holds the partition returns none
+        self._session = result.get("session", self._session)
         return result["results"]
-
-    def _gives_up_cursors(self, error: errors.InvalidParams) -> bool:
-        """Stops sending the parameter `cursor` if the daemon is too old to have it. If true, the request must be repeated."""
-        if not self._has_cursors or not lacks(error, "cursor"):
-            return False
-        self._has_cursors = False
-        return True
 
     def _fetch_rest(self, result: Result, cursor: str | None) -> None:
         """Adds the cursor's rows to `result`. They are read at once, so the cursor cannot expire
@@ -733,31 +717,26 @@ class Connection(BaseConnection):
             result["rows"] += page["rows"]
             result["more"], cursor = page["more"], page.get("cursor")
 
-    def _query(self, bound: SqlExecStatements, whole: bool = True, functions: Used = ()) -> Result:
+    def _query(self, bound: SqlExecStatements, functions: Used = ()) -> Result:
         """Runs a query outside a transaction. If its cursor is lost, runs it again from the start."""
         attempts = CURSOR_ATTEMPTS
         while True:
-            try:
-                response = self._functions.run(
-                    functions,
-                    writes=False,
-                    send=lambda declared: self._timeouts.call(
-                        self._client.sql.query,
-                        self._channel,
-                        bound["sql"],
-                        args=bound.get("args"),
-                        partition=self._partition,
-                        limit=ROWS_MAX,
-                        session=None if self._partition == "*" else self._with_types(self._session),
-                        stale=self.stale or None,
-                        cursor=(self._has_cursors and whole) or None,
-                        functions=declared,
-                    ),
-                )
-            except errors.InvalidParams as error:
-                if self._gives_up_cursors(error):
-                    continue
-                raise
+            response = self._functions.run(
+                functions,
+                writes=False,
+                send=lambda declared: self._timeouts.call(
+                    self._client.sql.query,
+                    self._channel,
+                    bound["sql"],
+                    args=bound.get("args"),
+                    partition=self._partition,
+                    limit=ROWS_MAX,
+                    session=None if self._partition == "*" else self._with_types(self._session),
+                    stale=self.stale or None,
+                    cursor=True,
+                    functions=declared,
+                ),
+            )
             if omitted := response.get("omitted"):
                 raise OperationalError(f"The result would be incomplete, because these partitions are unreachable: {', '.join(omitted)}")
             result = cast(Result, {**EMPTY_RESULT, **response})
@@ -768,9 +747,6 @@ class Connection(BaseConnection):
                 attempts -= 1
                 if not attempts:
                     raise
-
-    def _run_page(self, page: SqlExecStatements) -> Result:
-        return self._run_in_transaction([page]).results[0] if self._tx else self._query(page, whole=False)
 
 
 @functools.lru_cache(maxsize=128)

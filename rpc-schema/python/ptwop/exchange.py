@@ -15,8 +15,6 @@ class Disconnected(ConnectionError):
     `request` is the idempotency key of a write: a call that passes it again is applied only once.
     """
 
-    __module__ = "ptwop.wire"  # The name in tracebacks and pickles, which released clients can load.
-
     def __init__(self, message: str, sent: bool) -> None:
         super().__init__(message + (": whether it took effect is not known" if sent else ": nothing was sent"))
         self.reason = message

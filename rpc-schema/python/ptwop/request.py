@@ -18,7 +18,6 @@ from ptwop.values import to_json
 IDS = itertools.count(1)
 ENCODER = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":"))  # A cycle fails in the checks before.
 STRING_OR_INFINITY = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*")|Infinity')
-SURROGATE = re.compile(r"[\ud800-\udfff]")  # For released programs.
 LONE_SURROGATE = re.compile(r"[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]")
 
 

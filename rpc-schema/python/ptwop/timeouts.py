@@ -4,7 +4,6 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from ptwop import errors
 from ptwop.pragmas import Settings
 
 # Minimum timeouts, which leave time for the network: to begin a transaction, for other waits, and to run a statement.
@@ -26,42 +25,26 @@ def within(least_ms: int, ms: float) -> int:
     return int(min(max(least_ms, ms), TIMEOUT_MS_MAX))
 
 
-def lacks(error: errors.InvalidParams, parameter: str) -> bool:
-    """Whether the daemon is too old to have `parameter`."""
-    return str(error).startswith("sql.") and str(error).endswith(f' has no parameter "{parameter}".')
-
-
 class Timeouts:
     def __init__(self, timeout: float, settings: Settings) -> None:
         self._settings = settings
-        # A `timeout` that the program chose also limits its statements, because released programs rely on that.
+        # A `timeout` that the program chose also limits its statements.
         self.statement_ms = None if isinstance(timeout, Default) else within(STATEMENT_MS, timeout * 1000)
         self.outcome_s = OUTCOME_S
         """How long to try to find out whether a write has committed."""
         self.is_migrating = False
         """If set, statements and commits get the longest timeout."""
-        self._has_busy_timeout = True
 
     def wait_ms(self, least_ms: int) -> int:
         return within(least_ms, self._settings.busy_timeout_ms)
 
     @property
     def run_ms(self) -> int:
-        """An older daemon has one timeout for waiting and running, so its default stays short."""
-        if self.is_migrating:
-            return TIMEOUT_MS_MAX
-        return self.statement_ms or (TIMEOUT_MS_MAX if self._has_busy_timeout else STATEMENT_MS)
+        return TIMEOUT_MS_MAX if self.is_migrating else self.statement_ms or TIMEOUT_MS_MAX
 
     def retry_deadline(self) -> float:
         return time.monotonic() + self.wait_ms(STATEMENT_MS) / 1000
 
     def call(self, method: Callable[..., T], *arguments: Any, **params: Any) -> T:
         """Calls sql.exec, sql.query or sql.commit with these timeouts."""
-        if self._has_busy_timeout:
-            try:
-                return method(*arguments, **params, timeout_ms=self.run_ms, busy_timeout_ms=self.wait_ms(BUSY_MS))
-            except errors.InvalidParams as error:
-                if not lacks(error, "busy_timeout_ms"):
-                    raise
-                self._has_busy_timeout = False
-        return method(*arguments, **params, timeout_ms=self.run_ms)
+        return method(*arguments, **params, timeout_ms=self.run_ms, busy_timeout_ms=self.wait_ms(BUSY_MS))

@@ -1,7 +1,6 @@
 """Begins, keeps alive and ends the daemon's transactions for one connection of `ptwop.dbapi`."""
 
 import contextlib
-import functools
 import threading
 import time
 from collections.abc import Callable
@@ -11,7 +10,7 @@ from ptwop import errors
 from ptwop.client import Client
 from ptwop.http_wire import Http
 from ptwop.methods import SqlExecResult, SqlExecStatements
-from ptwop.timeouts import BUSY_MS, STATEMENT_MS, WAIT_MS, Timeouts, lacks, within
+from ptwop.timeouts import BUSY_MS, STATEMENT_MS, WAIT_MS, Timeouts, within
 from ptwop.wire import Disconnected
 
 HEARTBEAT_S, RETRY_PAUSE_S = 1, 0.1
@@ -32,49 +31,30 @@ class Transactions:
     def __init__(self, client: Client, channel: str, partition: str | None, timeouts: Timeouts) -> None:
         self._client, self._channel, self._partition, self._timeouts = client, channel, partition, timeouts
         self._ended: threading.Event | None = None  # None until a transaction needs heartbeats.
-        self._can_cancel = True  # False once the daemon has refused `cancel_on_close`.
 
     @property
     def is_over_http(self) -> bool:
         return isinstance(self._client._session.wire, Http)
 
-    def cancellable(self, method: Callable[..., T], *arguments: Any, **params: Any) -> T:
-        """Calls sql.begin or sql.exec so that it stops in the daemon if an exception, such as KeyboardInterrupt, closes its socket."""
-        if self._can_cancel:
-            try:
-                return method(*arguments, **params, cancel_on_close=True)
-            except errors.InvalidParams as error:
-                if not lacks(error, "cancel_on_close"):
-                    raise
-                self._can_cancel = False
-        return method(*arguments, **params)
-
     def exec_alone(self, statements: list[SqlExecStatements], **params: Any) -> SqlExecResult:
-        """Runs statements outside a transaction. Over HTTP they are not cancelled, so that they outlast a proxy's timeout."""
-        method = self._client.sql.exec if self.is_over_http else functools.partial(self.cancellable, self._client.sql.exec)
-        return self._timeouts.call(method, self._channel, statements, partition=self._partition, **params)
+        """Runs statements outside a transaction. They stop in the daemon if an exception, such as KeyboardInterrupt,
+        closes the socket. Over HTTP they run on, so that they outlast a proxy's timeout."""
+        cancel = not self.is_over_http or None
+        return self._timeouts.call(
+            self._client.sql.exec, self._channel, statements, partition=self._partition, cancel_on_close=cancel, **params
+        )
 
     def begin(self, immediate: bool, yield_when_idle: bool = False, split: bool = False, migration: bool = False) -> str:
-        wait_ms = self._timeouts.wait_ms(BUSY_MS if immediate else WAIT_MS)
-        try:
-            tx = self.cancellable(
-                self._client.sql.begin,
-                self._channel,
-                partition=self._partition,
-                wait_ms=wait_ms,
-                immediate=immediate or None,
-                yield_when_idle=yield_when_idle or None,
-                split=split or None,
-                migration=migration or None,
-            )["tx"]
-        except errors.InvalidParams as error:
-            if migration:
-                raise
-            if lacks(error, "yield_when_idle"):
-                return self.begin(immediate, split=split)
-            if not lacks(error, "immediate"):
-                raise
-            return self.begin(False, split=split)
+        tx = self._client.sql.begin(
+            self._channel,
+            partition=self._partition,
+            wait_ms=self._timeouts.wait_ms(BUSY_MS if immediate else WAIT_MS),
+            immediate=immediate or None,
+            yield_when_idle=yield_when_idle or None,
+            split=split or None,
+            migration=migration or None,
+            cancel_on_close=True,
+        )["tx"]
         if immediate and not yield_when_idle and self.is_over_http:
             self._ended = threading.Event()
             threading.Thread(target=self._send_heartbeats, args=(tx, self._ended), daemon=True).start()

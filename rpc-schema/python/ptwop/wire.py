@@ -6,10 +6,7 @@ import socket
 from typing import Any, Protocol
 
 from ptwop.exchange import Disconnected as Disconnected
-from ptwop.exchange import parse_json as parse_json
-from ptwop.exchange import parse_response
-from ptwop.exchange import send_request as send_request
-from ptwop.http_wire import Http as Http  # For released programs.
+from ptwop.exchange import parse_response, send_request
 from ptwop.runtime import Runtime
 from ptwop.stream import Broken, Stream
 

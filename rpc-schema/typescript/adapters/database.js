@@ -124,11 +124,8 @@ export class Connection {
     const { partition, timeoutMs } = this.#options, paging = { limit: Math.min(rows, ROWS_MAX), timeout_ms: timeoutMs };
     const state = this.#sessionFor(sql), session = Object.keys(state).length ? state : undefined;  // The partition "*" takes none.
     const params = { channel: this.#channel, partition, sql, args, session, cursor: true, ...paging };
-    // With `busy_timeout_ms`, a query waits for a free cursor instead of displacing another. Older daemons refuse it.
-    const first = await this.#call("sql.query", { ...params, busy_timeout_ms: timeoutMs }).catch((error) => {
-      if (!error.message.includes('has no parameter "busy_timeout_ms"')) throw error;
-      return this.#call("sql.query", params);
-    });
+    // With `busy_timeout_ms`, a query waits for a free cursor instead of displacing another.
+    const first = await this.#call("sql.query", { ...params, busy_timeout_ms: timeoutMs });
     return pagesFrom(this.#call, first, paging);
   }
 

@@ -20,7 +20,6 @@ export async function* pagesFrom(call, page, options) {
   try {
     for (;;) {
       if (page.omitted?.length) throw new Error(`The result is incomplete: ${page.omitted.join(", ")} cannot be reached. Retry later.`);
-      if (page.more && !page.cursor) throw new RangeError("The result needs a cursor. Upgrade the daemon that holds the partition.");
       const limit = (yield page) ?? options.limit;
       if (!page.more) return;
       page = await call("query.next", { cursor: page.cursor, ...options, limit });

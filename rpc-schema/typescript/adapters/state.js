@@ -28,7 +28,7 @@ export class ConnectionState {
 
   get hasForeignKeys() { return Boolean(this.#cells.foreign_keys.value); }
 
-  /** The values that differ from the initial ones. Older daemons refuse flags that they do not know. @returns {Session} */
+  /** The values that differ from the initial ones. @returns {Session} */
   get session() {
     const set = Object.entries(this.#cells).filter(([name, { value }]) => value !== undefined && value !== INITIAL[name]);
     return Object.fromEntries(set.map(([name, { value }]) => [name, value]));

@@ -450,6 +450,15 @@ class DbApi(fixtures.FolderCase):
         self.assertFalse(db.in_transaction)
         self.assertEqual(db.execute("select a from t").fetchall(), [(1,)])
 
+    def test_or_rollback_ends_the_transaction_only_for_a_constraint(self):
+        db = self.connect()
+        db.executescript("create table t(a)")
+        db.execute("insert into t values (1)")
+        self.assertRaisesRegex(dbapi.OperationalError, "no such table", db.execute, "insert or rollback into missing values (1)")
+        self.assertTrue(db.in_transaction)
+        db.commit()
+        self.assertEqual(db.execute("select a from t").fetchall(), [(1,)])
+
     def test_a_transaction_that_expires_after_an_error_is_not_continued(self):
         db = self.connect()
         db.executescript("create table t(a primary key); insert into t values (1)")
@@ -552,34 +561,19 @@ class DbApi(fixtures.FolderCase):
         with self.assertRaisesRegex(dbapi.OperationalError, "different results"):
             db.execute("delete from t")
 
-    @slow
-    def test_large_answers_are_whole_without_cursors(self):
+    def test_a_write_outside_a_transaction_does_not_return_part_of_its_rows(self):
+        self.wide_table()
+        db = self.connect(timeout=60, isolation_level=None)
+        with self.assertRaisesRegex(dbapi.DataError, "was executed"):
+            db.execute("delete from t returning *")
+        self.assertEqual(db.execute("select count(*) from t").fetchall(), [(0,)])
+
+    def test_a_daemon_that_lacks_a_parameter_is_not_asked_again_without_it(self):
         db = self.connect()
-        db._has_cursors = False  # as with a released daemon
-        db.execute("create table t(a integer primary key, b text)")
-        for _ in range(12):
-            db.execute(
-                "with recursive n(i) as (select 1 union all select i + 1 from n where i < 800) insert into t(b) select hex(zeroblob(500)) from n"
-            )
-            db.commit()
-        rows = db.execute("select a, b from t order by b, a desc -- all").fetchall()
-        self.assertEqual([a for a, _ in rows], list(range(9600, 0, -1)))
-        pages = db._query
-
-        def others_write(page, **options):
-            answer = pages(page, **options)
-            if "OFFSET 0" in page["sql"] and self.connect().execute("select count(*) from t").fetchone() == (9600,):
-                self.write("insert into t(a) values (0)")
-            return answer
-
-        with unittest.mock.patch.object(db, "_query", others_write):
-            self.assertEqual([a for a, _ in db.execute("select a, b from t order by a")], list(range(9601)))
-        self.write("delete from t where a = 0")
-        db.execute("begin")
-        self.assertEqual(len(db.execute("select * from t").fetchall()), 9600)
-        db.rollback()
-        with self.assertRaisesRegex(dbapi.DataError, "cannot be paginated"):
-            db.execute("select * from t order by random()")
+        refusal = ptwop.errors.InvalidParams({"code": -32602, "message": 'sql.begin has no parameter "immediate".', "data": {}})
+        with unittest.mock.patch.object(db._client.sql, "begin", side_effect=refusal) as begin:
+            self.assertRaisesRegex(dbapi.NotSupportedError, '"immediate".*Upgrade the daemon', db.execute, "begin immediate")
+        self.assertEqual((begin.call_count, db.in_transaction), (1, False))
 
     def test_sqlalchemy(self):
         python = fixtures.python_with(SQLALCHEMY)

@@ -187,7 +187,7 @@ class InTheDaemon(Case):
                 f"alter table t add x check ({call})",
             ):
                 self.assertRaisesRegex(sqlite3.OperationalError, "A schema cannot use", db.execute, sql)
-            # Released daemons accept these definitions too, and fail when they are used.
+            # These definitions are accepted, and fail when they are used.
             for definition, use in (
                 (f"table x(a, b default ({call}))", "insert into x(a) values (1)"),
                 (f"view x as select {call}", "select * from x"),

@@ -71,13 +71,18 @@ class Timelines(mirror_test.Case):
         counts = self.do("return m.count([...Array(120).fill('posts/'), 'posts/0001'], { exact: true })")
         self.assertEqual([one["count"] for one in counts], [0] * 120 + [1])
 
-    def test_an_older_gateway_is_named(self):
-        self.a.faults["gateway.describe"] = mirror_test.alter(lambda result: result.pop("features", None))
-        self.open(TIMELINE)
-        self.wait("m.status.error.message.includes('Upgrade')")
-
 
 class Writes(mirror_test.Case):
+    def test_a_gateway_that_is_too_old_is_named_and_writes_wait(self):
+        self.a.faults["gateway.describe"] = mirror_test.alter(lambda result: result.pop("features"))
+        self.open()
+        self.do("await m.put(p + 'a', 1)")
+        self.wait("m.status.error.message.includes('Upgrade')")
+        self.assertEqual((self.do("return [m.status.queued, m.status.loaded]"), self.stored()), ([1, False], {}))
+        self.a.faults.clear()
+        self.come_back()
+        self.assertEqual(self.stored(), {"a": 1})
+
     def test_the_first_write_does_not_wait_for_the_first_sync(self):
         done = threading.Event()
         self.addCleanup(done.set)

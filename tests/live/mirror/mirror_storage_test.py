@@ -156,6 +156,57 @@ class UpgradeKv(Upgrade):
         self.assertEqual((self.stored(), self.reports("conflict")), ({"a": 3}, []))
 
 
+class OwnedOf04(Upgrade):
+    """Since 0.4, all versions use one layout of the database. Add a subclass for each release, here and below."""
+
+    RELEASE = "2e5300a"
+    OPTIONS = ""
+
+    def test_the_copy_the_queue_and_the_author_are_kept(self):
+        self.call("kv.put", key="notice", value=0)
+        self.open(self.OPTIONS, before=OLD)
+        did = self.do("""await m.loaded(); await m.put(p + 'a', 1); await m.put(p + 'large', 'x'.repeat(20_000));
+                         await m.flush(); return me.did""")
+        self.a.down = True
+        self.do("await m.put(p + 'b', 2); await m.delete(p + 'a')")
+        self.open(self.OPTIONS)
+        expected = {"notice": 0, "b": 2}
+        self.shows(expected)
+        self.assertEqual(self.do("return [me.did, m.status.loaded, m.status.queued]"), [did, True, 2])
+        self.come_back()
+        self.wait("m.status.synced")
+        self.assertEqual((self.stored(), self.do("return shown()")), (expected, expected))
+        self.assertEqual(self.do("return m.writes().map(({ state, error }) => [state, error.kind])"), [["rejected", "too_large"]])
+
+
+class OwnedOf05(OwnedOf04):
+    RELEASE = "71d24cb"
+
+
+class OwnedOf06(OwnedOf04):
+    RELEASE = "51160e41"
+
+
+class OwnedOf07(OwnedOf04):
+    RELEASE, OPTIONS = "b6e76968", "user: 'ada'"
+
+
+class KvOf04(UpgradeKv):
+    RELEASE = "2e5300a"
+
+
+class KvOf05(UpgradeKv):
+    RELEASE = "71d24cb"
+
+
+class KvOf06(UpgradeKv):
+    RELEASE = "51160e41"
+
+
+class KvOf07(UpgradeKv):
+    RELEASE = "b6e76968"
+
+
 class UsersKv(Upgrade):
     """An app starts to give the option `user`."""
 
@@ -193,6 +244,10 @@ class UsersKv04(UsersKv):
     RELEASE = "2e5300a"
 
 
+class UsersKv05(UsersKv):
+    RELEASE = "71d24cb"
+
+
 class UsersOwned(Upgrade):
     def test_an_authors_writes_are_sent_under_any_prefix(self):
         expected = {}
@@ -209,20 +264,6 @@ class UsersOwned(Upgrade):
 
 class UsersOwned04(UsersOwned):
     RELEASE = "2e5300a"
-
-
-class PatchBesideOldTab(Upgrade):
-    TYPE, RELEASE = "doc", "2e5300a"
-
-    def test_an_old_tab_sends_a_patch_as_the_whole_document(self):
-        self.call("doc.put", id="a", value={"title": "milk"})
-        self.open()
-        self.do("await m.loaded()")
-        self.a.down = True
-        self.do("await m.patch('a', { done: true })")
-        self.open(before=OLD)
-        self.come_back()
-        self.assertEqual(self.call("doc.get", id="a")["value"], {"title": "milk", "done": True})
 
 
 class PatchesOf06(Upgrade):
@@ -242,6 +283,22 @@ class PatchesOf06(Upgrade):
         self.come_back()
         self.assertEqual([self.call("doc.get", id=key)["value"] for key in "ab"], [{"s": 3, "t": 0}, {"s": 1, "t": 3}])
         self.assertEqual(self.replaced(), [{"s": 1, "t": 2}])
+
+
+class PatchesOf07(Upgrade):
+    TYPE, RELEASE = "doc", "b6e76968"
+
+    def test_a_queued_patch_reports_what_it_replaces(self):
+        self.call("doc.put", id="a", value={"s": 0, "t": 0})
+        self.open(before=OLD)
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.open(before=OLD)
+        self.do("await m.patch('a', { s: 1 })")
+        self.open()
+        self.call("doc.patch", id="a", patch={"s": 2, "t": 2})
+        self.come_back()
+        self.assertEqual((self.call("doc.get", id="a")["value"], self.replaced()), ({"s": 1, "t": 2}, [{"s": 2, "t": 2}]))
 
 
 if __name__ == "__main__":

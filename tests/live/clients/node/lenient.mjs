@@ -1,4 +1,4 @@
-// Input that gave a right result with a released client is accepted. Doubtful input causes one warning.
+// Loose input with a clear meaning is accepted. Doubtful input causes one warning.
 import assert from "node:assert/strict";
 
 import { Client, fakeSocket, input, resultLine, run, toJson } from "./support.mjs";

@@ -29,8 +29,7 @@ export class Gateway {
   #polls = [];
   #world;
 
-  /** A `released` gateway lacks the features of later versions. */
-  constructor(world, url, released) { [this.#world, this.url, this.released] = [world, url, released]; }
+  constructor(world, url) { [this.#world, this.url] = [world, url]; }
 
   get reachable() { return this.mode !== "down" && this.mode !== "silent"; }
 
@@ -67,7 +66,7 @@ export class Gateway {
     const { type, time } = this.#world;
     if (token === "revoked") refuse("not_permitted");
     if (method === "gateway.describe")
-      return { address: ADDRESS, type, now_ms: Math.floor(time.now), features: this.released ? undefined : ["behind", "path", "seen_ms"] };
+      return { address: ADDRESS, type, now_ms: Math.floor(time.now), features: ["behind", "path", "seen_ms"] };
     if (method === "channel.changes") return this.#poll(params);
     if (method === "kv.get") {
       const { value, time_ms, expires_ms } = this.live(params.key) ?? refuse("not_found");
@@ -87,7 +86,7 @@ export class Gateway {
     if (op.time_ms > this.#world.time.now + 300_000) refuse("future_time");
     if (!wins(op, old)) return { status: old.record === op.record ? "duplicate" : "superseded", time_ms: old.time_ms };
     if (live && seen_ms !== undefined && live.time_ms !== seen_ms) return { status: "unseen", time_ms: live.time_ms, record: live.record };
-    this.#world.rules.delivered(op, live, this);
+    this.#world.rules.delivered(op, live);
     this.add(op);
     return { status: "stored", time_ms: op.time_ms };
   }
@@ -97,7 +96,7 @@ export class Gateway {
     if (earlier) return { at: earlier.at };
     if ((this.live(key)?.time_ms ?? 0) !== if_version) refuse("other_version");
     const time_ms = this.#world.nextTime(), op = { key, value, request, time_ms, expires_ms: ttl_ms && time_ms + ttl_ms, at: String(time_ms) };
-    this.#world.rules.delivered(op, this.live(key), this);
+    this.#world.rules.delivered(op, this.live(key));
     this.add(op);
     return { at: op.at };
   }
@@ -132,7 +131,7 @@ export class Gateway {
     });
     return {
       changes, anew, at: String(cursors.push({ issuer: this, ops: new Set(this.ops), edge }) - 1), more: Boolean(edge) && !params.paused,
-      unlisted: Boolean(edge && params.path), behind: missing && !anew && !this.released,
+      unlisted: Boolean(edge && params.path), behind: missing && !anew,
     };
   }
 }

@@ -12,7 +12,7 @@ export const MUTANTS = {
   online_for_ever: ["link.js", "POLL_MS + 5000", "Infinity", "false status"],
   reset_ignored: ["feed.js", "reset && !held", "false", "false status"],
   spare_turns_back: ["spare.js", "ahead: [...others, left], stale:", "stale: true ||", "went back"],
-  behind_untold: ["sync.js", "if (!isHeld(meta) ||", "if (true ||", "false status"],
+  behind_untold: ["sync.js", "if (!isHeld(meta)) return undefined", "return undefined", "false status"],
   lost_records_not_resent: ["sender.js", "await this.#resendOwn()", "", "undone write"],
   lost_writes_untold: ["sender.js", "await keepReceipt(stores, gateway, write, { ...outcome, id })", "", "undone write"],
   receipts_unchecked: ["sender.js", "await this.#checkReceipts()", ";", "stuck"],

@@ -32,9 +32,9 @@ export class Rules {
   }
 
   /** `gateway` stores a tab's `op` in place of the live value `old`. */
-  delivered(op, old, gateway) {
+  delivered(op, old) {
     const resent = op.value?.startsWith("rival") || this.#delivered.some(({ record }) => record && record === op.record);
-    if (old?.rival && !resent && !gateway.released) this.#replaced.push(old.value);
+    if (old?.rival && !resent) this.#replaced.push(old.value);
     this.#delivered.push({ ...op, at: this.#world.time.now });
   }
 

@@ -7,7 +7,6 @@ import { ADDRESS, decode, TOO_LARGE } from "./gateway.mjs";
 /** `store` puts a record on the gateway, and `open` resolves with a mirror, its events and its tab. */
 async function start({ browser, gateways: [gateway], time }) {
   const author = await new Tab(browser).client.Author.create();
-  gateway.released = false;
   const store = async (name, value, times) => {
     const op = decode(await author.sign(ADDRESS, author.prefix + name, value, times));
     gateway.add(op);

@@ -28,7 +28,7 @@ export class World {
     this.type = seed % 4 ? "owned" : "kv";
     this.user = seed % 3 ? undefined : "ada";
     const urls = this.type === "kv" || time.chance(0.3) ? ["http://a"] : ["http://a", "http://b"];
-    this.gateways = urls.map((url) => new Gateway(this, url, urls.length === 1 && time.chance(0.4)));
+    this.gateways = urls.map((url) => new Gateway(this, url));
     this.browser = new Browser(time, load, (...given) => this.#fetch(...given));
   }
 
@@ -66,7 +66,7 @@ export class World {
   /** Opens a tab. With `whole`, it may write, and mirrors the whole channel. */
   open(whole) {
     const { time, browser, rules } = this, tab = new Tab(browser), owned = this.type === "owned", { Author, Client } = tab.client;
-    const window = owned && !this.gateways[0].released ? { path: "a/", reverse: true, limit: 2 } : {};
+    const window = owned ? { path: "a/", reverse: true, limit: 2 } : {};
     const options = whole ? {} : time.pick([{}, {}, { prefix: `${this.mine}a/` }, window]);
     const token = whole || time.chance(0.75) ? "write" : time.pick(["read", "revoked"]);
     browser.tabs.push(Object.assign(tab, { name: ++this.#opened, options, token, size: options.limit, times: new Map(), waiting: 0 }));

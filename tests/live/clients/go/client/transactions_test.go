@@ -163,22 +163,6 @@ func TestACancelledTransactionEndsInTheDaemon(t *testing.T) {
 	expect(t, db, "SELECT v FROM t", "[2]")
 }
 
-func TestTransactionsOnADaemonWithoutTheNewParameters(t *testing.T) {
-	proxy := NewProxy(t, Start(t, "sql"))
-	lacks := func(parameter string) Step {
-		return func(request Request, _ func() []byte) []byte {
-			const refusal = `{"id":%d,"error":{"code":-32602,"message":"sql.x has no parameter \"%s\".","data":{"kind":"invalid_params"}}}`
-			return fmt.Appendf(nil, refusal+"\n", request.ID, parameter)
-		}
-	}
-	proxy.Script("sql.exec", lacks("cancel_on_close"))
-	withTable(t, "sql?socket="+proxy.Socket)
-	proxy.Script("sql.begin", lacks("read_only"))
-	report := Must(Open(t, "sql?socket="+proxy.Socket).BeginTx(Context(t), &sql.TxOptions{ReadOnly: true}))
-	expect(t, report, "SELECT count(*) FROM t", "[0]")
-	Check(report.Commit())
-}
-
 func TestConcurrentTransactionsLoseNoUpdate(t *testing.T) {
 	Slow(t)
 	eachType(t, func(t *testing.T, db *sql.DB) {
