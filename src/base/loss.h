@@ -11,7 +11,7 @@ namespace ptwop {
 struct Loss {
   std::string cause;   ///< Sentences that name the data, and the better copy.
   std::string remedy;  ///< Sentences that name the command which saves or uses that copy.
-  /// Another code only for refusals that were released with it.
+  /// Another code only for the refusals that are documented with it.
   Code code = Code::would_lose_data;
 };
 

@@ -46,7 +46,7 @@ Finding socket_finding(const Facts& facts) {
 
 Finding finding_from(const json::Value& found) {
   const std::string_view verdict = member_text(found, "verdict");
-  return {clean(found.find("check") ? member_text(found, "check") : "daemon"),
+  return {clean(member_text(found, "check")),
           verdict == "ok"                             ? Verdict::good
           : verdict == "note" || verdict == "pending" ? Verdict::note
                                                       : Verdict::problem,
@@ -90,8 +90,7 @@ Finding cannot_connect_finding(const std::vector<Tried>& tried) {
 }
 
 std::vector<Finding> examine(const Facts& facts) {
-  const auto& found =
-      member(facts.health, facts.health.find("findings") ? "findings" : "problems").items;
+  const auto& found = member(facts.health, "findings").items;
   std::vector<Finding> out;
   // A daemon that reports its health before it is ready is damaged, and says so itself.
   if (member_true(facts.ready, "ready") || found.empty()) out.push_back(daemon_finding(facts));

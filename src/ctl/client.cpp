@@ -39,28 +39,7 @@ int connected(const std::string& path) {
   // A full backlog blocks here, and a signal interrupts that.
   while (::connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
     if (errno != EINTR) return -errno;
-  // SO_PEERCRED would name systemd if that has created the socket.
-  const int on = 1;
-  ::setsockopt(fd.get(), SOL_SOCKET, SO_PASSCRED, &on, sizeof on);
   return ::fcntl(fd.get(), F_SETFL, O_NONBLOCK) == 0 ? fd.release() : -errno;
-}
-
-/// Like recv(). If data arrives, sets `pid` to its sender.
-ssize_t receive_with_sender(int fd, iovec buffer, int& pid) {
-  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(ucred))];
-  msghdr message{};
-  message.msg_iov = &buffer;
-  message.msg_iovlen = 1;
-  message.msg_control = control;
-  message.msg_controllen = sizeof control;
-  const ssize_t count = ::recvmsg(fd, &message, MSG_CMSG_CLOEXEC);
-  const cmsghdr* header = count > 0 ? CMSG_FIRSTHDR(&message) : nullptr;
-  if (header && header->cmsg_level == SOL_SOCKET && header->cmsg_type == SCM_CREDENTIALS) {
-    ucred sender{};
-    std::memcpy(&sender, CMSG_DATA(header), sizeof sender);
-    pid = sender.pid;
-  }
-  return count;
 }
 
 }  // namespace
@@ -127,7 +106,7 @@ Result<void> Client::read_some() {
   const size_t before = incoming_.size();
   incoming_.resize(before + kChunkBytes);
   ssize_t count;
-  do count = receive_with_sender(fd(), {incoming_.data() + before, kChunkBytes}, sender_pid_);
+  do count = ::recv(fd(), incoming_.data() + before, kChunkBytes, 0);
   while (count < 0 && errno == EINTR);
   const int error = errno;
   incoming_.resize(before + static_cast<size_t>(std::max<ssize_t>(count, 0)));

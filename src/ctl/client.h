@@ -71,8 +71,6 @@ class Client {
   /// The next whole line that came, without its end.
   std::optional<std::string> next_line();
   const std::string& path() const { return path_; }
-  /// The process that sent the latest input, or 0 if it is unknown or in a hidden PID namespace.
-  int sender_pid() const { return sender_pid_; }
 
  private:
   Client(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}
@@ -82,7 +80,6 @@ class Client {
   files::Fd fd_;
   const volatile std::sig_atomic_t* stop_ = nullptr;
   std::string path_;
-  int sender_pid_ = 0;
   int64_t next_id_ = 1;
   std::string outgoing_;
   size_t sent_ = 0;

@@ -75,16 +75,13 @@ std::optional<Result<Answer>> end_membership(Connection& connection, const std::
     json::Value careful = params;
     set(careful, "only_if_safe", boolean_value(true));
     auto answer = connection.call(method, careful);
-    if (says(answer, leaves ? Code::no_majority : Code::not_reached)) {
-      const std::string question = fmt::format("{}\n{} anyway? (yes/no)", clean(message_of(answer)),
-                                               leaves ? "Leave" : "Continue");
-      constexpr std::string_view kStays =
-          "Cancelled. The local data is unchanged; ptwopctl raft status shows the voters.";
-      if (leaves ? !confirms(question, kStays) : !confirms(question)) return std::nullopt;
-      if (!leaves) set(confirmed, "now", boolean_value(true));
-    } else if (!says(answer, Code::invalid_params)) {  // an older daemon lacks the parameter
-      return answer;
-    }
+    if (!says(answer, leaves ? Code::no_majority : Code::not_reached)) return answer;
+    const std::string question = fmt::format("{}\n{} anyway? (yes/no)", clean(message_of(answer)),
+                                             leaves ? "Leave" : "Continue");
+    constexpr std::string_view kStays =
+        "Cancelled. The local data is unchanged; ptwopctl raft status shows the voters.";
+    if (leaves ? !confirms(question, kStays) : !confirms(question)) return std::nullopt;
+    if (!leaves) set(confirmed, "now", boolean_value(true));
   }
   return connection.call(method, confirmed);
 }

@@ -63,10 +63,12 @@ bool is_retryable(const Result<Answer>& answer) {
   return !answer || (!answer->ok && member_true(member(answer->body, "data"), "retryable"));
 }
 
-bool lacks_parameter(const Result<Answer>& answer, std::string_view method, std::string_view name) {
-  return says(answer, Code::invalid_params) &&
-         member_text(answer->body, "message") ==
-             fmt::format("{} has no parameter \"{}\".", method, name);
+std::string_view next_step_after(const json::Value& error) {
+  const Code code = code_of(error);
+  const bool lacks_parameter =
+      code == Code::invalid_params &&
+      member_text(error, "message").find(" has no parameter \"") != std::string_view::npos;
+  return next_step(lacks_parameter ? Code::method_not_found : code);
 }
 
 std::string random_id() {

@@ -46,8 +46,9 @@ Code code_of(const json::Value& error);
 bool says(const Result<Answer>& answer, Code code);
 /// Whether the same request may succeed later.
 bool is_retryable(const Result<Answer>& answer);
-/// Whether the daemon refused `method` because it is too old to have the parameter `name`.
-bool lacks_parameter(const Result<Answer>& answer, std::string_view method, std::string_view name);
+/// Like next_step(), for the error of a request whose parameters ptwopctl knows. An unknown
+/// parameter then gets the same advice as an unknown method.
+std::string_view next_step_after(const json::Value& error);
 /// For a `request` that nobody else gives.
 std::string random_id();
 

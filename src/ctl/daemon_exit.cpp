@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <fstream>
-#include <thread>
 
 #include "ctl/output.h"
 #include "ctl/progress.h"
@@ -15,22 +13,12 @@ namespace {
 
 /// Scripts that set a short --timeout for the response must not fail on an ordinary shutdown.
 constexpr uint64_t kExitWaitMsMin = 10'000;
-constexpr uint64_t kExitPollMs = 10;
-
-/// False for a zombie, and for a proxy that has forwarded the daemon's responses.
-bool is_running_daemon(int pid) {
-  std::ifstream stat(fmt::format("/proc/{}/stat", pid));
-  std::string number, name, state;
-  return stat >> number >> name >> state && name == "(ptwopd)" && state != "Z" && state != "X";
-}
+constexpr uint64_t kExitPollMs = 100;
 
 /// Waits for up to kExitPollMs.
 bool has_exited(Client& client) {
   const auto next = client.receive(in_ms(kExitPollMs));
-  if (next || next.error().code == Code::timed_out) return false;
-  if (!is_running_daemon(client.sender_pid())) return true;
-  std::this_thread::sleep_for(std::chrono::milliseconds(kExitPollMs));
-  return false;
+  return !next && next.error().code != Code::timed_out;
 }
 
 }  // namespace

@@ -10,8 +10,7 @@ bool announces_exit(const Answer& answer);
 /// Call after such a response. Returns kDone once the daemon has exited, or reports a timeout and
 /// returns kUnreachable. Never connects again, because that could start a socket-activated daemon.
 ///
-/// The daemon keeps the connection open until it exits. An older one closes it before it closes the
-/// database, so its process is watched too, if that is visible from here.
+/// The daemon keeps the connection open until it exits.
 int wait_for_exit(Connection& connection);
 
 }  // namespace ptwop::ctl

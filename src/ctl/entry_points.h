@@ -18,9 +18,8 @@ int run_keep(const Options& options, Output& out);
 /// lock was not acquired or was lost.
 int run_lock(const Options& options, Output& out);
 
-/// Whether the command line starts the shell rather than a method such as `sql exec`. The methods
-/// of 0.2.0 take precedence, so a channel named exec is written `sql channel=exec`. A newer method
-/// needs two arguments, or `channel=NAME` as its only one.
+/// Whether the command line starts the shell rather than a method such as `sql exec`. Methods take
+/// precedence, so a channel named exec is written `sql channel=exec`.
 bool is_sql_shell(const Options& options);
 /// Runs the SQL argument, a script on standard input or an interactive session.
 int run_sql(const Options& options, Output& out);

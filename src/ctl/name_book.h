@@ -16,7 +16,7 @@
 
 namespace ptwop::ctl {
 
-/// Requests the names when they are first needed. There are none if the daemon does not send them.
+/// Requests the names when they are first needed. There are none if that request fails.
 class NameBook {
  public:
   explicit NameBook(Connection& connection) : connection_(connection) {}

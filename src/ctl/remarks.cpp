@@ -31,7 +31,7 @@ std::string about_import(const json::Value& result) {
            "version, it is truncated: copy it again.";
   std::string out;
   const int64_t refused = member_integer(result, "refused");
-  const int64_t damaged = member_integer(result, "damaged", refused);  // Older daemons omit it.
+  const int64_t damaged = member_integer(result, "damaged");
   if (damaged > 0)
     out = fmt::format(
         "Damaged batches: {}. The file is damaged. All valid batches were imported. Export the "
@@ -59,14 +59,6 @@ json::Value info_of(const Call& call, Connection& connection) {
   const json::Value channel = text_value(std::string(member_text(call.params, "channel")));
   auto info = connection.call("channel.info", object_value({{"channel", channel}}));
   return info ? std::move(info->body) : json::Value();
-}
-
-/// Warns the admin who adds a member, because an old daemon may not notice that it lacks compacted
-/// values.
-std::string about_newcomer(const Call& call, Connection& connection) {
-  if (!member_true(info_of(call, connection), "not_for_older")) return "";
-  return "The new member should update ptwopd first. An older version can join, but will lack "
-         "values that were compacted here, possibly without a warning.";
 }
 
 /// Warns if the file's extension suggests a text format. An export is always a CAR file.
@@ -128,7 +120,10 @@ std::string about_purge(const Call& call, const json::Value& result) {
   for (const json::Value& path : member(result, "set_aside").items)
     out += fmt::format("The damaged files in {} keep the values until you delete them.\n",
                        clean(path.text));
-  if (result.find("older")) out += "Members with older daemons may keep the values.\n";
+  if (result.find("older"))
+    out +=
+        "Members that run a release before 0.7.0 do not sync, so they keep the values. Upgrade or "
+        "revoke them: ptwopctl doctor names them.\n";
   return out +
          "Other replicas erase when they hear of the purge. Backups and exports keep the values, "
          "and so does Kubo until its unpinned blocks are removed or collected (ipfs repo gc).";
@@ -156,7 +151,7 @@ std::string rotation_warning(const Call& call, Connection& connection) {
   json::Value preview = call.params;
   set(preview, "dry_run", boolean_value(true));
   set(preview, "now", boolean_value(true));
-  // An older daemon refuses `dry_run`. The real request reports any other error.
+  // The real request reports any error.
   const auto answer = connection.call(call.method, preview);
   if (!answer || !answer->ok) return "";
   const auto& needs_admin = member(answer->body, "needs_admin").items;
@@ -184,8 +179,6 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
   if (call.method == "channel.purge") return about_purge(call, result);
   if (call.method == "sql.migrate") return about_migration(result);
   if (call.method == "channel.export") return about_export(call, connection);
-  if (call.method == "channel.invite" || call.method == "channel.grant")
-    return about_newcomer(call, connection);
   if (call.method == "doc.put" && member_true(call.params, "held"))
     return "The document is ephemeral, and is deleted now that this connection closes. Use "
            "ptwopctl keep to maintain it.";

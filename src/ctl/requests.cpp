@@ -1,6 +1,5 @@
 // One request and what is shown of its answer.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <iterator>
@@ -35,7 +34,6 @@ json::Value without_plain_ticket(json::Value result) {
   return result;
 }
 
-constexpr int64_t kResponseRowsMax = 100'000;  // the largest `limit` of query.run and sql.query
 constexpr int64_t kCursorPageRows = 10'000;
 
 class Request {
@@ -172,7 +170,8 @@ class Request {
     } else {
       complain(fmt::format("{}: {} ({}{}{})", call_.method, member_text(error, "message"),
                            static_cast<int>(code), kind.empty() ? "" : " ", kind));
-      if (const std::string_view next = next_step(code); !next.empty()) note(next);
+      const std::string_view next = call_.direct ? next_step(code) : next_step_after(error);
+      if (!next.empty()) note(next);
       if (const json::Value& lost = member(data, "conflicts"); !lost.items.empty())
         note("Its conflicts: " + clean_json(to_json(lost)));
     }
@@ -197,10 +196,7 @@ class Request {
       out_.line(clean_json(to_json(result)));
     }
     out_.flush();  // what is said about it stands below it
-    if (options_.raw && result.find("invitation") && ::isatty(STDERR_FILENO) == 1)
-      note("This ticket has no addresses to connect to. Omit --raw to get the whole invitation.");
-    if (!options_.raw && result.find("invitation") && result.find("warning"))
-      warn(member_text(result, "warning"));
+    if (result.find("invitation") && result.find("warning")) warn(member_text(result, "warning"));
     if (member_true(result, "more") && result.find("rows"))
       note(fmt::format("There are more rows: narrow the query, or set a larger limit=.{}",
                        !call_.direct ? " --csv writes all rows." : ""));
@@ -214,19 +210,11 @@ class Request {
       note(fmt::format("There are more entries: use --all, or after={}", next));
   }
 
-  /// Requests the first `wanted` rows: with a cursor if the daemon has one, else as many as fit
-  /// into one response.
+  /// Requests the first page of `wanted` rows, with a cursor.
   Result<Answer> first_rows(int64_t wanted) {
     json::Value params = call_.params;
     set(params, "cursor", boolean_value(true));
     set(params, "limit", integer_value(std::min(wanted, kCursorPageRows)));
-    auto answer = connection_.call(call_.method, params, answer_ms(call_));
-    // An older daemon that holds the partition of a sql.query ignores `cursor`.
-    const bool ignored = answer && member_true(answer->body, "more") &&
-                         !answer->body.find("cursor") && wanted > kCursorPageRows;
-    if (!ignored && !lacks_parameter(answer, call_.method, "cursor")) return answer;
-    params = call_.params;
-    set(params, "limit", integer_value(std::min(wanted, kResponseRowsMax)));
     return connection_.call(call_.method, params, answer_ms(call_));
   }
 
@@ -260,11 +248,7 @@ class Request {
         return kDone;
       }
       if (!cursor || count == 0) {
-        complain(call_.method == "query.run"
-                     ? "This ptwopd cannot send the remaining rows. Update it, or select the rows "
-                       "in parts."
-                     : "This ptwopd, or the one that holds the partition, cannot send the "
-                       "remaining rows. Update it, or select the rows in parts.");
+        complain("The daemon did not send the remaining rows. Select the rows in parts.");
         return report_incomplete(written, kFailed);
       }
       set(params, "limit", integer_value(std::min(limit - written, kCursorPageRows)));

@@ -136,14 +136,10 @@ std::string silent_text(const std::vector<json::Value>& channels, size_t columns
 
 Result<json::Value> read_channel(Connection& connection, const json::Value& address,
                                  bool all_lists) {
-  json::Value params = object_value({{"channel", address},
-                                     {"wait", boolean_value(false)},
-                                     {"all_lists", boolean_value(all_lists)}});
-  // An older daemon rejects the later parameters.
-  for (;; params.members.pop_back()) {
-    PTWOP_TRY(json::Value info, result_or_null(connection, "channel.info", params));
-    if (info.is(json::Kind::object) || params.members.size() == 1) return info;
-  }
+  const json::Value params = object_value({{"channel", address},
+                                           {"wait", boolean_value(false)},
+                                           {"all_lists", boolean_value(all_lists)}});
+  return result_or_null(connection, "channel.info", params);
 }
 
 }  // namespace

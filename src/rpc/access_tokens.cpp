@@ -12,8 +12,8 @@ constexpr size_t kSecretBytes = 32;
 constexpr std::string_view kPrefix = "ptwop_";        ///< Makes a leaked token easy to recognize.
 constexpr uint64_t kSessionMs = 12ull * 3600 * 1000;  ///< Lifetime of a browser session.
 
-/// Follows the hash of a token with prefixes. Released daemons ignore `prefixes`, so they must not
-/// find such a token.
+/// Follows the hash of a token with prefixes. The hash then matches no token in a reader that
+/// ignores `prefixes`.
 constexpr char kConfinedMark = '\1';
 
 Bytes hash_of(std::string_view secret) {
@@ -46,7 +46,7 @@ Result<void> AccessTokens::open(std::string path) {
     auto token = token_from(stored);
     auto hash = from_hex(json::member_text(stored, "hash"));
     if (!token || !hash) return damaged;
-    // A released daemon has rewritten the file, and dropped this token's prefixes.
+    // The file was rewritten under a format without prefixes, which dropped this token's.
     if (hash->size() > crypto_generichash_BYTES && token->prefixes.empty()) continue;
     by_hash_[std::move(*hash)] = std::make_shared<const AccessToken>(std::move(*token));
   }

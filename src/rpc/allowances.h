@@ -18,7 +18,7 @@ namespace ptwop::rpc {
 struct VisitorLimits {
   uint64_t record_bytes = 0, author_rate = 0, client_rate = 0;
   uint64_t author_bytes = 0, client_bytes = 0, total_bytes = 0;
-  uint64_t read_rate = 30'000;  ///< This default is for the openings of earlier releases.
+  uint64_t read_rate = 30'000;  ///< This default is for stored openings that lack the field.
 };
 
 /// The limits by name.

@@ -56,7 +56,7 @@ bool add_attempt(ByPath& folders, const BackupFolders::Attempt& attempt) {
       return std::tuple(one.interval_ms > 0, one.has_failed && one.success_ms > 0,
                         std::max(one.success_ms, one.error_ms));
     }));
-  // A folder may have worked under an earlier release, or before a restore.
+  // A folder may have worked before attempts were recorded, or before a restore.
   const BackupFolder fresh{
       .path = path, .first_ms = attempt.at_ms, .success_ms = attempt.previous_ms};
   BackupFolder& folder = folders.try_emplace(path, fresh).first->second;

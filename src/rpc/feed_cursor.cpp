@@ -30,7 +30,7 @@ Bytes ids_of(const list::ClockMap& clock) {
 /// - `named`: each list's ID and position.
 /// - `abbreviated`: the first 24 bits of each ID, as a difference, and one digest of all IDs.
 /// - `relative`: the difference from a generation of this replica's journal, so it is not valid on
-///   others. It is flagged as `digest`, which makes earlier releases reset the feed.
+///   others. Its flags include that of `digest`.
 /// - `in_order`: only the positions and that digest, so a new list invalidates it.
 /// - `digest`: a digest of IDs and positions, so any write invalidates it.
 enum class Lists : uint8_t { named, in_order, digest, abbreviated, relative = digest + 4 };
@@ -186,8 +186,7 @@ Bytes encode(const FeedCursor& at, const ipld::Cid& channel, Lists form) {
 
 /// A cursor ends with pairs of numbers: the awaited positions and then their time and tag sum, if
 /// there are any, and last `replica` and `tag_sum`. Each has the shape of a named list at position
-/// 0. Earlier releases never write such a list, and skip it. In the other forms it makes them reset
-/// the feed.
+/// 0, which no real list has. A saved cursor may lack these pairs.
 using Pair = std::pair<uint64_t, uint64_t>;
 Bytes position_zero(bool has_ahead) { return {"\0\0", has_ahead ? 2U : 1U}; }
 

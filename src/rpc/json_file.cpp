@@ -12,8 +12,8 @@ Result<void> check_against_spare(const std::string& path) {
               path);
 }
 
-/// Accepts a file that an editor or an earlier release has rewritten. Damage keeps the length of a
-/// file, or leaves no valid JSON.
+/// Accepts a file that was rewritten without its spare copy, by an editor or under a format that
+/// had none. Damage keeps the length of a file, or leaves no valid JSON.
 Result<void> adopt_json_file(const std::string& path) {
   const auto spare = files::spare_if_damaged(path);
   const auto text = files::read_all(path);

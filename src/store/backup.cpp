@@ -132,7 +132,7 @@ class Backup {
     if (!files::sync_folder(to_)) return files::system_error("sync", to_);
     done_.keep = list_.keep;
     for (const std::string& name : expired_) ::unlink(in(name).c_str());
-    ::unlink(in(kReleasedPart).c_str());
+    ::unlink(in(kFormerPart).c_str());
     remove_unused_files();
     for (const auto& [name, list] : aside_) done_.aside.push_back(in(name));
     return done_;
@@ -147,8 +147,8 @@ class Backup {
  private:
   /// Every file is written here, and is renamed once it has been read back.
   static constexpr const char* kPart = "files/copy.new";
-  /// What a crash of an older release may have left.
-  static constexpr const char* kReleasedPart = "BACKUP.new";
+  /// The temporary name that earlier formats used for the list. A crash may have left it.
+  static constexpr const char* kFormerPart = "BACKUP.new";
 
   std::string in(const std::string& name) const { return to_ + '/' + name; }
 
@@ -226,7 +226,7 @@ class Backup {
           foreign = name;
       } else if (is_aside_list(name)) {
         aside_.emplace(name, read_backup_list(in(name)));
-      } else if (name != "files" && name != kNewestList && name != kReleasedPart &&
+      } else if (name != "files" && name != kNewestList && name != kFormerPart &&
                  !is_system_file(name)) {
         foreign = name;
       }

@@ -67,7 +67,7 @@ struct RestoreDone {
   bool replaced = false;    ///< What was in the folder is in `kReplaced` now.
   bool has_tokens = false;  ///< The HTTP access tokens came with it.
   bool has_open_channels = false;
-  bool has_backup_folders = false;  ///< Releases up to 0.5.0 left that file out.
+  bool has_backup_folders = false;  ///< Backups up to format 6 lack that file.
   std::vector<std::string> aside;   ///< The backup's lists that were set aside, except `from`.
 };
 

@@ -20,8 +20,7 @@ constexpr std::string_view kFormatWords = "ptwopdb backup ", kFirstLine = "ptwop
 constexpr std::string_view kOlderPrefix = "BACKUP-", kAsidePrefix = "ASIDE-";
 constexpr size_t kListBytesMax = 64 << 20;
 
-/// Returns the first word of the file's line in the list. Releases up to 0.6.0 skip a line with a
-/// word that they do not know, but refuse a backup with a file name that they do not know.
+/// Returns the first word of the file's line in the list.
 std::string_view list_word(std::string_view name) {
   if (name == kOpenChannels) return "gateway";
   if (name == kMemberNames) return "names";

@@ -21,7 +21,7 @@ struct BackupList {
   uint64_t generation = 1;  ///< Orders the generations, because the clock may go back.
   uint64_t keep = 1;        ///< How many generations the folder keeps.
   std::vector<BackupFile> files;
-  std::optional<BackupChannels> channels;  ///< Releases up to 0.4.0 do not record them.
+  std::optional<BackupChannels> channels;  ///< Lists up to format 5 do not record them.
   std::string later_release;  ///< The version that wrote the list, if it is later than this one.
 
   const BackupFile* find(std::string_view name) const;

@@ -26,7 +26,7 @@ std::optional<access::Secret> unseal_key(BytesView sealed, const access::Identit
 Result<bool> restore_store_key(const DataFolder& folder, const access::Identity& identity) {
   const auto spare = files::spare_if_damaged(folder.in(kKeyFile));
   if (!spare) return false;
-  // A release without spare copies has changed the identity.
+  // The identity was changed under a format without spare copies.
   if (const auto sealed = files::read_all(folder.in(kKeyFile));
       sealed && unseal_key(*sealed, identity)) {
     PTWOP_CHECK(files::remove_spare(folder.in(kKeyFile)));

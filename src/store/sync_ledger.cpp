@@ -96,7 +96,8 @@ void SyncLedger::load() {
             {{"file", path_}});
 }
 
-/// True if a release without a ledger has opened the database since, and replaced its manifest.
+/// True if the database has since been opened under a format without a ledger, which replaced its
+/// manifest.
 bool SyncLedger::is_outdated() const {
   const auto manifests = files_of(folder_, FileKind::manifest);
   return !manifests.empty() && std::ranges::none_of(synced_, [&](const auto& entry) {

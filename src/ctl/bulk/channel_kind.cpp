@@ -47,8 +47,7 @@ OrExit<BulkChannel> open_bulk_channel(const Options& options, std::string_view t
   if (!info || !info->ok) return report_failure(info);
   const bool loading = command == "load";
   const std::string_view type = member_text(info->body, "type");
-  const auto* kind = std::ranges::find(
-      kKindNames, info->body.find("noun") ? member_text(info->body, "noun") : type);
+  const auto* kind = std::ranges::find(kKindNames, member_text(info->body, "noun"));
   const bool has_tables = has_feature(info->body, "tables");
   if (!type.empty() && !has_tables && !(table.empty() && options.partition.empty()))
     return wrong_usage(
@@ -81,7 +80,7 @@ int report_failure(const Result<Answer>& answer) {
   const Code code = code_of(answer->body);
   complain(fmt::format("{} ({} {})", member_text(answer->body, "message"), static_cast<int>(code),
                        member_text(member(answer->body, "data"), "kind")));
-  if (const std::string_view next = next_step(code); !next.empty()) note(next);
+  if (const std::string_view next = next_step_after(answer->body); !next.empty()) note(next);
   return kFailed;
 }
 

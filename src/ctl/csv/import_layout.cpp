@@ -209,9 +209,10 @@ class LayoutDetector {
            "keeps them.");
     if (layout_.header && layout_.skip > 0 && !options_.header)
       warn(*layout_.header,
-           fmt::format("these headings are never imported, so --skip left out {} below them. Add "
-                       "--header if that is intended.",
-                       layout_.skip == 1 ? "the row" : fmt::format("{} rows", layout_.skip)));
+           fmt::format("these headings are never imported, so --skip left out {} below them. "
+                       "Write --header --skip {} if that is intended.",
+                       layout_.skip == 1 ? "the row" : fmt::format("{} rows", layout_.skip),
+                       layout_.skip));
     return std::move(layout_);
   }
 
@@ -306,16 +307,9 @@ class LayoutDetector {
     set_header(header);
     layout_.fullest_line = 0;
 
-    // sqlite3's --skip counts the header. It is not counted if the options declare it, or if it
-    // repeats the table's columns exactly: released versions resume an import that way.
+    // As in sqlite3, --skip counts the header, unless the options declare it.
     const uint64_t above = sample_.indexes[*index];
-    const auto lowered = [](const std::string& text) { return lower(text); };
-    const bool exact = above == 0 && sample_.format.first_line == 1 && !sample_.format.trim &&
-                       sample_.format.separator == ',';
-    const bool from_top =
-        !options_.header &&
-        !(exact && std::ranges::equal(header.cells, columns_, {}, lowered,
-                                      [](const ImportColumn& c) { return lower(c.name); }));
+    const bool from_top = !options_.header;
     if (from_top) layout_.skip -= std::min(layout_.skip, above + 1);
     if (*index > 0 && !(from_top && options_.skip >= above)) PTWOP_CHECK(skip_titles(*index));
     return map_headings(header, options_.header || (from_top && options_.skip > above));

@@ -401,7 +401,7 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
 }
 
 /// A page comes from the cursor of the one before, or else from a new query. There is no cursor
-/// inside a transaction or with an older daemon, and it expires if the output is read slowly.
+/// inside a transaction, and it expires if the output is read slowly.
 int SqlShell::each_row(const std::string& select, const std::string& rowid, DumpProgress& progress,
                        const std::function<void(const json::Value& row)>& visit) {
   int64_t count = 0, previous = 0;

@@ -1,9 +1,6 @@
 // The entry point of the SQL shell, `ptwopctl sql CHANNEL`.
 #include <unistd.h>
 
-#include <algorithm>
-#include <array>
-
 #include "ctl/entry_points.h"
 #include "ctl/sql/shell.h"
 #include "rpc/method.h"
@@ -12,11 +9,6 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr std::string_view kName = "channel=";
-/// The methods of the first release with a shell. Never add one: scripts may use a channel that has
-/// its name.
-constexpr std::array<std::string_view, 10> kReservedNames = {
-    "begin",   "commit",     "exec",  "export", "import",
-    "migrate", "partitions", "place", "query",  "rollback"};
 
 }  // namespace
 
@@ -26,9 +18,7 @@ bool is_sql_shell(const Options& options) {
   // The shell takes at most CHANNEL and SQL. More arguments suggest a misspelled subcommand, which
   // find_command() reports.
   if (words.size() < 2 || words.size() > 3 || words[0].text != "sql") return false;
-  if (std::ranges::find(kReservedNames, words[1].text) != kReservedNames.end()) return false;
-  return words.size() == 2 || !words[2].text.starts_with(kName) ||
-         !rpc::find_method("sql." + words[1].text);
+  return !rpc::find_method("sql." + words[1].text);
 }
 
 int run_sql(const Options& given, Output& out) {

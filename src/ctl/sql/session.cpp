@@ -11,7 +11,6 @@
 #include "ctl/sql/transaction.h"
 #include "ctl/sync.h"
 #include "ctl/text.h"
-#include "sql/sqlite/flags.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -124,7 +123,7 @@ Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, 
   if (cursor) set(params, "cursor", boolean_value(true));
   constexpr uint64_t kBusyTimeoutMsMax = 600'000;
   // With it, the query waits its turn for a cursor.
-  if (cursor && has_busy_timeout_)
+  if (cursor)
     set(params, "busy_timeout_ms",
         integer_value(static_cast<int64_t>(std::min(timeout_ms_, kBusyTimeoutMsMax))));
   if (options_.stale) set(params, "stale", boolean_value(true));
@@ -135,10 +134,6 @@ Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, 
   // connection.
   if (!answer && !first && !interrupted && answer.error().code == Code::internal)
     answer = call("sql.query", params);
-  if (cursor && lacks_parameter(answer, "sql.query", "cursor")) return query(sql, args);
-  if (lacks_parameter(answer, "sql.query", "busy_timeout_ms") &&
-      std::exchange(has_busy_timeout_, false))
-    return query(sql, args, cursor);
   return answer;
 }
 
@@ -170,12 +165,11 @@ Result<Answer> SqlSession::query_stale(std::string_view sql) {
 
 Result<Answer> SqlSession::set_flag(const std::string& name, bool on) {
   json::Value state = state_;
-  // An older daemon refuses members that it does not know, even if they are false.
-  const bool is_usual = sql::find_connection_flag(name)->initially;
-  std::erase_if(state.members, [&](const auto& one) { return one.name == name; });
-  if (on || is_usual) set(state, name, boolean_value(on));
+  set(state, name, boolean_value(on));
   Result<Answer> answer = Answer{.ok = true, .body = object_value()};
-  if (on && !is_usual) {  // A refusal should hit this statement, and not every later one.
+  // The daemon refuses this flag for some schemas (sql/sqlite/stored_like.h), and for all
+  // partitions at once. The refusal should hit this statement, and not every later one.
+  if (on && name == "case_sensitive_like") {
     json::Value params = database();
     set(params, "sql", text_value("SELECT 1"));
     set(params, "stale", boolean_value(true));
@@ -222,10 +216,8 @@ Result<Answer> SqlSession::begin(bool immediate) {
   set(params, "wait_ms", integer_value(static_cast<int64_t>(timeout_ms_)));
   if (split_) set(params, "split", boolean_value(true));
   if (is_migration()) set(params, "migration", boolean_value(true));
-  if (!immediate) return call("sql.begin", params);
-  set(params, "immediate", boolean_value(true));
-  auto answer = call("sql.begin", params);
-  return lacks_parameter(answer, "sql.begin", "immediate") ? begin(false) : std::move(answer);
+  if (immediate) set(params, "immediate", boolean_value(true));
+  return call("sql.begin", params);
 }
 
 Result<Answer> SqlSession::commit(const std::string& tx) {

@@ -27,7 +27,7 @@ class SqlSession {
  public:
   SqlSession(const Options& options, std::string channel, std::string partition);
 
-  /// With `cursor`, a result that has more rows includes a cursor, unless the daemon is too old.
+  /// With `cursor`, a result that has more rows includes a cursor.
   Result<Answer> query(std::string_view sql, const json::Value* args = nullptr,
                        bool cursor = false);
   /// Returns the page after `page`, which must have a cursor.
@@ -68,7 +68,6 @@ class SqlSession {
 
   // For SqlTransaction and load_table().
   Result<Answer> call(std::string_view method, const json::Value& params);
-  /// Begins a plain transaction instead if the daemon is too old for an immediate one.
   Result<Answer> begin(bool immediate);
   /// If the response is lost, finds out the outcome. not_found means that nothing was written.
   Result<Answer> commit(const std::string& tx);
@@ -85,7 +84,6 @@ class SqlSession {
   std::string channel_, partition_;
   std::string written_;
   uint64_t timeout_ms_;
-  bool has_busy_timeout_ = true;  ///< False once the daemon has refused that parameter.
   bool split_ = false;
   std::optional<Connection> connection_;
   json::Value state_{.kind = json::Kind::object};

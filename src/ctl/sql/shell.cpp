@@ -386,7 +386,7 @@ int SqlShell::failed(const Result<Answer>& answer, std::span<const SqlStatement>
     what += ' ' + std::string(outcome);
   if (code == Code::too_large && what.find("split=true") != what.npos) advice = kSplitAdvice;
   if (!advice.empty()) what += '\n' + std::string(advice);
-  if (const std::string_view next = next_step(code); !next.empty())
+  if (const std::string_view next = next_step_after(answer->body); !next.empty())
     what += '\n' + std::string(next);
   return report_error(line, what, error_row(code).exit_code);
 }

@@ -65,7 +65,6 @@ async function readAll(result, signal, progress) {
   for (let page = result; ; page = await call("query.next",
     {cursor: page.cursor, limit: CURSOR.limit, timeout_ms: CURSOR.timeout_ms}, signal)) {
     if (page.omitted) throw new Error(`the partitions ${page.omitted.join(", ")} are unreachable.`);
-    if (page.more && !page.cursor) throw new Error("an older daemon holds the data. Update it.");
     rows.push(...page.rows);
     progress(rows.length);
     if (!page.more) return {columns: result.columns, rows};

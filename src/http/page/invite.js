@@ -32,7 +32,7 @@ async function qrCode(text) {
   }
 }
 
-export function invite({address: channel, name, not_for_older: needsUpdate}) {
+export function invite({address: channel, name}) {
   const role = select(ROLES, {id: "role"}), lifetime = select(LIFETIMES);
   const once = input({type: "checkbox"});
   const create = async () => {
@@ -42,9 +42,7 @@ export function invite({address: channel, name, not_for_older: needsUpdate}) {
       warning && h("p", {class: "notice behind"}, warning),
       h("p", {}, `Anyone who has this invitation can get the role ${role.value}, so keep it secret. `
         + "Paste it into Join a channel on the other machine, or run it there."),
-      await qrCode(invitation), copyable(`ptwopctl channel join ${invitation}`),
-      needsUpdate && h("p", {class: "notice behind"}, "The new member must update ptwopd first: "
-        + "an older version would miss values that have been compacted."));
+      await qrCode(invitation), copyable(`ptwopctl channel join ${invitation}`));
     form.replaceWith(ticket);
     ticket.focus();
   };

@@ -159,6 +159,7 @@ Result<void> gateway_describe(Request& request, const GatewayDescribeParams&) {
   json::Writer w(request.result());
   w.object().key("address").string(channel->address);
   w.key("type").string_or_null(type ? type->name() : "");
+  // The browser client of 0.7.0 uses only the features that are listed here.
   w.key("features").raw(R"(["behind","path","seen_ms"])");
   w.key("now_ms").number(request.backend.clock->wall_ms()).key("open");
   if (const OpeningRef opening = request.backend.openings.find(channel)) {

@@ -13,7 +13,6 @@
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
 #include "sql/query/query.h"
-#include "sql/sqlite/flags.h"
 #include "sql/sqlite/regexp.h"
 #include "types/sql.h"
 
@@ -49,15 +48,6 @@ Result<void> check_session(const json::Value* session) {
                   "In \"session\", \"last_insert_rowid\", \"changes\" and \"total_changes\" must "
                   "be integers, and the other members must be booleans.");
   return {};
-}
-
-/// Whether a task must not be forwarded, because an older daemon would ignore one of its flags.
-bool depends_on_flags(SqlTask::Kind kind, const json::Value* session) {
-  return session && std::ranges::any_of(sql::kConnectionFlags, [&](const auto& flag) {
-           const json::Value* const on = session->find(flag.name);
-           return on && on->boolean != flag.initially &&
-                  (flag.affects_queries || kind != SqlTask::Kind::query);
-         });
 }
 
 /// Validates the statements and returns them as JSON text, which takes less memory than the parsed
@@ -270,7 +260,6 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
   task.tx = params.tx.value_or("");
   if (!task.tx.empty() && !params.partition) task.partition.clear();
   task.statements = std::move(statements);
-  task.local = depends_on_flags(task.kind, params.session);
   task.request = params.request.value_or("");
   task.splits = params.split;
   task.is_migration = params.migration && database.channel->has(types::Feature::own_schema);
@@ -412,7 +401,6 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
                          params.busy_timeout_ms);
   task.rows = static_cast<size_t>(params.limit);
   task.stale = params.stale;
-  task.local = depends_on_flags(task.kind, params.session);
   json::Writer w(task.statements);
   w.array().object().key("sql").string(params.sql).key("args");
   w.raw(params.args ? json::to_json(*params.args) : "null");

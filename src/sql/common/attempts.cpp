@@ -59,7 +59,7 @@ void run_with_key(const std::shared_ptr<const Attempts>& attempts, int number) {
 Error failed_before() {
   return {Code::invalid_params,
           "An attempt with this \"request\" has failed before, so this one wrote nothing. To learn "
-          "the outcome, send it to a daemon of version 0.4.0 or later, and wait for the response.",
+          "the outcome, send it again, and wait for the response.",
           std::string(kFailedData)};
 }
 

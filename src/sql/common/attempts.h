@@ -12,7 +12,7 @@
 namespace ptwop::sqldb {
 
 /// The fingerprint and the response that are recorded for a failure. No request has this
-/// fingerprint, so released daemons refuse the key too.
+/// fingerprint, so the record never replays as a success.
 inline constexpr std::string_view kFailedRequest = "failed";
 
 /// The error for an attempt whose key has a recorded failure.

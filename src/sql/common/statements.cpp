@@ -23,8 +23,8 @@ std::string_view without_vacuum(std::string_view sql) {
   return sql::take_verb(rest).source.empty() ? "PRAGMA incremental_vacuum" : sql;
 }
 
-/// A stored migration may create a view or trigger that names REGEXP, because older daemons
-/// accepted those. It must still apply to new partitions.
+/// A stored migration may create a view or trigger that names REGEXP, because format 3
+/// allowed those. It must still apply to new partitions.
 Result<void> check_portable(const SqlTask& task, std::string_view text) {
   if (task.kind == SqlTask::Kind::migrate && sql::creates_view_or_trigger(text)) return {};
   return sql::check_no_stored_regexp(text);

@@ -96,7 +96,6 @@ struct SqlTask {
   std::shared_ptr<const ClientProbe> probe_client = {};
   /// If not 0, limits each wait for the lock or a quorum. See start_waiting().
   uint64_t busy_ms = 0, busy_until_ms = UINT64_MAX;
-  bool holder_is_older = false;  ///< The daemon that it was forwarded to knows no `busy_ms`.
 
   // For queries and read-only transactions.
   size_t rows = 0;

@@ -1,7 +1,7 @@
 // Makes the writers on other daemons wait while this daemon runs a transaction that would otherwise
 // lose every conflict, because it is large or the leader is far away. It is an ordinary lock in the
-// partition's Raft group, so it expires if its holder dies. The lock is advisory: released daemons
-// ignore it, and correctness never depends on it.
+// partition's Raft group, so it expires if its holder dies. The lock is advisory: correctness
+// never depends on it.
 #pragma once
 #include <memory>
 

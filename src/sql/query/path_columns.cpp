@@ -1,7 +1,6 @@
 #include "sql/query/path_columns.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -11,19 +10,9 @@
 namespace ptwop::query {
 namespace {
 
-/// How many of a log's newest entries are searched to tell whether a name is one of its paths.
-constexpr int kEntriesProbed = 1000;
-
 /// SQLite's names ignore case.
 bool has_column_name(const std::vector<std::string>& names, const std::string& name) {
   return std::ranges::any_of(names, [&](const auto& one) { return lower(one) == lower(name); });
-}
-
-std::string ambiguity_warning(const std::vector<std::string>& names, std::string_view verdict) {
-  return fmt::format(
-      "\"{}\" {} a path of the log, but could mean either that or a string. Write a string in "
-      "single quotes, or a path with its table's name.",
-      fmt::join(names, "\" or \""), verdict);
 }
 
 }  // namespace
@@ -40,56 +29,42 @@ bool PathColumns::is_indexed(const std::string& path) const {
 }
 
 void PathColumns::declare(sqlite3* connection, const std::vector<std::string>& paths,
-                          bool all_visible, bool in_logs) {
+                          bool all_visible) {
   for (auto& [name, table] : tables_) {
     std::vector<UnindexedPath> columns;
     for (const std::string& path : paths)
-      if ((in_logs || !table.is_log()) && !has_column_name(table.indexed, path))
+      if (!has_column_name(table.indexed, path))
         columns.push_back({path, !all_visible && !table.read.contains(path)});
     add_table(connection, name, table.channel, context_, std::move(columns));
     table.read.clear();
   }
 }
 
-/// Whether any document or recent log entry has a value at the path.
-Result<bool> PathColumns::has_values(sqlite3* connection, const std::string& path, Among among) {
-  declare(connection, {path}, true, true);
+/// Whether any document has a value at the path.
+Result<bool> PathColumns::has_values(sqlite3* connection, const std::string& path) {
+  declare(connection, {path}, true);
   for (const auto& [name, table] : tables_) {
     if (context_.late()) return sql::sqlite_error(nullptr, SQLITE_INTERRUPT);
-    if (among == (table.is_log() ? Among::docs : Among::logs)) continue;
-    if (table.is_log() && has_column_name(table.indexed, path)) return true;
-    const std::string search = fmt::format(
-        "SELECT 1 FROM (SELECT t.{} AS v FROM {} AS t {}) WHERE v IS NOT NULL",
-        sql::quote_name(path), sql::quote_name(name),
-        table.is_log() ? fmt::format("ORDER BY log_order DESC LIMIT {}", kEntriesProbed) : "");
+    const std::string search = fmt::format("SELECT 1 FROM {} AS t WHERE t.{} IS NOT NULL",
+                                           sql::quote_name(name), sql::quote_name(path));
     PTWOP_TRY(const bool found, sql::finds_row(connection, search));
     if (found) return true;
   }
   return false;
 }
 
-/// Whether any log entry contains `text` as a whole JSON string.
-Result<bool> PathColumns::is_string_in_a_log(sqlite3* connection, const std::string& text) {
-  for (const auto& [name, table] : tables_) {
-    if (!table.is_log()) continue;
-    const std::string search =
-        fmt::format("SELECT 1 FROM {} WHERE instr(value, json_quote(?)) ORDER BY log_order DESC",
-                    sql::quote_name(name));
-    PTWOP_TRY(const bool found, sql::finds_row(connection, search, text));
-    if (found) return true;
-  }
-  return false;
-}
-
-/// Returns the paths that the query names, without the quoted names that are meant as strings.
-Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection, Among among) {
+/// Returns the paths that the query names, without the quoted names that are meant as strings. In
+/// a query on a log, every such name is a path.
+Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection) {
+  const bool reads_log =
+      std::ranges::any_of(tables_, [](const auto& table) { return table.second.is_log(); });
   std::vector<std::string> paths;
   std::multimap<std::string, std::string> spellings;  // by their lower case
   for (const auto& [name, table] : tables_)
     for (const std::string& path : table.indexed) spellings.emplace(lower(path), path);
-  for (const auto& [path, may_be_string, is_column] : context_.text.paths) {
-    if (may_be_string && !is_indexed(path)) {
-      PTWOP_TRY(const bool exists, has_values(connection, path, among));
+  for (const auto& [path, may_be_string] : context_.text.paths) {
+    if (may_be_string && !reads_log && !is_indexed(path)) {
+      PTWOP_TRY(const bool exists, has_values(connection, path));
       if (!exists) continue;
     }
     for (auto [other, end] = spellings.equal_range(lower(path)); other != end; ++other)
@@ -105,58 +80,25 @@ Result<std::vector<std::string>> PathColumns::named_paths(sqlite3* connection, A
 }
 
 Result<sql::Statement> PathColumns::prepare(sqlite3* connection, std::string_view sql) {
-  PTWOP_TRY(const auto paths, named_paths(connection, Among::all));
-  // Logs had no paths up to 0.3.0. A query that is valid without them keeps that meaning, unless a
-  // log has one of its paths and the query is valid with them too.
-  bool valid_without =
-      std::ranges::any_of(tables_, [](const auto& table) { return table.second.is_log(); });
-  valid_without = valid_without && prepare_with(connection, sql, paths, false).ok();
-  valid_without = valid_without && sql::prepare(connection, context_.text.strict).ok();
-  if (!valid_without) return prepare_with(connection, sql, paths, true);
-  bool logs_have_paths = false, is_string = false;
-  std::vector<std::string> ambiguous;
-  for (const auto& [path, may_be_string, is_column] : context_.text.paths) {
-    if (std::ranges::find(paths, path) == paths.end()) continue;
-    PTWOP_TRY(const bool in_a_log, has_values(connection, path, Among::logs));
-    logs_have_paths |= in_a_log;
-    if (!in_a_log || is_column) continue;
-    ambiguous.push_back(path);
-    // As in `value ->> 'page' = "/status"`, where entries have both that page and a status.
-    if (is_string || !context_.text.extracts_json || is_indexed(path)) continue;
-    PTWOP_TRY(is_string, is_string_in_a_log(connection, path));
-  }
-  if (logs_have_paths && !is_string) {
-    if (auto statement = prepare_with(connection, sql, paths, true)) {
-      if (!ambiguous.empty()) warning_ = ambiguity_warning(ambiguous, "was read as");
-      return statement;
-    }
-  }
-  if (ambiguous.empty()) return prepare_with(connection, sql, paths, false);
-  warning_ = ambiguity_warning(ambiguous, "was not read as");
-  PTWOP_TRY(const auto of_docs, named_paths(connection, Among::docs));
-  return prepare_with(connection, sql, of_docs, false);
-}
-
-Result<sql::Statement> PathColumns::prepare_with(sqlite3* connection, std::string_view sql,
-                                                 std::vector<std::string> paths, bool in_logs) {
+  PTWOP_TRY(auto paths, named_paths(connection));
   context_.has_read_paths = false;
   for (const std::string& path : paths)
     if (!is_indexed(path)) context_.unseen_paths.insert(path);
   const SqlText& text = context_.text;
   for (auto& [name, table] : tables_) table.read.clear();
-  declare(connection, paths, text.has_nested_star, in_logs);
+  declare(connection, paths, text.has_nested_star);
   auto statement = sql::prepare(connection, sql);
   if (!statement && !context_.failed) {
     // In a join, an unqualified path is not ambiguous if only one of the tables has it indexed.
     std::erase_if(paths, [this](const std::string& path) { return is_indexed(path); });
     for (auto& [name, table] : tables_) table.read.clear();
-    declare(connection, paths, text.has_nested_star, in_logs);
+    declare(connection, paths, text.has_nested_star);
     if (!sql::prepare(connection, text.strict)) return statement;
     statement = sql::prepare(connection, sql);
   }
   if (!statement || !text.has_star || text.has_nested_star) return statement;
   statement->reset();
-  declare(connection, paths, false, in_logs);
+  declare(connection, paths, false);
   return sql::prepare(connection, sql);
 }
 

@@ -5,7 +5,6 @@
 #include <map>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "sql/query/channel_table.h"
@@ -30,8 +29,6 @@ class PathColumns {
   /// Declares the tables again with the paths as columns, and prepares the query. No statement of
   /// the connection may be open.
   Result<sql::Statement> prepare(sqlite3* connection, std::string_view sql);
-  /// Returns, once, how prepare() read the names that could be both a log's path and a string.
-  std::string take_warning() { return std::exchange(warning_, {}); }
   /// Finds the paths that `statement`, with its arguments bound, compares with a number.
   void watch_comparisons(sqlite3_stmt* statement);
   /// Returns those of them at which there has only been text, each once.
@@ -40,7 +37,6 @@ class PathColumns {
   std::string hint(std::string_view message) const;
 
  private:
-  enum class Among : uint8_t { docs, logs, all };
   struct DocTable {
     engine::ChannelRef channel;
     std::vector<std::string> indexed;
@@ -48,18 +44,13 @@ class PathColumns {
     bool is_log() const { return channel->has(types::Feature::sequence); }
   };
   bool is_indexed(const std::string& path) const;
-  Result<bool> has_values(sqlite3* connection, const std::string& path, Among among);
-  Result<bool> is_string_in_a_log(sqlite3* connection, const std::string& text);
-  Result<std::vector<std::string>> named_paths(sqlite3* connection, Among among);
-  Result<sql::Statement> prepare_with(sqlite3* connection, std::string_view sql,
-                                      std::vector<std::string> paths, bool in_logs);
+  Result<bool> has_values(sqlite3* connection, const std::string& path);
+  Result<std::vector<std::string>> named_paths(sqlite3* connection);
   /// A path is left out of `*` unless `all_visible`, or the last statement read it in that table.
-  void declare(sqlite3* connection, const std::vector<std::string>& paths, bool all_visible,
-               bool in_logs);
+  void declare(sqlite3* connection, const std::vector<std::string>& paths, bool all_visible);
 
   QueryContext& context_;
   std::map<std::string, DocTable> tables_;
-  std::string warning_;
 };
 
 }  // namespace ptwop::query

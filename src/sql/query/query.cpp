@@ -310,8 +310,6 @@ class Query final : public OpenQuery {
       sentences.emplace_back(
           "The rowid of a channel is a hash of the key, so it does not follow the order of the "
           "writes.");
-    if (std::string warning = paths_.take_warning(); !warning.empty())
-      sentences.push_back(std::move(warning));
     if (is_complete && context_.has_read_paths && !context_.unseen_paths.empty())
       sentences.push_back(fmt::format(
           "No document that the query read has a value at \"{}\". Write a string in single quotes.",

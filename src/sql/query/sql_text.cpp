@@ -124,7 +124,6 @@ bool may_be_path(const TokenAt& name, const std::string& text) {
 }
 
 void note_keywords(const TokenAt& at, SqlText& out) {
-  out.extracts_json |= at[0].is({"->", "->>", "json_extract", "json_each", "json_tree"});
   out.has_collate |= at[0].is({"collate"});
   out.names_partition |= at[0].is({"partition", "\"partition\"", "[partition]", "`partition`"});
   const bool star = at[0].is({"*"}) && at[-1].is({"select", "distinct", "all", ",", "."}) &&
@@ -179,7 +178,6 @@ SqlText scan_sql(std::string_view sql) {
       const auto [known, added] = path_index.try_emplace(text, out.paths.size());
       if (added) out.paths.push_back({text, true});
       out.paths[known->second].may_be_string &= use == NameUse::string;
-      out.paths[known->second].is_column |= use == NameUse::column;
       if (is_compared_with_number(at)) out.compared_with_numbers.insert(text);
     }
     if (use != NameUse::column || !token.source.starts_with('"')) continue;

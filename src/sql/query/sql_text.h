@@ -20,8 +20,6 @@ struct SqlText {
     std::string pointer;
     /// The name appears only where a string is equally plausible, as in `id = "/etc/hosts"`.
     bool may_be_string = false;
-    /// The name appears at least once where a string makes no sense.
-    bool is_column = false;
   };
   std::vector<Path> paths;                      ///< Each once, in order of appearance.
   std::set<std::string> compared_with_numbers;  ///< The paths in terms like `"/price" > 100`.
@@ -35,7 +33,6 @@ struct SqlText {
   bool has_star = false;         ///< `SELECT *`, `table.*` or NATURAL; not `EXISTS (SELECT *`.
   bool has_nested_star = false;  ///< There is a `*` whose columns an outer query can name.
   bool has_collate = false;
-  bool extracts_json = false;  ///< It has `->`, `->>` or a function such as json_extract().
   bool names_partition = false;
 
   /// The names on the left of `(a, b) IN (…)`, in lower case.

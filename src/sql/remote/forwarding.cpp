@@ -17,7 +17,6 @@ using ipld::CborReader;
 using ipld::CborWriter;
 
 constexpr std::string_view kQuery = "ask", kExec = "exec", kPageRequest = "page";
-constexpr std::string_view kUnknownRequest = "The question is not strict DAG-CBOR";
 constexpr uint64_t kRowsServedMax = 100'000;
 constexpr uint64_t kApplyWaitMs = 5'000, kCloseCursorMs = 5'000;
 constexpr size_t kStatementsServedMax = 1000;
@@ -25,12 +24,9 @@ constexpr size_t kStatementsServedMax = 1000;
 constexpr std::array kLocalErrors = {Code::shutting_down, Code::no_read_key, Code::disk_full,
                                      Code::corrupt, Code::outdated};
 
-/// Whether the request carries `busy_ms`, as a last item that released daemons do not accept.
-bool sends_busy_ms(const SqlTask& task) { return task.busy_ms && !task.holder_is_older; }
-
 Bytes encode_request(const SqlTask& task) {
   CborWriter out;
-  const size_t extra = sends_busy_ms(task) ? 1 : 0;
+  const size_t extra = task.busy_ms ? 1 : 0;
   if (task.kind == SqlTask::Kind::query)
     out.array(4 + extra)
         .text(kQuery)
@@ -103,24 +99,6 @@ CursorOwner owner_of(const engine::IncomingRequest& call) {
   return {CursorOwner::Kind::daemon, Bytes(call.from.view()) + call.channel->address};
 }
 
-/// Returns the task to send next if the holder is a released daemon. That takes only one timeout,
-/// so the first attempt gets the task's time for waiting, which may be too short for its
-/// statements.
-std::optional<SqlTask> for_older_holder(const SqlTask& task, const Result<std::string>& response) {
-  if (!task.busy_ms || response) return std::nullopt;
-  const Error& error = response.error();
-  if (task.holder_is_older) {
-    const bool was_waiting = json::member_text('{' + error.data + '}', "locked") == "true";
-    if (error.code != Code::timed_out || was_waiting) return std::nullopt;
-  } else if (!error.message.starts_with(kUnknownRequest)) {
-    return std::nullopt;
-  }
-  SqlTask again = task;
-  if (task.holder_is_older) again.busy_ms = 0;
-  again.holder_is_older = true;
-  return again;
-}
-
 bool is_page_request(BytesView request) {
   CborReader in(request);
   return in.array() == 3 && in.text() == kPageRequest;
@@ -189,10 +167,9 @@ class RemoteCursor final : public OpenQuery {
 
 engine::ForwardRequest Forwarding::request_for(const SqlTask& task) const {
   const bool writes = task.kind == SqlTask::Kind::exec;
-  const uint64_t now_ms = ports_.clock.mono_ms();
   return {.partition = task.partition,
           .bytes = encode_request(task),
-          .timeout_ms = sends_busy_ms(task) ? task.left_ms(now_ms) : task.response_ms(now_ms),
+          .timeout_ms = task.left_ms(ports_.clock.mono_ms()),
           .writes = writes,
           .again = !writes || !task.request.empty(),
           .abandoned = writes && !task.cancels_on_close ? nullptr : task.abandoned};
@@ -212,11 +189,7 @@ void Forwarding::run(SqlTask task) const {
                            return run_locally_(std::move(its));
                          }
                          ports_.run([this, task, response = **answer] {
-                           const auto result = result_for(task, response);
-                           auto again = for_older_holder(task, result);
-                           if (!again) return task.done(result);
-                           again->start_waiting(ports_.clock.mono_ms());
-                           run(std::move(*again));
+                           task.done(result_for(task, response));
                          });
                        });
       });
@@ -233,7 +206,6 @@ void Forwarding::run_on_leader(const SqlTask& task, LeaderDone done) const {
     if (!response) return done(Result<std::string>(response.error()));
     ports_.run([this, task, done, bytes = (*response)->bytes] {
       auto text = text_from(bytes);
-      if (for_older_holder(task, text)) return done(std::nullopt);
       text ? await_commit(task, std::move(*text), done) : done(text);
     });
   };

@@ -3,8 +3,8 @@
 //   request   ["ask", statements, rows, stale], ["exec", statements, idempotency key],
 //             ["page", cursor, rows], or a request for rows (served_rows.h)
 //   response  [JSON text], [result of a request for rows], or an error: [code, message, data]
-// "page" continues an "ask" whose statement had `"cursor":true`; 0 rows close the cursor. Released
-// daemons ignore that member, and return no cursor.
+// "page" continues an "ask" whose statement had `"cursor":true`; 0 rows close the cursor.
+// "ask" and "exec" have `busy_ms` as a further item, unless it is 0.
 #pragma once
 #include "base/answers.h"
 #include "engine/common/forwarding.h"

@@ -229,7 +229,7 @@ std::string Connection::session() const {
   std::string out = fmt::format(
       R"({{"foreign_keys":{},"last_insert_rowid":{},"changes":{},"total_changes":{})",
       foreign_keys(), sqlite3_last_insert_rowid(handle_.get()), changes(), total_changes());
-  // Only if set: the client may pass the session to an older daemon, which refuses these members.
+  // These members are present only if they are true.
   for (const std::string_view flag : flags_.on()) out += fmt::format(R"(,"{}":true)", flag);
   if (declared_types_) out += R"(,"declared_types":true)";
   return out += '}';

@@ -10,7 +10,7 @@ struct sqlite3;
 namespace ptwop::sql {
 
 /// Registers the functions for statements only. A view, trigger or default value that names one
-/// fails when it is used, as it does on older daemons and in plain SQLite.
+/// fails when it is used, as it does in plain SQLite.
 Result<void> add_django_functions(sqlite3* connection);
 
 /// Fails with invalid_params if `sql` would use one of the functions in an index, a constraint or a

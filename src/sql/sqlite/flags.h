@@ -9,14 +9,13 @@ namespace ptwop::sql {
 struct ConnectionFlag {
   std::string_view name;
   bool initially = false;
-  bool affects_queries = false;
 };
 
 inline constexpr std::array<ConnectionFlag, 4> kConnectionFlags = {{
     {.name = "foreign_keys", .initially = true},
     {.name = "legacy_alter_table"},
     {.name = "recursive_triggers"},
-    {.name = "case_sensitive_like", .affects_queries = true},
+    {.name = "case_sensitive_like"},
 }};
 
 /// Returns null unless `name`, in lower case, is a flag.

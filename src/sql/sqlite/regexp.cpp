@@ -63,8 +63,8 @@ Result<void> check_no_stored_regexp(std::string_view sql) {
   };
   if (!find_schema_call(sql, is_regexp)) return {};
   return fail(Code::invalid_params,
-              "A schema cannot use REGEXP, because replicas of older versions lack it. The "
-              "statement was not run. Use GLOB or LIKE there.");
+              "A schema cannot use REGEXP, because plain SQLite lacks it. The statement was not "
+              "run. Use GLOB or LIKE there.");
 }
 
 }  // namespace ptwop::sql

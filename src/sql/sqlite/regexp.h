@@ -12,7 +12,7 @@ namespace ptwop::sql {
 /// NULL if an argument is NULL.
 Result<void> add_regexp(sqlite3* connection);
 
-/// Fails with invalid_params if `sql` would store a use of REGEXP in the schema. Older daemons lack
+/// Fails with invalid_params if `sql` would store a use of REGEXP in the schema. Plain SQLite lacks
 /// the function, and could not use that table or view.
 Result<void> check_no_stored_regexp(std::string_view sql);
 

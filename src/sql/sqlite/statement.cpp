@@ -210,10 +210,9 @@ Result<void> execute(sqlite3* connection, std::string_view sql, const VisitRow& 
   return run_statement(statement.get(), visit);
 }
 
-Result<bool> finds_row(sqlite3* connection, std::string_view sql, std::string_view argument) {
+Result<bool> finds_row(sqlite3* connection, std::string_view sql) {
   bool found = false;
-  PTWOP_CHECK(execute(
-      connection, sql, [&](sqlite3_stmt*) { return !(found = true); }, argument));
+  PTWOP_CHECK(execute(connection, sql, [&](sqlite3_stmt*) { return !(found = true); }));
   return found;
 }
 

@@ -58,7 +58,7 @@ Result<void> run_statement(sqlite3_stmt* statement, const VisitRow& visit = null
 Result<void> execute(sqlite3* connection, std::string_view sql, const VisitRow& visit = nullptr,
                      std::string_view argument = {});
 /// Like execute(), and returns whether the query has a row.
-Result<bool> finds_row(sqlite3* connection, std::string_view sql, std::string_view argument = {});
+Result<bool> finds_row(sqlite3* connection, std::string_view sql);
 /// Returns an empty string for NULL.
 std::string text_at(sqlite3_stmt* row, int column);
 

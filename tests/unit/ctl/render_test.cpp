@@ -115,7 +115,7 @@ TEST_CASE("--raw shows the value alone") {
   CHECK(raw(R"({"value":{"/":{"bytes":"/wAK"}},"writer":"w"})") == std::string("\xff\0\n", 3));
   CHECK(raw(R"({"value":{"/":"bafy"},"writer":"w"})") == "{\"/\":\"bafy\"}\n");
   CHECK(raw(R"({"id":"i","at":"t"})") == "i\n");
-  CHECK(raw(R"({"ticket":"k","id":"i","at":"t"})") == "k\n");
+  CHECK(raw(R"({"ticket":"k","invitation":"k@a","id":"i","at":"t"})") == "k@a\n");
   CHECK(raw(R"({"at":"t"})") == "t\n");
   CHECK(raw(R"({"at":["t","u"]})") == "t\nu\n");
   CHECK(raw(R"({"name":"n","address":"/ptwop/x","type":"kv"})") == "/ptwop/x\n");

@@ -37,9 +37,9 @@ TEST_CASE_FIXTURE(ManyLists, "a feed cursor with 1,000 lists survives new and er
   CHECK(decoded->clock == at.clock);
   CHECK(decoded->ahead == at.ahead);
   CHECK((decoded->replica == 7 && decoded->tag_sum == 9));
-  const auto released = rpc::decode_feed_cursor(bytes.substr(0, bytes.size() - 18), now);
-  REQUIRE(released.has_value());
-  CHECK((released->clock == at.clock && released->replica == 0));
+  const auto shorter = rpc::decode_feed_cursor(bytes.substr(0, bytes.size() - 18), now);
+  REQUIRE(shorter.has_value());
+  CHECK((shorter->clock == at.clock && shorter->replica == 0));
 }
 
 TEST_CASE_FIXTURE(ManyLists, "a feed cursor is not guessed if it is cut or its lists are unclear") {

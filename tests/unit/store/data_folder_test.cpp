@@ -34,7 +34,7 @@ TEST_CASE("one process at a time") {
   CHECK(open_folder(temp.data()).ok());
 }
 
-TEST_CASE("a folder of the released format opens, and older daemons then refuse it") {
+TEST_CASE("a folder of format 3 opens, and its format is raised") {
   const TempFolder temp;
   REQUIRE(open_folder(temp.data()).ok());
   spill(temp.data() + "/FORMAT", "ptwopdb data 3\nmade by ptwopd 0.1.0\n");

@@ -26,7 +26,7 @@ Result<Bytes> starting_schema_op(const View& view) {
       metadata_id(Metadata::starting_schema, hex(view.channel()->roster()->me.view()));
   ipld::CborWriter document;
   document.map(2).key("record").bytes(schema->own->record);
-  document.key("sqlite").unsigned_integer(sql::own_version());  // Up to 0.6.0, it is ignored.
+  document.key("sqlite").unsigned_integer(sql::own_version());
   Bytes op = types::doc_put_op(id, document.take(), {});
   if (op.size() <= limits::kValueBytesMax) return op;
   return fail(Code::too_large,
@@ -38,7 +38,7 @@ Result<Bytes> find_starting_schema(const View& view) {
   const auto roster = view.channel()->roster();
   struct Shared {
     Bytes record;
-    uint32_t sqlite_version;  ///< 0 if 0.6.0 has published it.
+    uint32_t sqlite_version;  ///< 0 if it was published under format 7.
   };
   std::map<types::Rank, Shared, std::greater<>> records;
   const auto add = [&](BytesView, const types::DocRow& row, BytesView document) {

@@ -1,6 +1,5 @@
 // With `schema=own`, devices tell each other a few things in documents that are not rows. Their ids
-// begin with kSchemaId, so 0.5.0 stores them and ignores them. Any writer can write any id, so
-// their content is untrusted.
+// begin with kSchemaId. Any writer can write any id, so their content is untrusted.
 #pragma once
 #include "sql/tables/schema/schema.h"
 

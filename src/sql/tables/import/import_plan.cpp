@@ -97,7 +97,7 @@ class ImportPlanner {
     }
     // Otherwise the file may be a backup, and the device may have dropped what it lacks.
     const bool is_addition = has_new_table || !has_known_table;
-    // An import by 0.5.0 that has stopped leaves the tables, without the triggers and the version.
+    // An import that stopped under format 6 left the tables, without the triggers and the version.
     const bool is_unfinished = equal == present_.size();
     is_other_version_ = file != device;
     takes_version_ =

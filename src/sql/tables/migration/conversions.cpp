@@ -176,7 +176,7 @@ void Conversions::attribute(const Difference& difference) {
   add_conversion(id, steps.empty() && was_shown ? last_steps_ : steps, was_shown);
 }
 
-// A drop under 0.5.0 may have been a downgrade.
+// A drop under format 6 may have been a downgrade.
 bool Conversions::resets(const ColumnId& column) const {
   return revived_.contains(column) && dropped_.contains(column);
 }

@@ -25,7 +25,7 @@ struct FullText {
   std::optional<ReplayScript> replay = {};
   /// Of all the source's columns, by their names in lower case. Set if there is a trigger.
   std::map<std::string, std::string> collations = {};
-  /// Why its trigger is ignored, or empty. Releases up to 0.5.0 accepted any trigger.
+  /// Why its trigger is ignored, or empty. Schemas written up to format 6 may have any trigger.
   std::string problem = {};
   /// See MigrationHistory::lost_triggers. It is set only in a Schema.
   bool has_lost_trigger = false;

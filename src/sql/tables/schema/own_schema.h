@@ -3,7 +3,7 @@
 //
 // The record is a sequence of DAG-CBOR arrays:
 //   [type, name, sql]…   [name, stored name, [column, member, constant]…]…   [statement]…
-// A MigrationHistory is an entry of the second array with empty names, so that 0.5.0 can read it.
+// A MigrationHistory is an entry of the second array with empty names.
 // Each of its names is a `column`, whose `member` tells its kind.
 #pragma once
 #include "sql/tables/schema/schema.h"

@@ -4,7 +4,7 @@
 // - \x01 t and the hash of the statement: a table's definition. ALTER TABLE adds the table's
 //   whole new definition, and DROP TABLE deletes those that it knows.
 // - \x01 o and the name in lower case: an index or a view. The last writer wins.
-// - \x01 d and a hash: an empty document, which dismisses a conflict. Older daemons ignore it.
+// - \x01 d and a hash: an empty document, which dismisses a conflict.
 #pragma once
 #include <map>
 #include <memory>

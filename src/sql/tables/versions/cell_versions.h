@@ -97,7 +97,7 @@ class CellVersions {
   /// Returns the upgrades that have run the step, and to whose result `version` leads.
   const std::vector<const Run*>& runs_after(const Version* version, Step step);
 
-  /// Whether a write of 0.5.0, which sets no marks, may have taken a converted value as its input.
+  /// Whether a write under format 6, which has no marks, may have used a converted value as input.
   Result<bool> may_reuse_converted(const RowWrites& row, const std::string& member,
                                    const types::Rank& write) const;
 

@@ -38,7 +38,7 @@ Result<void> VersionChange::add_entry(OpBatch& batch, bool is_migrating,
   const auto add = [&](const VersionEntry& entry) {
     return batch.add({log_->entry_op(roster->me, entry, clock_.wall_ms(), published_++)});
   };
-  // The first entry also covers what this device has written under 0.5.0.
+  // The first entry also covers what this device has written under format 6.
   if (published_ == 0 && !log_->has_entry(roster->me) && !own_.record.empty() &&
       steps() != own_.steps)
     PTWOP_CHECK(add({own_.steps}));

@@ -2,7 +2,7 @@
 // each of its upgrades has done. This file has the format of one such entry.
 //
 // The entry's member "v" is a sequence of DAG-CBOR values. Only an upgrade has the second line, and
-// releases up to 0.6.0 neither write nor read the third:
+// entries written under format 7 lack the third:
 //   [step]…   [step, earlier step]…   whether a migration begins
 //   [step before]…   [prefix, member, step, has changed]…   [list, number]…   [cell]…
 //   [prefix, [member, step, use]…]…   [data step]…   [prefix, [step, seeds]…]…   [known run]…
@@ -49,7 +49,7 @@ struct Upgrade {
   /// are that needed no change...
   std::map<list::ListId, uint64_t> examined = {};
   std::set<std::string> skipped = {};  ///< ...except for these, by cell_name().
-  /// Missing for an upgrade by 0.6.0, and for an import, which takes steps without running them.
+  /// Missing for an upgrade under format 7, and for an import, which does not run its steps.
   std::optional<Report> report = {};
 };
 

@@ -93,7 +93,7 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
     entry.version = log->intern(content.steps);
     std::vector<Entry>& earlier = log->entries_[writer];
     if (!entry.is_migrating) log->completed_.insert(entry.version);
-    // A first entry that is no migration's may stand for the runs of 0.5.0.
+    // A first entry that is no migration's may stand for runs under format 6.
     const bool is_unreported =
         content.upgrade ? !content.upgrade->report : earlier.empty() && !entry.is_migrating;
     const Version* const from = log->intern(content.upgrade ? content.upgrade->from : Steps());
