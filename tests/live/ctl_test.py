@@ -345,14 +345,6 @@ class Outcomes(Live):
         error = run(self.daemon.socket_path, "--json", "kv", "get", "notes", "gone").stderr
         self.assertEqual(json.loads(error)["code"], 102)
 
-    def test_a_raw_invite_is_the_ticket_with_a_note_for_people(self):
-        self.ctl("channel", "create", "invited", "kv")
-        piped = run(self.daemon.socket_path, "--raw", "channel", "invite", "invited", "read")
-        self.assertRegex(piped.stdout, rb"^ptwop-ticket:\w+\n$")
-        self.assertEqual(piped.stderr, b"")
-        _, screen = on_terminal(self.daemon.socket_path, "--raw", "channel", "invite", "invited", "read")
-        self.assertRegex(screen, rb"^ptwop-ticket:\w+\nThis ticket has no addresses.*Omit --raw")
-
     def test_status_calls_only_kubo_a_node(self):
         self.ctl("kv", "put", "notes", "pending", "1")
         _, screen = on_terminal(self.daemon.socket_path, "status")

@@ -131,7 +131,6 @@ class Page(PageCase):
         self.page.click("Create a ticket")
         self.has("ptwopctl channel join ptwop-ticket")
         self.page.wait("!!document.querySelector('svg.code path')")
-        self.assertNotIn("update ptwopd", self.page.run("document.body.innerText"))
         self.keep("invitation")
         self.page.click("Close")
         self.page.click("About")
@@ -145,19 +144,6 @@ class Page(PageCase):
         self.page.click("Sign out")
         self.has("Sign in")
         self.assertEqual(self.page.run("sessionStorage.length"), 0)
-
-    def test_who_invites_is_told_that_an_older_daemon_would_lack_sums(self):
-        self.page.open("about:blank")
-        self.daemon.call("channel.create", name="visits", type="count", history_ms=0)
-        for _ in range(300):
-            self.daemon.call("count.add", channel="visits")
-        self.daemon.restart()  # which ends its list
-        self.daemon.call("count.add", channel="visits")
-        wait_until(lambda: self.daemon.call("system.stats")["compaction"]["lists"], timeout_s=90)
-        self.page.open(self.daemon.call("token.link")["url"])
-        for control in ("visits", "Members", "Invite a member", "Create a ticket"):
-            self.page.click(control)
-        self.has("update ptwopd first")
 
     def test_says_when_the_daemon_is_gone(self):
         self.page.click("my kv")

@@ -144,30 +144,17 @@ class OtherDaemons(Folder):
         with FakeDaemon(self.folder / "fake.sock", answers) as fake:
             return run(fake.path, "--csv", "query", "select n from t", "timeout_ms=1m"), fake.calls
 
-    def test_a_daemon_without_cursors(self):
-        for more, code in ((False, DONE), (True, FAILED)):
+    def test_a_refused_parameter_is_not_left_out(self):
+        refused = Exception({"code": -32602, "message": 'query.run has no parameter "cursor".'})
+        result, calls = self.export({"query.run": lambda _: refused})
+        self.assertEqual((result.stdout, len(calls)), (b"", 1))
+        self.assertNotEqual(result.returncode, DONE)
+        self.assertIn(b"may be older than ptwopctl", result.stderr)
 
-            def released(params, more=more):
-                if "cursor" in params:
-                    return Exception({"code": -32602, "message": 'query.run has no parameter "cursor".'})
-                return {"columns": ["n"], "rows": [[1]], "more": more}
-
-            result, calls = self.export({"query.run": released})
-            self.assertEqual((result.returncode, result.stdout, b"incomplete" in result.stderr), (code, b"n\r\n1\r\n", more))
-            self.assertEqual(calls[-1][1]["limit"], 100_000)
-
-    def test_sql_query_without_cursors(self):
-        """A released daemon refuses the parameter, or ignores it if it only holds the partition."""
-        for refuses in (True, False):
-
-            def released(params, refuses=refuses):
-                if "cursor" in params and refuses:
-                    return Exception({"code": -32602, "message": 'sql.query has no parameter "cursor".'})
-                return {"columns": ["n"], "rows": [[1]], "more": params["limit"] < 100_000}
-
-            with FakeDaemon(self.folder / "fake.sock", {"sql.query": released}) as fake:
-                result = run(fake.path, "--csv", "sql", "query", "shop", "select n from t")
-            self.assertEqual((result.returncode, result.stdout), (DONE, b"n\r\n1\r\n"))
+    def test_more_rows_without_a_cursor(self):
+        result, _ = self.export({"query.run": {"columns": ["n"], "rows": [[1]], "more": True}})
+        self.assertEqual((result.returncode, result.stdout), (FAILED, b"n\r\n1\r\n"))
+        self.assertIn(b"incomplete", result.stderr)
 
     def test_a_daemon_that_stops_between_pages(self):
         first = {"columns": ["n"], "rows": [[1]], "more": True, "cursor": "c"}

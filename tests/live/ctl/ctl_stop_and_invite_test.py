@@ -11,7 +11,6 @@ import sys
 import unittest
 
 import fixtures
-import older
 from daemon import PATIENCE_S, PTWOPCTL, Daemon, wait_until
 from kubo_nodes import KuboNode, free_port
 from slow import slow
@@ -22,13 +21,14 @@ os.dup2(int(sys.argv[1]), 3)
 os.environ.update(LISTEN_FDS="1", LISTEN_PID=str(os.getpid()))
 os.execv(sys.argv[2], sys.argv[2:])
 """
-# Like a released daemon on a slow disk, it closes the connection long before it exits. It exits when its input ends.
+# Responds to a stop, and exits when its input ends. It closes the connection first, unless its argument is "hold".
 SLOW_TO_EXIT = """
-import pathlib, socket, sys
-pathlib.Path("/proc/self/comm").write_text(sys.argv[2])
+import socket, sys
 with socket.socket(fileno=int(sys.argv[1])).accept()[0] as connection:
     connection.recv(1000)
     connection.sendall(b'{"jsonrpc":"2.0","id":1,"result":{"stopping":true}}\\n')
+    if sys.argv[2] == "hold":
+        sys.stdin.read()
 sys.stdin.read()
 """
 
@@ -79,8 +79,9 @@ class Stop(fixtures.FolderCase):
         subprocess.run([*namespace, PTWOPCTL, "--socket", daemon.socket_path, "system", "stop"], check=True, capture_output=True)
         self.assert_free(daemon)
 
-    def check_activated(self, daemon):
+    def test_socket_activation(self):
         """A connection that waits on the socket would make systemd start the daemon again."""
+        daemon = Daemon(self.folder / "d")
         self.stack.callback(daemon.kill)
         listener = self.listening(daemon.socket_path)
         daemon.process = subprocess.Popen(
@@ -94,26 +95,19 @@ class Stop(fixtures.FolderCase):
         listener.setblocking(False)
         self.assertRaises(BlockingIOError, listener.accept)
 
-    def test_socket_activation(self):
-        self.check_activated(Daemon(self.folder / "d"))
-
-    @slow
-    def test_a_released_daemon(self):
-        self.check_activated(older.OlderGoDaemon(self.folder / "d"))
-
-    def stop_a_stand_in(self, name):
+    def stop_a_stand_in(self, mode):
         path = self.folder / "rpc.sock"
         descriptor = self.listening(path).fileno()
-        with subprocess.Popen([sys.executable, "-c", SLOW_TO_EXIT, str(descriptor), name], pass_fds=[descriptor], stdin=subprocess.PIPE):
+        with subprocess.Popen([sys.executable, "-c", SLOW_TO_EXIT, str(descriptor), mode], pass_fds=[descriptor], stdin=subprocess.PIPE):
             command = [PTWOPCTL, "--socket", path, "--timeout", "10", "system", "stop"]
             return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S)
 
     def test_a_proxy_need_not_exit(self):
-        self.assertEqual(self.stop_a_stand_in("ssh").returncode, 0)
+        self.assertEqual(self.stop_a_stand_in("close").returncode, 0)
 
     @slow
     def test_a_daemon_that_does_not_exit_is_reported(self):
-        done = self.stop_a_stand_in("ptwopd")
+        done = self.stop_a_stand_in("hold")
         self.assertEqual((done.returncode, json.loads(done.stdout)), (2, {"stopping": True}))
         self.assertIn("has not exited within 10 s", done.stderr)
 
@@ -141,6 +135,9 @@ class Invitations(fixtures.FolderCase):
         addresses, warning = self.invite(daemon)
         self.assertEqual(addresses, member)
         self.assertIn("previously known addresses", warning)
+        raw = daemon.ctl("--raw", "channel", "invite", "c", "read")
+        self.assertRegex(raw.stdout, rf"\Aptwop-ticket:\w+@{member}\n\Z")
+        self.assertEqual(raw.stderr, warning)
 
     @slow
     def test_the_addresses_of_a_kubo_that_has_stopped_are_used(self):

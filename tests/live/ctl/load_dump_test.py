@@ -754,9 +754,8 @@ class CsvDump(Bulk):
             ([], [first, refusal(401, "no_read_key")], FAILED),
             (["--csv"], [first, last, first, changed], FAILED),
         ):
-            with FakeDaemon(
-                self.folder / next(NAMES), {"channel.info": {"type": "kv"}, "kv.list": lambda _, pages=pages: pages.pop(0)}
-            ) as fake:
+            answers = {"channel.info": {"type": "kv", "noun": "kv"}, "kv.list": lambda _, pages=pages: pages.pop(0)}
+            with FakeDaemon(self.folder / next(NAMES), answers) as fake:
                 self.assertIn("incomplete: it ends after 1 rows", self.attempt("dump", "any", *flags, path=fake.path, code=code)[1])
         with open("/dev/full", "wb") as full:
             self.assertEqual(run(self.daemon.socket_path, "dump", self.filled("log", [1]), stdout=full).returncode, FAILED)

@@ -160,6 +160,19 @@ class Shell(fixtures.FolderCase):
             "STATEMENTS", self.sql("select 5", channel="query", code=USAGE).upper() + self.sql("shop", channel="exec", code=USAGE).upper()
         )
         self.assertIn('"rows":[[5]]', self.sql("shop", "select 5", channel="query"))
+
+    def test_the_name_of_every_method_is_reserved(self):
+        methods = [one["name"] for one in self.daemon.call("rpc.discover")["methods"]]
+        names = [name.removeprefix("sql.") for name in methods if name.startswith("sql.")]
+        self.assertIn("unlock", names)
+        for name in names:
+            with self.subTest(name):
+                self.daemon.call("channel.create", name=name, type="sql")
+                self.assertIn('"rows":[[5]]', self.sql("select 5", channel=f"channel={name}"))
+                done = self.daemon.ctl("sql", name, stdin="select 5")
+                self.assertEqual((done.returncode, done.stdout), (USAGE, ""))
+                self.assertIn(f"ptwopctl sql {name} ", done.stderr)
+        self.assertIn("sql.unlock: No client", self.daemon.ctl("sql", "unlock", "unlock").stderr)
         self.assertIn("Did you mean sql query?", self.sql("shop", "select 5", channel="qurey", code=USAGE))
 
     def test_partitions(self):

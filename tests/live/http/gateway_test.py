@@ -260,8 +260,8 @@ class Prefixes(GatewayCase):
         self.daemon.call("count.add", channel=name, key="secret", by=77, request="r")
         self.assertEqual([self.rpc("count.add", token, channel=name, key="in/a", request="r")["result"]["value"] for _ in range(2)], [1, 1])
 
-    def test_a_released_daemon_cannot_widen_a_token(self):
-        """It looks a token up by the plain hash, and drops unknown fields when it rewrites the file."""
+    def test_a_token_that_has_lost_its_prefixes_is_void(self):
+        """Formats without prefixes looked a token up by the plain hash, and dropped unknown fields when they rewrote the file."""
         name, token, path = self.channel(), self.token("in/"), self.daemon.data / "http-tokens"
         self.assertNotIn(f'"{hashlib.blake2b(token.encode(), digest_size=32).hexdigest()}"', path.read_text())
         plain = self.daemon.call("token.add", name="plain", role="read")["token"]

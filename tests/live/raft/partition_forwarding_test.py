@@ -202,17 +202,44 @@ class Elsewhere(ThreeCase):
         result = execute("select last_insert_rowid(), -9e999", {"last_insert_rowid": 7})
         self.assertEqual((result["results"][0]["rows"], result["session"]["last_insert_rowid"]), ([[7, float("-inf")]], 7))
         self.assertFalse(self.entry(self.guest)["here"])
-        result = execute("select count(*), (select * from pragma_foreign_keys) from stock", {"foreign_keys": False})
-        self.assertEqual(result["results"][0]["rows"], [[1000, 0]])
 
-    def test_a_case_sensitive_query_is_not_forwarded(self):
+    def test_the_holder_applies_each_flag_to_a_forwarded_request(self):
+        self.write(
+            self.one,
+            "create table sale(item references stock)",
+            "create table chain(n)",
+            "create trigger next after insert on chain when new.n < 3 begin insert into chain values (new.n + 1); end",
+            "create table before(n)",
+            "create view shown as select n from before",
+        )
+
+        def last_rows(session, *statements):
+            result = self.write(self.guest, *statements, session=session)
+            self.assertLessEqual(session.items(), result["session"].items())
+            self.assertFalse(self.entry(self.guest)["here"], session)
+            return result["results"][-1]["rows"]
+
+        orphan = "insert into sale values (5000) returning item"
+        self.assertEqual(last_rows({"foreign_keys": False}, orphan), [[5000]])
+        self.assertRaisesRegex(RpcError, "FOREIGN KEY", last_rows, {}, orphan)
+
+        chain = ("delete from chain", "insert into chain values (1)", "select count(*) from chain")
+        self.assertEqual([last_rows(session, *chain) for session in ({"recursive_triggers": True}, {})], [[[3]], [[2]]])
+
+        rename = (
+            "alter table before rename to after",
+            "create table seen as select instr(sql, 'after') > 0 from sqlite_schema where name = 'shown'",
+            "alter table after rename to before",
+            "select * from seen",
+        )
+        self.assertEqual(last_rows({"legacy_alter_table": True}, *rename), [[0]])
+        self.assertEqual(last_rows({}, "drop table seen", *rename), [[1]])
+
         count = "select count(*) from stock where name like 'ITEM%'"
-        self.assertEqual(self.ask(self.guest, count, session={"recursive_triggers": True}), [[1000]])
-        self.assertFalse(self.entry(self.guest)["here"])
-        session = {"case_sensitive_like": True}  # An older holder would ignore it.
-        self.assertEqual(self.ask(self.guest, "select 'a' like 'A'", session=session, stale=True), [[0]])
-        self.assertEqual(self.ask(self.guest, count, session=session), [[0]])
-        self.assertTrue(self.entry(self.guest)["here"])
+        for session, expected in (({"case_sensitive_like": True}, [[0]]), ({}, [[1000]])):
+            self.assertEqual(last_rows(session, count), expected)
+            self.assertEqual(self.ask(self.guest, count, session=session), expected)
+            self.assertFalse(self.entry(self.guest)["here"])
 
     def test_all_partitions_are_asked_as_one(self):
         call = self.one.call

@@ -185,10 +185,9 @@ class Questions(OfflineCase):
             latest: [[37], [25]],
             'SELECT id FROM sensors WHERE id IN (SELECT "/sensor" FROM readings)': [["s1"]],
             'SELECT "/sensor" || 1 FROM readings LIMIT 1': [["s01"]],
-            # These were valid before logs had paths.
-            'SELECT DISTINCT "/n", "/room" FROM sensors, readings': [[-1, "hall"]],
-            'SELECT (SELECT "/room" FROM readings) FROM sensors': [["hall"]],
-            'SELECT DISTINCT 1 || "/s" FROM readings': [["1/s"]],
+            'SELECT DISTINCT s."/n", s."/room" FROM sensors AS s, readings': [[-1, "hall"]],
+            'SELECT (SELECT "/room" FROM readings) FROM sensors': [[None]],
+            'SELECT DISTINCT 1 || "/s" FROM readings': [[None]],
         }
         for indexed in (False, True):
             for sql, expected in cases.items():
@@ -198,15 +197,17 @@ class Questions(OfflineCase):
         self.assertEqual(self.connection.call("log.index", channel="readings", path="/sensor", drop=True), {"paths": []})
         self.assertEqual(self.ask(latest), cases[latest])
 
-    def test_a_name_that_could_be_a_string_or_a_path_of_a_log_has_a_warning(self):
+    def test_a_quoted_name_in_a_query_on_a_log_is_always_a_path(self):
         self.create("log", "visits")
-        self.connection.call("log.add", channel="visits", value={"page": "/status", "status": 200, "limit": 200})
+        self.documents("pages", {"/status": {"title": "Status"}})
+        self.connection.call("log.add", channel="visits", value={"page": "/status", "from": "/other", "status": 200, "limit": 200})
+        self.assertIn("ambiguous", self.refused("invalid_params", "query.run", {"sql": 'SELECT "/title" FROM pages, visits'})["message"])
         for condition, count, warning in (
-            ("""value ->> 'page' = "/status" """, 1, '"/status" was not read as a path'),
-            ("""value ->> 'status' = "/limit" """, 1, '"/limit" was read as a path'),
-            ("""instr(value, "/limit")""", 1, '"/limit" was read as a path'),
+            ("""value ->> 'page' = "/status" """, 0, "^$"),
+            ("""value ->> 'page' = '/status' """, 1, "^$"),
+            ("""value ->> 'status' = "/limit" """, 1, "^$"),
             ("""value ->> 'page' = visits."/status" """, 0, "^$"),
-            ("""value ->> 'page' = "/other" """, 0, "^$"),
+            ("""value ->> 'from' = "/other" """, 0, 'has a value at "/other". Write a string in single quotes'),
             ('"/limit" = "/status"', 1, "^$"),
         ):
             result = self.connection.call("query.run", sql=f"SELECT count(*) FROM visits WHERE {condition}")

@@ -249,7 +249,8 @@ class Files(unittest.TestCase):
             self.reads(headings + "\nAnn,Rome\n", TEXTS, [["Ann", "Rome"]], "--csv --skip 1")
         self.reads("city,name\nRome,Ann\n", TEXTS, [["Ann", "Rome"]], "--skip 1")
         self.reads("Report,\n,\n" + PEOPLE, TEXTS, ROWS, "--skip 3")
-        self.reads(PEOPLE, TEXTS, ROWS[1:], "--skip 1", warning="--skip left out the row below")
+        self.reads(PEOPLE, TEXTS, ROWS, "--skip 1")
+        self.reads(PEOPLE, TEXTS, ROWS[1:], "--skip 2", warning="--skip left out the row below them. Write --header --skip 1 ")
         self.reads(PEOPLE, TEXTS, ROWS[1:], "--header --skip 1")
 
     def test_the_printed_command_resumes_a_failed_import(self):

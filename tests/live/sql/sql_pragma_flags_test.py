@@ -76,6 +76,7 @@ class Flags(fixtures.FolderCase):
             db = self.connect(name)
             db.execute("create table tag(name text primary key check (name not like 'x%'))")
             self.assertRaisesRegex(dbapi.OperationalError, '"tag" uses LIKE', db.execute, "pragma case_sensitive_like=on")
+            self.assertRegex(self.one.ctl("sql", name, "pragma case_sensitive_like=on").stderr, '"tag" uses LIKE')
             self.assertRaises(dbapi.IntegrityError, db.execute, "insert into tag values ('X')")
         self.assertRaisesRegex(
             dbapi.OperationalError, "single partition", self.connect("voted", "*").execute, "pragma case_sensitive_like=1"
