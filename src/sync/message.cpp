@@ -1,13 +1,14 @@
 #include "sync/message.h"
 
 #include "base/limits.h"
-#include "ipld/dag_cbor.h"
+#include "ipld/open_map.h"
 
 namespace ptwop::sync {
 namespace {
 
 using ipld::CborReader;
 using ipld::CborWriter;
+using ipld::OpenMap;
 using list::read_cid;
 using list::read_octets;
 
@@ -84,57 +85,62 @@ Range read_range(CborReader& r) {
   return range;
 }
 
-Nodes read_nodes(CborReader& r) {
+Nodes read_nodes(OpenMap& map) {
   Nodes n;
-  r.map(4);
-  n.last = r.expect_key("last").boolean();
-  n.large = r.expect_key("large").array_of(SIZE_MAX, read_large_node);
-  n.nodes = r.expect_key("nodes").array_of(SIZE_MAX, read_bytes);
-  n.manifest = r.expect_key("manifest").bytes();
+  n.last = map.field("last").boolean();
+  n.large = map.field("large").array_of(SIZE_MAX, read_large_node);
+  n.nodes = map.field("nodes").array_of(SIZE_MAX, read_bytes);
+  n.manifest = map.field("manifest").bytes();
   return n;
 }
 
-ClockMessage read_clock(CborReader& r) {
+ClockMessage read_clock(OpenMap& map) {
   ClockMessage c;
-  r.map(7);
-  c.ask = r.expect_key("ask").boolean();
-  c.peer = r.expect_key("peer").text();
-  if (c.peer.size() > kPeerBytesMax) r.fail();
-  c.wall_ms = r.expect_key("wall").unsigned_integer();
-  c.entries = r.expect_key("clock").array_of(kClockEntriesMax, read_clock_entry);
-  c.roots = r.expect_key("roots").array_of(kRootsMax, read_bytes);
+  c.ask = map.field("ask").boolean();
+  c.peer = map.field("peer").text();
+  if (c.peer.size() > kPeerBytesMax) map.fail();
+  c.wall_ms = map.field("wall").unsigned_integer();
+  c.entries = map.field("clock").array_of(kClockEntriesMax, read_clock_entry);
+  c.roots = map.field("roots").array_of(kRootsMax, read_bytes);
   c.is_partial = !c.roots.empty() && c.roots.back().empty();
   if (c.is_partial) c.roots.pop_back();
-  if (const BytesView digest = r.expect_key("digest").bytes(); digest.size() == kDigestParts * 8) {
+  if (const BytesView digest = map.field("digest").bytes(); digest.size() == kDigestParts * 8) {
     c.digest.emplace();
     for (size_t i = 0; i < kDigestParts; ++i) (*c.digest)[i] = read_be64(digest.substr(8 * i));
   } else if (!digest.empty()) {
-    r.fail();
+    map.fail();
   }
-  c.has_manifest = r.expect_key("manifest").boolean();
+  c.has_manifest = map.field("manifest").boolean();
   return c;
 }
 
-Want read_want(CborReader& r) {
+Want read_want(OpenMap& map) {
   Want want;
-  r.map(4);
-  want.to = read_octets<list::PublicKey>(r.expect_key("to"));
-  want.to_boot = r.expect_key("boot").unsigned_integer();
-  want.ranges = r.expect_key("ranges").array_of(kRangesMax, read_range);
-  want.manifest = r.expect_key("manifest").boolean();
+  want.to = read_octets<list::PublicKey>(map.field("to"));
+  want.to_boot = map.field("boot").unsigned_integer();
+  want.ranges = map.field("ranges").array_of(kRangesMax, read_range);
+  want.manifest = map.field("manifest").boolean();
   return want;
 }
 
-Redeem read_redeem(CborReader& r) {
-  r.map(2);
-  Redeem redeem{read_bytes(r.expect_key("key")), read_bytes(r.expect_key("body"))};
-  if (redeem.key.size() > 32 || redeem.body.size() > kClaimBytesMax) r.fail();
+Redeem read_redeem(OpenMap& map) {
+  Redeem redeem{read_bytes(map.field("key")), read_bytes(map.field("body"))};
+  if (redeem.key.size() > 32 || redeem.body.size() > kClaimBytesMax) map.fail();
   return redeem;
 }
 
-Direct read_direct(CborReader& r) {
-  r.map(2);
-  return {read_octets<list::PublicKey>(r.expect_key("to")), read_bytes(r.expect_key("bytes"))};
+Direct read_direct(OpenMap& map) {
+  return {read_octets<list::PublicKey>(map.field("to")), read_bytes(map.field("bytes"))};
+}
+
+/// Returns the message without its signature. `signature` is that field's value, within `message`.
+Bytes without_signature(BytesView message, BytesView signature) {
+  constexpr BytesView kBeforeValue = "\x69signature\x58\x40";
+  const auto value_at = static_cast<size_t>(signature.data() - message.data());
+  Bytes rest(message.substr(0, value_at - kBeforeValue.size()));
+  rest += message.substr(value_at + signature.size());
+  --rest[0];  // The map's head, which is one byte up to kFieldsMax.
+  return rest;
 }
 
 Bytes encode(const Message& m, bool with_signature) {
@@ -156,21 +162,27 @@ Bytes encode(const Message& m, bool with_signature) {
 Bytes encode_unsigned(const Message& message) { return encode(message, false); }
 Bytes encode_signed(const Message& message) { return encode(message, true); }
 
+bool is_signed(BytesView bytes) { return CborReader(bytes).peek() == ipld::CborKind::map; }
+
 Result<Message> decode(BytesView bytes, Bytes& unsigned_part) {
   if (bytes.size() > limits::kMessageBytesMax)
     return fail(Code::too_large, "a message exceeds the size limit");
   CborReader r(bytes);
   Message m;
-  r.map(8);
-  CborReader body(r.expect_key("body").item());
-  m.boot = r.expect_key("boot").unsigned_integer();
-  const std::string_view kind = r.expect_key("kind").text();
-  m.count = r.expect_key("count").unsigned_integer();
-  m.sender = read_octets<list::PublicKey>(r.expect_key("sender"));
-  m.channel = read_cid(r.expect_key("channel"));
-  if (r.expect_key("version").unsigned_integer() != 1) r.fail();
-  m.signature = read_octets<list::Signature>(r.expect_key("signature"));
+  OpenMap map(r);
+  if (map.size() > kFieldsMax) map.fail();
+  CborReader body_reader(map.field("body").item());
+  m.boot = map.field("boot").unsigned_integer();
+  const std::string_view kind = map.field("kind").text();
+  m.count = map.field("count").unsigned_integer();
+  m.sender = read_octets<list::PublicKey>(map.field("sender"));
+  m.channel = read_cid(map.field("channel"));
+  if (map.field("version").unsigned_integer() != 1) map.fail();
+  const BytesView signature = map.field("signature").bytes(list::Signature::kSize);
+  map.close();
   PTWOP_CHECK(r.finish("message"));
+  m.signature = list::Signature::from(signature);
+  OpenMap body(body_reader);
   if (kind == "nodes")
     m.body = read_nodes(body);
   else if (kind == "clock")
@@ -183,12 +195,9 @@ Result<Message> decode(BytesView bytes, Bytes& unsigned_part) {
     m.body = read_direct(body);
   else
     return fail(Code::invalid_params, "a message of an unknown kind");
-  PTWOP_CHECK(body.finish("message body"));
-  // The signature is the last member: the covered text is the rest under a map head of one pair
-  // less.
-  constexpr size_t kSignatureMember = 1 + 9 + 2 + list::Signature::kSize;
-  unsigned_part.assign(bytes.substr(0, bytes.size() - kSignatureMember));
-  unsigned_part[0] = static_cast<char>(0xa7);
+  body.close();
+  PTWOP_CHECK(body_reader.finish("message body"));
+  unsigned_part = without_signature(bytes, signature);
   return m;
 }
 

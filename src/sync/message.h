@@ -50,8 +50,7 @@ struct ClockMessage {
   std::string peer;  ///< The sender's Kubo's peer id if that takes p2p streams; else empty.
   /// Root blocks that `entries` name, for one who holds nothing yet: Kubo takes 40 ms to bring one.
   std::vector<Bytes> roots;
-  /// The sender's first sync has not ended. Released daemons refuse new fields, so this is sent as
-  /// a last, empty root.
+  /// The sender's first sync has not ended. This is sent as a last, empty root.
   bool is_partial = false;
 };
 
@@ -91,6 +90,7 @@ struct Message {
   list::Signature signature;
 };
 
+inline constexpr size_t kFieldsMax = 23;  ///< Of a message, including unknown ones.
 inline constexpr size_t kRangesMax = 64;
 inline constexpr size_t kClockEntriesMax = 8192;
 inline constexpr size_t kPeerBytesMax = 128;
@@ -101,7 +101,11 @@ Bytes encode_unsigned(const Message& message);
 /// The message as sent, given what encode_unsigned returned.
 Bytes encode_signed(const Message& message);
 
-/// Strict. Does not check the signature. `unsigned_part` gets what it covers.
+/// True if `bytes` begin like a Message. The unsigned messages of a stream begin with a letter.
+bool is_signed(BytesView bytes);
+
+/// Skips unknown fields of the message and of its body, and is otherwise strict. Does not check the
+/// signature. `unsigned_part` gets what that covers, which includes the unknown fields.
 Result<Message> decode(BytesView bytes, Bytes& unsigned_part);
 
 }  // namespace ptwop::sync
