@@ -2149,7 +2149,7 @@ type ChannelImportResult struct {
 	// The number of open conflicts in a `doc` or `tables` channel, if any.
 	Conflicts int64 `json:"conflicts,omitzero"`
 	// Present and true if the file does not state its length, so that batches may be missing at its
-	// end. An older version wrote it, or it was cut right after the manifest.
+	// end. It was exported up to format 4, or it was cut right after the manifest.
 	LengthUnknown bool `json:"length_unknown,omitzero"`
 	// Present if some were refused: how many of those do not match their hash. The others are intact,
 	// but invalid.
@@ -2250,13 +2250,9 @@ type ChannelInfoResult struct {
 	// The members that have gone silent (see channel.members), the most recently active one first.
 	// Absent if there are none.
 	Silent []string `json:"silent,omitzero"`
-	// Members that run older daemons (see channel.set). Present only if retention is set and there are
-	// any.
+	// Members whose daemons are too old to sync with this one; absent if there are none. Upgrade or
+	// revoke them.
 	Older []string `json:"older,omitzero"`
-	// Present only if values have been compacted into formats that older daemons cannot read. An older
-	// daemon that joins now lacks those values until it is upgraded, and may report only that batches
-	// are `missing`. Warn the people you invite.
-	NotForOlder bool `json:"not_for_older,omitzero"`
 	// Present only if the channel's data could not be read. Describes the problem and the remedy.
 	Damaged string `json:"damaged,omitzero"`
 	// Present only if members write data that this version of ptwopd does not understand. Upgrade it.
@@ -2313,13 +2309,12 @@ type ChannelInfoResultSpaceStays struct {
 	// that is stamped in the future, and compacts nothing until that time. `unconfirmed`: this replica
 	// holds writes that a compaction did not cover, and keeps them until their writer or an admin has
 	// re-appended or confirmed them. `writer_away`: dead values share a batch or document with live
-	// ones, and only their writer's updated daemon can separate them, while an admin's daemon is
-	// online at the same time. `older_member`: a member whose daemon cannot read excerpts does not
-	// have the list yet. `pending`: dead values must wait for another list, and are retried
-	// automatically. `sum_differs`: the admin's totals for a `count` list differ from this replica's.
-	// `unsigned`: a live write cannot be copied, because only a later batch of its list has a valid
-	// signature. `many_keys`: a `count` list has more than 500 keys. `fork`, `revoked`: the batches
-	// beyond a fork or beyond the end of the writer's role stay, and so do copies of such batches.
+	// ones, and only their writer's daemon can separate them, while an admin's daemon is online at the
+	// same time. `pending`: dead values must wait for another list, and are retried automatically.
+	// `sum_differs`: the admin's totals for a `count` list differ from this replica's. `unsigned`: a
+	// live write cannot be copied, because only a later batch of its list has a valid signature.
+	// `many_keys`: a `count` list has more than 500 keys. `fork`, `revoked`: the batches beyond a fork
+	// or beyond the end of the writer's role stay, and so do copies of such batches.
 	Why string `json:"why"`
 }
 
@@ -2426,7 +2421,8 @@ type ChannelPurgeResult struct {
 	// True if this replica has erased them, except those in `stays`. False if it was still working at
 	// the timeout.
 	Done bool `json:"done"`
-	// Members that run older daemons, which may keep the values; absent if there are none.
+	// Members whose daemons are too old to sync with this one, and so may keep the values; absent if
+	// there are none.
 	Older []string `json:"older,omitzero"`
 	// Members whose daemons have not been heard from since this one started; absent if there are none.
 	Unheard []string `json:"unheard,omitzero"`
@@ -2472,12 +2468,10 @@ type ChannelRevokeResult struct {
 
 type ChannelSetResult struct {
 	At string `json:"at"`
-	// Members whose daemons do not report support for this version's compaction; absent if there are
-	// none. Upgrade them: until then, less is compacted on this replica too. With
-	// `require_upgrade=true`, it lists all members whose daemons ignore that setting.
+	// Members whose daemons are too old to sync with this one; absent if there are none. Upgrade or
+	// revoke them.
 	Older []string `json:"older,omitzero"`
-	// Members whose daemons have not been heard from since this one started, and so may also be older;
-	// absent if there are none.
+	// Members whose daemons have not been heard from since this one started; absent if there are none.
 	Unheard []string `json:"unheard,omitzero"`
 }
 
@@ -2685,7 +2679,7 @@ type GatewayDescribeResult struct {
 	Address string `json:"address"`
 	// Null until the manifest has arrived.
 	Type *string `json:"type"`
-	// What this daemon supports beyond release 0.3.0: `behind`, `path` and `seen_ms`.
+	// The gateway's features: `behind`, `path` and `seen_ms`.
 	Features []string `json:"features,omitzero"`
 	NowMs    int64    `json:"now_ms"`
 	// Null if the channel is not open.
@@ -3205,8 +3199,8 @@ type SQLExecResultResults struct {
 	Columns []string `json:"columns,omitzero"`
 	Rows    [][]any  `json:"rows,omitzero"`
 	More    bool     `json:"more,omitzero"`
-	// If `session` asks for them, unless an older daemon holds the partition: each column's type as in
-	// CREATE TABLE. Null for an expression, and for a type of over 256 bytes.
+	// If `session` asks for them: each column's type as in CREATE TABLE. Null for an expression, and
+	// for a type of over 256 bytes.
 	DeclaredTypes []*string `json:"declared_types,omitzero"`
 }
 
@@ -3281,11 +3275,10 @@ type SQLQueryResult struct {
 	// For a query on all partitions: the tables whose schema differs from that in most partitions. A
 	// missing column reads as null, and a missing table as no rows.
 	Differs []SQLQueryResultDiffers `json:"differs,omitzero"`
-	// For query.next; present if a cursor was requested and `more` is true, unless an older daemon
-	// holds the partition.
+	// For query.next; present if a cursor was requested and `more` is true.
 	Cursor string `json:"cursor,omitzero"`
-	// If `session` asks for them, unless an older daemon holds the partition: each column's type as in
-	// CREATE TABLE. Null for an expression, and for a type of over 256 bytes.
+	// If `session` asks for them: each column's type as in CREATE TABLE. Null for an expression, and
+	// for a type of over 256 bytes.
 	DeclaredTypes []*string `json:"declared_types,omitzero"`
 	Callback      *Callback `json:"callback,omitzero"`
 }

@@ -114,7 +114,6 @@ export interface ChannelInfoResult {
   late?: ChannelInfoResultLate;
   silent?: Array<string>;
   older?: Array<string>;
-  not_for_older?: boolean;
   damaged?: string;
   outdated?: boolean;
 }

@@ -21,7 +21,7 @@
 //   {"op": "quote", "node": block of a control node}
 //   {"op": "upgrade", "require": bool}
 //   {"op": "journal", "nonce": 16 bytes, "table": text in lower case}
-// Versions that do not know one of the latter eight take its node for void: so each has one of its
+// A node with an unknown operation is void, so each of the latter eight has a node of its
 // own. Boxes: boxes.h. A predecessor's secret is XChaCha20-Poly1305 under a key derived from the
 // new one, its nonce the first 24 bytes of the predecessor's public key. A sealed operation is a
 // grant of `read`, the revocation of a reader, an invitation, or sums, under a key derived from the

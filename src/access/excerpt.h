@@ -19,9 +19,8 @@ inline bool holds_op(const std::vector<Bytes>& ops, size_t index) {
   return index < ops.size() && ops[index] != kLeftOut;
 }
 
-/// Excerpts go into separate lists whose incarnation id starts with this prefix. An older version
-/// either stops at the first excerpt and asks for an upgrade, or treats it as invalid. After an
-/// upgrade, the prefix identifies the affected lists.
+/// Excerpts go into separate lists whose incarnation id starts with this prefix. A folder of format
+/// 2 has skipped them, and its migration finds them by the prefix.
 inline constexpr BytesView kExcerptList = "\xe7\xce\x52\x97";
 inline bool may_carry_excerpts(const list::ListName& list) {
   return !list.control && list.incarnation.view().starts_with(kExcerptList);

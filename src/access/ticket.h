@@ -41,7 +41,7 @@ std::string text_of(const Ticket& ticket);
 Result<Ticket> ticket_from(std::string_view text);
 
 /// A ticket with the addresses of members' Kubo nodes. Its text is the ticket's, followed by '@'
-/// and the comma-separated addresses if there are any. Released daemons accept only the ticket.
+/// and the comma-separated addresses if there are any.
 struct Invitation {
   Ticket ticket;
   std::vector<std::string> addresses;

@@ -15,10 +15,7 @@ constexpr size_t kChannelsNamedMax = 5;
 class CatchUp {
  public:
   CatchUp(Channel& channel, const list::PublicKey& me, const list::PublicKey& writer)
-      : me_(me), query_(channel.head_queries().begin(writer)) {
-    for (const auto& [key, peer] : channel.talk().replicator().peers())
-      old_clocks_.insert(clock_of(key, peer));
-  }
+      : me_(me), query_(channel.head_queries().begin(writer)) {}
 
   bool has_members(const Channel& channel) const {
     return std::ranges::any_of(channel.membership()->members(),
@@ -32,14 +29,10 @@ class CatchUp {
   }
 
  private:
-  using ClockId = std::tuple<list::PublicKey, uint64_t, uint64_t>;
-  static ClockId clock_of(const list::PublicKey& key, const sync::Peer& peer) {
-    return {key, peer.clock_boot, peer.clock_count};
-  }
   bool is_other(const list::PublicKey& id) const { return id != me_ && id != query_->writer; }
 
   /// True once the member has reported what it holds, and this replica has the writer's nodes and
-  /// the control nodes among that. An older daemon can only report with a new version vector.
+  /// the control nodes among that.
   bool has_all_of(const Channel& channel, const list::PublicKey& member) const {
     const auto has = [&](const list::At& at) {
       const ListRecord* list = channel.lists().record(at.list);
@@ -54,15 +47,12 @@ class CatchUp {
     if (peer.has_own_lists_only) return true;  // It holds no data of others, and may not listen.
     if (!std::ranges::all_of(peer.clock, [&](const auto& entry) { return has(entry.second.at); }))
       return false;
-    if (peer.release < sync::since::kHeadQueries)
-      return peer.clock_count > 0 && !old_clocks_.contains(clock_of(member, peer));
     const auto response = query_->responses.find(member);
     return response != query_->responses.end() && std::ranges::all_of(response->second, has);
   }
 
   list::PublicKey me_;
   std::shared_ptr<const HeadQuery> query_;
-  std::set<ClockId> old_clocks_;
 };
 
 std::string catch_up_warning(std::vector<std::string> channels) {

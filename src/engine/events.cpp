@@ -101,9 +101,14 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
         raft->partitions().each_awake([&](Group& its) { its.on_left(peer); });
       }
     }
+  if (heard.met.empty()) return;
+  // A hello names no release, and a refused member may have been upgraded.
+  const auto release = e.talks.reach().releases.of(peer);
+  bool must_ask = !release || release->is_too_old();
   for (const ipld::Cid& cid : heard.met) {
     Channel* channel = e.channels.find(cid);
     if (!channel) continue;
+    must_ask = must_ask && !channel->talk().ask_release(peer);
     channel->talk().replicator().on_present(peer, e.world.now_ms());
     if (RaftChannel* raft = as_raft(channel)) {
       raft->group().on_connected(peer);

@@ -156,8 +156,7 @@ void Engine::keep(const std::string& name, const Retention& kept, Done<Retention
   if (ops.empty()) return e.refuse(done, fail(Code::invalid_params, "there is nothing to set"));
   // Each goes into a node of its own, because a version that does not know one skips its node.
   for (size_t i = 0; i + 1 < ops.size(); ++i) e.touch(**channel).govern({ops[i]});
-  const UnreadyMembers unready = (*channel)->unready(
-      require_upgrade.value_or(false) ? sync::since::kUpgradeSettings : sync::since::kCompaction);
+  const UnreadyMembers unready = (*channel)->unready();
   e.govern(**channel, std::vector{ops.back()},
            [unready, done = std::move(done)](const Result<std::string>& at) {
              done(at ? Result<RetentionResult>({*at, unready}) : at.error());

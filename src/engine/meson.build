@@ -23,11 +23,11 @@ engine_lib = static_library('engine',
   'lists/again.cpp', 'lists/compacted.cpp', 'lists/lists.cpp', 'lists/pending_nodes.cpp',
   'repair/essential_rows.cpp', 'repair/recovery.cpp', 'repair/row_repair.cpp', 'repair/row_repair_groups.cpp',
   'repair/row_repair_lists.cpp', 'repair/row_repair_local.cpp',
-  'replica/derived_store.cpp', 'replica/member_channel.cpp', 'replica/raft_channel.cpp',
+  'replica/derived_store.cpp', 'replica/member_channel.cpp', 'replica/migrations.cpp', 'replica/raft_channel.cpp',
   'rescue/adoption.cpp', 'rescue/cut_off_nodes.cpp', 'rescue/delivery.cpp', 'rescue/rescue.cpp',
   'services/block_manager.cpp', 'services/channels.cpp', 'services/health_monitor.cpp', 'services/missing_keys.cpp',
   'services/scheduler.cpp', 'services/watchers.cpp',
-  'talk/aliases.cpp', 'talk/block_exchange.cpp', 'talk/lane.cpp', 'talk/talk.cpp', 'talk/topics.cpp',
+  'talk/aliases.cpp', 'talk/block_exchange.cpp', 'talk/lane.cpp', 'talk/peer_releases.cpp', 'talk/talk.cpp', 'talk/topics.cpp',
   'turn/transaction.cpp', 'turn/trusted_clock.cpp', 'turn/twin_detector.cpp',
   dependencies: [sync_dep, types_dep, access_dep, raft_dep])
 engine_dep = declare_dependency(link_with: engine_lib, dependencies: [sync_dep, types_dep, access_dep, raft_dep])

@@ -21,7 +21,7 @@ Result<bool> Engine::open(bool restored) {
   // If the clock is behind, the step is random: peers would take a repeated number for a replay.
   const uint64_t last_boot = boot && boot->size() == 8 ? read_be64(*boot) : 0;
   world.boot = world.wall_ms() > last_boot ? world.wall_ms() : last_boot + world.stamp_tail;
-  // Older versions saved no trusted clock, but their boot number is the time of their last start.
+  // Formats 2 and 3 have no trusted clock, but their boot number is the time of the last start.
   PTWOP_TRY(const auto clock, world.ports.store.get(Table::meta, meta_key(Meta::trusted_clock)));
   world.trusted_clock.load(clock.value_or(Bytes()), last_boot ? last_boot : world.wall_ms());
   if (PTWOP_MUTANT(same_boot)) world.boot = 1;

@@ -16,8 +16,8 @@ constexpr uint64_t kClockGapMs = 200;  // two clocks are so far apart, but for o
 constexpr size_t kWholeMax = 8;        ///< Lists; more are told by a digest.
 constexpr size_t kRootsBytesMax = 128 << 10;
 constexpr uint64_t kRootsGivenMax = 3;  ///< By so many at a time, or thereabouts.
-/// The longest interval, in multiples of the shortest: beside released daemons, while nodes are
-/// missing here or everywhere else, and otherwise.
+/// The longest interval, in multiples of the shortest: for a daemon with many channels, while nodes
+/// are missing here or everywhere else, and otherwise.
 constexpr uint64_t kSharedFactorMax = 60, kMissingFactorMax = 4, kQuietFactorMax = 120;
 constexpr unsigned kQuietRoundsMax = 5;  ///< After so many, the interval has stopped growing.
 constexpr size_t kSuppressedMax = 128;
@@ -184,8 +184,7 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     // Once for each state of ours, and now and then: a peer that will not take what we have must
     // not make us talk for ever.
     if (peer.told_version != version_ || now_ms - peer.told_ms >= kTellAgainMs) {
-      if (std::exchange(peer.told_version, version_) != version_ && member && backs_off(now_ms))
-        quiet_ = 0;
+      if (std::exchange(peer.told_version, version_) != version_ && member) quiet_ = 0;
       peer.told_ms = now_ms;
       tell_lacking();
       reply_with_clock(now_ms, 20, 150);
@@ -193,10 +192,10 @@ void Replicator::on_clock(const Message& message, bool member, uint64_t now_ms, 
     }
   } else if (!carries_ && member && origin.by_stream && !peer.has_own_lists_only) {
     if (same == holdings_.size()) rest();
-  } else if (member && all_same && is_covered(origin, now_ms)) {
+  } else if (member && all_same && is_covered(origin)) {
     ++suppressed_;
     newcomer_ = change_scheduled_ = false;
-    clock_at_ms_ = now_ms + quiet_ms(now_ms);
+    clock_at_ms_ = now_ms + quiet_ms();
     changed_.clear();  // the digest says it
   }
 }
@@ -321,14 +320,12 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
     return;
   }
   clock.digest = digest();
-  // A peer learns of an erased list from its `compact`. Released daemons also need its entry.
-  const bool omits_erased = backs_off(now_ms);
   while (!tell_.empty()) {
     const size_t part = *tell_.begin();
     std::vector<Holdings::value_type> items;
     for (auto it = begin_of_part(holdings_, part);
          it != holdings_.end() && part_of(it->first) == part; ++it)
-      if (!omits_erased || !is_erased(it->second)) items.push_back(*it);
+      if (!is_erased(it->second)) items.push_back(*it);  // A peer learns of it from its `compact`.
     if (!clock.entries.empty() && clock.entries.size() + items.size() > kClockEntriesMax) break;
     for (const auto& item : items) {
       if (clock.entries.size() == kClockEntriesMax) break;
@@ -346,15 +343,8 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
   assert_sendable(clock, holdings_);
 }
 
-// A replica that is alone keeps the short interval. That costs nothing, and finds a peer that the
-// operator connects by hand.
-bool Replicator::backs_off(uint64_t now_ms) const {
-  return !peers_.empty() && now_ms >= released_until_ms_;
-}
-
 // The limit lets every member be heard now and then, at a total cost of half a clock per round.
-bool Replicator::is_covered(ClockOrigin origin, uint64_t now_ms) {
-  if (!backs_off(now_ms)) return suppressed_ < 2;
+bool Replicator::is_covered(ClockOrigin origin) {
   if (origin.by_stream || duties_.relays || (duties_.is_admin && !origin.from_admin)) return false;
   if (confirmations_due_ > 0 && --confirmations_due_ > 0) return false;
   return !ask_ && missing() == 0 && suppressed_ < std::min(2 * peers_.size(), kSuppressedMax);
@@ -374,12 +364,12 @@ bool Replicator::is_last_write_confirmed() const {
 }
 
 // What was lost is missed soon after something happened, so the interval grows while nothing does.
-// Released daemons expect regular clocks. Beside them, all channels share one budget instead.
-uint64_t Replicator::quiet_ms(uint64_t now_ms) {
+// It grows with the number of channels too, because they share one budget.
+uint64_t Replicator::quiet_ms() {
   const unsigned round = quiet_++;
   uint64_t factor = std::min(std::clamp<uint64_t>(channels_ / kChannelsFree, 1, kSharedFactorMax),
                              uint64_t{1} << std::min(round, holdings_.empty() ? 3u : 6u));
-  if (backs_off(now_ms) && round > 0) {
+  if (backs_off() && round > 0) {
     const bool lacks = holdings_.empty() || missing() > 0 || !is_last_write_confirmed();
     const uint64_t grown = uint64_t{1} << 2 * (std::min(round, kQuietRoundsMax) - 1);
     factor = std::max(factor, std::min(grown, lacks ? kMissingFactorMax : kQuietFactorMax));

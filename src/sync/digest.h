@@ -32,7 +32,7 @@ inline constexpr size_t kDigestParts = 64;
 using Digest = std::array<uint64_t, kDigestParts>;
 
 /// Sent in place of a digest by a replica that carries no data of others. Its clock names all its
-/// lists. Released daemons take it for a digest that differs in every part.
+/// lists.
 inline constexpr Digest kOwnListsOnly = [] {
   Digest all{};
   all.fill(UINT64_MAX);

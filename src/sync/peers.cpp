@@ -11,7 +11,6 @@ constexpr size_t kPeersMax = 4096, kStrangersMax = 256;
 constexpr uint64_t kSilentMs = 30'000;
 /// A message that arrives this long after its sender has left shows that it has joined again.
 constexpr uint64_t kLateMessageMs = 60'000;
-constexpr uint64_t kReleasedMs = 3'600'000;
 
 }  // namespace
 
@@ -55,8 +54,6 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
     on_present(message.sender, now_ms);
   peer.last_count = std::max(message.count, message.boot == peer.boot ? peer.last_count : 0);
   peer.member = member;
-  peer.release = Release::of(message.count);
-  if (peer.release < since::kQuiet) released_until_ms_ = now_ms + kReleasedMs;
   peer.boot = message.boot;
   peer.last_seen_ms = now_ms;
   peer.last_seen_wall_ms = wall_ms;
@@ -86,9 +83,13 @@ bool Replicator::room_for_peer(bool member) {
     return std::pair(item.second.member, item.second.last_seen_ms);
   });
   if (oldest->second.member && !member) return false;
-  sensors_due_.erase(oldest->first);
-  peers_.erase(oldest);
+  forget_peer(oldest->first);
   return true;
+}
+
+void Replicator::forget_peer(list::PublicKey key) {
+  sensors_due_.erase(key);
+  peers_.erase(key);
 }
 
 bool Replicator::peer_has(const list::PublicKey& peer, const list::At& at) const {

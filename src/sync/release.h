@@ -1,5 +1,4 @@
-// Which release a peer runs, and what each release supports. Released daemons refuse a message with
-// an unknown field, so the release travels in the high bits of Message::count.
+// A daemon's release, which its messages carry in the high bits of Message::count.
 #pragma once
 #include <fmt/format.h>
 
@@ -34,6 +33,8 @@ class Release {
   std::string text() const {
     return fmt::format("{}.{}.{}", code_ >> 12, (code_ >> 5) % 128, code_ % 32);
   }
+  /// True if a daemon of this release is refused as a peer.
+  bool is_too_old() const;
   auto operator<=>(const Release&) const = default;
 
  private:
@@ -42,27 +43,18 @@ class Release {
 };
 
 inline constexpr Release kThisRelease{PTWOP_VERSION};
-
-/// The first release with each capability.
-namespace since {
-inline constexpr Release kFirst{"0.1.0"};
-inline constexpr Release kCompaction{"0.2.0"};  ///< Knows compaction and excerpts.
-inline constexpr Release kQuiet{"0.3.0"};       ///< Does not need regular messages from its peers.
-inline constexpr Release kNumbered{"0.4.0"};    ///< Sends its version number.
-inline constexpr Release kWriteQueue{"0.4.0"};  ///< As a leader, grants write leases.
-/// Responds to the requests of engine/channel/head_queries.h.
-inline constexpr Release kHeadQueries{"0.4.0"};
-/// Knows `require_upgrade` and `journal`.
-inline constexpr Release kUpgradeSettings{"0.7.0"};
-}  // namespace since
+/// The oldest release that this one syncs with.
+inline constexpr Release kOldestPeer{"0.7.0"};
 
 inline Release Release::of(uint64_t count) {
-  if (count < uint64_t{1} << 49) return since::kFirst;
-  if (count < uint64_t{1} << 50) return since::kCompaction;
-  if (count < since::kNumbered.first_count()) return since::kQuiet;
-  Release release = since::kNumbered;
+  if (count < uint64_t{1} << 49) return Release("0.1.0");
+  if (count < uint64_t{1} << 50) return Release("0.2.0");
+  Release release("0.4.0");
+  if (count < release.first_count()) return Release("0.3.0");
   release.code_ = count >> kCounterBits;
   return release;
 }
+
+inline bool Release::is_too_old() const { return *this < kOldestPeer; }
 
 }  // namespace ptwop::sync

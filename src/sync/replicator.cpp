@@ -195,7 +195,7 @@ void Replicator::clock_in_window(uint64_t now_ms, uint64_t delay_ms) {
 
 void Replicator::on_connected(uint64_t now_ms) {
   clock_sent_ms_ = 0;
-  if (backs_off(now_ms)) quiet_ = 0;
+  if (backs_off()) quiet_ = 0;
   ask_ |= holdings_.empty();
   clock_within(now_ms, jitter_.between(1, 30));
   for (auto& [list, wanted] : wanted_) {
@@ -212,7 +212,7 @@ void Replicator::on_opened(uint64_t now_ms) {
 }
 
 void Replicator::on_lost(uint64_t now_ms) {
-  if (backs_off(now_ms)) quiet_ = 0;
+  if (backs_off()) quiet_ = 0;
   confirmations_due_ = kConfirmations;
   clock_within(now_ms, kAfterChangeMs);
 }
@@ -291,7 +291,7 @@ void Replicator::give_up(std::map<list::ListId, Wanted>::iterator it, uint64_t n
     if (it->second.by_member || !peer.reported_as_member) peer.reported_parts = 0;
   if (!holdings_.contains(it->first) && !PTWOP_MUTANT(keep_what_was_told))
     for (auto& [key, peer] : peers_) peer.clock.erase(it->first);
-  if (it->second.by_member && (channels_ > kChannelsFree || backs_off(now_ms))) {
+  if (it->second.by_member && (channels_ > kChannelsFree || backs_off())) {
     quiet_ = 0;  // who has it hears soon, by our clock, that we do not
     clock_within(now_ms, jitter_.between(kGivenUpMs, 2 * kGivenUpMs));
   } else if (!it->second.by_member &&
@@ -427,12 +427,12 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     // In a large group, the responses to another member's clock serve this replica too.
     const bool has_overheard =
         peers_.size() > kSmallGroup && now_ms < answered_ms_ + kPeerFreshMs / 2;
-    out.ask |= backs_off(now_ms) && now_ms >= clock_sent_ms_ + kAskPauseMs &&
+    out.ask |= backs_off() && now_ms >= clock_sent_ms_ + kAskPauseMs &&
                stalled_ms(now_ms) >= kPeerFreshMs / 2 && !has_overheard;
     clock_sent_ms_ = now_ms;
     suppressed_ = confirmations_due_ = 0;
     change_scheduled_ = false;
-    clock_at_ms_ = now_ms + quiet_ms(now_ms);
+    clock_at_ms_ = now_ms + quiet_ms();
     if (PTWOP_MUTANT(silent_when_quiet)) clock_at_ms_ = UINT64_MAX;
   }
   out.sensor_clocks = take_sensor_clocks(now_ms, out.ask);

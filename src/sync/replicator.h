@@ -15,7 +15,6 @@
 
 #include "base/jitter.h"
 #include "sync/message.h"
-#include "sync/release.h"
 
 namespace ptwop::sync {
 
@@ -29,8 +28,7 @@ struct Window {
 
 struct Peer {
   bool member = false;
-  Release release = since::kFirst;  ///< According to its last message.
-  uint64_t boot = 0;                ///< Of its last message.
+  uint64_t boot = 0;  ///< Of its last message.
   /// The two latest boots: a copied folder makes two daemons of one identity, and both must be
   /// heard.
   Window windows[2];
@@ -104,6 +102,8 @@ class Replicator {
   /// A peer's stream has shown that it does not have the channel, or that it has it.
   void on_left(const list::PublicKey& peer, uint64_t now_ms);
   void on_present(const list::PublicKey& peer, uint64_t now_ms);
+  /// Treats the peer as if it had never been heard.
+  void forget_peer(list::PublicKey key);
   /// A member has published a request to another peer. The response may serve this replica too.
   void on_overheard(const Want& request, uint64_t now_ms);
   /// `sender` has named a node that is too large for a message. Call before `on_nodes`.
@@ -274,10 +274,11 @@ class Replicator {
 
   uint64_t held(const list::ListId& list) const { return number_held(holdings_, list); }
   bool compare(const Digest& theirs, bool member, Peer& peer, std::set<size_t>& differing);
-  /// True once a peer has been heard, unless a released daemon was heard recently.
-  bool backs_off(uint64_t now_ms) const;
+  /// A replica that is alone keeps the short interval between its clocks. That costs nothing, and
+  /// finds a peer that the operator connects by hand.
+  bool backs_off() const { return !peers_.empty(); }
   /// True if a peer's clock that equals ours makes it unnecessary to send ours.
-  bool is_covered(ClockOrigin origin, uint64_t now_ms);
+  bool is_covered(ClockOrigin origin);
   /// Widens the delay of a response in a large group, so that the first suppresses the others.
   uint64_t spread_ms() const;
   /// True if the group is large, and others have recently written or lacked nodes.
@@ -287,7 +288,7 @@ class Replicator {
   /// Schedules a clock in a window that opens after `delay_ms`, unless one is scheduled that way.
   void clock_in_window(uint64_t now_ms, uint64_t delay_ms);
   bool is_last_write_confirmed() const;
-  uint64_t quiet_ms(uint64_t now_ms);
+  uint64_t quiet_ms();
   void give_up(std::map<list::ListId, Wanted>::iterator it, uint64_t now_ms);
 
   const Holdings& holdings_;
@@ -313,7 +314,6 @@ class Replicator {
   uint64_t clock_sent_ms_ = 0;
   uint64_t answered_ms_ = 0;  ///< When a clock was last asked for that did not wait for its turn.
   uint64_t broadcasts_until_ms_ = 0;  ///< The published requests have used up the rate until then.
-  uint64_t released_until_ms_ = 0;    ///< A released daemon counts as present until then.
   Duties duties_;
   unsigned suppressed_ = 0;
   unsigned confirmations_due_ =

@@ -24,29 +24,10 @@ void ConflictTracker::note_undone(std::string_view id, const OpId& op) {
   if (count_ > 0 && !PTWOP_MUTANT(revoked_conflict_stays)) due_.find(id)->second.undone.insert(op);
 }
 
-Result<void> ConflictTracker::note_all(const StateReader& state, StateVersion version) {
-  if (version == StateVersion::conflict_hints)
-    return state.scan(Space::index, conflicts_key({"\0", 1}), after_prefix(kConflictPrefix), false,
-                      [&](BytesView key, BytesView) {
-                        note_concurrent(key.substr(kConflictPrefix.size()), {});
-                        return true;
-                      });
-  return each_row(state, {}, {}, false, [&](const Bytes& id) -> Result<bool> {
-    PTWOP_TRY(const auto row, Document::row(state, id));
-    PTWOP_CHECK(Document::operations(state, id, *row, {}, [&](const Rank& rank, DocWord) {
-      if (rank.id.list != row->last.id.list) note_concurrent(id, {});
-      return rank.id.list == row->last.id.list;
-    }));
-    return true;
-  });
-}
-
 Result<void> ConflictTracker::update(State& state, const NodeSource& source,
                                      const ConflictContext& context) {
   for (const auto& [id, due] : std::exchange(due_, {})) {
     PTWOP_TRY(const auto stored, state.get(Space::index, conflicts_key(id)));
-    if (stored && stored->empty())  // A hint of an older version.
-      PTWOP_CHECK(state.erase(Space::index, conflicts_key(id)));
     PTWOP_TRY(const DocConflicts before, decode_conflicts(stored.value_or(Bytes())));
     DocConflicts known = before;
     std::erase_if(known.lost, [&undone = due.undone](const DocConflict& one) {

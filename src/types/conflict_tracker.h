@@ -22,8 +22,6 @@ class ConflictTracker {
   void note_concurrent(std::string_view id, const Rank& rank);
   /// Call when a fork or a revocation undoes an operation, but not when compaction erases it.
   void note_undone(std::string_view id, const OpId& op);
-  /// Notes the documents that may have conflicts, in a state of a version that stored none.
-  Result<void> note_all(const StateReader& state, StateVersion version);
   bool is_due() const { return !due_.empty(); }
   /// Call before the commit, and before compaction. No document may await its rebuild.
   Result<void> update(State& state, const NodeSource& source, const ConflictContext& context);

@@ -151,7 +151,7 @@ struct ForcedRestart {
   uint64_t term = 0;             ///< First term of the new group; unique to this restart.
   bool operator==(const ForcedRestart&) const = default;
 };
-/// A forced restart by an older release advances versions and log indices by this much.
+/// A forced restart in format 3 advanced versions and log indices by this much.
 inline constexpr uint64_t kRestartGap = uint64_t{1} << 40;
 /// Stores `anew`. Versions and fencing tokens continue after `anew.first`.
 Result<void> record_forced_restart(State& state, const ForcedRestart& anew);

@@ -6,7 +6,7 @@
 //   4, path length (1), path, escaped value, id → empty. The value of NULL has no bytes.
 //   5, id → the document's keys of kind 4 (a DAG-CBOR list of byte strings)
 //   6 → the paths whose index is being built. Exists only while DocIndexes::pending is set.
-//   7 → empty. Exists once the complete indexes have entries for NULL, which 0.3.0 did not write.
+//   7 → empty. Exists once the complete indexes have entries for NULL, which format 4 lacks.
 #pragma once
 #include <array>
 #include <string>

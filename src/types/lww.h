@@ -11,7 +11,7 @@
 // impossible to overwrite.
 //
 // Replicas converge only if all of them use this rule. A different rule would need a new operation
-// form, which released daemons do not know. LwwType stores winners and its index in this order.
+// form. LwwType stores winners and its index in this order.
 //
 // In every type, a stamped operation is encoded as ["at", stamp, operation] (DAG-CBOR). Daemons
 // that do not know this form treat the whole node as invalid.

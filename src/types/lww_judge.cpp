@@ -234,7 +234,7 @@ class LwwJudge final : public Judge {
       alone &= real && own;
       if (!real || other >= rank || is_tombstone(other)) continue;
       verdict.hides |= own;
-      // Some released daemons cannot read tombstones, and would show the hidden value again.
+      // A deletion stays while it hides a write in another list. All replicas must judge alike.
       if (!own && !PTWOP_MUTANT(deletion_goes_first) &&
           (!loser || assumed_seen(*loser, rank.id, other.id) >= other.id.number))
         return Verdict{};

@@ -173,8 +173,7 @@ uint64_t LwwType::gone_ms(BytesView stored) const {
   return winner && winner->expires_ms ? winner->expires_ms : UINT64_MAX;
 }
 
-Result<void> LwwType::upgrade(State& state, StateVersion from) const {
-  if (from >= StateVersion::expiry_index) return {};
+Result<void> LwwType::index_expiries(State& state) const {
   std::vector<std::pair<Bytes, uint64_t>> found;
   PTWOP_CHECK(state.scan(Space::state, {}, {}, false, [&](BytesView key, BytesView stored) {
     if (const auto winner = winner_from(stored); winner && winner->expires_ms)

@@ -39,7 +39,7 @@ class LwwType : public CrdtType {
   Result<std::optional<VisibleValue>> show(const StateReader& state, BytesView row,
                                            BytesView stored, uint64_t now_ms) const final;
   uint64_t gone_ms(BytesView stored) const final;
-  Result<void> upgrade(State& state, StateVersion from) const final;
+  Result<void> index_expiries(State& state) const final;
   Result<bool> row_as_of(const StateReader& now, const NodeSource& source, std::string_view key,
                          uint64_t time_ms, State& then) const final;
   std::unique_ptr<Judge> make_judge(const StateReader& state, const NodeSource& source,

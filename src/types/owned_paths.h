@@ -2,7 +2,7 @@
 //
 // Space::index has an entry for each author's key that holds a value and is not hidden: `\0`, 8,
 // the escaped path, `~DID/` → the expiry (8), if any. The row `\0`, 9 records the progress of the
-// pass that adds the keys which an earlier release stored.
+// pass that adds the keys of format 4.
 #pragma once
 #include "types/type.h"
 

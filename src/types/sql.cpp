@@ -200,7 +200,7 @@ class Sql final : public ConsensusType {
       outcome.held = parts.size() == part;
       keep &= outcome.held;
       if (!outcome.held) return outcome;
-      // A refusal here leaves the parts deleted. Released replicas do the same, and all replicas
+      // A refusal here leaves the parts deleted. That cannot change, because all replicas
       // must agree on whether a later last part finds them.
       for (const Bytes& one : parts) PTWOP_CHECK(PageWriter::check(one, count, pages));
       PTWOP_TRY(entry.version, step.next_version());

@@ -9,7 +9,7 @@
 namespace ptwop::types {
 
 const CrdtType& tables_type();
-/// The variant with `schema=own`. Daemons up to 0.4.0 carry such a channel without showing it.
+/// The variant with `schema=own`.
 const CrdtType& own_tables_type();
 
 /// With `schema=own`, a member whose name begins with this holds weak values

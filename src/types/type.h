@@ -249,8 +249,8 @@ class CrdtType : public Type {
                                bool /*back*/) const {
     return fail(Code::internal, "this channel type has no sums");
   }
-  /// Adds to a state of an earlier version what that version did not keep.
-  virtual Result<void> upgrade(State&, StateVersion /*from*/) const { return {}; }
+  /// Builds the index of expiry times, for a state from before StateVersion::expiry_index.
+  virtual Result<void> index_expiries(State&) const { return {}; }
 
   /// For a local write, before it is applied: overflow (106), no such key or entry (102).
   virtual Result<void> admit(const StateReader&, BytesView /*op*/) const { return {}; }

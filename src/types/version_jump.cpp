@@ -13,7 +13,7 @@ constexpr uint64_t kBlindJump = uint64_t{1} << 24;
 /// Later clock readings are clamped, which leaves room for 2^45 writes below 2^53.
 constexpr uint64_t kJumpClockMsMax = ((uint64_t{1} << 53) - (uint64_t{1} << 45)) / 1000;
 
-/// The row 'j' of Space::index. Older releases copy it in snapshots but do not update it.
+/// The row 'j' of Space::index. A restore in format 3 left it unchanged.
 struct Jumps {
   uint64_t clock_us = 0;  ///< Where the last jump led, without the lead; 0 if there was none.
   uint64_t skipped = 0;   ///< The number of versions that the jumps skipped.
@@ -33,7 +33,7 @@ Result<uint64_t> plan_version_jump(State& state, uint64_t last_index, uint64_t w
   PTWOP_TRY(const Jumps before, read_jumps(state));
   const uint64_t last = std::max(version, last_index);
   const uint64_t clock_us = std::min(wall_ms, kJumpClockMsMax) * 1000;
-  // An older release adds kRestartGap when it restores a group, which can put the numbers ahead of
+  // A restore in format 3 added kRestartGap to the group's numbers, which can put them ahead of
   // the clock. Keep that lead, so that a later restore of the same copy still gets a higher number.
   const uint64_t lead = before.clock_us && last > before.clock_us
                             ? (last - before.clock_us) / kRestartGap * kRestartGap

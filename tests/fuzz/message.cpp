@@ -1,7 +1,9 @@
-// Any bytes as a message between replicas: what is accepted encodes to the same bytes.
+// Any bytes as a message between replicas: what is accepted encodes to the same bytes, apart from
+// unknown fields.
 #include "sync/message.h"
 #include "access/identity.h"
 #include "fuzz.h"
+#include "ipld/dag_cbor.h"
 #include "sync/replicator.h"
 
 using namespace ptwop;
@@ -10,9 +12,16 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   Bytes covered;
   const auto message = sync::decode(fuzz::view(data, size), covered);
   if (!message) return 0;
-  fuzz::expect(sync::encode_unsigned(*message) == covered, "the signature covers what is there");
-  fuzz::expect(sync::encode_signed(*message) == fuzz::view(data, size),
-               "a message has one encoding");
+  const Bytes known = sync::encode_signed(*message);
+  fuzz::expect(
+      ipld::check_dag_cbor(fuzz::view(data, size)).ok() && ipld::check_dag_cbor(covered).ok(),
+      "a message and what its signature covers are strict");
+  fuzz::expect(size - covered.size() == known.size() - sync::encode_unsigned(*message).size(),
+               "the signature covers everything but itself");
+  if (known.size() >= size) {
+    fuzz::expect(sync::encode_unsigned(*message) == covered, "the signature covers what is there");
+    fuzz::expect(known == fuzz::view(data, size), "a message has one encoding");
+  }
   (void)access::verify(message->sender, "message", covered, message->signature);
   // And what a replica makes of it, had it been signed.
   const sync::Holdings nothing;

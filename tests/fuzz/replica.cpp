@@ -57,7 +57,7 @@ struct Fuzzed {
     Bytes message(1, kind);
     if (kind == 'h') {
       ipld::CborWriter w;
-      w.map(2).key("pubsub").boolean(false).key("channels").bytes(tag);
+      w.map(3).key("open").bytes(tag).key("closed").bytes({}).key("pubsub").boolean(false);
       message += w.take();
     } else {
       message += tag;

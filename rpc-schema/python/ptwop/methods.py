@@ -126,7 +126,6 @@ class ChannelInfoResult(TypedDict):
     late: NotRequired[ChannelInfoResultLate]
     silent: NotRequired[List[str]]
     older: NotRequired[List[str]]
-    not_for_older: NotRequired[bool]
     damaged: NotRequired[str]
     outdated: NotRequired[bool]
 

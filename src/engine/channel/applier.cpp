@@ -5,12 +5,10 @@
 
 #include "access/excerpt.h"
 #include "base/limits.h"
-#include "base/log.h"
 #include "base/mutant.h"
 #include "engine/channel/source.h"
 #include "engine/lists/side_list.h"
 #include "types/keys.h"
-#include "types/lww.h"
 
 namespace ptwop::engine {
 namespace {
@@ -233,30 +231,6 @@ Result<void> Applier::load() {
   return {};
 }
 
-Result<void> Applier::finish_migration() {
-  finish();
-  if (turn_.broken) return *std::exchange(turn_.broken, {});
-  return {};
-}
-
-// The row names the first operation that was not undone. A bitmap of those that stayed follows.
-Result<void> Applier::restore_partly_undone() {
-  const Bytes key = meta_key(Meta::partly_erased, core_.number);
-  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, key));
-  const auto next = row ? types::op_id_from(row->substr(0, types::kOpIdBytes)) : std::nullopt;
-  if (!next || !membership_) return {};
-  turn_.txn.erase(Table::meta, key);
-  PTWOP_TRY(const auto node, core_.counted(Place(*next)));
-  auto ops = node ? open_ops(*node) : std::nullopt;
-  if (!ops) return {};
-  const BytesView stayed = BytesView(*row).substr(types::kOpIdBytes);
-  ops->resize(std::min<size_t>(ops->size(), next->index));
-  for (size_t index = 0; index < std::min(ops->size(), 8 * stayed.size()); ++index)
-    if (static_cast<uint8_t>(stayed[index / 8]) >> index % 8 & 1) (*ops)[index] = access::kLeftOut;
-  apply_ops(*node, *ops);
-  return finish_migration();
-}
-
 // Every overwritten, deleted or expiring value has an index row.
 bool Applier::may_have_dead_data() const {
   // A log's path indexes precede those rows.
@@ -310,60 +284,11 @@ std::unique_ptr<types::NodeSource> Applier::make_source(
                                             membership_ ? membership_->epochs() : Epochs{});
 }
 
-Result<void> Applier::upgrade() {
-  const types::CrdtType* type = core_.type();
-  ChannelState state = this->state();
-  if (type) PTWOP_CHECK(type->upgrade(state, stamps_.version()));
-  stamps_.save();
-  if (stamps_.version() > types::StateVersion::first) return {};
-  if (PTWOP_MUTANT(void_excerpts_stay)) return {};
-  for (const auto& [id, list] : lists_.all())
-    if (access::may_carry_excerpts(list.record.name))
-      PTWOP_CHECK(apply_carriers_of(id, list.record));
-  return finish_migration();
-}
-
 Result<void> Applier::apply_carriers_of(const list::ListId& id, const ListRecord& list) {
   for (uint64_t number = list.compacted.number + 1; number <= list.applied.number; ++number) {
     PTWOP_TRY(const list::Node node, lists_.node(id, number));
     if (const auto ops = open_ops(node); ops && access::is_again(*ops)) apply_again(node, *ops);
   }
-  return {};
-}
-
-Result<void> Applier::apply_unread() {
-  if (!membership_ || !membership_->readable()) return {};
-  std::vector<list::Node> unread;
-  std::set<ipld::Cid> known;
-  const auto look = [&](list::Node node) {
-    const auto ops = open_ops(node);
-    if (ops && !access::is_again(*ops) &&
-        std::ranges::any_of(*ops, [](const Bytes& op) { return types::read_stamp(op).stamp; }) &&
-        known.insert(node.cid).second)
-      unread.push_back(std::move(node));
-  };
-  for (const auto& [id, state] : lists_.all()) {
-    if (state.record.name.control || !may_carry_stamps(state.record.name.incarnation)) continue;
-    PTWOP_CHECK(world_.ports.store.scan(Table::nodes, node_key(core_.number, id, 1),
-                                        node_key(core_.number, id, state.record.applied.number + 1),
-                                        false, [&](BytesView, BytesView block) {
-                                          if (auto node = list::decode(block))
-                                            look(std::move(*node));
-                                          return true;
-                                        }));
-  }
-  for (const list::ListId& id : again_.lists())
-    PTWOP_CHECK(again_.each(id, [&](list::Node node) {
-      if (node.list.control || !may_carry_stamps(node.list.incarnation)) return;
-      if (const auto counts = core_.counted(Place(node));
-          counts && *counts && (*counts)->cid == node.cid)
-        look(std::move(node));
-    }));
-  for (const list::Node& node : unread) apply_ops(node, *open_ops(node));
-  PTWOP_CHECK(finish_migration());
-  if (!unread.empty())
-    log::info("engine", "applied writes that an older version had skipped",
-              {{"channel", core_.view->address}, {"nodes", unread.size()}});
   return {};
 }
 

@@ -66,15 +66,6 @@ class Applier : ChannelPart {
   /// Returns a reader of accepted nodes, decrypted. It reads from `store`, or from the current turn
   /// if `store` is null.
   std::unique_ptr<types::NodeSource> make_source(std::shared_ptr<const StoreReader> store) const;
-  /// One-time migration. Applies operations with explicit timestamps (stamps.h), which an older
-  /// version treated as invalid and skipped.
-  Result<void> apply_unread();
-  /// One-time migration. Older versions erased a node over several turns. If one stopped halfway,
-  /// this applies the node in full again.
-  Result<void> restore_partly_undone();
-  /// One-time migration. Builds the state that older versions did not store, and applies the
-  /// excerpts that they skipped.
-  Result<void> upgrade();
 
   // Fork handling, defined in applier_forks.cpp.
   /// Undoes the list's applied nodes with numbers above `last`, newest first.
@@ -153,8 +144,6 @@ class Applier : ChannelPart {
   /// left untouched.
   void replace(const list::Node& node, std::vector<Bytes> ops,
                const std::optional<list::Node>& other);
-  /// Like `finish`, but returns the error that would discard the turn.
-  Result<void> finish_migration();
   /// Runs `change`, which may alter which node applies at the position of `node`, and updates the
   /// state to match. Returns true if a different data node applies afterwards.
   bool recount(const list::Node& node, const std::function<void()>& change);

@@ -53,7 +53,7 @@ struct FeedCursor {
   /// History::traceless_ms of the last snapshot that the client read.
   uint64_t traceless_ms = 0;
   /// History::replica of that snapshot, and the sum of the hash tags in its version vector. Each is
-  /// 0 if it is unknown, as in the cursors of earlier releases.
+  /// 0 if it is unknown, as in cursors that clients saved up to format 4.
   uint64_t replica = 0, tag_sum = 0;
   /// Positions that the client saw on one replica before it continued on another that lacked them.
   struct Awaited {

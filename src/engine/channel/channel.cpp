@@ -151,7 +151,6 @@ void Channel::add_space(ChannelInfo& to) const {
 std::vector<Member> Channel::members() const {
   std::vector<Member> out;
   if (!core_.membership) return out;
-  const auto& peers = core_.talk.replicator().peers();
   const auto activity = member_activity(core_);
   for (const access::Member& member : core_.membership->members()) {
     const MemberActivity& its = activity.at(member.id);
@@ -159,34 +158,22 @@ std::vector<Member> Channel::members() const {
                    member.since_ms, "", its.active_ms, its.is_silent});
     if (member.id == core_.world.me.key())
       out.back().version = sync::kThisRelease.text();
-    else if (const auto peer = peers.find(member.id); peer != peers.end())
-      out.back().version = peer->second.release.text();
+    else if (const auto release = core_.reach.releases.of(member.id))
+      out.back().version = release->text();
   }
   return out;
 }
 
-UnreadyMembers Channel::unready(sync::Release needed) const {
+UnreadyMembers Channel::unready() const {
   UnreadyMembers out;
-  const auto& peers = core_.talk.replicator().peers();
-  std::set<list::PublicKey> known{core_.world.me.key()};
   for (const access::Member& member : core_.membership->members()) {
-    if (!known.insert(member.id).second) continue;
-    const auto peer = peers.find(member.id);
-    if (peer == peers.end())
-      out.unheard.push_back(access::did_from(member.id));
-    else if (peer->second.release < needed)
+    if (core_.reach.releases.is_refused(member.id))
       out.older.push_back(access::did_from(member.id));
+    else if (member.id != core_.world.me.key() &&
+             !core_.talk.replicator().peers().contains(member.id))
+      out.unheard.push_back(access::did_from(member.id));
   }
   return out;
-}
-
-// True if the channel contains sums or excerpts, the only results of compaction that older versions
-// cannot read.
-bool Channel::has_new_forms() const {
-  if (!core_.rules().keeps_copies) return !core_.membership->compactions().empty();
-  return std::ranges::any_of(core_.lists.all(), [](const auto& list) {
-    return access::may_carry_excerpts(list.second.record.name);
-  });
 }
 
 void Channel::add_lists(ChannelInfo& out, ShownLists shown) const {
@@ -227,16 +214,14 @@ void Channel::add_settings(ChannelInfo& out) const {
   const access::KeepOp kept = membership.kept();
   out.kept.history_ms = kept.history_ms;
   if (kept.keep_ms) out.kept.keep_ms = kept.keep_ms;
-  if (kept.forgets()) {
-    if (core_.rules().drops_tombstones) out.kept.tombstone_ms = membership.tombstone_ms();
-    out.older = unready().older;
-  }
+  if (kept.forgets() && core_.rules().drops_tombstones)
+    out.kept.tombstone_ms = membership.tombstone_ms();
   if (core_.view->has(types::Feature::own_schema))
     out.upgrades = {membership.requires_upgrade(), membership.journal()};
-  if (out.upgrades.is_required || !out.upgrades.journal.empty())
-    out.ignoring_upgrades = unready(sync::since::kUpgradeSettings).older;
-  out.not_for_older = has_new_forms();
   const auto all = membership.members();
+  for (const access::Member& member : all)
+    if (core_.reach.releases.is_refused(member.id))
+      out.older.push_back(access::did_from(member.id));
   const auto admins = std::ranges::count(all, access::Role::admin, &access::Member::role);
   out.only_admin = all.size() > 1 && admins == 1 && membership.is_admin(core_.world.me.key());
 }

@@ -140,10 +140,8 @@ class Channel {
   bool is_deserted() const;
   ChannelInfo info(ShownLists shown) const;
   std::vector<Member> members() const;  ///< Empty without the manifest.
-  /// Returns the members that may run a release before `needed`. Requires the manifest.
-  UnreadyMembers unready(sync::Release needed = sync::since::kCompaction) const;
+  UnreadyMembers unready() const;       ///< Requires the manifest.
   void add_space(ChannelInfo& to) const;
-  bool has_new_forms() const;
   /// With retention enabled, returns the lists that are due for removal but cannot be removed yet.
   virtual std::vector<RetainedList> staying() const { return {}; }
 

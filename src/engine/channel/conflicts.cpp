@@ -20,15 +20,9 @@ types::ConflictContext Conflicts::context() const {
           .saw_compaction = saw_compaction};
 }
 
-Result<void> Conflicts::load(types::StateVersion version) {
+Result<void> Conflicts::load() {
   if (!core_.type() || !core_.type()->lists_conflicts()) return {};
-  ChannelState state = applier_.state();
-  PTWOP_CHECK(tracker_.load(state));
-  if (version >= types::StateVersion::conflicts) return {};
-  PTWOP_CHECK(tracker_.note_all(state, version));
-  types::ConflictContext older = context();
-  older.marks_additions = false;
-  return tracker_.update(state, *applier_.make_source(nullptr), older);
+  return tracker_.load(applier_.state());
 }
 
 uint64_t Conflicts::due_ms() const {

@@ -12,8 +12,7 @@ class Conflicts : ChannelReader {
  public:
   Conflicts(const ChannelCore& core, Applier& applier) : ChannelReader(core), applier_(applier) {}
 
-  /// Call once the state is loaded. It may be of an earlier `version`.
-  Result<void> load(types::StateVersion version);
+  Result<void> load();
   types::ConflictTracker& tracker() { return tracker_; }
   types::ConflictContext context() const;
   bool is_due() const { return tracker_.is_due(); }

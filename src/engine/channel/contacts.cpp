@@ -46,7 +46,7 @@ Contact Contacts::Entry::merged() const {
   return {contact.peer, joined_addresses(confirmed, contact.addresses, kPeerAddressesMax)};
 }
 
-// Older daemons accept 17 records, so a message repeats only the hubs that invitations name.
+// A message may have 17 records, so it repeats only the hubs that invitations name.
 void Contacts::write_entries(ipld::CborWriter& out, bool with_own) const {
   std::vector<std::pair<Contact, uint64_t>> all;
   if (with_own) all.emplace_back(world_.own_contact, world_.wall_ms());
@@ -278,8 +278,8 @@ std::vector<Contact> Contacts::carriers() const {
   return proven;
 }
 
-// Asks after a start or a move, and members whose addresses are unknown. Released daemons never
-// respond, so the pause grows without a limit.
+// Asks after a start or a move, and members whose addresses are unknown. An absent member never
+// responds, so the pause grows without a limit.
 void Contacts::ask() {
   const uint64_t now = world_.now_ms();
   if (now < ask_at_ms_) return;

@@ -4,8 +4,7 @@
 // A message is 'A' and a box that is sealed to its recipient. The box holds strict DAG-CBOR:
 //   [is_request, [[peer id, last seen (wall-clock ms), [address…]]…]]
 // The first contact is the sender's own. A request is answered with such a message.
-// A contact that is repeated with the time 0 lists its confirmed addresses. Older daemons ignore
-// it.
+// A contact that is repeated with the time 0 lists its confirmed addresses.
 #pragma once
 #include <functional>
 #include <string>

@@ -43,7 +43,7 @@ Result<void> FeedJournal::load() {
     const ListState* list = lists_.find(id);
     expected += (list ? list->saved.tag : 0) - before.tag;
   }
-  // A repair or an older version has changed the lists.
+  // The lists have changed without the journal, as in a repair.
   if (open_.before.empty() || expected != tag_sum_) {
     turn_.txn.erase_prefix(Table::meta, prefix);
     open_ = {};

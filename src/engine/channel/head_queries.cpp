@@ -31,13 +31,10 @@ void HeadQueries::request(HeadQuery& query) {
   query.retry_at_ms = world_.now_ms() + kHeadRoundMs;
   ipld::CborWriter out;
   out.array(3).boolean(true).bytes(query.nonce).bytes(query.writer.view());
-  const auto& peers = talk_.replicator().peers();
   size_t sent = 0;
   for (const access::Member& member : membership_->members()) {
     const list::PublicKey& id = member.id;
     if (id == world_.me.key() || id == query.writer || query.responses.contains(id)) continue;
-    const auto peer = peers.find(id);
-    if (peer != peers.end() && peer->second.release < sync::since::kHeadQueries) continue;
     send(id, out.out());
     if (++sent == kHeadRequestsPerRound) return;
   }

@@ -9,7 +9,6 @@
 namespace ptwop::engine {
 namespace {
 
-constexpr size_t kSeedBytes = 32;
 constexpr size_t kRedeemersMax = 64;
 constexpr size_t kFormerMax = 8;     // keys that were ours
 constexpr uint64_t kRankMs = 2'000;  // an admin lets each one who is senior go first
@@ -31,10 +30,8 @@ Result<void> Invitations::load() {
   ticket_.reset();
   std::vector<access::Identity> previous;
   for (const KeptKey& kept : record_.kept) {
-    // Old data folders store this key unencrypted. What does not open is for who we will be, or
-    // were.
-    const auto seed = kept.sealed.size() == kSeedBytes ? access::Secret::copy_of(kept.sealed)
-                                                       : world_.me.open(kept.sealed);
+    // A key that does not open is sealed to this daemon's next or previous identity.
+    const auto seed = world_.me.open(kept.sealed);
     if (!seed) continue;
     PTWOP_TRY(access::Identity key, access::Identity::from_seed(*seed));
     if (kept.role == access::Role::none)

@@ -1,6 +1,6 @@
 // Timestamps in a channel. An operation may carry an explicit timestamp, a "stamp" (types/lww.h),
-// but only in a list whose name has a special prefix. Older versions skip such operations, and the
-// prefix lets an upgraded daemon find them without scanning all lists.
+// but only in a list whose name has a special prefix. A folder of format 2 has skipped such
+// operations, and the prefix lets its migration find them without scanning all lists.
 #pragma once
 #include <algorithm>
 #include <array>
@@ -30,19 +30,15 @@ inline bool is_sound(const types::CrdtType& type, const Bytes& op,
 class Stamps : ChannelReader {
  public:
   explicit Stamps(const ChannelCore& core) : ChannelReader(core) {}
-  /// Loads the saved clock. Returns false if the store was written by a version without stamps.
-  Result<bool> load() {
+  /// Loads the saved clock, and returns the version of the channel's state, which is stored in the
+  /// same row. Returns nullopt if there is no such row, as in format 2.
+  Result<std::optional<types::StateVersion>> load() {
     PTWOP_TRY(const auto row, core_.load_row(Meta::stamps));
-    const bool known = row && row->size() >= 8;
-    version_ = static_cast<types::StateVersion>(row && row->size() == 9 ? row->back() : 0);
-    if (known)
-      stamp_max_ = read_be64(*row);
-    else
-      save();
-    return known;
+    if (!row || row->size() < 8) return std::optional<types::StateVersion>();
+    stamp_max_ = read_be64(*row);
+    return std::optional(static_cast<types::StateVersion>(row->size() == 9 ? row->back() : 0));
   }
-  /// The version of the state at `load`. Unless it is the current one, CrdtType::upgrade must run.
-  types::StateVersion version() const { return version_; }
+  /// Also records that the state has the current version.
   void save() {
     const Bytes row = be64(stamp_max_) + static_cast<char>(types::StateVersion::current);
     turn_.txn.put(Table::meta, meta_key(Meta::stamps, core_.number), row);
@@ -89,7 +85,6 @@ class Stamps : ChannelReader {
   uint64_t stamp_max_ = 0;  ///< Latest explicit stamp of any operation.
   /// Upper bound on the timestamps of deletions dropped by compaction.
   uint64_t forgotten_ = 0;
-  types::StateVersion version_ = types::StateVersion::current;
 };
 
 }  // namespace ptwop::engine

@@ -1,6 +1,6 @@
 // The part of Writer that chooses the list to append to, and decides when to start a new one.
-// Operations with explicit timestamps (stamps.h) get nodes of their own, because older versions
-// ignore any node that contains one.
+// Operations with explicit timestamps (stamps.h) get nodes of their own, because only lists
+// with a special name may carry them.
 #include "engine/channel/writer.h"
 
 #include <algorithm>

@@ -73,9 +73,9 @@ struct UpgradeSettings {
   std::string journal = {};  ///< Empty if there is none.
 };
 
-/// Members (did:key) whose daemons may ignore a setting, and so keep data that retention erases.
+/// Members (did:key) that may not receive a setting or a purge, and so keep data that it erases.
 struct UnreadyMembers {
-  std::vector<std::string> older;    ///< Their version does not support the setting.
+  std::vector<std::string> older;    ///< They run a release that is refused.
   std::vector<std::string> unheard;  ///< They have sent no message since this daemon started.
 };
 
@@ -167,21 +167,19 @@ struct ChannelInfo {
   bool listening = true;           ///< False while the topic waits for a pubsub subscription.
   std::string root;                ///< The root CID of this daemon's data list, or empty.
   Retention kept;
-  std::vector<std::string> older;             ///< See UnreadyMembers. Empty without retention.
+  std::vector<std::string> older;             ///< See UnreadyMembers.
   uint64_t state_bytes = 0, nodes_bytes = 0;  ///< Approximate sizes on disk.
   uint64_t kubo_bytes = 0;                    ///< The size of the nodes that are in Kubo.
   uint64_t lists_in_kubo = 0;                 ///< The channel's pin has to link all of these.
   std::vector<RetainedList> staying;          ///< Only the largest retained lists.
   UpgradeSettings upgrades;
-  std::vector<std::string> ignoring_upgrades;  ///< Members whose daemons are too old for these.
   LateWrites late;
   CutOffReport cut_off;
   std::vector<LostList> lost;
   std::vector<PendingRotation> rotations;  ///< This daemon's own, and on an admin those of others.
-  bool only_admin = false;     ///< The channel has other members, and no admin but this daemon.
-  std::string damaged;         ///< Why the channel is quarantined; empty if it is not.
-  bool not_for_older = false;  ///< Some values are in a format that older daemons cannot read.
-  bool outdated = false;       ///< Members write data that this version cannot interpret.
+  bool only_admin = false;  ///< The channel has other members, and no admin but this daemon.
+  std::string damaged;      ///< Why the channel is quarantined; empty if it is not.
+  bool outdated = false;    ///< Members write data that this version cannot interpret.
 };
 
 /// All known peers of a channel have been silent for minutes.

@@ -39,7 +39,7 @@ struct LeaseStatus {
   enum class State : uint8_t {
     waiting,
     held,         ///< Also, this replica has applied the writes of all earlier holders.
-    unavailable,  ///< For example, the leader is too old to grant leases.
+    unavailable,  ///< The request has failed.
   };
   State state = State::waiting;
   std::string holder;  ///< The did:key of the other daemon that holds it, if that is known.

@@ -68,7 +68,7 @@ enum class ResponseContent : uint8_t {
   unreadable,  ///< It may hold rows.
 };
 /// The stored text is a JSON object without its last member and closing brace. It must be decoded,
-/// because released daemons refuse a RequestRecord with another field.
+/// because the replicated RequestRecord has no other field for these values.
 ResponseContent content_of(const types::OpResult& response);
 
 inline constexpr BytesView kJournalEndRow = "De";

@@ -33,7 +33,7 @@ enum class Meta : char {
   /// named last has re-appended (lists/again.h). Only an excerpt has a rank. The value is its block
   /// or, if the carrier is in a side list, its index there (4)
   copy = 'a',
-  /// channel → a node, only from older versions (Applier::restore_partly_undone)
+  /// channel → a node, up to format 6 (replica/migrations.cpp)
   partly_erased = 'd',
   retention_marks = 'o',  ///< channel → RetentionMarks
   scan = 'q',             ///< channel list → ScanRecord

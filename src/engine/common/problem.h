@@ -39,6 +39,7 @@ struct HealthProblem {
     no_role,
     revoked,
     no_peers,
+    old_release,
     sync_stuck,
     unconfirmed,
     sum_differs,
@@ -56,9 +57,9 @@ struct HealthProblem {
                                        "disk_low",      "kubo_unreachable",  "no_pubsub",
                                        "outbox_stuck",  "relayed",           "clock_skew",
                                        "no_manifest",   "no_role",           "revoked",
-                                       "no_peers",      "sync_stuck",        "unconfirmed",
-                                       "sum_differs",   "cut_off",           "data_lost",
-                                       "lock_held"});
+                                       "no_peers",      "old_release",       "sync_stuck",
+                                       "unconfirmed",   "sum_differs",       "cut_off",
+                                       "data_lost",     "lock_held"});
   static std::string_view name_of(Kind kind) { return kKindNames[static_cast<size_t>(kind)]; }
 
   Kind kind = Kind::no_leader;

@@ -1,5 +1,6 @@
 #include "engine/common/records.h"
 
+#include "engine/common/retained.h"
 #include "ipld/dag_cbor.h"
 
 namespace ptwop::engine {
@@ -36,20 +37,16 @@ Bytes encode(const ChannelRecord& record) {
 Result<ChannelRecord> decode_channel(BytesView bytes) {
   CborReader r(bytes);
   ChannelRecord record;
-  const bool older = r.array() == 7;
+  r.array(6);
   record.name = std::string(r.text());
   record.cid = read_cid(r);
   record.manifest = Bytes(r.bytes());
   record.data = read_octets<list::Incarnation>(r);
   record.control = read_octets<list::Incarnation>(r);
-  if (older)  // it holds a ticket's text and former keys unencrypted
-    if (const auto ticket = access::ticket_from(r.text()))
-      record.kept.push_back({Bytes(BytesView(ticket->seed)), ticket->role, ticket->expires_ms});
   for (size_t left = r.array(); left > 0 && r.ok(); --left) {
     KeptKey& key = record.kept.emplace_back();
-    if (!older) r.array(3);
+    r.array(3);
     key.sealed = Bytes(r.bytes());
-    if (older) continue;
     key.role = access::role_from(r.text()).value_or(access::Role::none);
     key.expires_ms = r.unsigned_integer();
   }
@@ -59,7 +56,7 @@ Result<ChannelRecord> decode_channel(BytesView bytes) {
 
 Bytes encode(const ListRecord& record) {
   CborWriter w;
-  const bool compacted = record.compacted.number > 0;  // else as versions before this one do
+  const bool compacted = record.compacted.number > 0;
   w.array(compacted      ? 11
           : record.grant ? 10
                          : 9)
@@ -163,6 +160,7 @@ Result<ScanRecord> decode_scan(BytesView bytes) {
   for (uint64_t* field : {&record.number, &record.swept_ms, &record.next_ms, &record.interval_ms})
     *field = r.unsigned_integer();
   record.why = r.text();
+  if (record.why == "older_member") record.why = retained::kPending;  // Up to format 8.
   if (!r.finish("scan record")) return fail(Code::corrupt, "a scan record is damaged");
   return record;
 }

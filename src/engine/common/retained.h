@@ -14,7 +14,6 @@ inline constexpr std::string_view kRevoked = "revoked";
 inline constexpr std::string_view kFutureCompaction = "future_compaction";
 inline constexpr std::string_view kUnconfirmed = "unconfirmed";
 inline constexpr std::string_view kWriterAway = "writer_away";
-inline constexpr std::string_view kOlderMember = "older_member";
 inline constexpr std::string_view kPending = "pending";
 inline constexpr std::string_view kSumDiffers = "sum_differs";
 inline constexpr std::string_view kUnsigned = "unsigned";

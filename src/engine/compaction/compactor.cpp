@@ -168,7 +168,7 @@ Result<void> Compactor::decide(Job& job) {
                       std::ranges::count_if(lists_.present(), is_side) > kSideListsMax;
   const bool worth_it =
       halves(found.remaining) || (sweeps && (found.frees_values || found.remaining == 0 || merges));
-  // Older versions cannot read excerpts, so they are written only where whole nodes will not do.
+  // Excerpts need a response from an admin, so they are written only where whole nodes will not do.
   if (!found.excerpts.empty() &&
       ((sweeps && !found.lingering.empty()) || (!worth_it && halves(found.least)))) {
     job.step = Step::write_excerpts;
@@ -191,12 +191,8 @@ Result<void> Compactor::decide(Job& job) {
 std::string_view Compactor::excerpt_obstacle(const Job& job) const {
   const sync::Replicator& replicator = talk_.replicator();
   bool admin_responded = is_admin() || PTWOP_MUTANT(excerpts_while_away);
-  for (const auto& [key, peer] : replicator.peers()) {
-    if (peer.release < sync::since::kCompaction && core_.is_member(key) &&
-        !replicator.peer_has(key, job.end) && !PTWOP_MUTANT(excerpts_beside_older))
-      return retained::kOlderMember;
+  for (const auto& [key, peer] : replicator.peers())
     admin_responded |= peer.last_seen_ms >= job.asked_ms && membership_->is_admin(key);
-  }
   if (!admin_responded) return retained::kAdminAway;
   return !is_admin() && (replicator.missing() > 0 || applier_.behind()) ? retained::kPending : "";
 }

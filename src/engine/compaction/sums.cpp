@@ -93,7 +93,7 @@ bool Sums::is_ready(const access::CompactOp& op, const list::ListId& id) const {
          (!summed(list).number || membership_->sums_once({id, summed(list)}));
 }
 
-// An admin of an older version names no positions or no horizon, and could not tell what its totals
+// A `compact` of format 3 names no positions or no horizon, so it does not tell what its totals
 // include.
 Result<bool> Sums::set_unproven_aside(const access::CompactOp& op, const list::ListId& id,
                                       const ListRecord& list, Throttle& throttle) {

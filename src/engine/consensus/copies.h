@@ -1,6 +1,5 @@
 // Finds out which member has the best copy of a Raft group's state, before a command replaces or
-// deletes one. It needs no quorum. Both messages are notices (notice.h), which older daemons
-// ignore:
+// deletes one. It needs no quorum. Both messages are notices (notice.h):
 //   copy_query   no payload
 //   copy_report  [term, index, version, intact]: see CopyStatus
 #pragma once

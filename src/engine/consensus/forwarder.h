@@ -9,7 +9,7 @@
 //          2  the sender cannot serve it; `bytes` holds the concatenated keys of the known voters
 //          3  the sender is overloaded
 //        No request has the number 0. A response with that number cancels a request of its sender,
-//        whose number is in `bytes` (8 bytes, big-endian). Released daemons ignore it.
+//        whose number is in `bytes` (8 bytes, big-endian).
 #pragma once
 #include <map>
 #include <optional>

@@ -32,7 +32,7 @@ Result<void> GroupClock::load(const raft::Core& core) {
     if (!clock_id.empty() && clock_id == world_.ports.clock_id)
       at_ms_ = std::min(at_ms_, saved_at_ms);
   }
-  // An older version does not store the reading, so it may have changed the log since.
+  // Format 3 stores no reading, and a stored one holds only for the log as it was then.
   if (last_ != core.log().last()) set(core.log().last_time_ms());
   last_ = core.log().last();
   return {};

@@ -6,8 +6,6 @@ namespace ptwop::engine {
 namespace {
 
 constexpr uint64_t kCheckPollMs = 25, kProbeAgainMs = 200;
-/// How long a report is awaited from a voter that is running but has never sent one.
-constexpr uint64_t kFirstReportMs = 300;
 constexpr size_t kWokenMax = 32;
 
 bool is_unreachable(const VoterReport& report, uint64_t now_ms) {
@@ -71,11 +69,6 @@ Result<std::optional<ChannelHealth>> HealthCheck::advance(const Parts& parts) {
   return std::optional(std::move(out));
 }
 
-bool HealthCheck::has_answered(const VoterReport& report, uint64_t now_ms) const {
-  if (report.answered_ms) return *report.answered_ms >= started_ms_;
-  return report.alive_ms >= started_ms_ && now_ms >= started_ms_ + kFirstReportMs;
-}
-
 /// Probes the voters, and records the commit indexes in their first reports. Returns true if an
 /// answer is still awaited.
 bool HealthCheck::await_voters(const Parts& parts, const std::vector<GroupFacts>& groups) {
@@ -91,7 +84,8 @@ bool HealthCheck::await_voters(const Parts& parts, const std::vector<GroupFacts>
   for (const list::PublicKey& voter : voters) {
     if (voter != me) {
       if (probes) parts.probe.send(voter);
-      if (const VoterReport& report = parts.probe.report_of(voter); !has_answered(report, now)) {
+      if (const VoterReport& report = parts.probe.report_of(voter);
+          !report.answered_ms || *report.answered_ms < started_ms_) {
         waits |= !is_unreachable(report, now);
         continue;
       }

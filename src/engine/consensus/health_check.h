@@ -33,7 +33,6 @@ class HealthCheck {
  private:
   bool await_voters(const Parts& parts, const std::vector<GroupFacts>& groups);
   bool await_group(const Parts& parts, const GroupFacts& group, bool writable);
-  bool has_answered(const VoterReport& report, uint64_t now_ms) const;
   ChannelHealth conclude(const Parts& parts, const std::vector<GroupFacts>& groups,
                          const std::optional<HealthProblem>& storage);
 

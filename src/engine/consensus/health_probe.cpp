@@ -42,9 +42,6 @@ void HealthProbe::send(const list::PublicKey& voter) {
   ipld::CborWriter probe;
   probe.array(1).unsigned_integer(now);
   Notice{Notice::Kind::probe, {}, probe.take()}.send(core_, voter);
-  // An older version shows that it is running by responding to a Raft message.
-  if (!report.answered_ms)
-    talk_.direct({voter, 'r' + raft::encode(main_.facts().core->follow(voter))});
 }
 
 void HealthProbe::on_probe(const list::PublicKey& from, BytesView message) {

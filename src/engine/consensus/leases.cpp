@@ -2,7 +2,6 @@
 
 #include "access/identity.h"
 #include "ipld/dag_cbor.h"
-#include "sync/release.h"
 
 namespace ptwop::engine {
 namespace {
@@ -10,8 +9,6 @@ namespace {
 constexpr uint64_t kLeaseRenewMs = 400;
 /// A ticket lasts this long, plus some round trips, or for a shorter time once its stream closes.
 constexpr uint64_t kLeaseMs = 3'000, kLeaseRoundTrips = 2, kLeaseAfterDisconnectMs = 1'200;
-/// A leader that has never replied for this long has no queue. A dead one is replaced sooner.
-constexpr uint64_t kNoQueueMs = 4'000;
 
 }  // namespace
 
@@ -51,8 +48,6 @@ void Leases::follow(const raft::Core& core) {
   if (term_ == core.persistent().term && leader_ == core.leader()) return;
   term_ = core.persistent().term;
   leader_ = core.leader();
-  first_request_ms_.reset();
-  has_replied_ = false;
   constexpr uint64_t kGenerationsPerTerm = 37;
   queue_ = WriteQueue(static_cast<uint8_t>(term_ * kGenerationsPerTerm));
   if (!own_) return;
@@ -61,20 +56,11 @@ void Leases::follow(const raft::Core& core) {
 }
 
 LeaseStatus Leases::status(uint64_t applied) const {
-  if (leader_has_no_queue()) return {.state = LeaseStatus::State::unavailable};
   if (!own_->reply || world_.now_ms() >= own_->reply_until_ms) return {};
   const WriteQueue::Reply& reply = *own_->reply;
   if (reply.holder != reply.to) return {.holder = access::did_from(reply.holder.daemon)};
   if (applied < reply.index) return {};
   return {LeaseStatus::State::held, {}, reply.others_wait, reply.generation};
-}
-
-bool Leases::leader_has_no_queue() const {
-  if (has_replied_ || !first_request_ms_) return false;
-  const auto& peers = talk_.replicator().peers();
-  const auto leader = peers.find(*leader_);
-  return (leader != peers.end() && leader->second.release < sync::since::kWriteQueue) ||
-         world_.now_ms() >= *first_request_ms_ + kNoQueueMs;
 }
 
 uint64_t Leases::expiry_for(const list::PublicKey& peer) const {
@@ -90,7 +76,6 @@ void Leases::on_disconnected(const list::PublicKey& peer) {
 
 void Leases::send_request(uint64_t ticket, bool wanted) {
   if (!leader_) return;
-  if (wanted && !first_request_ms_) first_request_ms_ = world_.now_ms();
   if (*leader_ == world_.me.key()) return on_request({*leader_, ticket}, wanted);
   const Bytes payload = ipld::CborWriter().array(2).unsigned_integer(ticket).boolean(wanted).take();
   Notice{Notice::Kind::lease_request, home_.order, payload}.send(core_, *leader_);
@@ -106,7 +91,6 @@ void Leases::send_reply(const WriteQueue::Reply& reply) {
 }
 
 void Leases::on_reply(const WriteQueue::Reply& reply) {
-  has_replied_ = true;
   if (!own_ || own_->ticket != reply.to.number) return send_request(reply.to.number, false);
   own_->reply = reply;
   own_->reply_until_ms = expiry_for(*leader_);

@@ -41,14 +41,10 @@ class Leases : GroupPart {
   }
   void send_reply(const WriteQueue::Reply& reply);
   void on_reply(const WriteQueue::Reply& reply);
-  bool leader_has_no_queue() const;
   LeaseStatus status(uint64_t applied) const;
 
   uint64_t term_ = 0;
   std::optional<list::PublicKey> leader_;
-  /// When this daemon first sent a request to `leader_`, and whether that has ever replied.
-  std::optional<uint64_t> first_request_ms_;
-  bool has_replied_ = false;
   std::optional<Own> own_;
   WriteQueue queue_;
 };

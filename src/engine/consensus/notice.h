@@ -1,6 +1,6 @@
 // Notices: optional messages about one Raft log. Only those about leases and copies load its group.
 // The format is 'P', the log's id, a kind byte and the payload. That is the envelope of a
-// partition's messages (partitions.h), in which older daemons ignore an unknown kind or log.
+// partition's messages (partitions.h). An unknown kind or log is ignored.
 #pragma once
 #include <optional>
 

@@ -13,7 +13,7 @@ namespace ptwop::engine {
 
 struct SpareCopy {
   Changes rows;  ///< As puts.
-  /// A byte for each reported kind that has rows. Releases up to 0.5.0 wrote none, and fewer rows.
+  /// A byte for each reported kind that has rows. Formats up to 6 have none, and fewer rows.
   std::optional<Bytes> kinds_in_use;
 };
 

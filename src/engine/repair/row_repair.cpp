@@ -33,7 +33,7 @@ Result<std::vector<RepairedChannel>> RowRepair::run() {
   return repaired;
 }
 
-/// A folder that was damaged under an earlier release has no spare rows, but nodes name their
+/// A folder that was damaged in format 6 or earlier has no spare rows, but nodes name their
 /// channel. The manifest then comes from Kubo or from a member.
 Result<void> RowRepair::recover_channel_records() {
   if (!input_.spare_copies.empty()) return {};

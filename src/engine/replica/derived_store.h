@@ -11,7 +11,7 @@ class DerivedStore : ChannelPart {
       : ChannelPart(core), writer_(writer), applier_(applier) {}
 
   /// Discards pages that were derived from a schema record which is gone, and returns true if it
-  /// did. A repair by 0.5.0 could leave such pages.
+  /// did. A repair in format 6 could leave such pages.
   Result<bool> discard_if_schema_is_lost();
   /// Returns false, and changes nothing, if the update's base is not the current version.
   bool update(PageUpdate update);

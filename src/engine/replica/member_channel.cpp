@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "engine/blocks/archive.h"
 #include "engine/lists/side_list.h"
+#include "engine/replica/migrations.h"
 
 namespace ptwop::engine {
 namespace {
@@ -40,16 +41,14 @@ Result<void> MemberChannel::load() {
     core_.world.ports.clock.note_passed(newest_ms);
   PTWOP_CHECK(roles_.evaluate());
   if (core_.membership) PTWOP_CHECK(roles_.set_limits());
-  PTWOP_TRY(const bool known, stamps_.load());
-  if (!known) PTWOP_CHECK(applier_.apply_unread());
-  if (stamps_.version() < types::StateVersion::current) PTWOP_CHECK(applier_.upgrade());
-  PTWOP_CHECK(applier_.restore_partly_undone());
+  PTWOP_TRY(const auto state_version, stamps_.load());
   PTWOP_CHECK(own_lists_only_.load());
   PTWOP_CHECK(contacts_.load());
   PTWOP_CHECK(recovery_.load());
   if (core_.membership && core_.carries()) eraser_.look();
   core_.view->since_ms = eraser_.since_ms();
-  PTWOP_CHECK(applier_.conflicts().load(stamps_.version()));
+  PTWOP_CHECK(applier_.conflicts().load());
+  PTWOP_CHECK(migrate_channel(core_, applier_, stamps_, state_version));
   applier_.set_behind(core_.membership && !core_.lists.unapplied().empty());
   show();
   return {};

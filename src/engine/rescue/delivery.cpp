@@ -6,7 +6,7 @@ namespace ptwop::engine {
 namespace {
 
 constexpr size_t kDeliveryBytes = 240 << 10;
-/// A released admin never responds, so the pause grows long.
+/// An absent admin never responds, so the pause grows long.
 constexpr uint64_t kResendMsMin = 1'500, kResendMsMax = 86'400'000;
 constexpr uint64_t kHeardWithinMs = 600'000;
 /// Anyone can pose as an alias, so a rejoin repeats a delivery only after this pause.

@@ -28,7 +28,7 @@ void BlockExchange::get(const ipld::Cid& channel, const ipld::Cid& cid,
   std::vector<list::PublicKey> sources = lane_.block_sources(channel);
   std::erase_if(sources, [&](const list::PublicKey& peer) { return !is_member(peer); });
   const bool is_direct = std::ranges::count(sources, holder) > 0;
-  // A holder with a stream that cannot serve blocks is a released daemon. Nobody else can ask it.
+  // If the holder's stream serves no blocks, no other member can ask it either.
   if (sources.empty() || (!is_direct && lane_.reaches(holder, channel)))
     return world_.ports.blocks.get(cid);
   Job job{channel, holder};

@@ -4,7 +4,8 @@
 
 #include "base/log.h"
 #include "engine/turn/world.h"
-#include "ipld/dag_cbor.h"
+#include "ipld/open_map.h"
+#include "sync/message.h"
 
 namespace ptwop::engine {
 namespace {
@@ -31,9 +32,8 @@ Bytes twin_message(char kind, BytesView note) {
 
 Bytes serves_blocks_message() { return kChannel + Bytes(kTagBytes, '\0') + 'b'; }
 
-/// Reads the map member `key`, whose value is a sequence of tags.
-std::vector<BytesView> read_tags(CborReader& r, std::string_view key) {
-  BytesView rest = r.expect_key(key).bytes();
+std::vector<BytesView> read_tags(CborReader& r) {
+  BytesView rest = r.bytes();
   if (rest.size() % kTagBytes != 0) r.fail();
   std::vector<BytesView> tags;
   for (; r.ok() && !rest.empty(); rest.remove_prefix(kTagBytes))
@@ -245,9 +245,10 @@ void Lane::match_topics(Peer& peer) {
 
 bool Lane::hear_topics(Peer& peer, BytesView message) {
   CborReader r(message);
-  r.map(2);
-  const auto open = read_tags(r, "open");
-  const auto closed = read_tags(r, "closed");
+  ipld::OpenMap map(r);
+  const auto open = read_tags(map.field("open"));
+  const auto closed = read_tags(map.field("closed"));
+  map.close();
   if (!r.finish("topics")) return false;
   for (const BytesView tag : open) peer.closed.erase(Bytes(tag));
   for (const BytesView tag : closed)
@@ -290,21 +291,25 @@ Lane::Heard Lane::receive(const list::PublicKey& from, BytesView message) {
     if (rest.size() < kTagBytes) return refuse();
     const auto channel = peer.shared.find(Bytes(rest.substr(0, kTagBytes)));
     // It may have been left here a moment ago.
-    if (channel != peer.shared.end())
-      heard.messages.push_back({channel->second, rest.substr(kTagBytes)});
-    else if (message == serves_blocks_message())
+    if (channel != peer.shared.end()) {
+      const BytesView content = rest.substr(kTagBytes);
+      if (sync::is_signed(content) || releases_.admit_unsigned(from))
+        heard.messages.push_back({channel->second, content});
+    } else if (message == serves_blocks_message()) {
       peer.serves_blocks = world_.ports.local_blocks != nullptr;
-    else if (rest.find_first_not_of('\0') == kTagBytes)
+    } else if (rest.find_first_not_of('\0') == kTagBytes) {
       on_twin_note(from, peer, rest.substr(kTagBytes));
+    }
     return heard;
   }
   if (message[0] == kTopics) return hear_topics(peer, rest) ? heard : refuse();
   if (message[0] != kHello) return refuse();
   CborReader r(rest);
-  r.map(3);
-  const auto open = read_tags(r, "open");
-  const auto closed = read_tags(r, "closed");
-  const bool pubsub = r.expect_key("pubsub").boolean();
+  ipld::OpenMap map(r);
+  const auto open = read_tags(map.field("open"));
+  const auto closed = read_tags(map.field("closed"));
+  const bool pubsub = map.field("pubsub").boolean();
+  map.close();
   if (!r.finish("hello") || open.size() + closed.size() > kTagsMax) return refuse();
   peer.told = peer.closed = std::set<Tag>(closed.begin(), closed.end());
   peer.told.insert(open.begin(), open.end());
@@ -319,7 +324,7 @@ Lane::Heard Lane::receive(const list::PublicKey& from, BytesView message) {
 
 bool Lane::reaches(const list::PublicKey& peer, const ipld::Cid& channel) const {
   const auto it = peers_.find(peer);
-  return it != peers_.end() && it->second.channels.contains(channel);
+  return it != peers_.end() && it->second.channels.contains(channel) && !releases_.is_refused(peer);
 }
 
 std::optional<uint64_t> Lane::round_trip_ms(const list::PublicKey& peer,
@@ -366,7 +371,7 @@ bool Lane::knows_member_at(std::string_view id) const {
 std::vector<list::PublicKey> Lane::block_sources(const ipld::Cid& channel) const {
   std::vector<list::PublicKey> out;
   for (const auto& [key, peer] : peers_)
-    if (peer.serves_blocks && peer.channels.contains(channel)) out.push_back(key);
+    if (peer.serves_blocks && reaches(key, channel)) out.push_back(key);
   return out;
 }
 

@@ -11,9 +11,10 @@
 //        topics it hears now, or no longer does. A topic is heard a while after it is listened to:
 //        what is said while others learn of that comes here too.
 //   'c'  a channel's message (sync/message.h), after the sender's tag of the channel. After a tag
-//        of zeros, which older versions ignore: 'n' and the sender's note for a second daemon with
+//        of zeros: 'n' and the sender's note for a second daemon with
 //        its identity (turn/twin_detector.h), or 'r' and such a note, passed on to that daemon; or
 //        'b' alone, if the sender serves blocks (block_exchange.h).
+// Unknown fields in 'h' and 't' are skipped.
 #pragma once
 #include <algorithm>
 #include <map>
@@ -24,6 +25,7 @@
 
 #include "engine/common/ports.h"
 #include "engine/talk/dial_plan.h"
+#include "engine/talk/peer_releases.h"
 #include "engine/talk/topics.h"
 #include "ipld/cid.h"
 
@@ -36,7 +38,8 @@ class Lane {
   /// The largest message of a channel: a stream's limit, less the first byte and the tag.
   static constexpr size_t kMessageBytesMax = (1 << 20) - 17;
 
-  Lane(World& world, const Topics& topics) : world_(world), topics_(topics) {}
+  Lane(World& world, const Topics& topics, PeerReleases& releases)
+      : world_(world), topics_(topics), releases_(releases) {}
 
   /// Reads where peers were when they were last seen.
   Result<void> open();
@@ -69,7 +72,7 @@ class Lane {
 
   /// Our Kubo's peer id while it takes streams; else empty.
   const std::string& own_id() const { return own_id_; }
-  /// A stream to it is open, and it has this channel.
+  /// A stream to it is open, it has this channel, and its release is not refused.
   bool reaches(const list::PublicKey& peer, const ipld::Cid& channel) const;
   /// How long it takes there and back, if so.
   std::optional<uint64_t> round_trip_ms(const list::PublicKey& peer,
@@ -150,6 +153,7 @@ class Lane {
 
   World& world_;
   const Topics& topics_;
+  PeerReleases& releases_;
   std::string own_id_;
   std::vector<ipld::Cid> channels_;        ///< In order.
   std::map<list::PublicKey, Peer> peers_;  ///< Those with an open stream.

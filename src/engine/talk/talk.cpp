@@ -96,6 +96,12 @@ std::optional<sync::Message> Talk::receive(
       !access::verify(said, "message", covered, message->signature))
     return refuse("forged_message");
   const bool member = is_member(message->sender);
+  if (!reach_.releases.admit_signed(*message, member, stream != nullptr)) {
+    // If it was heard before, it has been restored to an earlier release, and may have lost data.
+    if (reach_.releases.is_refused(message->sender)) replicator_.forget_peer(message->sender);
+    if (own_key) world_.twins.suspect(channel_);
+    return std::nullopt;
+  }
   if (!replicator_.admit(*message, member, world_.now_ms(), world_.wall_ms(), stream != nullptr))
     return refuse("replayed");
   if (own_key) world_.twins.suspect(channel_);
@@ -216,6 +222,15 @@ void Talk::on_stream_opened(const list::PublicKey& peer) {
     replicator_.on_connected(world_.now_ms());
 }
 
+// Every release responds to a request for the manifest, on the stream that brought it. A sensor
+// need not ask, because clocks reach it there.
+bool Talk::ask_release(const list::PublicKey& peer) {
+  if (!replicator_.carries() || !membership_ || membership_->role(peer) == access::Role::none)
+    return false;
+  tell(peer, sync::Want{.to = peer, .manifest = true}, true);
+  return true;
+}
+
 void Talk::flush_sensor_clocks(bool has_manifest) {
   std::erase_if(sensor_clocks_, [&](const auto& item) {
     const auto& [sensor, asks] = item;
@@ -256,6 +271,7 @@ void Talk::tell(const list::PublicKey& peer, Body body, bool urgent) {
 }
 
 void Talk::direct(DirectQueue::Message message) {
+  if (reach_.releases.is_refused(message.to)) return;
   if (reach_.lane.reaches(message.to, channel_))
     return reach_.lane.send(message.to, channel_, message.bytes, true);
   const bool is_first = directs_.size() == 0;

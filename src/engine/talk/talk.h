@@ -57,6 +57,9 @@ class Talk {
 
   /// Schedules a clock if the topic does not carry one to `peer`.
   void on_stream_opened(const list::PublicKey& peer);
+  /// Makes a member send a signed message on its stream, which shows its release. Returns false if
+  /// this channel cannot be used for that.
+  bool ask_release(const list::PublicKey& peer);
 
   /// Queues an answer to a want of `asker`: `blocks` in list order. `complete`: all that was wanted
   /// and is here.

@@ -8,8 +8,9 @@ namespace ptwop::engine {
 
 struct Transports {
   Transports(World& world, size_t topics_max)
-      : topics(topics_max), lane(world, topics), blocks(world, lane) {}
+      : releases(world), topics(topics_max), lane(world, topics, releases), blocks(world, lane) {}
 
+  PeerReleases releases;
   Topics topics;
   Lane lane;
   BlockExchange blocks;

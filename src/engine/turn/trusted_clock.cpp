@@ -11,7 +11,7 @@ constexpr uint64_t kJumpMs = 86'400'000;
 /// A crash loses the uptime since the last save. During a jump, that is at most a tenth of the run,
 /// so that a daemon that crashes often still gets its clock confirmed.
 constexpr uint64_t kJumpSaveMsMin = 1'000, kUptimeSaveMs = 600'000, kSavesPerRun = 10;
-/// Four numbers of 8 bytes and a flag. The wall clock follows, except in older data.
+/// Four numbers of 8 bytes and a flag. The wall clock follows, except in earlier formats.
 constexpr size_t kSavedClockBytes = 33;
 
 bool is_far_ahead(uint64_t time_ms, uint64_t of_ms) {

@@ -24,8 +24,7 @@ struct VoterReport {
   Storage storage = Storage::writable;
   std::map<list::ListId, ReplicaProgress> groups;  ///< By log id.
   bool complete = false;                           ///< The voter holds no other groups.
-  /// When the probe that this report answers was sent. Unset if the voter has never answered;
-  /// older versions do not.
+  /// When the probe that this report answers was sent. Unset if the voter has never answered.
   std::optional<uint64_t> answered_ms;
   /// When the latest probe was sent after which any message arrived from the voter.
   std::optional<uint64_t> alive_ms;

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "base/phrases.h"
 #include "engine/services/missing_keys.h"
@@ -144,8 +145,25 @@ void check_silent_members(const ChannelInfo& info, const Report& report) {
                           shell_quoted(report.channel)));
 }
 
+void check_releases(const ChannelFacts& channel, const Report& report) {
+  const std::set<std::string_view> older(channel.info.older.begin(), channel.info.older.end());
+  for (const engine::Member& member : channel.members)
+    if (older.contains(member.id))
+      report.problem(
+          Kind::old_release,
+          fmt::format("the member {} runs ptwopd {}, which is too old to sync with this daemon",
+                      member.id, member.version),
+          fmt::format("Upgrade ptwopd on that machine. It keeps its writes, and they arrive then. "
+                      "Or an admin revokes it: ptwopctl channel revoke {} {}",
+                      channel.info.channel->address, member.id));
+}
+
 void check_peers(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  check_releases(channel, report);
   if (!channel.info.peers.empty() && !channel.silence) return;
+  // The network is not at fault if all other members are refused.
+  if (!channel.info.older.empty() && channel.members.size() <= channel.info.older.size() + 1)
+    return;
   const std::string advice = connection_advice(facts, *channel.info.channel);
   if (channel.members.size() == 1 && channel.members[0].id == facts.identity)
     report.note("the channel has no other members yet",
@@ -274,17 +292,6 @@ void check_app(const ChannelInfo& info, Findings& out) {
                           "Check that the app records its migrations there, or set PRAGMA "
                           "user_version in each migration.",
                           settings.journal));
-  if (!info.ignoring_upgrades.empty())
-    report.note(
-        fmt::format("older daemons ignore the channel's {}: {}",
-                    settings.journal.empty() ? "require_upgrade"
-                    : settings.is_required   ? "require_upgrade and journal"
-                                             : "journal",
-                    first_names(info.ignoring_upgrades)),
-        settings.journal.empty()
-            ? "Update ptwopd on those machines. Until then, an app that is behind can write there."
-            : "Update ptwopd on those machines before the app runs there. Otherwise they "
-              "replicate the journal's rows.");
 }
 
 void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& out) {

@@ -154,7 +154,7 @@ void check_outbox(const Facts& facts, const Report& report) {
 }  // namespace
 
 void check_pin(const Facts& facts, const engine::ChannelInfo& info, const Report& report) {
-  // Some older releases store only blocks of up to 1 MiB.
+  // Some older versions of Kubo store only blocks of up to 1 MiB.
   const bool is_old = is_vulnerable(facts.kubo.version);
   if (info.lists_in_kubo < (is_old ? kManyLists / 2 : kManyLists)) return;
   const std::string remedy =

@@ -46,14 +46,9 @@ constexpr struct {
      {},
      "cannot be reclaimed until the writers' daemons have separated dead values from live ones",
      "Those values share a batch or document. An admin's list may hold copies of any writer's "
-     "batches. Update the writer's ptwopd, and keep it online at the same time as an admin's. {1} "
+     "batches. Keep the writer's daemon online at the same time as an admin's. {1} "
      "If they cannot meet, or the writer has the send role, put the live keys or whole documents "
      "of {0} again, or delete them. To erase at once, purge after either remedy."},
-    {engine::retained::kOlderMember,
-     {},
-     "cannot be reclaimed until a member with an older daemon has received them",
-     "Bring that member online at the same time as this daemon, update its ptwopd, or revoke it. "
-     "To list the members: ptwopctl channel members {0}"},
     {engine::retained::kUnsigned,
      {},
      "cannot be reclaimed until the writes that lack a valid signature are replaced",
@@ -180,21 +175,6 @@ void check_lost(const engine::ChannelInfo& info, uint64_t now_ms, const Report& 
           "system repair accept_loss=true.");
 }
 
-void check_older(const engine::ChannelInfo& info, const Report& report) {
-  const types::Type* type = info.channel->type;
-  const bool sums = type && type->is_sum();
-  for (const std::string& id : info.older)
-    report.note(
-        fmt::format(
-            "the daemon of {} runs an older version, and may {}{}", id,
-            sums ? "show sums that omit data compacted before it joined"
-                 : "keep and show data that is past the channel's retention",
-            !sums && info.not_for_older ? ", and lack data compacted before it joined" : ""),
-        sums ? "Update ptwopd on that machine. It then catches up automatically."
-             : "Update ptwopd on that machine. It then catches up automatically. Until then, this "
-               "replica keeps a whole batch as long as any part of it is needed.");
-}
-
 }  // namespace
 
 void check_retention(const Facts& facts, const engine::ChannelFacts& channel,
@@ -206,7 +186,6 @@ void check_retention(const Facts& facts, const engine::ChannelFacts& channel,
   check_late(info, facts.now_ms, report);
   check_cut_off(info, me != channel.members.end() && me->role == "admin", report);
   check_lost(info, facts.now_ms, report);
-  check_older(info, {report.out, "peers", report.channel});
 }
 
 }  // namespace ptwop::rpc::health

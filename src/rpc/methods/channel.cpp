@@ -147,7 +147,6 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   render_losses(w, info);
   if (info.only_admin) w.key("only_admin").boolean(true);
   if (!info.older.empty()) w.members("older", info.older);
-  if (info.not_for_older) w.key("not_for_older").boolean(true);
   if (!info.damaged.empty()) w.key("damaged").string(info.damaged);
   if (info.outdated) w.key("outdated").boolean(true);
 }
@@ -504,8 +503,8 @@ Result<void> channel_wait(Request& request, const ChannelWaitParams& params) {
   const uint64_t until_ms = backend.clock->mono_ms() + timeout_ms;
   return with_channel(request, [=, &backend](Engine& engine, const ChannelCall& call) {
     const auto left = [later = call.later] { return later.left(); };
-    // A newcomer that waits for its invitation expects the older data too. Released programs must
-    // not fail if that takes longer.
+    // A newcomer that waits for its invitation expects the older data too. If that takes
+    // longer, the call succeeds with `first_sync`.
     const auto wait_for_older = [=, &backend](Engine& now) {
       const auto respond = [later = call.later](const Result<bool>& synced) {
         later.result(synced ? R"({"reached":true})" : R"({"reached":true,"first_sync":true})");

@@ -27,8 +27,8 @@ constexpr size_t kBatchBytesMax = 1 << 20;
 constexpr const char* kPartSuffix = ".ptwop-part";
 
 /// Returns the CAR section that follows the manifest: ["length", the file's size as 20 digits].
-/// Its size is fixed, so that it can be filled in last. It cannot come earlier, because older
-/// releases require a header with one root, and then the manifest.
+/// Its size is fixed, so that it can be filled in last. It cannot come earlier, because an
+/// import requires a header with one root, and then the manifest.
 Bytes length_section(uint64_t bytes) {
   const Bytes block =
       ipld::CborWriter().array(2).text("length").text(fmt::format("{:020}", bytes)).take();
@@ -169,8 +169,8 @@ class Import {
     return Bytes((*first)->bytes);
   }
 
-  /// Reads the block after the manifest, and fails if it shows that the file is truncated. Older
-  /// releases state no length: then the block is a node, and is returned.
+  /// Reads the block after the manifest, and fails if it shows that the file is truncated. Exports
+  /// up to format 4 state no length: then the block is a node, and is returned.
   Result<std::optional<ipld::CarBlock>> check_length(ipld::CarReader& car, uint64_t file_bytes) {
     auto block = car.next();
     if (!block)

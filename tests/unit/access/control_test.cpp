@@ -153,7 +153,6 @@ TEST_CASE("a journal operation is void unless it has a valid table name in lower
   CHECK_FALSE(is_read("applied", 15));
 }
 
-// Released versions read strictly, so the horizon must look like something that they know.
 TEST_CASE("the horizon of a compaction is encoded as a position with the number 0") {
   auto released = std::get<access::CompactOp>(one_of_each()[11]);
   const auto read = [](const access::CompactOp& op) {

@@ -114,7 +114,7 @@ TEST_CASE("a deletion stays as long as what it hides") {
   net.run_ms(1'000);
   REQUIRE(net[0].write("c", types::kv_type(), {types::kv_del_op("k77")}).ok());
   CHECK(net.all_show(net.compact(0)));
-  CHECK(copies(net[0]) == 1);  // A tombstone would not do: some released versions cannot read it.
+  CHECK(copies(net[0]) == 1);  // The deletion hides a write in another list.
 }
 
 TEST_CASE("a list of which nothing is left is not named by lists that begin later") {
@@ -176,17 +176,18 @@ TEST_CASE("who says how long a channel keeps its past is told whose daemons may 
     CHECK(net[0].info("c").older == out.older);
     return out;
   };
-  const auto hear = [&](uint64_t boot, uint64_t count) {
+  const auto hear = [&](uint64_t boot, sync::Release release) {
     const ipld::Cid& channel = net.channel->cid;
-    net.inject(channel, test::signed_message(other, channel, boot, count, sync::Nodes{}));
+    net.inject(channel,
+               test::signed_message(other, channel, boot, 1, sync::Nodes{}, nullptr, release));
     net.run_ms(1'000);
   };
   CHECK(unready().unheard == named);
   CHECK(unready().older.empty());
-  hear(1, 1);
+  hear(1, sync::Release("0.6.0"));
   CHECK(unready().unheard.empty());
   CHECK(unready().older == named);
-  hear(2, (uint64_t{1} << 49) + 1);
+  hear(2, sync::kOldestPeer);
   CHECK(unready().older.empty());
 }
 
@@ -476,7 +477,7 @@ TEST_CASE("a list of large nodes is erased over several turns, also across a cra
   }
 }
 
-TEST_CASE("a node that an older version had partly erased applies in full again") {
+TEST_CASE("a node that was partly erased in format 6 applies in full again") {
   Forgetful net(1, 1);
   std::vector<Bytes> ops;
   for (int key = 0; key < 20; ++key) ops.push_back(put_op(key, "a"));

@@ -6,7 +6,7 @@
 using ptwop::engine::content_of;
 using ptwop::engine::ResponseContent;
 
-// The texts have the form that 0.5.0 stores.
+// The texts have the form that is stored since format 6.
 TEST_CASE("a stored response has rows if any of its statements returned one") {
   for (
       const char* text : {

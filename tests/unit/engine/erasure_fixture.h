@@ -205,7 +205,7 @@ struct Puppet {
   /// Sends a direct message to replica `i`.
   void send(size_t i, Bytes bytes) {
     const ipld::Cid& cid = net.channel->cid;
-    net.inject(cid, signed_message(me, cid, 1, (uint64_t{1} << 49) + ++count,
+    net.inject(cid, signed_message(me, cid, 1, ++count,
                                    sync::Direct{net[i]->identity().key(), std::move(bytes)}));
     net.run_ms(100);
   }

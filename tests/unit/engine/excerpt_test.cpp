@@ -107,7 +107,6 @@ TEST_CASE("batches of which most was deleted shrink to what is left of them" *
   SUBCASE("those of an admin") {}
   SUBCASE("those of who only writes") { writer = 1; }
   net.import(writer);
-  CHECK_FALSE(net[0].info("c").not_for_older);
   const uint64_t before = net.bytes(writer);
   const std::string left = net.keep_one_in(writer, 5);
   REQUIRE(net.all_show(left, 3));
@@ -120,7 +119,6 @@ TEST_CASE("batches of which most was deleted shrink to what is left of them" *
     CAPTURE(i);
     CHECK(net.bytes(i) < before * 3 / 5);  // a fifth, in its new list and by its place
     CHECK(excerpts(net[i]) == net.kKeys / net.kBatch);
-    CHECK(net[i].info("c").not_for_older);
     net[i].restart();
     CHECK(net.rows(i) == net.rows(0));
   }
@@ -304,24 +302,15 @@ TEST_CASE("a list stays whose copies went, and theirs were cut off") {
   for (int look = 0; look < 100; ++look, net.run_ms(1'000)) REQUIRE(shown(net[0]) == left);
 }
 
-TEST_CASE("no excerpts are written") {
+TEST_CASE("no excerpts are written while their writer hears no admin") {
   Thinned net(2, 2);
   net.import(1);
   net.keep_one_in(1, 10);
   net.run_ms(1'000);
-  const auto other = std::move(*access::Identity::from_seed(Bytes(32, 'o')));
-  const auto hear = [&](uint64_t boot, uint64_t count) {
-    net.inject(net.channel->cid,
-               test::signed_message(other, net.channel->cid, boot, count, sync::Nodes{}));
-  };
-  REQUIRE(net[0].grant("c", access::did_from(other.key()), "write").ok());
-  net.run_ms(1'000);
-  SUBCASE("while a member has an older daemon") { hear(1, (uint64_t{1} << 48) + 1); }
-  SUBCASE("while their writer hears no admin") { net[1].set_online(false); }
+  net[1].set_online(false);
   net.run_ms(5 * kOneMinuteMs);
   CHECK(excerpts(net[1]) == 0);
   net[1].set_online(true);
-  hear(2, (uint64_t{1} << 49) + 1);
   CHECK(becomes(net, 10 * kOneMinuteMs, [&] { return net.gone(1) > 0; }));
 }
 
@@ -336,7 +325,7 @@ TEST_CASE("an admin that is never online does not hold up excerpts") {
   CHECK(net.all_show(left));
 }
 
-TEST_CASE("excerpts that an older version took for void count after the update") {
+TEST_CASE("excerpts that were skipped in format 2 count after the update") {
   Thinned net(2, 2);
   net.import(0);
   const std::string left = net.keep_one_in(0, 10);

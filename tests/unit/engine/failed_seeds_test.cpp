@@ -277,7 +277,7 @@ TEST_CASE("cut off: the other branch of a summed list counts in any form") {
   net.import(kOwner, {list::encode(in_list(writer, add(1, nullptr), 'n'))});
   REQUIRE(becomes(net, 20 * kOneMinuteMs, [&] { return net.erased(kOwner) > 0; }));
   SUBCASE("a carrier") { net.import(1, {list::encode(first), list::encode(carrier)}); }
-  SUBCASE("an offer, as released daemons send it") { writer.send(kOwner, offer_of(plain)); }
+  SUBCASE("an offer") { writer.send(kOwner, offer_of(plain)); }
   net[1].set_online(true);
   net.run_ms(3 * kOneMinuteMs);
   for (size_t i = 0; i < net.size(); ++i)

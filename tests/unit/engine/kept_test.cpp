@@ -67,21 +67,3 @@ TEST_CASE("who we were before is sealed to who we will be, and until then nothin
     CHECK(w.expires_ms() == w.ticket.expires_ms);
   }
 }
-
-TEST_CASE("a record in which they stand as they are is read, too") {
-  Waiting w;
-  const auto record = engine::decode_channel(w.record());
-  ipld::CborWriter older;
-  older.array(7).text(record->name).bytes(record->cid.bytes()).bytes(record->manifest);
-  older.bytes(record->data.view()).bytes(record->control.view());
-  older.text(access::text_of(w.ticket)).array(1).bytes(Bytes(32, 'o'));
-  REQUIRE(
-      w.alone.disk
-          .commit({{engine::Change::Kind::put, engine::Table::meta, w.key(), older.out()}}, true)
-          .ok());
-  w.alone.start();
-  CHECK(w.expires_ms() == w.ticket.expires_ms);
-  w.redeem();
-  CHECK(w.record().find(Bytes(32, 'o')) == Bytes::npos);
-  CHECK(engine::decode_channel(w.record())->kept.size() == 2);
-}

@@ -91,6 +91,8 @@ TEST_CASE_FIXTURE(Streaming, "who says where it is is called, and after a restar
 
 TEST_CASE_FIXTURE(Streaming, "beside pubsub only what is for one goes over its stream") {
   hear_stranger();
+  deliver(sync::Nodes{});  // so that it is not asked for its release
+  engine->turn();
   open(true);
   REQUIRE(streamed.size() == 2);  // our hello, and a note for a twin
   CHECK(streamed[0].message == hello(true, our_tag()));

@@ -68,16 +68,6 @@ TEST_CASE("quiet: the messages per write do not grow with the group") {
   CHECK(cost(16) <= cost(4) * 5 / 4);
 }
 
-TEST_CASE("quiet: clocks stay regular while a released daemon is heard") {
-  QuietGroup net(2);
-  Puppet released(net, 'r', "read");
-  net.run_ms(test::kHourMs);
-  released.send(0, "x");
-  CHECK(net.messages([&] { net.run_ms(10 * kOneMinuteMs); }) >= 30);
-  net.run_ms(test::kHourMs);
-  CHECK(net.messages_in_a_quiet_hour() <= 12);
-}
-
 TEST_CASE("quiet: writers keep hearing an admin, and a health check hears a quiet peer") {
   QuietGroup net(8);
   const auto silent_ms = [&](size_t i, const std::string& of) {

@@ -157,20 +157,9 @@ TEST_CASE("sweep: a dead value that must stay is reported, and goes when the obs
   for (size_t i = 0; i < net.size(); ++i) CHECK(net.values(i).size() == 1);
 }
 
-TEST_CASE("sweep: a member that cannot read excerpts and lacks the list is reported") {
-  Erasing net(1, 1, "kv", true);
-  const Puppet older(net, 'o', "write");
-  const auto hear = [&](uint64_t boot, uint64_t count) {
-    const ipld::Cid& channel = net.channel->cid;
-    net.inject(channel, test::signed_message(older.me, channel, boot, count, sync::Nodes{}));
-  };
-  net.apply(0, {put_op(1, kSecret), put_op(2, "live")});
-  net.apply(0, {del_op(1)});
-  for (uint64_t count = 1; count <= 4; ++count, net.pass(kOneDayMs / 4, 1)) hear(1, count);
-  CHECK(reasons(net[0]) == "older_member");
-  hear(2, (uint64_t{1} << 49) + 1);
-  net.pass(4 * test::kHourMs, 4);
-  CHECK(net.holders() == "");
+TEST_CASE("sweep: a list that waited for an old member in format 8 is pending") {
+  const Bytes stored = engine::encode(engine::ScanRecord{.why = "older_member"});
+  CHECK(engine::decode_scan(stored)->why == "pending");
 }
 
 TEST_CASE("sweep: dead values leave a list that has forked, or whose writer was revoked") {

@@ -324,8 +324,8 @@ TEST_CASE_FIXTURE(Healthy, "health: lists that stay are reported once for each r
     info.staying = {{"1", "did:key:a", 20 << 20, why}, {"2", "did:key:a", 1 << 20, why}};
     return found();
   };
-  for (const char* why : {"copies_missing", "unread", "future_compaction", "writer_away",
-                          "older_member", "unsigned", "admin_away"}) {
+  for (const char* why :
+       {"copies_missing", "unread", "future_compaction", "writer_away", "unsigned", "admin_away"}) {
     CHECK(with(why) == "channel/note");
     CHECK(says("21 MiB in old lists of did:key:a cannot be reclaimed until "));
   }
@@ -352,7 +352,6 @@ TEST_CASE_FIXTURE(Healthy, "health: a replica that waits to meet another member 
   }
   SUBCASE("excerpts, on the writer") { info.staying = {{"1", "did:key:me", 1, "admin_away"}}; }
   SUBCASE("excerpts, on the admin") { info.staying = {{"1", "did:key:you", 1, "writer_away"}}; }
-  SUBCASE("an older member") { info.staying = {{"1", "did:key:me", 1, "older_member"}}; }
   SUBCASE("a purge") { channel.purge_awaiting_admin_ms = kToday - kMonthMs; }
   SUBCASE("orphans") {
     info.staying = {{"1", "did:key:you", 1, "unconfirmed"}};
@@ -393,15 +392,16 @@ TEST_CASE_FIXTURE(Healthy, "health: cut-off writes are a problem if they replace
   CHECK(found() == "channel/cut_off");
 }
 
-TEST_CASE_FIXTURE(Healthy, "health: a member with an older daemon is named") {
-  info.older = {"did:key:a"};
-  CHECK(found() == "peers/note");
-  CHECK(says("the daemon of did:key:a runs an older version, and may keep"));
-  CHECK_FALSE(says("and lack data"));
-  info.not_for_older = true;
-  CHECK(says("and lack data"));
-  view.type = types::find_type("count");
-  CHECK(says("may show sums"));
+TEST_CASE_FIXTURE(Healthy, "health: a member whose release is refused is named") {
+  info.older = {"did:key:you"};
+  info.peers.clear();
+  channel.members[1].version = "0.6.0";
+  CHECK(found() == "clock/note peers/old_release");
+  CHECK(says("did:key:you runs ptwopd 0.6.0"));
+  CHECK(says("Upgrade ptwopd"));
+  CHECK(says("ptwopctl channel revoke"));
+  channel.members.push_back({"did:key:absent", "write", 3});
+  CHECK(found() == "clock/note peers/old_release peers/no_peers");
 }
 
 TEST_CASE_FIXTURE(Healthy, "health: an app that is behind is a note") {
@@ -423,15 +423,6 @@ TEST_CASE_FIXTURE(Healthy, "health: migrations without a version are a note") {
   info.upgrades.journal = "applied";
   CHECK(says("\"applied\", has no rows or does not exist"));
   CHECK_FALSE(says("journal=TABLE"));
-}
-
-TEST_CASE_FIXTURE(Healthy, "health: a member that ignores the upgrade settings is named") {
-  info.upgrades.is_required = true;
-  info.ignoring_upgrades = {"did:key:a"};
-  CHECK(found() == "channel/note");
-  CHECK(says("ignore the channel's require_upgrade: did:key:a"));
-  info.upgrades.journal = "applied";
-  CHECK(says("require_upgrade and journal: did:key:a"));
 }
 
 }  // namespace

@@ -74,7 +74,7 @@ class Crowd {
     list::PublicKey key;
     sync::Holdings holdings;
     sync::Replicator replicator;
-    uint64_t boot = 1, count = sync::kThisRelease.first_count();
+    uint64_t boot = 1, count = 0;
   };
   struct Packet {
     sync::Message message;

@@ -30,8 +30,11 @@ struct Pair {
     held.position = {number, number};
     sides[who].r.on_held(nth_list(list), true, now);
   }
+  uint64_t next_step_ms() const {
+    return std::max(now + 5, std::min(sides[0].r.next_tick_ms(), sides[1].r.next_tick_ms()));
+  }
   void run(uint64_t ms) {
-    for (const uint64_t end = now + ms; now < end; now += 5)
+    for (const uint64_t end = now + ms; now < end; now = std::min(end, next_step_ms()))
       for (int who : {0, 1}) {
         Side& from = sides[who];
         if (now < from.r.next_tick_ms()) continue;
@@ -82,7 +85,8 @@ TEST_CASE(
   pair.run(40'000);
   REQUIRE(pair.equal());
   for (auto& side : pair.sides) side.bytes = side.entries = side.clocks = side.nodes = 0;
-  pair.run(120'000);
+  constexpr uint64_t kHourMs = 3'600'000;
+  pair.run(12 * kHourMs);
   for (const auto& side : pair.sides) {
     CHECK(side.clocks > 4);
     CHECK(side.entries == 0);
@@ -93,7 +97,7 @@ TEST_CASE(
   for (size_t n = 0; n < 3; ++n) pair.sides[0].holdings[nth_list(n)].position = {9, 9};
   pair.sides[1].holdings[nth_list(500)].position = {7, 7};
   pair.sides[1].holdings[nth_list(5'000)].position = {2, 2};
-  pair.run(30'000);
+  pair.run(kHourMs);  // A quiet replica sends a clock every half hour.
   CHECK(pair.equal());
   CHECK(pair.sides[0].nodes == 4);
   CHECK(pair.sides[1].nodes == 12);

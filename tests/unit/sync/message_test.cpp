@@ -2,9 +2,11 @@
 
 #include <doctest/doctest.h>
 
+#include <map>
 #include <random>
 
 #include "base/limits.h"
+#include "ipld/dag_cbor.h"
 #include "support/values.h"
 #include "sync/release.h"
 
@@ -51,6 +53,21 @@ std::vector<Message> all() {
 bool refused(const Message& m) {
   Bytes covered;
   return !sync::decode(sync::encode_signed(m), covered).ok();
+}
+
+/// Returns the DAG-CBOR map with a field added or replaced.
+Bytes with_field(BytesView map, const std::string& name, BytesView value) {
+  std::map<std::string, Bytes, decltype(&ipld::key_in_order)> fields(&ipld::key_in_order);
+  ipld::CborReader in(map);
+  for (size_t left = in.map(); left > 0; --left) {
+    const std::string key(in.key());
+    fields[key] = in.item();
+  }
+  fields[name] = value;
+  ipld::CborWriter out;
+  out.map(fields.size());
+  for (const auto& [key, item] : fields) out.key(key).raw(item);
+  return out.take();
 }
 
 }  // namespace
@@ -109,6 +126,43 @@ TEST_CASE("nothing but the one canonical form is read") {
   }
 }
 
+TEST_CASE("unknown fields are skipped, and the signature covers them") {
+  const Bytes value = ipld::CborWriter().array(2).text("later").null().take();
+  for (const Message& m : all())
+    for (const char* name : {"a", "extra", "after the signature"}) {
+      const Bytes bytes = sync::encode_signed(m);
+      ipld::CborReader in(bytes);
+      in.map();
+      const Bytes body = with_field(in.expect_key("body").item(), name, value);
+      const auto extend = [&](BytesView map) {
+        return with_field(with_field(map, "body", body), name, value);
+      };
+      Bytes covered;
+      const auto read = sync::decode(extend(bytes), covered);
+      REQUIRE(read.ok());
+      CHECK(sync::encode_signed(*read) == bytes);
+      CHECK(covered == extend(sync::encode_unsigned(m)));
+    }
+}
+
+TEST_CASE("unknown fields must be strict, in order and few") {
+  Bytes bytes = sync::encode_signed(message(sync::Nodes{})), covered;
+  const auto accepts_last = [&](const Bytes& field) {
+    Bytes longer = bytes + field;
+    ++longer[0];
+    return sync::decode(longer, covered).ok();
+  };
+  CHECK(accepts_last("\x6asignatures\x01"));
+  CHECK_FALSE(accepts_last("\x6asignatures\x18\x01"));  // not the shortest form of 1
+  CHECK_FALSE(accepts_last("\x69signature\x01"));
+  CHECK_FALSE(accepts_last("\x61z\x01"));
+  for (size_t fields = 8; fields < sync::kFieldsMax; ++fields)
+    bytes = with_field(bytes, std::to_string(fields), "\x01");
+  CHECK(sync::decode(bytes, covered).ok());
+  CHECK(ipld::check_dag_cbor(covered).ok());
+  CHECK_FALSE(sync::decode(with_field(bytes, "more", "\x01"), covered).ok());
+}
+
 TEST_CASE("a body of one kind under the name of another is refused") {
   const Bytes bytes = sync::encode_signed(message(sync::Nodes{}));
   for (const std::string_view kind : {"dkindeclock", "dkindewants", "dkinde     "}) {
@@ -150,4 +204,6 @@ TEST_CASE("a message's counter tells the release of its sender") {
   CHECK(Release::of((uint64_t{1} << 50) + 1).text() == "0.3.0");
   CHECK(Release::of(ptwop::sync::kThisRelease.first_count() + 1).text() == PTWOP_VERSION);
   CHECK(Release::of(Release("12.100.31").first_count() + 1).text() == "12.100.31");
+  CHECK(Release("0.6.31").is_too_old());
+  CHECK_FALSE(Release("0.7.0").is_too_old());
 }

@@ -108,8 +108,9 @@ TEST_CASE_FIXTURE(Stage, "only an equal clock from a member suppresses one's own
   quiet();
   const sync::ClockEntry same{{id(1), {3, 30}}, 0};
   const auto heard = [&](std::vector<sync::ClockEntry> entries, bool member) {
-    run(4'000);
+    now = std::max(now, r.next_tick_ms() - 100);  // just before its own clock is due
     clock(2, std::move(entries), member);
+    run(200);
   };
   clock(2, {same});  // its start alone is answered
   run(300);
@@ -122,7 +123,7 @@ TEST_CASE_FIXTURE(Stage, "only an equal clock from a member suppresses one's own
   CHECK(with_member >= 3);
   CHECK(with_member < with_stranger);
   clocks.clear();
-  for (int i = 0; i < 5; ++i) heard({{{id(1), {3, 31}}, 0}}, true);
+  heard({{{id(1), {3, 31}}, 0}}, true);
   CHECK(clocks.size() >= 1);
 }
 
@@ -518,7 +519,6 @@ TEST_CASE_FIXTURE(
 
 // From the seed 21028276, compiled with clang.
 TEST_CASE_FIXTURE(Stage, "a member that is refused as a replay gets a clock once it can be heard") {
-  counts = sync::kThisRelease.first_count();
   holdings[id(1)] = {{3, 30}, 0};
   for (const uint64_t boot : {6, 7})
     REQUIRE(r.admit(message(2, sync::ClockMessage{}, boot), true, now, now));

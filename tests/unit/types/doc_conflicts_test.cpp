@@ -237,23 +237,6 @@ TEST_CASE_FIXTURE(Devices, "conflicts: one outlasts its operation, for a window 
   CHECK(conflicts() == "");
 }
 
-TEST_CASE_FIXTURE(Devices, "conflicts: an upgrade records them, and drops the old hints") {
-  patch(1, R"({"status":"paid"})");
-  patch(2, R"({"status":"late"})");
-  REQUIRE(tracker.erase(channel.state, "d", stored().lost.at(0)));
-  auto version = types::StateVersion::expiry_index;
-  SUBCASE("from a version without hints") {}
-  SUBCASE("from a version with hints") {
-    version = types::StateVersion::conflict_hints;
-    for (const char* id : {"d", "resolved"})
-      REQUIRE(channel.state.put(types::Space::index, types::conflicts_key(id), {}));
-  }
-  REQUIRE(tracker.note_all(channel.state, version));
-  update();
-  CHECK(conflicts() == R"(/status="paid"@1)");
-  CHECK(types::conflicted_docs(channel.state, "", {}, 9)->size() == 1);
-}
-
 TEST_CASE_FIXTURE(Devices, "conflicts: resolving keeps the winner or restores the lost value") {
   std::string lost;
   SUBCASE("a field") {

@@ -107,7 +107,7 @@ TEST_CASE("nobody can have all replicas hold more at once than a transaction may
   CHECK(sql_head(order.state, "main")->count == 0);
 }
 
-TEST_CASE("a refused last part writes no page and discards the parts, as on released replicas") {
+TEST_CASE("a refused last part writes no page and discards the parts") {
   SqlOrder order;
   SqlWrite part = write_of("", 'a', 2, {{2, 0, "two"}});
   part.more = true;
