@@ -45,7 +45,6 @@ def needs_root(why):
 def python_with(*packages):
     """A Python that has them from PyPI, in the cache; without PyPI the test is skipped."""
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ptwopdb"
-    # The tests of released versions write to `python-*` without a lock, so those folders are not shared.
     folder = cache / "python" / "-".join(packages)
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / "lock").open("w") as lock:
