@@ -57,8 +57,6 @@ class Offline(TrioCase):
         wait_for(self.a, self.name, at[self.b])
         wait_for(self.b, self.name, at[self.a])
         found = [one.call("kv.get", channel=self.name, key="both", siblings=True) for one in (self.a, self.b)]
-        for one in found:
-            one.pop("version", None)  # a released daemon does not say it
         self.assertEqual(found[0], found[1])
         self.assertEqual(found[0]["value"], "from b")  # written later
         self.assertEqual([one["value"] for one in found[0]["siblings"]], ["from a"])
