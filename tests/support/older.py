@@ -30,6 +30,7 @@ class ReleasedDaemon(Daemon):
 
     COMMIT: str
     OPTIMIZATION: int
+    OPTIONS: tuple = ()  # for its scripts/setup
 
     def __init__(self, folder, **more):
         release = self.build()
@@ -51,7 +52,7 @@ class ReleasedDaemon(Daemon):
             new = pathlib.Path(tempfile.mkdtemp(prefix=".new-", dir=CACHE))
             stack.callback(shutil.rmtree, new, ignore_errors=True)
             extract(cls.COMMIT, new)
-            setup = [new / "scripts/setup", "--no-packages", f"-Doptimization={cls.OPTIMIZATION}", "src/app/ptwopd"]
+            setup = [new / "scripts/setup", "--no-packages", f"-Doptimization={cls.OPTIMIZATION}", *cls.OPTIONS, "src/app/ptwopd"]
             subprocess.run(setup, check=True)
             new.rename(folder)
         return folder
@@ -70,3 +71,4 @@ class RefusedDaemon(ReleasedDaemon):
     """0.6.0, the newest release whose messages the current daemon refuses. It is unoptimized, which builds faster."""
 
     COMMIT, OPTIMIZATION = "51160e41", 0
+    OPTIONS = ("-Dwerror=false",)  # Its warnings were only checked in optimized builds.
