@@ -19,6 +19,7 @@ import time
 from daemon import PATIENCE_S, REPO, Daemon, wait_until
 
 STATES = REPO / "tests/released"
+RECORDINGS = STATES / "recordings"
 OF_A_CHANNEL = ("address", "type", "nodes", "readable", "writable")
 OF_AN_ENTRY = {
     "log": ("id", "value", "writer", "time_ms"),

@@ -8,8 +8,11 @@ import subprocess
 import unittest
 
 import fixtures
+import health
+import release_states
 import released
 from daemon import PTWOPCTL, Daemon, RpcError, wait_until
+from slow import slow
 
 WRITES = {
     "kv": ("kv.put", {"key": "written on", "value": 1}),
@@ -23,9 +26,27 @@ WRITES = {
 WRITES["tables"] = WRITES["sql"]
 
 
-class Released(fixtures.FolderCase):
+class StatesCase(fixtures.FolderCase):
     maxDiff = 4000
 
+    def same(self, shown, expected):
+        """As text: to Python 1, 1.0 and true are equal, and so are 0.0 and -0.0."""
+        self.assertEqual(*(json.dumps(one, indent=1, sort_keys=True) for one in (shown, expected)))
+
+    def restore(self, backup, folder):
+        (folder / "data").rename(folder / "not this one")
+        done = subprocess.run([PTWOPCTL, "restore", backup, folder / "data"], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def with_identity_of(self, folder):
+        """Returns a daemon on another machine, which has imported the identity."""
+        daemon = self.daemon(f"new-{folder.name}", None)
+        daemon.call("identity.import", **{"from": str(folder / "data/identity")})
+        wait_until(lambda: not daemon.running())
+        return daemon.start()
+
+
+class Released(StatesCase):
     def unpacked(self):
         """Of each state its folder, and what it is to show."""
         for state in released.states():
@@ -36,10 +57,6 @@ class Released(fixtures.FolderCase):
         daemon = Daemon(folder)
         self.stack.callback(daemon.kill)
         return daemon.start()
-
-    def same(self, shown, expected):
-        """As text: to Python 1, 1.0 and true are equal, and so are 0.0 and -0.0."""
-        self.assertEqual(*(json.dumps(one, indent=1, sort_keys=True) for one in (shown, expected)))
 
     def shows_and_writes_on(self, daemon, expected):
         self.same(released.show_all(daemon), expected)
@@ -104,18 +121,13 @@ class Released(fixtures.FolderCase):
 
     def test_backup(self):
         for folder, expected in self.unpacked():
-            (folder / "data").rename(folder / "not this one")
-            done = subprocess.run([PTWOPCTL, "restore", folder / "backup", folder / "data"], capture_output=True, text=True)
-            self.assertEqual(done.returncode, 0, done.stderr)
+            self.restore(folder / "backup", folder)
             self.shows_and_writes_on(self.started(folder), expected)
 
     def test_identity_and_files_of_channels(self):
         """On another machine: the identity is imported, then each channel from its file."""
         for folder, expected in self.unpacked():
-            daemon = self.started(self.folder / f"new-{folder.name}")
-            daemon.call("identity.import", **{"from": str(folder / "data/identity")})
-            wait_until(lambda: not daemon.running())
-            daemon.start()
+            daemon = self.with_identity_of(folder)
             files = sorted(folder.glob("*.car"))
             self.assertTrue(files)
             for file in files:
@@ -126,6 +138,143 @@ class Released(fixtures.FolderCase):
                     expected["channels"]["stock"]["nodes"] += 1
             channels = {file.stem: expected["channels"][file.stem] for file in files}
             self.shows_and_writes_on(daemon, {"identity": expected["identity"], "channels": channels})
+
+
+class EachRelease(StatesCase):
+    """The states in tests/released/releases, which use most features of their release."""
+
+    def check_each(self, check, having="channels"):
+        """Calls `check(folder, expected)` for each state that has this field."""
+        states = [state for state in release_states.states() if having in release_states.expected(state)]
+        self.assertTrue(states)
+        for state in states:
+            with self.subTest(state.name):
+                released.unpack(state, self.folder / state.name)
+                check(self.folder / state.name, release_states.expected(state))
+
+    def check_channel(self, daemon, name, recorded):
+        shown = release_states.show(daemon, name, recorded)
+        self.same(shown, {field: value for field, value in recorded.items() if field not in ("records", "open_conflicts")})
+        if "open_conflicts" in recorded:  # They are counted in the background.
+            # The two differ only in format 6, whose stored count lacks the rows that break a constraint.
+            counts = (recorded["open_conflicts"], len(recorded["conflicts"]))
+            wait_until(lambda: daemon.call("channel.info", channel=name).get("conflicts") in counts)
+        for key, record in recorded.get("records", {}).items():
+            if key.startswith("~"):  # The other keys are an admin's, and cannot be relayed.
+                self.assertEqual(daemon.call("owned.relay", channel=name, record=record)["status"], "duplicate", key)
+
+    def check_all(self, daemon, expected):
+        self.assertEqual(fixtures.identity(daemon), expected["identity"])
+        self.assertCountEqual([channel["name"] for channel in daemon.call("channel.list")["channels"]], expected["channels"])
+        for name, recorded in expected["channels"].items():
+            self.check_channel(daemon, name, recorded)
+        for request in expected["answers"]:
+            self.same(release_states.without_new_fields(release_states.response(daemon, request), request["result"]), request["result"])
+
+    def test_data_folder(self):
+        self.check_each(lambda folder, expected: self.check_all(self.daemon(folder.name, None), expected))
+
+    @slow
+    def test_backup(self):
+        def check(folder, expected):
+            if folder.name == "0.2.0":  # Its backups had no access tokens.
+                expected["answers"] = [request for request in expected["answers"] if request["method"] != "token.list"]
+            self.restore(folder / "backup", folder)
+            self.check_all(self.daemon(folder.name, None), expected)
+
+        self.check_each(check)
+
+    @slow
+    def test_an_earlier_generation_of_the_backup(self):
+        def check(folder, expected):
+            (generation,) = folder.glob("backup/BACKUP-*")
+            self.restore(generation, folder)
+            tables = expected["generation"]["tables"]
+            self.same(release_states.tables_of(self.daemon(folder.name, None), "till", tables), tables)
+
+        self.check_each(check, having="generation")
+
+    @slow
+    def test_files_of_channels(self):
+        def check(folder, expected):
+            daemon = self.with_identity_of(folder)
+            for name in expected["exported"]:
+                daemon.call("channel.import", name=name, **{"from": str(folder / f"{name}.car")})
+                if migrations := expected.get("migrations", {}).get(name):  # An export has no schema.
+                    daemon.call("sql.exec", channel=name, statements=[{"sql": sql} for step in migrations for sql in step], migration=True)
+                recorded = expected["channels"][name]
+                recorded.pop("indexes", None)  # They are local.
+                if (folder.name, name) == ("0.6.0", "club"):  # The new run reports the columns that it uses, which reveals a late row.
+                    late = release_states.show(daemon, name, recorded)["conflicts"][0]
+                    self.assertEqual(late[:4], ["unconverted", "member", 12, "login"])
+                    recorded["conflicts"].insert(0, late)
+                self.check_channel(daemon, name, recorded)
+
+        self.check_each(check)
+
+    @slow
+    def test_access_tokens_and_fencing_tokens(self):
+        def check(folder, expected):
+            daemon = self.daemon(folder.name, None, **health.with_http())
+
+            def status(token, channel):
+                return health.get(daemon, channel, Authorization=f"Bearer {expected['tokens'][token]}")[0]
+
+            self.assertEqual([status(token, "/doc/gear") for token in ("writer", "reader of gear", "removed")], [200, 200, 401])
+            self.assertEqual([status(token, "/kv/settings") for token in ("writer", "reader of gear")], [200, 404])
+            lock = expected["lock"]
+            self.assertGreater(daemon.call("raft.lock", channel=lock["channel"], name="another", ttl_ms=1000)["token"], lock["token"])
+
+        self.check_each(check)
+
+    @slow
+    def test_cut_off_writes_can_be_adopted(self):
+        def check(folder, expected):
+            daemon = self.daemon(folder.name, None)
+            wait_until(lambda: daemon.call("channel.adopt", channel="shifts", id=expected["cut_off"]["id"])["writes"])
+            self.same({one["key"]: one["value"] for one in daemon.entries("kv.list", channel="shifts")}, expected["cut_off"]["values"])
+
+        self.check_each(check, having="cut_off")
+
+    @slow
+    def test_unblocking_an_author_shows_its_records(self):
+        def check(folder, expected):
+            daemon = self.daemon(folder.name, None)
+            for name, recorded in expected["owned"].items():
+                daemon.call("owned.unblock", channel=name, author=recorded["blocked"])
+                shown = {one["key"]: one["value"] for one in daemon.entries("kv.list", channel=name)}
+                self.same({key: shown.get(key) for key in recorded["hidden"]}, recorded["hidden"])
+
+        self.check_each(check, having="owned")
+
+
+class Recordings(fixtures.FolderCase):
+    """Data that an old release stored without understanding it, or wrote in an old form. tests/released/README.md has the details."""
+
+    def upgraded(self, recording, name):
+        released.unpack(released.RECORDINGS / recording, self.folder / "recorded")
+        return self.daemon(f"recorded/{name}", None)
+
+    def test_tables_that_format_3_has_only_stored_are_shown(self):
+        daemon = self.upgraded("0.2.0-unknown-features", "old")
+        daemon.call("sql.exec", channel="own", statements=[{"sql": "create table t(k primary key, v)"}])
+        for name in ("shared", "own"):
+            self.assertEqual(released.rows_of(daemon, name, "select * from t"), [{"k": 1, "v": "one"}], name)
+
+    def test_conflicts_that_format_3_has_merged_are_listed(self):
+        (entry,) = self.upgraded("0.2.0-unknown-features", "old").entries("doc.conflicts", channel="orders")
+        self.assertEqual((entry["id"], [one["value"] for one in entry["conflicts"]]), ("contested", ["paid"]))
+
+    def test_settings_that_format_7_has_ignored_apply(self):
+        van = self.upgraded("0.6.0-ignored-settings", "van")
+        info = van.call("channel.info", channel="shop")
+        self.assertEqual((info["require_upgrade"], info["journal"]), (True, "applied"))
+        self.assertEqual(released.rows_of(van, "shop", "SELECT key FROM t ORDER BY key"), [{"key": 0}, {"key": 1}])
+
+    def test_a_starting_schema_of_format_7_needs_no_version_of_sqlite(self):
+        van = self.upgraded("0.6.0-starting-schema", "van")
+        van.call("channel.import", name="shop", **{"from": str(self.folder / "recorded/till.car")})
+        self.assertEqual(released.rows_of(van, "shop", "SELECT * FROM item"), [{"id": 1, "name": "tea"}])
 
 
 if __name__ == "__main__":

@@ -1,40 +1,48 @@
-"""The histories of `upgrade_histories`, while two of the four daemons are those of 0.6.0. All devices end with the same rows, and
-orderly upgrades give SQLite's result without a conflict. Renames and rebuilds also work beside 0.5.0.
+"""The histories of `upgrade_histories`, beside daemons of the previous release, and after daemons of 0.5.0 and 0.6.0 have begun them.
+All devices end with the same rows, and orderly upgrades give SQLite's result without a conflict. The seeds are fixed.
 
-The seeds are fixed. Each history with two daemons of 0.6.0 is played twice with the daemons swapped, so each kind of daemon
-upgrades first once.
-
-Run it when you change what a migration publishes.
+Run it when you change what a migration publishes, or how that is read.
 """
 
-from upgrades import checks
+import contextlib
+
 from upgrades.case import HistoriesCase
 from upgrades.histories import Scenario
+from upgrades.recorded import Recording
 from upgrades.shapes import SHAPES
 
-# Four daemons of 0.6.0 get these wrong even in an orderly upgrade.
-WRONG_IN_RELEASE = ("fill WHERE NULL", "child with a token", "seed with a date", "relax UNIQUE")
+TIME_LIMIT_S = 3600  # The release may have to be built.
 
 
-class ReleasedOnEvenDevices(HistoriesCase):
-    DAEMONS = ("0.6.0", "current", "0.6.0", "current")
+class BesideThePreviousRelease(HistoriesCase):
+    DAEMONS = ("previous", "current", "previous", "current")
 
     def test_any_order(self):
-        """The conflicts may differ, because 0.6.0 lists fewer rows."""
-        scenarios = [Scenario(shape, seed) for seed, shape in enumerate(SHAPES)]
-        self.play_all(scenarios, (checks.different_rows, checks.unexpected_errors))
+        self.play_all(Scenario(shape, seed) for seed, shape in enumerate(SHAPES))
 
     def test_orderly_upgrades(self):
-        self.play_all(Scenario(shape, seed, orderly=True) for seed, shape in enumerate(SHAPES) if shape.name not in WRONG_IN_RELEASE)
+        self.play_all(Scenario(shape, seed, orderly=True) for seed, shape in enumerate(SHAPES))
 
 
-class ReleasedOnOddDevices(ReleasedOnEvenDevices):
-    DAEMONS = ("current", "0.6.0", "current", "0.6.0")
+class Recorded(HistoriesCase):
+    @classmethod
+    def setUpClass(cls):
+        """Each test starts its own daemons."""
 
+    def resume_all(self, name):
+        self.recording = Recording(self.enterContext(contextlib.ExitStack()), name)
+        self.assertTrue(self.play_all(self.recording.scenarios))
 
-class BothReleases(HistoriesCase):
-    DAEMONS = ("current", "0.5.0", "0.6.0", "current")
+    def play(self, scenario):
+        return self.recording.resume(scenario)
 
-    def test_plain_renames_and_rebuilds(self):
-        """own_schema_conversions_test.py covers the migrations that change rows beside 0.5.0."""
-        self.play_all(Scenario(shape, seed) for shape in SHAPES if shape.is_plain for seed in range(3))
+    def how_to_replay(self, scenario):
+        return f"To replay: tests/support/run_suite.py {__file__} Recorded.{self._testMethodName}"
+
+    def test_upgrades_without_a_report(self):
+        """Under format 7, an upgrade did not publish the columns that it had used."""
+        self.resume_all("0.6.0-histories")
+
+    def test_renames_and_rebuilds_without_a_version(self):
+        """Under format 6, a device published no schema version. `own_schema_conversions` has the migrations that change rows."""
+        self.resume_all("0.5.0-histories")

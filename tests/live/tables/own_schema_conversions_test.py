@@ -1,13 +1,12 @@
-"""Migrations that change rows, beside a device that may only read and one that runs 0.5.0.
+"""Migrations that change rows, beside a device that may only read, and with rows that 0.5.0 has written (format 6).
 
 Run it when you change `sql/tables/migration`, `sql/tables/versions`, `sql/tables/conflicts`.
 """
 
 import unittest
 
-import fixtures
+import released
 from daemon import Daemon, RpcError
-from older import OlderGoDaemon
 from own_schema_case import DevicesCase
 
 ITEMS = (
@@ -21,17 +20,14 @@ CONFLICTS = "SELECT kind, row_key FROM ptwop_conflicts"
 
 
 class ConversionsCase(DevicesCase):
-    def setUp(self):
-        super().setUp()
-        self.migrate(self.till, ITEMS)
-        self.write(self.till, "INSERT INTO item VALUES (1, 1, NULL), (2, 2, NULL)")
-
     def migrate(self, daemon, statements):
         daemon.call("sql.exec", channel="shop", statements=[{"sql": sql} for sql in statements], migration=True)
 
 
 class Reader(ConversionsCase):
     def test_it_waits_for_a_writer(self):
+        self.migrate(self.till, ITEMS)
+        self.write(self.till, "INSERT INTO item VALUES (1, 1, NULL), (2, 2, NULL)")
         reader = self.device("reader", role="read")
         self.migrate(reader, ITEMS)
         for change in (CENTS, ("DELETE FROM item", CENTS[1])):
@@ -43,21 +39,24 @@ class Reader(ConversionsCase):
         self.assertEqual(self.rows(reader, PRICES), [[100], [200]])
 
 
-class Released(ConversionsCase):
-    def setUp(self):
-        super().setUp()
-        self.van = self.device("van", kind=OlderGoDaemon)
-        self.migrate(self.van, ITEMS)
+class Format6(ConversionsCase):
+    """The van has written under 0.5.0, which published no schema version. tests/released/README.md describes the recordings."""
+
+    def receive_from_the_van(self, recording):
+        """Replaces the till with the recorded one, which imports what the van has written. The van stays stopped."""
+        self.recorded = self.folder / "recorded"
+        released.unpack(released.RECORDINGS / recording, self.recorded)
+        self.till = self.stack.enter_context(Daemon(self.recorded / "till"))
+        self.assertTrue(self.till.call("channel.import", name="shop", **{"from": str(self.recorded / "van.car")})["taken"])
+        (self.van_id,) = (one["id"] for one in self.till.call("channel.members", channel="shop")["members"] if one["role"] == "write")
 
     def upgrade_the_daemon(self):
-        self.van.stop()
-        self.van = self.stack.enter_context(Daemon(self.folder / "van"))
+        self.van = self.stack.enter_context(Daemon(self.recorded / "van"))
         self.rows(self.van, PRICES)  # It publishes its version before it answers.
 
     def refuse_to_convert_a_row_of_the_van(self):
-        self.write(self.van, "INSERT INTO item VALUES (3, 3, NULL)")
-        self.sync(self.van)
-        with self.assertRaisesRegex(RpcError, fixtures.identity(self.van)):
+        self.receive_from_the_van("0.5.0-late-row")
+        with self.assertRaisesRegex(RpcError, self.van_id):
             self.migrate(self.till, CENTS)
 
     def test_its_writes_are_converted_after_its_upgrade(self):
@@ -71,26 +70,21 @@ class Released(ConversionsCase):
 
     def test_its_writes_are_converted_after_its_revocation(self):
         self.refuse_to_convert_a_row_of_the_van()
-        self.till.call("channel.revoke", channel="shop", id=fixtures.identity(self.van))
+        self.till.call("channel.revoke", channel="shop", id=self.van_id)
         self.migrate(self.till, CENTS)
         self.assertEqual(self.rows(self.till, PRICES), [[100], [200], [300]])
 
     def test_a_converted_value_that_it_reuses_is_not_converted_again(self):
-        self.migrate(self.till, CENTS)
-        self.sync(self.van)
-        self.write(self.van, "UPDATE item SET price = price + 1 WHERE id = 1", "REPLACE INTO item SELECT * FROM item WHERE id = 2")
-        self.write(self.van, "INSERT INTO item VALUES (3, 3, NULL)")
-        self.sync(self.van)
+        self.receive_from_the_van("0.5.0-reused-values")
         self.assertEqual(self.rows(self.till, CONFLICTS), [["unconverted", key] for key in (1, 2, 3)])
         self.upgrade_the_daemon()
         self.migrate(self.van, CENTS)
         self.assertEqual(self.rows(self.van, PRICES), [[101], [200], [300]])
         self.assertEqual(self.rows(self.van, CONFLICTS), [["unconverted", 1], ["unconverted", 2]])
 
-    def test_it_shows_merged_duplicates(self):
-        for key, daemon in ((1, self.till), (2, self.van)):
-            self.write(daemon, f"INSERT INTO tag VALUES ({key}, 'new')", f"UPDATE item SET tag = {key} WHERE id = {key}")
-        self.carry(self.van, self.till)
+    def test_its_duplicates_are_merged(self):
+        self.receive_from_the_van("0.5.0-duplicate")
+        self.upgrade_the_daemon()
         for daemon in (self.till, self.van):
             self.assertEqual(self.rows(daemon, "SELECT name FROM item JOIN tag ON tag = tag.id"), [["new"], ["new"]])
             self.assertEqual(self.rows(daemon, CONFLICTS), [])

@@ -18,13 +18,19 @@ class HistoriesCase(unittest.TestCase):
         cls.addClassCleanup(stack.close)
         cls.fleet = start_fleet(stack, cls.DAEMONS)
 
+    def play(self, scenario):
+        return play(self.fleet, scenario)
+
+    def how_to_replay(self, scenario):
+        return f"To replay: {replay_command(scenario, self.DAEMONS)}"
+
     def play_all(self, scenarios, checks=ALL_CHECKS):
         """Returns the scores. Each history that fails a check is reported with the command that replays it."""
         scores = []
         for scenario in scenarios:
-            replay = f"To replay: {replay_command(scenario, self.DAEMONS)}"
+            replay = self.how_to_replay(scenario)
             try:
-                score = Score(play(self.fleet, scenario))
+                score = Score(self.play(scenario))
             except Exception as error:
                 raise AssertionError(f"{error}\n{replay}") from error
             with self.subTest(shape=scenario.shape.name, seed=scenario.seed):

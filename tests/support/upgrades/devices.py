@@ -14,10 +14,10 @@ TIMEOUT_MS = int(PATIENCE_S * 1000)
 
 
 class Fleet:
-    """The daemons, which serve many histories and end with `stack`. `kinds` has the class of each."""
+    """The daemons, which serve many histories and end with `stack`. `kinds` has the class of each. `folder` may have their data."""
 
-    def __init__(self, stack, kinds):
-        self.folder = fixtures.temporary_folder(stack)
+    def __init__(self, stack, kinds, folder=None):
+        self.folder = folder or fixtures.temporary_folder(stack)
         self.daemons = [kind(self.folder / str(device)) for device, kind in enumerate(kinds)]
         for daemon in self.daemons:
             daemon.schemas = None  # Validating every call would take longer than the call.
@@ -29,6 +29,7 @@ class Fleet:
     def devices(self, app, gated):
         """Yields the devices of a new channel. `gated` sets `require_upgrade`."""
         devices = Devices(self, f"history{next(self._numbers)}", app, gated)
+        devices.create_channel()
         yield devices
         for device in DEVICES:
             devices.call(device, "channel.leave", force=True)
@@ -58,8 +59,10 @@ class Devices:
         self.file = fleet.folder / "sync.car"
         self.versions = [0 for _ in DEVICES]
         self._carried = {}  # the source's position at the last sync, by source and target
-        settings = {"require_upgrade": True} if gated else {}
-        self.daemons[0].call("channel.create", name=channel, type="tables", schema="own", **settings)
+
+    def create_channel(self):
+        settings = {"require_upgrade": True} if self.gated else {}
+        self.daemons[0].call("channel.create", name=self.channel, type="tables", schema="own", **settings)
         for device in DEVICES[1:]:
             self.call(0, "channel.grant", id=fixtures.identity(self.daemons[device]), role="write")
         for device in DEVICES[1:]:

@@ -17,6 +17,7 @@ from .shapes import MigrationFailed, Shape
 
 EARLY_DEVICES, LATE_DEVICE = DEVICES[:-1], DEVICES[-1]
 ACTIONS = {"add item": 3, "add sale": 4, "edit item": 3, "edit sale": 1, "delete sale": 1}  # with their weights
+EVENT_KEYS = range(10, 50)  # for each random event, the key of a row that it may insert
 
 
 @dataclasses.dataclass(frozen=True)
@@ -76,14 +77,19 @@ class History:
     endings: dict = dataclasses.field(default_factory=dict)  # by device; it lacks those whose last upgrade has failed
 
 
+def new_history(scenario):
+    """Returns an empty History, and the dice for its events."""
+    dice = random.Random(scenario.seed)
+    return History(scenario, App(scenario.shape, dice.choice((2, 3)))), dice
+
+
 def play(fleet, scenario):
     """Plays the scenario on a new channel, and returns its History."""
-    dice = random.Random(scenario.seed)
-    history = History(scenario, App(scenario.shape, dice.choice((2, 3))))
+    history, dice = new_history(scenario)
     with fleet.devices(history.app, scenario.gated) as devices:
         player = Player(history, devices, dice)
         player.begin()
-        for key in range(10, 50):
+        for key in EVENT_KEYS:
             player.random_event(key)
         player.finish()
     return history
@@ -105,7 +111,6 @@ class Player:
             self.sync(0, device)
 
     def random_event(self, key):
-        """`key` is the key of a row that the event may insert."""
         device, other = self.dice.sample(DEVICES, 2)
         roll, version, syncs_first = self.dice.random(), self.dice.choice((2, 3)), self.dice.random() < 0.8
         has_app = self.versions[device] > 0
