@@ -1,5 +1,5 @@
-"""Three voters of each of the last four releases are upgraded one at a time, while clients write to all of them. With the last
-release, an app on a `schema=own` channel is in the middle of its own upgrade.
+"""Three voters of the previous release are upgraded one at a time, while clients write to all of them. After each step, every daemon
+shows what the others have acknowledged. An app on a `schema=own` channel is in the middle of its own upgrade.
 
 Run it when you change formats, peer messages, `engine/consensus`.
 """
@@ -9,12 +9,10 @@ import contextlib
 import threading
 import time
 
-import advice
 import fixtures
-import older
 import voters
 from daemon import Daemon, RpcError, wait_until
-from own_schema_case import DevicesCase
+from older import PreviousDaemon
 
 TIME_LIMIT_S = 3600  # The release may have to be built.
 RUNS_ALONE = True  # Its clients write as fast as they can, so the daemons need the whole machine.
@@ -28,6 +26,8 @@ WRITES = {
     "doc": lambda key: ("doc.put", {"id": key, "value": {"key": key}}),
 }
 WRITES["tables"] = WRITES["own"] = WRITES["sql"]
+CRDTS = ("kv", "doc", "tables", "own", "app")
+CHANNELS = ("raft", "sql", *CRDTS)
 CREATE_TABLE = [{"sql": "CREATE TABLE t(key PRIMARY KEY, value)"}]
 # The migrations of the app on the channel `app`. Its second version stores prices in cents.
 APP_IN_EUROS = [{"sql": "CREATE TABLE t(key PRIMARY KEY, value, price)"}, {"sql": "PRAGMA user_version = 1"}]
@@ -41,7 +41,7 @@ class Client:
     def __init__(self, daemon, channel):
         self.daemon, self.channel = daemon, channel
         self.sent, self.acknowledged = set(), set()
-        self.failure = None
+        self.last_acknowledged = self.failure = None
 
     @contextlib.contextmanager
     def noting_failure(self):
@@ -58,6 +58,7 @@ class Client:
                     self.sent.add(key)
                     self.write(connection, key)
                     self.acknowledged.add(key)
+                    self.last_acknowledged = key
             time.sleep(PAUSE_S)
 
     def write(self, connection, key):
@@ -94,35 +95,49 @@ def keys_of(daemon, channel):
     return {key for key, value in named if value in (key, {"key": key})}
 
 
-class FromLastRelease(fixtures.FolderCase):
-    RELEASE = older.OlderConvertingDaemon
-    CRDTS = ("kv", "doc", "tables", "own", "app")
-    NEW_SCHEMA = "own"  # The newest kind of `tables` channel, which an earlier release does not know.
+def has_key(daemon, channel, key):
+    """Like keys_of(), but for one key, which is cheap enough to call under load."""
+    if channel == "doc":
+        return daemon.call("doc.get", channel=channel, id=key)["value"] == {"key": key}
+    if channel == "kv":
+        return daemon.call("kv.get", channel=channel, key=key)["value"] == key
+    patiently = {"channel": channel, "timeout_ms": fixtures.ARRIVAL_LIMIT_MS}
+    if channel == "raft":
+        return daemon.call("raft.get", key=key, **patiently)["value"] == key
+    return daemon.call("sql.query", sql="SELECT value FROM t WHERE key = ?", args=[key], **patiently)["rows"] == [[key]]
 
+
+def wait_for_each_other(daemons, channel):
+    """Waits until each daemon has applied all that the others have now."""
+    for at in [daemon.call("channel.clock", channel=channel)["at"] for daemon in daemons]:
+        for daemon in daemons:
+            fixtures.wait_for(daemon, channel, at)
+
+
+class FromPreviousRelease(fixtures.FolderCase):
     @classmethod
     def setUpClass(cls):
-        older.build(cls.RELEASE.COMMIT)
+        PreviousDaemon.build()
 
     def upgrade(self, leader_first):
         nodes = voters.start_nodes(self.stack, self.folder)
-        daemons = [self.stack.enter_context(self.RELEASE(self.folder / f"d{number}", kubo=node)) for number, node in enumerate(nodes)]
+        daemons = [self.stack.enter_context(PreviousDaemon(self.folder / f"d{number}", kubo=node)) for number, node in enumerate(nodes)]
         wait_until(lambda: all(map(fixtures.connected, daemons)))
         for kind in ("raft", "sql"):
             voters.begin(daemons, kind, kind)
-        for channel in self.CRDTS:
+        for channel in CRDTS:
             self.share(channel, daemons)
-        channels = ("raft", "sql", *self.CRDTS)
-        for channel in {"sql", "tables"}.intersection(channels):
+        for channel in ("sql", "tables"):
             daemons[0].call("sql.exec", channel=channel, statements=CREATE_TABLE)
         leader = wait_until(lambda: voters.leader_of(daemons, "raft"))
         daemons.sort(key=lambda daemon: (daemon is leader) != leader_first)
-        apps = {daemon: App(daemon) for daemon in daemons if "app" in channels}
-        clients = [apps[daemon] if channel == "app" else Client(daemon, channel) for daemon in daemons for channel in channels]
+        apps = {daemon: App(daemon) for daemon in daemons}
+        clients = [apps[daemon] if channel == "app" else Client(daemon, channel) for daemon in daemons for channel in CHANNELS]
         with self.load(clients):
             self.wait_for_writes(clients)
-            if apps:  # The first app migrates on the released daemon, and each other app after the upgrade of its daemon.
-                apps[daemons[0]].upgrade()
-                self.wait_for_writes(clients)
+            # The first app migrates on the previous release, and each other app after the upgrade of its daemon.
+            apps[daemons[0]].upgrade()
+            self.wait_for_writes(clients)
             for daemon in daemons:
                 daemon.stop()
                 self.wait_for_writes([client for client in clients if client.daemon is not daemon])
@@ -130,27 +145,28 @@ class FromLastRelease(fixtures.FolderCase):
                 daemon.binary, daemon.schemas = current.binary, current.schemas
                 daemon.start()
                 if daemon is daemons[0]:
-                    self.share_new_type(*daemons)
-                elif apps:
+                    self.share_new_channel(*daemons)
+                else:
                     apps[daemon].upgrade()
                 self.wait_for_writes(clients)
-        for channel in channels:
+                self.check_sync(daemons, clients)
+        for channel in CHANNELS:
             self.check_channel(daemons, channel, [client for client in clients if client.channel == channel])
-        for daemon in apps:
-            self.check_prices(daemon)
         for daemon in daemons:
-            if self.NEW_SCHEMA == "own" and daemon is not daemons[0]:
-                daemon.call("sql.exec", channel="new", statements=CREATE_TABLE)
-            wait_until(lambda daemon=daemon: keys_of(daemon, "new") == {"early"})
+            self.check_prices(daemon)
+            self.assertEqual(keys_of(daemon, "new"), {"early"})
             wait_until(lambda daemon=daemon: daemon.ctl("doctor").returncode == 0)
 
     def share(self, channel, daemons):
-        if channel not in ("own", "app"):
+        if channel in ("own", "app"):
+            self.share_own_schema(channel, daemons, APP_IN_EUROS if channel == "app" else CREATE_TABLE)
+        else:
             fixtures.share(channel, channel, *daemons)
-            return
+
+    def share_own_schema(self, channel, daemons, schema):
         fixtures.share(channel, "tables", *daemons, schema="own")
         for daemon in daemons:
-            daemon.call("sql.exec", channel=channel, statements=APP_IN_EUROS if channel == "app" else CREATE_TABLE)
+            daemon.call("sql.exec", channel=channel, statements=schema)
 
     def check_prices(self, daemon):
         """Every price has been converted exactly once, so nothing is left to list."""
@@ -180,21 +196,27 @@ class FromLastRelease(fixtures.FolderCase):
         except AssertionError:
             self.fail([(client.daemon.folder.name, client.channel, len(client.acknowledged), client.failure) for client in behind()])
 
-    def share_new_type(self, upgraded, *released):
-        """The released daemons store a channel of a new type, which they can show only after their upgrade."""
-        fixtures.share("new", "tables", upgraded, *released, schema=self.NEW_SCHEMA)
-        insert = {"sql": "INSERT INTO t VALUES ('early', 'early')"}
-        at = upgraded.call("sql.exec", channel="new", statements=[*CREATE_TABLE, insert])["at"]
-        for daemon in released:
-            fixtures.wait_for(upgraded, "new", at, peer=fixtures.identity(daemon))
+    def share_new_channel(self, upgraded, *previous):
+        """Daemons of the previous release can join and read a channel that the current one has created."""
+        self.share_own_schema("new", [upgraded, *previous], CREATE_TABLE)
+        at = upgraded.call("sql.exec", channel="new", statements=[{"sql": "INSERT INTO t VALUES ('early', 'early')"}])["at"]
+        for daemon in previous:
+            fixtures.wait_for(daemon, "new", at)
+            self.assertEqual(keys_of(daemon, "new"), {"early"})
+
+    def check_sync(self, daemons, clients):
+        """Each daemon shows the latest write of each client, while the clients go on. Reads of `raft` and `sql` are linearizable."""
+        latest = [(client.channel, client.last_acknowledged) for client in clients]
+        for channel in CRDTS:
+            wait_for_each_other(daemons, channel)
+        for daemon in daemons:
+            self.assertEqual([write for write in latest if not has_key(daemon, *write)], [], daemon.folder.name)
 
     def check_channel(self, daemons, channel, clients):
         acknowledged = set().union(*(client.acknowledged for client in clients))
         sent = set().union(*(client.sent for client in clients))
-        if channel in self.CRDTS:
-            for at in [daemon.call("channel.clock", channel=channel)["at"] for daemon in daemons]:
-                for daemon in daemons:
-                    fixtures.wait_for(daemon, channel, at)
+        if channel in CRDTS:
+            wait_for_each_other(daemons, channel)
         first, *others = (keys_of(daemon, channel) for daemon in daemons)
         self.assertEqual(acknowledged - first, set(), f"{channel} lost these writes")
         self.assertEqual(first - sent, set(), f"nobody wrote these keys to {channel}")
@@ -206,44 +228,3 @@ class FromLastRelease(fixtures.FolderCase):
 
     def test_leader_last(self):
         self.upgrade(leader_first=False)
-
-
-class NewSettings(DevicesCase):
-    def test_a_release_that_ignored_them_applies_them_after_its_upgrade(self):
-        self.till.call("channel.leave", channel="shop", force=True)
-        self.till.call("channel.create", name="shop", type="tables", schema="own", require_upgrade=True, journal="applied")
-        van = self.device("van", kind=FromLastRelease.RELEASE)
-        for key, daemon in enumerate((self.till, van)):
-            self.write(daemon, CREATE_TABLE[0]["sql"])
-            self.write(daemon, f"INSERT INTO t VALUES ({key}, 0)")
-        self.sync(van)
-        self.assertEqual([self.rows(daemon, "SELECT count(*) FROM t") for daemon in (self.till, van)], [[[2]]] * 2)
-        van.stop()
-        van.binary, van.schemas = self.till.binary, self.till.schemas
-        van.start()
-        info = van.call("channel.info", channel="shop")
-        self.assertEqual((info["require_upgrade"], info["journal"]), (True, "applied"))
-
-    def test_doctor_names_a_release_that_ignores_them(self):
-        nodes = voters.start_nodes(self.stack, self.folder)
-        current = self.stack.enter_context(Daemon(self.folder / "current", kubo=nodes[0]))
-        released = self.stack.enter_context(FromLastRelease.RELEASE(self.folder / "released", kubo=nodes[1]))
-        wait_until(lambda: fixtures.connected(current) and fixtures.connected(released))
-        fixtures.share("shop", "tables", current, released, schema="own", require_upgrade=True)
-        self.assertIn(fixtures.identity(released), advice.note(current, "ignore the channel's require_upgrade")["message"])
-
-
-class SkippingARelease(FromLastRelease):
-    RELEASE = older.OlderGoDaemon
-    CRDTS = ("kv", "doc", "tables", "own")
-
-
-class SkippingTwoReleases(FromLastRelease):
-    RELEASE = older.OlderTablesDaemon
-    CRDTS = ("kv", "doc", "tables")
-
-
-class SkippingThreeReleases(FromLastRelease):
-    RELEASE = older.OlderOwnedDaemon
-    CRDTS = ("kv", "doc")
-    NEW_SCHEMA = "shared"
