@@ -7,7 +7,7 @@
 #include <map>
 #include <set>
 
-#include "engine/engine.h"  // Has the ports in every release.
+#include "engine/engine.h"
 #include "random.h"
 
 namespace ptwop::sim {

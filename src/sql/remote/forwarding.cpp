@@ -177,22 +177,21 @@ engine::ForwardRequest Forwarding::request_for(const SqlTask& task) const {
 
 void Forwarding::run(SqlTask task) const {
   engine::ForwardRequest request = request_for(task);
-  ports_.submit(
-      [this, request = std::move(request), task = std::move(task)](engine::Engine& engine) {
-        engine.forward(task.channel->address, request,
-                       [this, task](const Result<std::optional<engine::ForwardResponse>>& answer) {
-                         if (!answer) return task.done(answer.error());
-                         if (!*answer) {
-                           SqlTask its = task;
-                           its.local = true;
-                           its.start_waiting(ports_.clock.mono_ms());
-                           return run_locally_(std::move(its));
-                         }
-                         ports_.run([this, task, response = **answer] {
-                           task.done(result_for(task, response));
-                         });
-                       });
-      });
+  ports_.submit([this, request = std::move(request),
+                 task = std::move(task)](engine::Engine& engine) {
+    engine.forward(
+        task.channel->address, request,
+        [this, task](const Result<std::optional<engine::ForwardResponse>>& answer) {
+          if (!answer) return task.done(answer.error());
+          if (!*answer) {
+            SqlTask its = task;
+            its.local = true;
+            its.start_waiting(ports_.clock.mono_ms());
+            return run_locally_(std::move(its));
+          }
+          ports_.run([this, task, response = **answer] { task.done(result_for(task, response)); });
+        });
+  });
 }
 
 void Forwarding::run_on_leader(const SqlTask& task, LeaderDone done) const {
