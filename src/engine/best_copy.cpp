@@ -47,11 +47,11 @@ std::vector<Group*> shared_groups(RaftChannel& channel) {
 }
 
 Error copy_not_fetched(const list::PublicKey& from) {
-  return fail(
-      Code::not_reached,
-      "{} has not supplied its copy, so nothing was changed. Check that it is connected, may read "
-      "the channel and has this version of ptwopd, and run ptwopctl doctor on its machine.",
-      access::did_from(from));
+  return fail(Code::not_reached,
+              "{} has not supplied its copy, so nothing was changed. Check that it is connected "
+              "and may read "
+              "the channel, and run ptwopctl doctor on its machine.",
+              access::did_from(from));
 }
 
 }  // namespace

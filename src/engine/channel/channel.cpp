@@ -219,9 +219,12 @@ void Channel::add_settings(ChannelInfo& out) const {
   if (core_.view->has(types::Feature::own_schema))
     out.upgrades = {membership.requires_upgrade(), membership.journal()};
   const auto all = membership.members();
-  for (const access::Member& member : all)
-    if (core_.reach.releases.is_refused(member.id))
-      out.older.push_back(access::did_from(member.id));
+  for (const access::Member& member : all) {
+    if (!core_.reach.releases.is_refused(member.id)) continue;
+    out.older.push_back(access::did_from(member.id));
+    out.has_old_creator |= membership.is_creator(member.id);
+  }
+  if (const auto release = core_.talk.refused_newcomer()) out.old_newcomer = release->text();
   const auto admins = std::ranges::count(all, access::Role::admin, &access::Member::role);
   out.only_admin = all.size() > 1 && admins == 1 && membership.is_admin(core_.world.me.key());
 }

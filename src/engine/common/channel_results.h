@@ -168,6 +168,8 @@ struct ChannelInfo {
   std::string root;                ///< The root CID of this daemon's data list, or empty.
   Retention kept;
   std::vector<std::string> older;             ///< See UnreadyMembers.
+  bool has_old_creator = false;               ///< The creator is among those.
+  std::string old_newcomer;                   ///< See Talk::refused_newcomer. Empty if none.
   uint64_t state_bytes = 0, nodes_bytes = 0;  ///< Approximate sizes on disk.
   uint64_t kubo_bytes = 0;                    ///< The size of the nodes that are in Kubo.
   uint64_t lists_in_kubo = 0;                 ///< The channel's pin has to link all of these.

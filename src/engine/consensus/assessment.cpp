@@ -96,8 +96,13 @@ class Assessment {
            members->role(id) == access::Role::send;
   }
 
+  bool is_too_old(const list::PublicKey& id) const {
+    return channel_.reach.releases.is_refused(id);
+  }
+
   bool is_away(const list::PublicKey& id) const {
     if (id == me_) return false;
+    if (is_too_old(id)) return true;
     if (const auto lead = leader();
         ignores_us(id) && (channel_.reaches(id) || (lead && !is_silent(*lead))))
       return false;
@@ -143,7 +148,7 @@ class Assessment {
     const std::string name = id == me_ ? "this daemon" : "voter " + access::did_from(id);
     switch (kind) {
       case ProblemKind::voter_away:
-        return name + " is unreachable";
+        return name + (is_too_old(id) ? " runs a ptwopd that is too old" : " is unreachable");
       case ProblemKind::disk_full:
         return "the disk is full on " + name;
       case ProblemKind::storage_failed:
@@ -195,10 +200,11 @@ class Assessment {
     out_.voters.push_back({did, state, last_seen(id), kind});
     // This daemon's other conditions block its writes, and are reported as such.
     if (kind && (id != me_ || kind == ProblemKind::voter_catching_up))
-      out_.problems.push_back({.kind = *kind,
-                               .voter = did,
-                               .cause = describe(id, *kind),
-                               .advice = advice_for(*kind, did)});
+      out_.problems.push_back(
+          {.kind = *kind,
+           .voter = did,
+           .cause = describe(id, *kind),
+           .advice = is_too_old(id) ? "Upgrade ptwopd on that machine." : advice_for(*kind, did)});
   }
 
   void block(ProblemKind kind, std::string cause, std::string advice) {
@@ -237,6 +243,8 @@ class Assessment {
     const std::string restore = restore_command(*channel_.view);
     const std::string advice =
         count(ProblemKind::voter_away) > 0 && !world_.kubo.connected ? kNoKubo
+        : std::ranges::any_of(voters, [this](const auto& id) { return is_too_old(id); })
+            ? "Upgrade ptwopd on the voters that are too old, and start any that are stopped."
         : count(ProblemKind::voter_away) > 0
             ? fmt::format(
                   "Start the unreachable voters, or check their Kubo and network: a majority must "

@@ -99,12 +99,19 @@ std::optional<Loss> Copies::loss_by_forcing(const CopyStatus& own) const {
                     subject()),
         fmt::format("To continue from that copy, run: {} from={}.", command,
                     access::did_from(*holder))};
+  for (const list::PublicKey& id : readers())
+    if (core_.reach.releases.is_refused(id))
+      return Loss{
+          fmt::format("The member {} runs a ptwopd that is too old to report its copy of {}. "
+                      "It may have later writes, which a new group would replace.",
+                      access::did_from(id), subject()),
+          "Upgrade ptwopd on that machine first."};
   const std::vector<list::PublicKey> away = silent();
   if (own.intact || away.empty()) return std::nullopt;
   return Loss{fmt::format("This copy of {} was damaged. The member {} has not responded, and may "
                           "have an intact copy, which a new group would replace.",
                           subject(), access::did_from(away.front())),
-              fmt::format("Connect that member, and update its ptwopd. Then run: {}.", command)};
+              fmt::format("Connect that member. Then run: {}.", command)};
 }
 
 bool Copies::responds(const list::PublicKey& member) const {

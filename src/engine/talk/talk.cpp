@@ -96,6 +96,7 @@ std::optional<sync::Message> Talk::receive(
       !access::verify(said, "message", covered, message->signature))
     return refuse("forged_message");
   const bool member = is_member(message->sender);
+  if (!member && !own_key) last_newcomer_ = {sync::Release::of(message->count), world_.now_ms()};
   if (!reach_.releases.admit_signed(*message, member, stream != nullptr)) {
     // If it was heard before, it has been restored to an earlier release, and may have lost data.
     if (reach_.releases.is_refused(message->sender)) replicator_.forget_peer(message->sender);
@@ -113,6 +114,14 @@ std::optional<sync::Message> Talk::receive(
   if (auto* direct = std::get_if<sync::Direct>(&message->body))
     direct->to = aliases_.whose(direct->to);
   return std::move(*message);
+}
+
+std::optional<sync::Release> Talk::refused_newcomer() const {
+  constexpr uint64_t kNewcomerRecentMs = 3'600'000;
+  if (!last_newcomer_ || !last_newcomer_->release.is_too_old() ||
+      world_.now_ms() >= last_newcomer_->at_ms + kNewcomerRecentMs)
+    return std::nullopt;
+  return last_newcomer_->release;
 }
 
 void Talk::announce(Bytes block) {

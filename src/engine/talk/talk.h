@@ -41,6 +41,9 @@ class Talk {
       std::string_view from, const list::PublicKey* stream, BytesView bytes,
       const std::function<bool(const list::PublicKey&)>& is_member);
 
+  /// The release of the last non-member that has sent a message, if that was recently refused.
+  std::optional<sync::Release> refused_newcomer() const;
+
   void announce(Bytes block);  ///< A fresh own node of at most kInlineNodeBytesMax.
   void announce(const sync::LargeNode& large);  ///< A node that is in Kubo already.
   /// The wall-clock time of the member's last Raft message, of any group of this channel.
@@ -125,6 +128,10 @@ class Talk {
     list::PublicKey to;
     sync::Nodes nodes;
   };
+  struct Newcomer {
+    sync::Release release;
+    uint64_t at_ms = 0;
+  };
   using Body = decltype(sync::Message::body);
   bool within_budget(std::string_view account, size_t bytes, double share);
   bool topic() const { return world_.kubo.connected && world_.kubo.pubsub; }
@@ -159,6 +166,7 @@ class Talk {
   Aliases aliases_;
   sync::Replicator replicator_;
   bool is_partial_ = false;
+  std::optional<Newcomer> last_newcomer_;
   std::map<list::PublicKey, uint64_t> raft_heard_ms_;
   std::deque<Bytes> fresh_;
   size_t fresh_bytes_ = 0;

@@ -146,20 +146,32 @@ void check_silent_members(const ChannelInfo& info, const Report& report) {
 }
 
 void check_releases(const ChannelFacts& channel, const Report& report) {
-  const std::set<std::string_view> older(channel.info.older.begin(), channel.info.older.end());
+  const ChannelInfo& info = channel.info;
+  if (!info.old_newcomer.empty())
+    report.note(fmt::format("a daemon without a role runs ptwopd {}, which is too old to join",
+                            info.old_newcomer),
+                "If you have invited it, upgrade ptwopd on that machine. It then joins, unless its "
+                "invitation has expired.");
+  if (info.older.empty()) return;
+  const std::set<std::string_view> older(info.older.begin(), info.older.end());
+  std::vector<std::string> names;
   for (const engine::Member& member : channel.members)
     if (older.contains(member.id))
-      report.problem(
-          Kind::old_release,
-          fmt::format("the member {} runs ptwopd {}, which is too old to sync with this daemon",
-                      member.id, member.version),
-          fmt::format("Upgrade ptwopd on that machine. It keeps its writes, and they arrive then. "
-                      "Or an admin revokes it: ptwopctl channel revoke {} {}",
-                      channel.info.channel->address, member.id));
+      names.push_back(fmt::format("{} runs ptwopd {}", member.id, member.version));
+  std::string advice = "Upgrade ptwopd there. The writes that have not arrived then follow.";
+  if (older.size() > 1 || !info.has_old_creator)
+    advice += fmt::format(
+        " Or an admin revokes the member{}, which cuts off those writes: ptwopctl channel revoke "
+        "{} {}",
+        info.has_old_creator ? ", unless it is the creator" : "", info.channel->address,
+        older.size() == 1 ? info.older.front() : "DID");
+  report.problem(Kind::old_release,
+                 fmt::format("{} too old to sync with this daemon: {}",
+                             older.size() == 1 ? "a member is" : "members are", first_names(names)),
+                 advice);
 }
 
 void check_peers(const Facts& facts, const ChannelFacts& channel, const Report& report) {
-  check_releases(channel, report);
   if (!channel.info.peers.empty() && !channel.silence) return;
   // The network is not at fault if all other members are refused.
   if (!channel.info.older.empty() && channel.members.size() <= channel.info.older.size() + 1)
@@ -299,6 +311,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   if (!info.damaged.empty()) return;  // The engine reports it, and its state is incomplete.
   const Report report{out, "channel", info.channel->name};
   const size_t before = out.size();
+  check_releases(channel, {out, "peers", report.channel});  // First, because it explains others.
   if (!check_rotations(facts, channel, report)) check_access(facts, channel, report);
   check_databases(facts, channel, report);
   if (const auto held = facts.lock_holders.find(info.channel->number);

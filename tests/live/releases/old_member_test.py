@@ -46,6 +46,7 @@ class OldMemberCase(fixtures.FolderCase):
         with self.assertRaises(RpcError) as caught:
             daemon.call(method, timeout_ms=BRIEFLY_MS, **params)
         self.assertIn(caught.exception.data["kind"], ("not_reached", "no_majority", "outcome_unknown"))
+        return caught.exception.message
 
 
 class OldMember(OldMemberCase):
@@ -88,7 +89,10 @@ class OldMember(OldMemberCase):
         wait_until(lambda: voters.leader_of([second, third], "seats"))
         second.call("raft.put", channel="seats", key="b", value="bob", timeout_ms=fixtures.ARRIVAL_LIMIT_MS)
         self.assert_fails(new, "raft.get", channel="seats", key="b")
-        self.assert_fails(new, "raft.put", channel="seats", key="c", value="cy")
+        message = self.assert_fails(new, "raft.put", channel="seats", key="c", value="cy")
+        self.assertIn("Upgrade ptwopd", message)
+        self.assertNotIn("raft restore", new.ctl("doctor").stdout)
+        self.assertEqual(new.refusal("raft.restore", channel="seats").data["kind"], "would_lose_data")
         self.assertLessEqual({"old_release", "no_leader"}, set(health.problems(new)))
 
         upgrade(second)
@@ -117,6 +121,18 @@ class OldMemberAmongOthers(OldMemberCase):
         new.call("channel.revoke", channel="notes", id=identity(old))
         self.assertNotIn("old_release", health.problems(new))
         self.assertEqual(keys(new, "notes"), ["old"])
+
+    def test_a_newcomer_is_reported_and_joins_after_its_upgrade(self):
+        new, old = self.start_old(2)
+        upgrade(new)
+        new.call("channel.create", name="notes", type="kv")
+        at = new.call("kv.put", channel="notes", key="a", value=1)["at"]
+        old.call("channel.join", address=new.call("channel.invite", channel="notes", role="write")["invitation"], name="notes")
+        wait_until(lambda: "0.6.0, which is too old to join" in " ".join(new.ctl("doctor").stdout.split()))
+        self.assertEqual(len(new.call("channel.members", channel="notes")["members"]), 1)
+        upgrade(old)
+        fixtures.wait_for(old, "notes", at)
+        self.assertNotIn("too old", new.ctl("doctor").stdout)
 
     def test_a_reader_and_a_hub_are_named(self):
         """Neither of them writes, and the reader uses an alias on the topic."""

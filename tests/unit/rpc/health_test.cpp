@@ -400,8 +400,15 @@ TEST_CASE_FIXTURE(Healthy, "health: a member whose release is refused is named")
   CHECK(says("did:key:you runs ptwopd 0.6.0"));
   CHECK(says("Upgrade ptwopd"));
   CHECK(says("ptwopctl channel revoke"));
+  info.has_old_creator = true;
+  CHECK_FALSE(says("revoke"));
   channel.members.push_back({"did:key:absent", "write", 3});
   CHECK(found() == "clock/note peers/old_release peers/no_peers");
+  info.older.emplace_back("did:key:absent");
+  channel.members[2].version = "0.5.0";
+  CHECK(found() == "clock/note peers/old_release");
+  CHECK(says("did:key:you runs ptwopd 0.6.0, did:key:absent runs ptwopd 0.5.0"));
+  CHECK(says("unless it is the creator"));
 }
 
 TEST_CASE_FIXTURE(Healthy, "health: an app that is behind is a note") {
