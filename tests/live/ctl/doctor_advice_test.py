@@ -51,6 +51,7 @@ COVERED = {
     "no_role": "doctor_findings Findings.test_the_voters_are_not_blamed_for_a_missing_role_or_kubo",
     "revoked": "doctor_findings Findings.test_the_voters_are_not_blamed_for_a_missing_role_or_kubo",
     "no_peers": "doctor_advice WithKubo.test_a_replica_without_peers_is_connected",
+    "old_release": "old_member OldMember.test_a_writer_is_named_and_loses_nothing",
     "sync_stuck": "doctor_advice ByFiles.test_missing_nodes_are_reported_until_they_arrive",
     "unconfirmed": "retention Members.test_an_export_carries_the_writes_that_an_old_image_lost",
     "cut_off": "doctor_advice ByFiles.test_a_cut_off_write_that_replaced_an_erased_value_is_adopted",

@@ -3,6 +3,7 @@
 Run it when you change `engine/talk`, `sync/release.h`.
 """
 
+import advice
 import fixtures
 import health
 import voters
@@ -118,7 +119,8 @@ class OldMemberAmongOthers(OldMemberCase):
         self.wait_until_refused(new, "notes", old)
         fixtures.wait_for(new, "notes", old.call("kv.put", channel="notes", key="old", value=1)["at"])
         self.assertEqual(keys(new, "notes"), ["old"])
-        new.call("channel.revoke", channel="notes", id=identity(old))
+        (revoke,) = advice.commands(advice.problem(new, "old_release")["advice"])
+        advice.run(new, revoke)
         self.assertNotIn("old_release", health.problems(new))
         self.assertEqual(keys(new, "notes"), ["old"])
 
