@@ -76,7 +76,37 @@ bool Eraser::is_ready(const Entry& entry, const PendingCompactions::Covered& cov
   // A replica that has lost its key keeps what it shows.
   const ListRecord& list = lists_.record_or_empty(entry.list);
   if (!membership_->readable() && list.applied.number > list.compacted.number) return false;
-  return pending_.has_replacements(entry, covered) || PTWOP_MUTANT(compacted_too_early);
+  return (pending_.has_replacements(entry, covered) || PTWOP_MUTANT(compacted_too_early)) &&
+         !awaits_earlier(entry);
+}
+
+// The compaction of a tail names no earlier positions. Once the writer's role has ended, it would
+// set aside valid nodes that only an earlier compaction proves. `begin` reports a read error.
+bool Eraser::awaits_earlier(const Entry& entry) const {
+  const ListState* list = lists_.find(entry.list);
+  if (!list || list->record.limit == UINT64_MAX) return false;
+  return std::ranges::any_of(pending_.all(), [&](const Entry& other) {
+    if (other.list != entry.list || other.op.number >= entry.op.number ||
+        other.op.since_ms > pending_.erase_time_ms())
+      return false;
+    const auto earlier = prove(other, *list), later = prove(entry, *list);
+    return earlier && later && earlier->number > later->number;
+  });
+}
+
+Result<Eraser::Proof> Eraser::prove(const Entry& entry, const ListState& list) const {
+  const access::CompactOp& op = entry.op;
+  Proof proof{list.record.compacted.number};
+  std::set<list::Position, std::greater<>> named(op.known.begin(), op.known.end());
+  named.insert(op.last());
+  for (const list::Position& there : named) {
+    if (there.number > std::min(list.record.held.number, op.number)) continue;
+    if (there.number < list.record.compacted.number) break;
+    PTWOP_TRY(const list::Position here, lists_.position(entry.list, list, there.number));
+    if (here == there) return Proof{there.number, true, proof.differs, there == op.last()};
+    proof.differs = true;
+  }
+  return proof;
 }
 
 std::optional<std::string_view> Eraser::obstacle(const list::ListId& id) const {
@@ -141,33 +171,21 @@ Result<Eraser::Job> Eraser::begin(const Entry& entry) {
   bool applied = false;
   if (list) {
     const ListRecord& record = list->record;
-    job.proven = record.compacted.number;
-    std::set<list::Position, std::greater<>> named(op.known.begin(), op.known.end());
-    named.insert(op.last());
-    bool differs = false, matches = false;
-    for (const list::Position& there : named) {
-      if (there.number > std::min(record.held.number, op.number)) continue;
-      if (there.number < record.compacted.number) break;
-      PTWOP_TRY(const list::Position here, lists_.position(entry.list, *list, there.number));
-      differs |= here != there;
-      if (here != there) continue;
-      matches = true;
-      job.proven = there.number;
-      job.has_end = there == op.last();
-      break;
-    }
+    PTWOP_TRY(const Proof proof, prove(entry, *list));
+    job.proven = proof.number;
+    job.has_end = proof.has_end;
     if (record.limit > job.proven && record.limit <= record.held.number) {
       PTWOP_TRY(const list::Position last, lists_.position(entry.list, *list, record.limit));
       job.has_last_valid = membership_->is_last_valid({entry.list, last});
     }
     // The earlier totals may be of another branch, and nothing shows what the two have in common.
-    if (job.is_summed && record.compacted.number && !matches && !op.known.empty() &&
+    if (job.is_summed && record.compacted.number && !proof.matches && !op.known.empty() &&
         SummedNodes(core_).is_last_to_ask(entry.list))
       pending_.note_lost(entry);
     // An admin that writes no tombstones gives this replica nothing to judge by. In a `count`
     // list, Sums sets such nodes aside.
     job.proven_by_time =
-        job.is_summed || (!op.horizon_ms && !differs) || PTWOP_MUTANT(trust_unproven);
+        job.is_summed || (!op.horizon_ms && !proof.differs) || PTWOP_MUTANT(trust_unproven);
     if (!record.is_gone()) {
       PTWOP_TRY(const bool lost, pending_.lost_replacements(entry));
       job.trusted = !lost;

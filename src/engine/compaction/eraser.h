@@ -49,6 +49,13 @@ class Eraser : WritingPart {
 
  private:
   using Entry = PendingCompactions::Entry;
+  /// How the positions that a compaction names compare with this replica's list.
+  struct Proof {
+    uint64_t number = 0;   ///< The nodes up to this one lie on the compacted branch.
+    bool matches = false;  ///< Some named position is here.
+    bool differs = false;  ///< A later one has another node here.
+    bool has_end = false;
+  };
   /// What is known about the list that is being erased.
   struct Job {
     Entry entry;
@@ -76,6 +83,8 @@ class Eraser : WritingPart {
 
   bool is_ready(const Entry& entry, const PendingCompactions::Covered& covered) const;
   Result<void> erase_ready();
+  bool awaits_earlier(const Entry& entry) const;
+  Result<Proof> prove(const Entry& entry, const ListState& list) const;
   Result<Job> begin(const Entry& entry);
   /// These return true when they are done, and false if they have stalled or run out of budget.
   Result<bool> erase_list(const Job& job);

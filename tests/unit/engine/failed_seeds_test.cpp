@@ -2196,6 +2196,29 @@ TEST_CASE("tombstones: a document that is held, released and deleted in one node
   CHECK(net.holders().empty());
 }
 
+// From the seed 1799179681.
+TEST_CASE("compaction: the compaction of a tail does not set aside what an earlier one proves") {
+  Erasing net(1, 1, "kv", true);
+  Puppet writer(net, 'w', "write"), admin(net, 'a', "admin");
+  const list::Node held = writer.node({put_op(1, "live")}),
+                   missing = writer.node({put_op(2, "a")}, &held),
+                   tail = writer.node({put_op(2, "b")}, &missing),
+                   copy = admin.node({access::again_op(list::encode(held))});
+  net.run_ms(1'000);
+  net.import(0, {list::encode(held)});
+  access::CompactOp first = admin.compaction(held, missing);
+  first.known = {held.position()};
+  first.copy = {copy.at()};
+  admin.govern({access::encode(access::RevokeOp{writer.me.key(), {{tail.id, tail.position()}}}),
+                access::encode(first), access::encode(admin.compaction(held, tail))});
+
+  CHECK_FALSE(becomes(net, 10'000, [&] { return !shows(net[0], 1); }));
+  net.import(0, {list::encode(copy)});
+  CHECK(becomes(net, 3 * kOneMinuteMs,
+                [&] { return erased_ends(net[0]).contains(tail.position()); }));
+  CHECK(shows(net[0], 1));
+}
+
 // From the seed 1799067265. The admin has dropped both the hold and the put that ended it.
 TEST_CASE("compaction: a revoked writer's unproven put outlasts the hold that it has ended") {
   Erasing net(1, 1, "doc", true);
