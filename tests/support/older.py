@@ -37,6 +37,12 @@ class ReleasedDaemon(Daemon):
         super().__init__(folder, binary=release / "build/src/app/ptwopd", **more)
         self.schemas = Schemas(release / "rpc-schema")
 
+    def start_upgraded(self, kind=Daemon):
+        """Starts the stopped daemon on the same folder, with the program and the schemas of `kind`."""
+        later = kind(self.folder)
+        self.binary, self.schemas = later.binary, later.schemas
+        self.start()
+
     @classmethod
     def build(cls):
         """Returns the folder of the release's sources, with the daemon in `build`. The first call takes minutes."""

@@ -17,9 +17,7 @@ BRIEFLY_MS = 3_000
 
 def upgrade(daemon, kind=Daemon):
     daemon.stop()
-    later = kind(daemon.folder)
-    daemon.binary, daemon.schemas = later.binary, later.schemas
-    daemon.start()
+    daemon.start_upgraded(kind)
 
 
 def refusals(daemon):

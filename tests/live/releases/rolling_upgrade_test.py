@@ -11,7 +11,7 @@ import time
 
 import fixtures
 import voters
-from daemon import Daemon, RpcError, wait_until
+from daemon import RpcError, wait_until
 from older import PreviousDaemon
 
 TIME_LIMIT_S = 3600  # The release may have to be built.
@@ -141,9 +141,7 @@ class FromPreviousRelease(fixtures.FolderCase):
             for daemon in daemons:
                 daemon.stop()
                 self.wait_for_writes([client for client in clients if client.daemon is not daemon])
-                current = Daemon(daemon.folder)
-                daemon.binary, daemon.schemas = current.binary, current.schemas
-                daemon.start()
+                daemon.start_upgraded()
                 if daemon is daemons[0]:
                     self.share_new_channel(*daemons)
                 else:
