@@ -40,6 +40,7 @@ constexpr std::array kRows = {
     ErrorRow{Code::disk_full, "disk_full", true, 507, 1},
     ErrorRow{Code::corrupt, "corrupt", false, 500, 1},
     ErrorRow{Code::would_lose_data, "would_lose_data", false, 409, 1},
+    ErrorRow{Code::not_erased, "not_erased", false, 409, 1},
     ErrorRow{Code::no_majority, "no_majority", true, 503, 1},
     ErrorRow{Code::outcome_unknown, "outcome_unknown", true, 504, 1},
     ErrorRow{Code::other_version, "other_version", false, 412, 5},

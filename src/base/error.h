@@ -44,6 +44,7 @@ enum class Code : int {
   disk_full = 501,
   corrupt = 502,
   would_lose_data = 503,
+  not_erased = 504,
   no_majority = 601,
   outcome_unknown = 602,
   other_version = 603,
