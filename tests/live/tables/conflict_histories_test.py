@@ -22,14 +22,16 @@ import unittest
 from slow import slow
 from unseen import report
 from unseen.histories import Fault, play_seed, play_steps
-from unseen.shop import TABLES
-from unseen.steps import Delete, Insert, Replace, Sync, Update
+from unseen.shop import TABLES, Conflict
+from unseen.steps import Delete, Insert, Replace, Settle, Sync, Update
 
 FIXED_SEEDS = range(40)
 FIRST_SEED = int(os.environ.get("PTWOP_SEED", "1000"))
 SEEDS = int(os.environ.get("PTWOP_SEEDS", "200"))
 CUSTOMER = TABLES["customer"]
 BOB = {"id": 1, "email": "bob", "city": "Rome", "phone": "phone1", "remark": "remark2"}
+DUPLICATE = BOB | {"id": 2, "phone": "phone3", "remark": "remark4"}
+REPLACEMENT = BOB | {"id": 3, "phone": "phone5", "remark": "remark6"}
 
 
 def running(sql, statement):
@@ -75,6 +77,34 @@ class Histories(unittest.TestCase):
             Update(1, price, {"product": 1}, {"cents": "e"}),
         ]
         self.assertEqual(play_steps(self.fleet, steps).faults, [])
+
+    def restore_edited_duplicate(self, column, value, *steps):
+        """Device 0 removes the hidden duplicate while device 1 changes its unique value. After `steps`, it restores one listed value."""
+        setup = [
+            Insert(0, CUSTOMER, BOB),
+            Insert(1, CUSTOMER, DUPLICATE),
+            Sync(1, 0),
+            Replace(0, CUSTOMER, REPLACEMENT),
+            Update(1, CUSTOMER, {"id": 2}, {"email": "rob"}),
+            Sync(1, 0),
+        ]
+        restore = Settle(0, CUSTOMER, Conflict("value", "customer", 2, column, value, "row deleted", None), "restore")
+        history = play_steps(self.fleet, [*setup, *steps, restore])
+        self.assertEqual(history.faults, [])
+        return history
+
+    def test_a_restored_duplicate_spares_the_row_that_has_its_former_value(self):
+        for column, value in (("email", "rob"), ("email", "bob"), ("phone", "phone3")):
+            with self.subTest(value):
+                view = self.restore_edited_duplicate(column, value).final_views[0]
+                self.assertEqual(view.rows["customer"], [DUPLICATE | {"email": "rob"}, REPLACEMENT])
+                self.assertEqual(view.conflicts, [])
+
+    def test_a_restored_duplicate_does_not_replace_a_row_that_has_its_edited_value(self):
+        rob = {"id": 4, "email": "rob", "city": "Oslo", "phone": "phone7", "remark": "remark8"}
+        history = self.restore_edited_duplicate("phone", "phone3", Insert(0, CUSTOMER, rob))
+        self.assertIn("Change the row that is in its way", history.describe())
+        self.assertEqual(history.final_views[0].rows["customer"], [REPLACEMENT, rob])
 
     def test_checker_finds_a_value_that_no_statement_addressed(self):
         update = running("UPDATE customer SET phone = 'phone3', remark = NULL", Update(1, CUSTOMER, {"id": 1}, {"phone": "phone3"}))

@@ -119,7 +119,9 @@ class RowChanges {
       return object && std::ranges::none_of(touches, is_users_insert);
     }
   };
-  Result<void> restore(sqlite3* connection, const Conflict& conflict);
+  using ColumnValues = std::map<std::string, Bytes>;  ///< Cells, by the name of their column.
+  /// `winners` has the values that the statement leaves in the conflict's row.
+  Result<void> restore(sqlite3* connection, const Conflict& conflict, const ColumnValues& winners);
   /// Fails if the row is hidden, so that an update would not find it.
   Result<void> check_not_hidden(sqlite3* connection, const Definition& table,
                                 const std::string& id);

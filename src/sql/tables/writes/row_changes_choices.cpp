@@ -59,9 +59,12 @@ Result<void> RowChanges::restore(sqlite3* connection, std::vector<Conflict> conf
     const bool is_edit = !one.cause;
     return std::tuple(is_edit, one.conflict.kind != "unique", one.conflict.time_ms);
   });
+  std::map<std::string, ColumnValues> winners;
+  for (const auto& [conflict, cause] : values)
+    if (conflict.kind == "value") winners[conflict.id][conflict.column] = conflict.value;
   std::set<std::string> duplicates;
   for (const auto& [conflict, cause] : values) {
-    PTWOP_CHECK(restore(connection, conflict));
+    PTWOP_CHECK(restore(connection, conflict, winners[conflict.id]));
     if (cause == Unseen::duplicate) duplicates.insert(conflict.id);
   }
   for (const std::string& id : duplicates) {
@@ -89,7 +92,10 @@ Result<void> RowChanges::check_not_hidden(sqlite3* connection, const Definition&
               describe_row(id));
 }
 
-Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) {
+// A deleted row has its final values from the start. An older value could clash with a row that the
+// restored one does not clash with, and would then replace that row.
+Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict,
+                                 const ColumnValues& winners) {
   const Definition* const table = schema_.table_of(conflict.id);
   PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
   PTWOP_TRY(const Bytes copy, deleted_.copy_of(conflict));
@@ -119,13 +125,22 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict) 
     const Bytes& deleted = copy.empty() ? stored.deleted : copy;
     const std::optional<Unseen> cause = cause_in(deleted);
     if (cause) assigned.restore_from(*table, deleted, version_);
-    // A duplicate takes the place of the shown row, as it would have done while it was hidden.
-    done = insert_missing(connection, *table, cause == Unseen::duplicate ? "REPLACE" : "ABORT",
-                          conflict.id, row_from(*table, conflict.key, deleted));
+    Cells row = row_from(*table, conflict.key, deleted);
+    // A duplicate takes the place of the shown row, as it would have done while it was hidden. With
+    // another unique value, it would replace a row that it has never been a duplicate of.
+    bool replaces = cause == Unseen::duplicate;
+    for (const auto& [name, value] : winners) {
+      const Column* const column = table->column_named(name);
+      if (!column || column->in_key) continue;
+      const bool differs = std::exchange(row[table->index_of(*column)], value) != value;
+      if (differs && table->unique_names.contains(lower(name))) replaces = false;
+    }
+    done = insert_missing(connection, *table, replaces ? "REPLACE" : "ABORT", conflict.id, row);
   }
   if (done && has_column) {
     Cells cells = conflict.key;
-    cells.insert(cells.begin(), conflict.value);
+    const auto winner = object ? winners.end() : winners.find(conflict.column);
+    cells.insert(cells.begin(), winner == winners.end() ? conflict.value : winner->second);
     // An update that changes nothing would still fire triggers.
     const std::string update = fmt::format(
         "UPDATE OR ABORT {0} SET {1} = ?1 WHERE {2} AND ({3} OR {1} IS NOT ?1 COLLATE BINARY)",
