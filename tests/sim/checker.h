@@ -266,6 +266,8 @@ class Checker {
     std::multimap<size_t, const Made*> erased_after;
     /// The data nodes and orphans that this folder holds or has erased.
     std::set<ipld::Cid> ever_stored;
+    /// By row, the time of the last valid deletion that this folder has dropped at the horizon.
+    std::map<std::string, uint64_t> dropped_ms;
     // Who is in it: from the control nodes that count, apart from what the engine keeps.
     std::optional<access::Membership> members;
     std::optional<access::Membership> members_before;  ///< The present commit, if it changed them.
@@ -421,6 +423,10 @@ class Checker {
   /// Whether a node that is not proven may leave the state, because only an admin can accept it.
   bool awaits_adoption(size_t replica, const Mirror& mirror, const Made& made,
                        bool from_list) const;
+  /// Returns those of a row's surviving `writes` that `mirror` shows or that one of `holders` can
+  /// still know of.
+  Writes remembered_by(const Mirror& mirror, const std::vector<const Mirror*>& holders,
+                       const Writes& writes) const;
   /// Whether `channel.adopt` or `channel.settle` can bring one of the nodes back, or no member has
   /// ever stored one.
   bool is_accounted_for(const std::vector<const list::Node*>& nodes, size_t admin,

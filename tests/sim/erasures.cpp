@@ -279,7 +279,7 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
   const bool skipped = has_skipped(replica, mirror);
   // The missing list may still arrive, but the deletions that this commit drops do not return.
   if (skipped) replicas_[replica].skipped.insert(mirror.channel);
-  Rows checked, trusted, undone, passed;
+  Rows checked, trusted, undone, passed, valid;
   for (const auto& [made, from_list] : erased) {
     const auto list = mirror.lists.find(made->node.id);
     const bool waits_in_list =
@@ -320,6 +320,7 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
       const bool on_trust = proven && skipped && part->node.time_ms() < horizon;
       const bool is_cut_off = is_revoked(mirror, part->node) && keeps_cut_off(replica, part->node);
       add_writes(*part, on_trust || is_cut_off || part->discarded ? trusted : checked);
+      if (!is_cut_off && !part->discarded) add_writes(*part, valid);
     }
   }
   for (const Made* made : unseen) {
@@ -333,6 +334,10 @@ void Checker::check_erasures(size_t replica, Mirror& mirror, const std::vector<S
     if (!step.undone)
       for (const Made* part : parts_of(*step.made)) arrived.insert(&part->node);
   const std::string& type = channels_.at(mirror.channel).type;
+  for (const auto& [row, writes] : valid)
+    if (const uint64_t dropped_ms =
+            dropped_deletion_ms(type, writes, mirror.model.row_of(writes[0]), time, horizon))
+      mirror.dropped_ms[row] = std::max(mirror.dropped_ms[row], dropped_ms);
   for (const auto& [row, writes] : checked) {
     const Writes left = mirror.model.row_of(writes[0]);
     const bool all_late =
@@ -439,6 +444,7 @@ void Checker::check_receipt(size_t replica, const Mirror& mirror, const std::vec
 // After a restart. The nodes that were stored before it may have been lost with the crash.
 void Checker::remember_erased(size_t replica, const Mirror& before, Mirror& mirror,
                               bool had_skipped) {
+  mirror.dropped_ms = before.dropped_ms;
   for (const ipld::Cid& cid : before.ever_stored) {
     const list::Node& node = made_.at(cid).node;
     const bool in_list =
@@ -504,6 +510,22 @@ std::set<const Made*> Checker::surviving(const Mirror& mirror,
   return out;
 }
 
+// The claims on a deletion end when it is dropped. If it is cut off after that, the holder cannot
+// know that it had replaced a valid write.
+Writes Checker::remembered_by(const Mirror& mirror, const std::vector<const Mirror*>& holders,
+                              const Writes& writes) const {
+  Writes out = mirror.model.row_of(writes[0]);
+  for (const Mirror* holder : holders) {
+    const std::set<const Made*> stored = surviving(mirror, {holder});
+    const auto dropped = holder->dropped_ms.find(row_name(writes[0]));
+    for (const RowWrite& write : writes)
+      if (stored.contains(&made_.at(write.node->cid)) &&
+          (dropped == holder->dropped_ms.end() || write.rank().first >> 16 > dropped->second))
+        out = joined(std::move(out), {write});
+  }
+  return out;
+}
+
 bool Checker::is_accounted_for(const std::vector<const list::Node*>& nodes, size_t admin,
                                const std::vector<const Mirror*>& holders) const {
   bool stored = false;
@@ -533,6 +555,7 @@ void Checker::check_survivors(size_t replica, const Mirror& mirror,
       if (can_offer(r, *mirror_of(*admin, mirror.channel)))
         holders.push_back(mirror_of(r, mirror.channel));
   const std::set<const Made*> valid = surviving(mirror, holders);
+  const std::vector<const Mirror*> all_holders = holders;
   // A replica without a role cannot offer a cut-off write, so its claims restore nothing.
   if (mirror.members->role(subjects_[replica].key) == access::Role::none)
     std::erase(holders, &mirror);
@@ -558,6 +581,8 @@ void Checker::check_survivors(size_t replica, const Mirror& mirror,
     if (expected.deleted_ms && expected.deleted_ms < facts.horizon_ms) continue;
     if (const ShownRow last = show_row(facts.type, joined(writes, vanished[row]), time);
         is.visible.empty() && last.deleted_ms && last.deleted_ms < facts.horizon_ms)
+      continue;
+    if (show_row(facts.type, remembered_by(mirror, all_holders, forms), time).visible == is.visible)
       continue;
     const auto awaits_decision = [&](const RowWrite& write) {
       return keeps_cut_off(*admin, *write.node) &&

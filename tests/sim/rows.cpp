@@ -122,6 +122,14 @@ bool may_confirm(std::string_view type, const Writes& offered, const Writes& hel
          are_dead(type, offered, dropped, time, horizon_ms);
 }
 
+uint64_t dropped_deletion_ms(std::string_view type, const Writes& writes, const Writes& others,
+                             ReadTime time, uint64_t horizon_ms) {
+  const uint64_t deleted_ms = show_row(type, joined(others, writes), time).deleted_ms;
+  const bool is_dropped =
+      deleted_ms && deleted_ms < horizon_ms && deleted_ms > show_row(type, others, time).deleted_ms;
+  return is_dropped ? deleted_ms : 0;
+}
+
 bool may_revive(std::string_view type, const std::vector<RowWrite>& writes) {
   if (type != "doc" || writes.empty()) return false;
   const std::string& last = std::ranges::max(writes, {}, &RowWrite::rank).operation->word;

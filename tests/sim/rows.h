@@ -45,6 +45,11 @@ bool are_dead(std::string_view type, const Writes& writes, const Writes& others,
 bool may_confirm(std::string_view type, const Writes& offered, const Writes& held,
                  const Writes& dropped, ReadTime time, uint64_t horizon_ms);
 
+/// Returns the time of the deletion that a row loses if `writes` are erased and `others` remain, if
+/// it is older than the horizon. Returns 0 otherwise.
+uint64_t dropped_deletion_ms(std::string_view type, const Writes& writes, const Writes& others,
+                             ReadTime time, uint64_t horizon_ms);
+
 /// True if erasing dead writes can have changed the result of later writes to the row. That holds
 /// for a document that is patched, held or released after it was deleted or expired: its old
 /// content returns only if that is still stored.

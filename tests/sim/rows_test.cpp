@@ -21,6 +21,9 @@ class Key {
   static bool confirms(const RowWrite& offered, const Writes& held, const Writes& dropped) {
     return may_confirm("kv", {offered}, held, dropped, {}, kHorizonMs);
   }
+  static uint64_t drops(const RowWrite& write, const Writes& others) {
+    return dropped_deletion_ms("kv", {write}, others, {}, kHorizonMs);
+  }
 
  private:
   Operation put_{Operation::Kind::put};
@@ -60,6 +63,17 @@ TEST_CASE_FIXTURE(Key, "a receipt may rely on a dropped deletion, but not on a d
 TEST_CASE_FIXTURE(Key, "a dropped deletion does not replace a recent one") {
   CHECK(confirms(del(kHorizonMs), {del(kHorizonMs)}, {del(30)}));
   CHECK_FALSE(confirms(del(kHorizonMs), {}, {del(30)}));
+}
+
+TEST_CASE_FIXTURE(Key, "a replica forgets a key only by dropping its last, old deletion") {
+  CHECK(drops(del(30), {}) == 30);
+  CHECK(drops(del(30), {del(20)}) == 30);
+  CHECK(drops(del(kHorizonMs), {}) == 0);
+  CHECK(drops(del(30), {del(30)}) == 0);
+  CHECK(drops(del(30), {del(40)}) == 0);
+  CHECK(drops(del(30), {put(40)}) == 0);
+  CHECK(drops(put(20), {del(30)}) == 0);
+  CHECK(drops(put(20), {}) == 0);
 }
 
 }  // namespace
