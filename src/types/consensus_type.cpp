@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/mutant.h"
 #include "list/node.h"
+#include "types/idempotency.h"
 #include "types/keys.h"
 #include "types/placement.h"
 
@@ -32,7 +33,7 @@ constexpr size_t kFingerprintBytes = 8;  ///< Size of the hash that fingerprints
 //   'l' name → LockState
 //   'x' time(8) kind(1) name → version: the expiry queue for keys and locks
 //   'w' writer → time of the writer's last applied operation
-//   'r' request id → fingerprint(8) CommandResult
+//   'r' request id → fingerprint(8) CommandResult, whose last result may be a checksum
 //   'q' time(8) request id → empty: the expiry queue for request ids
 //   'o' → ForcedRestart
 //   'j' → see version_jump.cpp
@@ -79,6 +80,37 @@ Result<void> move(State& state, ExpiryKind what, BytesView name, uint64_t from_m
   return state.put(Space::index, row(to_ms), be64(version));
 }
 
+// A record's checksum covers what its fingerprint omits, such as the values. It is stored as the
+// version of an extra result, which 0.7.0 reads and ignores. So it has no row that could outlast
+// the record on that release. It only decides between two responses, neither of which writes.
+constexpr uint64_t kChecksumMark = uint64_t{1} << 62;  ///< No version is that high.
+
+uint64_t checksum_of(BytesView contents) {
+  return contents.empty() ? 0 : kChecksumMark | read_be64(ipld::sha256(contents)) >> 2;
+}
+
+struct RecordedRequest {
+  CommandResult outcome;
+  uint64_t checksum = 0;  ///< 0 matches every request.
+};
+
+Result<RecordedRequest> recorded_request_from(BytesView stored) {
+  PTWOP_TRY(CommandResult outcome, command_result_from(stored.substr(kFingerprintBytes)));
+  RecordedRequest out{std::move(outcome)};
+  std::vector<VersionedValue>& results = out.outcome.results;
+  if (!results.empty() && results.back().version >= kChecksumMark) {
+    out.checksum = results.back().version;
+    results.pop_back();
+  }
+  return out;
+}
+
+/// Returns the name and the TTL of a "lock" operation. `in` is positioned at the name.
+Bytes lock_contents(CborReader in) {
+  const Bytes name(in.item());
+  return name + Bytes(in.item());
+}
+
 /// Applies a single operation to the state.
 class Machine {
  public:
@@ -94,16 +126,19 @@ class Machine {
       if (request.size() > limits::kRequestIdBytesMax) in.fail();
       const std::string_view lock_name = word == kLock ? CborReader(in).text() : "";
       Bytes what;
+      uint64_t checksum = 0;
       if (!request.empty()) {
         what = ipld::sha256(word == kLock ? Bytes(lock_name) : type_.about(in));
         what.resize(kFingerprintBytes);
+        checksum = word == kLock ? checksum_of(lock_contents(in)) : checksum_of(type_.contents(op));
         PTWOP_TRY(const auto before, state_.get(Space::index, 'r' + Bytes(request)));
-        if (before && !PTWOP_MUTANT(requests_twice)) return repeat(*before, what, lock_name);
+        if (before && !PTWOP_MUTANT(requests_twice))
+          return repeat(*before, what, checksum, lock_name);
       }
       bool keep = true;
       PTWOP_TRY(CommandResult outcome,
                 word == kLock ? lock(in, keep) : type_.decide(step_, in, keep));
-      if (!request.empty() && keep) PTWOP_CHECK(remember(request, what, outcome));
+      if (!request.empty() && keep) PTWOP_CHECK(remember(request, what, checksum, outcome));
       return outcome;
     }
     if (word == kRenew || word == kUnlock) return renew_or_unlock(in, word == kRenew);
@@ -116,11 +151,12 @@ class Machine {
  private:
   /// Returns the stored result of a repeated request. Fails if the id was used for a different
   /// request, or if the lock that it acquired has since been released or has expired.
-  Result<CommandResult> repeat(BytesView stored, BytesView what, std::string_view lock_name) const {
-    if (!stored.starts_with(what))
-      return fail(Code::invalid_params,
-                  "this `request` id was already used for a different request: use a new id");
-    PTWOP_TRY(CommandResult outcome, command_result_from(stored.substr(kFingerprintBytes)));
+  Result<CommandResult> repeat(BytesView stored, BytesView what, uint64_t checksum,
+                               std::string_view lock_name) const {
+    if (!stored.starts_with(what)) return key_reused();
+    PTWOP_TRY(RecordedRequest first, recorded_request_from(stored));
+    if (first.checksum && first.checksum != checksum) return key_reused();
+    CommandResult outcome = std::move(first.outcome);
     if (lock_name.empty() || !outcome.held) return outcome;
     PTWOP_TRY(const auto now, find_lock(state_, lock_name));
     if (!now || now->token != outcome.lock.token)
@@ -200,12 +236,13 @@ class Machine {
     return CommandResult{.held = true};
   }
 
-  Result<void> remember(BytesView request, BytesView what, CommandResult outcome) {
-    Bytes stored = Bytes(what) + types::encode(outcome);
-    if (stored.size() > kRememberedBytesMax) {  // too large: store the result without values
+  Result<void> remember(BytesView request, BytesView what, uint64_t checksum,
+                        CommandResult outcome) {
+    // The checksum does not count, so that all releases keep the same values.
+    if (what.size() + types::encode(outcome).size() > kRememberedBytesMax)
       for (VersionedValue& entry : outcome.results) entry.value.clear();
-      stored = Bytes(what) + types::encode(outcome);
-    }
+    if (checksum) outcome.results.push_back({.version = checksum});
+    Bytes stored = Bytes(what) + types::encode(outcome);
     PTWOP_CHECK(state_.put(Space::index, 'r' + Bytes(request), std::move(stored)));
     PTWOP_CHECK(state_.put(Space::index,
                            timed('q', step_.at.group_ms + limits::kRequestKeptMs, request), {}));
@@ -248,8 +285,8 @@ BytesView request_id_in(BytesView op) {
 Result<std::optional<CommandResult>> recorded_result(const StateReader& state, BytesView request) {
   PTWOP_TRY(const auto stored, state.get(Space::index, 'r' + Bytes(request)));
   if (!stored || stored->size() < kFingerprintBytes) return std::optional<CommandResult>();
-  PTWOP_TRY(CommandResult outcome, command_result_from(stored->substr(kFingerprintBytes)));
-  return std::optional(std::move(outcome));
+  PTWOP_TRY(RecordedRequest first, recorded_request_from(*stored));
+  return std::optional(std::move(first.outcome));
 }
 BytesView roles_node_in(BytesView op) {
   CborReader in(op);

@@ -7,7 +7,7 @@
 //   ["expire", [[kind, name, version]…]]    deletes expired items; kind 0: key, 1: lock
 //   ["roles", node]                         carries a control node (membership; see group.cpp)
 // `request` is an idempotency key (bytes; may be empty). Repeating it within a day returns the
-// first result and changes nothing.
+// first result and changes nothing. Another operation with the same key is refused.
 #pragma once
 #include "ipld/dag_cbor.h"
 #include "types/type.h"
@@ -102,8 +102,11 @@ class ConsensusType : public Type {
   virtual Result<CommandResult> decide(CommandStep& step, ipld::CborReader& in,
                                        bool& keep) const = 0;
   /// Returns a fingerprint of the request, used to detect an idempotency key that is reused for a
-  /// different request. It does not depend on the values written.
+  /// different request. All releases must compute the same one.
   virtual Bytes about(ipld::CborReader in) const = 0;
+  /// Returns the bytes of the operation `op` that a retry must repeat too, or none if about()
+  /// covers the whole request.
+  virtual BytesView contents(BytesView /*op*/) const { return {}; }
   /// Deletes the key `place`, which has expired at `at_ms`.
   virtual Result<void> end(CommandStep& step, std::string_view place, uint64_t at_ms) const = 0;
 

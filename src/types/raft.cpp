@@ -128,6 +128,7 @@ class Raft final : public ConsensusType {
         all += static_cast<char>(step.kind) + step.key + '\0';
     return all;
   }
+  BytesView contents(BytesView op) const override { return op; }
   Result<void> end(CommandStep& step, std::string_view key, uint64_t at_ms) const override {
     PTWOP_CHECK(step.move_end(key, at_ms, 0, 0));
     return step.state.erase(Space::state, key);

@@ -257,8 +257,7 @@ class ExactlyOnce(OfflineCase):
         for again in (lambda: None, own.restart, lambda: (own.kill(), own.start())):
             again()
             self.assertEqual(own.pipeline(writes), first)
-        # Whatever else it says: the first result.
-        self.assertEqual(own.call("count.add", channel="count", by=99, request="request of count.add"), first[1])
+        self.assertEqual(own.refusal("count.add", channel="count", by=99, request="request of count.add").code, -32602)
         self.assertEqual(own.call("count.get", channel="count")["value"], 3)
         self.assertEqual(own.call("kv.get", channel="kv", key="k")["value"], "second")
         self.assertEqual(len(own.call("log.list", channel="log")["entries"]), 1)

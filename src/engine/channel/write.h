@@ -13,6 +13,7 @@ struct Write {
   Admit admit;
   ClosedFlag owner;              ///< The connection that owns the ephemeral document, or null.
   std::optional<int64_t> value;  ///< See Engine::write.
+  uint64_t fingerprint = 0;      ///< See RequestRecord.
 };
 
 }  // namespace ptwop::engine

@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "engine/lists/periods.h"
+#include "types/idempotency.h"
 #include "types/lww.h"
 
 namespace ptwop::engine {
@@ -62,10 +63,10 @@ Writer::Writer(ChannelCore& core, Roles& roles, Stamps& stamps, Applier& applier
 }
 
 bool Writer::write(Write&& write) {
-  auto& [type, ops, request, done, admit, owner, value] = write;
+  auto& [type, ops, request, done, admit, owner, value, fingerprint] = write;
   if (owner) done = held_by(owner, type, ops, std::move(done));
   Bytes record_key = request.empty() ? Bytes() : request_key(core_.number, request);
-  if (!request.empty() && replay(record_key, done)) return false;
+  if (!request.empty() && replay(record_key, fingerprint, done)) return false;
   const auto refuse = [&](const Error& error) {
     turn_.reply<Written>(std::move(done), error);
     return false;
@@ -97,6 +98,7 @@ bool Writer::write(Write&& write) {
   add_keeping_ops(type, state, std::move(*keeping), bytes);
   Pending pending;
   pending.request = std::move(record_key);
+  pending.fingerprint = fingerprint;
   for (Bytes& op : ops) {
     const types::OpContext at{next_id(), world_.me.key()};
     const bool is_first = &op == &ops.front();
@@ -141,12 +143,16 @@ Done<Written> Writer::held_by(const ClosedFlag& owner, const types::CrdtType& ty
   };
 }
 
-// True if this request was carried out before, or is being carried out in this turn.
-bool Writer::replay(const std::string& key, Done<Written>& done) {
+// Returns true, and responds, if the idempotency key was used before or in this turn.
+bool Writer::replay(const std::string& key, uint64_t fingerprint, Done<Written>& done) {
+  const auto is_retry_of = [fingerprint](uint64_t first) { return !first || first == fingerprint; };
   if (open_)
     for (Pending& pending : open_->pending)
       if (pending.request == key) {
-        pending.again.push_back(std::move(done));
+        if (is_retry_of(pending.fingerprint))
+          pending.again.push_back(std::move(done));
+        else
+          turn_.reply<Written>(std::move(done), types::key_reused());
         return true;
       }
   const auto stored = turn_.txn.get(Table::meta, key);
@@ -155,7 +161,10 @@ bool Writer::replay(const std::string& key, Done<Written>& done) {
   // If the record is unreadable, the request may have been carried out, and must not be repeated.
   if (!core_.ok_or_break(record)) return false;
   if (record->wall_ms + limits::kRequestKeptMs < world_.trusted_ms()) return false;
-  turn_.reply<Written>(std::move(done), record->written);
+  if (is_retry_of(record->fingerprint))
+    turn_.reply<Written>(std::move(done), record->written);
+  else
+    turn_.reply<Written>(std::move(done), types::key_reused());
   return true;
 }
 
@@ -238,8 +247,10 @@ void Writer::close_node() {
   std::string at = open.node.at().token();
   for (const Pending& pending : open.pending)
     if (!pending.request.empty() && !PTWOP_MUTANT(forget_requests))
-      turn_.txn.put(Table::meta, pending.request,
-                    encode(RequestRecord{world_.trusted_clock.latest_ms(), {at, pending.result}}));
+      turn_.txn.put(
+          Table::meta, pending.request,
+          encode(RequestRecord{
+              world_.trusted_clock.latest_ms(), {at, pending.result}, pending.fingerprint}));
   applier_.note_added(open.ops);
   redating_.note_written(open.node, open.ops, open.guessed);
   turn_.replies.push_back([at = std::move(at), all = std::move(open.pending)](const Error* failed) {

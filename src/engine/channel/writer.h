@@ -73,6 +73,7 @@ class Writer : ChannelPart {
     /// Callbacks of duplicate requests with the same idempotency key.
     std::vector<Done<Written>> again;
     std::string request;
+    uint64_t fingerprint = 0;
   };
   struct OpenNode {
     list::Node node;
@@ -104,7 +105,7 @@ class Writer : ChannelPart {
 
   Done<Written> held_by(const ClosedFlag& owner, const types::CrdtType& type,
                         const std::vector<Bytes>& ops, Done<Written> done);
-  bool replay(const std::string& request, Done<Written>& done);
+  bool replay(const std::string& key, uint64_t fingerprint, Done<Written>& done);
   /// Returns the ID that the next operation in the open node will get.
   types::OpId next_id() const {
     return op_id(open_->node, static_cast<uint32_t>(open_->ops.size()));

@@ -212,20 +212,23 @@ Result<uint64_t> last_accepted_loss_ms(const StoreReader& store) {
 Bytes encode(const RequestRecord& record) {
   CborWriter w;
   const auto& [id, value] = record.written.result;
-  w.array(4).unsigned_integer(record.wall_ms).text(record.written.at);
+  w.array(record.fingerprint ? 5 : 4).unsigned_integer(record.wall_ms).text(record.written.at);
   id ? w.text(*id) : w.null();
   value ? w.integer(*value) : w.null();
+  if (record.fingerprint) w.unsigned_integer(record.fingerprint);
   return w.take();
 }
 
 Result<RequestRecord> decode_request(BytesView bytes) {
   CborReader r(bytes);
   RequestRecord record;
-  r.array(4);
+  const size_t items = r.array();
+  if (items != 4 && items != 5) r.fail();
   record.wall_ms = r.unsigned_integer();
   record.written.at = std::string(r.text());
   if (!r.try_null()) record.written.result.id = std::string(r.text());
   if (!r.try_null()) record.written.result.value = r.integer();
+  if (items == 5) record.fingerprint = r.unsigned_integer();
   PTWOP_CHECK(r.finish("request record", Code::corrupt));
   return record;
 }

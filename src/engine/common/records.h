@@ -155,6 +155,8 @@ Result<uint64_t> last_accepted_loss_ms(const StoreReader& store);
 struct RequestRecord {
   uint64_t wall_ms = 0;  ///< When it was carried out.
   Written written;
+  /// A hash of what the client asked for, which its retries share. 0 matches every request.
+  uint64_t fingerprint = 0;
 };
 Bytes encode(const RequestRecord& record);
 Result<RequestRecord> decode_request(BytesView bytes);

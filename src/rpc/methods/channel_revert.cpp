@@ -35,14 +35,15 @@ std::string_view instead_of_reverting(const types::Type& type) {
 class Revert {
  public:
   Revert(Backend& backend, engine::ChannelRef channel, uint64_t to_ms, std::string prefix, bool dry,
-         std::string request)
+         std::string request, uint64_t fingerprint)
       : backend_(backend),
         channel_(std::move(channel)),
         type_(types::crdt_of(*channel_->type.load())),
         to_ms_(to_ms),
         prefix_(std::move(prefix)),
         dry_(dry),
-        request_(std::move(request)) {}
+        request_(std::move(request)),
+        fingerprint_(fingerprint) {}
 
   Result<std::string> run() {
     if (!dry_ && !request_.empty()) {
@@ -136,14 +137,16 @@ class Revert {
   Result<engine::Written> write(std::vector<Bytes> ops, const std::string& request) {
     return ask_engine<engine::Written>(
         backend_, [&type = type_, &clock = *backend_.clock, address = channel_->address, request,
-                   ops = std::move(ops), changed = changed_](Engine& engine, auto done) {
+                   ops = std::move(ops), changed = changed_,
+                   fingerprint = fingerprint_](Engine& engine, auto done) {
           const auto admit = [&type, &clock](const types::StateReader& state,
                                              std::vector<Bytes>& upon) -> Result<void> {
             if (!type.has(types::Feature::documents)) return {};
             PTWOP_TRY(upon, types::doc_ops_upon(state, upon, clock.wall_ms()));
             return {};
           };
-          engine.write(address, type, ops, request, std::move(done), admit, nullptr, changed);
+          engine.write(address, type, ops, request, std::move(done), admit, nullptr, changed,
+                       fingerprint);
         });
   }
 
@@ -154,6 +157,7 @@ class Revert {
   const std::string prefix_;
   const bool dry_;
   const std::string request_;
+  const uint64_t fingerprint_;
   int64_t changed_ = 0;
   std::string at_, places_;
 };
@@ -168,13 +172,14 @@ Result<void> channel_revert(Request& request, const ChannelRevertParams& params)
   if (!type.has(types::Feature::revert))
     return fail(Code::wrong_type, "The channel \"{}\" is of type {}: {}.", channel->name,
                 type.name(), instead_of_reverting(type));
-  request.backend.work([later = request.later(AnswerSize::large),
-                        revert = std::make_shared<Revert>(
-                            request.backend, channel, *to, std::string(params.prefix.value_or("")),
-                            params.dry_run, std::string(params.request.value_or("")))] {
-    if (later.cancelled()) return;
-    later.answer(revert->run());
-  });
+  request.backend.work(
+      [later = request.later(AnswerSize::large),
+       revert = std::make_shared<Revert>(
+           request.backend, channel, *to, std::string(params.prefix.value_or("")), params.dry_run,
+           std::string(params.request.value_or("")), request.fingerprint())] {
+        if (later.cancelled()) return;
+        later.answer(revert->run());
+      });
   return {};
 }
 

@@ -6,6 +6,7 @@
 #include "engine/engine.h"
 #include "sql/common/attempts.h"
 #include "sql/tables/transaction.h"
+#include "types/idempotency.h"
 #include "types/sql.h"
 
 namespace ptwop::sqldb {
@@ -28,9 +29,7 @@ Result<std::optional<engine::Written>> recorded(const engine::StoreReader& store
 Result<std::string> replay(const SqlTask& task, const engine::Written& earlier) {
   const std::string response = earlier.result.id.value_or("");
   if (response == kFailedRequest) return failed_before();
-  if (earlier.result.value != fingerprint_of(task))
-    return fail(Code::invalid_params,
-                "This \"request\" was used for other statements, so nothing was written.");
+  if (earlier.result.value != fingerprint_of(task)) return types::key_reused();
   if (response.empty())
     return fail(Code::too_large,
                 "This request has already committed, but its response was too large to store, or "

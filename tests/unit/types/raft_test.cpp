@@ -88,6 +88,21 @@ TEST_CASE("a request is carried out once, and answers the same for a day") {
   CHECK_FALSE(again->held);  // it was forgotten
 }
 
+TEST_CASE("a used idempotency key refuses other values, unless 0.7.0 has recorded it") {
+  Order order;
+  const auto op = [](uint64_t value) {
+    return raft_txn_op("key", {.then = {{RaftStep::Kind::put, "a", number(value), 0}}});
+  };
+  const Bytes first = encode(*order.apply(op(1)));
+  CHECK(order.apply(op(2)).error().code == Code::invalid_params);
+  CHECK(encode(*order.apply(op(1))) == first);
+
+  const Bytes fingerprint = (*order.state.get(Space::index, "rkey"))->substr(0, 8);
+  REQUIRE(order.state.put(Space::index, "rkey", fingerprint + first));
+  CHECK(encode(*order.apply(op(2))) == first);
+  CHECK((*raft_get(order.state, "a"))->value == number(1));
+}
+
 TEST_CASE("what has a time to live ends at one place in the order, never early") {
   Order order;
   order.put("a", 1, 100, 1000);
