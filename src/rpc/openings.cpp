@@ -1,5 +1,7 @@
 #include "rpc/openings.h"
 
+#include <fmt/format.h>
+
 #include "base/json_value.h"
 #include "rpc/key_prefixes.h"
 
@@ -13,6 +15,7 @@ OpeningRef stored_opening(const json::Value& stored, const Clock& clock) {
   };
   const auto opening = std::make_shared<Opening>();
   opening->address = json::member_text(stored, "address");
+  opening->local_name = json::member_text(stored, "name");
   opening->number = static_cast<uint32_t>(number("number"));
   opening->write = json::member_true(stored, "write");
   const json::Value* prefixes = stored.find("prefixes");
@@ -32,6 +35,15 @@ OpeningRef stored_opening(const json::Value& stored, const Clock& clock) {
 }
 
 }  // namespace
+
+std::string describe_stored_opening(const json::Value& stored) {
+  const auto as_json = [&](std::string_view name) { return to_json(json::member(stored, name)); };
+  return fmt::format(
+      "gateway {}{}: anyone may {} {}", stored.find("name") ? as_json("name") + " at " : "",
+      as_json("address"), json::member_true(stored, "write") ? "read and write" : "read",
+      json::member(stored, "prefixes").items.empty() ? "all of it"
+                                                     : "the prefixes " + as_json("prefixes"));
+}
 
 Result<void> Openings::load(std::string path, const Clock& clock) {
   const MutexLock lock(mutex_);
@@ -54,6 +66,7 @@ Result<void> Openings::save() const {
   MutexLock lock(mutex_);
   for (const auto& [address, opening] : by_address_) {
     w.object().key("address").string(address).key("number").number(uint64_t{opening->number});
+    if (!opening->local_name.empty()) w.key("name").string(opening->local_name);
     opening->write_settings(w);
     const Allowances::Daily used = opening->allowances->to_save();
     w.key("day").number(used.day).key("day_bytes").number(used.bytes).end_object();

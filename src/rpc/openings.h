@@ -20,6 +20,7 @@ struct Opening {
   enum class State : uint8_t { open, replaced, closed };
 
   std::string address;
+  std::string local_name;  ///< For describe_stored_opening(). May be empty.
   /// The replica's ChannelView::number. A channel that is left and joined again has another one, so
   /// it is closed, whichever version of the daemon left it.
   uint32_t number = 0;
@@ -36,6 +37,9 @@ struct Opening {
   }
 };
 using OpeningRef = std::shared_ptr<const Opening>;
+
+/// Describes an entry of the openings' file on one line.
+std::string describe_stored_opening(const json::Value& stored);
 
 /// Thread-safe.
 class Openings {

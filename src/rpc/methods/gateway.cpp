@@ -1,9 +1,11 @@
 // The gateway.* methods, which open channels to HTTP clients without an access token.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
 #include "base/limits.h"
+#include "base/phrases.h"
 #include "rpc/key_prefixes.h"
 #include "rpc/methods/channels.h"
 
@@ -50,6 +52,34 @@ void write_open_channel(json::Writer& w, const engine::ChannelView& channel,
   w.key("used_bytes").number(usage.bytes).key("exhausted").boolean(usage.exhausted);
 }
 
+bool is_in_effect(uint64_t VisitorLimits::*limit, const Opening& opening) {
+  return opening.write || limit == &VisitorLimits::read_rate;
+}
+
+/// Fails if `next` allows more than `last` only because the request has omitted a setting.
+Result<void> check_no_restriction_omitted(const Request& request, const Opening& last,
+                                          const Opening& next) {
+  std::vector<std::string> omitted;
+  if (!last.prefixes.empty() && next.prefixes.empty()) {
+    std::string list;
+    json::Writer w(list);
+    w.array();
+    for (const std::string& prefix : last.prefixes) w.string(prefix);
+    w.end_array();
+    omitted.push_back(shell_quoted("prefixes=" + list));
+  }
+  for (const auto& [name, limit] : kVisitorLimits)
+    if (next.limits.*limit > last.limits.*limit && is_in_effect(limit, next) &&
+        !request.has_param(name))
+      omitted.push_back(fmt::format("{}={}", name, last.limits.*limit));
+  if (omitted.empty()) return {};
+  return fail(Code::invalid_params,
+              "The channel \"{}\" is already open, with restrictions that this call omits and "
+              "would lift. Nothing was changed. To keep them, repeat them: {}. To lift them, first "
+              "run: ptwopctl gateway close {}.",
+              next.local_name, fmt::join(omitted, " "), shell_quoted(next.local_name));
+}
+
 /// Returns the names of the settings by which `next` refuses something that `last` allowed.
 std::vector<std::string> withdrawn_settings(const Opening& last, const Opening& next) {
   std::vector<std::string> names;
@@ -62,8 +92,8 @@ std::vector<std::string> withdrawn_settings(const Opening& last, const Opening& 
       (last.prefixes.empty() || !std::ranges::all_of(last.prefixes, stays_open)))
     names.emplace_back("prefixes");
   for (const auto& [name, limit] : kVisitorLimits)
-    if (next.limits.*limit < last.limits.*limit &&
-        ((last.write && next.write) || limit == &VisitorLimits::read_rate))
+    if (next.limits.*limit < last.limits.*limit && is_in_effect(limit, last) &&
+        is_in_effect(limit, next))
       names.emplace_back(name);
   return names;
 }
@@ -106,6 +136,12 @@ Result<void> gateway_open(Request& request, const GatewayOpenParams& params) {
   PTWOP_TRY(opening->limits, visitor_limits_from(params));
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
   PTWOP_CHECK(check_can_open(*channel, *opening));
+  opening->address = channel->address;
+  opening->local_name = channel->name;
+  opening->number = channel->number;
+  Backend& backend = request.backend;
+  const OpeningRef last = backend.openings.find(channel);
+  if (last) PTWOP_CHECK(check_no_restriction_omitted(request, *last, *opening));
   if (!channel->is_public && !params.allow_private)
     return Error{
         Code::invalid_params,
@@ -114,10 +150,6 @@ Result<void> gateway_open(Request& request, const GatewayOpenParams& params) {
                     "\"allow_private\", or use `ptwopctl gateway open` with --yes.",
                     channel->name),
         R"("private":true)"};
-  opening->address = channel->address;
-  opening->number = channel->number;
-  Backend& backend = request.backend;
-  const OpeningRef last = backend.openings.find(channel);
   backend.openings.open(opening, *backend.clock);
   std::string result;
   json::Writer w(result);

@@ -9,6 +9,8 @@ import hashlib
 import json
 import os
 import pty
+import re
+import shlex
 import socket
 import subprocess
 
@@ -303,6 +305,20 @@ class Operating(GatewayCase):
         result = json.loads(self.ctl("gateway", "open", name, "--yes", "--prefix", "b", "--prefix", "a", "total_bytes=5").stdout)
         self.assertEqual((result["prefixes"], result["total_bytes"], result.get("warning")), (["a", "b"], 5, None))
 
+    def test_opening_again_lifts_no_restriction_by_omission(self):
+        name = self.opened(prefixes=["a b", "c"], read_rate=1000)
+        listed = self.daemon.call("gateway.list")
+        for settings, omitted in (({"read_rate": 2000}, "prefixes="), ({"prefixes": ["c"]}, "read_rate=1000")):
+            refusal = self.daemon.refusal("gateway.open", channel=name, **settings)
+            self.assertEqual((refusal.data["kind"], omitted in refusal.message), ("invalid_params", True), refusal.message)
+        self.assertEqual(self.daemon.call("gateway.list"), listed)
+        advised = re.search(r"repeat them: (.*)\. To lift .* gateway close", self.ctl("gateway", "open", name, "--yes").stderr)
+        self.ctl("gateway", "open", name, *shlex.split(advised[1])).check_returncode()
+        self.assertEqual(self.daemon.call("gateway.list"), listed)
+        self.assertEqual(self.daemon.call("gateway.open", channel=name, prefixes=["c"], read_rate=30_000)["read_rate"], 30_000)
+        self.daemon.call("gateway.close", channel=name)
+        self.assertIsNone(self.daemon.call("gateway.open", channel=name)["prefixes"])
+
     def test_openings_last_until_the_channel_is_left(self):
         kept, closed, left = self.opened(prefixes=["a"]), self.opened(), self.opened()
         self.daemon.call("gateway.close", channel=closed)
@@ -317,10 +333,11 @@ class Operating(GatewayCase):
         self.assertEqual(self.daemon.call("gateway.list"), listed)
         self.daemon.call("system.backup", to=str(self.folder / "backup"))
         restored = Daemon(self.folder / "restored")
-        subprocess.run([PTWOPD, "--restore", self.folder / "backup", "--data", restored.data], check=True, capture_output=True)
+        restore = [PTWOPD, "--restore", self.folder / "backup", "--data", restored.data, "--access", "keep"]
+        subprocess.run(restore, check=True, capture_output=True)
         with restored:
             self.assertEqual(restored.call("gateway.list"), listed)
-            self.assertIn("HTTP server is off", restored.call("gateway.open", channel=kept)["warning"])
+            self.assertIn("HTTP server is off", restored.call("gateway.open", channel=kept, prefixes=["a"])["warning"])
 
     def test_visitors_cannot_take_all_connections(self):
         """With 256 open files, the daemon accepts 32 HTTP connections."""

@@ -166,10 +166,11 @@ class Writes(GatewayCase):
 
     def test_opening_again_names_what_it_withdraws(self):
         self.board(prefixes=["~"])
-        for settings, withdrawn in (({}, None), ({"prefixes": ["a"], "author_rate": 1}, ["prefixes", "author_rate"])):
+        for settings, withdrawn in (({"prefixes": ["~"]}, None), ({"prefixes": ["a"], "author_rate": 1}, ["prefixes", "author_rate"])):
             self.assertEqual(self.daemon.call("gateway.open", channel=self.name, write=True, **settings).get("withdrawn"), withdrawn)
-        self.assertIn("no longer write", self.ctl("gateway", "open", self.name, "total_bytes=9000").stderr)
-        self.assertEqual(self.ctl("gateway", "open", self.name).stderr, "")
+        self.assertIn("no longer write", self.ctl("gateway", "open", self.name, "--prefix", "a", "total_bytes=9000").stderr)
+        self.assertIn("total_bytes=9000", self.daemon.refusal("gateway.open", channel=self.name, write=True, prefixes=["a"]).message)
+        self.assertEqual(self.ctl("gateway", "open", self.name, "--prefix", "a").stderr, "")
 
     def test_the_read_rate_spares_writes_streams_and_other_clients(self):
         self.board(read_rate=1)

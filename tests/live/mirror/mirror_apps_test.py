@@ -115,7 +115,7 @@ class Writes(mirror_test.Case):
         self.do("await m.put(p + 'old/c', 1)")
         self.open("user: 'ada', prefix: p + 'new/'")
         self.assertEqual(self.do("return m.writes().map(({ state, error }) => error?.kind ?? state)"), ["too_large", "too_large", "queued"])
-        self.call("gateway.open", write=True)
+        self.call("gateway.open", write=True, record_bytes=16384)
         done = self.do("const [a, b] = m.writes(); return Promise.all([m.retry(a.id), m.retry(a.id), m.discard(b.id), m.discard('none')])")
         self.come_back()
         self.wait("m.status.synced && !m.writes().length")
