@@ -12,6 +12,7 @@
 #include "access/key_file.h"
 #include "app/identity_file.h"
 #include "app/repair.h"
+#include "app/restore_access.h"
 #include "app/system.h"
 #include "base/files.h"
 #include "engine/common/directory.h"
@@ -65,23 +66,22 @@ void give_to_owner(const std::string& folder) {
 
 int restore(const Config& config) {
   if (sodium_init() < 0) return told(fail(Code::internal, "libsodium cannot start"));
-  const auto done = store::restore(config.restore, config.data, is_unused);
+  AccessChoice choice;
+  const auto keeps_access = [&](const store::BackupAccess& access) -> Result<bool> {
+    PTWOP_TRY(choice, choose_access(access, config.access));
+    return choice.keeps;
+  };
+  const auto done = store::restore(config.restore, config.data, is_unused, keeps_access);
   give_to_owner(config.data);
   if (!done) return told(done.error());
   fmt::print(
       "Restored {} into {}: {} files, {} bytes, all checksums verified. With this folder, ptwopd "
-      "runs as\n{} and starts a new list (write log) in every channel.\n{}{}{}{}{}",
+      "runs as\n{} and starts a new list (write log) in every channel.\n{}{}{}{}",
       config.restore, config.data, done->files, done->bytes, done->identity,
       done->has_key ? ""
                     : "The private key is not in the backup: pass it as the credential "
                       "ptwop-identity.\n",
-      done->has_tokens
-          ? "The HTTP access tokens are those of the backup: remove again any that you "
-            "removed since.\n"
-          : "The backup has no HTTP access tokens.\n",
-      done->has_open_channels
-          ? "The open channels are those of the backup: check ptwopctl gateway list.\n"
-          : "",
+      choice.report(),
       done->has_backup_folders
           ? "The daemon expects backups at the same intervals as before: check that their timer "
             "runs on this machine.\n"

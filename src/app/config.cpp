@@ -186,6 +186,9 @@ Config parse(const std::vector<std::string>& arguments) {
   add_setting(app, "log-level", level);
   add_setting(app, "config", config.file);
   add_setting(app, "restore", config.restore);
+  add_setting(app, "access", config.access)
+      ->check(CLI::IsMember({"keep", "drop"}).description(""))
+      ->needs("--restore");
   add_setting(app, "repair", config.repair)->excludes("--restore");
   add_setting(app, "passphrase-fd", config.passphrase_fd)->check(CLI::NonNegativeNumber);
   add_setting(app, "set-passphrase", config.set_passphrase);

@@ -42,6 +42,7 @@ struct Config {
   bool repair = false;                                    ///< --repair
   bool check = false;                                     ///< --check-config
   std::string restore;                 ///< --restore: a backup's folder; absolute. Empty: serve.
+  std::string access;                  ///< --access: "keep", "drop" or empty.
   int passphrase_fd = -1;              ///< --passphrase-fd; -1: not given.
   int new_passphrase_fd = -1;          ///< --new-passphrase-fd; the same.
   std::string export_identity;         ///< --export-identity: the new file; absolute.

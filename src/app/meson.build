@@ -1,6 +1,6 @@
 app_lib = static_library('app',
   'commands.cpp', 'config.cpp', 'config_file.cpp', 'daemon.cpp', 'identity_file.cpp', 'notify.cpp',
-  'passphrase.cpp', 'disk_monitor.cpp', 'repair.cpp', 'scrubber.cpp', 'serve.cpp',
+  'passphrase.cpp', 'disk_monitor.cpp', 'repair.cpp', 'restore_access.cpp', 'scrubber.cpp', 'serve.cpp',
   cpp_args: systemd_dep.found() ? ['-DPTWOP_SYSTEMD'] : [],
   dependencies: [kubo_dep, store_dep, rpc_dep, http_dep, net_dep, boost_dep, cli11_dep, toml_dep, systemd_dep, threads_dep, sodium_dep])
 app_dep = declare_dependency(link_with: app_lib, dependencies: [kubo_dep, store_dep, rpc_dep, http_dep, net_dep])

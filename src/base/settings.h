@@ -89,6 +89,9 @@ inline constexpr std::array kSettings = {
     Setting{"restore", "FROM", Setting::flag_only, "",
             "Restore the data folder from the backup in FROM (see ptwopctl backup) and exit. The "
             "data folder must be missing, empty or without channels."},
+    Setting{"access", "CHOICE", Setting::flag_only, "",
+            "With --restore: keep or drop the backup's HTTP access tokens and open channels. If it "
+            "has any, a restore without this flag lists them, and asks on a terminal or fails."},
     Setting{"repair", "", Setting::flag_only, "",
             "Repair the data folder if it is damaged (see ptwopctl repair) and exit."},
     Setting{"passphrase-fd", "N", Setting::flag_only, "",

@@ -132,8 +132,12 @@ int run_daemon(std::vector<std::string> arguments, const std::string& data, Outp
 
 int run_restore(const Options& options, Output& out) {
   const auto words = std::span(options.words).subspan(1);
-  if (words.empty() || words.size() > 2) return wrong_usage("Usage: ptwopctl restore FROM [DIR]");
-  return run_daemon({"--restore", words[0].text}, words.size() == 2 ? words[1].text : "", out);
+  if (words.empty() || words.size() > 2 ||
+      (options.access && options.access != "keep" && options.access != "drop"))
+    return wrong_usage("Usage: ptwopctl restore FROM [DIR] [--access keep|drop]");
+  std::vector<std::string> arguments = {"--restore", words[0].text};
+  if (options.access) arguments.insert(arguments.end(), {"--access", *options.access});
+  return run_daemon(arguments, words.size() == 2 ? words[1].text : "", out);
 }
 
 int repair_folder(const Options& options, Output& out) {
@@ -172,19 +176,22 @@ constexpr std::array kExtras = {
           "Same as `system backup`. TO is a new folder or a previous backup. A previous backup is\n"
           "updated incrementally, and stays usable until the update is complete.\n\n"
           "--keep N keeps the newest N generations, which share unchanged files. The folder\n"
-          "remembers N. Each older generation is a file TO/BACKUP-TIME-NUMBER.\n\n"
+          "remembers N, and a new folder keeps 7. Each older generation is a file\n"
+          "TO/BACKUP-TIME-NUMBER.\n\n"
           "doctor reports a backup that fails. With --interval, it also reports one that is\n"
           "overdue. If the earlier backup is the better copy, the command refuses; force=true\n"
           "then sets that backup aside.\n\n"
           "The backup contains the private key, unless that is stored outside the data folder.\n"
           "Protect the backup as you protect the key. See manual/backup.md."},
     Extra{
-        "restore", run_restore, Operands::paths, "restore FROM [DIR]",
+        "restore", run_restore, Operands::paths, "restore FROM [DIR] [--access keep|drop]",
         "Restore a data folder from a backup",
         "Runs ptwopd --restore FROM, with --data DIR if DIR is given. The data folder must be\n"
         "missing, empty or without channels, and no daemon may be using it. Existing files are\n"
         "moved to its subfolder before-restore/.\n\n"
         "FROM is a backup folder, or one of its BACKUP-* files for an older generation.\n\n"
+        "If the backup has HTTP access tokens or open channels, restore lists them and asks\n"
+        "whether to keep or drop them. Without a terminal, it needs --access.\n\n"
         "Every file is verified against its hash. If one is corrupt, it is named and nothing is\n"
         "restored.\n\n"
         "The restored daemon starts a new log in each channel, so its writes cannot conflict with\n"
@@ -309,7 +316,8 @@ constexpr std::array kExtras = {
           "names a value that `load` would change.\n\n"
           "A dump is not a snapshot: it may include writes that are made while it runs. If it is\n"
           "incomplete, the exit code is not 0. After a join, it waits for the first sync;\n"
-          "--stale prints what has arrived so far. See manual/load.md."},
+          "--stale prints what has arrived so far. While a table has hidden rows, its dump fails,\n"
+          "unless you add omit_hidden=true. See manual/load.md."},
     Extra{"page", connected<open_page>, Operands::nothing, "page",
           "Open the web console in a browser, signed in",
           "Prints a single-use link that is valid for one minute, and opens it if a desktop is\n"

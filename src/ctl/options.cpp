@@ -118,17 +118,22 @@ constexpr std::array kFlags = {
          set_sync, "*.* sql load"},
     Flag{"--repair", Takes::nothing, "", "With channel verify: repair the damage where possible",
          set_true<&Options::repair>, "*.*"},
-    Flag{"--keep", Takes::required, "N", "With backup: keep the newest N generations",
+    Flag{"--keep", Takes::required, "N",
+         "With backup: keep the newest N generations (a new folder keeps 7)",
          set_any<&Options::keep>, "system.backup"},
     Flag{"--interval", Takes::required, "TIME",
          "With backup: report a problem unless one succeeds this often, such as 1d",
          set_any<&Options::interval>, "system.backup"},
+    Flag{"--access", Takes::required, "CHOICE",
+         "With restore: keep or drop the backup's access tokens and open channels",
+         set_any<&Options::access>, "restore"},
     Flag{"--partition", Takes::required, "NAME",
          "With sql CHANNEL, load and dump: the partition to use (default main)",
          set_filled<&Options::partition>, "sql load dump"},
     Flag{"--stale", Takes::nothing, "",
-         "With sql CHANNEL: read without a quorum; with dump: do not wait for the first sync",
-         set_true<&Options::stale>, "sql dump"},
+         "With sql CHANNEL, dump, load and watch: do not wait for the first sync, and read "
+         "without a quorum",
+         set_true<&Options::stale>, "sql dump load watch"},
     Flag{"--migration", Takes::nothing, "",
          "With sql CHANNEL: run the script as one migration of a channel with schema=own",
          set_true<&Options::migration>, "sql"},
@@ -208,6 +213,13 @@ std::optional<std::string> take_named(std::vector<Word>& words, std::string_view
     return value;
   }
   return std::nullopt;
+}
+
+Result<bool> take_switch(std::vector<Word>& words, std::string_view name) {
+  const std::string value = take_named(words, name).value_or("false");
+  if (value != "true" && value != "false")
+    return wrong("{}= takes true or false. Nothing was written.", name);
+  return value == "true";
 }
 
 std::string_view csv_flag(const Options& options) {

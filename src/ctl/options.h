@@ -82,6 +82,7 @@ struct Options {
   std::optional<std::string> to;        ///< --to
   std::optional<std::string> keep;      ///< --keep
   std::optional<std::string> interval;  ///< --interval
+  std::optional<std::string> access;    ///< --access
   bool yes = false;                     ///< --yes
   std::optional<std::string> fallback;  ///< --default
   std::optional<std::string> sync;      ///< --sync: a did:key, or "any".
@@ -93,6 +94,9 @@ struct Options {
 
 /// Removes the word `name=VALUE` from those after the command and its channel, and returns VALUE.
 std::optional<std::string> take_named(std::vector<Word>& words, std::string_view name);
+
+/// Like take_named, for a VALUE that must be true or false. Returns false if the word is absent.
+Result<bool> take_switch(std::vector<Word>& words, std::string_view name);
 
 /// "--csv" or "--spreadsheet", whichever set `options.csv`.
 std::string_view csv_flag(const Options& options);

@@ -1,9 +1,11 @@
 #include "rpc/access_tokens.h"
 
+#include <fmt/format.h>
 #include <sodium.h>
 
 #include "base/json.h"
 #include "base/json_value.h"
+#include "base/phrases.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -37,6 +39,16 @@ Result<AccessToken> token_from(const json::Value& stored) {
 }
 
 }  // namespace
+
+std::string describe_stored_token(const json::Value& stored) {
+  const auto as_json = [&](std::string_view name) { return to_json(json::member(stored, name)); };
+  const auto token = token_from(stored);
+  if (!token) return fmt::format("token {}: damaged", as_json("name"));
+  return fmt::format("token {}: role {} in {}{}{}", as_json("name"), role_name(token->role),
+                     token->channels.empty() ? "all channels" : as_json("channels"),
+                     token->prefixes.empty() ? "" : ", prefixes " + as_json("prefixes"),
+                     token->expires_ms == 0 ? "" : ", until " + utc_time(token->expires_ms));
+}
 
 Result<void> AccessTokens::open(std::string path) {
   const MutexLock lock(mutex_);

@@ -45,6 +45,9 @@ struct AccessToken {
   }
 };
 
+/// Describes an entry of the tokens' file on one line, without the hash of its secret.
+std::string describe_stored_token(const json::Value& stored);
+
 /// The daemon's set of access tokens. Thread-safe.
 class AccessTokens {
  public:

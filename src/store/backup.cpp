@@ -65,6 +65,7 @@ class Backup {
     PTWOP_CHECK(find_generations());
     list_.identity = identity;
     list_.channels = options.channels;
+    list_.keep = kNewFolderKeep;
     for (const auto& [number, old] : old_) {
       list_.generation = number + 1;
       list_.keep = old.list ? old.list->keep : std::max<uint64_t>(list_.keep, old_.size());

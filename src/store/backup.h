@@ -27,8 +27,12 @@ struct BackupChannel {
 using BackupChannels = std::map<std::string, BackupChannel>;
 std::string backup_channel_id(std::string_view address);
 
+/// How many generations a folder keeps if no earlier backup in it has a setting.
+inline constexpr uint64_t kNewFolderKeep = 7;
+
 struct BackupOptions {
-  /// How many generations to keep, including the new one. With 0, as many as last time, or one.
+  /// How many generations to keep, including the new one. With 0, as many as last time, or
+  /// `kNewFolderKeep`.
   uint64_t keep = 0;
   /// Verifies the data folder; may be empty. Called after copying, while `kSnapshot` still exists,
   /// and before the new list replaces the old one. Its error fails the backup.
@@ -61,12 +65,10 @@ std::optional<uint64_t> last_backup_ms(const std::string& to, const std::string&
 
 struct RestoreDone {
   uint64_t files = 0, bytes = 0;
-  uint64_t made_ms = 0;     ///< When the backup was made.
-  std::string identity;     ///< did:key
-  bool has_key = false;     ///< The private key came with it.
-  bool replaced = false;    ///< What was in the folder is in `kReplaced` now.
-  bool has_tokens = false;  ///< The HTTP access tokens came with it.
-  bool has_open_channels = false;
+  uint64_t made_ms = 0;             ///< When the backup was made.
+  std::string identity;             ///< did:key
+  bool has_key = false;             ///< The private key came with it.
+  bool replaced = false;            ///< What was in the folder is in `kReplaced` now.
   bool has_backup_folders = false;  ///< Backups up to format 6 lack that file.
   std::vector<std::string> aside;   ///< The backup's lists that were set aside, except `from`.
 };
@@ -74,12 +76,20 @@ struct RestoreDone {
 /// Whether what is in a data folder may make room.
 using IsUnused = std::function<bool(const DataFolder& folder)>;
 
+/// The content of a backup's files kHttpTokens and kOpenChannels, if it has them.
+struct BackupAccess {
+  std::optional<Bytes> tokens, open_channels;
+};
+/// Returns whether to restore those files. Called before anything is written; its error ends the
+/// restore.
+using KeepsAccess = std::function<Result<bool>(const BackupAccess& access)>;
+
 /// Makes the data folder `data`, which is missing, empty or unused, from a backup. `from` is the
 /// backup's folder for its newest generation, or the list of any generation. Every file is verified
 /// against its hash; if anything is wrong it is named, and the folder is as it was. Errors:
 /// not_found (no backup there), corrupt, outdated (it needs a later release), exists (not empty, or
 /// in use), disk_full, internal.
 Result<RestoreDone> restore(const std::string& from, const std::string& data,
-                            const IsUnused& is_unused = {});
+                            const IsUnused& is_unused = {}, const KeepsAccess& keeps_access = {});
 
 }  // namespace ptwop::store

@@ -78,9 +78,10 @@ Result<bool> make_empty(const DataFolder& folder, const IsUnused& is_unused) {
   return true;
 }
 
-/// Copies one file and verifies its size and hash. Returns the defect, or "" if it is intact.
-Result<std::string> restore_file(const std::string& from, const BackupFile& file,
-                                 const std::string& to) {
+/// Passes one file to `take` in pieces, and verifies its size and hash. Returns the defect, or ""
+/// if it is intact.
+Result<std::string> read_verified(const std::string& from, const BackupFile& file,
+                                  const std::function<Result<void>(BytesView)>& take) {
   const std::string path = from + "/files/" + file.hash;
   if (files::is_denied(path))
     return fail(Code::internal,
@@ -91,7 +92,6 @@ Result<std::string> restore_file(const std::string& from, const BackupFile& file
   if (!input) return input.error().code == Code::not_found ? "missing" : input.error().message;
   if (input->size() != file.size)
     return fmt::format("{} bytes long instead of {}", input->size(), file.size);
-  PTWOP_TRY(auto output, files::NewFile::make(to));
   ipld::Sha256 hash;
   Bytes piece(kCopyBytes, '\0');
   for (;;) {
@@ -99,11 +99,60 @@ Result<std::string> restore_file(const std::string& from, const BackupFile& file
     if (!got) return got.error().message;
     if (*got == 0) break;
     hash.add(BytesView(piece).substr(0, *got));
-    PTWOP_CHECK(output.write(BytesView(piece).substr(0, *got)));
+    PTWOP_CHECK(take(BytesView(piece).substr(0, *got)));
   }
-  if (hex(hash.finish()) != file.hash) return std::string("changed");
-  PTWOP_CHECK(output.finish());
-  return std::string();
+  return std::string(hex(hash.finish()) == file.hash ? "" : "changed");
+}
+
+/// Copies one file. Returns its defect like `read_verified`.
+Result<std::string> restore_file(const std::string& from, const BackupFile& file,
+                                 const std::string& to) {
+  PTWOP_TRY(auto output, files::NewFile::make(to));
+  const auto write = [&output](BytesView piece) { return output.write(piece); };
+  PTWOP_TRY(std::string defect, read_verified(from, file, write));
+  if (defect.empty()) PTWOP_CHECK(output.finish());
+  return defect;
+}
+
+std::string describe_defect(const std::string& from, const BackupFile& file, std::string_view why) {
+  return fmt::format("{} ({}/files/{}): {}", file.name, from, file.hash, why);
+}
+
+Error damaged_backup(const std::string& from, std::vector<std::string> defects) {
+  const size_t count = defects.size();
+  if (count > kNamedMax) defects.resize(kNamedMax);
+  return fail(Code::corrupt, "the backup in {} is damaged, and nothing was restored: {}{}", from,
+              fmt::join(defects, "; "),
+              count > kNamedMax ? fmt::format("; and {} more", count - kNamedMax) : "");
+}
+
+/// Returns the verified content of a small file, or nothing if the list does not have it.
+Result<std::optional<Bytes>> content_of(const std::string& from, const BackupList& list,
+                                        std::string_view name) {
+  const BackupFile* const file = list.find(name);
+  if (!file) return std::optional<Bytes>();
+  Bytes content;
+  const auto append = [&content](BytesView piece) {
+    content += piece;
+    return Result<void>();
+  };
+  PTWOP_TRY(const std::string defect, read_verified(from, *file, append));
+  if (!defect.empty()) return damaged_backup(from, {describe_defect(from, *file, defect)});
+  return std::optional(std::move(content));
+}
+
+/// Removes the tokens and open channels from `list`, unless they are to be kept.
+Result<void> apply_access_choice(const std::string& from, const KeepsAccess& keeps_access,
+                                 BackupList& list) {
+  BackupAccess access;
+  PTWOP_TRY(access.tokens, content_of(from, list, kHttpTokens));
+  PTWOP_TRY(access.open_channels, content_of(from, list, kOpenChannels));
+  PTWOP_TRY(const bool keeps, keeps_access(access));
+  if (!keeps)
+    std::erase_if(list.files, [](const BackupFile& file) {
+      return file.name == kHttpTokens || file.name == kOpenChannels;
+    });
+  return {};
 }
 
 Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& from,
@@ -117,20 +166,13 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
     // `FORMAT` marks a valid data folder, so it gets its name last.
     const std::string to = folder.path() + '/' + file.name + (file.name == "FORMAT" ? ".new" : "");
     PTWOP_TRY(const std::string why, restore_file(from, file, to));
-    if (!why.empty())
-      wrong.push_back(fmt::format("{} ({}/files/{}): {}", file.name, from, file.hash, why));
+    if (!why.empty()) wrong.push_back(describe_defect(from, file, why));
     done.bytes += file.size;
     done.has_key |= file.name == "identity";
-    done.has_tokens |= file.name == kHttpTokens;
-    done.has_open_channels |= file.name == kOpenChannels;
     done.has_backup_folders |= file.name == kBackupFolders;
   }
-  const size_t count = wrong.size();
-  if (count > kNamedMax) wrong.resize(kNamedMax);
-  if (count > 0)
-    return fail(Code::corrupt, "the backup in {} is damaged, and nothing was restored: {}{}", from,
-                fmt::join(wrong, "; "),
-                count > kNamedMax ? fmt::format("; and {} more", count - kNamedMax) : "");
+  if (!wrong.empty()) return damaged_backup(from, std::move(wrong));
+  PTWOP_CHECK(folder.write(kBackedUp, list.identity));
   PTWOP_CHECK(folder.write(kRestored, fmt::format("from the backup of {}\n", list.made_ms)));
   const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::chrono::system_clock::now().time_since_epoch());
@@ -145,7 +187,7 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
 }  // namespace
 
 Result<RestoreDone> restore(const std::string& from, const std::string& data,
-                            const IsUnused& is_unused) {
+                            const IsUnused& is_unused, const KeepsAccess& keeps_access) {
   std::error_code ignored;
   const bool is_list = fs::is_regular_file(from, ignored);
   const std::string backup = is_list ? fs::absolute(from, ignored).parent_path().string() : from;
@@ -163,6 +205,7 @@ Result<RestoreDone> restore(const std::string& from, const std::string& data,
   if (const char* name = list->missing_file())
     return fail(Code::corrupt, "the backup in {} is missing {}; nothing was changed", from, name);
   PTWOP_TRY(const files::Fd lock, lock_backup(backup, LOCK_SH));
+  if (keeps_access) PTWOP_CHECK(apply_access_choice(backup, keeps_access, *list));
   PTWOP_TRY(const DataFolder folder, DataFolder::lock(data));
   PTWOP_TRY(const bool replaced, make_empty(folder, is_unused));
   auto done = restore_into(folder, backup, *list);

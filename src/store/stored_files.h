@@ -26,6 +26,8 @@ inline constexpr const char* kRestored = "RESTORED";
 /// Two times in milliseconds: when the backup was made that the folder was last restored from, and
 /// when it was restored. A backup from between them may hold writes that the folder lacks.
 inline constexpr const char* kRestoredFrom = "RESTORED-FROM";
+/// Holds the identity that was last backed up, exported or restored.
+inline constexpr const char* kBackedUp = "BACKED-UP";
 
 struct StoredFile {
   /// Where the content comes from if the file is damaged.
@@ -72,13 +74,13 @@ inline constexpr auto kStoredFiles = [] {
       {kMemberNames, json, linked},
       {kBackupFolders, json, linked},
       {kRestoredFrom, spare, by_restore},
+      {kBackedUp, derived, by_restore},   // Without it, `doctor` asks for a backup.
       {kRestored, derived, by_restore},   // Only its presence matters.
       {kRestoring, derived, by_restore},  // After the others, which a failed restore removes first.
       // The next key of a rotation. A backup without it restores a daemon that has not rotated.
       {"identity.successor", spare, omitted},
       {"identity.next", derived, omitted},  // The operator has the imported file.
       {"replaced", derived, omitted},       // An empty database, during an import of a key.
-      {"BACKED-UP", derived, omitted},      // Without it, `doctor` asks for a backup.
       {"LOCK", derived, omitted},
       {"DAMAGED", derived, omitted},
       {"CHECKED", derived, omitted},

@@ -20,10 +20,10 @@ def wipe(daemon):
     shutil.rmtree(daemon.data)
 
 
-def restore(daemon, backup):
+def restore(daemon, backup, *flags):
     """Replaces the daemon's data folder with the backup, and starts it."""
     wipe(daemon)
-    subprocess.run([PTWOPCTL, "restore", backup, daemon.data], check=True, capture_output=True)
+    subprocess.run([PTWOPCTL, "restore", backup, daemon.data, *flags], check=True, capture_output=True)
     return daemon.start()
 
 

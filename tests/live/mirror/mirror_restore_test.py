@@ -19,7 +19,7 @@ class Restores(mirror_test.Case):
         self.daemon.call("system.backup", to=str(self.backup))
 
     def go_back(self) -> None:
-        subprocess.run([PTWOPCTL, "restore", self.backup, self.daemon.data], check=True, capture_output=True)
+        subprocess.run([PTWOPCTL, "restore", self.backup, self.daemon.data, "--access", "keep"], check=True, capture_output=True)
 
     def restore(self) -> None:
         """Leaves the gateway down."""

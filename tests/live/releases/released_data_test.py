@@ -35,7 +35,7 @@ class StatesCase(fixtures.FolderCase):
 
     def restore(self, backup, folder):
         (folder / "data").rename(folder / "not this one")
-        done = subprocess.run([PTWOPCTL, "restore", backup, folder / "data"], capture_output=True, text=True)
+        done = subprocess.run([PTWOPCTL, "restore", backup, folder / "data", "--access", "keep"], capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def with_identity_of(self, folder):

@@ -46,7 +46,7 @@ class Backups(fixtures.FolderCase):
         return value
 
     def test_an_empty_daemon_with_the_same_key_keeps_the_backup(self):
-        self.back_up()
+        self.back_up(keep=1)
         self.one.call("identity.export", to=str(self.folder / "key"), clear=True)
         mishaps.wipe(self.one)
         self.one.start()

@@ -89,7 +89,7 @@ class Alone(fixtures.FolderCase):
         (aside,) = (one.data / "damaged").iterdir()
         self.assertEqual((aside / "old-rocksdb" / name).read_bytes(), evidence)
         self.assertIn(str(aside), one.ctl("doctor").stdout)
-        self.assertEqual(one.call("channel.purge", channel="kv", timeout_ms=1)["set_aside"], [str(aside)])
+        self.assertEqual(one.refusal("channel.purge", channel="kv", timeout_ms=1).data["set_aside"], [str(aside)])
         self.assertIn("earlier backup", one.refusal("system.backup", to=str(backup)).message)
 
         one.call("system.repair", accept_loss=True)
@@ -190,7 +190,7 @@ class Alone(fixtures.FolderCase):
         one.call("member.name", did=fixtures.identity(one), name="me")
         one.call("gateway.open", channel="kv", allow_private=True)
         one.call("system.backup", to=str(self.folder / "backup"), interval_ms=86_400_000)
-        mishaps.restore(one, self.folder / "backup")
+        mishaps.restore(one, self.folder / "backup", "--access", "keep")
         for name in ("identity", "store.key", "FORMAT", "http-tokens", "open-channels", "member-names", "backup-folders", "RESTORED-FROM"):
             with self.subTest(name):
                 before = (one.data / name).read_bytes()

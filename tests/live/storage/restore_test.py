@@ -73,6 +73,27 @@ class Alone(fixtures.FolderCase):
         issue()
         self.assertLess(self.one.call("channel.list")["channels"][0]["nodes"], 100, "the jump is not counted as writes")
 
+    def test_the_jump_is_not_counted_as_batches(self):
+        for kind in ("raft", "sql"):
+            self.create(kind)
+            for value in range(3):
+                write(self.one, kind, value)
+        self.one.call("sql.place", channel="sql", partition="north", voters=[identity(self.one)])
+        write(self.one, "sql", 1, partition="north")
+        for _ in range(2):
+            mishaps.restore(self.one, self.back_up())
+            write(self.one, "raft", 1)
+            for _ in ("with a loaded partition", "with an idle one"):
+                for kind in ("raft", "sql"):
+                    self.assertIn(self.one.call("channel.info", channel=kind)["only_here"], range(4, 20))
+                self.one.restart()
+
+    def test_the_key_is_known_to_have_a_backup(self):
+        self.create("log", shared=True)
+        self.assertIn("no backup of its key", str(self.one.call("system.health")))
+        mishaps.restore(self.one, self.back_up())
+        self.assertNotIn("no backup of its key", str(self.one.call("system.health")))
+
     def test_numbers_rise_for_a_sole_member(self):
         self.check_numbers_rise(False, lambda: None)
 
@@ -155,7 +176,7 @@ class Alone(fixtures.FolderCase):
         self.one.call("token.add", name="dashboard", role="read")
         tokens = (self.one.data / "http-tokens").read_bytes()
         listed = self.one.call("token.list")
-        mishaps.restore(self.one, self.back_up())
+        mishaps.restore(self.one, self.back_up(), "--access", "keep")
         self.assertEqual(self.one.call("token.list"), listed)
         self.assertEqual((self.one.data / "http-tokens").read_bytes(), tokens)
 

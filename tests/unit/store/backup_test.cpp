@@ -89,7 +89,7 @@ TEST_CASE_FIXTURE(Backed, "a backup has all that was committed, and is private")
 
 TEST_CASE_FIXTURE(Backed, "the next one copies what is new only, and what is needed no more goes") {
   fill(0, 5000);
-  const auto first = back_up();
+  const auto first = back_up(go_on, {.keep = 1});
   REQUIRE(first.ok());
   fill(5000, 5010);
   const auto second = back_up();
@@ -372,6 +372,24 @@ TEST_CASE_FIXTURE(Backed, "a backup that fails leaves the folder exactly as it w
   CHECK(done.error().code == Code::corrupt);
   CHECK(done.error().message.ends_with("earlier backup is unchanged."));
   CHECK((contents() == before));
+}
+
+TEST_CASE_FIXTURE(Backed, "a new folder keeps seven generations, and an existing one its setting") {
+  uint64_t expected = 7;
+  SUBCASE("new") {}
+  SUBCASE("its only list is damaged") {
+    REQUIRE(back_up().ok());
+    spill(to + "/BACKUP", "noise");
+  }
+  SUBCASE("it keeps one, as by default in 0.7.0") {
+    REQUIRE(back_up(go_on, {.keep = 1}).ok());
+    expected = 1;
+  }
+  for (int i = 0; i < 7; ++i) REQUIRE(back_up().ok());
+  const auto done = back_up();
+  REQUIRE(done.ok());
+  CHECK(done->keep == expected);
+  CHECK(done->older.size() == expected - 1);
 }
 
 TEST_CASE_FIXTURE(Backed, "generations keep their order when the clock goes back") {
