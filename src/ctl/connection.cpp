@@ -63,12 +63,19 @@ bool is_retryable(const Result<Answer>& answer) {
   return !answer || (!answer->ok && member_true(member(answer->body, "data"), "retryable"));
 }
 
+bool lacks_parameter(const json::Value& error) {
+  return code_of(error) == Code::invalid_params &&
+         member_text(error, "message").find(" has no parameter \"") != std::string_view::npos;
+}
+
+bool awaits_first_sync(const json::Value& error) {
+  return code_of(error) == Code::not_reached && member_true(member(error, "data"), "first_sync");
+}
+
 std::string_view next_step_after(const json::Value& error) {
   const Code code = code_of(error);
-  const bool lacks_parameter =
-      code == Code::invalid_params &&
-      member_text(error, "message").find(" has no parameter \"") != std::string_view::npos;
-  return next_step(lacks_parameter ? Code::method_not_found : code);
+  if (awaits_first_sync(error)) return "For this command, stale=true is the flag --stale.";
+  return next_step(lacks_parameter(error) ? Code::method_not_found : code);
 }
 
 std::string random_id() {

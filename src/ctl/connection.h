@@ -46,6 +46,11 @@ Code code_of(const json::Value& error);
 bool says(const Result<Answer>& answer, Code code);
 /// Whether the same request may succeed later.
 bool is_retryable(const Result<Answer>& answer);
+/// Whether `error` says that the method lacks one of the request's parameters, as an earlier
+/// release's may.
+bool lacks_parameter(const json::Value& error);
+/// Whether `error` says that the request has waited in vain for a channel's first sync.
+bool awaits_first_sync(const json::Value& error);
 /// Like next_step(), for the error of a request whose parameters ptwopctl knows. An unknown
 /// parameter then gets the same advice as an unknown method.
 std::string_view next_step_after(const json::Value& error);

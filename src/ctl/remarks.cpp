@@ -106,20 +106,8 @@ std::string about_migration(const json::Value& result) {
 }
 
 /// Names the places where a purge has left values.
-std::string about_purge(const Call& call, const json::Value& result) {
+std::string about_purge(const json::Value& result) {
   std::string out;
-  if (!member_true(result, "done"))
-    out +=
-        "This replica is still erasing, and continues in the background. Run the command again "
-        "to wait for it.\n";
-  if (result.find("stays"))
-    out += fmt::format(
-        "Some lists of {} have to stay, and may still hold purged values. ptwopctl doctor names "
-        "the remedy.\n",
-        clean(member_text(call.params, "channel")));
-  for (const json::Value& path : member(result, "set_aside").items)
-    out += fmt::format("The damaged files in {} keep the values until you delete them.\n",
-                       clean(path.text));
   if (result.find("older"))
     out +=
         "Members that run a release before 0.7.0 do not sync, so they keep the values. Upgrade or "
@@ -127,6 +115,17 @@ std::string about_purge(const Call& call, const json::Value& result) {
   return out +
          "Other replicas erase when they hear of the purge. Backups and exports keep the values, "
          "and so does Kubo until its unpinned blocks are removed or collected (ipfs repo gc).";
+}
+
+std::string about_tickets(const json::Value& cancelled) {
+  std::vector<std::string> ids;
+  ids.reserve(cancelled.items.size());
+  for (const json::Value& id : cancelled.items) ids.push_back(clean(id.text));
+  if (ids.empty()) return "";
+  return fmt::format(
+      "The member could have returned with these invitations, so they are cancelled too: {}. "
+      "Newcomers that have not used theirs yet need a new one.",
+      first_names(ids, ids.size()));
 }
 
 std::string about_opening(const json::Value& result) {
@@ -176,7 +175,8 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
   if (call.method == "channel.import") return about_import(result);
   if (call.method == "gateway.open") return about_opening(result);
   if (call.method == "system.backup") return about_backup(result);
-  if (call.method == "channel.purge") return about_purge(call, result);
+  if (call.method == "channel.purge") return about_purge(result);
+  if (const json::Value* tickets = result.find("cancelled_tickets")) return about_tickets(*tickets);
   if (call.method == "sql.migrate") return about_migration(result);
   if (call.method == "channel.export") return about_export(call, connection);
   if (call.method == "doc.put" && member_true(call.params, "held"))

@@ -170,7 +170,8 @@ class Request {
     } else {
       complain(fmt::format("{}: {} ({}{}{})", call_.method, member_text(error, "message"),
                            static_cast<int>(code), kind.empty() ? "" : " ", kind));
-      const std::string_view next = call_.direct ? next_step(code) : next_step_after(error);
+      const std::string_view next =
+          call_.direct || awaits_first_sync(error) ? next_step(code) : next_step_after(error);
       if (!next.empty()) note(next);
       if (const json::Value& lost = member(data, "conflicts"); !lost.items.empty())
         note("Its conflicts: " + clean_json(to_json(lost)));

@@ -73,6 +73,16 @@ class Watch {
       const bool is_at_now = member_text(params_, "since") == "now";
       set(params_, "wait_ms", integer_value(changed_ || is_at_now ? 0 : wait_ms));
       const auto answer = connection.call("channel.changes", params_, kWaitMs);
+      if (answer && !answer->ok && awaits_first_sync(answer->body)) {
+        if (!std::exchange(first_sync_reported_, true))
+          note("Waiting for the channel's first sync. --stale prints what has arrived so far.");
+        std::this_thread::sleep_for(std::chrono::milliseconds(100));  // it may not have waited
+        continue;
+      }
+      // A daemon of 0.7.0 refuses the parameter, and does not wait without it.
+      if (answer && !answer->ok && lacks_parameter(answer->body) &&
+          std::erase_if(params_.members, [](const auto& one) { return one.name == "stale"; }) > 0)
+        continue;
       if (is_retryable(answer)) return kUnreachable;
       if (!answer->ok)
         return complain(message_of(answer), error_row(code_of(answer->body)).exit_code);
@@ -113,6 +123,7 @@ class Watch {
   json::Value params_;
   Output& out_;
   bool outage_reported_ = false;  ///< The user has been told that the daemon is unavailable.
+  bool first_sync_reported_ = false;
   /// There are changes for which --exec has not run yet. Survives a reconnection.
   bool changed_ = false;
 };
@@ -138,6 +149,7 @@ int run_watch(const Options& options, Output& out) {
         text_value(equals == std::string::npos ? word.text : word.text.substr(equals + 1)));
   }
   if (!params.find("channel")) return usage("");
+  if (options.stale) set(params, "stale", boolean_value(true));
   return Watch(options, std::move(params), out).run();
 }
 

@@ -59,7 +59,7 @@ OrExit<BulkChannel> open_bulk_channel(const Options& options, std::string_view t
     return BulkChannel{
         std::move(*connection), name,
         has_tables ? ChannelKind::table : static_cast<ChannelKind>(kind - kKindNames.begin()),
-        member_true(info->body, "first_sync")};
+        member_true(info->body, "first_sync"), type == "tables"};
   if (type.empty())
     complain(
         fmt::format("The type of {} is not known yet. {}", name, next_step(Code::no_manifest)));

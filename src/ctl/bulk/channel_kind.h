@@ -30,6 +30,7 @@ struct BulkChannel {
   std::string name;
   ChannelKind kind;
   bool first_sync = false;  ///< See channel.info.
+  bool hides_rows = false;  ///< It has the type `tables`, so it may have hidden rows.
 
   /// For the response to a request that is sent now.
   Time deadline() const { return in_ms(connection.limit_ms(0)); }

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/json.h"
@@ -124,8 +125,8 @@ class DumpColumns {
 /// Holds one page of the channel's listing at a time.
 class ChannelDump {
  public:
-  ChannelDump(BulkChannel& channel, Output& out)
-      : channel_(channel), out_(out), status_(!out.terminal()) {}
+  ChannelDump(BulkChannel& channel, bool stale, Output& out)
+      : channel_(channel), out_(out), status_(!out.terminal()), stale_(stale) {}
 
   int write_json_lines() {
     return each_entry([this](json::Value& entry) {
@@ -180,11 +181,10 @@ class ChannelDump {
  private:
   /// `visit` returns false if the entry does not fit the output. Returns the exit code.
   int each_entry(const std::function<bool(json::Value& entry)>& visit) {
-    const std::string method = fmt::format("{}.list", kind_name(channel_.kind));
     json::Value params = object_value({{"channel", text_value(channel_.name)}});
     set(params, "limit", integer_value(limits::kPageMax));
     for (uint64_t seen = 0;;) {
-      auto page = channel_.connection.client().call(method, to_json(params), channel_.deadline());
+      auto page = list(params);
       if (!page || !page->ok) {
         status_.erase();
         return report_incomplete(written_, report_failure(page));
@@ -209,6 +209,17 @@ class ChannelDump {
     return kDone;
   }
 
+  Result<Answer> list(const json::Value& params) {
+    json::Value sent = params;
+    if (stale_) set(sent, "stale", boolean_value(true));
+    auto page = channel_.connection.client().call(fmt::format("{}.list", kind_name(channel_.kind)),
+                                                  to_json(sent), channel_.deadline());
+    // A daemon of 0.7.0 refuses the parameter, and lists what it has without it.
+    if (page && !page->ok && lacks_parameter(page->body) && std::exchange(stale_, false))
+      return list(params);
+    return page;
+  }
+
   int give_up(std::string_view why) {
     status_.erase();
     complain(why);
@@ -218,6 +229,7 @@ class ChannelDump {
   BulkChannel& channel_;
   Output& out_;
   StatusLine status_;
+  bool stale_;
   uint64_t written_ = 0;
   uint64_t total_ = 0;  ///< 0 while unknown.
 };
@@ -227,6 +239,8 @@ class ChannelDump {
 int run_dump(const Options& given, Output& out) {
   Options options = given;
   const auto table = take_named(options.words, "table");
+  const auto omit_hidden = take_switch(options.words, "omit_hidden");
+  if (!omit_hidden) return wrong_usage(omit_hidden.error().message);
   if (options.words.size() != 2 || table == "")
     return wrong_usage("Usage: ptwopctl dump CHANNEL [table=NAME] [--csv] > FILE");
   PTWOP_TRY(BulkChannel channel, open_bulk_channel(options, table.value_or("")));
@@ -236,10 +250,12 @@ int run_dump(const Options& given, Output& out) {
     note("Nothing was dumped. --stale dumps what has arrived so far.");
     return code;
   }
-  if (table)
-    return SqlShell(options, channel.name, options.partition, out)
-        .export_table(*table, options.csv);
-  ChannelDump dump(channel, out);
+  if (table) {
+    SqlShell shell(options, channel.name, options.partition, out);
+    shell.set_omit_hidden(*omit_hidden);
+    return shell.export_table(*table, options.csv, channel.hides_rows);
+  }
+  ChannelDump dump(channel, options.stale && channel.first_sync, out);
   return options.csv ? dump.write_csv(*options.csv) : dump.write_json_lines();
 }
 

@@ -36,7 +36,8 @@ constexpr std::array kSqlCommands = {
     SqlCommand{".headers", "on|off", "Show or hide column names"},
     SqlCommand{".import", "[OPTIONS] FILE TABLE",
                "Load CSV or JSON Lines; .import --help lists the options"},
-    SqlCommand{".dump", "[TABLE]", "Print the database, or one table, as SQL"},
+    SqlCommand{".dump", "[TABLE]",
+               "Print all or one table as SQL; omit_hidden=true skips hidden rows"},
     SqlCommand{".read", "FILE", "Run the statements in a file"},
     SqlCommand{".partitions", "", "List the channel's partitions"},
     SqlCommand{".stale", "on|off", "Read without a quorum; rows may be out of date"},
@@ -75,14 +76,14 @@ int SqlShell::command(const SqlPiece& piece) {
     return report_error(piece.line, fmt::format("Usage: {} {}", found->name, found->arguments),
                         kUsage);
   };
-  const size_t most = name == ".import" ? words.size() : found->arguments.empty() ? 0 : 1;
+  if (name == ".import") return import(words, piece);
+  if (name == ".dump") return dump(words, piece);
+  const size_t most = found->arguments.empty() ? 0 : 1;
   if (words.size() > most ||
       (words.empty() && !found->arguments.empty() && !found->arguments.starts_with('[')))
     return usage();
   if (name == ".tables") return show_tables(words);
   if (name == ".schema") return show_schema(words);
-  if (name == ".import") return import(words, piece);
-  if (name == ".dump") return dump(words, piece);
   if (name == ".read") return read(words[0], piece);
   if (name == ".partitions") return show_partitions();
   if (found->arguments == "on|off" && words[0] != "on" && words[0] != "off") return usage();

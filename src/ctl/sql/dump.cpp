@@ -20,6 +20,7 @@
 #include "ctl/sql/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
+#include "sql/sqlite/hidden_rows.h"
 #include "sql/sqlite/journals.h"
 
 namespace ptwop::ctl {
@@ -33,6 +34,7 @@ constexpr size_t kDefinitionBytes = 2 << 10;
 /// A `tables` channel writes at most 900 KiB of a row at once, and SQLite 1 MiB in all.
 constexpr size_t kInsertBytesMax = 890 << 10, kRowBytesMax = 1 << 20;
 constexpr size_t kSelectedColumnsMax = 2000, kTableNameBytesMax = 200;
+constexpr std::string_view kNotDumped = "Nothing was dumped.";
 
 /// The last two columns are a name for the rowid that no column hides, and whether the rowid is
 /// also a declared column (INTEGER PRIMARY KEY).
@@ -216,7 +218,27 @@ struct SqlShell::DumpPlan {
   bool has_sequences = false;
 };
 
-int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
+int SqlShell::check_no_hidden_rows(const std::string& table, size_t line,
+                                   std::string_view outcome) {
+  const json::Value name = text_list({table});
+  PTWOP_TRY(const auto rows,
+            rows_of(fmt::format("{} AND (?1 = '' OR table_name = ?1 COLLATE NOCASE OR EXISTS ("
+                                "SELECT 1 FROM pragma_table_list WHERE name = ?1 COLLATE NOCASE "
+                                "AND type IN ('view', 'virtual'))) LIMIT 1",
+                                sql::kHiddenRowsSql),
+                    &name));
+  if (rows.empty()) return kDone;
+  return report_error(
+      line, sql::hidden_rows_refusal(session_.channel(), clean(rows[0].items[0].text), outcome));
+}
+
+int SqlShell::dump(std::span<const std::string> arguments, const SqlPiece& piece) {
+  std::vector<std::string> words(arguments.begin(), arguments.end());
+  bool omits_hidden = omit_hidden_;
+  if (std::erase(words, "omit_hidden=true") > 0) omits_hidden = true;
+  if (std::erase(words, "omit_hidden=false") > 0) omits_hidden = false;
+  if (words.size() > 1)
+    return report_error(piece.line, "Usage: .dump [TABLE] [omit_hidden=true]", kUsage);
   const std::string only = words.empty() ? "" : lower(words[0]);
   const auto info =
       session_.call("channel.info", object_value({{"channel", text_value(session_.channel())}}));
@@ -232,6 +254,10 @@ int SqlShell::dump(std::span<const std::string> words, const SqlPiece& piece) {
   if (code != kDone) return code;
   if (!only.empty() && plan.tables.empty() && plan.last.empty())
     return report_error(piece.line, fmt::format("There is no table {}.", words[0]));
+
+  // Later changes make the dump fail anyway, so one check suffices.
+  if (progress.is_crdt && !omits_hidden) code = check_no_hidden_rows(only, piece.line, kNotDumped);
+  if (code != kDone) return code;
 
   print_sql("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;");
   code = dump_tables(plan.tables, info->body, progress);
@@ -439,12 +465,16 @@ int SqlShell::each_row(const std::string& select, const std::string& rowid, Dump
   return kDone;
 }
 
-int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> style) {
+int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> style, bool is_crdt) {
   PTWOP_TRY(const auto columns, describe(table));
   if (columns.empty())
     return report_error(
         0, fmt::format("There is no table {}. To list the tables, run: ptwopctl sql {} .tables",
                        clean(table), shell_quoted(session_.channel())));
+  const auto check_complete = [&](std::string_view outcome) {
+    return is_crdt && !omit_hidden_ ? check_no_hidden_rows(table, 0, outcome) : kDone;
+  };
+  if (const int code = check_complete(kNotDumped); code != kDone) return code;
   json::Value headings{.kind = json::Kind::array};
   std::vector<bool> padded;
   std::vector<std::string> names, selected;
@@ -474,7 +504,10 @@ int SqlShell::export_table(const std::string& table, std::optional<CsvStyle> sty
                            sql_quoted_name(table), key.empty() ? "" : " order by ", key),
                "", progress, print);
   if (const auto warning = reload.warning(); warning && code == kDone) warn(*warning);
-  return code != kDone || progress.problem.empty() ? code : report_error(0, progress.problem);
+  if (code != kDone) return code;
+  if (!progress.problem.empty()) return report_error(0, progress.problem);
+  // A row may have become hidden between the first check and the query.
+  return check_complete("The output may be incomplete.");
 }
 
 int SqlShell::dump_rows(const DumpedTable& table, DumpProgress& progress) {

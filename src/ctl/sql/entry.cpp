@@ -15,6 +15,7 @@ constexpr std::string_view kName = "channel=";
 bool is_sql_shell(const Options& options) {
   auto words = options.words;
   take_named(words, "split");
+  take_named(words, "omit_hidden");
   // The shell takes at most CHANNEL and SQL. More arguments suggest a misspelled subcommand, which
   // find_command() reports.
   if (words.size() < 2 || words.size() > 3 || words[0].text != "sql") return false;
@@ -23,15 +24,17 @@ bool is_sql_shell(const Options& options) {
 
 int run_sql(const Options& given, Output& out) {
   Options options = given;
-  const std::string split = take_named(options.words, "split").value_or("false");
-  if (split != "true" && split != "false")
-    return wrong_usage("split= takes true or false. Nothing was written.");
+  const auto split = take_switch(options.words, "split");
+  if (!split) return wrong_usage(split.error().message);
+  const auto omit_hidden = take_switch(options.words, "omit_hidden");
+  if (!omit_hidden) return wrong_usage(omit_hidden.error().message);
   const Word& first = options.words[1];
   const std::string channel = !first.literal && first.text.starts_with(kName)
                                   ? first.text.substr(kName.size())
                                   : first.text;
   SqlShell shell(options, channel, options.partition, out);
-  shell.set_split(split == "true");
+  shell.set_split(*split);
+  shell.set_omit_hidden(*omit_hidden);
   if (options.migration) shell.begin_migration();
   const auto run_input = [&] {
     if (options.words.size() > 2) return shell.run_all(options.words[2].text);

@@ -95,13 +95,24 @@ Result<Answer> SqlSession::call(std::string_view method, const json::Value& para
     connection_->client().stop_when(&interrupted);
   }
   std::jthread notice;
-  if (params.find("timeout_ms") && !member_true(params, "stale") && method != "query.next")
+  const bool is_stale_query = method == "sql.query" && member_true(params, "stale");
+  if (params.find("timeout_ms") && !is_stale_query && method != "query.next")
     notice = std::jthread(explain_wait, connection_->client().path(), channel_, partition_);
   auto answer = connection_->call(method, params, timeout_ms_);
   if (!answer) connection_.reset();  // closing the connection cancels the request
   if (!answer && interrupted) return fail(Code::shutting_down, "Interrupted.");
   if (answer && answer->ok && method != "sql.query" && answer->body.find("at"))
     written_ = member_text(answer->body, "at");
+  return answer;
+}
+
+Result<Answer> SqlSession::call_maybe_stale(std::string_view method, const json::Value& params) {
+  if (!options_.stale) return call(method, params);
+  json::Value stale = params;
+  set(stale, "stale", boolean_value(true));
+  auto answer = call(method, stale);
+  // A daemon of 0.7.0 refuses the parameter, and does not wait without it.
+  if (answer && !answer->ok && lacks_parameter(answer->body)) return call(method, params);
   return answer;
 }
 
@@ -197,7 +208,7 @@ Result<Answer> SqlSession::execute(json::Value statements, const json::Value& st
   add_timeout(params);
   bool sent = connection_.has_value();
   for (int i = 1;; ++i) {
-    auto answer = call("sql.exec", params);
+    auto answer = call_maybe_stale("sql.exec", params);
     if (answer) update_state(answer->body);
     sent = sent || connection_.has_value();
     if (interrupted && !answer)
@@ -217,7 +228,7 @@ Result<Answer> SqlSession::begin(bool immediate) {
   if (split_) set(params, "split", boolean_value(true));
   if (is_migration()) set(params, "migration", boolean_value(true));
   if (immediate) set(params, "immediate", boolean_value(true));
-  return call("sql.begin", params);
+  return call_maybe_stale("sql.begin", params);
 }
 
 Result<Answer> SqlSession::commit(const std::string& tx) {
@@ -244,7 +255,7 @@ Result<Answer> SqlSession::commit(const std::string& tx) {
 Result<Answer> SqlSession::partitions(const std::string& after) {
   json::Value params = object_value({{"channel", text_value(channel_)}});
   if (!after.empty()) set(params, "after", text_value(after));
-  return call("sql.partitions", params);
+  return call_maybe_stale("sql.partitions", params);
 }
 
 }  // namespace ptwop::ctl

@@ -58,7 +58,7 @@ class SqlSession {
   void set_foreign_keys(bool on) { set(state_, "foreign_keys", boolean_value(on)); }
   /// Sets a flag of sql/sqlite/flags.h in state(), unless the daemon refuses it.
   Result<Answer> set_flag(const std::string& name, bool on);
-  /// Whether query() skips the quorum.
+  /// Whether query() skips the quorum, and no request waits for the first sync.
   void set_stale(bool on) { options_.stale = on; }
   /// Whether the transactions that begin from now on have the parameter `split`.
   void set_split(bool on) { split_ = on; }
@@ -80,6 +80,9 @@ class SqlSession {
   }
 
  private:
+  /// Like call(). After set_stale(), the request does not wait for the first sync.
+  Result<Answer> call_maybe_stale(std::string_view method, const json::Value& params);
+
   Options options_;
   std::string channel_, partition_;
   std::string written_;

@@ -27,6 +27,8 @@ class SqlShell {
   /// Reads and runs statements at a prompt until .quit or the end of the input.
   int run_interactive();
   void set_split(bool on) { session_.set_split(on); }
+  /// Lets every dump leave out the hidden rows of a `tables` channel, instead of failing.
+  void set_omit_hidden(bool on) { omit_hidden_ = on; }
   /// Makes the rest of the script one migration, which commits at its end. No transaction may be
   /// open.
   void begin_migration();
@@ -37,7 +39,8 @@ class SqlShell {
   /// The same for a file, which `source` names in messages.
   int run_file(int fd, const std::string& source);
   /// Implements `ptwopctl dump`: prints the rows of `table` as JSON Lines, or as CSV.
-  int export_table(const std::string& table, std::optional<CsvStyle> style);
+  /// `is_crdt` says that the channel has the type `tables`.
+  int export_table(const std::string& table, std::optional<CsvStyle> style, bool is_crdt);
 
  private:
   /// A row that a dump inserts into sqlite_schema.
@@ -96,7 +99,10 @@ class SqlShell {
   int restore_rtree(const DumpedVirtualTable& table);
 
   // dump.cpp
-  int dump(std::span<const std::string> words, const SqlPiece& piece);
+  int dump(std::span<const std::string> arguments, const SqlPiece& piece);
+  /// Fails if `table` has hidden rows. For "", a view or a virtual table, any table counts.
+  /// `outcome` is the sentence of the error that says what has been printed.
+  int check_no_hidden_rows(const std::string& table, size_t line, std::string_view outcome);
   int plan_dump(std::span<const json::Value> schema, const std::string& only, size_t line,
                 const DumpProgress& progress, DumpPlan& plan);
   int dump_tables(std::span<const DumpedTable> tables, const json::Value& channel,
@@ -146,6 +152,7 @@ class SqlShell {
   SqlMode mode_;
   CsvWriter csv_{out_.terminal()};
   bool headings_ = true;
+  bool omit_hidden_ = false;
   std::optional<Open> open_;
   /// Consecutive autocommit writes of a script. They are committed together for speed.
   std::vector<SqlStatement> batch_;

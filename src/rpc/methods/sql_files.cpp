@@ -8,6 +8,7 @@
 #include "base/files.h"
 #include "base/json_lazy.h"
 #include "base/json_text.h"
+#include "base/json_value.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
 #include "rpc/methods/tables.h"
@@ -15,8 +16,10 @@
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
 #include "sql/sqlite/connection.h"
+#include "sql/sqlite/hidden_rows.h"
 #include "sql/sqlite/overlay.h"
 #include "sql/sqlite/plain.h"
+#include "sql/tables/conflicts/conflicts_table.h"
 #include "types/sql.h"
 
 namespace ptwop::rpc {
@@ -69,22 +72,36 @@ struct ExportOptions {
   std::string to;
   bool stale = false, force = false;
   std::optional<int64_t> aside;
+  bool omit_hidden = false;
 };
 
-Result<Exported> read_derived(Backend& backend, const engine::ChannelRef& channel, bool stale) {
-  if (channel->first_sync && !stale) {
-    auto synced = ask_engine<bool>(backend, [channel](Engine& engine, auto done) {
-      engine.sync(channel->address, kBeginMs, done);
-    });
-    if (!synced)
-      return fail(
-          synced.error().code,
-          synced.error().message + " Nothing was exported. stale=true exports what is here.");
-  }
+Result<void> check_no_hidden_rows(const Backend& backend, const engine::ChannelView& channel,
+                                  const sqldb::SharedView& view) {
+  constexpr size_t kResultBytesMax = 1 << 20;
+  if (view->count() == 0) return {};
+  const sql::Bounds bounds{1, kResultBytesMax, UINT64_MAX, backend.ending};
+  sql::Connection connection(*backend.clock, false);
+  connection.set_setup([&connection](sqlite3* handle) {
+    tables::add_conflicts_table(handle, connection);
+    return Result<void>();
+  });
+  PTWOP_CHECK(connection.begin(view, false));
+  std::string text;
+  PTWOP_CHECK(connection.run_query(sql::kHiddenRowsSql, nullptr, bounds, text));
+  PTWOP_TRY(const json::Value result, json::parse(text));
+  const auto& rows = json::member(result, "rows").items;
+  if (rows.empty()) return {};
+  return fail(Code::would_lose_data, sql::hidden_rows_refusal(channel.name, rows[0].items[0].text,
+                                                              "Nothing was exported."));
+}
+
+Result<Exported> read_derived(Backend& backend, const engine::ChannelRef& channel,
+                              const ExportOptions& options) {
   auto view = backend.databases->current_view(channel, UINT64_MAX, backend.ending);
-  if (!view && view.error().code == Code::disk_full && stale)
+  if (!view && view.error().code == Code::disk_full && options.stale)
     if (auto stored = backend.databases->stored_view(channel)) view = std::move(stored);
   if (!view) return view.error();
+  if (!options.omit_hidden) PTWOP_CHECK(check_no_hidden_rows(backend, *channel, *view));
   return Exported{*view, 0, (*view)->head().at};
 }
 
@@ -106,7 +123,7 @@ Result<Exported> read_kept(Backend& backend, const engine::ChannelRef& channel, 
 Result<Exported> read_database(Backend& backend, const Database& database,
                                const ExportOptions& options) {
   if (options.aside) return read_kept(backend, database.channel, *options.aside);
-  if (database.channel->is_derived()) return read_derived(backend, database.channel, options.stale);
+  if (database.channel->is_derived()) return read_derived(backend, database.channel, options);
   PTWOP_TRY(std::string at, (options.stale ? local_position : catch_up)(backend, database));
   PTWOP_TRY(const auto pages, sqldb::stored_pages(backend.store->as_now(), database.channel->number,
                                                   database.partition));
@@ -135,7 +152,6 @@ Result<std::string> export_database(Backend& backend, const Database& database,
   PTWOP_CHECK(check_no_journal(to));
   PTWOP_CHECK(check_may_overwrite(backend, database, options));
   Shown shown(backend, "sql.export");
-  const uint64_t nodes = database.channel->nodes;
   PTWOP_TRY(const Exported current, read_database(backend, database, options));
   const uint32_t count = current.pages->count();
   if (count == 0)
@@ -156,7 +172,6 @@ Result<std::string> export_database(Backend& backend, const Database& database,
     shown.tell(file->written(), uint64_t{count} * types::kSqlPageBytes);
   }
   if (const auto finished = file->finish(); !finished) return path_error(finished.error());
-  if (!options.aside) database.channel->saved_nodes = nodes;
   return json::object_text("bytes", file->written(), "schema", current.schema, "at", current.at);
 }
 
@@ -395,7 +410,8 @@ Result<void> sql_export(Request& request, const SqlExportParams& params) {
   PTWOP_CHECK(check_path(params.file));
   PTWOP_TRY(const Database database, database_of(request, params.partition));
   return run_job(request, export_database, database,
-                 ExportOptions{std::string(params.file), params.stale, params.force, params.aside});
+                 ExportOptions{std::string(params.file), params.stale, params.force, params.aside,
+                               params.omit_hidden});
 }
 
 Result<void> sql_import(Request& request, const SqlImportParams& params) {

@@ -389,6 +389,15 @@ class Duplicates(ConflictsCase):
         self.assertEqual(self.select("SELECT customer_id FROM visit"), [[None]])
         self.has("No conflicts.")
 
+    def test_a_table_with_a_hidden_row_is_not_exported(self):
+        self.duplicate()
+        self.page.click("Tables")
+        self.page.click("customer")
+        self.has("Ann")
+        self.page.click("Export")
+        self.page.click("JSON Lines")
+        self.has("Nothing was exported: The table customer has hidden rows.")
+
     def test_a_confirmation_holds_only_for_the_rows_that_it_named(self):
         self.duplicate()
         for button, change in (

@@ -271,5 +271,43 @@ class Settings(DevicesCase):
         self.assertEqual([("item" in part, "'v1'" in part) for part in (rows, migration)], [(True, False), (False, True)])
 
 
+class HiddenRows(DevicesCase):
+    def test_exports_need_omit_hidden(self) -> None:
+        van, file = self.device("van"), self.folder / "shop.db"
+        schema = "CREATE TABLE Invoice(id INTEGER PRIMARY KEY, number UNIQUE, customer); CREATE TABLE item(name)"
+        for daemon, customer in ((self.till, "ada"), (van, "bob")):
+            daemon.ctl("sql", "shop", "--migration", f"{schema}; CREATE VIEW billed AS SELECT * FROM invoice").check_returncode()
+            self.write(daemon, f"INSERT INTO invoice(number, customer) VALUES (17, '{customer}')")
+        self.carry(van, self.till)
+        exports = [
+            ("sql", "export", "shop", file, "force=true"),
+            *(("sql", "shop", script) for script in (".dump", ".dump INVOICE", "BEGIN;\n.dump\nCOMMIT;")),
+            ("dump", "shop", "table=invoice"),
+            ("dump", "shop", "table=billed", "--csv"),
+        ]
+        for export in exports:
+            done = self.till.ctl(*export)
+            self.assertEqual((done.returncode, done.stdout, file.exists()), (1, "", False), export)
+            self.assertRegex(done.stderr, "Invoice has hidden rows.*omit_hidden=true")
+        db = self.stack.enter_context(contextlib.closing(dbapi.connect("shop", socket=str(self.till.socket_path))))
+        self.assertRaisesRegex(sqlite3.OperationalError, "omit_hidden", db.iterdump)
+
+        self.assertRegex("".join(db.iterdump(omit_hidden=True)), "ada|bob")
+        for allowed in (
+            *((*export, "omit_hidden=true") for export in exports),
+            ("sql", "shop", ".dump invoice omit_hidden=true"),
+            ("sql", "shop", ".dump item"),
+            *(("dump", "shop", f"table={table}") for table in ("item", "ptwop_conflicts")),
+        ):
+            done = self.till.ctl(*allowed)
+            self.assertEqual(done.returncode, 0, (allowed, done.stderr))
+
+        self.write(self.till, "UPDATE ptwop_conflicts SET lost_value = json_set(lost_value, '$.number', 18)")
+        for export in exports:
+            self.till.ctl(*export).check_returncode()
+        with contextlib.closing(sqlite3.connect(file)) as plain:
+            self.assertEqual(plain.execute("SELECT customer FROM invoice ORDER BY 1").fetchall(), [("ada",), ("bob",)])
+
+
 if __name__ == "__main__":
     unittest.main()
