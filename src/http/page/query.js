@@ -48,9 +48,11 @@ export function queryBox(label, hint, prepare) {
 
 export function queryView() {
   const {sql, form, out} = queryBox("Query across channels", "Each channel is a table.",
-    () => (params, signal) => {
+    () => async (params, signal) => {
       sessionStorage.setItem(LAST_QUERY_KEY, params.sql);
-      return call("query.run", params, signal);
+      const result = await call("query.run", params, signal);
+      if (result.omitted) throw new Error(`The result is incomplete: no daemon that holds ${result.omitted.join(", ")} is reachable.`);
+      return result;
     });
   sql.value = sessionStorage.getItem(LAST_QUERY_KEY) ?? "SELECT name, type, columns FROM channels";
   return [h("h1", {}, "SQL query"), form, out];

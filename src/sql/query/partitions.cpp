@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "ipld/cid.h"
 #include "sql/databases/databases.h"
+#include "sql/remote/served_rows.h"
 #include "sql/sqlite/statement.h"
 
 namespace ptwop::query {
@@ -152,6 +153,11 @@ Result<void> Partitions::find_all() {
   PTWOP_TRY(const std::vector<std::string> others,
             sqldb::remote_partitions(*context_.store, channel_->number));
   remote_names_.insert(others.begin(), others.end());
+  // A local copy that has received nothing would read as an empty partition.
+  for (const std::string& name : names_) {
+    PTWOP_TRY(const bool is_here, sqldb::has_arrived(*context_.store, *channel_, name));
+    if (!is_here) remote_names_.insert(name);
+  }
   names_.insert(names_.end(), others.begin(), others.end());
   std::ranges::sort(names_);
   return {};
@@ -176,7 +182,7 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
       continue;
     }
     PTWOP_TRY(const auto response, remote_.wait(pending.extract(name).mapped()));
-    if (!response && !context_.stale) return partition_unreachable(name);
+    if (!response && !context_.omits_unreachable) return partition_unreachable(name);
     if (!response) {
       omitted_.insert(name);
       continue;

@@ -30,8 +30,10 @@ class Query final : public OpenQuery {
                  .forwarding = channels.forwarding,
                  .databases = channels.databases,
                  .stale = stale,
+                 .omits_unreachable = channels.omits_unreachable,
                  .until_ms = bounds.until_ms},
-        bounds_(bounds) {
+        bounds_(bounds),
+        incomplete_(channels.incomplete) {
     context_.late = [this, &clock] {
       return clock.mono_ms() >= bounds_.until_ms || bounds_.ending();
     };
@@ -149,10 +151,19 @@ class Query final : public OpenQuery {
     return {};
   }
 
+  /// Records the error, so that no hint is added to it.
+  Result<void> check_complete(const engine::ChannelView& channel) {
+    const auto found = incomplete_.find(channel.number);
+    if (found == incomplete_.end()) return {};
+    context_.failed = found->second;
+    return found->second;
+  }
+
   /// Adds the table "channel" or "channel.table"; both parts may contain dots. Returns false if
   /// there is no such table.
   Result<bool> add_named(const std::string& table) {
     if (const auto channel = tables_.find(lower(table)); channel != tables_.end()) {
+      PTWOP_CHECK(check_complete(*channel->second));
       add_table(connection_.get(), table, channel->second, context_);
       reads_channels_ = true;
       if (types::has_paths(*channel->second->type.load()))
@@ -163,6 +174,7 @@ class Query final : public OpenQuery {
       const std::string channel = lower(table.substr(0, dot));
       const auto database = databases_.find(channel);
       if (database == databases_.end()) continue;
+      PTWOP_CHECK(check_complete(*database->second));
       auto& its = partitions_.try_emplace(channel, database->second, true, context_).first->second;
       PTWOP_TRY(const bool added, its.add_table(connection_.get(), table, table.substr(dot + 1)));
       if (added) return true;
@@ -323,11 +335,12 @@ class Query final : public OpenQuery {
   }
 
   QueryContext context_;
-  Bounds bounds_;                         ///< The limits of the current call.
-  Partitions* all_partitions_ = nullptr;  ///< Set for a sql.query over all partitions.
-  bool reads_channels_ = false;           ///< The query reads a channel whose type is not `sql`.
-  std::optional<Error> refused_;          ///< Why the authorizer denied a read.
-  bool reads_key_hash_ = false;           ///< The query reads the rowid of a channel.
+  Bounds bounds_;                               ///< The limits of the current call.
+  const std::map<uint32_t, Error> incomplete_;  ///< See Channels::incomplete.
+  Partitions* all_partitions_ = nullptr;        ///< Set for a sql.query over all partitions.
+  bool reads_channels_ = false;   ///< The query reads a channel whose type is not `sql`.
+  std::optional<Error> refused_;  ///< Why the authorizer denied a read.
+  bool reads_key_hash_ = false;   ///< The query reads the rowid of a channel.
   PathColumns paths_{context_};
   /// By lower-case name or address: all readable channels, and the `sql` channels among them.
   std::map<std::string, engine::ChannelRef> tables_, databases_;
@@ -352,7 +365,8 @@ Result<std::unique_ptr<OpenQuery>> query_partitions(
     bool stale, const engine::ChannelRef& channel, std::string_view sql, const json::Value* args,
     const Bounds& bounds, const Clock& clock, std::string& out) {
   auto query = std::make_unique<Query>(
-      Channels{.store = std::move(store), .forwarding = forwarding}, stale, bounds, clock);
+      Channels{.store = std::move(store), .forwarding = forwarding, .omits_unreachable = stale},
+      stale, bounds, clock);
   PTWOP_TRY(const bool more, query->run_on_partitions(channel, sql, args, out));
   return std::unique_ptr<OpenQuery>(more ? std::move(query) : nullptr);
 }

@@ -25,6 +25,10 @@ struct Channels {
   const sqldb::Forwarding* forwarding = nullptr;
   /// Supplies the databases of `tables` channels. If null, they have no tables.
   sqldb::Databases* databases = nullptr;
+  /// Leave out a partition that no reachable daemon holds, instead of failing.
+  bool omits_unreachable = false;
+  /// By channel number: the error of a query that names this channel.
+  std::map<uint32_t, Error> incomplete;
 };
 
 using sql::Bounds;

@@ -16,7 +16,9 @@ namespace ptwop::query {
 
 /// The no_majority error for a partition none of whose holders is reachable.
 inline Error partition_unreachable(const std::string& partition) {
-  return fail(Code::no_majority, "No daemon that holds the partition \"{}\" is reachable.",
+  return fail(Code::no_majority,
+              "No daemon that holds the partition \"{}\" is reachable, so the result would be "
+              "incomplete. Retry later, or pass stale=true to leave out such partitions.",
               partition);
 }
 

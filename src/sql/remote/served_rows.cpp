@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "engine/consensus/stored_position.h"
 #include "sql/common/pages.h"
 #include "sql/remote/table_kind.h"
 #include "sql/sqlite/statement.h"
@@ -22,6 +23,13 @@ constexpr size_t kOpenRowsMax = 64;
 
 ServedRows::ServedRows(const SqlPorts& ports)
     : ports_(ports), open_(ports, kIdleRowsMs, kIdleRowsMs) {}
+
+Result<bool> has_arrived(const engine::StoreReader& store, const engine::ChannelView& channel,
+                         const std::string& partition) {
+  if (partition == "main") return true;
+  PTWOP_TRY(const auto position, engine::stored_position(store, channel, partition, {}));
+  return position && position->applied.position.number > 0;
+}
 
 std::optional<bool> ServedRows::stale(BytesView request) {
   CborReader in(request);
@@ -57,7 +65,14 @@ Result<Bytes> ServedRows::answer(const engine::IncomingRequest& call) {
   if ((what != kTable || items != 3) && (what != kRows || items != 4)) in.fail();
   const std::string text(in.text());
   if (!in.ok()) return in.finish("question").error();
-  PTWOP_TRY(auto pages, stored_pages(ports_.store.as_now(), call.channel->number, call.partition));
+  const auto store = ports_.store.as_now();
+  PTWOP_TRY(const bool is_here, has_arrived(*store, *call.channel, call.partition));
+  if (!is_here)
+    return fail(Code::no_majority,
+                "The nearest daemon that holds the partition \"{}\" has not received its data "
+                "yet. Retry later.",
+                call.partition);
+  PTWOP_TRY(auto pages, stored_pages(store, call.channel->number, call.partition));
   auto its = std::make_unique<Open>(ports_.clock);
   its->bounds = bounds_of(call);
   PTWOP_CHECK(its->connection.begin(std::move(pages), false));

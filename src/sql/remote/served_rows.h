@@ -15,6 +15,10 @@
 
 namespace ptwop::sqldb {
 
+/// False if this daemon has no copy of the partition, or one that has applied nothing yet.
+Result<bool> has_arrived(const engine::StoreReader& store, const engine::ChannelView& channel,
+                         const std::string& partition);
+
 class ServedRows {
  public:
   explicit ServedRows(const SqlPorts& ports);

@@ -140,9 +140,17 @@ class Elsewhere(ThreeCase):
         self.one.kill()
         self.two.kill()
         wait_until(lambda: "stream" not in [peer["lane"] for peer in self.guest.call("channel.info", channel="shop")["peers"]])
-        result = self.guest.call("query.run", sql=count, timeout_ms=30_000)
-        self.assertEqual((result["rows"], result["omitted"]), ([[0]], ["paris"]))
-        export = subprocess.run([PTWOPCTL, "--socket", self.guest.socket_path, "--csv", "query", count], capture_output=True, text=True)
+        for has_empty_copy in (False, True):
+            if has_empty_copy:  # The daemon begins to fetch a partition that it cannot forward a request to.
+                self.guest.refusal("sql.begin", channel="shop", partition="paris", wait_ms=100)
+            self.assertEqual(self.entry(self.guest)["here"], has_empty_copy)
+            refusal = self.guest.refusal("query.run", sql=count, timeout_ms=30_000)
+            self.assertEqual(refusal.data["kind"], "no_majority")
+            self.assertRegex(refusal.message, "paris.*stale=true")
+            result = self.guest.call("query.run", sql=count, timeout_ms=30_000, stale=True)
+            self.assertEqual((result["rows"], result["omitted"]), ([[0]], ["paris"]))
+        command = [PTWOPCTL, "--socket", self.guest.socket_path, "--csv", "query", count, "stale=true"]
+        export = subprocess.run(command, capture_output=True, text=True)
         self.assertEqual(export.returncode, 1)
         self.assertIn("paris", export.stderr)
 
