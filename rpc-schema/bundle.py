@@ -7,6 +7,8 @@
 - `x-open` lets a visitor of an open channel call it without a token, and lists the parameters that a visitor may give.
 - `x-keys` lets a caller that is limited to key prefixes call it. It names the parameter that holds the keys, or is empty if the
   method touches none. Without `x-open` or `x-keys`, such callers are refused.
+- `x-first-sync` makes it wait for a channel's first sync wherever missing data could change its outcome (src/rpc/first_sync.h).
+  It needs the parameter `stale` and the error `not_reached`.
 - Schemas have no `title`. Each gets one from its position, which code generators use as the name of its type (see `titled`).
 - `x-any` in a schema: clients' types promise nothing of it.
 - `x-max-bytes` in a schema limits the size of a string as UTF-8, and of any other value as DAG-CBOR. An operation in a batch counts
@@ -59,10 +61,12 @@ def references(node: Any) -> Iterator[str]:
 
 def faults(method: dict[str, Any], errors: dict[str, Any]) -> Iterator[str]:
     """To be read up to the first one, which those after it may follow from."""
-    yield from wrong_members("it", method, METHOD, "x-http", "x-local", "x-open", "x-keys")
+    yield from wrong_members("it", method, METHOD, "x-http", "x-local", "x-open", "x-keys", "x-first-sync")
     params = {param.get("name") for param in method["params"]}
     for member, names in (("x-open", method.get("x-open", [])), ("x-keys", method.get("x-keys", "").split())):
         yield from (f"`{member}` names {name}, which is not a parameter" for name in names if name not in params)
+    if "x-first-sync" in method and ("stale" not in params or "not_reached" not in method["errors"]):
+        yield "`x-first-sync` needs the parameter `stale` and the error `not_reached`"
     if "channel" in params and method["params"][0]["name"] != "channel":
         yield "`channel` must be the first parameter"
     if http := method.get("x-http"):

@@ -86,7 +86,8 @@ def method_table(document: dict[str, Any]) -> str:
         keys = text(method["x-keys"]) if "x-keys" in method else "std::nullopt"
         rows += (
             f"    {{{text(method['name'])}, ClientRole::{method['x-role']}, {text(method['summary'])}, "
-            f"{name if method['params'] else '{}'}, {json.dumps(local)}, {route}, {json.dumps('x-open' in method)}, {keys}}},\n"
+            f"{name if method['params'] else '{}'}, {json.dumps(local)}, {route}, {json.dumps('x-open' in method)}, {keys}, "
+            f"{json.dumps('x-first-sync' in method)}}},\n"
         )
     return (
         '#include "rpc/method.h"\n\nnamespace ptwop::rpc {\nnamespace {\n\n'

@@ -44,6 +44,9 @@ func (c *Client) Changes(ctx context.Context, feed Feed) iter.Seq2[Event, error]
 				params.Since = position
 			}
 			page, err := fetch(ctx, params)
+			if !feed.UntilCaughtUp && isAny(err, ErrNotReached) {
+				continue // A follower outlasts the channel's first sync.
+			}
 			if err != nil {
 				yield(Event{}, err)
 				return

@@ -52,7 +52,7 @@ const (
 	ErrKuboRefused Kind = "kubo_refused"
 	// The channel's manifest has not been fetched yet.
 	ErrNoManifest Kind = "no_manifest"
-	// This replica did not reach the requested position in time.
+	// This replica did not reach the requested position, or finish its first sync, in time.
 	ErrNotReached Kind = "not_reached"
 	// The position can never be reached: the write was discarded, or its writer's role was revoked.
 	ErrUnreachable Kind = "unreachable"
@@ -79,6 +79,10 @@ const (
 	// The command would destroy the best known copy of some data. Nothing was changed. The message
 	// says how to keep it; `force` overrides the check.
 	ErrWouldLoseData Kind = "would_lose_data"
+	// The purge was recorded and has erased what it could, but removed values stay on this replica.
+	// The message names each cause and its remedy. `data` has the members of a successful result, and
+	// `causes`.
+	ErrNotErased Kind = "not_erased"
 	// No quorum of voters is reachable. Nothing was written.
 	ErrNoMajority Kind = "no_majority"
 	// The write may or may not take effect. If the call has an idempotency key (`request`), retry with
@@ -580,9 +584,14 @@ func (m RaftMethods) Add(ctx context.Context, params RaftAddParams) (RaftAddResu
 	return call[RaftAddResult](ctx, m.client, "raft.add", params)
 }
 
-// Aside calls raft.aside: List the writes discarded by `raft.restore`.
+// Aside calls raft.aside: List the writes that this replica had to discard.
 func (m RaftMethods) Aside(ctx context.Context, params RaftAsideParams) (RaftAsideResult, error) {
 	return call[RaftAsideResult](ctx, m.client, "raft.aside", params)
+}
+
+// Confirm calls raft.confirm: Confirm that the voters' data folders were only moved.
+func (m RaftMethods) Confirm(ctx context.Context, params RaftConfirmParams) (RaftConfirmResult, error) {
+	return call[RaftConfirmResult](ctx, m.client, "raft.confirm", params)
 }
 
 // Del calls raft.del: Delete a key.
@@ -590,7 +599,7 @@ func (m RaftMethods) Del(ctx context.Context, params RaftDelParams) (RaftDelResu
 	return call[RaftDelResult](ctx, m.client, "raft.del", params)
 }
 
-// Dismiss calls raft.dismiss: Delete the writes discarded by `raft.restore`.
+// Dismiss calls raft.dismiss: Delete the discarded writes.
 func (m RaftMethods) Dismiss(ctx context.Context, params RaftDismissParams) (RaftDismissResult, error) {
 	return call[RaftDismissResult](ctx, m.client, "raft.dismiss", params)
 }
@@ -811,6 +820,8 @@ type ChannelChangesParams struct {
 	Reverse bool `json:"reverse,omitzero"`
 	// With path: list only the first page, and then follow what has been listed.
 	Paused bool `json:"paused,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type ChannelClockParams struct {
@@ -910,7 +921,7 @@ type ChannelLeaveParams struct {
 	Channel string `json:"channel"`
 	// Fail with no_majority and keep the data if this daemon cannot remove itself from the voters.
 	OnlyIfSafe bool `json:"only_if_safe,omitzero"`
-	// Leave even if no other member has all the data.
+	// Leave even if no other member has confirmed all the data.
 	Force bool `json:"force,omitzero"`
 }
 
@@ -930,6 +941,9 @@ type ChannelPurgeParams struct {
 	Channel string `json:"channel"`
 	// Maximum time to wait; the purge continues afterwards.
 	TimeoutMs *int64 `json:"timeout_ms,omitzero"`
+	// In a tables channel, also erase the values in dropped columns and tables, even on devices whose
+	// app still uses them.
+	Dropped bool `json:"dropped,omitzero"`
 }
 
 type ChannelRekeyParams struct {
@@ -948,6 +962,8 @@ type ChannelRevertParams struct {
 	DryRun bool `json:"dry_run,omitzero"`
 	// Idempotency key: a retry with the same key within a day writes nothing.
 	Request string `json:"request,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type ChannelRevokeParams struct {
@@ -1047,6 +1063,8 @@ type CountGetParams struct {
 	Channel string `json:"channel"`
 	// Name of the counter.
 	Key string `json:"key,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type CountListParams struct {
@@ -1058,6 +1076,8 @@ type CountListParams struct {
 	After string `json:"after,omitzero"`
 	// Maximum entries per page, 1 to 1000.
 	Limit int64 `json:"limit,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocBatchParams struct {
@@ -1068,6 +1088,8 @@ type DocBatchParams struct {
 	Ops []DocOp `json:"ops"`
 	// Idempotency key: a retry with the same key within a day writes nothing.
 	Request string `json:"request,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocOp struct {
@@ -1106,6 +1128,8 @@ type DocConflictsParams struct {
 	After string `json:"after,omitzero"`
 	// Maximum entries per page, 1 to 1000.
 	Limit int64 `json:"limit,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocDelParams struct {
@@ -1115,6 +1139,8 @@ type DocDelParams struct {
 	ID string `json:"id"`
 	// Write only if this is the current version; 0: only if absent.
 	IfVersion *int64 `json:"if_version,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocGetParams struct {
@@ -1128,6 +1154,8 @@ type DocGetParams struct {
 	AsOf int64 `json:"as_of,omitzero"`
 	// Also return the values that lost a conflict.
 	Conflicts bool `json:"conflicts,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocHistoryParams struct {
@@ -1139,6 +1167,8 @@ type DocHistoryParams struct {
 	After string `json:"after,omitzero"`
 	// Maximum entries per page, 1 to 1000.
 	Limit int64 `json:"limit,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocIndexParams struct {
@@ -1165,6 +1195,8 @@ type DocListParams struct {
 	Reverse bool `json:"reverse,omitzero"`
 	// Point in time.
 	AsOf int64 `json:"as_of,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocPatchParams struct {
@@ -1178,6 +1210,8 @@ type DocPatchParams struct {
 	Request string `json:"request,omitzero"`
 	// Write only if this is the current version; 0: only if absent.
 	IfVersion *int64 `json:"if_version,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocPutParams struct {
@@ -1195,6 +1229,8 @@ type DocPutParams struct {
 	IfVersion *int64 `json:"if_version,omitzero"`
 	// Ephemeral: delete it when this connection closes.
 	Held bool `json:"held,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type DocResolveParams struct {
@@ -1212,6 +1248,8 @@ type DocResolveParams struct {
 	IfVersion *int64 `json:"if_version,omitzero"`
 	// Idempotency key: a retry with the same key within a day writes nothing.
 	Request string `json:"request,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type GatewayCloseParams struct {
@@ -1284,6 +1322,8 @@ type KVBatchParams struct {
 	Ops []KVOp `json:"ops"`
 	// Idempotency key: a retry with the same key within a day writes nothing.
 	Request string `json:"request,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type KVOp struct {
@@ -1313,6 +1353,8 @@ type KVDelParams struct {
 	Key string `json:"key"`
 	// Write only if this is the current version; 0: only if absent.
 	IfVersion *int64 `json:"if_version,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type KVDelPrefixParams struct {
@@ -1320,6 +1362,8 @@ type KVDelPrefixParams struct {
 	Channel string `json:"channel"`
 	// Delete the keys with this prefix.
 	Prefix string `json:"prefix"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type KVExpireParams struct {
@@ -1331,6 +1375,8 @@ type KVExpireParams struct {
 	TTLMs int64 `json:"ttl_ms,omitzero"`
 	// Write only if this is the current version.
 	IfVersion *int64 `json:"if_version,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type KVGetParams struct {
@@ -1342,6 +1388,8 @@ type KVGetParams struct {
 	Siblings bool `json:"siblings,omitzero"`
 	// Point in time.
 	AsOf int64 `json:"as_of,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type KVGetManyParams struct {
@@ -1349,6 +1397,8 @@ type KVGetManyParams struct {
 	Channel string `json:"channel"`
 	// List of 1 to 1000 keys.
 	Keys []string `json:"keys"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type KVHistoryParams struct {
@@ -1360,6 +1410,8 @@ type KVHistoryParams struct {
 	After string `json:"after,omitzero"`
 	// Maximum entries per page, 1 to 1000.
 	Limit int64 `json:"limit,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type KVListParams struct {
@@ -1379,6 +1431,8 @@ type KVListParams struct {
 	AsOf int64 `json:"as_of,omitzero"`
 	// In an owned channel, only keys whose part after ~DID/ has this prefix.
 	Path *string `json:"path,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type KVPutParams struct {
@@ -1396,6 +1450,8 @@ type KVPutParams struct {
 	IfVersion *int64 `json:"if_version,omitzero"`
 	// Keep the key's current expiry.
 	KeepTTL bool `json:"keep_ttl,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type LogAddParams struct {
@@ -1429,6 +1485,8 @@ type LogDelParams struct {
 	Channel string `json:"channel"`
 	// Id of the entry.
 	ID string `json:"id"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type LogGetParams struct {
@@ -1436,6 +1494,8 @@ type LogGetParams struct {
 	Channel string `json:"channel"`
 	// Id of the entry.
 	ID string `json:"id"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type LogIndexParams struct {
@@ -1462,6 +1522,8 @@ type LogListParams struct {
 	Since int64 `json:"since,omitzero"`
 	// Only entries before this time.
 	Until int64 `json:"until,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type MemberNameParams struct {
@@ -1487,6 +1549,8 @@ type OwnedBlockedParams struct {
 	After string `json:"after,omitzero"`
 	// Maximum entries per page, 1 to 1000.
 	Limit int64 `json:"limit,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type OwnedCountParams struct {
@@ -1500,6 +1564,8 @@ type OwnedCountParams struct {
 	Limit int64 `json:"limit,omitzero"`
 	// Only keys with this prefix, which must name one author.
 	Prefix string `json:"prefix,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type OwnedRelayParams struct {
@@ -1509,6 +1575,8 @@ type OwnedRelayParams struct {
 	Record string `json:"record"`
 	// Replace only a value with this signed time; 0: replace none.
 	SeenMs *int64 `json:"seen_ms,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type OwnedUnblockParams struct {
@@ -1553,6 +1621,8 @@ type QueryRunParams struct {
 	TimeoutMs int64 `json:"timeout_ms,omitzero"`
 	// Keep the query open for query.next if rows remain.
 	Cursor bool `json:"cursor,omitzero"`
+	// Use the data at hand: do not wait for a first sync, and leave out unreachable partitions.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type RaftAddParams struct {
@@ -1573,6 +1643,11 @@ type RaftAsideParams struct {
 	After string `json:"after,omitzero"`
 	// Maximum entries per page, 1 to 1000.
 	Limit int64 `json:"limit,omitzero"`
+}
+
+type RaftConfirmParams struct {
+	// How long to wait for the channels to elect leaders.
+	TimeoutMs int64 `json:"timeout_ms,omitzero"`
 }
 
 type RaftDelParams struct {
@@ -1645,6 +1720,8 @@ type RaftLocksParams struct {
 	After string `json:"after,omitzero"`
 	// Maximum entries per page, 1 to 1000.
 	Limit int64 `json:"limit,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type RaftPutParams struct {
@@ -1714,6 +1791,8 @@ type RaftTTLParams struct {
 	Channel string `json:"channel"`
 	// The key.
 	Key string `json:"key"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type RaftTxnParams struct {
@@ -1790,6 +1869,8 @@ type SQLBeginParams struct {
 	ReadOnly bool `json:"read_only,omitzero"`
 	// Roll back at once if the socket connection closes before the transaction's next request.
 	CancelOnClose bool `json:"cancel_on_close,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type SQLCommitParams struct {
@@ -1832,6 +1913,8 @@ type SQLExecParams struct {
 	// Stop the statements and roll back their transaction if the connection closes while they wait or
 	// run.
 	CancelOnClose bool `json:"cancel_on_close,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type SQLExecStatements struct {
@@ -1880,6 +1963,8 @@ type SQLExportParams struct {
 	Aside int64 `json:"aside,omitzero"`
 	// Replace an existing file even if the database is known to be corrupt.
 	Force bool `json:"force,omitzero"`
+	// Export a `tables` channel although some of its rows are hidden; the file lacks those rows.
+	OmitHidden bool `json:"omit_hidden,omitzero"`
 }
 
 type SQLImportParams struct {
@@ -1896,6 +1981,8 @@ type SQLImportParams struct {
 	// With `schema=own`: devices that have no schema yet start from this one; needs the channel's role
 	// admin.
 	ShareSchema bool `json:"share_schema,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type SQLMigrateParams struct {
@@ -1933,6 +2020,8 @@ type SQLPartitionsParams struct {
 	After string `json:"after,omitzero"`
 	// Maximum entries per page, 1 to 1000.
 	Limit int64 `json:"limit,omitzero"`
+	// Do not wait for the first sync: use the data that has arrived.
+	Stale bool `json:"stale,omitzero"`
 }
 
 type SQLPlaceParams struct {
@@ -1988,7 +2077,8 @@ type SQLUnlockParams struct {
 type SystemBackupParams struct {
 	// Backup folder: a new one, or that of the previous backup.
 	To string `json:"to"`
-	// Generations to keep, including the new one; by default the folder's last setting, or 1.
+	// Generations to keep, including the new one; by default the folder's last setting, or 7 in a new
+	// folder.
 	Keep int64 `json:"keep,omitzero"`
 	// Report a problem unless a backup into this folder succeeds this often; 0 ends that, and by
 	// default the last setting stays.
@@ -2356,8 +2446,7 @@ type ChannelLeaveResult struct {
 	Left bool `json:"left"`
 	// The number of data batches that no other replica had confirmed holding. They are lost.
 	OnlyHere int64 `json:"only_here"`
-	// Present if this may have been the last copy of a shared channel's data, or if this daemon is
-	// still a voter. Says what is at risk, and what to do.
+	// Present if this daemon is still a voter. Says what is at risk, and what to do.
 	Warning string `json:"warning,omitzero"`
 }
 
@@ -2418,18 +2507,21 @@ type ChannelPurgeResult struct {
 	At string `json:"at"`
 	// Values that were overwritten, deleted or expired before this time are erased.
 	BeforeMs int64 `json:"before_ms"`
-	// True if this replica has erased them, except those in `stays`. False if it was still working at
-	// the timeout.
+	// True if this replica has finished erasing. It is false only in the `data` of `not_erased`.
 	Done bool `json:"done"`
 	// Members whose daemons are too old to sync with this one, and so may keep the values; absent if
 	// there are none.
 	Older []string `json:"older,omitzero"`
 	// Members whose daemons have not been heard from since this one started; absent if there are none.
 	Unheard []string `json:"unheard,omitzero"`
-	// The folders in which repairs have kept damaged files, which may hold deleted values; absent if
-	// there are none.
+	// The dropped tables and columns whose values were erased, as `table` or `table.column` under
+	// their first names; absent if there are none.
+	Dropped []string `json:"dropped,omitzero"`
+	// The folders in which repairs have kept damaged files, which may hold deleted values. Present
+	// only in the `data` of `not_erased`.
 	SetAside []string `json:"set_aside,omitzero"`
-	// The largest lists that cannot be erased yet, as in channel.info; absent if there are none.
+	// The largest lists that cannot be erased yet, as in channel.info. Present only in the `data` of
+	// `not_erased`.
 	Stays []ChannelPurgeResultStays `json:"stays,omitzero"`
 }
 
@@ -2438,7 +2530,7 @@ type ChannelPurgeResultStays struct {
 	Writer string `json:"writer"`
 	// Approximate disk usage on this machine.
 	Bytes int64 `json:"bytes"`
-	// The reason, as in channel.info.
+	// The reason, as in channel.info, or `future_writes`.
 	Why string `json:"why"`
 }
 
@@ -2462,6 +2554,9 @@ type Reverted struct {
 
 type ChannelRevokeResult struct {
 	At string `json:"at"`
+	// The ids of the tickets that were cancelled with the member; absent if there are none. Newcomers
+	// that have not used theirs yet need a new invitation.
+	CancelledTickets []string `json:"cancelled_tickets,omitzero"`
 	// Present if this replica could not catch up, so that writes may be cut off.
 	Warning string `json:"warning,omitzero"`
 }
@@ -2953,8 +3048,8 @@ type QueryNextResult struct {
 	// The query ran, but may not mean what was intended: for example, no document has a path that it
 	// names.
 	Warning string `json:"warning,omitzero"`
-	// Remote partitions that were unreachable, so that their rows are missing; absent if there are
-	// none.
+	// With `stale`: the partitions that were unreachable, so that their rows are missing; absent if
+	// there are none.
 	Omitted []string `json:"omitted,omitzero"`
 	// For the next call of query.next; present while `more` is true.
 	Cursor string `json:"cursor,omitzero"`
@@ -2991,8 +3086,8 @@ type QueryRunResult struct {
 	// The query ran, but may not mean what was intended: for example, no document has a path that it
 	// names.
 	Warning string `json:"warning,omitzero"`
-	// Remote partitions that were unreachable, so that their rows are missing; absent if there are
-	// none.
+	// With `stale`: the partitions that were unreachable, so that their rows are missing; absent if
+	// there are none.
 	Omitted []string `json:"omitted,omitzero"`
 	// For query.next; present if a cursor was requested and `more` is true.
 	Cursor string `json:"cursor,omitzero"`
@@ -3010,6 +3105,20 @@ type RaftAsideResult struct {
 type RaftAsideResultEntries struct {
 	Key   string `json:"key"`
 	Value any    `json:"value,omitzero"`
+}
+
+type RaftConfirmResult struct {
+	// False if a channel's outcome is `failed`.
+	Ok bool `json:"ok"`
+	// The channels that were waiting for a confirmation.
+	Channels []RaftConfirmResultChannels `json:"channels"`
+}
+
+type RaftConfirmResultChannels struct {
+	Channel string `json:"channel"`
+	Outcome string `json:"outcome"`
+	// For `failed`: the reason, and what to do.
+	Why *string `json:"why"`
 }
 
 type RaftDelResult struct {
@@ -3269,8 +3378,8 @@ type SQLQueryResult struct {
 	// True if there are more rows than `limit`, or than fit in a response.
 	More bool   `json:"more"`
 	At   string `json:"at"`
-	// Remote partitions that were unreachable, so that their rows are missing; absent if there are
-	// none.
+	// With `stale`: the partitions that were unreachable, so that their rows are missing; absent if
+	// there are none.
 	Omitted []string `json:"omitted,omitzero"`
 	// For a query on all partitions: the tables whose schema differs from that in most partitions. A
 	// missing column reads as null, and a missing table as no rows.
@@ -3315,7 +3424,8 @@ type SystemBackupResult struct {
 	Keep int64 `json:"keep,omitzero"`
 	// The older generations, oldest first. Present with `keep`.
 	Older []SystemBackupResultOlder `json:"older,omitzero"`
-	// Present if the folder's earlier backup has vanished, or was set aside.
+	// Present if the folder's earlier backup has vanished or was set aside, or if the backup does not
+	// cover some partitions.
 	Warning string `json:"warning,omitzero"`
 	// The generations that were set aside, if there are any. Each stays until you delete this file.
 	Aside []string `json:"aside,omitzero"`

@@ -73,6 +73,7 @@ export class Client {
           page = await caller.call("channel.changes", { channel, prefix, since: at, wait_ms: waits ? WAIT_MS : 0 }, follower.signal);
         } catch (error) {
           if (follower.signal.aborted) return;
+          if (wait && error.kind === "not_reached") continue;  // A follower outlasts the channel's first sync.
           if (!waits || !(isUnavailable(error) || error.code === OVERLOADED)) throw error;
           await pause(FOLLOW_PAUSE_MS, follower.signal);
           continue;

@@ -233,6 +233,7 @@ export interface ChannelPurgeResult {
   done: boolean;
   older?: Array<string>;
   unheard?: Array<string>;
+  dropped?: Array<string>;
   set_aside?: Array<string>;
   stays?: Array<ChannelPurgeResultStays>;
 }
@@ -263,6 +264,7 @@ export interface Reverted<V = Value> {
 
 export interface ChannelRevokeResult {
   at: string;
+  cancelled_tickets?: Array<string>;
   warning?: string;
 }
 
@@ -802,6 +804,17 @@ export interface RaftAsideResultEntries<V = Value> {
   value?: V;
 }
 
+export interface RaftConfirmResult<V = Value> {
+  ok: boolean;
+  channels: Array<RaftConfirmResultChannels<V>>;
+}
+
+export interface RaftConfirmResultChannels<V = Value> {
+  channel: string;
+  outcome: V;
+  why: string | null;
+}
+
 export interface RaftDelResult {
   at: string;
 }
@@ -1279,7 +1292,7 @@ export interface Methods<Long = bigint> {
     /** Accept the writes that a revocation or key rotation has cut off. */
     adopt(channel: string, id: string, more?: { dry_run?: boolean; discard?: boolean }): Promise<ChannelAdoptResult>;
     /** Read a channel's change feed. */
-    changes(channel: string, more?: { since?: string | Array<string>; prefix?: string; limit?: number; wait_ms?: number; records?: boolean; path?: string; reverse?: boolean; paused?: boolean }): Promise<ChannelChangesResult<ResultValue<Long>>>;
+    changes(channel: string, more?: { since?: string | Array<string>; prefix?: string; limit?: number; wait_ms?: number; records?: boolean; path?: string; reverse?: boolean; paused?: boolean; stale?: boolean }): Promise<ChannelChangesResult<ResultValue<Long>>>;
     /** Get this replica's version vector as position tokens. */
     clock(channel: string): Promise<ChannelClockResult>;
     /** Create a channel. */
@@ -1303,11 +1316,11 @@ export interface Methods<Long = bigint> {
     /** List a channel's members and their roles. */
     members(channel: string, more?: { history?: boolean; silent?: boolean }): Promise<ChannelMembersResult>;
     /** Erase a channel's overwritten, deleted and expired values now. */
-    purge(channel: string, more?: { timeout_ms?: number }): Promise<ChannelPurgeResult>;
+    purge(channel: string, more?: { timeout_ms?: number; dropped?: boolean }): Promise<ChannelPurgeResult>;
     /** Rotate a channel's encryption key. */
     rekey(channel: string): Promise<ChannelRekeyResult>;
     /** Revert a channel to an earlier point in time. */
-    revert(channel: string, to: number, more?: { prefix?: string; dry_run?: boolean; request?: string }): Promise<ChannelRevertResult<ResultValue>>;
+    revert(channel: string, to: number, more?: { prefix?: string; dry_run?: boolean; request?: string; stale?: boolean }): Promise<ChannelRevertResult<ResultValue>>;
     /** Revoke a member's roles, or a ticket. */
     revoke(channel: string, id: string, more?: { now?: boolean; only_if_safe?: boolean }): Promise<ChannelRevokeResult>;
     /** Set a channel's history retention, or require app upgrades. */
@@ -1327,31 +1340,31 @@ export interface Methods<Long = bigint> {
     /** Add to several counters atomically. */
     batch(channel: string, ops: Array<CountOp>, more?: { request?: string }): Promise<CountBatchResult>;
     /** Read a counter. */
-    get(channel: string, more?: { key?: string }): Promise<CountGetResult>;
+    get(channel: string, more?: { key?: string; stale?: boolean }): Promise<CountGetResult>;
     /** List counters. */
-    list(channel: string, more?: { prefix?: string; after?: string; limit?: number }): Promise<CountListResult>;
+    list(channel: string, more?: { prefix?: string; after?: string; limit?: number; stale?: boolean }): Promise<CountListResult>;
   };
   doc: {
     /** Put, patch and delete several documents atomically. */
-    batch(channel: string, ops: Array<DocOp<Value> | DocOp1<Value> | DocOp2>, more?: { request?: string }): Promise<DocBatchResult>;
+    batch(channel: string, ops: Array<DocOp<Value> | DocOp1<Value> | DocOp2>, more?: { request?: string; stale?: boolean }): Promise<DocBatchResult>;
     /** List the documents that have conflicts. */
-    conflicts(channel: string, more?: { prefix?: string; after?: string; limit?: number }): Promise<DocConflictsResult<ResultValue<Long>>>;
+    conflicts(channel: string, more?: { prefix?: string; after?: string; limit?: number; stale?: boolean }): Promise<DocConflictsResult<ResultValue<Long>>>;
     /** Delete a document. */
-    del(channel: string, id: string, more?: { if_version?: number }): Promise<DocDelResult>;
+    del(channel: string, id: string, more?: { if_version?: number; stale?: boolean }): Promise<DocDelResult>;
     /** Read a document or one of its fields. */
-    get(channel: string, id: string, more?: { path?: string; as_of?: number; conflicts?: boolean }): Promise<DocEntry<ResultValue<Long>>>;
+    get(channel: string, id: string, more?: { path?: string; as_of?: number; conflicts?: boolean; stale?: boolean }): Promise<DocEntry<ResultValue<Long>>>;
     /** List the changes to a document. */
-    history(channel: string, id: string, more?: { after?: string; limit?: number }): Promise<DocHistoryResult<ResultValue<Long>>>;
+    history(channel: string, id: string, more?: { after?: string; limit?: number; stale?: boolean }): Promise<DocHistoryResult<ResultValue<Long>>>;
     /** Create or drop a secondary index on a document field. */
     index(channel: string, more?: { path?: string; drop?: boolean; wait_ms?: number }): Promise<DocIndexResult>;
     /** List documents. */
-    list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; as_of?: number }): Promise<DocListResult<ResultValue<Long>>>;
+    list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; as_of?: number; stale?: boolean }): Promise<DocListResult<ResultValue<Long>>>;
     /** Change fields of a document. */
-    patch(channel: string, id: string, patch: { [name: string]: Value }, more?: { request?: string; if_version?: number }): Promise<DocPatchResult>;
+    patch(channel: string, id: string, patch: { [name: string]: Value }, more?: { request?: string; if_version?: number; stale?: boolean }): Promise<DocPatchResult>;
     /** Create or replace a document. */
-    put(channel: string, id: string, value: { [name: string]: Value }, more?: { ttl_ms?: number; request?: string; if_version?: number; held?: boolean }): Promise<DocPutResult>;
+    put(channel: string, id: string, value: { [name: string]: Value }, more?: { ttl_ms?: number; request?: string; if_version?: number; held?: boolean; stale?: boolean }): Promise<DocPutResult>;
     /** End a document's conflicts. */
-    resolve(channel: string, id: string, more?: { restore?: boolean; path?: string; writer?: string; if_version?: number; request?: string }): Promise<DocResolveResult>;
+    resolve(channel: string, id: string, more?: { restore?: boolean; path?: string; writer?: string; if_version?: number; request?: string; stale?: boolean }): Promise<DocResolveResult>;
   };
   gateway: {
     /** Close a channel to HTTP clients without a token. */
@@ -1375,23 +1388,23 @@ export interface Methods<Long = bigint> {
   };
   kv: {
     /** Put and delete several keys atomically. */
-    batch(channel: string, ops: Array<KvOp<Value> | KvOp1>, more?: { request?: string }): Promise<KvBatchResult>;
+    batch(channel: string, ops: Array<KvOp<Value> | KvOp1>, more?: { request?: string; stale?: boolean }): Promise<KvBatchResult>;
     /** Delete a key. */
-    del(channel: string, key: string, more?: { if_version?: number }): Promise<KvDelResult>;
+    del(channel: string, key: string, more?: { if_version?: number; stale?: boolean }): Promise<KvDelResult>;
     /** Delete the keys that start with a prefix. */
-    del_prefix(channel: string, prefix: string): Promise<KvDelPrefixResult>;
+    del_prefix(channel: string, prefix: string, more?: { stale?: boolean }): Promise<KvDelPrefixResult>;
     /** Change or remove a key's expiry. */
-    expire(channel: string, key: string, more?: { ttl_ms?: number; if_version?: number }): Promise<KvExpireResult>;
+    expire(channel: string, key: string, more?: { ttl_ms?: number; if_version?: number; stale?: boolean }): Promise<KvExpireResult>;
     /** Read a key. */
-    get(channel: string, key: string, more?: { siblings?: boolean; as_of?: number }): Promise<KvGetResult<ResultValue<Long>>>;
+    get(channel: string, key: string, more?: { siblings?: boolean; as_of?: number; stale?: boolean }): Promise<KvGetResult<ResultValue<Long>>>;
     /** Read several keys. */
-    get_many(channel: string, keys: Array<string>): Promise<KvGetManyResult<ResultValue<Long>>>;
+    get_many(channel: string, keys: Array<string>, more?: { stale?: boolean }): Promise<KvGetManyResult<ResultValue<Long>>>;
     /** List the writes to a key. */
-    history(channel: string, key: string, more?: { after?: string; limit?: number }): Promise<KvHistoryResult<ResultValue<Long>>>;
+    history(channel: string, key: string, more?: { after?: string; limit?: number; stale?: boolean }): Promise<KvHistoryResult<ResultValue<Long>>>;
     /** List keys and values. */
-    list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; details?: boolean; as_of?: number; path?: string }): Promise<KvListResult<ResultValue<Long>>>;
+    list(channel: string, more?: { prefix?: string; after?: string; limit?: number; reverse?: boolean; details?: boolean; as_of?: number; path?: string; stale?: boolean }): Promise<KvListResult<ResultValue<Long>>>;
     /** Set a key. */
-    put(channel: string, key: string, value: Value, more?: { ttl_ms?: number; request?: string; if_version?: number; keep_ttl?: boolean }): Promise<KvPutResult>;
+    put(channel: string, key: string, value: Value, more?: { ttl_ms?: number; request?: string; if_version?: number; keep_ttl?: boolean; stale?: boolean }): Promise<KvPutResult>;
   };
   log: {
     /** Append an entry. */
@@ -1399,13 +1412,13 @@ export interface Methods<Long = bigint> {
     /** Append several entries atomically. */
     batch(channel: string, ops: Array<LogOp<Value>>, more?: { request?: string }): Promise<LogBatchResult>;
     /** Delete a log entry. */
-    del(channel: string, id: string): Promise<LogDelResult>;
+    del(channel: string, id: string, more?: { stale?: boolean }): Promise<LogDelResult>;
     /** Read an entry. */
-    get(channel: string, id: string): Promise<LogEntry<ResultValue<Long>>>;
+    get(channel: string, id: string, more?: { stale?: boolean }): Promise<LogEntry<ResultValue<Long>>>;
     /** Create or drop a secondary index on a field of log entries. */
     index(channel: string, more?: { path?: string; drop?: boolean; wait_ms?: number }): Promise<LogIndexResult>;
     /** List log entries in order. */
-    list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean; since?: number; until?: number }): Promise<LogListResult<ResultValue<Long>>>;
+    list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean; since?: number; until?: number; stale?: boolean }): Promise<LogListResult<ResultValue<Long>>>;
   };
   member: {
     /** Give a member a local name. */
@@ -1417,11 +1430,11 @@ export interface Methods<Long = bigint> {
     /** Hide all records of an author. */
     block(channel: string, author: string): Promise<OwnedBlockResult>;
     /** List the blocked authors. */
-    blocked(channel: string, more?: { after?: string; limit?: number }): Promise<OwnedBlockedResult>;
+    blocked(channel: string, more?: { after?: string; limit?: number; stale?: boolean }): Promise<OwnedBlockedResult>;
     /** Count the records of all authors by path. */
-    count(channel: string, paths: Array<string>, more?: { exact?: boolean; limit?: number; prefix?: string }): Promise<OwnedCountResult>;
+    count(channel: string, paths: Array<string>, more?: { exact?: boolean; limit?: number; prefix?: string; stale?: boolean }): Promise<OwnedCountResult>;
     /** Write a record that its author has signed. */
-    relay(channel: string, record: string, more?: { seen_ms?: number }): Promise<OwnedRelayResult<ResultValue>>;
+    relay(channel: string, record: string, more?: { seen_ms?: number; stale?: boolean }): Promise<OwnedRelayResult<ResultValue>>;
     /** Show a blocked author's records again. */
     unblock(channel: string, author: string): Promise<OwnedUnblockResult>;
   };
@@ -1433,16 +1446,18 @@ export interface Methods<Long = bigint> {
     /** Return the result of a client's function to a waiting statement. */
     resume(continuation: string, more?: { value?: Value; error?: string }): Promise<QueryResumeResult<ResultValue<Long>>>;
     /** Run a SQL query across the channels on this replica. */
-    run(sql: string, more?: { args?: Value; limit?: number; timeout_ms?: number; cursor?: boolean }): Promise<QueryRunResult<ResultValue<Long>>>;
+    run(sql: string, more?: { args?: Value; limit?: number; timeout_ms?: number; cursor?: boolean; stale?: boolean }): Promise<QueryRunResult<ResultValue<Long>>>;
   };
   raft: {
     /** Add a voter to a channel's Raft group. */
     add(channel: string, id: string, more?: { timeout_ms?: number; force?: boolean }): Promise<RaftAddResult>;
-    /** List the writes discarded by `raft.restore`. */
+    /** List the writes that this replica had to discard. */
     aside(channel: string, more?: { after?: string; limit?: number }): Promise<RaftAsideResult<ResultValue<Long>>>;
+    /** Confirm that the voters' data folders were only moved. */
+    confirm(more?: { timeout_ms?: number }): Promise<RaftConfirmResult<ResultValue>>;
     /** Delete a key. */
     del(channel: string, key: string, more?: { if_version?: number; request?: string; timeout_ms?: number }): Promise<RaftDelResult>;
-    /** Delete the writes discarded by `raft.restore`. */
+    /** Delete the discarded writes. */
     dismiss(channel: string): Promise<RaftDismissResult>;
     /** Read a key. */
     get(channel: string, key: string, more?: { stale?: boolean; timeout_ms?: number }): Promise<RaftGetResult<ResultValue<Long>>>;
@@ -1451,7 +1466,7 @@ export interface Methods<Long = bigint> {
     /** Acquire a distributed lock. */
     lock(channel: string, name: string, ttl_ms: number, more?: { wait_ms?: number; request?: string; timeout_ms?: number }): Promise<RaftLockResult>;
     /** List the held locks. */
-    locks(channel: string, more?: { after?: string; limit?: number }): Promise<RaftLocksResult>;
+    locks(channel: string, more?: { after?: string; limit?: number; stale?: boolean }): Promise<RaftLocksResult>;
     /** Set a key. */
     put(channel: string, key: string, value: Value, more?: { if_version?: number; ttl_ms?: number; request?: string; timeout_ms?: number }): Promise<RaftPutResult>;
     /** Remove a voter from a channel's Raft group. */
@@ -1463,7 +1478,7 @@ export interface Methods<Long = bigint> {
     /** Show the Raft leader, voters and quorum status. */
     status(channel: string, more?: { partition?: string }): Promise<RaftStatusResult<ResultValue<Long>>>;
     /** Show a key's remaining time to live. */
-    ttl(channel: string, key: string): Promise<RaftTtlResult>;
+    ttl(channel: string, key: string, more?: { stale?: boolean }): Promise<RaftTtlResult>;
     /** Run a conditional transaction (compare-and-swap). */
     txn(channel: string, if_: Array<RaftTxnIf>, then: Array<RaftStep<Value> | RaftStep1 | RaftStep2>, more?: { else?: Array<RaftStep<Value> | RaftStep1 | RaftStep2>; request?: string; timeout_ms?: number }): Promise<RaftTxnResult<ResultValue>>;
     /** Release a lock. */
@@ -1475,21 +1490,21 @@ export interface Methods<Long = bigint> {
   };
   sql: {
     /** Begin an interactive transaction. */
-    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean; split?: boolean; migration?: boolean; read_only?: boolean; cancel_on_close?: boolean }): Promise<SqlBeginResult>;
+    begin(channel: string, more?: { partition?: string; wait_ms?: number; immediate?: boolean; yield_when_idle?: boolean; split?: boolean; migration?: boolean; read_only?: boolean; cancel_on_close?: boolean; stale?: boolean }): Promise<SqlBeginResult>;
     /** Commit a transaction. */
     commit(tx: string, more?: { timeout_ms?: number; busy_timeout_ms?: number }): Promise<SqlCommitResult>;
     /** Run SQL statements in one atomic transaction. */
-    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number; split?: boolean; migration?: boolean; cancel_on_close?: boolean }): Promise<SqlExecResult<ResultValue>>;
+    exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number; split?: boolean; migration?: boolean; cancel_on_close?: boolean; stale?: boolean }): Promise<SqlExecResult<ResultValue>>;
     /** Export a database to a plain SQLite file. */
-    export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean }): Promise<SqlExportResult>;
+    export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean; omit_hidden?: boolean }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */
-    import(channel: string, file: string, more?: { partition?: string; schema?: number; replace?: boolean; share_schema?: boolean }): Promise<SqlImportResult>;
+    import(channel: string, file: string, more?: { partition?: string; schema?: number; replace?: boolean; share_schema?: boolean; stale?: boolean }): Promise<SqlImportResult>;
     /** Apply a schema migration to all databases of a channel. */
     migrate(channel: string, version: number, statements: Array<SqlMigrateStatements<Value>>, more?: { timeout_ms?: number }): Promise<SqlMigrateResult>;
     /** Find out whether a transaction has committed. */
     outcome(channel: string, tx: string, more?: { partition?: string; timeout_ms?: number }): Promise<SqlOutcomeResult>;
     /** List the databases (partitions) of a channel. */
-    partitions(channel: string, more?: { after?: string; limit?: number }): Promise<SqlPartitionsResult>;
+    partitions(channel: string, more?: { after?: string; limit?: number; stale?: boolean }): Promise<SqlPartitionsResult>;
     /** Choose the voters that store a partition. */
     place(channel: string, partition: string, more?: { voters?: Array<string>; drop?: boolean; timeout_ms?: number }): Promise<SqlPlaceResult>;
     /** Run a SELECT on a sql or tables channel. */

@@ -77,6 +77,7 @@ export const METHODS = {
   "query.run": read("sql"),
   "raft.add": write(CHANNEL, "id"),
   "raft.aside": read(CHANNEL),
+  "raft.confirm": write(),
   "raft.del": idempotent(CHANNEL, "key"),
   "raft.dismiss": write(CHANNEL),
   "raft.get": read(CHANNEL, "key"),

@@ -73,7 +73,7 @@ class ConditionalWrite final : public Caller {
   }
 
   void read_version() {
-    call(sibling("get"), only({"channel", key_param(method_), "timeout_ms"}),
+    call(sibling("get"), only({"channel", key_param(method_), "timeout_ms", "stale"}),
          [this](const Outcome& read) {
            if (!read.error.empty() && code_of(read.error) != Code::not_found)
              return peer_.respond(problem_from(read.error));
@@ -90,7 +90,7 @@ class ConditionalWrite final : public Caller {
     if (!deletes_once(method_, peer_.message())) return call(method_, params_, then);
     json::Value ops{.kind = json::Kind::array};
     ops.items.push_back(json::object_value({{"del", only({key_param(method_), "if_version"})}}));
-    json::Value batch = only({"channel"});
+    json::Value batch = only({"channel", "stale"});
     json::set(batch, "ops", std::move(ops));
     json::set(batch, "request", json::text_value(std::string(peer_.message()["Idempotency-Key"])));
     call(sibling("batch"), batch, then);

@@ -16,8 +16,10 @@ constexpr int64_t kWaitMs = 15'000;
 constexpr size_t kBacklogMax = 256 << 10;
 
 bool is_unready(std::string_view error) {
-  const std::string_view kind = json::member_text(json::member_text(error, "data"), "kind");
-  return kind == R"("starting")" || kind == R"("shutting_down")";
+  const std::string_view data = json::member_text(error, "data");
+  const std::string_view kind = json::member_text(data, "kind");
+  return kind == R"("starting")" || kind == R"("shutting_down")" ||
+         json::member_text(data, "first_sync") == "true";
 }
 
 class Events final : public Caller {

@@ -91,6 +91,8 @@ struct Files {
 struct WorkProgress {
   std::atomic<const char*> method{nullptr};  ///< Null: nothing is under way.
   std::atomic<uint64_t> done_bytes{0}, bytes{0};
+  /// The number of a channel whose first data is being imported, or 0.
+  std::atomic<uint32_t> first_import{0};
   void tell(uint64_t done, uint64_t all) {
     done_bytes = done;
     bytes = all;

@@ -179,8 +179,12 @@ Result<Dispatcher::Outcome> Dispatcher::run_for_visitor(const Invocation& call) 
 
 Result<Dispatcher::Outcome> Dispatcher::invoke(const Invocation& call, const Bound& bound,
                                                const std::shared_ptr<Visit>& visit) {
-  Request request(backend_, stats_, mailbox_, call, bound, visit);
-  const Result<void> outcome = handler_of(call.method).run(request, bound);
+  Request request(backend_, stats_, mailbox_, *first_sync_, call, bound, visit);
+  const Result<void> outcome = first_sync_->keep_in_order(request)
+                                   ? Result<void>()
+                                   : handler_of(call.method).run(request, bound);
+  if (!outcome && !request.taken_later() && first_sync_->hold(request, outcome.error()))
+    request.take_back();
   if (const auto size = request.taken_later()) {
     ++stats_.in_flight;
     return size;

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "net/once_a_minute.h"
+#include "rpc/first_sync.h"
 #include "rpc/request.h"
 #include "rpc/visitors.h"
 
@@ -48,6 +49,8 @@ class Dispatcher {
   Backend& backend_;
   std::shared_ptr<Mailbox> mailbox_;
   Stats& stats_;
+  const std::shared_ptr<FirstSyncQueue> first_sync_ =
+      std::make_shared<FirstSyncQueue>(backend_, stats_, mailbox_);
   net::OnceAMinute refusals_;
   const std::shared_ptr<VisitorLoad> visitor_load_ = std::make_shared<VisitorLoad>();
 };

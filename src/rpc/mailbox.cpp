@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <iterator>
 
 namespace ptwop::rpc {
@@ -33,6 +34,17 @@ void Mailbox::hand_over(std::vector<Answer> answers) {
   const bool told = !waiting_.empty();
   std::ranges::move(answers, std::back_inserter(waiting_));
   if (!told) boost::asio::post(*loop_, [self = shared_from_this()] { self->deliver(); });
+}
+
+void Mailbox::post(uint64_t delay_ms, std::function<void()> task) {
+  const std::lock_guard lock(mutex_);
+  if (!loop_) return;
+  const auto timer =
+      std::make_shared<boost::asio::steady_timer>(*loop_, std::chrono::milliseconds(delay_ms));
+  // Only the loop's thread changes `loop_`, so it may read it without the lock.
+  timer->async_wait([self = shared_from_this(), timer, task = std::move(task)](const auto&) {
+    if (self->loop_) task();
+  });
 }
 
 void Mailbox::close() {

@@ -104,6 +104,8 @@ class Mailbox : public std::enable_shared_from_this<Mailbox> {
   void put(Answer answer);
   /// What this thread puts while `answering` runs comes to the loop at once.
   void together(const std::function<void()>& answering);
+  /// Runs `task` on the loop after `delay_ms`, unless the mailbox is closed first. From any thread.
+  void post(uint64_t delay_ms, std::function<void()> task);
   /// On the loop's thread. Loop and counters are not touched any more.
   void close();
 

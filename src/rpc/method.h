@@ -68,6 +68,7 @@ struct Method {
   /// The parameter that names its keys; empty if it touches none. Absent if the method cannot be
   /// limited to key prefixes.
   std::optional<std::string_view> keys;
+  bool first_sync;  ///< It may wait for a channel's first sync, unless `stale` is true.
 };
 
 /// Sorted by name.

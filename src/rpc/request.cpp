@@ -5,6 +5,7 @@
 #include <atomic>
 
 #include "base/json_lazy.h"
+#include "rpc/first_sync.h"
 #include "rpc/reply.h"
 #include "rpc/visitors.h"
 
@@ -141,6 +142,7 @@ struct Later::State {
   std::optional<std::string> id;  ///< Nothing: a notification.
   std::shared_ptr<Visit> visit;   ///< Released with the response.
   bool first_sync = false;
+  Interceptor intercept;
   std::atomic<bool> answered{false};
 };
 
@@ -151,7 +153,11 @@ bool Later::left() const {
 std::shared_ptr<const ClientProbe> Later::probe() const { return state_->caller->probe(); }
 bool Later::cancelled() const { return state_->caller->cancelled(); }
 bool Later::behind() const { return state_->caller->behind(); }
-void Later::fail(const Error& error) const { state_->fail(error); }
+bool Later::answered() const { return state_->answered; }
+void Later::fail(const Error& error) const {
+  if (state_->intercept && std::exchange(state_->intercept, nullptr)(*this, error)) return;
+  state_->fail(error);
+}
 void Later::answer(const Result<void>& outcome, std::string_view object) const {
   outcome.ok() ? result(object) : fail(outcome.error());
 }
@@ -174,15 +180,18 @@ std::string& Request::result() {
 
 Later Request::later(AnswerSize size) {
   later_ = size;
-  const auto state = std::make_shared<Later::State>();
-  state->mailbox = mailbox_;
-  state->caller = call_.caller;
-  state->clock = backend.clock;
-  state->tag = call_.tag;
-  state->size = size;
-  state->id = call_.id;
-  state->visit = visit_;
+  const auto state = resumed_ ? resumed_->state_ : std::make_shared<Later::State>();
+  if (!resumed_) {
+    state->mailbox = mailbox_;
+    state->caller = call_.caller;
+    state->clock = backend.clock;
+    state->tag = call_.tag;
+    state->size = size;
+    state->id = call_.id;
+    state->visit = visit_;
+  }
   state->first_sync = is_in_first_sync();
+  if (retries_) state->intercept = first_sync_.interceptor(*this);
   return Later(state);
 }
 
@@ -193,12 +202,30 @@ std::string Request::client() const {
   return caller.pid() ? fmt::format("process {}", caller.pid()) : "a process in another container";
 }
 
-bool Request::is_in_first_sync() const {
+engine::ChannelRef Request::named_channel() const {
   const json::Value* const name = bound_param(call_.method, bound_, "channel");
   if (!name || backend.phase != Phase::ready || bound_param(call_.method, bound_, "tx"))
-    return false;
-  const engine::ChannelRef found = backend.directory->find(name->text);
-  return found && found->first_sync;
+    return nullptr;
+  return backend.directory->find(name->text);
+}
+
+bool Request::is_in_first_sync() const {
+  const engine::ChannelRef found = named_channel();
+  return found && lacks_first_sync(backend, *found);
+}
+
+bool Request::awaits_first_sync(const engine::ChannelView& channel) const {
+  if (!call_.method.first_sync || !lacks_first_sync(backend, channel)) return false;
+  const json::Value* const stale = bound_param(call_.method, bound_, "stale");
+  const json::Value* const tx = bound_param(call_.method, bound_, "tx");
+  // A transaction has waited when it began.
+  return !(stale && stale->boolean) && (!tx || tx->text.empty());
+}
+
+void Request::wait_if_absent(const engine::ChannelRef& channel) {
+  if (!awaits_first_sync(*channel)) return;
+  incomplete_ = channel;
+  retries_ = true;
 }
 
 }  // namespace ptwop::rpc

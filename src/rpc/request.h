@@ -14,11 +14,13 @@
 
 namespace ptwop::rpc {
 
-inline constexpr size_t kParamsMax = 13;
+inline constexpr size_t kParamsMax = 14;
 /// The index of `channel` in every method that has it.
 inline constexpr size_t kChannelParam = 0;
 
+class FirstSyncQueue;
 class Visit;
+struct SavedCall;
 
 /// The parameters of one request in the order of the method's row; null where absent.
 using Bound = std::array<const json::Value*, kParamsMax>;
@@ -44,10 +46,14 @@ inline Error token_removed() {
 /// any more.
 class Later {
  public:
+  /// Sees the first error, and returns true if it takes over the request in place of that error.
+  using Interceptor = std::function<bool(const Later& later, const Error& error)>;
+
   void result(std::string_view object) const;  ///< One JSON object.
   void fail(const Error& error) const;
   void answer(const Result<void>& outcome, std::string_view object) const;
   void answer(const Result<std::string>& object) const;
+  bool answered() const;
 
   // Whoever waits for it, as in Caller. Not after it was given.
   bool left() const;
@@ -97,10 +103,12 @@ struct Invocation {
 class Request {
  public:
   Request(Backend& its_backend, const Stats& its_stats, const std::shared_ptr<Mailbox>& mailbox,
-          const Invocation& call, const Bound& bound, const std::shared_ptr<Visit>& visit)
+          FirstSyncQueue& first_sync, const Invocation& call, const Bound& bound,
+          const std::shared_ptr<Visit>& visit)
       : backend(its_backend),
         stats(its_stats),
         mailbox_(mailbox),
+        first_sync_(first_sync),
         call_(call),
         bound_(bound),
         visit_(visit) {}
@@ -111,6 +119,8 @@ class Request {
   /// The parameter `channel`. Only for a method that requires it.
   std::string_view channel() const { return bound_[kChannelParam]->text; }
   std::string_view method() const { return call_.method.name; }
+  /// Whether the caller has passed the parameter `name`. If not, its default applies.
+  bool has_param(std::string_view name) const { return bound_param(call_.method, bound_, name); }
   ClientRole role() const { return call_.caller->role(); }  ///< The caller's.
   /// What the caller may see: for a user of this machine, all.
   AccessToken token() const {
@@ -124,6 +134,8 @@ class Request {
   Backend::Reader reader() const;
   /// The caller as an operator can find it, such as "process 1234".
   std::string client() const;
+  /// A nonzero hash of the write that is asked for, which all its retries share (fingerprint.cpp).
+  uint64_t fingerprint() const;
   /// See Caller::ended.
   auto ended() const { return call_.caller->ended(); }
   /// Call in a method that can stop the daemon. See Server::keep_stop_requesters_connected.
@@ -131,6 +143,12 @@ class Request {
 
   /// Whether the request names a channel whose first sync has not ended.
   bool is_in_first_sync() const;
+  /// Whether the request must not take the data of `channel` as complete. See first_sync.h.
+  bool awaits_first_sync(const engine::ChannelView& channel) const;
+  /// Lets a read wait by failing its Later with first_sync_pending(). Call it before later().
+  void allow_late_wait() { retries_ = true; }
+  /// Makes a not_found error, at once or later, wait for the first sync of `channel`.
+  void wait_if_absent(const engine::ChannelRef& channel);
 
   std::string& result();
   /// Undoes `result()`.
@@ -140,12 +158,22 @@ class Request {
   std::optional<AnswerSize> taken_later() const { return later_; }
 
  private:
+  friend class FirstSyncQueue;
+  /// Null if the request names none, continues a transaction, or the daemon is not ready.
+  engine::ChannelRef named_channel() const;
+
   const std::shared_ptr<Mailbox>& mailbox_;
+  FirstSyncQueue& first_sync_;
   const Invocation& call_;
   const Bound& bound_;
   const std::shared_ptr<Visit>& visit_;
   const size_t mark_ = call_.out.size();
   std::optional<AnswerSize> later_;
+  bool retries_ = false;           ///< See allow_late_wait().
+  engine::ChannelRef incomplete_;  ///< See wait_if_absent().
+  /// Both are set when the request runs again after a wait.
+  std::shared_ptr<const SavedCall> saved_;
+  std::optional<Later> resumed_;
 };
 
 }  // namespace ptwop::rpc

@@ -24,7 +24,8 @@ bool may_wait(const Method& method) {
          });
 }
 
-/// The longest time for which the request is willing to wait.
+}  // namespace
+
 uint64_t patience_ms(const Method& method, const Bound& bound) {
   if (const json::Value* busy = bound_param(method, bound, "busy_timeout_ms"))
     return static_cast<uint64_t>(busy->integer);
@@ -39,8 +40,6 @@ uint64_t patience_ms(const Method& method, const Bound& bound) {
   }
   return longest > 0 ? static_cast<uint64_t>(longest) : kParkedMsMax;
 }
-
-}  // namespace
 
 std::optional<Wait> wait_of(const Backend& backend, const json::Value& request) {
   const json::Value* const name = request.is(json::Kind::object) ? request.find("method") : nullptr;
@@ -133,7 +132,7 @@ void WaitQueues::on_answer(const Answer& answer) {
   --started_;
   large_started_ -= large;
   if (answer.refused != Code::timed_out && answer.refused != Code::no_majority &&
-      answer.refused != Code::outcome_unknown)
+      answer.refused != Code::outcome_unknown && answer.refused != Code::not_reached)
     queue.progress_ms = now_ms_;
   if (queue.empty()) queues_.erase(answer.tag.queue);
 }

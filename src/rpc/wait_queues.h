@@ -12,6 +12,7 @@
 #include "base/json.h"
 #include "rpc/backend.h"
 #include "rpc/mailbox.h"
+#include "rpc/request.h"
 
 namespace ptwop::rpc {
 
@@ -25,6 +26,9 @@ struct Wait {
   bool ends_wait = false;  ///< Other requests may be waiting for this one.
   int holds = 0;           ///< 1 if it begins a transaction or takes a lock, -1 if it ends one.
 };
+
+/// The longest time for which the request is willing to wait.
+uint64_t patience_ms(const Method& method, const Bound& bound);
 
 /// Returns nothing if the request never waits, or is invalid.
 std::optional<Wait> wait_of(const Backend& backend, const json::Value& request);

@@ -72,7 +72,7 @@ class Requests(OfflineCase):
         # prefix and after are skipped
         listed = by_position("kv.list", name, None, None, 1, True)["result"]["entries"]
         self.assertEqual(listed, [{"key": "k", "value": "v"}])
-        self.refused("invalid_params", "kv.get", [name, "k", None, None, None])
+        self.refused("invalid_params", "kv.get", [name, "k", None, None, None, None])
         self.refused("invalid_params", "system.ready", [None])
         self.refused("invalid_params", "kv.get", [name])
         self.refused("invalid_params", "kv.get", {"channel": name})
@@ -183,7 +183,7 @@ class Methods(OfflineCase):
     # What cannot be provoked on a healthy daemon without Kubo. sync_test.py has those of roles.
     TESTED_IN_OTHER_SUITES = {"starting", "shutting_down", "no_read_key", "no_write_role", "not_admin", "disk_full", "forgotten", "overloaded",
                               "corrupt", "unreachable", "no_majority", "outcome_unknown", "outdated",
-                              "not_author", "blocked", "future_time", "rate_limited", "would_lose_data", "app_behind"}
+                              "not_author", "blocked", "future_time", "rate_limited", "would_lose_data", "app_behind", "not_erased"}
 
     def test_every_error_of_every_method(self):
         self.daemon.call("channel.create", name="errors", type="count")
@@ -271,7 +271,6 @@ class Methods(OfflineCase):
             ("raft.restore", "not_found"): None,  # partitions_test.cpp
             ("raft.restore", "not_reached"): None,  # last_copy_test.py
             ("channel.sync", "not_reached"): None,  # first_sync_test.py
-            ("sql.export", "not_reached"): None,
             ("sql.unlock", "not_found"): {"channel": "sql"},
             ("sql.unlock", "too_large"): {"channel": "sql", "partition": "k" * 1025},
             ("system.dismiss", "not_found"): {"backup": str(self.folder / "never")},
@@ -289,6 +288,8 @@ class Methods(OfflineCase):
             for kind in set(schema["errors"]) - self.TESTED_IN_OTHER_SUITES:
                 if (method, kind) in special:
                     params = special[method, kind]
+                elif kind == "not_reached" and "x-first-sync" in schema:
+                    params = None  # first_sync_waits_test.py
                 elif kind == "invalid_params":
                     params = {"no such parameter": 1}
                 elif kind == "no_channel":

@@ -24,6 +24,7 @@ class BreakerClient(Client):
 
     A probe runs in a thread, because a daemon that hangs takes the whole timeout to fail. Calls wait
     only for its first PROBE_WAIT_S, so that they succeed as soon as a nearby daemon is back.
+    Calls do not wait for the channel's first sync either.
     """
 
     outage: str | None = None
@@ -36,6 +37,14 @@ class BreakerClient(Client):
         self._session.reports_outages = False  # `call` reports them.
 
     def call(self, method: str, params: dict[str, Any]) -> Any:
+        try:
+            return self._call(method, {**params, "stale": True})
+        except errors.InvalidParams as error:
+            if '"stale"' not in str(error):  # Release 0.7.0 refuses the parameter, and never waits.
+                raise
+        return self._call(method, params)
+
+    def _call(self, method: str, params: dict[str, Any]) -> Any:
         request, started = Request(method, params), time.monotonic()
         with self._slot(request):  # An outage may begin while the call is queued here.
             if self.outage:
@@ -60,7 +69,7 @@ class BreakerClient(Client):
         probe.join(max(0, self._wait_until - time.monotonic()))
 
     def _run_probe(self, channel: str) -> None:
-        request = Request("kv.get", {"channel": channel, "key": "cache:probe"})
+        request = Request("kv.get", {"channel": channel, "key": "cache:probe", "stale": True})
         with contextlib.suppress(errors.Error):  # Any other error is a response.
             try:
                 finish(self._session.call(request, self._timeout_s, started=-math.inf))  # Leaves no time for a retry.

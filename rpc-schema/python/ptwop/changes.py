@@ -146,7 +146,7 @@ class Follower:
             if not self._wait and not page["more"]:
                 return None
         # The first request does not wait: it turns "now" into a position that survives a restart.
-        self._page = await (self._poll() if page and self._wait else self._fetch(0))
+        self._page = await (self._poll() if page and self._wait else self._fetch_at_once())
         return self._position.unfinished(self._page)
 
     def close(self) -> None:
@@ -159,12 +159,23 @@ class Follower:
         page: dict[str, Any] = await self._session.call(Request("channel.changes", params), self._timeout_s, time.monotonic() - wait_s)
         return page
 
+    async def _fetch_at_once(self) -> dict[str, Any]:
+        """Does not wait for a change. A follower outlasts the channel's first sync."""
+        while True:
+            try:
+                return await self._fetch(0)
+            except errors.NotReached:
+                if not self._wait:
+                    raise
+
     async def _poll(self) -> dict[str, Any]:
         """Waits for a change, retrying through an outage of any length."""
         failures = 0
         while True:
             try:
                 return await self._fetch(0 if failures else WAIT_S)
+            except errors.NotReached:
+                continue
             except OUTAGES as error:
                 failures += 1
                 if failures == 2:  # A single failure may be a proxy that cut the long poll short.

@@ -280,8 +280,16 @@ class Connection(BaseConnection):
     def create_collation(self, name: str, callback: Callable[[str, str], int] | None, /) -> None:
         self._guarded(self._functions.define, name, "collation", 2, callback)
 
-    def iterdump(self, **options: Any) -> Iterator[str]:
-        """Yields the database as SQL. For a consistent dump while others write, call it after BEGIN."""
+    def iterdump(self, *, omit_hidden: bool = False, **options: Any) -> Iterator[str]:
+        """Yields the database as SQL. For a consistent dump while others write, call it after BEGIN.
+
+        Raises OperationalError if a `tables` channel has hidden rows, unless `omit_hidden` is set.
+        """
+        if not omit_hidden and self._guarded(self._client.channel.info, self._channel)["type"] == "tables":
+            if self.execute("SELECT 1 FROM ptwop_conflicts WHERE kind IN ('unique', 'rejected') LIMIT 1").fetchall():
+                raise OperationalError(
+                    "A dump would leave out hidden rows. Settle those that ptwop_conflicts lists, or pass omit_hidden=True."
+                )
         return cast(Iterator[str], sqlite3.dump._iterdump(self, **options))  # type: ignore[attr-defined,unused-ignore]
 
     def getlimit(self, category: int, /) -> int:

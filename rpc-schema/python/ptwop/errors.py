@@ -109,7 +109,7 @@ class NoManifest(Error):
 
 
 class NotReached(Error):
-    """This replica did not reach the requested position in time."""
+    """This replica did not reach the requested position, or finish its first sync, in time."""
 
 
 class Unreachable(Error):
@@ -156,6 +156,10 @@ class WouldLoseData(Error):
     """The command would destroy the best known copy of some data. Nothing was changed. The message says how to keep it; `force` overrides the check."""
 
 
+class NotErased(Error):
+    """The purge was recorded and has erased what it could, but removed values stay on this replica. The message names each cause and its remedy. `data` has the members of a successful result, and `causes`."""
+
+
 class NoMajority(Error):
     """No quorum of voters is reachable. Nothing was written."""
 
@@ -176,4 +180,4 @@ class NotHolder(Error):
     """The caller no longer holds the lock."""
 
 
-BY_CODE: dict[int, type[Error]] = {-32700: ParseError, -32600: InvalidRequest, -32601: MethodNotFound, -32602: InvalidParams, -32603: Internal, -32000: ShuttingDown, -32001: TimedOut, -32002: Starting, -32003: NotPermitted, -32004: Overloaded, -32005: RateLimited, 101: NoChannel, 102: NotFound, 103: WrongType, 104: Exists, 105: TooLarge, 106: Overflow, 107: Forgotten, 108: FutureTime, 201: KuboOffline, 202: KuboRefused, 301: NoManifest, 302: NotReached, 303: Unreachable, 304: Outdated, 401: NoReadKey, 402: NoWriteRole, 403: NotAdmin, 404: NotAuthor, 405: Blocked, 406: AppBehind, 501: DiskFull, 502: Corrupt, 503: WouldLoseData, 601: NoMajority, 602: OutcomeUnknown, 603: OtherVersion, 604: LockHeld, 605: NotHolder}
+BY_CODE: dict[int, type[Error]] = {-32700: ParseError, -32600: InvalidRequest, -32601: MethodNotFound, -32602: InvalidParams, -32603: Internal, -32000: ShuttingDown, -32001: TimedOut, -32002: Starting, -32003: NotPermitted, -32004: Overloaded, -32005: RateLimited, 101: NoChannel, 102: NotFound, 103: WrongType, 104: Exists, 105: TooLarge, 106: Overflow, 107: Forgotten, 108: FutureTime, 201: KuboOffline, 202: KuboRefused, 301: NoManifest, 302: NotReached, 303: Unreachable, 304: Outdated, 401: NoReadKey, 402: NoWriteRole, 403: NotAdmin, 404: NotAuthor, 405: Blocked, 406: AppBehind, 501: DiskFull, 502: Corrupt, 503: WouldLoseData, 504: NotErased, 601: NoMajority, 602: OutcomeUnknown, 603: OtherVersion, 604: LockHeld, 605: NotHolder}

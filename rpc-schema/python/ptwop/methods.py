@@ -245,6 +245,7 @@ class ChannelPurgeResult(TypedDict):
     done: bool
     older: NotRequired[List[str]]
     unheard: NotRequired[List[str]]
+    dropped: NotRequired[List[str]]
     set_aside: NotRequired[List[str]]
     stays: NotRequired[List[ChannelPurgeResultStays]]
 
@@ -275,6 +276,7 @@ class Reverted(TypedDict):
 
 class ChannelRevokeResult(TypedDict):
     at: str
+    cancelled_tickets: NotRequired[List[str]]
     warning: NotRequired[str]
 
 
@@ -809,6 +811,17 @@ class RaftAsideResultEntries(TypedDict):
     value: NotRequired[Value]
 
 
+class RaftConfirmResult(TypedDict):
+    ok: bool
+    channels: List[RaftConfirmResultChannels]
+
+
+class RaftConfirmResultChannels(TypedDict):
+    channel: str
+    outcome: Value
+    why: str | None
+
+
 class RaftDelResult(TypedDict):
     at: str
 
@@ -1288,9 +1301,9 @@ class Channel:
         """Accept the writes that a revocation or key rotation has cut off."""
         return cast("ChannelAdoptResult", self._call("channel.adopt", {"channel": channel, "id": id, "dry_run": dry_run, "discard": discard}))
 
-    def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None, path: str | None = None, reverse: bool | None = None, paused: bool | None = None) -> ChannelChangesResult:
+    def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None, path: str | None = None, reverse: bool | None = None, paused: bool | None = None, stale: bool | None = None) -> ChannelChangesResult:
         """Read a channel's change feed."""
-        return cast("ChannelChangesResult", self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records, "path": path, "reverse": reverse, "paused": paused}))
+        return cast("ChannelChangesResult", self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records, "path": path, "reverse": reverse, "paused": paused, "stale": stale}))
 
     def clock(self, channel: str) -> ChannelClockResult:
         """Get this replica's version vector as position tokens."""
@@ -1336,17 +1349,17 @@ class Channel:
         """List a channel's members and their roles."""
         return cast("ChannelMembersResult", self._call("channel.members", {"channel": channel, "history": history, "silent": silent}))
 
-    def purge(self, channel: str, *, timeout_ms: int | None = None) -> ChannelPurgeResult:
+    def purge(self, channel: str, *, timeout_ms: int | None = None, dropped: bool | None = None) -> ChannelPurgeResult:
         """Erase a channel's overwritten, deleted and expired values now."""
-        return cast("ChannelPurgeResult", self._call("channel.purge", {"channel": channel, "timeout_ms": timeout_ms}))
+        return cast("ChannelPurgeResult", self._call("channel.purge", {"channel": channel, "timeout_ms": timeout_ms, "dropped": dropped}))
 
     def rekey(self, channel: str) -> ChannelRekeyResult:
         """Rotate a channel's encryption key."""
         return cast("ChannelRekeyResult", self._call("channel.rekey", {"channel": channel}))
 
-    def revert(self, channel: str, to: int, *, prefix: str | None = None, dry_run: bool | None = None, request: str | None = None) -> ChannelRevertResult:
+    def revert(self, channel: str, to: int, *, prefix: str | None = None, dry_run: bool | None = None, request: str | None = None, stale: bool | None = None) -> ChannelRevertResult:
         """Revert a channel to an earlier point in time."""
-        return cast("ChannelRevertResult", self._call("channel.revert", {"channel": channel, "to": to, "prefix": prefix, "dry_run": dry_run, "request": request}))
+        return cast("ChannelRevertResult", self._call("channel.revert", {"channel": channel, "to": to, "prefix": prefix, "dry_run": dry_run, "request": request, "stale": stale}))
 
     def revoke(self, channel: str, id: str, *, now: bool | None = None, only_if_safe: bool | None = None) -> ChannelRevokeResult:
         """Revoke a member's roles, or a ticket."""
@@ -1385,58 +1398,58 @@ class Count:
         """Add to several counters atomically."""
         return cast("CountBatchResult", self._call("count.batch", {"channel": channel, "ops": ops, "request": request}))
 
-    def get(self, channel: str, *, key: str | None = None) -> CountGetResult:
+    def get(self, channel: str, *, key: str | None = None, stale: bool | None = None) -> CountGetResult:
         """Read a counter."""
-        return cast("CountGetResult", self._call("count.get", {"channel": channel, "key": key}))
+        return cast("CountGetResult", self._call("count.get", {"channel": channel, "key": key, "stale": stale}))
 
-    def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None) -> CountListResult:
+    def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> CountListResult:
         """List counters."""
-        return cast("CountListResult", self._call("count.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit}))
+        return cast("CountListResult", self._call("count.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "stale": stale}))
 
 
 class Doc:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def batch(self, channel: str, ops: List[DocOp | DocOp1 | DocOp2], *, request: str | None = None) -> DocBatchResult:
+    def batch(self, channel: str, ops: List[DocOp | DocOp1 | DocOp2], *, request: str | None = None, stale: bool | None = None) -> DocBatchResult:
         """Put, patch and delete several documents atomically."""
-        return cast("DocBatchResult", self._call("doc.batch", {"channel": channel, "ops": ops, "request": request}))
+        return cast("DocBatchResult", self._call("doc.batch", {"channel": channel, "ops": ops, "request": request, "stale": stale}))
 
-    def conflicts(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None) -> DocConflictsResult:
+    def conflicts(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> DocConflictsResult:
         """List the documents that have conflicts."""
-        return cast("DocConflictsResult", self._call("doc.conflicts", {"channel": channel, "prefix": prefix, "after": after, "limit": limit}))
+        return cast("DocConflictsResult", self._call("doc.conflicts", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "stale": stale}))
 
-    def del_(self, channel: str, id: str, *, if_version: int | None = None) -> DocDelResult:
+    def del_(self, channel: str, id: str, *, if_version: int | None = None, stale: bool | None = None) -> DocDelResult:
         """Delete a document."""
-        return cast("DocDelResult", self._call("doc.del", {"channel": channel, "id": id, "if_version": if_version}))
+        return cast("DocDelResult", self._call("doc.del", {"channel": channel, "id": id, "if_version": if_version, "stale": stale}))
 
-    def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None, conflicts: bool | None = None) -> DocEntry:
+    def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None, conflicts: bool | None = None, stale: bool | None = None) -> DocEntry:
         """Read a document or one of its fields."""
-        return cast("DocEntry", self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of, "conflicts": conflicts}))
+        return cast("DocEntry", self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of, "conflicts": conflicts, "stale": stale}))
 
-    def history(self, channel: str, id: str, *, after: str | None = None, limit: int | None = None) -> DocHistoryResult:
+    def history(self, channel: str, id: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> DocHistoryResult:
         """List the changes to a document."""
-        return cast("DocHistoryResult", self._call("doc.history", {"channel": channel, "id": id, "after": after, "limit": limit}))
+        return cast("DocHistoryResult", self._call("doc.history", {"channel": channel, "id": id, "after": after, "limit": limit, "stale": stale}))
 
     def index(self, channel: str, *, path: str | None = None, drop: bool | None = None, wait_ms: int | None = None) -> DocIndexResult:
         """Create or drop a secondary index on a document field."""
         return cast("DocIndexResult", self._call("doc.index", {"channel": channel, "path": path, "drop": drop, "wait_ms": wait_ms}))
 
-    def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, as_of: int | None = None) -> DocListResult:
+    def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, as_of: int | None = None, stale: bool | None = None) -> DocListResult:
         """List documents."""
-        return cast("DocListResult", self._call("doc.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "as_of": as_of}))
+        return cast("DocListResult", self._call("doc.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "as_of": as_of, "stale": stale}))
 
-    def patch(self, channel: str, id: str, patch: dict[str, Value], *, request: str | None = None, if_version: int | None = None) -> DocPatchResult:
+    def patch(self, channel: str, id: str, patch: dict[str, Value], *, request: str | None = None, if_version: int | None = None, stale: bool | None = None) -> DocPatchResult:
         """Change fields of a document."""
-        return cast("DocPatchResult", self._call("doc.patch", {"channel": channel, "id": id, "patch": patch, "request": request, "if_version": if_version}))
+        return cast("DocPatchResult", self._call("doc.patch", {"channel": channel, "id": id, "patch": patch, "request": request, "if_version": if_version, "stale": stale}))
 
-    def put(self, channel: str, id: str, value: dict[str, Value], *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, held: bool | None = None) -> DocPutResult:
+    def put(self, channel: str, id: str, value: dict[str, Value], *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, held: bool | None = None, stale: bool | None = None) -> DocPutResult:
         """Create or replace a document."""
-        return cast("DocPutResult", self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held}))
+        return cast("DocPutResult", self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held, "stale": stale}))
 
-    def resolve(self, channel: str, id: str, *, restore: bool | None = None, path: str | None = None, writer: str | None = None, if_version: int | None = None, request: str | None = None) -> DocResolveResult:
+    def resolve(self, channel: str, id: str, *, restore: bool | None = None, path: str | None = None, writer: str | None = None, if_version: int | None = None, request: str | None = None, stale: bool | None = None) -> DocResolveResult:
         """End a document's conflicts."""
-        return cast("DocResolveResult", self._call("doc.resolve", {"channel": channel, "id": id, "restore": restore, "path": path, "writer": writer, "if_version": if_version, "request": request}))
+        return cast("DocResolveResult", self._call("doc.resolve", {"channel": channel, "id": id, "restore": restore, "path": path, "writer": writer, "if_version": if_version, "request": request, "stale": stale}))
 
 
 class Gateway:
@@ -1485,41 +1498,41 @@ class Kv:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def batch(self, channel: str, ops: List[KvOp | KvOp1], *, request: str | None = None) -> KvBatchResult:
+    def batch(self, channel: str, ops: List[KvOp | KvOp1], *, request: str | None = None, stale: bool | None = None) -> KvBatchResult:
         """Put and delete several keys atomically."""
-        return cast("KvBatchResult", self._call("kv.batch", {"channel": channel, "ops": ops, "request": request}))
+        return cast("KvBatchResult", self._call("kv.batch", {"channel": channel, "ops": ops, "request": request, "stale": stale}))
 
-    def del_(self, channel: str, key: str, *, if_version: int | None = None) -> KvDelResult:
+    def del_(self, channel: str, key: str, *, if_version: int | None = None, stale: bool | None = None) -> KvDelResult:
         """Delete a key."""
-        return cast("KvDelResult", self._call("kv.del", {"channel": channel, "key": key, "if_version": if_version}))
+        return cast("KvDelResult", self._call("kv.del", {"channel": channel, "key": key, "if_version": if_version, "stale": stale}))
 
-    def del_prefix(self, channel: str, prefix: str) -> KvDelPrefixResult:
+    def del_prefix(self, channel: str, prefix: str, *, stale: bool | None = None) -> KvDelPrefixResult:
         """Delete the keys that start with a prefix."""
-        return cast("KvDelPrefixResult", self._call("kv.del_prefix", {"channel": channel, "prefix": prefix}))
+        return cast("KvDelPrefixResult", self._call("kv.del_prefix", {"channel": channel, "prefix": prefix, "stale": stale}))
 
-    def expire(self, channel: str, key: str, *, ttl_ms: int | None = None, if_version: int | None = None) -> KvExpireResult:
+    def expire(self, channel: str, key: str, *, ttl_ms: int | None = None, if_version: int | None = None, stale: bool | None = None) -> KvExpireResult:
         """Change or remove a key's expiry."""
-        return cast("KvExpireResult", self._call("kv.expire", {"channel": channel, "key": key, "ttl_ms": ttl_ms, "if_version": if_version}))
+        return cast("KvExpireResult", self._call("kv.expire", {"channel": channel, "key": key, "ttl_ms": ttl_ms, "if_version": if_version, "stale": stale}))
 
-    def get(self, channel: str, key: str, *, siblings: bool | None = None, as_of: int | None = None) -> KvGetResult:
+    def get(self, channel: str, key: str, *, siblings: bool | None = None, as_of: int | None = None, stale: bool | None = None) -> KvGetResult:
         """Read a key."""
-        return cast("KvGetResult", self._call("kv.get", {"channel": channel, "key": key, "siblings": siblings, "as_of": as_of}))
+        return cast("KvGetResult", self._call("kv.get", {"channel": channel, "key": key, "siblings": siblings, "as_of": as_of, "stale": stale}))
 
-    def get_many(self, channel: str, keys: List[str]) -> KvGetManyResult:
+    def get_many(self, channel: str, keys: List[str], *, stale: bool | None = None) -> KvGetManyResult:
         """Read several keys."""
-        return cast("KvGetManyResult", self._call("kv.get_many", {"channel": channel, "keys": keys}))
+        return cast("KvGetManyResult", self._call("kv.get_many", {"channel": channel, "keys": keys, "stale": stale}))
 
-    def history(self, channel: str, key: str, *, after: str | None = None, limit: int | None = None) -> KvHistoryResult:
+    def history(self, channel: str, key: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> KvHistoryResult:
         """List the writes to a key."""
-        return cast("KvHistoryResult", self._call("kv.history", {"channel": channel, "key": key, "after": after, "limit": limit}))
+        return cast("KvHistoryResult", self._call("kv.history", {"channel": channel, "key": key, "after": after, "limit": limit, "stale": stale}))
 
-    def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, details: bool | None = None, as_of: int | None = None, path: str | None = None) -> KvListResult:
+    def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, details: bool | None = None, as_of: int | None = None, path: str | None = None, stale: bool | None = None) -> KvListResult:
         """List keys and values."""
-        return cast("KvListResult", self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of, "path": path}))
+        return cast("KvListResult", self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of, "path": path, "stale": stale}))
 
-    def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None) -> KvPutResult:
+    def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None, stale: bool | None = None) -> KvPutResult:
         """Set a key."""
-        return cast("KvPutResult", self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "keep_ttl": keep_ttl}))
+        return cast("KvPutResult", self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "keep_ttl": keep_ttl, "stale": stale}))
 
 
 class Log:
@@ -1534,21 +1547,21 @@ class Log:
         """Append several entries atomically."""
         return cast("LogBatchResult", self._call("log.batch", {"channel": channel, "ops": ops, "request": request}))
 
-    def del_(self, channel: str, id: str) -> LogDelResult:
+    def del_(self, channel: str, id: str, *, stale: bool | None = None) -> LogDelResult:
         """Delete a log entry."""
-        return cast("LogDelResult", self._call("log.del", {"channel": channel, "id": id}))
+        return cast("LogDelResult", self._call("log.del", {"channel": channel, "id": id, "stale": stale}))
 
-    def get(self, channel: str, id: str) -> LogEntry:
+    def get(self, channel: str, id: str, *, stale: bool | None = None) -> LogEntry:
         """Read an entry."""
-        return cast("LogEntry", self._call("log.get", {"channel": channel, "id": id}))
+        return cast("LogEntry", self._call("log.get", {"channel": channel, "id": id, "stale": stale}))
 
     def index(self, channel: str, *, path: str | None = None, drop: bool | None = None, wait_ms: int | None = None) -> LogIndexResult:
         """Create or drop a secondary index on a field of log entries."""
         return cast("LogIndexResult", self._call("log.index", {"channel": channel, "path": path, "drop": drop, "wait_ms": wait_ms}))
 
-    def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None, since: int | None = None, until: int | None = None) -> LogListResult:
+    def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None, since: int | None = None, until: int | None = None, stale: bool | None = None) -> LogListResult:
         """List log entries in order."""
-        return cast("LogListResult", self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse, "since": since, "until": until}))
+        return cast("LogListResult", self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse, "since": since, "until": until, "stale": stale}))
 
 
 class Members:
@@ -1572,17 +1585,17 @@ class Owned:
         """Hide all records of an author."""
         return cast("OwnedBlockResult", self._call("owned.block", {"channel": channel, "author": author}))
 
-    def blocked(self, channel: str, *, after: str | None = None, limit: int | None = None) -> OwnedBlockedResult:
+    def blocked(self, channel: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> OwnedBlockedResult:
         """List the blocked authors."""
-        return cast("OwnedBlockedResult", self._call("owned.blocked", {"channel": channel, "after": after, "limit": limit}))
+        return cast("OwnedBlockedResult", self._call("owned.blocked", {"channel": channel, "after": after, "limit": limit, "stale": stale}))
 
-    def count(self, channel: str, paths: List[str], *, exact: bool | None = None, limit: int | None = None, prefix: str | None = None) -> OwnedCountResult:
+    def count(self, channel: str, paths: List[str], *, exact: bool | None = None, limit: int | None = None, prefix: str | None = None, stale: bool | None = None) -> OwnedCountResult:
         """Count the records of all authors by path."""
-        return cast("OwnedCountResult", self._call("owned.count", {"channel": channel, "paths": paths, "exact": exact, "limit": limit, "prefix": prefix}))
+        return cast("OwnedCountResult", self._call("owned.count", {"channel": channel, "paths": paths, "exact": exact, "limit": limit, "prefix": prefix, "stale": stale}))
 
-    def relay(self, channel: str, record: str, *, seen_ms: int | None = None) -> OwnedRelayResult:
+    def relay(self, channel: str, record: str, *, seen_ms: int | None = None, stale: bool | None = None) -> OwnedRelayResult:
         """Write a record that its author has signed."""
-        return cast("OwnedRelayResult", self._call("owned.relay", {"channel": channel, "record": record, "seen_ms": seen_ms}))
+        return cast("OwnedRelayResult", self._call("owned.relay", {"channel": channel, "record": record, "seen_ms": seen_ms, "stale": stale}))
 
     def unblock(self, channel: str, author: str) -> OwnedUnblockResult:
         """Show a blocked author's records again."""
@@ -1605,9 +1618,9 @@ class Query:
         """Return the result of a client's function to a waiting statement."""
         return cast("QueryResumeResult", self._call("query.resume", {"continuation": continuation, "value": value, "error": error}))
 
-    def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None, cursor: bool | None = None) -> QueryRunResult:
+    def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None, cursor: bool | None = None, stale: bool | None = None) -> QueryRunResult:
         """Run a SQL query across the channels on this replica."""
-        return cast("QueryRunResult", self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms, "cursor": cursor}))
+        return cast("QueryRunResult", self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms, "cursor": cursor, "stale": stale}))
 
 
 class Raft:
@@ -1619,15 +1632,19 @@ class Raft:
         return cast("RaftAddResult", self._call("raft.add", {"channel": channel, "id": id, "timeout_ms": timeout_ms, "force": force}))
 
     def aside(self, channel: str, *, after: str | None = None, limit: int | None = None) -> RaftAsideResult:
-        """List the writes discarded by `raft.restore`."""
+        """List the writes that this replica had to discard."""
         return cast("RaftAsideResult", self._call("raft.aside", {"channel": channel, "after": after, "limit": limit}))
+
+    def confirm(self, *, timeout_ms: int | None = None) -> RaftConfirmResult:
+        """Confirm that the voters' data folders were only moved."""
+        return cast("RaftConfirmResult", self._call("raft.confirm", {"timeout_ms": timeout_ms}))
 
     def del_(self, channel: str, key: str, *, if_version: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftDelResult:
         """Delete a key."""
         return cast("RaftDelResult", self._call("raft.del", {"channel": channel, "key": key, "if_version": if_version, "request": request, "timeout_ms": timeout_ms}))
 
     def dismiss(self, channel: str) -> RaftDismissResult:
-        """Delete the writes discarded by `raft.restore`."""
+        """Delete the discarded writes."""
         return cast("RaftDismissResult", self._call("raft.dismiss", {"channel": channel}))
 
     def get(self, channel: str, key: str, *, stale: bool | None = None, timeout_ms: int | None = None) -> RaftGetResult:
@@ -1642,9 +1659,9 @@ class Raft:
         """Acquire a distributed lock."""
         return cast("RaftLockResult", self._call("raft.lock", {"channel": channel, "name": name, "ttl_ms": ttl_ms, "wait_ms": wait_ms, "request": request, "timeout_ms": timeout_ms}))
 
-    def locks(self, channel: str, *, after: str | None = None, limit: int | None = None) -> RaftLocksResult:
+    def locks(self, channel: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> RaftLocksResult:
         """List the held locks."""
-        return cast("RaftLocksResult", self._call("raft.locks", {"channel": channel, "after": after, "limit": limit}))
+        return cast("RaftLocksResult", self._call("raft.locks", {"channel": channel, "after": after, "limit": limit, "stale": stale}))
 
     def put(self, channel: str, key: str, value: Value, *, if_version: int | None = None, ttl_ms: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftPutResult:
         """Set a key."""
@@ -1666,9 +1683,9 @@ class Raft:
         """Show the Raft leader, voters and quorum status."""
         return cast("RaftStatusResult", self._call("raft.status", {"channel": channel, "partition": partition}))
 
-    def ttl(self, channel: str, key: str) -> RaftTtlResult:
+    def ttl(self, channel: str, key: str, *, stale: bool | None = None) -> RaftTtlResult:
         """Show a key's remaining time to live."""
-        return cast("RaftTtlResult", self._call("raft.ttl", {"channel": channel, "key": key}))
+        return cast("RaftTtlResult", self._call("raft.ttl", {"channel": channel, "key": key, "stale": stale}))
 
     def txn(self, channel: str, if_: List[RaftTxnIf], then: List[RaftStep | RaftStep1 | RaftStep2], *, else_: List[RaftStep | RaftStep1 | RaftStep2] | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftTxnResult:
         """Run a conditional transaction (compare-and-swap)."""
@@ -1692,25 +1709,25 @@ class Sql:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None, read_only: bool | None = None, cancel_on_close: bool | None = None) -> SqlBeginResult:
+    def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None, read_only: bool | None = None, cancel_on_close: bool | None = None, stale: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration, "read_only": read_only, "cancel_on_close": cancel_on_close}))
+        return cast("SqlBeginResult", self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration, "read_only": read_only, "cancel_on_close": cancel_on_close, "stale": stale}))
 
     def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
         return cast("SqlCommitResult", self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None, cancel_on_close: bool | None = None) -> SqlExecResult:
+    def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None, cancel_on_close: bool | None = None, stale: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration, "cancel_on_close": cancel_on_close}))
+        return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration, "cancel_on_close": cancel_on_close, "stale": stale}))
 
-    def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
+    def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None, omit_hidden: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
-        return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force}))
+        return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force, "omit_hidden": omit_hidden}))
 
-    def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None, share_schema: bool | None = None) -> SqlImportResult:
+    def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None, share_schema: bool | None = None, stale: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
-        return cast("SqlImportResult", self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace, "share_schema": share_schema}))
+        return cast("SqlImportResult", self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace, "share_schema": share_schema, "stale": stale}))
 
     def migrate(self, channel: str, version: int, statements: List[SqlMigrateStatements], *, timeout_ms: int | None = None) -> SqlMigrateResult:
         """Apply a schema migration to all databases of a channel."""
@@ -1720,9 +1737,9 @@ class Sql:
         """Find out whether a transaction has committed."""
         return cast("SqlOutcomeResult", self._call("sql.outcome", {"channel": channel, "tx": tx, "partition": partition, "timeout_ms": timeout_ms}))
 
-    def partitions(self, channel: str, *, after: str | None = None, limit: int | None = None) -> SqlPartitionsResult:
+    def partitions(self, channel: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> SqlPartitionsResult:
         """List the databases (partitions) of a channel."""
-        return cast("SqlPartitionsResult", self._call("sql.partitions", {"channel": channel, "after": after, "limit": limit}))
+        return cast("SqlPartitionsResult", self._call("sql.partitions", {"channel": channel, "after": after, "limit": limit, "stale": stale}))
 
     def place(self, channel: str, partition: str, *, voters: List[str] | None = None, drop: bool | None = None, timeout_ms: int | None = None) -> SqlPlaceResult:
         """Choose the voters that store a partition."""
@@ -1826,9 +1843,9 @@ class AsyncChannel:
         """Accept the writes that a revocation or key rotation has cut off."""
         return cast("ChannelAdoptResult", await self._call("channel.adopt", {"channel": channel, "id": id, "dry_run": dry_run, "discard": discard}))
 
-    async def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None, path: str | None = None, reverse: bool | None = None, paused: bool | None = None) -> ChannelChangesResult:
+    async def changes(self, channel: str, *, since: str | List[str] | None = None, prefix: str | None = None, limit: int | None = None, wait_ms: int | None = None, records: bool | None = None, path: str | None = None, reverse: bool | None = None, paused: bool | None = None, stale: bool | None = None) -> ChannelChangesResult:
         """Read a channel's change feed."""
-        return cast("ChannelChangesResult", await self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records, "path": path, "reverse": reverse, "paused": paused}))
+        return cast("ChannelChangesResult", await self._call("channel.changes", {"channel": channel, "since": since, "prefix": prefix, "limit": limit, "wait_ms": wait_ms, "records": records, "path": path, "reverse": reverse, "paused": paused, "stale": stale}))
 
     async def clock(self, channel: str) -> ChannelClockResult:
         """Get this replica's version vector as position tokens."""
@@ -1874,17 +1891,17 @@ class AsyncChannel:
         """List a channel's members and their roles."""
         return cast("ChannelMembersResult", await self._call("channel.members", {"channel": channel, "history": history, "silent": silent}))
 
-    async def purge(self, channel: str, *, timeout_ms: int | None = None) -> ChannelPurgeResult:
+    async def purge(self, channel: str, *, timeout_ms: int | None = None, dropped: bool | None = None) -> ChannelPurgeResult:
         """Erase a channel's overwritten, deleted and expired values now."""
-        return cast("ChannelPurgeResult", await self._call("channel.purge", {"channel": channel, "timeout_ms": timeout_ms}))
+        return cast("ChannelPurgeResult", await self._call("channel.purge", {"channel": channel, "timeout_ms": timeout_ms, "dropped": dropped}))
 
     async def rekey(self, channel: str) -> ChannelRekeyResult:
         """Rotate a channel's encryption key."""
         return cast("ChannelRekeyResult", await self._call("channel.rekey", {"channel": channel}))
 
-    async def revert(self, channel: str, to: int, *, prefix: str | None = None, dry_run: bool | None = None, request: str | None = None) -> ChannelRevertResult:
+    async def revert(self, channel: str, to: int, *, prefix: str | None = None, dry_run: bool | None = None, request: str | None = None, stale: bool | None = None) -> ChannelRevertResult:
         """Revert a channel to an earlier point in time."""
-        return cast("ChannelRevertResult", await self._call("channel.revert", {"channel": channel, "to": to, "prefix": prefix, "dry_run": dry_run, "request": request}))
+        return cast("ChannelRevertResult", await self._call("channel.revert", {"channel": channel, "to": to, "prefix": prefix, "dry_run": dry_run, "request": request, "stale": stale}))
 
     async def revoke(self, channel: str, id: str, *, now: bool | None = None, only_if_safe: bool | None = None) -> ChannelRevokeResult:
         """Revoke a member's roles, or a ticket."""
@@ -1923,58 +1940,58 @@ class AsyncCount:
         """Add to several counters atomically."""
         return cast("CountBatchResult", await self._call("count.batch", {"channel": channel, "ops": ops, "request": request}))
 
-    async def get(self, channel: str, *, key: str | None = None) -> CountGetResult:
+    async def get(self, channel: str, *, key: str | None = None, stale: bool | None = None) -> CountGetResult:
         """Read a counter."""
-        return cast("CountGetResult", await self._call("count.get", {"channel": channel, "key": key}))
+        return cast("CountGetResult", await self._call("count.get", {"channel": channel, "key": key, "stale": stale}))
 
-    async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None) -> CountListResult:
+    async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> CountListResult:
         """List counters."""
-        return cast("CountListResult", await self._call("count.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit}))
+        return cast("CountListResult", await self._call("count.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "stale": stale}))
 
 
 class AsyncDoc:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def batch(self, channel: str, ops: List[DocOp | DocOp1 | DocOp2], *, request: str | None = None) -> DocBatchResult:
+    async def batch(self, channel: str, ops: List[DocOp | DocOp1 | DocOp2], *, request: str | None = None, stale: bool | None = None) -> DocBatchResult:
         """Put, patch and delete several documents atomically."""
-        return cast("DocBatchResult", await self._call("doc.batch", {"channel": channel, "ops": ops, "request": request}))
+        return cast("DocBatchResult", await self._call("doc.batch", {"channel": channel, "ops": ops, "request": request, "stale": stale}))
 
-    async def conflicts(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None) -> DocConflictsResult:
+    async def conflicts(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> DocConflictsResult:
         """List the documents that have conflicts."""
-        return cast("DocConflictsResult", await self._call("doc.conflicts", {"channel": channel, "prefix": prefix, "after": after, "limit": limit}))
+        return cast("DocConflictsResult", await self._call("doc.conflicts", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "stale": stale}))
 
-    async def del_(self, channel: str, id: str, *, if_version: int | None = None) -> DocDelResult:
+    async def del_(self, channel: str, id: str, *, if_version: int | None = None, stale: bool | None = None) -> DocDelResult:
         """Delete a document."""
-        return cast("DocDelResult", await self._call("doc.del", {"channel": channel, "id": id, "if_version": if_version}))
+        return cast("DocDelResult", await self._call("doc.del", {"channel": channel, "id": id, "if_version": if_version, "stale": stale}))
 
-    async def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None, conflicts: bool | None = None) -> DocEntry:
+    async def get(self, channel: str, id: str, *, path: str | None = None, as_of: int | None = None, conflicts: bool | None = None, stale: bool | None = None) -> DocEntry:
         """Read a document or one of its fields."""
-        return cast("DocEntry", await self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of, "conflicts": conflicts}))
+        return cast("DocEntry", await self._call("doc.get", {"channel": channel, "id": id, "path": path, "as_of": as_of, "conflicts": conflicts, "stale": stale}))
 
-    async def history(self, channel: str, id: str, *, after: str | None = None, limit: int | None = None) -> DocHistoryResult:
+    async def history(self, channel: str, id: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> DocHistoryResult:
         """List the changes to a document."""
-        return cast("DocHistoryResult", await self._call("doc.history", {"channel": channel, "id": id, "after": after, "limit": limit}))
+        return cast("DocHistoryResult", await self._call("doc.history", {"channel": channel, "id": id, "after": after, "limit": limit, "stale": stale}))
 
     async def index(self, channel: str, *, path: str | None = None, drop: bool | None = None, wait_ms: int | None = None) -> DocIndexResult:
         """Create or drop a secondary index on a document field."""
         return cast("DocIndexResult", await self._call("doc.index", {"channel": channel, "path": path, "drop": drop, "wait_ms": wait_ms}))
 
-    async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, as_of: int | None = None) -> DocListResult:
+    async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, as_of: int | None = None, stale: bool | None = None) -> DocListResult:
         """List documents."""
-        return cast("DocListResult", await self._call("doc.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "as_of": as_of}))
+        return cast("DocListResult", await self._call("doc.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "as_of": as_of, "stale": stale}))
 
-    async def patch(self, channel: str, id: str, patch: dict[str, Value], *, request: str | None = None, if_version: int | None = None) -> DocPatchResult:
+    async def patch(self, channel: str, id: str, patch: dict[str, Value], *, request: str | None = None, if_version: int | None = None, stale: bool | None = None) -> DocPatchResult:
         """Change fields of a document."""
-        return cast("DocPatchResult", await self._call("doc.patch", {"channel": channel, "id": id, "patch": patch, "request": request, "if_version": if_version}))
+        return cast("DocPatchResult", await self._call("doc.patch", {"channel": channel, "id": id, "patch": patch, "request": request, "if_version": if_version, "stale": stale}))
 
-    async def put(self, channel: str, id: str, value: dict[str, Value], *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, held: bool | None = None) -> DocPutResult:
+    async def put(self, channel: str, id: str, value: dict[str, Value], *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, held: bool | None = None, stale: bool | None = None) -> DocPutResult:
         """Create or replace a document."""
-        return cast("DocPutResult", await self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held}))
+        return cast("DocPutResult", await self._call("doc.put", {"channel": channel, "id": id, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "held": held, "stale": stale}))
 
-    async def resolve(self, channel: str, id: str, *, restore: bool | None = None, path: str | None = None, writer: str | None = None, if_version: int | None = None, request: str | None = None) -> DocResolveResult:
+    async def resolve(self, channel: str, id: str, *, restore: bool | None = None, path: str | None = None, writer: str | None = None, if_version: int | None = None, request: str | None = None, stale: bool | None = None) -> DocResolveResult:
         """End a document's conflicts."""
-        return cast("DocResolveResult", await self._call("doc.resolve", {"channel": channel, "id": id, "restore": restore, "path": path, "writer": writer, "if_version": if_version, "request": request}))
+        return cast("DocResolveResult", await self._call("doc.resolve", {"channel": channel, "id": id, "restore": restore, "path": path, "writer": writer, "if_version": if_version, "request": request, "stale": stale}))
 
 
 class AsyncGateway:
@@ -2023,41 +2040,41 @@ class AsyncKv:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def batch(self, channel: str, ops: List[KvOp | KvOp1], *, request: str | None = None) -> KvBatchResult:
+    async def batch(self, channel: str, ops: List[KvOp | KvOp1], *, request: str | None = None, stale: bool | None = None) -> KvBatchResult:
         """Put and delete several keys atomically."""
-        return cast("KvBatchResult", await self._call("kv.batch", {"channel": channel, "ops": ops, "request": request}))
+        return cast("KvBatchResult", await self._call("kv.batch", {"channel": channel, "ops": ops, "request": request, "stale": stale}))
 
-    async def del_(self, channel: str, key: str, *, if_version: int | None = None) -> KvDelResult:
+    async def del_(self, channel: str, key: str, *, if_version: int | None = None, stale: bool | None = None) -> KvDelResult:
         """Delete a key."""
-        return cast("KvDelResult", await self._call("kv.del", {"channel": channel, "key": key, "if_version": if_version}))
+        return cast("KvDelResult", await self._call("kv.del", {"channel": channel, "key": key, "if_version": if_version, "stale": stale}))
 
-    async def del_prefix(self, channel: str, prefix: str) -> KvDelPrefixResult:
+    async def del_prefix(self, channel: str, prefix: str, *, stale: bool | None = None) -> KvDelPrefixResult:
         """Delete the keys that start with a prefix."""
-        return cast("KvDelPrefixResult", await self._call("kv.del_prefix", {"channel": channel, "prefix": prefix}))
+        return cast("KvDelPrefixResult", await self._call("kv.del_prefix", {"channel": channel, "prefix": prefix, "stale": stale}))
 
-    async def expire(self, channel: str, key: str, *, ttl_ms: int | None = None, if_version: int | None = None) -> KvExpireResult:
+    async def expire(self, channel: str, key: str, *, ttl_ms: int | None = None, if_version: int | None = None, stale: bool | None = None) -> KvExpireResult:
         """Change or remove a key's expiry."""
-        return cast("KvExpireResult", await self._call("kv.expire", {"channel": channel, "key": key, "ttl_ms": ttl_ms, "if_version": if_version}))
+        return cast("KvExpireResult", await self._call("kv.expire", {"channel": channel, "key": key, "ttl_ms": ttl_ms, "if_version": if_version, "stale": stale}))
 
-    async def get(self, channel: str, key: str, *, siblings: bool | None = None, as_of: int | None = None) -> KvGetResult:
+    async def get(self, channel: str, key: str, *, siblings: bool | None = None, as_of: int | None = None, stale: bool | None = None) -> KvGetResult:
         """Read a key."""
-        return cast("KvGetResult", await self._call("kv.get", {"channel": channel, "key": key, "siblings": siblings, "as_of": as_of}))
+        return cast("KvGetResult", await self._call("kv.get", {"channel": channel, "key": key, "siblings": siblings, "as_of": as_of, "stale": stale}))
 
-    async def get_many(self, channel: str, keys: List[str]) -> KvGetManyResult:
+    async def get_many(self, channel: str, keys: List[str], *, stale: bool | None = None) -> KvGetManyResult:
         """Read several keys."""
-        return cast("KvGetManyResult", await self._call("kv.get_many", {"channel": channel, "keys": keys}))
+        return cast("KvGetManyResult", await self._call("kv.get_many", {"channel": channel, "keys": keys, "stale": stale}))
 
-    async def history(self, channel: str, key: str, *, after: str | None = None, limit: int | None = None) -> KvHistoryResult:
+    async def history(self, channel: str, key: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> KvHistoryResult:
         """List the writes to a key."""
-        return cast("KvHistoryResult", await self._call("kv.history", {"channel": channel, "key": key, "after": after, "limit": limit}))
+        return cast("KvHistoryResult", await self._call("kv.history", {"channel": channel, "key": key, "after": after, "limit": limit, "stale": stale}))
 
-    async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, details: bool | None = None, as_of: int | None = None, path: str | None = None) -> KvListResult:
+    async def list(self, channel: str, *, prefix: str | None = None, after: str | None = None, limit: int | None = None, reverse: bool | None = None, details: bool | None = None, as_of: int | None = None, path: str | None = None, stale: bool | None = None) -> KvListResult:
         """List keys and values."""
-        return cast("KvListResult", await self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of, "path": path}))
+        return cast("KvListResult", await self._call("kv.list", {"channel": channel, "prefix": prefix, "after": after, "limit": limit, "reverse": reverse, "details": details, "as_of": as_of, "path": path, "stale": stale}))
 
-    async def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None) -> KvPutResult:
+    async def put(self, channel: str, key: str, value: Value, *, ttl_ms: int | None = None, request: str | None = None, if_version: int | None = None, keep_ttl: bool | None = None, stale: bool | None = None) -> KvPutResult:
         """Set a key."""
-        return cast("KvPutResult", await self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "keep_ttl": keep_ttl}))
+        return cast("KvPutResult", await self._call("kv.put", {"channel": channel, "key": key, "value": value, "ttl_ms": ttl_ms, "request": request, "if_version": if_version, "keep_ttl": keep_ttl, "stale": stale}))
 
 
 class AsyncLog:
@@ -2072,21 +2089,21 @@ class AsyncLog:
         """Append several entries atomically."""
         return cast("LogBatchResult", await self._call("log.batch", {"channel": channel, "ops": ops, "request": request}))
 
-    async def del_(self, channel: str, id: str) -> LogDelResult:
+    async def del_(self, channel: str, id: str, *, stale: bool | None = None) -> LogDelResult:
         """Delete a log entry."""
-        return cast("LogDelResult", await self._call("log.del", {"channel": channel, "id": id}))
+        return cast("LogDelResult", await self._call("log.del", {"channel": channel, "id": id, "stale": stale}))
 
-    async def get(self, channel: str, id: str) -> LogEntry:
+    async def get(self, channel: str, id: str, *, stale: bool | None = None) -> LogEntry:
         """Read an entry."""
-        return cast("LogEntry", await self._call("log.get", {"channel": channel, "id": id}))
+        return cast("LogEntry", await self._call("log.get", {"channel": channel, "id": id, "stale": stale}))
 
     async def index(self, channel: str, *, path: str | None = None, drop: bool | None = None, wait_ms: int | None = None) -> LogIndexResult:
         """Create or drop a secondary index on a field of log entries."""
         return cast("LogIndexResult", await self._call("log.index", {"channel": channel, "path": path, "drop": drop, "wait_ms": wait_ms}))
 
-    async def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None, since: int | None = None, until: int | None = None) -> LogListResult:
+    async def list(self, channel: str, *, after: str | None = None, limit: int | None = None, reverse: bool | None = None, since: int | None = None, until: int | None = None, stale: bool | None = None) -> LogListResult:
         """List log entries in order."""
-        return cast("LogListResult", await self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse, "since": since, "until": until}))
+        return cast("LogListResult", await self._call("log.list", {"channel": channel, "after": after, "limit": limit, "reverse": reverse, "since": since, "until": until, "stale": stale}))
 
 
 class AsyncMembers:
@@ -2110,17 +2127,17 @@ class AsyncOwned:
         """Hide all records of an author."""
         return cast("OwnedBlockResult", await self._call("owned.block", {"channel": channel, "author": author}))
 
-    async def blocked(self, channel: str, *, after: str | None = None, limit: int | None = None) -> OwnedBlockedResult:
+    async def blocked(self, channel: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> OwnedBlockedResult:
         """List the blocked authors."""
-        return cast("OwnedBlockedResult", await self._call("owned.blocked", {"channel": channel, "after": after, "limit": limit}))
+        return cast("OwnedBlockedResult", await self._call("owned.blocked", {"channel": channel, "after": after, "limit": limit, "stale": stale}))
 
-    async def count(self, channel: str, paths: List[str], *, exact: bool | None = None, limit: int | None = None, prefix: str | None = None) -> OwnedCountResult:
+    async def count(self, channel: str, paths: List[str], *, exact: bool | None = None, limit: int | None = None, prefix: str | None = None, stale: bool | None = None) -> OwnedCountResult:
         """Count the records of all authors by path."""
-        return cast("OwnedCountResult", await self._call("owned.count", {"channel": channel, "paths": paths, "exact": exact, "limit": limit, "prefix": prefix}))
+        return cast("OwnedCountResult", await self._call("owned.count", {"channel": channel, "paths": paths, "exact": exact, "limit": limit, "prefix": prefix, "stale": stale}))
 
-    async def relay(self, channel: str, record: str, *, seen_ms: int | None = None) -> OwnedRelayResult:
+    async def relay(self, channel: str, record: str, *, seen_ms: int | None = None, stale: bool | None = None) -> OwnedRelayResult:
         """Write a record that its author has signed."""
-        return cast("OwnedRelayResult", await self._call("owned.relay", {"channel": channel, "record": record, "seen_ms": seen_ms}))
+        return cast("OwnedRelayResult", await self._call("owned.relay", {"channel": channel, "record": record, "seen_ms": seen_ms, "stale": stale}))
 
     async def unblock(self, channel: str, author: str) -> OwnedUnblockResult:
         """Show a blocked author's records again."""
@@ -2143,9 +2160,9 @@ class AsyncQuery:
         """Return the result of a client's function to a waiting statement."""
         return cast("QueryResumeResult", await self._call("query.resume", {"continuation": continuation, "value": value, "error": error}))
 
-    async def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None, cursor: bool | None = None) -> QueryRunResult:
+    async def run(self, sql: str, *, args: Value | None = None, limit: int | None = None, timeout_ms: int | None = None, cursor: bool | None = None, stale: bool | None = None) -> QueryRunResult:
         """Run a SQL query across the channels on this replica."""
-        return cast("QueryRunResult", await self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms, "cursor": cursor}))
+        return cast("QueryRunResult", await self._call("query.run", {"sql": sql, "args": args, "limit": limit, "timeout_ms": timeout_ms, "cursor": cursor, "stale": stale}))
 
 
 class AsyncRaft:
@@ -2157,15 +2174,19 @@ class AsyncRaft:
         return cast("RaftAddResult", await self._call("raft.add", {"channel": channel, "id": id, "timeout_ms": timeout_ms, "force": force}))
 
     async def aside(self, channel: str, *, after: str | None = None, limit: int | None = None) -> RaftAsideResult:
-        """List the writes discarded by `raft.restore`."""
+        """List the writes that this replica had to discard."""
         return cast("RaftAsideResult", await self._call("raft.aside", {"channel": channel, "after": after, "limit": limit}))
+
+    async def confirm(self, *, timeout_ms: int | None = None) -> RaftConfirmResult:
+        """Confirm that the voters' data folders were only moved."""
+        return cast("RaftConfirmResult", await self._call("raft.confirm", {"timeout_ms": timeout_ms}))
 
     async def del_(self, channel: str, key: str, *, if_version: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftDelResult:
         """Delete a key."""
         return cast("RaftDelResult", await self._call("raft.del", {"channel": channel, "key": key, "if_version": if_version, "request": request, "timeout_ms": timeout_ms}))
 
     async def dismiss(self, channel: str) -> RaftDismissResult:
-        """Delete the writes discarded by `raft.restore`."""
+        """Delete the discarded writes."""
         return cast("RaftDismissResult", await self._call("raft.dismiss", {"channel": channel}))
 
     async def get(self, channel: str, key: str, *, stale: bool | None = None, timeout_ms: int | None = None) -> RaftGetResult:
@@ -2180,9 +2201,9 @@ class AsyncRaft:
         """Acquire a distributed lock."""
         return cast("RaftLockResult", await self._call("raft.lock", {"channel": channel, "name": name, "ttl_ms": ttl_ms, "wait_ms": wait_ms, "request": request, "timeout_ms": timeout_ms}))
 
-    async def locks(self, channel: str, *, after: str | None = None, limit: int | None = None) -> RaftLocksResult:
+    async def locks(self, channel: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> RaftLocksResult:
         """List the held locks."""
-        return cast("RaftLocksResult", await self._call("raft.locks", {"channel": channel, "after": after, "limit": limit}))
+        return cast("RaftLocksResult", await self._call("raft.locks", {"channel": channel, "after": after, "limit": limit, "stale": stale}))
 
     async def put(self, channel: str, key: str, value: Value, *, if_version: int | None = None, ttl_ms: int | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftPutResult:
         """Set a key."""
@@ -2204,9 +2225,9 @@ class AsyncRaft:
         """Show the Raft leader, voters and quorum status."""
         return cast("RaftStatusResult", await self._call("raft.status", {"channel": channel, "partition": partition}))
 
-    async def ttl(self, channel: str, key: str) -> RaftTtlResult:
+    async def ttl(self, channel: str, key: str, *, stale: bool | None = None) -> RaftTtlResult:
         """Show a key's remaining time to live."""
-        return cast("RaftTtlResult", await self._call("raft.ttl", {"channel": channel, "key": key}))
+        return cast("RaftTtlResult", await self._call("raft.ttl", {"channel": channel, "key": key, "stale": stale}))
 
     async def txn(self, channel: str, if_: List[RaftTxnIf], then: List[RaftStep | RaftStep1 | RaftStep2], *, else_: List[RaftStep | RaftStep1 | RaftStep2] | None = None, request: str | None = None, timeout_ms: int | None = None) -> RaftTxnResult:
         """Run a conditional transaction (compare-and-swap)."""
@@ -2230,25 +2251,25 @@ class AsyncSql:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None, read_only: bool | None = None, cancel_on_close: bool | None = None) -> SqlBeginResult:
+    async def begin(self, channel: str, *, partition: str | None = None, wait_ms: int | None = None, immediate: bool | None = None, yield_when_idle: bool | None = None, split: bool | None = None, migration: bool | None = None, read_only: bool | None = None, cancel_on_close: bool | None = None, stale: bool | None = None) -> SqlBeginResult:
         """Begin an interactive transaction."""
-        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration, "read_only": read_only, "cancel_on_close": cancel_on_close}))
+        return cast("SqlBeginResult", await self._call("sql.begin", {"channel": channel, "partition": partition, "wait_ms": wait_ms, "immediate": immediate, "yield_when_idle": yield_when_idle, "split": split, "migration": migration, "read_only": read_only, "cancel_on_close": cancel_on_close, "stale": stale}))
 
     async def commit(self, tx: str, *, timeout_ms: int | None = None, busy_timeout_ms: int | None = None) -> SqlCommitResult:
         """Commit a transaction."""
         return cast("SqlCommitResult", await self._call("sql.commit", {"tx": tx, "timeout_ms": timeout_ms, "busy_timeout_ms": busy_timeout_ms}))
 
-    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None, cancel_on_close: bool | None = None) -> SqlExecResult:
+    async def exec(self, channel: str, statements: List[SqlExecStatements], *, partition: str | None = None, request: str | None = None, tx: str | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None, split: bool | None = None, migration: bool | None = None, cancel_on_close: bool | None = None, stale: bool | None = None) -> SqlExecResult:
         """Run SQL statements in one atomic transaction."""
-        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration, "cancel_on_close": cancel_on_close}))
+        return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration, "cancel_on_close": cancel_on_close, "stale": stale}))
 
-    async def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None) -> SqlExportResult:
+    async def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None, omit_hidden: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
-        return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force}))
+        return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force, "omit_hidden": omit_hidden}))
 
-    async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None, share_schema: bool | None = None) -> SqlImportResult:
+    async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None, share_schema: bool | None = None, stale: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
-        return cast("SqlImportResult", await self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace, "share_schema": share_schema}))
+        return cast("SqlImportResult", await self._call("sql.import", {"channel": channel, "file": file, "partition": partition, "schema": schema, "replace": replace, "share_schema": share_schema, "stale": stale}))
 
     async def migrate(self, channel: str, version: int, statements: List[SqlMigrateStatements], *, timeout_ms: int | None = None) -> SqlMigrateResult:
         """Apply a schema migration to all databases of a channel."""
@@ -2258,9 +2279,9 @@ class AsyncSql:
         """Find out whether a transaction has committed."""
         return cast("SqlOutcomeResult", await self._call("sql.outcome", {"channel": channel, "tx": tx, "partition": partition, "timeout_ms": timeout_ms}))
 
-    async def partitions(self, channel: str, *, after: str | None = None, limit: int | None = None) -> SqlPartitionsResult:
+    async def partitions(self, channel: str, *, after: str | None = None, limit: int | None = None, stale: bool | None = None) -> SqlPartitionsResult:
         """List the databases (partitions) of a channel."""
-        return cast("SqlPartitionsResult", await self._call("sql.partitions", {"channel": channel, "after": after, "limit": limit}))
+        return cast("SqlPartitionsResult", await self._call("sql.partitions", {"channel": channel, "after": after, "limit": limit, "stale": stale}))
 
     async def place(self, channel: str, partition: str, *, voters: List[str] | None = None, drop: bool | None = None, timeout_ms: int | None = None) -> SqlPlaceResult:
         """Choose the voters that store a partition."""

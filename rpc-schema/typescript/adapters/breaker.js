@@ -8,6 +8,20 @@ const READ_MS = 5000, PROBE_WAIT_MS = 100;
 /** @param {any} error */
 const isOutage = (error) => error instanceof Disconnected || ["starting", "shutting_down"].includes(error.kind);
 
+/**
+ * Calls a `kv` method without waiting for the channel's first sync.
+ * @param {any} client @param {string} method @param {object} params @param {object} [options] @returns {Promise<any>}
+ */
+export async function callStale(client, method, params, options) {
+  try {
+    return await client.call(method, { ...params, stale: true }, options);
+  } catch (/** @type {any} */ error) {
+    // Release 0.7.0 refuses the parameter, and never waits.
+    if (error.kind !== "invalid_params" || !error.message.includes('"stale"')) throw error;
+    return client.call(method, params, options);
+  }
+}
+
 /** @type {WeakMap<Client, Breaker>} */
 const breakers = new WeakMap();
 
@@ -61,7 +75,7 @@ export class Breaker {
     const limit = new AbortController(), timer = setTimeout(() => limit.abort(new Error(`No response within ${READ_MS} ms`)), READ_MS);
     try {
       // Keyv reports a failed read by its `error` event.
-      const result = await this.#client.call(method, params, { signal: limit.signal, once, quiet: true });
+      const result = await callStale(this.#client, method, params, { signal: limit.signal, once, quiet: true });
       this.reset();
       return result;
     } catch (error) {

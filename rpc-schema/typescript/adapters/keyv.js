@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 
-import { Breaker } from "./breaker.js";
+import { Breaker, callStale } from "./breaker.js";
 import { entriesOf } from "./entries.js";
 
 /** @import { Client } from "../index.js" */
@@ -56,12 +56,13 @@ export class KeyvPtwop extends EventEmitter {
 
   /** Returns whether the key existed. @param {string} key */
   async delete(key) {
-    return this.#client.kv.del(this.#channel, this.#nameOf(key))
+    return callStale(this.#client, "kv.del", { channel: this.#channel, key: this.#nameOf(key) })
       .then(() => true, (error) => (error.kind === "not_found" ? false : Promise.reject(error)));
   }
 
   async clear() {
-    for (let more = true; more;) ({ more } = await this.#client.kv.del_prefix(this.#channel, this.#prefix));
+    const params = { channel: this.#channel, prefix: this.#prefix };
+    for (let more = true; more;) ({ more } = await callStale(this.#client, "kv.del_prefix", params));
   }
 
   async * iterator() {

@@ -5,6 +5,12 @@ import {parse, stringify} from "./json.js";
 export const NOT_FOUND = 102;
 export const BATCH_MAX = 100;
 
+// Reads that show what has arrived during a channel's first sync. The page shows that state too.
+const STALE_READS = new Set(["count.get", "doc.conflicts", "doc.get", "doc.history", "kv.get", "kv.history", "log.get",
+  "owned.blocked", "query.run", "raft.locks", "raft.ttl", "sql.partitions"]);
+/** An export, which reads with a cursor, must be complete. */
+const withStale = (method, params) => (STALE_READS.has(method) && !params.cursor ? {stale: true, ...params} : params);
+
 const TOKEN_KEY = "ptwop-token";
 const listeners = {gone: [], out: []};
 export const on = (what, then) => listeners[what].push(then);
@@ -71,7 +77,7 @@ async function post(message, signal) {
 
 /** Calls a JSON-RPC method and returns its result. Throws `Refused` if the request is rejected. */
 export async function call(method, params = {}, signal = undefined) {
-  const reply = await post({jsonrpc: "2.0", id: 1, method, params}, signal);
+  const reply = await post({jsonrpc: "2.0", id: 1, method, params: withStale(method, params)}, signal);
   if (reply.error) throw new Refused(reply.error);
   return reply.result;
 }
@@ -81,7 +87,7 @@ export async function callAll(calls, signal = undefined) {
   const outcomes = [];
   for (let first = 0; first < calls.length; first += BATCH_MAX) {
     const replies = await post(calls.slice(first, first + BATCH_MAX).map(([method, params = {}], i) =>
-      ({jsonrpc: "2.0", id: first + i, method, params})), signal);
+      ({jsonrpc: "2.0", id: first + i, method, params: withStale(method, params)})), signal);
     if (replies.error) throw new Refused(replies.error);
     for (const {id, result, error} of replies) outcomes[id] = error ? new Refused(error) : result;
   }
@@ -97,7 +103,7 @@ export async function follow(channel, signal, then) {
   while (!signal.aborted) {
     try {
       const headers = {Accept: "text/event-stream", ...(last && {"Last-Event-ID": last})};
-      const target = `/changes/${encodeURIComponent(channel)}${last ? "" : "?since=now"}`;
+      const target = `/changes/${encodeURIComponent(channel)}?stale=true${last ? "" : "&since=now"}`;
       const reply = await request(target, {headers, signal});
       if (reply.status >= 500) throw new Error("The daemon is starting, stopping or overloaded.");
       if (!reply.ok) return;

@@ -55,13 +55,13 @@ export function databases(info, signal) {
   const chosen = () => partition.value || "main";
   const box = statementBox(info, partition, chosen);
   const query = (its) => (params, loading) =>
-    ask("sql.query", {channel, partition: its, stale: true, ...params}, loading);
+    ask("sql.query", {channel, partition: its, stale: !(params.cursor && info.first_sync), ...params}, loading);
   let names = [], listed, current, shown, closing = new AbortController();
   signal.addEventListener("abort", () => closing.abort());
 
   const tableGrid = (name) => {
     const target = {channel, partition: listed}, writable = mayWrite(info) && listed !== "*";
-    const source = tableSource(target, name, query(listed),
+    const source = tableSource({...target, hidesRows: !has.consensus}, name, query(listed),
       (columns, row) => editRow(writable ? target : null, name, columns, row));
     return grid(source, closing.signal, writable && h("div", {class: "row add"}, source.adder));
   };

@@ -97,7 +97,7 @@ export function tableReader(channel, signal, written) {
   const found = new Map();
   const query = async ({text, args}) => {
     const {columns, rows, more} =
-      await call("sql.query", {channel, sql: text, args, limit: ROWS_MAX, timeout_ms: TIMEOUT_MS}, signal);
+      await call("sql.query", {channel, sql: text, args, limit: ROWS_MAX, timeout_ms: TIMEOUT_MS, stale: true}, signal);
     return {rows, more, records: rows.map((row) => Object.fromEntries(columns.map((name, i) => [name, row[i]])))};
   };
   const records = async (statement) => (await query(statement)).records;

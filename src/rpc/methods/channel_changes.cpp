@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "engine/channel/feed_scope.h"
 #include "rpc/feed_cursor.h"
+#include "rpc/first_sync.h"
 #include "rpc/methods/reads.h"
 #include "sql/common/rows_now.h"
 #include "sql/databases/databases.h"
@@ -99,6 +100,7 @@ struct Call : std::enable_shared_from_this<Call> {
   uint64_t until_ms = 0;         ///< Deadline, on the monotonic clock.
   std::optional<FeedCursor> at;  ///< Set by `resume`.
   bool anew = false, behind = false;
+  bool awaits_first_sync = false;  ///< The whole state must not be listed yet.
 
   void follow(engine::WatchStart start, uint64_t wake_ms) {
     backend.submit([self = shared_from_this(), start = std::move(start),
@@ -166,6 +168,7 @@ struct Call : std::enable_shared_from_this<Call> {
   Result<void> respond_or_wait(const TimedView& now) {
     PTWOP_TRY(engine::FeedScope scope, engine::FeedScope::open(now, channel->number));
     PTWOP_CHECK(resume(scope, now.wall_ms));
+    if (anew && awaits_first_sync) return first_sync_pending(*channel);
     const uint64_t wall_ms = now.wall_ms, mono_ms = now.mono_ms;
     std::optional<sqldb::RowsNow> rows;
     if (has_rows()) rows.emplace(now.history->store(), channel->number, *backend.clock);
@@ -214,7 +217,7 @@ Result<void> channel_changes(Request& request, const ChannelChangesParams& param
   const int64_t limit = params.limit, wait_ms = params.wait_ms;
   PTWOP_CHECK(check_range("limit", limit, 1, limits::kPageMax));
   PTWOP_CHECK(check_range("wait_ms", wait_ms, 0, kWaitMsMax));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
+  PTWOP_TRY(const engine::ChannelRef channel, readable_channel(request));
   if (channel->is_derived() && !std::string_view("main").starts_with(params.prefix.value_or("")))
     return fail(Code::invalid_params,
                 "\"prefix\" selects partitions, and a tables channel has only \"main\".");
@@ -225,6 +228,8 @@ Result<void> channel_changes(Request& request, const ChannelChangesParams& param
   } else if (params.reverse || params.paused) {
     return fail(Code::invalid_params, R"("reverse" and "paused" need a "path".)");
   }
+  const bool awaits_first_sync = request.awaits_first_sync(*channel);
+  if (awaits_first_sync) request.allow_late_wait();
   const auto call = std::make_shared<Call>(
       request, request.later(wait_ms ? AnswerSize::waits : AnswerSize::large), channel);
   call->since = std::move(since);
@@ -235,6 +240,7 @@ Result<void> channel_changes(Request& request, const ChannelChangesParams& param
   call->until_ms = request.backend.clock->mono_ms() + static_cast<uint64_t>(wait_ms);
   call->waits = wait_ms > 0;
   call->records = params.records;
+  call->awaits_first_sync = awaits_first_sync;
   call->follow({}, 0);
   return {};
 }

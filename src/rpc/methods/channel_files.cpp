@@ -100,9 +100,7 @@ Result<std::string> run_export(Backend& backend, const Export& what,
                                const engine::ChannelRef& channel) {
   constexpr int kAttemptsMax = 5;
   for (int attempt = 1;; ++attempt) {
-    const uint64_t nodes = channel->nodes;
     auto done = write_export(backend, what, channel);
-    if (done) channel->saved_nodes = nodes;
     if (done || done.error().code != Code::overloaded) return done;
     if (attempt == kAttemptsMax) return fail(Code::internal, done.error().message);
   }
@@ -114,6 +112,9 @@ class Import {
  public:
   Import(Backend& backend, std::string from, std::string name)
       : backend_(backend), from_(std::move(from)), name_(std::move(name)) {}
+  ~Import() { backend_.progress->first_import = 0; }
+  Import(const Import&) = delete;
+  Import& operator=(const Import&) = delete;
 
   Result<std::string> run() {
     auto file = files::Input::open(from_);
@@ -122,8 +123,7 @@ class Import {
     ipld::CarReader car([&](char* to, size_t size) { return file->read(to, size); });
     PTWOP_TRY(const Bytes manifest, read_manifest(car));
     PTWOP_TRY(const auto first_node, check_length(car, file->size()));
-    PTWOP_TRY(channel_,
-              ask_engine<engine::ChannelRef>(backend_, &Engine::import_channel, manifest, name_));
+    PTWOP_CHECK(open_channel(manifest));
     PTWOP_CHECK(send());  // nothing yet: how much is here before
     const uint64_t before = held_;
     if (first_node) take(*first_node);
@@ -147,6 +147,16 @@ class Import {
   }
 
  private:
+  /// This ends the channel's first sync. Requests that wait for that must also wait for the data.
+  Result<void> open_channel(const Bytes& manifest) {
+    const auto known = backend_.directory->find("/ptwop/" + ipld::Cid::of(manifest).text());
+    if (known && known->first_sync) backend_.progress->first_import = known->number;
+    PTWOP_TRY(channel_,
+              ask_engine<engine::ChannelRef>(backend_, &Engine::import_channel, manifest, name_));
+    if (!known) backend_.progress->first_import = channel_->number;
+    return {};
+  }
+
   /// An error says how far it came: what was read until then is taken in.
   Result<std::optional<ipld::CarBlock>> next(ipld::CarReader& car) {
     auto block = car.next();

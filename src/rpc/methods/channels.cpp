@@ -5,6 +5,7 @@
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "engine/common/sync_state.h"
+#include "rpc/first_sync.h"
 #include "rpc/reply.h"
 
 namespace ptwop::rpc {
@@ -50,6 +51,12 @@ Result<engine::ChannelRef> find_to_read(const Request& request, const types::Typ
                 "to grant this identity read access. If it has that already, run "
                 "ptwopctl doctor.",
                 channel->name);
+  return channel;
+}
+
+Result<engine::ChannelRef> find_synced(const Request& request, const types::Type* type) {
+  PTWOP_TRY(engine::ChannelRef channel, find_to_read(request, type));
+  if (request.awaits_first_sync(*channel)) return first_sync_pending(*channel);
   return channel;
 }
 
@@ -173,11 +180,33 @@ Result<engine::ChannelRef> joined_channel(const Request& request) {
   return no_channel(request.channel());
 }
 
-Result<engine::ChannelRef> channel_to_read(const Request& request, const types::Type& type) {
+Result<engine::ChannelRef> readable_channel(const Request& request, const types::Type& type) {
   return find_to_read(request, &type);
 }
-Result<engine::ChannelRef> channel_to_read(const Request& request) {
+
+Result<engine::ChannelRef> readable_channel(const Request& request) {
   return find_to_read(request, nullptr);
+}
+
+Result<engine::ChannelRef> channel_to_look_up(Request& request, const types::Type& type) {
+  PTWOP_TRY(engine::ChannelRef channel, find_to_read(request, &type));
+  request.wait_if_absent(channel);
+  return channel;
+}
+
+Result<void> await_data_for_write(const Request& request, const types::Type& type) {
+  const engine::ChannelRef channel = request.backend.directory->find(request.channel());
+  if (channel && request.awaits_first_sync(*channel) && channel->type == &type &&
+      channel->readable && channel->writable)
+    return first_sync_pending(*channel);
+  return {};
+}
+
+Result<engine::ChannelRef> channel_to_read(const Request& request, const types::Type& type) {
+  return find_synced(request, &type);
+}
+Result<engine::ChannelRef> channel_to_read(const Request& request) {
+  return find_synced(request, nullptr);
 }
 
 Result<Page> page_to_read(const Request& request, const types::Type& type,
@@ -207,7 +236,9 @@ void end_page(json::Writer& w, const Page& page, const std::optional<std::string
 Result<Write> new_write(const Request& request, const types::CrdtType& type,
                         std::optional<std::string_view> request_id) {
   PTWOP_CHECK(check_request_id(request_id));
-  return Write{std::string(request.channel()), &type, {}, std::string(request_id.value_or(""))};
+  Write write{std::string(request.channel()), &type, {}, std::string(request_id.value_or(""))};
+  if (request_id) write.fingerprint = request.fingerprint();
+  return write;
 }
 
 Result<void> submit_write(Request& request, Write write) {
@@ -232,7 +263,7 @@ Result<void> submit_write(Request& request, Write write) {
     if (!write.size.ok())
       admit = [size = write.size](const types::StateReader&, std::vector<Bytes>&) { return size; };
     engine.write(write.channel, *write.type, std::move(write.ops), std::move(write.request),
-                 std::move(done), admit, std::move(write.owner), write.time_ms);
+                 std::move(done), admit, std::move(write.owner), write.time_ms, write.fingerprint);
   });
   return {};
 }

@@ -78,7 +78,17 @@ Result<void> with_channel(Request& request, Use use) {
 
 /// The request's channel, which need not be readable. Errors: invalid_params, no_channel.
 Result<engine::ChannelRef> joined_channel(const Request& request);
-/// The channel for a read of that type. Errors in the contract's order: -32602, 101, 301, 103, 401.
+/// Like channel_to_read, but does not wait for the first sync.
+Result<engine::ChannelRef> readable_channel(const Request& request, const types::Type& type);
+Result<engine::ChannelRef> readable_channel(const Request& request);
+/// Like channel_to_read, for one key: the request waits for the first sync only if it finds
+/// nothing.
+Result<engine::ChannelRef> channel_to_look_up(Request& request, const types::Type& type);
+/// Makes a write wait for the first sync, because its effect depends on the channel's data. A
+/// member that cannot read never gets that data, and does not wait.
+Result<void> await_data_for_write(const Request& request, const types::Type& type);
+/// The channel for a read of that type. Errors in the contract's order: -32602, 101, 301, 103, 401,
+/// and first_sync_pending() for a method that waits.
 Result<engine::ChannelRef> channel_to_read(const Request& request, const types::Type& type);
 /// The same for a channel of any type that this version knows.
 Result<engine::ChannelRef> channel_to_read(const Request& request);
@@ -136,6 +146,7 @@ struct Write {
   /// If set, the response has this time instead of the type's result. It is stored with the
   /// idempotency key, so a retry gets the time of the first request.
   std::optional<int64_t> time_ms = {};
+  uint64_t fingerprint = 0;  ///< Set with `request`.
 };
 /// Returns a write to the request's channel, without operations. Fails for an invalid `request_id`.
 Result<Write> new_write(const Request& request, const types::CrdtType& type,

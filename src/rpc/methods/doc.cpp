@@ -170,6 +170,17 @@ void check_patch_keys(Write& write) {
         bytes, types::kPatchKeyBytesMax);
 }
 
+/// A patch applies only to the document that its writer saw, so it is lost if that one was deleted
+/// and created again. During the first sync, this replica may not have seen that.
+Result<void> await_data_for_patches(const Request& request, const Write& write) {
+  const bool has_patch = std::ranges::any_of(write.ops, [](const Bytes& op) {
+    ipld::CborReader in(op);
+    in.array();
+    return in.text() == "patch";
+  });
+  return has_patch ? await_data_for_write(request, types::doc_type()) : Result<void>();
+}
+
 /// Parses one element of doc.batch's `ops` and appends it to `write`.
 Result<void> append_doc_op(Write& write, const Clock& clock, const json::Value& op) {
   PTWOP_TRY(const auto one, one_member(op, {"put", "patch", "del"}));
@@ -229,7 +240,7 @@ Result<void> doc_put(Request& request, const DocPutParams& params) {
                 "ptwopctl keep.");
   if (params.held) {
     // The holder needs read access to notice when the document is deleted.
-    PTWOP_CHECK(channel_to_read(request, types::doc_type()));
+    PTWOP_CHECK(readable_channel(request, types::doc_type()));
     write.owner = request.ended();
   }
   PTWOP_CHECK(append_put(write, params.id, params.value, expires));
@@ -242,6 +253,7 @@ Result<void> doc_patch(Request& request, const DocPatchParams& params) {
   PTWOP_TRY(Write write, doc_write(request, params.request));
   PTWOP_CHECK(append_patch(write, params.id, params.patch));
   check_patch_keys(write);
+  PTWOP_CHECK(await_data_for_patches(request, write));
   return submit_if_version(request, std::move(write), params);
 }
 
@@ -256,6 +268,7 @@ Result<void> doc_del(Request& request, const DocDelParams& params) {
     PTWOP_TRY(const auto row, types::Document::row(state, id));
     return row && row->live(clock.wall_ms()) ? Result<void>() : no_document(id);
   };
+  PTWOP_CHECK(await_data_for_write(request, types::doc_type()));
   return submit_if_version(request, std::move(write), params);
 }
 
@@ -264,6 +277,7 @@ Result<void> doc_batch(Request& request, const DocBatchParams& params) {
   PTWOP_TRY(Write write, doc_write(request, params.request));
   PTWOP_CHECK(read_ops(request, params.ops, write, append_doc_op));
   check_patch_keys(write);
+  PTWOP_CHECK(await_data_for_patches(request, write));
   return submit_if(request, std::move(write), version_of_doc);
 }
 
@@ -276,11 +290,14 @@ Result<void> doc_get(Request& request, const DocGetParams& params) {
         Code::invalid_params,
         "\"conflicts\" cannot be combined with \"as_of\". doc.history lists earlier changes.");
   PTWOP_TRY(const auto as_of, moment(request, params.as_of));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::doc_type()));
+  const types::Type& type = types::doc_type();
+  const bool is_plain = !params.conflicts && !as_of;
+  PTWOP_TRY(const engine::ChannelRef channel,
+            is_plain ? channel_to_look_up(request, type) : channel_to_read(request, type));
   PTWOP_CHECK(check_key_size(id));
   const auto render =
       std::bind_front(params.conflicts ? render_with_conflicts : render_at, std::string(path));
-  if (!params.conflicts && !as_of) return read_point(request, channel, id, render);
+  if (is_plain) return read_point(request, channel, id, render);
   return read_with_history(request, channel, as_of, std::bind_front(render, std::string(id)));
 }
 

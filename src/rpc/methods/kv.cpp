@@ -270,11 +270,13 @@ Result<void> kv_get(Request& request, const KvGetParams& params) {
   PTWOP_CHECK(check_key(key));
   PTWOP_TRY(const auto as_of, moment(request, params.as_of));
   const KvFormat& format = format_of(request);
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, format.type));
+  const bool is_plain = !params.siblings && !as_of;
+  PTWOP_TRY(const engine::ChannelRef channel, is_plain ? channel_to_look_up(request, format.type)
+                                                       : channel_to_read(request, format.type));
   PTWOP_CHECK(check_key_size(key));
   const auto render =
       std::bind_front(params.siblings ? render_siblings : render_value, std::cref(format));
-  if (!params.siblings && !as_of) return read_point(request, channel, key, render);
+  if (is_plain) return read_point(request, channel, key, render);
   return read_with_history(request, channel, as_of, std::bind_front(render, std::string(key)));
 }
 
@@ -354,6 +356,7 @@ Result<void> kv_del(Request& request, const KvDelParams& params) {
     return entry && entry->live(clock->wall_ms()) ? Result<void>() : no_key(key);
   };
   PTWOP_CHECK(expect_version(write, key, params.if_version));
+  PTWOP_CHECK(await_data_for_write(request, format.type));
   return submit_if(request, std::move(write), version_in(format));
 }
 

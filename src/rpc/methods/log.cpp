@@ -53,13 +53,14 @@ Result<void> log_batch(Request& request, const LogBatchParams& params) {
 Result<void> log_del(Request& request, const LogDelParams& params) {
   PTWOP_CHECK(check_channel(params.channel));
   PTWOP_TRY(const Bytes op, types::log_del_op(params.id));
+  PTWOP_CHECK(await_data_for_write(request, types::log_type()));
   return submit_write(request, {std::string(params.channel), &types::log_type(), {op}});
 }
 
 Result<void> log_get(Request& request, const LogGetParams& params) {
   const std::string_view id = params.id;
   if (id.empty()) return fail(Code::invalid_params, "An entry's \"id\" must not be empty.");
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::log_type()));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_look_up(request, types::log_type()));
   return read_point(request, channel, id, render_log_entry);
 }
 

@@ -157,8 +157,10 @@ Result<void> owned_relay(Request& request, const OwnedRelayParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, joined_channel(request));
   // A member with the role `send` may relay without a read key, but not for a visitor: the engine
   // then skips `admit`, which applies the limits and `seen_ms`.
-  if (request.visit() || params.seen_ms || channel->type.load() != &types::owned_type())
+  if (params.seen_ms)
     PTWOP_CHECK(channel_to_read(request, types::owned_type()));
+  else if (request.visit() || channel->type.load() != &types::owned_type())
+    PTWOP_CHECK(readable_channel(request, types::owned_type()));
   if (bytes->size() > limits::kBatchBytesMax)
     return fail(Code::too_large, "The record has {} bytes, and at most {} are allowed.",
                 bytes->size(), limits::kBatchBytesMax);

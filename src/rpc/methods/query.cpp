@@ -1,6 +1,7 @@
 #include "sql/query/query.h"
 #include "base/json_lazy.h"
 #include "base/json_value.h"
+#include "rpc/first_sync.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
 #include "sql/databases/databases.h"
@@ -10,10 +11,17 @@ namespace {
 
 constexpr int64_t kRowsMax = 100'000, kTimeMsMax = 600'000;
 
-query::Channels readable(const Backend& backend, const AccessToken& token) {
-  query::Channels out{
-      backend.store->as_now(), {}, &backend.databases->forwarding(), backend.databases};
-  for (const auto& [name, channel] : backend.directory->all())
+query::Channels readable(const Backend& backend, const AccessToken& token, bool stale) {
+  query::Channels out{.forwarding = &backend.databases->forwarding(),
+                      .databases = backend.databases,
+                      .omits_unreachable = stale};
+  const auto all = backend.directory->all();
+  // Before the snapshot, which must have all the data of the other channels.
+  for (const auto& [name, channel] : all)
+    if (!stale && lacks_first_sync(backend, *channel))
+      out.incomplete.emplace(channel->number, first_sync_pending(*channel));
+  out.store = backend.store->as_now();
+  for (const auto& [name, channel] : all)
     if (const types::Type* type = channel->type.load(); type && types::find_type(type->name()) &&
                                                         channel->readable &&
                                                         token.sees(channel->address)) {
@@ -57,12 +65,13 @@ Result<void> query_run(Request& request, const QueryRunParams& params) {
                 "\"args\" must be an array, or an object for :name parameters.");
   std::string args = params.args ? json::to_json(*params.args) : "null";
   const auto open = [&backend = request.backend, token = request.token(),
-                     sql = std::string(params.sql),
+                     sql = std::string(params.sql), stale = params.stale,
                      args = std::move(args)](const query::Bounds& bounds) {
     const auto given = json::parse_lazy(args);
     const json::Value* const its = given && !given->is(json::Kind::null) ? &*given : nullptr;
-    return query::open_query(readable(backend, token), sql, its, bounds, *backend.clock);
+    return query::open_query(readable(backend, token, stale), sql, its, bounds, *backend.clock);
   };
+  if (!params.stale) request.allow_late_wait();
   return respond_with_page(request, params.limit, params.timeout_ms, params.cursor, open);
 }
 

@@ -118,7 +118,7 @@ class FirstSync(unittest.TestCase):
         self.assertNotIn("first_sync", self.a.refusal("kv.get", channel="kv", key="k").data)
 
     def check_reads_are_qualified(self):
-        refusal = self.a.refusal("kv.get", channel="kv", key="k")
+        refusal = self.a.refusal("kv.get", channel="kv", key="k", stale=True)
         self.assertEqual((refusal.data["kind"], refusal.data["first_sync"]), ("not_found", True))
         self.assertIn("may not have arrived", refusal.message)
         dump = self.a.ctl("dump", "kv", "--timeout", "0.5")
