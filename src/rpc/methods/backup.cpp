@@ -1,11 +1,16 @@
 // system.backup and system.dismiss. On the files' thread.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
+#include "access/identity.h"
 #include "base/log.h"
+#include "base/phrases.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
+#include "sql/common/pages.h"
+#include "types/placement.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -20,6 +25,39 @@ void render_backup(json::Writer& w, const BackupDone& done) {
   for (const std::string& path : done.older)
     w.object_of("path", path, "damaged", std::ranges::count(done.damaged, path) > 0);
   w.end_array();
+}
+
+/// Returns the channel's partitions of which this daemon is no voter. It has at most a temporary
+/// copy of them, which may be out of date.
+Result<std::vector<std::string>> partitions_of_others(const engine::StoreReader& store,
+                                                      uint32_t channel, const list::PublicKey& me) {
+  PTWOP_TRY(const uint32_t rows, sqldb::state_number_of(store, channel, "main"));
+  std::vector<std::string> names;
+  const auto add = [&](std::string_view name, const types::Placement& placement) {
+    if (std::ranges::count(placement.voters, me) == 0) names.emplace_back(name);
+    return true;
+  };
+  PTWOP_CHECK(types::each_placement(engine::StateView(store, rows), "", add));
+  return names;
+}
+
+/// Adds a warning if a backup of this daemon does not cover all partitions of its channels.
+void warn_of_omitted_partitions(const Backend& backend, std::string& warning) {
+  const auto me = access::parse_did(backend.identity);
+  if (!me) return;
+  std::vector<std::string> omitted;
+  for (const auto& [name, channel] : backend.directory->all()) {
+    if (!channel->has(types::Feature::consensus)) continue;
+    // This fails if the channel has just been left.
+    const auto names = partitions_of_others(*backend.store->as_now(), channel->number, *me);
+    if (names && !names->empty())
+      omitted.push_back(fmt::format("{} in the channel {}", first_names(*names), name));
+  }
+  if (omitted.empty()) return;
+  warning += fmt::format(
+      "{}This backup does not cover the partitions that only other daemons replicate: {}. Back up "
+      "a voter of each too. ptwopctl sql partitions CHANNEL lists the voters.",
+      warning.empty() ? "" : " ", fmt::join(omitted, "; "));
 }
 
 Result<BackupDone> back_up_and_record(Backend& backend, BackupRequest wanted,
@@ -41,6 +79,7 @@ Result<BackupDone> back_up_and_record(Backend& backend, BackupRequest wanted,
         wanted.to, done->identity ? ", with the private key," : "");
   if (!done) log::error("app", "a backup failed", {{"to", wanted.to}, {"why", *attempt.error}});
   if (done && !done->warning.empty()) log::warn("app", done->warning);
+  if (done) warn_of_omitted_partitions(backend, done->warning);
   return done;
 }
 

@@ -220,7 +220,11 @@ class Together(fixtures.TrioCase):
         b.call("sql.place", channel="sql", partition="far", voters=[identity(b)], timeout_ms=60_000)
         write(b, "sql", 1, partition="far")
         wait_until(lambda: a.call("sql.partitions", channel="sql")["entries"][1]["voters"] == [identity(b)])
-        b.call("system.backup", to=str(b.folder / "backup"))
+        for _ in ("without a temporary copy", "with one"):
+            self.assertIn("replicate: far in the channel sql.", a.ctl("backup", a.folder / "partial").stderr)
+            tx = a.call("sql.begin", channel="sql", partition="far", wait_ms=60_000)["tx"]
+            a.call("sql.rollback", tx=tx)
+        self.assertNotIn("warning", b.call("system.backup", to=str(b.folder / "backup")))
         mishaps.restore(b, b.folder / "backup")
         wait_until(lambda: voters.states(b, "sql") == ["leader"])
         b.call("raft.restore", channel="sql", partition="far", timeout_ms=300)
