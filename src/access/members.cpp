@@ -42,6 +42,40 @@ std::vector<const Invite*> Membership::invites() const {
   return out;
 }
 
+bool Membership::predates(const ControlPlace& what, const ControlPlace& later) const {
+  if (what.at.list == later.at.list) return what.at.position.number < later.at.position.number;
+  const auto past = pasts_.find(later.at);
+  return what.time < later.time ||
+         (past != pasts_.end() &&
+          known(*past->second, what.at.list).most.number >= what.at.position.number);
+}
+
+// An admin moves a role with a grant, and revokes the old key in its next node. If that node has
+// revoked another member instead, that revocation has already cancelled the same tickets.
+std::vector<PublicKey> Membership::tickets_open_to(const PublicKey& member, uint64_t now_ms) const {
+  std::vector<const Grant*> grants;
+  for (const Grant& grant : grants_to(member)) grants.push_back(&grant);
+  for (size_t i = 0; i < grants.size(); ++i)
+    for (const Revocation& next : revocations_) {
+      const list::At& at = grants[i]->place.at;
+      if (next.place.at.list != at.list || next.place.at.position.number != at.position.number + 1)
+        continue;
+      for (const Grant& earlier : grants_to(next.op.id))
+        if (predates(earlier.place, next.place) && std::ranges::count(grants, &earlier) == 0)
+          grants.push_back(&earlier);
+    }
+  std::vector<PublicKey> tickets;
+  for (const Invite* invite : invites()) {
+    const auto may_have_led_to = [&](const Grant* grant) {
+      return grant->role == invite->op.role && predates(invite->place, grant->place);
+    };
+    if (!invite->op.once && invite->op.expires_ms >= now_ms &&
+        std::ranges::any_of(grants, may_have_led_to))
+      tickets.push_back(invite->op.key);
+  }
+  return tickets;
+}
+
 uint64_t Membership::last_before(const std::vector<Bytes>& ops) const {
   uint64_t last = 0;
   const auto revoked = [&](const std::optional<PublicKey>& id) {

@@ -379,7 +379,7 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
     } else if (const auto* succession = std::get_if<SucceedOp>(&op)) {
       succeed(control, place, *succession, rank, seats);
     } else if (const auto* invite = std::get_if<InviteOp>(&op)) {
-      invites_.try_emplace(invite->key, Invite{*invite, control.writer});
+      invites_.try_emplace(invite->key, Invite{*invite, control.writer, place});
     } else if (const auto* keep = std::get_if<KeepOp>(&op)) {
       if (!kept_ || order(kept_->place) < order(place)) kept_ = {place, *keep};
     } else if (const auto* tombstones = std::get_if<TombstonesOp>(&op)) {

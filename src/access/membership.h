@@ -66,6 +66,7 @@ struct Grant {
 struct Invite {
   InviteOp op;
   PublicKey by;
+  ControlPlace place;
 };
 
 struct Member {
@@ -149,6 +150,10 @@ class Membership {
   /// Null: there is none of that key, it was revoked, or whoever made it is no admin any more.
   const Invite* invite(const PublicKey& ticket) const;
   std::vector<const Invite*> invites() const;  ///< All of these.
+  /// The reusable tickets by which `member` may have joined, unless they expire before `now_ms`.
+  /// A grant does not name such a ticket. So these are all that predate one of the member's grants,
+  /// and offer that grant's role. The grants to its keys from before a rotation count too.
+  std::vector<PublicKey> tickets_open_to(const PublicKey& member, uint64_t now_ms) const;
   /// Somebody was granted a role for this one-use ticket.
   bool used(const PublicKey& ticket) const {
     return used_.contains({ticket, false}) || used_.contains({ticket, true});
@@ -176,6 +181,10 @@ class Membership {
   /// Creator first, then by time of the first grant.
   std::vector<Member> members() const { return members_; }
   std::vector<MemberEvent> history() const;  ///< Oldest first.
+  /// True if a role was ever granted to an identity other than the creator's own keys.
+  bool has_had_other_members() const {
+    return std::ranges::any_of(grants_, [](const Grant& grant) { return !grant.creators; });
+  }
 
   /// How long what is there stays.
   KeepOp kept() const { return kept_ ? kept_->op : KeepOp(); }
@@ -314,6 +323,8 @@ class Membership {
   std::vector<size_t> closing(const Grant& grant, bool by_sealed) const;
   /// `counted`: and did it count there by then? Not if a fork had cut it off.
   bool seen(const ControlPlace& by, const ControlPlace& what, bool counted = false) const;
+  /// True if `what` is dated earlier, or if the author of `later` had it, whatever their clocks.
+  bool predates(const ControlPlace& what, const ControlPlace& later) const;
   bool may_follow(list::At last, const list::At& what) const;
   bool follows(const list::ListId& list, list::Position last, const ControlPlace& what) const;
   bool covers(const Epoch& epoch) const;
@@ -402,6 +413,8 @@ Result<std::vector<Bytes>> make_succession(const Membership& membership, const P
 /// granted is `read`. A new epoch goes along if they read.
 Result<std::vector<Bytes>> make_revocation(const Membership& membership, const PublicKey& id,
                                            list::ClockMap last, Entropy& entropy);
+/// Makes a ticket invalid.
+Bytes make_cancellation(const Membership& membership, const PublicKey& ticket, Entropy& entropy);
 /// The newest epochs' keys for more readers.
 Result<std::vector<Bytes>> make_shares(const Membership& membership,
                                        const std::vector<PublicKey>& readers, Entropy& entropy);

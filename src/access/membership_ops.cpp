@@ -75,6 +75,10 @@ Bytes make_invite(const Membership& membership, const InviteOp& invite, Entropy&
   return sealed(membership, invite, entropy);
 }
 
+Bytes make_cancellation(const Membership& membership, const PublicKey& ticket, Entropy& entropy) {
+  return sealed(membership, RevokeOp{ticket, {}}, entropy);
+}
+
 Result<std::vector<Bytes>> make_grant(const Membership& membership, const PublicKey& id, Role role,
                                       Entropy& entropy, const std::optional<PublicKey>& ticket,
                                       std::vector<list::ListId> adopt) {

@@ -33,6 +33,7 @@
 #include "rpc/server.h"
 #include "store/backup.h"
 #include "store/data_folder.h"
+#include "store/origin.h"
 #include "store/rocks_store.h"
 #include "store/store_key.h"
 
@@ -44,8 +45,6 @@ namespace asio = boost::asio;
 /// A turn takes no further calls after this time. Those for Raft channels are handled at once.
 constexpr uint64_t kIntakeMsMax = engine::kSharesUntilPause * engine::ShareSize().ms;
 constexpr uint64_t kPermissionPollMs = 250;
-/// Holds the identity that was last backed up or exported.
-constexpr const char* kBackedUp = "BACKED-UP";
 
 // Rules for others are worth nothing where only we reach the socket. (systemd's has no path here:
 // who reaches that is said in its unit.)
@@ -113,7 +112,7 @@ class Daemon {
         .set_aside = [this] { return set_aside_folders(folder_); },
         .is_backed_up =
             [this] {
-              const auto did = folder_.read(kBackedUp);
+              const auto did = folder_.read(store::kBackedUp);
               return did && *did == backend_.identity;
             },
         .check = [this] { return check_disk(); },
@@ -212,8 +211,6 @@ class Daemon {
     };
     PTWOP_TRY(auto done, store::back_up(folder_, *store_, backend_.identity, wanted.to,
                                         backend_.clock->wall_ms(), progress, options));
-    for (const auto& [name, channel] : channels)
-      channel->saved_nodes = options.channels.at(store::backup_channel_id(channel->address)).nodes;
     log::info("app", "backed up",
               {{"to", wanted.to}, {"bytes", done.bytes}, {"copied_bytes", done.copied_bytes}});
     note_key_saved();
@@ -311,7 +308,7 @@ class Daemon {
 
   // It only silences a note of `doctor`.
   void note_key_saved() {
-    if (!folder_.is_gone()) (void)folder_.write(kBackedUp, backend_.identity);
+    if (!folder_.is_gone()) (void)folder_.write(store::kBackedUp, backend_.identity);
   }
 
   /// Ends the start for systemd and for clients that wait on its socket. Returns false on a
@@ -404,12 +401,13 @@ class Daemon {
                         config_.no_connect ? nullptr : &adapter_, &adapter_, std::ref(verifiers_),
                         config_.kubo != "none"},
           std::move(*identity_), files_.topics(config_.topics));
-      const bool restored = folder_.has(store::kRestored);
-      PTWOP_TRY(const bool kept, engine->open(restored));
-      if (restored && kept) {
+      const engine::Origin origin = store::find_origin(folder_);
+      PTWOP_TRY(const bool kept, engine->open(origin));
+      if (origin == engine::Origin::backup && kept)
         log::info("app", "restored from a backup: starting a new list in every channel");
-        PTWOP_CHECK(folder_.remove(store::kRestored));
-      }
+      if (origin == engine::Origin::copy && kept)
+        log::info("app", "the data folder is a copy: continuing as after a restore");
+      if (kept) PTWOP_CHECK(store::settle_origin(folder_));
       engine_ = std::move(engine);
       return {};
     };

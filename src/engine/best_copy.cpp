@@ -13,25 +13,29 @@ namespace {
 /// A fetch ends by itself once it makes no progress.
 constexpr uint64_t kFetchCopyMsMax = 86'400'000;
 
-/// True if this daemon knows that no other member of a shared channel has some of its nodes. What
-/// an absent member received before this start is unknown, so that is assumed to be there.
-bool has_only_nodes(const Channel& channel, const World& world) {
-  if (channel.only_here() == 0) return false;
-  const auto& peers = channel.talk().replicator().peers();
-  bool has_others = false, all_reported = true;
-  for (const access::Member& member : channel.membership()->members()) {
-    if (member.id == world.me.key()) continue;
-    const auto peer = peers.find(member.id);
-    if (peer != peers.end() && peer->second.left_ms) continue;
-    has_others = true;
-    all_reported &= peer != peers.end() && !peer->second.clock.empty();
-  }
-  const auto is_unsent = [&](const auto& item) {
-    const ListRecord& list = item.second.record;
-    return list.name.writer == world.me.key() && !list.name.control &&
-           list.time >> 16 >= world.boot && !channel.peer_has("any", {item.first, list.held});
-  };
-  return has_others && (all_reported || std::ranges::any_of(channel.lists().all(), is_unsent));
+/// True if the channel has ever had another member, or has a known mirror. In a channel without
+/// either, leaving is the way to delete it.
+bool was_shared(const Channel& channel, const list::PublicKey& me) {
+  const access::Membership* membership = channel.membership();
+  return membership &&
+         (!membership->is_creator(me) || membership->has_had_other_members() ||
+          (membership->manifest().is_public && !channel.talk().replicator().peers().empty()));
+}
+
+Loss loss_of_last_copy(const ChannelInfo& info) {
+  const ChannelView& view = *info.channel;
+  const bool can_export = !view.has(types::Feature::consensus) && info.damaged.empty();
+  const std::string save =
+      can_export ? fmt::format("ptwopctl channel export {} FILE", shell_quoted(view.name))
+                 : "ptwopctl backup TO";
+  const char* const why = view.revoked       ? "a revoked daemon gets no confirmations"
+                          : info.is_deserted ? "all other members have left the channel"
+                                             : "no other member has confirmed one";
+  const char* const first_choice =
+      view.revoked || info.is_deserted ? "Save" : "Let another member catch up, or save";
+  return {fmt::format("This may be the last copy of {} of {}, because {}.",
+                      counted(info.only_here, "batch"), view.name, why),
+          fmt::format("{} the data before you force it: {}.", first_choice, save)};
 }
 
 /// Returns the local groups that have writes, and other members.
@@ -40,6 +44,17 @@ std::vector<Group*> shared_groups(RaftChannel& channel) {
   const auto add = [&](Group& group) {
     if (is_better(group.own_copy(), {}) && !group.copies().readers().empty())
       groups.push_back(&group);
+  };
+  add(channel.group());
+  channel.partitions().each(add);
+  return groups;
+}
+
+/// Returns the groups that have stopped voting because the data folder is a copy.
+std::vector<Group*> copied_groups(RaftChannel& channel) {
+  std::vector<Group*> groups;
+  const auto add = [&](Group& group) {
+    if (group.is_copy() && group.votes_here()) groups.push_back(&group);
   };
   add(channel.group());
   channel.partitions().each(add);
@@ -130,38 +145,87 @@ void Engine::check_resuming(const std::string& name, LossDone done) {
   });
 }
 
+void Engine::confirm_move(const std::string& name, uint64_t timeout_ms, Done<bool> done) {
+  Impl& e = *impl_;
+  const auto channel = e.raft_channel(name);
+  if (!channel) return e.refuse(done, channel.error());
+  const auto confirm = [&e, name, timeout_ms, done = std::move(done)] {
+    const auto now = e.raft_channel(name);
+    if (!now) return done(now.error());
+    if (const auto room = e.world.ports.store.check_writable(); !room) return done(room.error());
+    const std::vector<Group*> groups = copied_groups(**now);
+    if (groups.empty()) return done(false);
+    // Nobody can be ahead of an only voter that was moved. One of several voters may well be
+    // behind.
+    for (const Group* group : groups)
+      if (group->is_sole_voter() && group->copies().better_than(group->own_copy()))
+        if (const auto loss = group->copies().loss_by_forcing(group->own_copy()))
+          return done(fail(Code::would_lose_data,
+                           "The data folder is an older copy, so nothing was changed. {} {}",
+                           loss->cause, loss->remedy));
+    std::vector<list::ListId> logs;
+    for (Group* group : groups) {
+      group->confirm_move(timeout_ms);
+      logs.push_back(group->applied().list);
+    }
+    const auto have_leaders = [logs](const Channel& its) {
+      return std::ranges::all_of(logs, [&](const list::ListId& log) {
+        const Group* group = as_raft(&its)->loaded(log);
+        return !group || group->leader();
+      });
+    };
+    e.await(**now, have_leaders, timeout_ms, [&e, name, have_leaders, done] {
+      const Channel* const last = e.channels.find(name);
+      if (!as_raft(last) || have_leaders(*last)) return done(true);
+      done(fail(Code::no_majority,
+                "The move is confirmed on this daemon, but {} has no leader yet. Start its other "
+                "voters, and run the same command on one of them.",
+                name));
+    });
+  };
+  std::vector<Group*> alone = copied_groups(**channel);
+  std::erase_if(alone, [](const Group* group) { return !group->is_sole_voter(); });
+  e.compare_copies(**channel, alone, confirm);
+}
+
 void Engine::check_leaving(const std::string& name, LossDone done) {
   Impl& e = *impl_;
-  const auto at_risk = [&e, name]() -> Channel* {
+  const auto shared = [&e, name]() -> Channel* {
     Channel* channel = e.channels.find(name);
-    if (!channel || channel->quarantine() || !channel->membership() ||
-        channel->membership()->role(e.world.me.key()) == access::Role::none ||
-        channel->is_deserted())
-      return nullptr;
-    if (channel->view()->saved_nodes == channel->view()->nodes) return nullptr;
-    return as_raft(channel) ? &e.touch(*channel) : channel;
+    if (!channel || !was_shared(*channel, e.world.me.key())) return nullptr;
+    if (as_raft(channel)) return &e.touch(*channel);
+    e.seize(*channel).apply();  // Writes that were requested earlier count too.
+    return channel;
   };
-  const auto conclude = [&e, at_risk, done = std::move(done)] {
-    Channel* const channel = at_risk();
+  // Only a replica with a role gets the other members' reports.
+  const auto comparable = [&e](Channel* channel) -> RaftChannel* {
+    RaftChannel* const raft = as_raft(channel);
+    return raft && !raft->quarantine() &&
+                   raft->membership()->role(e.world.me.key()) != access::Role::none
+               ? raft
+               : nullptr;
+  };
+  const auto conclude = [&e, shared, comparable, done = std::move(done)] {
+    Channel* const channel = shared();
     std::optional<Loss> loss;
-    if (RaftChannel* raft = as_raft(channel)) {
+    if (RaftChannel* raft = comparable(channel))
       for (const Group* group : shared_groups(*raft))
         if (!loss) loss = group->copies().loss_by_leaving(group->voters());
-    } else if (channel && has_only_nodes(*channel, e.world)) {
-      const std::string& local_name = channel->view()->name;
-      loss = {fmt::format("No other member has received all writes of {}.", local_name),
-              fmt::format("Let another member catch up, or save them first: ptwopctl channel "
-                          "export {} FILE.",
-                          shell_quoted(local_name))};
-    }
+    if (channel && !loss)
+      if (const ChannelInfo info = e.info_of(*channel, ShownLists::cut_off); info.only_here > 0)
+        loss = loss_of_last_copy(info);
     done(loss);
   };
-  Channel* const channel = at_risk();
-  if (RaftChannel* raft = as_raft(channel))
-    return e.compare_copies(*raft, shared_groups(*raft), conclude, true);
-  const auto is_safe = [&e](const Channel& now) { return !has_only_nodes(now, e.world); };
-  if (!channel || is_safe(*channel) || !e.world.kubo.connected) return conclude();
-  e.await(*channel, is_safe, kCompareMs, conclude);  // A confirmation may be on its way.
+  const auto await_confirmation = [&e, shared, conclude] {
+    const Channel* const channel = shared();
+    const auto is_confirmed = [](const Channel& now) { return now.only_here() == 0; };
+    if (!channel || is_confirmed(*channel) || channel->quarantine() || !e.world.kubo.connected)
+      return conclude();
+    e.await(*channel, is_confirmed, kCompareMs, conclude);
+  };
+  RaftChannel* const raft = comparable(shared());
+  if (!raft) return await_confirmation();
+  e.compare_copies(*raft, shared_groups(*raft), await_confirmation, true);
 }
 
 // The new key cannot vote until a quorum has added it.

@@ -17,6 +17,15 @@ void disconnect(Channels& channels, Channel& channel, const list::PublicKey& pee
   channels.schedule(channel);
 }
 
+/// True if the peer is a member that is known to have joined. One that has a role may not have yet.
+bool has_had_channel(Channel& channel, const list::PublicKey& peer) {
+  const access::Membership* membership = channel.membership();
+  if (channel.quarantine() || !membership || membership->role(peer) == access::Role::none)
+    return false;
+  RaftChannel* const raft = as_raft(&channel);
+  return channel.talk().replicator().peers().contains(peer) || (raft && raft->group().votes(peer));
+}
+
 }  // namespace
 
 void Engine::Impl::deliver(Channel& channel, std::function<void(Channel&)> handle, size_t bytes) {
@@ -100,6 +109,8 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
         raft->group().on_left(peer);
         raft->partitions().each_awake([&](Group& its) { its.on_left(peer); });
       }
+      if (!channel->is_noted_as_left(peer) && has_had_channel(*channel, peer))
+        e.deliver(*channel, [peer](Channel& its) { its.note_left(peer); });
     }
   if (heard.met.empty()) return;
   // A hello names no release, and a refused member may have been upgraded.

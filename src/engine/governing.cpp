@@ -7,6 +7,8 @@
 namespace ptwop::engine {
 namespace {
 
+constexpr size_t kCancellationsPerNode = 256;
+
 Error no_role() {
   return fail(Code::invalid_params, "the role must be one of read, write, send, admin");
 }
@@ -65,8 +67,9 @@ void Engine::grant(const std::string& name, const std::string& id, const std::st
       done);
 }
 
-void Engine::revoke(const std::string& name, const std::string& id, Done<std::string> done) {
-  if (impl_->queues(&Engine::revoke, name, id, done)) return;
+void Engine::revoke(const std::string& name, const std::string& id, Done<std::string> done,
+                    std::function<void(std::string)> on_cancelled) {
+  if (impl_->queues(&Engine::revoke, name, id, done, on_cancelled)) return;
   Impl& e = *impl_;
   const auto key = access::key_from_did(id);
   if (!key) return e.refuse(done, key.error());
@@ -83,7 +86,17 @@ void Engine::revoke(const std::string& name, const std::string& id, Done<std::st
              membership.is_creator(*key)
                  ? "the role of the channel's creator cannot be revoked"
                  : "only the creator, or an admin who became one earlier, may revoke an admin"));
-  e.govern(**channel, (*channel)->revocation_of(*key), done);
+  const auto revocation = (*channel)->revocation_of(*key);
+  if (!revocation) return e.refuse(done, revocation.error());
+  // The cancellations share the revocation's node, so that no replica has it without them.
+  std::vector<Bytes> ops;
+  for (const list::PublicKey& ticket : membership.tickets_open_to(*key, e.world.wall_ms())) {
+    if (ops.size() == kCancellationsPerNode) e.touch(**channel).govern(std::exchange(ops, {}));
+    ops.push_back(access::make_cancellation(membership, ticket, e.world.ports.entropy));
+    if (on_cancelled) on_cancelled(access::did_from(ticket));
+  }
+  ops.insert(ops.end(), revocation->begin(), revocation->end());
+  e.govern(**channel, ops, done);
 }
 
 void Engine::invite(const std::string& name, const std::string& role_text, uint64_t ttl_ms,
@@ -161,46 +174,6 @@ void Engine::keep(const std::string& name, const Retention& kept, Done<Retention
            [unready, done = std::move(done)](const Result<std::string>& at) {
              done(at ? Result<RetentionResult>({*at, unready}) : at.error());
            });
-}
-
-void Engine::purge(const std::string& name, uint64_t timeout_ms, Done<PurgeResult> done) {
-  if (impl_->queues(&Engine::purge, name, timeout_ms, done)) return;
-  Impl& e = *impl_;
-  const auto found = e.governed(name);
-  if (!found) return e.refuse(done, found.error());
-  Channel& channel = **found;
-  const types::Type* type = channel.view()->type;
-  if (!type || !type->is_crdt() || !types::crdt_of(*type).compaction_rules().has_deadline)
-    return e.refuse(
-        done,
-        fail(Code::wrong_type,
-             "only kv, owned, doc, log and tables channels can be purged: nothing was written"));
-  if (!channel.membership()->readable())
-    return e.refuse(done, fail(Code::no_read_key,
-                               "the channel's key has not arrived yet: nothing was written, so try "
-                               "again later"));
-  if (e.world.trusted_clock.jump())
-    return e.refuse(done, fail(Code::overloaded,
-                               "this machine's clock has jumped forward, and the new time is not "
-                               "confirmed yet: nothing was written. If the clock is right, restart "
-                               "ptwopd with --trust-clock-after 0 and try again"));
-  PurgeResult result{.before_ms = as_crdt(&channel)->purge_time_ms(), .unready = channel.unready()};
-  const auto wait = [&e, number = channel.view()->number, timeout_ms, result,
-                     done = std::move(done)](const Result<std::string>& at) mutable {
-    const Channel* purged = e.channels.at(number);
-    if (!at) return done(at.error());
-    result.at = *at;
-    if (!purged) return done(result);
-    e.waiters.add(
-        *purged,
-        [ms = result.before_ms](const Channel& now) { return as_crdt(&now)->is_purged(ms); },
-        timeout_ms,
-        [result, done](const Result<bool>& finished) mutable {
-          result.done = finished.ok();
-          done(result);
-        });
-  };
-  e.govern(channel, std::vector{access::encode(access::PurgeOp{result.before_ms})}, wait);
 }
 
 void Engine::rekey(const std::string& name, Done<std::string> done) {

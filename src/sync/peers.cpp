@@ -29,7 +29,10 @@ bool Window::admit(uint64_t count) {
 
 bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uint64_t wall_ms,
                        bool live) {
-  if (!peers_.contains(message.sender) && !room_for_peer(member)) return false;
+  if (!peers_.contains(message.sender)) {
+    if (!room_for_peer(member)) return false;
+    has_new_peer_ = true;
+  }
   Peer& peer = peers_[message.sender];
   Window* window = nullptr;
   for (Window& w : peer.windows)
@@ -70,6 +73,7 @@ void Replicator::on_left(const list::PublicKey& key, uint64_t now_ms) {
 void Replicator::on_present(const list::PublicKey& key, uint64_t now_ms) {
   const auto peer = peers_.find(key);
   if (peer == peers_.end() || !std::exchange(peer->second.left_ms, std::nullopt)) return;
+  has_new_peer_ = true;
   peer->second.forget_holdings();
   ask(now_ms);
 }

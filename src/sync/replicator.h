@@ -102,6 +102,8 @@ class Replicator {
   /// A peer's stream has shown that it does not have the channel, or that it has it.
   void on_left(const list::PublicKey& peer, uint64_t now_ms);
   void on_present(const list::PublicKey& peer, uint64_t now_ms);
+  /// True if a peer was first heard, or has come back after leaving, since the last call.
+  bool take_has_new_peer() { return std::exchange(has_new_peer_, false); }
   /// Treats the peer as if it had never been heard.
   void forget_peer(list::PublicKey key);
   /// A member has published a request to another peer. The response may serve this replica too.
@@ -295,6 +297,7 @@ class Replicator {
   const HoldingsSummary* summary_ = nullptr;
   Jitter jitter_;
   std::map<list::PublicKey, Peer> peers_;
+  bool has_new_peer_ = false;
   std::map<list::ListId, Wanted> wanted_;
   size_t wanted_by_strangers_ = 0;
   std::map<list::PublicKey, uint64_t> sensors_due_;  ///< When each gets its next clock.

@@ -153,7 +153,7 @@ def key_values(run, values):
         require(run.count_entries("kv.list") == 0, "deleted keys are listed")
     with run.measure("`kv`: purge all"):
         require(run.call("channel.purge", timeout_ms=LIMIT_MS)["done"], "channel.purge does not finish")
-    run.call("channel.leave")
+    run.call("channel.leave", force=True)
     with run.measure("`kv`: import"):
         run.connection.call("channel.import", name="bench", **{"from": file})
     require(run.count_entries("kv.list") == size, "channel.import misses keys")

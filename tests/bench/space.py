@@ -31,7 +31,7 @@ def purge_few(one, count, value_of):
     with one.connect(validate=False) as connection:
         fill(connection, count, value_of)
         connection.call("kv.batch", channel="bench", ops=[{"del": {"key": f"key-{key:08}"}} for key in range(0, count, BATCH)])
-        connection.call("channel.purge", channel="bench", timeout_ms=1)
+        assert connection.refusal("channel.purge", channel="bench", timeout_ms=0).data["causes"] == ["unfinished"]  # It goes on.
 
 
 def uncompacted(one, count, value_of):

@@ -153,7 +153,10 @@ class Run:
         for _ in range(rng.choice((0, 1, 1, 2, 4))):
             data.write_some(60)
             if rng.random() < 0.3:
-                self.daemons[0].call("channel.purge", channel=rng.choice(("kv", "doc", "owned")), timeout_ms=300)
+                try:
+                    self.daemons[0].call("channel.purge", channel=rng.choice(("kv", "doc", "owned")), timeout_ms=300)
+                except RpcError as error:
+                    self.assertEqual(error.data["kind"], "not_erased")  # It goes on in the background.
             victim.call("system.backup", to=str(victim.folder / "backup"))  # It also writes table files.
         data.write_some(60)
         data.wait_for_all()

@@ -432,7 +432,7 @@ class Outcomes(Live):
             self.assertEqual(on_terminal(self.daemon.socket_path, *asking, typed=b"no\n")[0], FAILED, asking)
             self.assertEqual(on_terminal(self.daemon.socket_path, *skipping, typed=b"no\n")[0], DONE, skipping)
             if asking == revoke:
-                self.ctl(*leave)
+                self.ctl(*leave, "force=true")
 
     def test_an_export_says_what_it_is(self):
         for name, said in (("notes.json", b"ptwopctl kv list notes --all"), ("notes.car", b"")):

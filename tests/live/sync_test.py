@@ -396,7 +396,7 @@ class InKubo(TrioCase):
         self.trio.k1.rpc("repo/gc", timeout=PATIENCE_S)
         self.assertLessEqual({address, root}, pinned(self.trio.k1))
         json.loads(self.trio.k1.rpc("dag/get", arg=root, offline="true"))
-        self.a.call("channel.leave", channel=self.name)
+        self.a.call("channel.leave", channel=self.name, force=True)  # the last copy
         wait_until(lambda: address not in pinned(self.trio.k1))
 
 

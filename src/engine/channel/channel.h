@@ -6,6 +6,7 @@
 
 #include "engine/channel/contacts.h"
 #include "engine/channel/core.h"
+#include "engine/common/origin.h"
 #include "engine/channel/history.h"
 #include "engine/channel/own_lists_only.h"
 #include "engine/channel/write.h"
@@ -29,7 +30,7 @@ class Channel {
   virtual void save() = 0;
   /// Ends this daemon's lists and starts new ones. Used after a restore from a backup, when the old
   /// lists may have later nodes elsewhere.
-  virtual void begin_anew() = 0;
+  virtual void begin_anew(Origin origin) = 0;
   virtual Recovery& recovery() = 0;
   /// True if further turns change the state even if nothing arrives.
   virtual bool has_local_work() const = 0;
@@ -138,6 +139,11 @@ class Channel {
   virtual uint64_t only_here() const;
   /// True if the channel has other members, and all of them have left it.
   bool is_deserted() const;
+  /// Remembers across restarts that a member has left the channel, until it is heard in it again.
+  void note_left(const list::PublicKey& member);
+  bool is_noted_as_left(const list::PublicKey& key) const {
+    return core_.left_members.contains(key);
+  }
   ChannelInfo info(ShownLists shown) const;
   std::vector<Member> members() const;  ///< Empty without the manifest.
   UnreadyMembers unready() const;       ///< Requires the manifest.
@@ -150,6 +156,9 @@ class Channel {
       : core_(shared, number, std::move(record)) {}
   /// Fills `only_here` and the facts for common/sync_state.h, except `queued` and `job_open`.
   virtual void add_sync_facts(ChannelInfo& to) const;
+  Result<void> load_left_members();
+  /// Undoes `note_left` for the members that have joined again.
+  void forget_returned_members();
 
   ChannelCore core_;
   Contacts contacts_{core_};
@@ -163,6 +172,7 @@ class Channel {
                         const list::ClockMap& of_peers) const;
   /// The highest number of each list that some peer has reported. Without tags.
   list::ClockMap held_by_peers() const;
+  void save_left_members();
 
   bool has_open_job_ = false;
 };

@@ -50,7 +50,7 @@ bool ChannelCore::may_reappend(const list::Node& node) const {
 bool ChannelCore::has_left(const list::PublicKey& key) const {
   const auto& peers = talk.replicator().peers();
   const auto peer = peers.find(key);
-  return peer != peers.end() && peer->second.left_ms;
+  return peer == peers.end() ? left_members.contains(key) : peer->second.left_ms.has_value();
 }
 
 bool ChannelCore::keeps_copy(const list::PublicKey& key) const {

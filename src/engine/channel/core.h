@@ -56,6 +56,7 @@ struct ChannelCore {
   Talk talk;
   Bulk bulk;
   mutable FeedState feed;
+  std::set<list::PublicKey> left_members;  ///< As stored. Use `has_left` (departures.cpp).
 
   /// False if it stores no data of others (own_lists_only.h).
   bool carries() const { return talk.replicator().carries(); }

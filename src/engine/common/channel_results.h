@@ -84,12 +84,27 @@ struct RetentionResult {
   UnreadyMembers unready;
 };
 
+/// A list that is due for removal, but still takes disk space.
+struct RetainedList {
+  std::string list;    ///< The list's ID, in hex.
+  std::string writer;  ///< did:key
+  uint64_t bytes = 0;  ///< Approximate size on disk.
+  std::string why;     ///< See retained.h.
+  /// False if all that keeps it is a resolved fork, which leaves no dead value.
+  bool may_hold_values = true;
+};
+
 struct PurgeResult {
   std::string at;          ///< The position token of the purge.
   uint64_t before_ms = 0;  ///< Values that were superseded before this time are erased.
   /// False if this replica was still erasing at the timeout. It continues in the background.
   bool done = false;
   UnreadyMembers unready;
+
+  // Where removed values may be left on this replica.
+  std::vector<RetainedList> stays = {};
+  std::vector<std::string> cut_off_writers = {};  ///< Their cut-off writes wait for a decision.
+  bool has_salvaged_values = false;               ///< A repair has saved some (Meta::salvage).
 };
 
 /// Writes that arrived after newer deletions had been dropped, and so may have undone them.
@@ -111,13 +126,6 @@ struct ListInfo {
   std::string cut;         ///< "", "fork" or "revoked"
   std::string root;        ///< The CID of the list's newest root in Kubo, or empty.
   uint64_t only_here = 0;  ///< The list's share of ChannelInfo::only_here: its newest nodes.
-};
-/// A list that is due for removal, but still takes disk space.
-struct RetainedList {
-  std::string list;    ///< The list's ID, in hex.
-  std::string writer;  ///< did:key
-  uint64_t bytes = 0;  ///< Approximate size on disk.
-  std::string why;     ///< See retained.h.
 };
 /// A compacted list that never arrived here, and whose copies no member has.
 struct LostList {

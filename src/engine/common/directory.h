@@ -35,8 +35,6 @@ struct ChannelView {
   std::atomic<uint64_t> traceless_ms{0};  ///< Applier::traceless_ms.
   std::atomic<uint64_t> keep_ms{0};  ///< Entries of a `log` are shown for so long; 0: for ever.
   std::atomic<bool> read{false};     ///< Set by readers: it is in use.
-  /// Set by exports and backups: `nodes` when the last one began.
-  std::atomic<uint64_t> saved_nodes{0};
   /// The conflicts of a `doc` or `tables` channel. Derivation sets the second number.
   std::atomic<uint64_t> lost_values{0}, derived_conflicts{0};
   /// Derivation sets these with `schema=own`: another device has run a migration that changes data

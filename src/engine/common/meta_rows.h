@@ -12,6 +12,7 @@ enum class Meta : char {
   own_lists_only = 'O',  ///< channel → nothing: it was joined with carry=false
   first_sync = 'F',      ///< channel → nothing: its first sync has not ended
   contacts = 'h',        ///< channel → its members' addresses (channel/contacts.h)
+  left_members = 'W',    ///< channel → the keys of the members that have left it
   /// channel → the last stamp that an operation carries (8), and the state's version (1)
   stamps = 's',
   /// channel → History::traceless_ms (wall clock, 8), then History::reset_ms
@@ -59,6 +60,8 @@ enum class Meta : char {
   group_clock = 'y',  ///< number → see consensus/group_clock.h
   /// number → the last version that the group may have seen before it lost its state (8)
   forgotten_version = 'z',
+  copied = 'M',     ///< number → nothing: see Group::is_copy
+  log_base = 'E',   ///< number → the index (8) and the fingerprint (32) of its log's base
   resumes = 'R',    ///< number → nothing: see Group::begin_anew
   partition = 't',  ///< channel name → PartitionRecord
   /// number → the descriptor of a group's kept snapshot; number CID → the size (4) of a chunk in

@@ -17,5 +17,10 @@ inline constexpr std::string_view kWriterAway = "writer_away";
 inline constexpr std::string_view kPending = "pending";
 inline constexpr std::string_view kSumDiffers = "sum_differs";
 inline constexpr std::string_view kUnsigned = "unsigned";
+/// Only in the result of a purge.
+inline constexpr std::string_view kFutureWrites = "future_writes";
+
+/// A report names at most this many lists.
+inline constexpr size_t kReportedMax = 10;
 
 }  // namespace ptwop::engine::retained

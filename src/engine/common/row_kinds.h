@@ -109,10 +109,13 @@ constexpr std::optional<RowKind> row_kind(Meta kind) {
     // A group that has lost one of these two does not vote until it has caught up.
     case Meta::group:
     case Meta::forgotten_version: return {{one, fetched}};
+    case Meta::left_members:      return {{one, fetched}};  // Their next hello shows it again.
     case Meta::pins:              // It outlasts its channel, until Kubo has released the pin.
     case Meta::peer_address:      return {{daemon, fetched}};
 
     case Meta::group_clock:       // From the log.
+    case Meta::log_base:          // From the leader.
+    case Meta::copied:
     case Meta::resumes:           return {{one, derived}};  // Without it, `doctor` asks.
     case Meta::scan:
     case Meta::feed_journal:      // It begins again, and followers are reset.

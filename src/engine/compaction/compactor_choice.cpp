@@ -21,7 +21,6 @@ constexpr uint64_t kCatchUpMs = 300'000;
 constexpr uint64_t kAdminAwayMs = 3'600'000;
 /// Where rows are sums, lists do not end by period. One ends after this long without a write.
 constexpr uint64_t kSilentMs = 30 * 86'400'000ull;
-constexpr size_t kStayingMax = 10;
 /// One pass over all lists queues this fraction of them, so that a sweep takes linear time.
 constexpr size_t kQueuesPerSweep = 16;
 
@@ -166,7 +165,8 @@ Result<void> Compactor::fill_queue() {
     }
   std::ranges::sort(due);
   const Pass first_pass = due.empty() ? Pass::space : std::get<Pass>(due.front());
-  if (first_pass == Pass::space) swept_ms_ = queue_cutoff_ms_;
+  // Any sweep resets this, because it may copy dead values into a list that needs another scan.
+  swept_ms_ = first_pass == Pass::space ? queue_cutoff_ms_ : 0;
   due.resize(std::min(due.size(), 1 + lists_.present().size() / kQueuesPerSweep));
   for (const auto& [pass, is_side, time, id] : due)
     if (pass == first_pass) queue_.push_back(id);
@@ -222,8 +222,7 @@ std::vector<RetainedList> Compactor::staying() const {
   if (!membership_ || applier_.behind()) return out;
   const auto add = [&](const list::ListId& id, const list::PublicKey& writer, size_t bytes,
                        std::string_view why) {
-    if (!why.empty())
-      out.push_back({hex(id.view()), access::did_from(writer), bytes, std::string(why)});
+    out.push_back({hex(id.view()), access::did_from(writer), bytes, std::string(why)});
   };
   for (const auto& [id, size] : again_.orphan_sizes())
     add(id, size.writer, size.bytes, retained::kUnconfirmed);
@@ -233,6 +232,18 @@ std::vector<RetainedList> Compactor::staying() const {
       (forgets || purge_ms) &&
       (!core_.rules().has_deadline || !membership_->readable() || applier_.may_have_dead_data());
   const std::string_view of_all = obstacle();
+  // True if both branches are re-appended. The scan of those copies finds their dead values.
+  const auto is_resolved = [this](const list::ListId& id, const ListRecord& list) {
+    const auto is_carried = [this](const list::At& at) {
+      const auto has = again_.has(at);
+      return has && *has;
+    };
+    const auto proof = turn_.txn.get(Table::meta, meta_key(Meta::fork, core_.number, id.view()));
+    if (!proof || (list.held.number >= list.cut && !is_carried({id, list.held}))) return false;
+    if (!*proof) return true;
+    const auto other = list::decode_copy(**proof);
+    return other && is_carried(other->at());
+  };
   for (const list::ListId& id : lists_.present()) {
     const ListRecord& list = lists_.find(id)->record;
     // A member that has lost its key keeps what it shows.
@@ -241,23 +252,28 @@ std::vector<RetainedList> Compactor::staying() const {
       continue;
     const auto scans = lingering_.contains(id) ? scans_of(id) : ScanRecord{};
     std::string_view why = scans ? std::string_view(scans->why) : "";
+    bool is_only_forked = false;
     if (const auto pending = eraser_.obstacle(id)) {
       why = *pending;
     } else if (list.time >> 16 < purge_ms || (forgets && is_over(id, list, window_ms()))) {
-      if (list.cut || list.limit < list.held.number)
+      if (list.cut ? !is_resolved(id, list) : list.limit < list.held.number)
         why = list.cut ? retained::kFork : retained::kRevoked;
       else if (!of_all.empty() && may_have_dead_data)
         why = of_all;
       else if (of_all.empty() && is_unread(list))
         why = retained::kUnread;
+      is_only_forked = list.cut && why.empty();
+      if (is_only_forked) why = retained::kFork;
     }
-    if (!why.empty()) add(id, list.name.writer, lists_.stored_bytes(id), why);
+    if (why.empty()) continue;
+    add(id, list.name.writer, lists_.stored_bytes(id), why);
+    out.back().may_hold_values = !is_only_forked;
   }
   // Writes that exist only here matter more than space.
   std::ranges::sort(out, std::greater(), [](const RetainedList& list) {
-    return std::pair(list.why == retained::kUnconfirmed, list.bytes);
+    return std::tuple(list.why == retained::kUnconfirmed, list.may_hold_values, list.bytes);
   });
-  if (out.size() > kStayingMax) out.resize(kStayingMax);
+  if (out.size() > retained::kReportedMax) out.resize(retained::kReportedMax);
   return out;
 }
 

@@ -99,14 +99,21 @@ class CrdtChannel final : public MemberChannel {
     return std::clamp(stamps_.time_max() >> 16, wall_ms, wall_ms + limits::kFutureMs) + 1;
   }
 
-  /// True once this replica has done all that it can for the purge at `before_ms`.
+  /// True if this replica has no work left for the purge at `before_ms`, so that `staying` and
+  /// `add_losses` name all that remains.
+  bool has_erased(uint64_t before_ms) const {
+    return compactor_.has_swept(before_ms) && applier_.conflicts().is_purged(before_ms) &&
+           !applier_.behind() && has_reviewed_cut_off_nodes(before_ms);
+  }
+
+  /// The same, once other writers have had time to do their part.
   bool is_purged(uint64_t before_ms) const {
     // Writers that are online need a moment for their excerpts, which are then scanned in turn.
     constexpr uint64_t kExcerptWaitMs = 15'000;
     const auto goes_soon = [](const RetainedList& list) {
       return list.why == retained::kWriterAway || list.why == retained::kPending;
     };
-    return compactor_.has_swept(before_ms) && applier_.conflicts().is_purged(before_ms) &&
+    return has_erased(before_ms) &&
            (!core_.talk.online() || core_.world.wall_ms() >= before_ms + kExcerptWaitMs ||
             std::ranges::none_of(staying(), goes_soon));
   }

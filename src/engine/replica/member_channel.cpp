@@ -44,6 +44,7 @@ Result<void> MemberChannel::load() {
   PTWOP_TRY(const auto state_version, stamps_.load());
   PTWOP_CHECK(own_lists_only_.load());
   PTWOP_CHECK(contacts_.load());
+  PTWOP_CHECK(load_left_members());
   PTWOP_CHECK(recovery_.load());
   if (core_.membership && core_.carries()) eraser_.look();
   core_.view->since_ms = eraser_.since_ms();
@@ -92,6 +93,7 @@ void MemberChannel::maintain() {
   const bool carried = core_.carries();
   own_lists_only_.advance(changed);
   if (changed) contacts_.on_members_changed();
+  forget_returned_members();
   if (core_.carries() && (changed || !carried)) {
     eraser_.look();
     on_validity_changed();

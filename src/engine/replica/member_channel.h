@@ -18,7 +18,7 @@ class MemberChannel : public Channel {
 
   Result<void> load() override;
   void save() override;
-  void begin_anew() override { writer_.begin_anew(); }
+  void begin_anew(Origin) override { writer_.begin_anew(); }
   Recovery& recovery() override { return recovery_; }
   bool has_local_work() const override {
     return applier_.behind() || eraser_.is_busy() || recovery_.is_busy();
@@ -89,6 +89,15 @@ class MemberChannel : public Channel {
   virtual void on_validity_changed() {}
   virtual void on_list_grown(const ListRecord& /*list*/) {}
   virtual void on_nodes_applied() {}
+  /// True if `add_losses` reports the cut-off nodes as they were at the control node that this
+  /// replica wrote at `written_ms`, or later. Such a node brings the next review forward.
+  bool has_reviewed_cut_off_nodes(uint64_t written_ms) const {
+    constexpr uint64_t kReviewDueMs = 1'100;
+    const auto waits = [](const auto& of_writer) { return of_writer.second.writes > 0; };
+    return adoption_.due_ms() > core_.world.now_ms() &&
+           (core_.world.wall_ms() >= written_ms + kReviewDueMs ||
+            std::ranges::none_of(adoption_.report(), waits));
+  }
 
   Roles roles_{core_};
   Stamps stamps_{core_};

@@ -7,7 +7,7 @@ import {invite} from "./invite.js";
 import {change, onChannel} from "./monitor.js";
 import {nameOf, person, who, whoExactly} from "./names.js";
 import {isDaemonAdmin, mayManage, ROLES} from "./roles.js";
-import {badge, card, copyable, failure, field, formDialog, input, rowButton, select, table} from "./widgets.js";
+import {badge, card, copyable, dialog, failure, field, formDialog, input, rowButton, select, table} from "./widgets.js";
 
 const STATES = {good: "Confirmed", behind: "Behind", checking: "Checking"};
 const NAME_HINT = "Only this daemon knows the name. It applies to all channels, also in ptwopctl.";
@@ -49,7 +49,12 @@ function revoke({address: channel, name}, id) {
     h("p", {}, `The member loses all its roles in ${name}. Its writes that have not reached this `
       + "daemon are undone on every replica. It may keep the data that it has already read."),
     copyable(id),
-  ], "Revoke", () => change("channel.revoke", {channel, id}), "danger");
+  ], "Revoke", async () => {
+    const {cancelled_tickets: tickets} = await change("channel.revoke", {channel, id});
+    if (!tickets) return;
+    dialog("Tickets cancelled", [h("p", {}, "The member could have returned with these tickets, so they are "
+      + "cancelled too. Newcomers that have not used theirs yet need a new invitation."), ...tickets.map(copyable)]);
+  }, "danger");
 }
 
 function cancel({address: channel}, id) {

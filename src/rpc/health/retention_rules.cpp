@@ -1,4 +1,6 @@
 // The rules for retention, compaction and cut-off writes.
+#include "rpc/health/retention_rules.h"
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -26,13 +28,13 @@ constexpr struct {
      "Bring one of those daemons online at the same time as this one. {1} Or export the channel "
      "here: ptwopctl channel export {0} FILE. Then import it there: ptwopctl channel import FILE. "
      "Do not leave the channel before that. A revoked daemon gets no "
-     "confirmation, and reports this until it leaves: ptwopctl channel leave {0}."},
+     "confirmation, and reports this until it leaves: ptwopctl channel leave {0} force=true."},
     {engine::retained::kSumDiffers, Kind::sum_differs,
      "adds up to other totals than the admin's compaction states, so replicas may show different "
      "sums",
      "This replica keeps those lists. Compare ptwopctl count list {0} with an admin's replica, and "
      "run ptwopctl channel verify {0} on both. To take the admin's sums, export the channel, and "
-     "then leave it and join it again."},
+     "then leave it with force=true and join it again."},
     {engine::retained::kAdminAway,
      {},
      "cannot be reclaimed until an admin's daemon has been online",
@@ -87,8 +89,7 @@ void check_staying(const engine::ChannelInfo& info, const Report& report) {
     std::string cause =
         fmt::format("{} in old lists of {} {}", bytes < 1024 ? "data" : size_text(bytes),
                     fmt::join(writers, ", "), text);
-    std::string advice =
-        fmt::format(fmt::runtime(remedy), shell_quoted(report.channel), kNotByTurns);
+    std::string advice = stay_remedy(why, report.channel);
     if (why == engine::retained::kAdminAway && type && !type->is_sum()) {
       cause += kExcerptCondition;
       advice = fmt::format("{} {}", kExcerptRemedy, advice);
@@ -176,6 +177,13 @@ void check_lost(const engine::ChannelInfo& info, uint64_t now_ms, const Report& 
 }
 
 }  // namespace
+
+std::string stay_remedy(std::string_view why, std::string_view channel) {
+  for (const auto& reason : kStayReasons)
+    if (reason.why == why)
+      return fmt::format(fmt::runtime(reason.remedy), shell_quoted(channel), kNotByTurns);
+  return "";
+}
 
 void check_retention(const Facts& facts, const engine::ChannelFacts& channel,
                      const Report& report) {

@@ -11,7 +11,7 @@
 #include "rpc/health/rules.h"
 #include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
-#include "rpc/methods/tables.h"
+#include "rpc/methods/retention.h"
 #include "rpc/reply.h"
 #include "types/tables.h"
 
@@ -29,11 +29,6 @@ void render_summary(json::Writer& w, const ChannelView& channel, uint64_t nodes)
   render_opened(w, channel);
   w.key("nodes").number(nodes).key("readable").boolean(channel.readable.load());
   w.key("writable").boolean(channel.writable.load());
-}
-
-void render_unready(json::Writer& w, const engine::UnreadyMembers& unready) {
-  if (!unready.older.empty()) w.members("older", unready.older);
-  if (!unready.unheard.empty()) w.members("unheard", unready.unheard);
 }
 
 void render_set(json::Writer& w, const engine::RetentionResult& set) {
@@ -66,14 +61,6 @@ std::string expiry_warning(Engine& engine, const ChannelView& channel, uint64_t 
       "The invitation expired at {}, by this machine's clock. The channel is joined, but unless "
       "this daemon has been granted the role {}, it needs a new invitation.",
       utc_time(facts->info.ticket_expires_ms), facts->info.ticket_role);
-}
-
-void render_stays(json::Writer& w, const std::vector<engine::RetainedList>& lists) {
-  if (lists.empty()) return;
-  w.key("stays").array();
-  for (const engine::RetainedList& list : lists)
-    w.object_of("list", list.list, "writer", list.writer, "bytes", list.bytes, "why", list.why);
-  w.end_array();
 }
 
 void render_losses(json::Writer& w, const engine::ChannelInfo& info) {
@@ -238,6 +225,22 @@ void render_members(bool history, bool only_silent, json::Writer& w,
   w.end_array();
 }
 
+/// A revocation that no quorum has confirmed is in effect on this daemon, so it cannot be repeated.
+Error with_cancelled(Error error, const std::vector<std::string>& tickets) {
+  if (error.code == Code::outcome_unknown && !tickets.empty())
+    error.message += fmt::format(". It also cancels these tickets: {}.", fmt::join(tickets, ", "));
+  return error;
+}
+
+/// A voter hands its groups over before the check, because that is what gives them another copy.
+Error refusal_to_leave(const Loss& loss, const engine::ChannelRef& channel) {
+  if (!channel || !channel->has(types::Feature::consensus)) return refuse_loss(loss, false).error();
+  return fail(loss.code,
+              "{} No data was deleted. {} To go on regardless, pass force=true. If this daemon was "
+              "a voter and stays, check with raft status whether it still votes.",
+              loss.cause, loss.remedy);
+}
+
 Result<void> check_role(std::string_view role) {
   if (role != "read" && role != "write" && role != "send" && role != "admin")
     return fail(Code::invalid_params, "There is no role \"{}\": use read, write, send or admin.",
@@ -297,35 +300,6 @@ Result<void> channel_set(Request& request, const ChannelSetParams& params) {
   });
 }
 
-Result<void> channel_purge(Request& request, const ChannelPurgeParams& params) {
-  Backend& backend = request.backend;
-  const auto start = [timeout_ms = params.timeout_ms](Engine& engine, const ChannelCall& call) {
-    engine.purge(call.channel, timeout_ms, [call](const Result<engine::PurgeResult>& purge) {
-      if (!purge) return call.later.fail(purge.error());
-      const auto render = [result = *purge, aside = call.backend.disk.set_aside()](
-                              json::Writer& w, const engine::ChannelInfo& info) {
-        w.key("at").string(result.at).key("before_ms").number(result.before_ms);
-        w.key("done").boolean(result.done);
-        render_unready(w, result.unready);
-        render_stays(w, info.staying);
-        if (!aside.empty()) w.members("set_aside", aside);
-      };
-      call.backend.submit([call, render](Engine& now) {
-        now.info(call.channel, call.later.done<engine::ChannelInfo>(render),
-                 engine::ShownLists::cut_off);
-      });
-    });
-  };
-  const engine::ChannelRef own = backend.directory->find(params.channel);
-  if (!own || !own->has(types::Feature::own_schema) || !own->writable)
-    return with_channel(request, start);
-  backend.work([own, start, call = ChannelCall{backend, own->name, request.later()}] {
-    const auto done = prepare_purge(call.backend, own);
-    done ? call.submit(start) : call.later.fail(done.error());
-  });
-  return {};
-}
-
 Result<void> channel_join(Request& request, const ChannelJoinParams& params) {
   if (params.address.starts_with(access::kTicketPrefix))
     PTWOP_CHECK(access::invitation_from(params.address));
@@ -381,41 +355,23 @@ Result<void> channel_info(Request& request, const ChannelInfoParams& params) {
       });
 }
 
-/// Returns what leaving has put at risk, or an empty string. `as_voter` is the risk to the voters.
-std::string leave_warning(const engine::ChannelInfo& info, uint64_t only_here, bool is_forced,
-                          const std::string& as_voter) {
-  const std::string batches = counted(only_here, "batch");
-  if (only_here > 0 && info.is_deserted)
-    return fmt::format(
-        "All other members had left the channel, so this was the last known copy of {}. Only an "
-        "export or a backup can bring the data back.",
-        batches);
-  if (only_here == 0 || info.alone || is_forced) return as_voter;
-  return fmt::format(
-      "No other member had confirmed a copy of {}. If none has one, only an export or a backup "
-      "can bring the data back.{}{}",
-      batches, as_voter.empty() ? "" : " ", as_voter);
-}
-
 Result<void> channel_leave(Request& request, const ChannelLeaveParams& params) {
   constexpr uint64_t kStopVotingMs = 10'000;
   const bool only_if_safe = params.only_if_safe, force = params.force;
   return with_channel(request, [=](Engine& engine, const ChannelCall& call) {
     engine.stop_voting(call.channel, kStopVotingMs, [=, &engine](const Result<std::string>& risk) {
-      const auto facts = engine.inspect(call.channel, engine::ShownLists::cut_off);
       const auto done = call.later.done<uint64_t>([=](json::Writer& w, uint64_t only_here) {
         w.key("left").boolean(true).key("only_here").number(only_here);
-        const std::string warning =
-            facts ? leave_warning(facts->info, only_here, force, *risk) : *risk;
-        if (!warning.empty()) w.key("warning").string(warning);
+        if (!risk->empty()) w.key("warning").string(*risk);
       });
       if (!risk) return done(risk.error());
       if (only_if_safe && !risk->empty())
         return done(fail(Code::no_majority, "The channel was not left. " + *risk));
       if (force) return engine.leave(call.channel, done);
       engine.check_leaving(call.channel, [=, &engine](const Result<std::optional<Loss>>& loss) {
-        const auto may = loss ? refuse_loss(*loss, false) : loss.error();
-        may ? engine.leave(call.channel, done) : done(may.error());
+        if (!loss) return done(loss.error());
+        if (!*loss) return engine.leave(call.channel, done);
+        done(refusal_to_leave(**loss, call.backend.directory->find(call.channel)));
       });
     });
   });
@@ -436,11 +392,17 @@ Result<void> channel_revoke(Request& request, const ChannelRevokeParams& params)
   const CatchUp catch_up{key, params.now, params.only_if_safe};
   return with_majority(request, [id, catch_up](Engine& engine, const ChannelCall& call) {
     catch_up.run(engine, call, [id, call](Engine& now, const std::string& warning) {
-      const auto render = [warning](json::Writer& w, const std::string& at) {
-        w.key("at").string(at);
-        if (!warning.empty()) w.key("warning").string(warning);
+      const auto cancelled = std::make_shared<std::vector<std::string>>();
+      const auto done = [warning, cancelled, later = call.later](const Result<std::string>& at) {
+        if (!at) return later.fail(with_cancelled(at.error(), *cancelled));
+        later.respond([&](json::Writer& w) {
+          w.key("at").string(*at);
+          if (!cancelled->empty()) w.members("cancelled_tickets", *cancelled);
+          if (!warning.empty()) w.key("warning").string(warning);
+        });
       };
-      now.revoke(call.channel, id, call.later.done<std::string>(render));
+      now.revoke(call.channel, id, done,
+                 [cancelled](std::string ticket) { cancelled->push_back(std::move(ticket)); });
     });
   });
 }

@@ -59,5 +59,22 @@ class Behind(voters.ThreeCase):
         wait_until(lambda: not any("cut_off" in one.call("channel.info", channel="c") for one in self.daemons))
 
 
+class Tickets(fixtures.FolderCase):
+    def test_a_revocation_names_the_tickets_that_it_cancels(self):
+        admin, member = self.daemon("admin", None), identity(self.daemon("member", None))
+        for kind in ("kv", "raft", "sql"):
+            with self.subTest(kind):
+                admin.call("channel.create", name=kind, type=kind)
+                earlier = admin.call("channel.invite", channel=kind, role="read")["id"]
+                admin.call("channel.grant", channel=kind, id=member, role="read")
+                later = admin.call("channel.invite", channel=kind, role="read")["id"]
+                self.assertEqual(admin.call("channel.revoke", channel=kind, id=member)["cancelled_tickets"], [earlier])
+                still_open = admin.call("channel.members", channel=kind, history=True)["invitations"]
+                self.assertEqual([one["id"] for one in still_open], [later])
+                admin.call("channel.grant", channel=kind, id=member, role="read")
+                revoked = admin.ctl("channel", "revoke", kind, member)
+                self.assertIn(later, revoked.stderr)
+
+
 if __name__ == "__main__":
     unittest.main()

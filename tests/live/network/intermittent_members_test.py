@@ -172,7 +172,7 @@ class BehindHub(fixtures.FolderCase):
             self.put(self.van, "other", n=2)
         at = self.van.call("doc.patch", channel="c", id="ann", patch={"card": None})["at"]
         wait_for(self.admin, "c", self.leave(self.van, at))
-        stays = self.admin.call("channel.purge", channel="c", timeout_ms=80_000)["stays"]
+        stays = self.admin.refusal("channel.purge", channel="c", timeout_ms=80_000).data["stays"]
         self.assertEqual([one["writer"] == identity(self.admin) for one in stays if one["why"] == "writer_away"], [admin_copies])
         self.assertIn(TOGETHER, advice.note(self.admin, "separated dead values")["advice"])
         at = self.leave(self.admin, self.admin.call("channel.clock", channel="c")["at"])

@@ -12,6 +12,10 @@ import voters
 from daemon import wait_until
 
 
+def is_deserted(daemon):
+    return "deserted: all other members have left" in " ".join(daemon.ctl("doctor").stdout.split())
+
+
 class SyncState(fixtures.FolderCase):
     def pair(self):
         nodes = voters.start_nodes(self.stack, self.folder, count=2)
@@ -69,7 +73,7 @@ class SyncState(fixtures.FolderCase):
         for daemon in (one, two):
             self.assert_everywhere(daemon, "notes", "caught_up", 0)
 
-    def test_leaving_warns_of_writes_that_nobody_has_confirmed(self):
+    def test_leaving_keeps_writes_that_nobody_has_confirmed(self):
         one, two = self.pair()
         two_id = fixtures.identity(two)
         for channel in ("confirmed", "deserted", "revoked"):
@@ -77,16 +81,23 @@ class SyncState(fixtures.FolderCase):
             fixtures.wait_for(two, channel, one.call("kv.put", channel=channel, key="k", value=1)["at"])
         self.assert_everywhere(two, "confirmed", "caught_up", 0)
         self.assertNotIn("warning", two.call("channel.leave", channel="confirmed"))
+        address = two.call("channel.info", channel="deserted")["address"]
+        wait_until(lambda: one.call("channel.info", channel="deserted")["only_here"] == 0)
         two.call("channel.leave", channel="deserted")
+        wait_until(lambda: is_deserted(one))
         one.stop()
         two.call("kv.put", channel="revoked", key="k", value=2)
         two.stop()
-        one.start()  # It no longer knows that the other member has left.
-        self.assertIn("1 batch", one.call("channel.leave", channel="deserted")["warning"])
+        self.assertRegex(one.start().refusal("channel.leave", channel="deserted").message, "1 batch .* members have left")
         revoked = one.call("channel.revoke", channel="revoked", id=two_id, now=True)["at"]
         two.start()
         fixtures.wait_for(two, "revoked", revoked)
-        self.assertIn("batch", two.call("channel.leave", channel="revoked")["warning"])
+        self.assertEqual(two.refusal("channel.leave", channel="revoked").data["kind"], "would_lose_data")
+
+        two.call("channel.join", address=address, name="deserted")
+        wait_until(lambda: one.call("channel.info", channel="deserted")["only_here"] == 0)
+        two.stop()
+        self.assertFalse(is_deserted(one.restart()))
 
     def test_a_raft_follower_needs_its_leader(self):
         one, two = self.pair()

@@ -104,12 +104,29 @@ class Alone(fixtures.FolderCase):
                 self.one.call("channel.create", name="shop", type=kind)
                 self.one.call("channel.grant", channel="shop", id=SOMEBODY, role="read")
                 advice.run(self.one, write)
-                refusal = self.one.refusal("channel.leave", channel="shop")
+                refusal = self.one.restart().refusal("channel.leave", channel="shop")
                 self.assertEqual(refusal.data["kind"], LOSS)
                 (command,) = advice.commands(refusal.message)
                 self.assertIn(save, command)
                 advice.run(self.one, command, FILE=self.folder / kind, TO=self.folder / kind)
-                self.one.call("channel.leave", channel="shop")
+                self.one.call("channel.revoke", channel="shop", id=SOMEBODY, now=True)
+                self.assertEqual(self.one.refusal("channel.leave", channel="shop").data["kind"], LOSS)
+                self.assertGreater(self.one.call("channel.leave", channel="shop", force=True)["only_here"], 0)
+
+    def test_leaving_counts_a_write_that_was_sent_just_before(self):
+        self.one.call("channel.create", name="notes", type="kv")
+        self.one.call("channel.grant", channel="notes", id=SOMEBODY, role="read")
+        put = ("kv.put", {"channel": "notes", "key": "k", "value": 1})
+        _, refusal = self.one.pipeline([put, ("channel.leave", {"channel": "notes"})])
+        self.assertEqual(refusal.data["kind"], LOSS)
+        self.assertEqual(self.one.call("kv.get", channel="notes", key="k")["value"], 1)
+
+    def test_a_key_rotation_does_not_make_a_channel_shared(self):
+        self.one.call("channel.create", name="notes", type="kv")
+        self.one.call("kv.put", channel="notes", key="k", value=1)
+        self.one.call("identity.rotate")
+        wait_until(lambda: not self.one.running())
+        self.assertEqual(self.one.start().call("channel.leave", channel="notes")["only_here"], 1)
 
     def test_leaving_can_be_forced_and_deletes_an_unshared_channel(self):
         for flags in (["force=true"], ["--yes"], []):

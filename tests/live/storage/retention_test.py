@@ -256,7 +256,9 @@ class Members(RetentionCase):
         with self.assertRaises(RpcError) as caught:
             self.laptop.call("channel.purge", channel="c")
         self.assertEqual(caught.exception.data["kind"], "not_admin")
-        stays = self.office.call("channel.purge", channel="c", timeout_ms=80_000)["stays"]
+        error = self.office.refusal("channel.purge", channel="c", timeout_ms=80_000)
+        self.assertEqual((error.data["kind"], error.data["causes"]), ("not_erased", ["writer_away"]))
+        stays = error.data["stays"]
         self.assertIn((identity(self.laptop), "writer_away"), [(one["writer"], one["why"]) for one in stays])
         self.assertTrue(self.holds(self.office, "c", secret))
         self.assertIn("separated dead values", self.findings(self.office, "note"))

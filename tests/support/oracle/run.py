@@ -59,6 +59,16 @@ class Device:
         with contextlib.suppress(RpcError):  # An error may have ended it.
             self.connection.call("sql.rollback", tx=tx)
 
+    def purge(self) -> bool:
+        """Returns False if dropped columns or tables have kept their values."""
+        try:
+            self.call("channel.purge", **WAIT)
+        except RpcError as error:
+            if error.data.get("causes") != ["dropped"]:
+                raise
+            return False
+        return True
+
     def leave(self):
         with contextlib.suppress(RpcError):  # It may never have joined.
             self.call("channel.leave", force=True)
@@ -246,8 +256,11 @@ class Run:
                 self.second.receive(self.first, self.file)
                 self.compare_tables("on the second device", self.second)
                 self.check_conflicts()
-                self.first.call("channel.purge", **WAIT)
+                is_erased = self.first.purge()
                 self.compare_tables("after the tables were built again", self.first)
+                if not is_erased:
+                    self.first.call("channel.purge", dropped=True, **WAIT)
+                    self.compare_tables("after the dropped columns and tables were erased", self.first)
         except (Difference, RpcError) as error:
             raise Difference("\n".join([*self.script, str(error)])) from None
         finally:

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <set>
 
 #include "engine/engine.h"
 #include "replicas.h"
@@ -324,7 +325,78 @@ size_t open_tickets(Members& m, size_t at) {
   return count;
 }
 
+/// Revokes a member, and returns the IDs of the tickets that were cancelled with it.
+std::set<std::string> revoke_with_tickets(Members& m, size_t by, size_t whom) {
+  std::set<std::string> ids;
+  m.net[by]->revoke(
+      "c", m.net[whom].did(), [](const auto& at) { CHECK(at.ok()); },
+      [&ids](std::string id) { ids.insert(std::move(id)); });
+  m.net[by]->turn();
+  return ids;
+}
+
 }  // namespace
+
+TEST_CASE("a revocation cancels the reusable tickets that the member may have used, and no other") {
+  Members m;
+  REQUIRE(m.grant(0, 4, "admin"));
+  m.net.run_ms(3'000);
+  const auto used = invite(m, 4, "write", kHourMs, false);
+  const auto unused = invite(m, 0, "write", kHourMs, false);
+  invite(m, 0, "write", kHourMs, true);
+  invite(m, 0, "read", kHourMs, false);
+  invite(m, 0, "write", 1, false);
+  m.net.run_ms(3'000);
+  REQUIRE(redeem(m, 1, used.ticket));
+  m.net.run_ms(10'000);
+  REQUIRE(m.role(0, 1) == "write");
+  const auto later = invite(m, 4, "write", kHourMs, false);
+  m.net.run_ms(3'000);
+  CHECK(revoke_with_tickets(m, 0, 1) == std::set{used.id, unused.id});
+  m.net.run_ms(3'000);
+  CHECK(open_tickets(m, 4) == 3);
+  m.net[0].set_online(false);
+  REQUIRE(redeem(m, 2, used.ticket));
+  REQUIRE(redeem(m, 3, later.ticket));
+  m.net.run_ms(30'000);
+  CHECK(m.role(4, 2) == "");
+  CHECK(m.role(4, 3) == "write");
+}
+
+TEST_CASE("a revocation cancels no ticket for the later role of a member that was revoked before") {
+  Members m;
+  REQUIRE(m.grant(0, 2, "read"));
+  REQUIRE(m.grant(0, 1, "write"));
+  REQUIRE(m.revoke(0, 2).ok());  // With the grant before it, this looks like a key rotation.
+  invite(m, 0, "read", kHourMs, false);
+  REQUIRE(m.grant(0, 2, "read"));
+  CHECK(revoke_with_tickets(m, 0, 1).empty());
+}
+
+TEST_CASE("a new role or key cancels no ticket, and does not hide it from a revocation") {
+  Members m;
+  const auto ticket = invite(m, 0, "read", kHourMs, false);
+  REQUIRE(redeem(m, 1, ticket.ticket));
+  m.net.run_ms(10'000);
+  REQUIRE(m.role(0, 1) == "read");
+  REQUIRE(m.grant(0, 1, "write"));
+  const auto for_writers = invite(m, 0, "write", kHourMs, false);
+  m.net.run_ms(3'000);
+  std::set<std::string> expected{ticket.id};
+  SUBCASE("with its first key") {}
+  SUBCASE("after rotations") {
+    m.net[0]->rekey("c", [](const auto& at) { CHECK(at.ok()); });
+    m.net[0]->turn();
+    for (const size_t i : {1, 0, 1}) {
+      m.net[i].rotate();
+      m.net.run_ms(30'000);
+    }
+    expected.insert(for_writers.id);  // It predates the grants to the new keys.
+  }
+  REQUIRE(m.role(0, 1) == "write");
+  CHECK(open_tickets(m, 0) == 2);
+  CHECK(revoke_with_tickets(m, 0, 1) == expected);
+}
 
 TEST_CASE("a ticket makes whoever has it a member, by any admin who is there") {
   Members m;
@@ -360,8 +432,7 @@ TEST_CASE("a ticket makes whoever has it a member, by any admin who is there") {
 
 TEST_CASE("a ticket that is good once, that expires, that the revoked have") {
   Members m;
-  const auto once = invite(m, 0, "read", kHourMs, true), brief = invite(m, 0, "read", 5'000, false),
-             open = invite(m, 0, "read", kHourMs, false);
+  const auto once = invite(m, 0, "read", kHourMs, true), brief = invite(m, 0, "read", 5'000, false);
   REQUIRE(redeem(m, 1, once.ticket));
   m.net.run_ms(10'000);
   REQUIRE(redeem(m, 2, once.ticket));
@@ -371,6 +442,7 @@ TEST_CASE("a ticket that is good once, that expires, that the revoked have") {
   CHECK(m.refs[1]->readable);
   CHECK(m.role(0, 2) == "");
   CHECK(m.role(0, 3) == "");
+  const auto open = invite(m, 0, "read", kHourMs, false);
   REQUIRE(m.revoke(0, 1).ok());
   m.net.run_ms(3'000);
   REQUIRE(redeem(m, 1, open.ticket));

@@ -1,13 +1,32 @@
-// Prepares a channel with `schema=own` for a purge.
+// Prepares a `tables` channel for a purge. A purge erases only what a write has replaced. Two kinds
+// of removed value are still part of their documents: weak values that have lost, and the values in
+// dropped columns and tables.
 #pragma once
+#include <set>
+
 #include "sql/tables/documents/op_batch.h"
-#include "types/type.h"
+#include "sql/tables/documents/view.h"
 
 namespace ptwop::tables {
 
-/// A purge erases only what a write has replaced. This adds the writes that replace the weak values
-/// which have lost, from the id `from` on. It returns the id at which to continue, or nullopt.
-Result<std::optional<Bytes>> replace_lost_weak_values(const types::StateReader& state,
-                                                      const Bytes& from, OpBatch& batch);
+class PurgeScan {
+ public:
+  /// Without `replaces_dropped`, it only finds the dropped columns and tables that have values.
+  explicit PurgeScan(bool replaces_dropped) : replaces_dropped_(replaces_dropped) {}
+
+  /// Scans the next rows, and adds the writes that replace their removed values.
+  Result<void> advance(const View& view, OpBatch& batch);
+  bool is_done() const { return !from_; }
+  /// Those that had values, as "table" or "table.column".
+  const std::set<std::string>& dropped() const { return dropped_; }
+
+ private:
+  Result<void> scan_row(const Schema& schema, std::string_view id, const types::DocRow& row,
+                        BytesView object, OpBatch& batch);
+
+  const bool replaces_dropped_;
+  std::optional<Bytes> from_ = Bytes(1, kSchemaId + 1);
+  std::set<std::string> dropped_;
+};
 
 }  // namespace ptwop::tables
