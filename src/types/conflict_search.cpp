@@ -48,11 +48,15 @@ bool is_number_item(std::optional<BytesView> value) {
 class ConflictSearch {
  public:
   ConflictSearch(const StateReader& state, const NodeSource& source, const ConflictContext& context,
-                 std::string_view id, const DocRow& row)
-      : state_(state), source_(source), context_(context), id_(id), row_(row) {}
+                 std::string_view id, const DocRow& row, const PendingSearch& changes)
+      : state_(state), source_(source), context_(context), id_(id), row_(row), changes_(changes) {}
 
-  Result<DocConflicts> run(const Rank& from, DocConflicts known) {
-    for (const DocConflict& one : known.lost) open_.emplace(one.path, Value{one, true});
+  Result<DocConflicts> run(DocConflicts known) {
+    const Rank& from = changes_.from;
+    const bool is_past_undone = std::ranges::any_of(
+        changes_.undone, [this](const OpId& op) { return is_past(op.time >> 16); });
+    for (const DocConflict& one : known.lost)
+      open_.emplace(one.path, Value{one, true, is_past(one.lost_ms) && !is_past_undone});
     if (row_.over < from) over_ = row_.over.stamp;
     std::vector<std::pair<Rank, DocWord>> ops;
     PTWOP_CHECK(Document::operations_after(state_, id_, row_, {from.stamp, {}},
@@ -74,7 +78,9 @@ class ConflictSearch {
       // With the `put` that follows it, an `over` is one write.
       if (word == DocWord::over && i + 1 < ops.size() && ops[i + 1].second == DocWord::put &&
           in_one_node(rank, ops[i + 1].first)) {
-        std::erase_if(open_, [](const auto& one) { return one.second.is_deletion(); });
+        std::erase_if(open_, [&over = ops[i].first](const auto& one) {
+          return one.second.is_deletion() && one.second.rank < over;
+        });
         continue;
       }
       PTWOP_TRY(const auto edit, read(rank));
@@ -87,9 +93,14 @@ class ConflictSearch {
   /// A value that no later write has replaced knowingly.
   struct Value : DocConflict {
     bool is_lost = false;
+    /// It was lost before the history window. Compaction may have erased the operations that would
+    /// show that, so an operation from before the window is not judged against it a second time.
+    bool is_old = false;
     bool is_deletion() const { return path.empty() && value.empty(); }
   };
   using Open = std::multimap<Path, Value, std::less<>>;
+
+  bool is_past(uint64_t time_ms) const { return time_ms < context_.since_ms; }
 
   Result<std::unique_ptr<Edit>> read(const Rank& rank) const {
     PTWOP_TRY(SourceNode node, source_.node(rank.id));
@@ -177,6 +188,8 @@ class ConflictSearch {
   /// Returns false if `value`, which `edit` covers, can no longer be a conflict.
   Result<bool> survives(Edit& edit, bool is_void, Value& value) const {
     if (value.rank >= edit.rank) return true;
+    if (value.is_old && is_past(written_ms(edit.rank)) && !changes_.applied.contains(edit.rank.id))
+      return true;
     // A tombstone tells what an admin's replica held, and not what a user has seen.
     const bool is_seen = !(is_tombstone(edit.rank) && value.learned_ms) &&
                          had_seen(edit, value.rank.id, value.writer);
@@ -218,6 +231,7 @@ class ConflictSearch {
       Value& other = at->second;
       if (is_void && !other.is_lost && other.value == bytes) return;
       if (other.rank != edit.rank) continue;
+      if (other.is_old) return;
       // It is known already, but the write that it lost to may have been undone.
       other.is_lost = is_void;
       other.is_twin = false;
@@ -292,6 +306,7 @@ class ConflictSearch {
   const ConflictContext& context_;
   const std::string_view id_;
   const DocRow& row_;
+  const PendingSearch& changes_;
   const Path marker_ = member_path({}, kAddsMember);
   Open open_;
   uint64_t over_ = 0;         ///< The stamp of the last operation that ended the document...
@@ -318,10 +333,10 @@ bool can_be_lost(const ConflictContext& context, BytesView path) {
 
 Result<DocConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
                                       const ConflictContext& context, std::string_view id,
-                                      const Rank& from, DocConflicts known) {
+                                      const PendingSearch& changes, DocConflicts known) {
   PTWOP_TRY(const auto row, Document::row(state, id));
   if (!row) return known;
-  return ConflictSearch(state, source, context, id, *row).run(from, std::move(known));
+  return ConflictSearch(state, source, context, id, *row, changes).run(std::move(known));
 }
 
 }  // namespace ptwop::types

@@ -1,5 +1,7 @@
 // Finds a document's conflicts by replaying its operations in rank order (types/README.md).
 #pragma once
+#include <set>
+
 #include "types/doc_conflicts.h"
 
 namespace ptwop::types {
@@ -23,10 +25,17 @@ bool had_seen(const ConflictContext& context, const SourceNode& node, const Rank
 /// False if `path` holds no value, the marker of an increment, or a weak value.
 bool can_be_lost(const ConflictContext& context, BytesView path);
 
-/// Returns the conflicts of a document that had the `known` ones before its operations from `from`
-/// on were applied. Those must not have overwritten a lower-ranked value without having seen it.
+/// What has happened to a document since the last search.
+struct PendingSearch {
+  /// The search replays the operations from here on. They must not have overwritten a lower-ranked
+  /// value without having seen it.
+  Rank from;
+  std::set<OpId> applied = {}, undone = {};  ///< May be incomplete if no conflict is known.
+};
+
+/// Returns the conflicts of a document that had the `known` ones before the `changes`.
 Result<DocConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
                                       const ConflictContext& context, std::string_view id,
-                                      const Rank& from, DocConflicts known);
+                                      const PendingSearch& changes, DocConflicts known);
 
 }  // namespace ptwop::types

@@ -8,14 +8,18 @@ namespace ptwop::types {
 
 Result<void> ConflictTracker::note_applied(const StateReader& state, std::string_view id,
                                            const Rank& rank) {
-  if (count_ == 0 || due_.contains(id)) return {};
-  PTWOP_TRY(const auto stored, state.get(Space::index, conflicts_key(id)));
-  if (stored) note_concurrent(id, rank);
+  if (count_ == 0) return {};
+  if (!due_.contains(id)) {
+    PTWOP_TRY(const auto stored, state.get(Space::index, conflicts_key(id)));
+    if (!stored) return {};
+    note_concurrent(id, rank);
+  }
+  due_.find(id)->second.applied.insert(rank.id);
   return {};
 }
 
 void ConflictTracker::note_concurrent(std::string_view id, const Rank& rank) {
-  Rank& from = due_.try_emplace(std::string(id), Due{rank}).first->second.from;
+  Rank& from = due_.try_emplace(std::string(id), PendingSearch{rank}).first->second.from;
   from = std::min(from, rank);
 }
 
@@ -33,7 +37,7 @@ Result<void> ConflictTracker::update(State& state, const NodeSource& source,
     std::erase_if(known.lost, [&undone = due.undone](const DocConflict& one) {
       return undone.contains(one.rank.id);
     });
-    PTWOP_TRY(known, search_conflicts(state, source, context, id, due.from, std::move(known)));
+    PTWOP_TRY(known, search_conflicts(state, source, context, id, due, std::move(known)));
     PTWOP_CHECK(store(state, id, before, std::move(known), context.purged_ms));
   }
   return {};

@@ -2,7 +2,6 @@
 // an operation only notes the document; `update` then reads the affected part of its history.
 #pragma once
 #include <map>
-#include <set>
 
 #include "types/conflict_search.h"
 
@@ -33,14 +32,10 @@ class ConflictTracker {
   Result<void> erase(State& state, std::string_view id, const DocConflict& conflict);
 
  private:
-  struct Due {
-    Rank from;
-    std::set<OpId> undone = {};
-  };
   Result<void> store(State& state, std::string_view id, const DocConflicts& before,
                      DocConflicts after, uint64_t purged_ms);
 
-  std::map<std::string, Due, std::less<>> due_;
+  std::map<std::string, PendingSearch, std::less<>> due_;
   uint64_t count_ = 0;
 };
 

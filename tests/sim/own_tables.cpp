@@ -204,7 +204,6 @@ class OwnTablesWorld {
 
   void compact() {
     trace("-- time passes");
-    may_have_expired_ = last_value_;
     for (int left = 3; left > 0; --left) {
       all_.run_ms(3'000);
       all_.net.now_ms += random_.pick<uint64_t>({test::kHourMs, 20 * 24 * test::kHourMs});
@@ -246,8 +245,6 @@ class OwnTablesWorld {
                       hidden.erase(row["row_key"]),
                   fmt::format("lists {}", row));
     }
-    std::erase_if(missing,
-                  [this](const auto& value) { return std::stoull(value) <= may_have_expired_; });
     fail_unless(hidden.empty() && missing.empty(),
                 fmt::format("does not list {} and {}", hidden, missing));
   }
@@ -283,7 +280,6 @@ class OwnTablesWorld {
   /// By a row's key and a step: the devices whose writes that step may not have read.
   std::map<std::pair<std::string, size_t>, std::set<size_t>> unread_;
   uint64_t last_value_ = 1'000, acknowledged_ = 0;
-  uint64_t may_have_expired_ = 0;  ///< Conflicts of values up to this one.
 };
 
 }  // namespace

@@ -267,7 +267,6 @@ class TablesWorld {
 
   /// With `late`, one replica writes first, and the others receive that only afterwards.
   void compact(bool late) {
-    for (const auto& [conflict, time] : model_.lost_values()) may_have_expired_.insert(conflict);
     const size_t laptop = random_.between(1, kTablesReplicas - 1);
     if (late) {
       for (size_t i = 0; i < kTablesReplicas; ++i) all_[i].set_side(i == laptop ? 2 : 0);
@@ -306,8 +305,8 @@ class TablesWorld {
     compare_conflicts(i);
   }
 
-  /// With retention, a conflict may go once its replica has known it for the window, or a purge
-  /// has followed its write. It must go once a purge has followed all writes of its row.
+  /// A conflict may go once a purge has followed its write. It must go once a purge has followed
+  /// all writes of its row.
   void compare_conflicts(size_t i) {
     std::map<std::string, uint64_t> listed, expected = model_.lost_values();
     for (ModelRow& row : select(i,
@@ -321,7 +320,7 @@ class TablesWorld {
     std::erase_if(listed, [&](const auto& one) { return expected.erase(one.first) > 0; });
     std::erase_if(expected, [&](const auto& one) {
       const uint64_t written_ms = std::stoull(one.first.substr(one.first.rfind(' ')));
-      return may_have_expired_.contains(one.first) || written_ms < last_purge_ms_ + kSkewMs;
+      return written_ms < last_purge_ms_ + kSkewMs;
     });
     if (!listed.empty() || !expected.empty())
       throw std::runtime_error(fmt::format(
@@ -355,7 +354,6 @@ class TablesWorld {
   TablesModel model_;
   uint64_t last_value_ = 1'000, acknowledged_ = 0, revoked_ = 0;
   uint64_t last_purge_ms_ = 0, purged_ms_ = 0;  ///< The last attempt, and the last sure purge.
-  std::set<std::string> may_have_expired_;
 };
 
 }  // namespace

@@ -41,14 +41,16 @@ Result<void> Conflicts::advance() {
   return due_ms() <= world_.now_ms() ? sweep() : Result<void>();
 }
 
-// A conflict goes at the first cutoff after it was learned, like a value that was overwritten then.
+// An open conflict does not expire, unless the channel must keep no overwritten value at all.
 Result<void> Conflicts::sweep() {
   constexpr uint64_t kConflictSweepMs = 3'600'000;
   const types::ConflictContext now = context();
   if (std::exchange(purged_ms_, now.purged_ms) < now.purged_ms) cursor_.reset();
   ChannelState state = applier_.state();
   const uint64_t before = count();
-  PTWOP_CHECK(tracker_.expire(state, cursor_, due_boundary_ms(*membership_, now.now_ms), now));
+  const bool keeps_no_history = membership_->kept().history_ms == 0;
+  const uint64_t cutoff_ms = keeps_no_history ? due_boundary_ms(*membership_, now.now_ms) : 0;
+  PTWOP_CHECK(tracker_.expire(state, cursor_, cutoff_ms, now));
   has_erased_ |= count() < before;
   if (cursor_ && count() > 0) return {};
   next_sweep_ms_ = world_.now_ms() + kConflictSweepMs;

@@ -1,5 +1,5 @@
-// Records the conflicts of a `doc` or `tables` channel, and erases them once retention or a purge
-// requires it (types/README.md, "Conflicts").
+// Records the conflicts of a `doc` or `tables` channel, and erases the open ones only for a purge,
+// with an expired document, or if the channel keeps no history (types/README.md, "Conflicts").
 #pragma once
 #include "engine/channel/core.h"
 #include "types/conflict_tracker.h"

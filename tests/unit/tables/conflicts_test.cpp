@@ -133,23 +133,50 @@ TEST_CASE_FIXTURE(LostPrice, "a default that the winner did not know is not coun
   CHECK(count() == 1);
 }
 
-TEST_CASE_FIXTURE(LostPrice, "a late conflict stays for the history window, or until a purge") {
+TEST_CASE_FIXTURE(LostPrice, "a conflict stays until it is settled or purged") {
   const auto pass_days = [&](uint64_t days) {
     for (int step = 0; step < 2; ++step, run_ms(20'000)) net.now_ms += days * 12 * kHourMs;
   };
-  (*this)[kTill]->keep("c", {30 * 24 * kHourMs, {}, {}}, [](auto kept) { must(kept); });
+  const auto keep_days = [&](uint64_t days) {
+    (*this)[kTill]->keep("c", {days * 24 * kHourMs, {}, {}}, [](auto kept) { must(kept); });
+  };
+  keep_days(30);
   pass_days(70);
   sync();
-  pass_days(29);
+  pass_days(900);  // Tombstones are kept for a year.
   CHECK((*this)[kTill]->stats().lists_compacted > 0);
+  restart(kTill);
   CHECK(conflicts() == kLostPrice);
-  SUBCASE("the window") { pass_days(20); }
+  std::string row = R"([[350,"A"]])";
+  SUBCASE("without history") {
+    keep_days(0);
+    pass_days(2);
+  }
   SUBCASE("a purge") {
     (*this)[kTill]->purge("c", 0, [](const auto&) {});
   }
-  SUBCASE("a choice") { write(kVan, "DELETE FROM ptwop_conflicts"); }
+  SUBCASE("keeping the winner") { write(kVan, "DELETE FROM ptwop_conflicts"); }
+  SUBCASE("restoring") {
+    write(kVan, "UPDATE ptwop_conflicts SET restore = 1");
+    row = R"([[450,"A"]])";
+  }
   run_ms(1'000);
   CHECK(conflicts() == "[]");
+  CHECK(count() == 0);
+  CHECK(tea() == row);
+}
+
+TEST_CASE_FIXTURE(LostPrice, "a value that lost to a deletion outlasts the row's tombstone") {
+  write(kVan, "DELETE FROM item WHERE id = 'tea'");
+  (*this)[kTill]->keep("c", {30 * 24 * kHourMs, {}, {}}, [](auto kept) { must(kept); });
+  sync();
+  for (int step = 0; step < 3; ++step, run_ms(20'000)) net.now_ms += 400 * 24 * kHourMs;
+  CHECK(conflicts() == kLostPrice);
+  bool restores = false;
+  SUBCASE("it is restored") { restores = true; }
+  SUBCASE("it is dismissed") {}
+  write(kVan, restores ? "UPDATE ptwop_conflicts SET restore = 1" : "DELETE FROM ptwop_conflicts");
+  CHECK(tea() == (restores ? R"([[450,"A"]])" : "[]"));
   CHECK(count() == 0);
 }
 

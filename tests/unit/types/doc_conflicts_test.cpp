@@ -43,6 +43,14 @@ struct Devices {
     channel.undo(placed);
     update();
   }
+  /// Erases an operation as compaction does, and moves the window's start past all writes so far.
+  void compact(Placed placed) {
+    placed.at.causality = nullptr;
+    channel.undo(placed);
+    channel.source.nodes.erase({placed.at.id.list, placed.at.id.time});
+    context.since_ms = (time >> 16) + 1;
+    context.saw_compaction = [](const auto&, const auto&) { return true; };
+  }
   void expire(uint64_t cutoff_ms) {
     std::optional<std::string> cursor;
     do REQUIRE(tracker.expire(channel.state, cursor, cutoff_ms, context));
@@ -216,7 +224,7 @@ TEST_CASE_FIXTURE(Devices, "conflicts: they follow a revocation") {
   CHECK(conflicts() == "");
 }
 
-TEST_CASE_FIXTURE(Devices, "conflicts: one outlasts its operation, for a window from its arrival") {
+TEST_CASE_FIXTURE(Devices, "conflicts: one outlasts its operation") {
   const Placed loser = patch(1, R"({"status":"paid"})");
   patch(2, R"({"status":"late"})");
   channel.undo(loser);
@@ -224,7 +232,7 @@ TEST_CASE_FIXTURE(Devices, "conflicts: one outlasts its operation, for a window 
   patch(3, R"({"note":1})");
   expire(1'000);
   CHECK(conflicts() == R"(/status="paid"@1)");
-  SUBCASE("then it expires") { expire(1'001); }
+  SUBCASE("a cutoff after its arrival erases it") { expire(1'001); }
   SUBCASE("a purge erases it") {
     context.purged_ms = time >> 16;
     expire(0);
@@ -234,6 +242,28 @@ TEST_CASE_FIXTURE(Devices, "conflicts: one outlasts its operation, for a window 
     seen_by[2] = {{list_id(3), all[list_id(3)]}};
     patch(2, R"({"status":"late"})");
   }
+  CHECK(conflicts() == "");
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: replaying a compacted history ends none") {
+  const Placed base = patch(1, R"({"total":5})");
+  meet();
+  const Placed loser = patch(1, R"({"status":"paid","total":6})");
+  const Placed winner = patch(2, R"({"status":"late","total":6})");
+  meet();
+  put(2, R"({"status":"late","total":6,"note":1})");
+  const std::string open = R"(/total=6@1 /status="paid"@1)";
+  REQUIRE(conflicts() == open);
+  compact(base);
+  compact(winner);
+  SUBCASE("with the loser") { tracker.note_concurrent("d", {}); }
+  SUBCASE("without it") { compact(loser); }
+  seen_by[3].clear();  // It names no compacted list, so the `put` above is replayed.
+  put(3, R"({"status":"late","total":6,"note":2})");
+  CHECK(conflicts() == open);
+  // A decision counts, even if it arrives after the window.
+  context.since_ms += 10;
+  patch(3, R"({"status":"sent","total":7})");
   CHECK(conflicts() == "");
 }
 
