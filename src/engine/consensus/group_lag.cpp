@@ -2,14 +2,38 @@
 #include <algorithm>
 
 #include "engine/consensus/partitions.h"
+#include "types/version_jump.h"
 
 namespace ptwop::engine {
+namespace {
+
+/// Returns the batches that a state stands for if its log indices have jumped: at least one.
+uint64_t batches_in(const types::StateReader& state) {
+  const auto writes = types::count_writes(state);
+  return std::max<uint64_t>(writes ? *writes : 0, 1);
+}
+
+/// Returns the number of entries after the index `from`, up to the index `to`. A forced group skips
+/// indices (types/version_jump.h), and starts its log after them in a later era. So the difference
+/// is no count if it reaches back before such a log. The writes in `state` count instead.
+uint64_t count_entries(const raft::Log& log, const types::StateReader& state, uint64_t from,
+                       uint64_t to) {
+  if (from >= to) return 0;
+  const raft::Point base = log.base();
+  if (from >= base.index || base.term < raft::Core::era_after(0, 0)) return to - from;
+  return std::min(to - from, std::max(batches_in(state), to - std::min(to, base.index)));
+}
+
+}  // namespace
 
 uint64_t Group::unapplied() const {
   if (!raft_ || !membership_) return 0;
-  const uint64_t here = membership_->readable() ? state_machine_.number() : raft_->committed();
-  const uint64_t known = std::max(raft_->committed(), has_leader_commit() ? leader_commit_ : 0);
-  return known - std::min(known, here);
+  const uint64_t committed = raft_->committed();
+  const uint64_t here = membership_->readable() ? state_machine_.number() : committed;
+  uint64_t ahead = has_leader_commit() ? leader_commit_ - std::min(leader_commit_, committed) : 0;
+  // The leader's indices may have jumped. The snapshot that this replica needs counts as one batch.
+  if (raft_->outdated()) ahead = std::min<uint64_t>(ahead, 1);
+  return count_entries(raft_->log(), state_now(), here, committed) + ahead;
 }
 
 bool Group::has_leader_commit() const {
@@ -52,12 +76,14 @@ void Group::note_progress(const raft::Message& message) {
 
 uint64_t Group::only_here() const {
   if (!raft_) return 0;
-  const uint64_t entries = raft_->log().last_index();
+  const auto entries_after = [this](uint64_t index) {
+    return count_entries(raft_->log(), state_now(), index, raft_->log().last_index());
+  };
   if (is_leader()) {
     uint64_t there = 0;
     for (const auto& [id, peer] : raft_->peers())
       if (core_.keeps_copy(id)) there = std::max(there, peer.match);
-    return entries - there;
+    return entries_after(there);
   }
   const auto keeps_log = [this](const raft::Id& id) {
     return core_.keeps_copy(id) && !without_log_.contains(id);
@@ -66,7 +92,7 @@ uint64_t Group::only_here() const {
   // A quorum has each committed entry. It includes a voter that keeps its log, unless the other
   // voters are a quorum by themselves.
   const auto keepers = static_cast<size_t>(std::ranges::count_if(voters(), keeps_log));
-  return 2 * (voters().size() - keepers) > voters().size() ? entries : 0;
+  return 2 * (voters().size() - keepers) > voters().size() ? entries_after(0) : 0;
 }
 
 void Partitions::add_sync_facts(ChannelInfo& to) const {
@@ -78,11 +104,16 @@ void Partitions::add_sync_facts(ChannelInfo& to) const {
   }
   if (held_.size() == awake_.size()) return;
   // `only_here` covers the loaded groups. A sole voter has the only copy of an idle one, too.
+  const auto entries_of = [this](const Held& idle) {
+    const StateView state(world_.ports.store, idle.home.state);
+    const auto restart = types::last_forced_restart(state);
+    return restart && !*restart ? idle.applied.number : batches_in(state);
+  };
   const auto add_idle = [&](std::string_view name, const types::Placement& placement) {
     if (const auto held = held_.find(std::string(name));
         held != held_.end() && !held->second.group && placement.voters.size() == 1 &&
         lists_me(placement))
-      to.only_here += held->second.applied.number;
+      to.only_here += entries_of(held->second);
     return true;
   };
   if (!types::each_placement(main_.state_now(), "", add_idle)) to.checked = false;

@@ -147,6 +147,24 @@ TEST_CASE("sync state: a tables channel is behind until its database has the mer
   CHECK(sync_of(net[0].info("c")) == "local");
 }
 
+TEST_CASE("sync state: the indices that a restore skips are not counted as batches") {
+  test::Network net(2, 29);
+  const auto channel = net[0].create("c", "raft");
+  net[0].restart(true);
+  REQUIRE(net.run_until(30'000, [&] { return net[0].info("c").only_here > 0; }));
+  CHECK(net[0].info("c").only_here < 10);
+  net[1].join(channel->address, "c");
+  REQUIRE(net[0].grant("c", net[1].did(), "read").ok());
+  uint64_t most = 0;
+  REQUIRE(net.run_until(120'000, [&] {
+    const engine::ChannelInfo info = net[1].info("c");
+    most = std::max({most, info.unapplied, info.only_here, info.missing});
+    return sync_of(info) == "caught_up";
+  }));
+  CHECK(most > 0);
+  CHECK(most < 10);
+}
+
 TEST_CASE("sync state: a Raft follower that returns is not caught up before it has the log") {
   test::Network net(2, 29);
   const auto channel = net[0].create("c", "raft");
