@@ -19,7 +19,7 @@ function leave({address, name, only_here: onlyHere}) {
     field("Type the channel's name to confirm", typed),
   ], "Leave and delete", async () => {
     if (typed.value !== name) throw new Error("Nothing was deleted: the name does not match.");
-    const {warning} = await change("channel.leave", {channel: address, only_if_safe: true});
+    const {warning} = await change("channel.leave", {channel: address, only_if_safe: true, force: onlyHere > 0});
     if (!warning) return go("#overview");
     // A change of the view closes all dialogs, so it waits for this one.
     dialog(`You have left ${name}`, h("p", {class: "notice problem", role: "alert"}, withNames(warning)))

@@ -87,12 +87,23 @@ function clauses(name, columns, {filter, sort, descending}) {
     order: names.includes(sort) ? `ORDER BY t.${quoted(sort)} ${descending ? "DESC" : "ASC"}` : ""};
 }
 
+/** Throws if an export of the table or view `name` of a `tables` channel would lack hidden rows. */
+async function checkNoHiddenRows(name, run, signal) {
+  const {rows} = await run({args: [name], timeout_ms: TIMEOUT_MS, sql: `SELECT table_name FROM ptwop_conflicts
+    WHERE kind IN ('unique', 'rejected') AND (table_name = ?1
+      OR EXISTS (SELECT 1 FROM pragma_table_list WHERE name = ?1 AND type IN ('view', 'virtual'))) LIMIT 1`}, signal);
+  if (rows.length) {
+    throw new Error(`The table ${rows[0][0]} has hidden rows. Settle them under Conflicts. `
+      + "To export only the rows that are shown, run a SELECT and export its result.");
+  }
+}
+
 /**
  * `run(params, signal)` calls sql.query for the table's channel and partition. `open(columns, row)`
  * opens a row, which is {values, identity}; it has no identity if it cannot be written. The source's
  * `adder` is a button that calls `open` without a row.
  */
-export function tableSource({channel, partition}, name, run, open) {
+export function tableSource({channel, partition, hidesRows}, name, run, open) {
   let table;  // of the page that was loaded last
   const adder = h("button", {class: "main", hidden: true, onclick: () => open(table.columns)}, "Add a row");
   const described = (signal) => (partition === "*" ? describeUnion : describe)(name, run, signal);
@@ -119,6 +130,7 @@ export function tableSource({channel, partition}, name, run, open) {
     count: async (view, signal) =>
       (await select(table, view, ({from}) => `SELECT count(*) ${from}`, {}, signal)).rows[0][0],
     async all(view, signal) {
+      if (hidesRows) await checkNoHiddenRows(name, run, signal);
       const now = await described(signal);
       return select(now, view, ({from, order}) => `SELECT ${now.columns.map(marked)} ${from} ${order}`, CURSOR, signal);
     },

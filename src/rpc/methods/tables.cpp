@@ -8,7 +8,6 @@
 #include "rpc/methods/work.h"
 #include "sql/databases/databases.h"
 #include "sql/tables/derivation/starting_schema.h"
-#include "sql/tables/documents/purge.h"
 #include "sql/tables/import/import_plan.h"
 
 namespace ptwop::rpc {
@@ -185,18 +184,6 @@ Result<std::string> import_rows(Backend& backend, const engine::ChannelRef& chan
         return {};
       }));
   return fmt::format(R"({{"bytes":{},{})", uint64_t{file->count()} * sql::kPageBytes, end);
-}
-
-Result<void> prepare_purge(Backend& backend, const engine::ChannelRef& channel) {
-  for (std::optional<Bytes> from = Bytes(); from;) {
-    const auto store = backend.store->as_now();
-    tables::OpBatch batch(true);
-    PTWOP_TRY(from, tables::replace_lost_weak_values(engine::StateView(*store, channel->number),
-                                                     *from, batch));
-    PTWOP_CHECK(ask_engine<std::string>(backend, &engine::Engine::commit_rows, channel,
-                                        std::move(batch.commit)));
-  }
-  return {};
 }
 
 }  // namespace ptwop::rpc

@@ -1,4 +1,4 @@
-// The parts of sql.import and channel.purge that are special to `tables` channels.
+// The part of sql.import that is special to `tables` channels.
 #pragma once
 #include <functional>
 
@@ -19,8 +19,5 @@ Result<std::string> import_rows(
     Backend& backend, const engine::ChannelRef& channel,
     const std::shared_ptr<const sql::Pages>& file, ImportOptions options,
     const std::function<void(uint64_t rows, uint64_t all)>& on_progress);
-
-/// See tables::replace_lost_weak_values(). Blocks until it is done.
-Result<void> prepare_purge(Backend& backend, const engine::ChannelRef& channel);
 
 }  // namespace ptwop::rpc

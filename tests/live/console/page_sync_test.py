@@ -286,6 +286,20 @@ class Sync(BrowserCase):
         self.has("This daemon's role was revoked")
         self.wait_rows([])
 
+    def test_a_first_sync_shows_what_has_arrived(self):
+        """The owner is offline. The data comes from a carrier that is no member, which cannot end the first sync."""
+        owner, file = self.daemon("owner", None), str(self.folder / "notes.car")
+        address = owner.call("channel.create", name="notes", type="kv")["address"]
+        owner.call("channel.grant", channel="notes", id=fixtures.identity(self.one), role="read")
+        at = owner.call("kv.put", channel="notes", key="greeting", value="hello")["at"]
+        owner.call("channel.export", channel="notes", to=file)
+        self.two.call("channel.import", name="notes", **{"from": file})
+        self.one.call("channel.join", address=address, name="notes")
+        fixtures.wait_for(self.one, "notes", at)
+        self.visit("notes")
+        self.wait_rows([["greeting", "hello"]], slice(2))
+        self.assertTrue(self.one.call("channel.info", channel="notes")["first_sync"])
+
     def test_a_conflict_is_shown_and_settled(self):
         fixtures.share("notes", "kv", self.one, self.two)
         with apart(self.trio.k1, self.trio.k2):

@@ -134,6 +134,8 @@ class Conditions(HttpCase):
             target = f"/{kind}/{kind}/retried"
             first, again = (self.ask("PUT", target, {"n": 1}, If_None_Match="*", Idempotency_Key="put")[0] for _ in range(2))
             self.assertEqual((first, again), (200, 200))
+            self.refused(400, -32602, "PUT", target, {"n": 2}, If_None_Match="*", Idempotency_Key="put")
+            self.refused(400, -32602, "DELETE", target, Idempotency_Key="put")
             self.assertEqual(self.ask("DELETE", target, Idempotency_Key="delete")[0], 200)
             self.assertEqual(self.ask("DELETE", target, Idempotency_Key="delete")[0], 200)
             self.refused(404, 102, "DELETE", target, Idempotency_Key="another")

@@ -194,7 +194,8 @@ class Alone(fixtures.FolderCase):
         version = self.one.call("raft.put", channel="seats", key="k", value=1, request="once")["version"]
         self.one.kill()
         self.one.start()
-        self.assertEqual(self.one.call("raft.put", channel="seats", key="k", value=2, request="once")["version"], version)
+        self.assertEqual(self.one.call("raft.put", channel="seats", key="k", value=1, request="once")["version"], version)
+        self.assertEqual(self.one.refusal("raft.put", channel="seats", key="k", value=2, request="once").code, -32602)
         self.one.call("system.backup", to=str(self.folder / "backup"))
         self.one.call("identity.rotate")
         self.one.process.wait(PATIENCE_S)

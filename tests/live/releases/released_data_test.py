@@ -93,7 +93,13 @@ class Released(StatesCase):
             names = [name for name, before in expected["channels"].items() if before["type"] in ("kv", "doc", "log", "owned", "tables")]
             purges = daemon.pipeline([("channel.purge", {"channel": name, "timeout_ms": 80_000}) for name in names])
             for name, purge in zip(names, purges):
-                self.assertTrue(purge["done"], name)
+                result = purge
+                if isinstance(purge, RpcError):  # An app has dropped a column that has values in the rows of an absent writer.
+                    self.assertEqual((name, purge.data["causes"], purge.data["dropped"]), ("stock", ["dropped"], ["people.size"]))
+                    self.same(released.show(daemon, name)["entries"], expected["channels"][name]["entries"])
+                    result = daemon.refusal("channel.purge", channel=name, timeout_ms=80_000, dropped=True).data
+                    self.assertEqual(result["causes"], ["writer_away"])
+                self.assertTrue(result["done"], name)
                 self.same(released.show(daemon, name)["entries"], expected["channels"][name]["entries"])
 
     def test_replaying_old_records_changes_nothing(self):
