@@ -11,6 +11,7 @@
 #include "app/system.h"
 #include "base/log.h"
 #include "engine/engine.h"
+#include "store/origin.h"
 #include "store/store_key.h"
 
 namespace ptwop::app {
@@ -24,7 +25,7 @@ Result<void> hand_over(const store::DataFolder& folder, BytesView key,
   NoKubo none;
   SystemClock clock;
   engine::Engine engine({*store, none, none, clock, entropy}, std::move(own));
-  PTWOP_CHECK(engine.open(folder.has(store::kRestored)));
+  PTWOP_CHECK(engine.open(store::find_origin(folder)));
   Result<bool> handed = false;
   engine.hand_over(next, [&](Result<bool> done) { handed = std::move(done); });
   engine.turn();

@@ -61,7 +61,8 @@ constexpr std::array kTasks = {
     Task{"Manage voters", {"raft status", "raft add", "raft remove"}},
     Task{"Back up and recover",
          {"backup", "restore", "repair", "system backup", "system repair", "channel export",
-          "channel import", "channel verify", "channel revert", "raft restore", "raft aside"}},
+          "channel import", "channel verify", "channel revert", "raft restore", "raft confirm",
+          "raft aside"}},
     Task{"Operate the daemon", {"status", "doctor", "page", "system"}},
     Task{"Scripting and help", {}},
 };

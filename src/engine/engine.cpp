@@ -321,19 +321,19 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
 
 void Engine::write(const std::string& name, const types::CrdtType& type, std::vector<Bytes> ops,
                    std::string request, Done<Written> done, const Admit& admit, ClosedFlag owner,
-                   std::optional<int64_t> value) {
+                   std::optional<int64_t> value, uint64_t fingerprint) {
   if (const Channel* found = impl_->channels.find(name); impl_->scheduler.must_queue(found))
     return impl_->scheduler.add_request(
         *found, [=, this, &type, ops = std::move(ops), request = std::move(request),
                  done = std::move(done), owner = std::move(owner)]() mutable {
           write(name, type, std::move(ops), std::move(request), std::move(done), admit,
-                std::move(owner), value);
+                std::move(owner), value, fingerprint);
         });
   const auto channel = impl_->writable(name, type);
   if (!channel) return impl_->refuse(done, channel.error());
   as_crdt(&impl_->touch(**channel))
       ->submit({type, std::move(ops), std::move(request), std::move(done), admit, std::move(owner),
-                value});
+                value, fingerprint});
 }
 
 void Engine::on_ended() {

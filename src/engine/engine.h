@@ -26,6 +26,7 @@
 #include "engine/common/directory.h"
 #include "engine/common/done.h"
 #include "engine/common/forwarding.h"
+#include "engine/common/origin.h"
 #include "engine/common/ports.h"
 #include "engine/common/stats.h"
 
@@ -39,10 +40,10 @@ class Engine {
   Engine(Ports ports, access::Identity identity, size_t topics_max = limits::kTopicsDefault);
   ~Engine();
 
-  /// Reads what the store holds. Once, before anything else. `restored`: the store came from a
-  /// backup, and what was written after it is elsewhere, so no list of our own is continued. Gives
-  /// whether that is durable: not on a full disk, and then the next start has to say it again.
-  Result<bool> open(bool restored = false);
+  /// Loads the store. Call it once, before anything else. Unless the store is `unchanged`, this
+  /// daemon continues none of its lists. Returns false if a full disk has kept that from being
+  /// stored. The next start must then pass the same origin.
+  Result<bool> open(Origin origin = Origin::unchanged);
   /// Call instead of `open` for the rows that were salvaged from a damaged store. Makes them
   /// consistent and durable, and returns one line for each affected channel. The engine must not be
   /// used afterwards. On an error the store is unusable.
@@ -87,7 +88,11 @@ class Engine {
   /// Ends all roles of `id`: what it wrote and is not here counts no more. Or a ticket. Errors:
   /// not_found (nobody, and no ticket, of that id), not_admin (also for who may not revoke that
   /// one).
-  void revoke(const std::string& channel, const std::string& id, Done<std::string> done);
+  ///
+  /// It also cancels the tickets by which the member could return (Membership::tickets_open_to).
+  /// `on_cancelled` gets the ID of each, before `done` is called.
+  void revoke(const std::string& channel, const std::string& id, Done<std::string> done,
+              std::function<void(std::string)> on_cancelled = nullptr);
   /// Tries for a few seconds to get the nodes of `writer` from the remaining members of a channel,
   /// or of all channels if the name is empty. The outcome is a warning, or "" if it has caught up.
   /// It is returned if there is nothing to wait for, and otherwise passed to `done`.
@@ -108,10 +113,12 @@ class Engine {
   void keep(const std::string& channel, const Retention& kept, Done<RetentionResult> done,
             std::optional<bool> require_upgrade = {});
   /// Erases all superseded values on every replica, whatever the retention. Responds when this
-  /// replica has done so, except for the lists in ChannelInfo::staying, or after `timeout_ms`.
-  /// Errors: not_admin, wrong_type (not kv, doc or log), no_read_key, and overloaded during a clock
-  /// jump. Nothing is written then.
+  /// replica has erased what it can, or after `timeout_ms`. The result says what is left.
+  /// Errors: those of `check_purge`. Nothing is written then.
   void purge(const std::string& channel, uint64_t timeout_ms, Done<PurgeResult> done);
+  /// Returns the channel if it can be purged now. Errors: not_admin, wrong_type, no_read_key, and
+  /// overloaded during a clock jump.
+  Result<ChannelRef> check_purge(const std::string& channel);
   /// A new key for what is written from now on.
   void rekey(const std::string& channel, Done<std::string> done);
   /// Our roles in all channels go over to `next`, a new key of the same owner, in this turn or not
@@ -124,9 +131,11 @@ class Engine {
   /// of a write of one operation. `owner`: it holds the place of the first one
   /// (types::EphemeralRules) as long as this connection is there. `value`: is answered as such.
   /// Without operations it only answers for an earlier write of this `request` (else: not_found).
+  /// A used `request` is refused unless `fingerprint` matches (RequestRecord).
   void write(const std::string& channel, const types::CrdtType& type, std::vector<Bytes> ops,
              std::string request, Done<Written> done, const Admit& admit = nullptr,
-             ClosedFlag owner = nullptr, std::optional<int64_t> value = {});
+             ClosedFlag owner = nullptr, std::optional<int64_t> value = {},
+             uint64_t fingerprint = 0);
   /// The same in a channel of one order: answered once it is decided there and applied here.
   /// `op`, or what is wrong with it, which is said where nothing else is. `type`: whose it is;
   /// null: all that have one order know it. A partition that nobody has written to gets its own
@@ -180,6 +189,10 @@ class Engine {
   void end_partition(const GroupRef& of, uint64_t timeout_ms, Done<std::string> done);
   /// Whoever else decided there is gone for good: a new group from what is here. Answers a token.
   void force_new_group(const GroupRef& of, Done<std::string> done);
+  /// Lets the channel's groups vote again that stopped because the data folder is a copy, here and
+  /// on their other voters. Responds once they have a leader, or with false if there are none.
+  /// Errors: would_lose_data if a member has later writes than the only voter; no_majority.
+  void confirm_move(const std::string& channel, uint64_t timeout_ms, Done<bool> done);
   /// What was written in a group that was replaced, and is not in the one that did.
   void discarded_writes(const std::string& channel, const std::string& after, size_t limit,
                         Done<DiscardedWrites> done);
@@ -196,7 +209,8 @@ class Engine {
   void check_forcing(const GroupRef& of, const std::optional<list::PublicKey>& from, LossDone done);
   /// Call before `set_voter` adds this daemon, which resumes its restored groups.
   void check_resuming(const std::string& channel, LossDone done);
-  /// Call between `stop_voting` and `leave`.
+  /// Call between `stop_voting` and `leave`. In a channel that was ever shared, every node that no
+  /// other replica has confirmed is a loss.
   void check_leaving(const std::string& channel, LossDone done);
   std::optional<Loss> check_rotating();
   /// The names of the channels in which a key rotation leaves this daemon without its role until an

@@ -58,9 +58,9 @@ struct Engine::Impl {
   std::unordered_set<ipld::Cid> manifests_asked;  ///< Whose outcome is still to come.
 
   // What is to be kept.
-  bool boot_due = false;    ///< With the next commit `boot` is: the disk was full.
-  bool anew_due = false;    ///< The store comes from a backup, and its lists still go on there.
-  bool reload_due = false;  ///< It could not be read after a failure.
+  bool boot_due = false;              ///< With the next commit `boot` is: the disk was full.
+  Origin origin = Origin::unchanged;  ///< Becomes `unchanged` once `begin_anew` is committed.
+  bool reload_due = false;            ///< It could not be read after a failure.
   std::set<uint32_t>
       unsaid;  ///< Channels with changes that peers are told of once they are durable.
   bool is_saying_overdue = false;  ///< One of those was passed over, because it had an open job.

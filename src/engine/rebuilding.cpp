@@ -115,7 +115,7 @@ class ChannelRebuild {
     bool forced = false;
     const auto resume = [&](Group& group) {
       if (!group.awaits_resume()) return;
-      group.begin_anew(!repaired_.loss.uncertain);
+      group.begin_anew(Origin::backup, !repaired_.loss.uncertain);
       forced |= !group.lost_log();
     };
     resume(raft->group());

@@ -12,7 +12,7 @@ Changes boot_records(World& world) {
       {Change::Kind::put, Table::meta, meta_key(Meta::trusted_clock), world.trusted_clock.save()}};
 }
 
-Result<bool> Engine::open(bool restored) {
+Result<bool> Engine::open(Origin origin) {
   World& world = impl_->world;
   PTWOP_TRY(const auto boot, world.ports.store.get(Table::meta, meta_key(Meta::boot)));
   // At least 2, so that a purge finds a free stamp below each deletion.
@@ -30,10 +30,10 @@ Result<bool> Engine::open(bool restored) {
   const auto kept = world.ports.store.commit(boot_records(world), true);
   if (!kept && kept.error().code != Code::disk_full) return kept.error();
   impl_->boot_due = !kept;
-  impl_->anew_due = restored && !PTWOP_MUTANT(restored_goes_on);
+  impl_->origin = PTWOP_MUTANT(restored_goes_on) ? Origin::unchanged : origin;
   PTWOP_CHECK(impl_->talks.lane().open());
   PTWOP_CHECK(impl_->load());
-  if (impl_->anew_due && kept) {
+  if (impl_->origin != Origin::unchanged && kept) {
     PTWOP_CHECK(impl_->commit());
     PTWOP_CHECK(impl_->load());
   }
@@ -42,7 +42,7 @@ Result<bool> Engine::open(bool restored) {
     if (const auto mark = world.ports.store.get(Table::meta, meta_key(Meta::first_sync, number));
         mark && *mark)
       impl_->begin_first_sync(*channel);
-  return !impl_->anew_due;
+  return impl_->origin == Origin::unchanged;
 }
 
 // Loads all channels from the store. Runs at startup, and after a failed commit, when the in-memory
@@ -81,7 +81,7 @@ Result<void> Engine::Impl::load() {
     in_kubo.take(channel);
   }
   in_kubo.show();
-  if (anew_due) begin_anew();
+  if (origin != Origin::unchanged) begin_anew();
   channels_changed = true;
   return {};
 }
@@ -89,7 +89,7 @@ Result<void> Engine::Impl::load() {
 // Starts new lists in every channel after a restore. The old lists may have later nodes on other
 // replicas, so continuing them would fork them.
 void Engine::Impl::begin_anew() {
-  for (const auto& [number, channel] : channels) channel->begin_anew();
+  for (const auto& [number, channel] : channels) channel->begin_anew(origin);
   in_kubo.start_over();
   world.restored_ms = world.wall_ms();
   world.turn.txn.put(Table::meta, meta_key(Meta::restored), be64(world.restored_ms));

@@ -81,7 +81,8 @@ Result<void> Engine::Impl::commit() {
     world.failed_commit_ms = world.now_ms();
     return stored;
   }
-  boot_due = anew_due = false;
+  boot_due = false;
+  origin = Origin::unchanged;
   if (sync)
     unsynced_ms.reset();
   else if (world.turn.durability() != Durability::none && !unsynced_ms)

@@ -1,14 +1,14 @@
 // These invariants are asserted. They hold for any stored state, and for any message that decode()
 // accepts:
 //   1. A replica votes for at most one candidate per term, and never while its log is lost.
-//   2. A follower never returns to an earlier term.
+//   2. A member never returns to an earlier term.
 //   3. Only a leader creates entries. Only a follower truncates, and never a committed entry.
 //   4. The log has no gaps, and a follower appends no entry after one of a later term.
 //   5. A commit covers only entries that are in the log. A leader commits what a quorum has.
 //
 // Other properties of Raft are not asserted, because input can break them. Damaged state can have a
-// commit index outside the log, or a term below that of the last entry. A voter that starts from an
-// old image can cause two leaders in one term, or a leader that lacks committed entries.
+// commit index outside the log, or a term below that of the last entry. A voter that starts from a
+// disk snapshot can cause two leaders in one term, or a leader that lacks committed entries.
 #include "raft/core.h"
 
 #include <cassert>
@@ -55,7 +55,7 @@ Core::Core(Config start)
 }
 
 bool Core::outdated() const {
-  return diverged_ || era_of(persistent_.term) > era_of(log_.last().term);
+  return diverged() || era_of(persistent_.term) > era_of(log_.last().term);
 }
 
 uint64_t Core::era_after(uint64_t term, uint64_t draw) {
@@ -101,6 +101,8 @@ void Core::send(Message message) {
   if (message.term == 0) message.term = persistent_.term;
   if (message.kind == Message::Kind::append_response || message.kind == Message::Kind::redirect)
     message.lost_log = lost_log_;
+  if (message.kind == Message::Kind::append || message.kind == Message::Kind::read_index_response)
+    message.fingerprint = log_.fingerprint(message.at.index);
   messages_.push_back(std::move(message));
 }
 
@@ -146,6 +148,7 @@ void Core::become_follower(uint64_t term, std::optional<Id> leader) {
   pending_reads_.clear();
   deferred_reads_.clear();
   transfer_target_.reset();
+  term_probe_id_ = 0;
 }
 
 void Core::campaign(bool pre_vote, bool forced) {
@@ -292,8 +295,7 @@ void Core::append(Entry entry) {
 void Core::receive(Message m) {
   using Kind = Message::Kind;
   if (m.term > persistent_.term + kTermsAheadMax) return;  // implausibly high term
-  if (m.kind == Kind::read_index)
-    return m.lost_log ? on_recovery_request(m) : on_read(m.from, m.number);
+  if (m.kind == Kind::read_index) return m.lost_log ? on_recovery_request(m) : on_read_index(m);
   if (m.kind == Kind::follow) return on_follow(m);
   if (m.kind == Kind::read_index_response) return on_read_index_response(m);
   if (m.kind == Kind::redirect) return;
@@ -306,14 +308,15 @@ void Core::receive(Message m) {
     if (!keeps_term)
       become_follower(m.term, sent_by_leader(m.kind) ? std::optional(m.from) : std::nullopt);
   } else if (m.term < persistent_.term && !PTWOP_MUTANT(any_term)) {
-    if (sent_by_leader(m.kind))  // tell the stale leader the current term
-      send({.kind = Kind::append_response, .to = m.from, .at = log_.last(), .refused = true});
+    if (sent_by_leader(m.kind))
+      on_earlier_leader(m);
     else if (m.kind == Kind::request_vote && m.pre_vote)
       send({.kind = Kind::vote, .to = m.from, .refused = true, .pre_vote = true});
     return;
   }
   if (sent_by_leader(m.kind)) {
-    if (role_ == Role::leader) return;  // a term has only one leader
+    // A term has two leaders only after a rollback. An election decides between them.
+    if (role_ == Role::leader) return become_follower(m.term, {});
     if (role_ == Role::candidate) become_follower(m.term, m.from);
     leader_ = m.from;
     elapsed_ = 0;
@@ -329,8 +332,8 @@ void Core::receive(Message m) {
       return on_vote(m);
     case Kind::timeout_now:
       return campaign(false, true);
-    default:
-      return;  // snapshots are fetched by the caller
+    default:  // A snapshot, which the caller fetches.
+      if (m.refused && m.at.index == committed_ && !outdated()) contradicted_by_ = m.from;
   }
 }
 
@@ -343,8 +346,8 @@ void Core::on_append(Message& m) {
           .refused = refused,
           .number = m.number});
   };
-  diverged_ = diverged_ || (!outdated() && contradicts_committed(m.at));
-  if (diverged_) return;
+  if (!outdated() && contradicts_committed(m)) contradicted_by_ = m.from;
+  if (diverged()) return;
   if (lost_log_) recover();
   if (outdated()) return respond({}, true);  // the log is from an old era: needs a snapshot
   if (m.at.index < committed_) return respond({0, committed_}, false);
@@ -352,8 +355,11 @@ void Core::on_append(Message& m) {
     const uint64_t index = log_.last_not_after(m.at.index, m.at.term);
     return respond({log_.term(index).value_or(0), index}, true);
   }
+  if (has_other_fingerprint(m))
+    return respond({log_.term(committed_).value_or(0), committed_}, true);
+  if (m.fingerprint && !log_.fingerprint(m.at.index)) log_.set_base_fingerprint(*m.fingerprint);
   for (Entry& entry : m.entries) {
-    if (log_.has(entry.at)) continue;
+    if (log_.has(entry.at) && log_.at(entry.at.index) == entry) continue;
     assert(entry.at.index > committed_ && entry.at.index > log_.base().index);
     if (entry.at.index <= log_.last_index()) log_.truncate(entry.at.index - 1);
     assert(entry.at.index == log_.last_index() + 1 && entry.at.term >= log_.last().term);
@@ -366,19 +372,14 @@ void Core::on_append(Message& m) {
   if (!m.commit_only) respond({0, here}, false);
 }
 
-/// True if a log that contains `at` cannot also contain all the entries committed here.
-bool Core::contradicts_committed(const Point& at) const {
-  if (at.index > committed_) return false;
-  return at.index < log_.base().index ? at.term > log_.base().term : !log_.has(at);
-}
-
 void Core::on_append_response(const Message& m) {
   const auto it = peers_.find(m.from);
   if (role_ != Role::leader || it == peers_.end()) return;
   Peer& peer = it->second;
   if (m.at.index > log_.last_index()) {
-    // It has committed more entries than this log has. Our last position shows it the conflict.
-    if (!m.refused) peer.next = log_.last_index() + 1;
+    if (m.refused) return;
+    peer.next = log_.last_index() + 1;  // On 0.7.0, only the term at this position can tell it.
+    report_divergence(m);
     return;
   }
   const bool counts = !m.lost_log || PTWOP_MUTANT(lost_log_counts);
@@ -491,11 +492,43 @@ void Core::on_recovery_request(const Message& m) {
           .number = m.number});
 }
 
-void Core::on_read_index_response(const Message& m) {
-  if (recovery_id_ != 0 && m.number == recovery_id_)
-    recovery_index_ = m.at.index;
-  else
-    ready_reads_.push_back({m.number, m.at.index});
+// --- voters that were rolled back ----------------------------------------------------------------
+
+bool Core::has_other_fingerprint(const Message& m) const {
+  if (!m.fingerprint) return false;
+  const auto own = log_.fingerprint(m.at.index);
+  return own && own != m.fingerprint;
+}
+
+/// True if the log of an append's sender cannot contain all the entries that are committed here.
+bool Core::contradicts_committed(const Message& m) const {
+  if (m.at.index > committed_) return false;
+  if (m.at.index < log_.base().index) return m.at.term > log_.base().term;
+  return !log_.has(m.at) || has_other_fingerprint(m);
+}
+
+/// Responds to a follower that has committed entries beyond the end of this leader's log.
+void Core::report_divergence(const Message& m) {
+  send({.kind = Message::Kind::snapshot, .to = m.from, .at = {0, m.at.index}, .refused = true});
+}
+
+/// Tells a stale leader the current term. But voters ignore the term of a reader, and they may have
+/// been rolled back. So a non-member also asks the leader to prove that it still has a quorum.
+void Core::on_earlier_leader(const Message& m) {
+  send({.kind = Message::Kind::append_response, .to = m.from, .at = log_.last(), .refused = true});
+  if (leader_ || is_member(me_) || era_of(m.term) != era_of(persistent_.term)) return;
+  if (term_probe_id_ == 0) term_probe_id_ = jitter_.next() | 1;
+  send({.kind = Message::Kind::read_index, .to = m.from, .term = m.term, .number = term_probe_id_});
+}
+
+/// Follows a leader that has given that proof.
+void Core::return_to_term(const Message& m) {
+  if (leader_ || is_member(me_) || m.term >= persistent_.term) return;
+  persistent_ = {m.term, {}};
+  lost_log_ = true;  // It may have been a voter in the later terms.
+  recovery_id_ = recovery_index_ = 0;
+  become_follower(m.term, m.from);
+  if (log_.last().term > m.term) contradicted_by_ = m.from;
 }
 
 // --- followers and reads -------------------------------------------------------------------------
@@ -513,7 +546,27 @@ void Core::read(uint64_t number) {
   if (role_ == Role::leader)
     on_read(me_, number);
   else if (leader_)
-    send({.kind = Message::Kind::read_index, .to = *leader_, .number = number});
+    send({.kind = Message::Kind::read_index,
+          .to = *leader_,
+          .at = {0, committed_},
+          .number = number});
+}
+
+void Core::on_read_index(const Message& m) {
+  if (m.at.index <= log_.last_index()) return on_read(m.from, m.number);
+  if (role_ == Role::leader && m.term == persistent_.term) report_divergence(m);
+}
+
+void Core::on_read_index_response(const Message& m) {
+  if (recovery_id_ != 0 && m.number == recovery_id_) {
+    recovery_index_ = m.at.index;
+  } else if (term_probe_id_ != 0 && m.number == term_probe_id_) {
+    return_to_term(m);
+  } else if (m.at.index <= committed_ && has_other_fingerprint(m)) {
+    if (leader_ == m.from && m.term == persistent_.term) contradicted_by_ = m.from;
+  } else if (!diverged()) {
+    ready_reads_.push_back({m.number, m.at.index});
+  }
 }
 
 void Core::on_read(const Id& from, uint64_t number) {
@@ -627,7 +680,7 @@ Output Core::take(bool flush_commit) {
 void Core::restore(const Point& at, uint64_t time_ms, Members members) {
   if (at.index <= committed_ && !outdated()) return;
   if (at.term > persistent_.term) become_follower(at.term, {});
-  if (log_.has(at)) {  // keep later entries: they may have been acknowledged
+  if (continues(at)) {  // keep later entries: they may have been acknowledged
     log_.forget(at.index);
     if (changed_from_) changed_from_ = std::max(*changed_from_, at.index + 1);
   } else {
@@ -635,7 +688,7 @@ void Core::restore(const Point& at, uint64_t time_ms, Members members) {
     changed_from_ = at.index + 1;
   }
   committed_ = applied_ = at.index;
-  diverged_ = false;
+  contradicted_by_.reset();
   members_ = std::move(members);
   if (leader_) send({.kind = Message::Kind::append_response, .to = *leader_, .at = {0, at.index}});
 }

@@ -8,9 +8,10 @@
 //   - A leader steps down when it loses contact with a quorum.
 //   - A replica that has recently heard from a leader ignores vote requests.
 //   - A new member is a learner until it has caught up. Non-members may also follow the log.
-//   - A replica that lost its log (Config::lost_log) neither votes nor counts towards a quorum
-//   until
-//     a quorum without it has committed a new entry, and it has the log up to that entry.
+//   - A replica that lost its log (Config::lost_log) neither votes nor counts towards a quorum,
+//     until a quorum without it has committed a new entry, and it has the log up to that entry.
+//   - Logs are compared by fingerprint as well as by term, because voters that were rolled back to
+//     a disk snapshot use their terms again.
 //   - Eras: if the quorum is permanently lost, one replica can force a new group, whose terms start
 //     in a later range (an era). A replica that sees such a term neither votes nor campaigns until
 //     it has installed a snapshot from that era.
@@ -109,6 +110,8 @@ class Core {
   /// Installs a snapshot that covers the log up to `at`, whose timestamp is `time_ms`. The snapshot
   /// may belong to a later era. Ignored if `at` is already committed and `outdated()` is false.
   void restore(const Point& at, uint64_t time_ms, Members members);
+  /// True if `restore` would keep the entries after `at`.
+  bool continues(const Point& at) const { return !diverged() && log_.has(at); }
 
   Role role() const { return role_; }
   bool is_leader() const { return role_ == Role::leader; }
@@ -127,7 +130,9 @@ class Core {
   bool outdated() const;
   /// True if the leader's log contradicts an entry that is committed here, which means that a voter
   /// forgot its state unnoticed. The caller must request a snapshot from the leader.
-  bool diverged() const { return diverged_; }
+  bool diverged() const { return contradicted_by_.has_value(); }
+  /// Returns that leader. It may have lost its quorum since, for want of this replica.
+  const std::optional<Id>& contradicted_by() const { return contradicted_by_; }
   /// Marks the whole local log committed, without a quorum. Only for forcing a new group.
   void commit_all() { committed_ = log_.last_index(); }
 
@@ -194,9 +199,14 @@ class Core {
   void on_vote(const Message& message);
   void on_append(Message& message);
   void on_append_response(const Message& message);
-  bool contradicts_committed(const Point& at) const;
+  bool has_other_fingerprint(const Message& message) const;
+  bool contradicts_committed(const Message& message) const;
+  void report_divergence(const Message& message);
+  void on_earlier_leader(const Message& message);
+  void return_to_term(const Message& message);
   void recover();
   void on_recovery_request(const Message& message);
+  void on_read_index(const Message& message);
   void on_read_index_response(const Message& message);
   void on_read(const Id& from, uint64_t number);
   void on_follow(const Message& message);
@@ -225,7 +235,8 @@ class Core {
   /// With `lost_log_`: the id of this process's recovery request, and the index that must be
   /// committed here before recovery ends. Both are 0 until known.
   uint64_t recovery_id_ = 0, recovery_index_ = 0;
-  bool diverged_ = false;
+  std::optional<Id> contradicted_by_;
+  uint64_t term_probe_id_ = 0;  ///< Of the request that `on_earlier_leader` has sent, or 0.
   std::optional<uint64_t> changed_from_;
 
   Role role_ = Role::follower;

@@ -33,6 +33,12 @@ struct Entry {
   Kind kind = Kind::data;
   Bytes data;       ///< Empty in the no-op entry that starts a leader's term.
   Members members;  ///< For Kind::members: takes effect when the entry is applied.
+
+  bool is_no_op() const { return kind == Kind::data && data.empty(); }
+  bool operator==(const Entry&) const = default;
 };
+
+/// Tells two logs apart that have the same term at an index. See Log::fingerprint.
+using Fingerprint = list::Octets<Id::kSize, struct FingerprintTag>;
 
 }  // namespace ptwop::raft

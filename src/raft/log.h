@@ -20,12 +20,13 @@ class Log {
   /// `entries` must follow `base` without a gap. `time_ms` is `last_time_ms()` if there are none.
   explicit Log(Point base = {}, uint64_t time_ms = 0, std::vector<Entry> entries = {})
       : base_(base), time_ms_(time_ms) {
+    if (base.index == 0) base_fingerprint_.emplace();
     for (Entry& entry : entries) append(std::move(entry));
   }
 
   const Point& base() const { return base_; }
   uint64_t last_index() const { return base_.index + entries_.size(); }
-  Point last() const { return entries_.empty() ? base_ : entries_.back().at; }
+  Point last() const { return entries_.empty() ? base_ : entries_.back().entry.at; }
   /// The timestamp of the entry appended last. A leader must not assign an earlier one. An entry
   /// that replaces truncated ones may be earlier than those.
   uint64_t last_time_ms() const { return time_ms_; }
@@ -38,7 +39,12 @@ class Log {
   }
   bool has(const Point& point) const { return term(point.index) == point.term; }
   /// Requires base().index < index <= last_index().
-  const Entry& at(uint64_t index) const { return entries_[index - base_.index - 1]; }
+  const Entry& at(uint64_t index) const { return entries_[index - base_.index - 1].entry; }
+  /// Returns the hash of the last entry up to `index` that is not a no-op. Returns nullopt outside
+  /// the log, or if that entry is covered by a base whose fingerprint is unknown.
+  std::optional<Fingerprint> fingerprint(uint64_t index) const;
+  /// A log that starts from a snapshot learns this from the leader.
+  void set_base_fingerprint(const Fingerprint& known) { base_fingerprint_ = known; }
   /// Returns the highest index <= `index` whose term is <= `term`; used to find where two logs
   /// diverge. The result can be below the base, where terms are unknown.
   uint64_t last_not_after(uint64_t index, uint64_t term) const {
@@ -50,23 +56,17 @@ class Log {
   void append(Entry entry) {
     bytes_ += size_of(entry);
     time_ms_ = entry.time_ms;
-    entries_.push_back(std::move(entry));
+    entries_.push_back({std::move(entry), {}});
   }
   /// Drops all entries after `index`.
   void truncate(uint64_t index) {
     while (last_index() > index && !entries_.empty()) {
-      bytes_ -= size_of(entries_.back());
+      bytes_ -= size_of(entries_.back().entry);
       entries_.pop_back();
     }
   }
   /// Drops all entries up to and including `index`, and advances the base.
-  void forget(uint64_t index) {
-    while (base_.index < index && !entries_.empty()) {
-      base_ = entries_.front().at;
-      bytes_ -= size_of(entries_.front());
-      entries_.pop_front();
-    }
-  }
+  void forget(uint64_t index);
   /// Returns entries starting at `index`, up to `bytes_max` in total. The first entry is returned
   /// even if it is larger.
   std::vector<Entry> from(uint64_t index, size_t bytes_max) const {
@@ -82,8 +82,14 @@ class Log {
   }
 
  private:
+  struct Slot {
+    Entry entry;
+    mutable std::optional<Fingerprint> fingerprint;  ///< Computed on first use.
+  };
+
   Point base_;
-  std::deque<Entry> entries_;
+  std::optional<Fingerprint> base_fingerprint_;
+  std::deque<Slot> entries_;
   size_t bytes_ = 0;
   uint64_t time_ms_ = 0;
 };

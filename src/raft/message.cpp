@@ -82,7 +82,8 @@ Bytes encode(const Message& m) {
   uint64_t flags = 0;
   for (size_t bit = 0; bit < kFlags.size(); ++bit) flags |= uint64_t{m.*kFlags[bit]} << bit;
   out.unsigned_integer(m.committed).unsigned_integer(flags);
-  out.unsigned_integer(m.number).bytes(m.leader ? m.leader->view() : "");
+  out.unsigned_integer(m.number);
+  out.bytes(m.leader ? m.leader->view() : m.fingerprint ? m.fingerprint->view() : "");
   out.array(m.entries.size());
   for (const Entry& entry : m.entries) write_entry(out, entry);
   return out.take();
@@ -104,8 +105,10 @@ Result<Message> decode(BytesView bytes) {
   for (size_t bit = 0; bit < kFlags.size(); ++bit) m.*kFlags[bit] = (flags >> bit & 1) != 0;
   m.number = in.unsigned_integer();
   const BytesView leader = in.bytes();
-  if (leader.size() == Id::kSize)
+  if (leader.size() == Id::kSize && m.kind == Message::Kind::redirect)
     m.leader = Id::from(leader);
+  else if (leader.size() == Fingerprint::kSize)
+    m.fingerprint = Fingerprint::from(leader);
   else if (!leader.empty())
     in.fail();
   const size_t count = in.array();

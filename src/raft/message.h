@@ -5,7 +5,8 @@
 //   message  [kind, term, [term, index], committed, flags, number, leader, entries]
 //   entry    [term, time_ms, data] or [term, time_ms, voters, learners]
 // `voters` and `learners` are concatenated public keys. Entry indices are implicit: they count up
-// from the message's index + 1.
+// from the message's index + 1. Except in a redirect, the field `leader` holds the fingerprint,
+// which 0.7.0 ignores.
 #pragma once
 #include <optional>
 
@@ -27,12 +28,15 @@ struct Message {
     vote,
     /// Asks the leader for a read index. `number` identifies the request. With `lost_log` it is a
     /// recovery request, and the index must be that of an entry appended after the request.
+    /// `at.index` is the sender's commit index, or 0.
     read_index,
     /// `at.index` is the read index for request `number`.
     read_index_response,
     /// Leadership transfer: the recipient must start an election immediately.
     timeout_now,
-    /// The recipient needs a snapshot, because the leader's log is compacted up to `at`.
+    /// The recipient needs a snapshot, because the leader's log is compacted up to `at`. If
+    /// `refused`, the reason is that the leader lacks `at.index`, which the recipient has
+    /// committed.
     snapshot,
     /// The sender, possibly a non-member, asks to be sent the entries after `at`.
     follow,
@@ -59,6 +63,8 @@ struct Message {
   /// for all reads up to it. In `read_index` and its response: the request's id.
   uint64_t number = 0;
   std::optional<Id> leader;
+  /// In an append and a `read_index_response`: that of the leader's log at `at.index`, if known.
+  std::optional<Fingerprint> fingerprint;
   std::vector<Entry> entries;
 };
 

@@ -28,6 +28,8 @@ inline constexpr const char* kRestored = "RESTORED";
 inline constexpr const char* kRestoredFrom = "RESTORED-FROM";
 /// Holds the identity that was last backed up, exported or restored.
 inline constexpr const char* kBackedUp = "BACKED-UP";
+/// Shows whether the folder is a copy (origin.h).
+inline constexpr const char* kStamp = "STAMP";
 
 struct StoredFile {
   /// Where the content comes from if the file is damaged.
@@ -82,6 +84,7 @@ inline constexpr auto kStoredFiles = [] {
       {"identity.next", derived, omitted},  // The operator has the imported file.
       {"replaced", derived, omitted},       // An empty database, during an import of a key.
       {"LOCK", derived, omitted},
+      {kStamp, derived, omitted},
       {"DAMAGED", derived, omitted},
       {"CHECKED", derived, omitted},
       {"REPAIR", derived, omitted},

@@ -22,8 +22,6 @@ constexpr std::string_view kLock = "lock", kRenew = "renew", kUnlock = "unlock",
 constexpr size_t kExpireMax = 1000;
 /// Limits of one ExpiryBatch. Deleting a key reads its value, so the values' size counts too.
 constexpr size_t kBatchOpsMax = 8, kBatchNameBytesMax = 512 << 10, kBatchValueBytesMax = 8 << 20;
-/// Limits of one step of a DiscardedWriteScan.
-constexpr size_t kCompareRowsMax = 2000, kCompareBytesMax = 1 << 20;
 constexpr size_t kForgetMax = 8;  ///< Expired request ids deleted per new one.
 constexpr size_t kRememberedBytesMax = 64 << 10;
 constexpr size_t kFingerprintBytes = 8;  ///< Size of the hash that fingerprints a request.
@@ -37,6 +35,7 @@ constexpr size_t kFingerprintBytes = 8;  ///< Size of the hash that fingerprints
 //   'q' time(8) request id → empty: the expiry queue for request ids
 //   'o' → ForcedRestart
 //   'j' → see version_jump.cpp
+//   'T' → see engine/consensus/lineage.h
 Bytes timed(char kind, uint64_t time_ms, BytesView rest) {
   return (kind + be64(time_ms)).append(rest);
 }
@@ -459,37 +458,6 @@ Result<std::optional<ForcedRestart>> last_forced_restart(const StateReader& stat
   const BytesView row = *stored;
   return std::optional(ForcedRestart{read_be64(row), read_be64(row.substr(8)),
                                      read_be64(row.substr(16)), read_be64(row.substr(24))});
-}
-
-Result<std::vector<std::pair<Bytes, Bytes>>> DiscardedWriteScan::next(const StateReader& old,
-                                                                      const StateReader& now) {
-  std::vector<std::pair<Bytes, Bytes>> out;
-  PTWOP_TRY(const auto before, last_forced_restart(old));
-  PTWOP_TRY(const auto anew, last_forced_restart(now));
-  PTWOP_TRY(const uint64_t last, last_write_version(old));
-  if (!anew || before == anew || last <= anew->version) phase_ = Phase::done;
-  size_t rows = 0, bytes = 0;
-  const auto compare = [&](BytesView key, BytesView row) -> Result<bool> {
-    if (++rows > kCompareRowsMax || bytes > kCompareBytesMax) {
-      from_ = key;
-      return false;
-    }
-    bytes += key.size() + row.size();
-    const bool deleted = phase_ == Phase::deleted;
-    PTWOP_TRY(const VersionedValue entry, versioned_value_from(row));
-    if (deleted == (entry.version > anew->version)) return true;
-    PTWOP_TRY(const auto there, (deleted ? old : now).get(Space::state, key));
-    if (there) bytes += there->size();
-    if (deleted ? !there : there != row) out.emplace_back(key, deleted ? BytesView() : row);
-    return true;
-  };
-  while (!done()) {
-    const StateReader& scanned = phase_ == Phase::written ? old : now;
-    PTWOP_CHECK(try_scan(scanned, Space::state, {std::exchange(from_, {}), {}}, false, compare));
-    if (!from_.empty()) break;
-    phase_ = phase_ == Phase::written ? Phase::deleted : Phase::done;
-  }
-  return out;
 }
 
 }  // namespace ptwop::types

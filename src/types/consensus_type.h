@@ -161,20 +161,4 @@ Result<void> record_forced_restart(State& state, const ForcedRestart& anew);
 /// Returns the most recent forced restart, or nullopt if there was none.
 Result<std::optional<ForcedRestart>> last_forced_restart(const StateReader& state);
 
-/// Finds the writes in the state `old` that a forced restart discarded, and that the state `now`
-/// therefore lacks. Works in bounded steps, between which neither state may change.
-class DiscardedWriteScan {
- public:
-  /// Returns some more of the writes, possibly none. Each is a key of Space::state with its stored
-  /// row, or with empty bytes for a deletion.
-  Result<std::vector<std::pair<Bytes, Bytes>>> next(const StateReader& old, const StateReader& now);
-  bool done() const { return phase_ == Phase::done; }
-
- private:
-  /// First the keys that `old` wrote after the last common version, then those that it deleted.
-  enum class Phase : uint8_t { written, deleted, done };
-  Phase phase_ = Phase::written;
-  Bytes from_;  ///< Key at which the phase resumes.
-};
-
 }  // namespace ptwop::types

@@ -50,15 +50,6 @@ Result<uint64_t> last_held_version(const StateReader& state) {
   return restart && restart->first == version ? restart->version : version;
 }
 
-Result<bool> discards_writes(const StateReader& old, const StateReader& next) {
-  PTWOP_TRY(const auto before, last_forced_restart(old));
-  PTWOP_TRY(const auto restart, last_forced_restart(next));
-  PTWOP_TRY(const uint64_t held, last_held_version(old));
-  if (restart && restart != before) return held > restart->version;
-  PTWOP_TRY(const uint64_t kept, last_held_version(next));
-  return held > kept;
-}
-
 Result<uint64_t> count_writes(const StateReader& state) {
   PTWOP_TRY(const uint64_t version, last_write_version(state));
   PTWOP_TRY(const Jumps jumps, read_jumps(state));

@@ -14,8 +14,6 @@ Result<uint64_t> plan_version_jump(State& state, uint64_t last_index, uint64_t w
 
 /// Returns the version of the last write that `state` holds. A jump is not a write.
 Result<uint64_t> last_held_version(const StateReader& state);
-/// True if the state `next`, which is to replace `old`, may lack some of its writes.
-Result<bool> discards_writes(const StateReader& old, const StateReader& next);
 
 /// Returns the number of writes in `state`: its last version without the jumps.
 Result<uint64_t> count_writes(const StateReader& state);

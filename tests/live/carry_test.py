@@ -194,7 +194,7 @@ class Stick(Case):
         self.take(self.b, name="c")
         self.b.call("log.add", channel="c", value="both")
         self.b.stop()
-        shutil.copytree(self.b.folder, self.folder / "copy", ignore=lambda _, names: [one for one in names if "sock" in one])
+        shutil.copytree(self.b.folder, self.folder / "copy", ignore=shutil.ignore_patterns("*sock*", "STAMP"))
         copy = self.daemon("copy")
         for number in range(3):
             copy.call("log.add", channel="c", value=f"copy {number}")
@@ -431,7 +431,7 @@ class Owners(Case):
         self.b.stop()
         again = Daemon(self.folder / "again")
         self.addCleanup(again.kill)
-        shutil.copytree(self.b.data, again.data)
+        self.b.disk_snapshot(again.data)
         self.b.start()
         self.b.call("count.add", channel="c", by=10)
         self.export(self.b)

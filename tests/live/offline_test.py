@@ -4,7 +4,6 @@ Run it when you change `store`, `engine/talk/talk`, `engine/talk/topics`, `kubo`
 """
 
 import json
-import shutil
 import unittest
 
 import fixtures
@@ -88,7 +87,7 @@ class Copies(TrioCase):
         copy = Daemon(self.trio.folder / "copy", kubo=self.trio.k1)
         self.addCleanup(copy.kill)
         self.addCleanup(original.kill)
-        shutil.copytree(original.data, copy.data)
+        original.disk_snapshot(copy.data)
         for one, by in ((original, 10), (copy, 100)):
             beside, one.kubo = one.kubo, None  # neither hears of the other
             one.start()

@@ -13,6 +13,7 @@ owned_sim = executable('owned_sim', 'owned.cpp', 'owned_authors.cpp', 'owned_mod
 tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_replicas.cpp', 'own_tables.cpp', 'own_tables_model.cpp',
   dependencies: [seeds_main_dep, sqldb_dep])
 status_sim = executable('status_sim', 'status.cpp', dependencies: [seeds_main_dep])
+rollback_sim = executable('rollback_sim', 'rollbacks.cpp', dependencies: [seeds_main_dep, sqldb_dep])
 upgrades_sim = executable('upgrades_sim', 'upgrades.cpp', 'tables_replicas.cpp', dependencies: [seeds_main_dep, sqldb_dep])
 
 # The Raft core is small enough to have its injected bugs in every build.
@@ -20,7 +21,7 @@ raft_mutants_dep = declare_dependency(compile_args: '-DPTWOP_MUTANTS', dependenc
   link_with: static_library('raft_mutants', raft_sources, cpp_args: '-DPTWOP_MUTANTS', dependencies: [list_dep]))
 group_sim = executable('group_sim', 'groups.cpp', dependencies: [raft_mutants_dep])
 beside = executable('beside', 'beside.cpp', dependencies: [raft_mutants_dep])
-alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, upgrades_sim, status_sim, group_sim, beside)
+alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, upgrades_sim, status_sim, rollback_sim, group_sim, beside)
 
 if get_option('mutants')
   # `sim` catches a dozen of the injected bugs in mutants.txt.
@@ -61,6 +62,9 @@ test('sim status', status_sim, suite: ['quick', 'deep'])
 # that is removed, rejoins, is wiped, is restored or starts from an old image. Acknowledged writes apply once, replicas hold the
 # same bytes, and plain SQLite agrees. Some worlds stage small transactions as if they were large.
 test('sim sql', sql_sim, suite: ['quick', 'deep'])
+# The only voter of a `raft` or `sql` channel, or a majority of three, starts from a disk snapshot. All replicas end equal, and list
+# the writes that they had to drop.
+test('sim rollbacks', rollback_sim, suite: ['quick', 'deep'])
 
 # A public `owned` channel on four replicas, compared with a naive model that verifies signatures itself. Records are relayed and
 # replayed, with ties, expiry, admins' deletions and blocks. A hostile gateway and a hostile admin send forged and unauthorised

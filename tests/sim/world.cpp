@@ -74,7 +74,9 @@ void Replica::open(Reopened how, bool first) {
   engine_ = std::make_unique<engine::Engine>(
       std::move(ports), std::move(*access::Identity::from_seed(identity_.seed())),
       world_.plan_.topics[index_]);
-  if (const auto opened = engine_->open(from_backup); !opened) {
+  if (const auto opened =
+          engine_->open(from_backup ? engine::Origin::backup : engine::Origin::unchanged);
+      !opened) {
     if (!disk_.faulted() && !disk_.dead())
       world_.checker_->fail(
           "open", fmt::format("replica {} does not start: {}", index_, opened.error().message));

@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import subprocess
@@ -289,6 +290,10 @@ class Daemon:
     def restart(self):
         self.stop()
         return self.start()
+
+    def disk_snapshot(self, to):
+        """Copies the stopped daemon's data folder without its stamp. As with a real snapshot, no daemon can tell that it is a copy."""
+        return shutil.copytree(self.data, to, ignore=shutil.ignore_patterns("STAMP"))
 
     def cpu_seconds(self):
         """What it has worked since its start: unlike the time that went by, no other program makes it longer."""

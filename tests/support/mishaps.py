@@ -137,7 +137,7 @@ class Mishaps:
         which the manual names as undetectable. So both others catch up before it starts."""
         image = victim.folder / "image"
         victim.kill()
-        shutil.copytree(victim.data, image)
+        victim.disk_snapshot(image)
         victim.start()
         self.progress()
         wait_until(lambda: self.reads(victim))  # it has acknowledged more than the image holds

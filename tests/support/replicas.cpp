@@ -28,7 +28,7 @@ Replica::Replica(Network& network, size_t index)
 
 Replica::~Replica() = default;
 
-void Replica::open(bool restored) {
+void Replica::open(engine::Origin origin) {
   ++generation_;
   topics_.clear();
   engine::Ports ports{*used_, *this, *this, *this, *this};
@@ -43,7 +43,7 @@ void Replica::open(bool restored) {
   };
   engine_ = std::make_unique<engine::Engine>(ports, std::move(*access::Identity::from_seed(seed_)),
                                              topics_max_);
-  if (const auto opened = engine_->open(restored); !opened)
+  if (const auto opened = engine_->open(origin); !opened)
     throw std::runtime_error(opened.error().message);
   const std::string peer = "peer" + std::to_string(index_);
   if (!ip_.empty()) engine_->on_contact({peer, {"/ip4/" + ip_ + "/tcp/4001/p2p/" + peer}});
@@ -52,7 +52,9 @@ void Replica::open(bool restored) {
   due_ms_ = network_.now_ms;
 }
 
-void Replica::restart(bool restored) { open(restored); }
+void Replica::restart(bool restored) {
+  open(restored ? engine::Origin::backup : engine::Origin::unchanged);
+}
 
 void Replica::move_to(const std::string& ip) {
   ip_ = ip;
@@ -62,7 +64,7 @@ void Replica::move_to(const std::string& ip) {
 void Replica::restart_from(const MemoryStore& old, bool restored) {
   engine_.reset();
   store_.copy_from(old);
-  open(restored);
+  restart(restored);
 }
 
 void Replica::restart_as(const Replica& other) {

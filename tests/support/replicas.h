@@ -41,6 +41,8 @@ class Replica : engine::Gossip,
   std::string did() const { return access::did_from(engine_->identity().key()); }
   /// Ends the process and starts it again on the same store; `restored`: as after a backup.
   void restart(bool restored = false);
+  /// Like `restart`, in a data folder that was copied or moved.
+  void restart_as_copy() { open(engine::Origin::copy); }
   /// Like `restart`, but the engine cannot compare the monotonic clock with its earlier readings.
   void reboot() {
     ++boots_;
@@ -108,7 +110,7 @@ class Replica : engine::Gossip,
 
  private:
   friend class Network;
-  void open(bool restored = false);
+  void open(engine::Origin origin = engine::Origin::unchanged);
   /// Does what the Kubo client does when a member's Kubo is connected again.
   void report_reconnection();
   uint64_t wall_ms() const override;

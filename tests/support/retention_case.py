@@ -87,7 +87,7 @@ class RetentionCase(FolderCase):
         """Copies the data folder. Returns a function that restarts the daemon from that copy."""
         image = daemon.folder / "image"
         daemon.stop()
-        shutil.copytree(daemon.data, image)
+        daemon.disk_snapshot(image)
         daemon.start()
 
         def roll_back():

@@ -163,6 +163,9 @@ class Assessment {
   static constexpr const char* kAskOnlyVoter =
       "It is the only voter. On its machine, ptwopctl doctor names the member with the best copy, "
       "and the command that continues from it.";
+  static constexpr const char* kConfirmMove =
+      "If the data folders were only moved, and the originals have not run since, run this on one "
+      "of those machines: ptwopctl raft confirm.";
   static constexpr const char* kNoKubo =
       "This daemon is not connected to Kubo. Start Kubo, and check ptwopd's --kubo.";
 
@@ -222,12 +225,18 @@ class Assessment {
           world_.kubo.connected ? "Check that the voters are running and connected." : kNoKubo);
     if (voters == std::vector{me_} && !storage_) {
       out_.problems.clear();  // there is no other voter to catch up from
+      const std::string resume =
+          fmt::format("Connect it to the other members, which may have later writes. Then run: {}.",
+                      restore_command(*channel_.view));
       return block(ProblemKind::restored,
-                   "this copy is from a backup or a repair, and may be missing later writes",
-                   group_.loss ? group_.loss->cause + ' ' + group_.loss->remedy
-                               : fmt::format("Connect it to the other members, which may have "
-                                             "later writes. Then run: {}.",
-                                             restore_command(*channel_.view)));
+                   group_.is_copy
+                       ? "the data folder is a copy, and may be missing later writes"
+                       : "this copy is from a backup or a repair, and may be missing later writes",
+                   group_.loss      ? group_.loss->cause + ' ' + group_.loss->remedy
+                   : group_.is_copy ? "If the folder was only moved, and the original has not run "
+                                      "since, run: ptwopctl raft confirm. Otherwise: " +
+                                          resume
+                                    : resume);
     }
     std::vector<std::string> causes;
     for (size_t i = 0; i < voters.size(); ++i)
@@ -257,9 +266,9 @@ class Assessment {
         : voters.size() == 1
             ? kAskOnlyVoter
             : fmt::format(
-                  "Too few voters have their state to recover by themselves. Connect all members, "
-                  "so that the best copy is found. Then one admin runs: {}.",
-                  restore);
+                  "Too few voters have their state to recover by themselves. {} Otherwise connect "
+                  "all members, so that the best copy is found. Then one admin runs: {}.",
+                  kConfirmMove, restore);
     block(ProblemKind::no_leader,
           fmt::format("no quorum is reachable ({}): {}", needed, fmt::join(causes, ", ")), advice);
   }

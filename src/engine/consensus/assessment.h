@@ -22,6 +22,7 @@ struct GroupFacts {
   /// False for an idle partition, which elects a leader when it is next used.
   bool needs_leader = false;
   bool outdated = false;      ///< This replica has stopped at an operation that it does not know.
+  bool is_copy = false;       ///< See Group::is_copy.
   bool is_comparing = false;  ///< It is asking the members about their copies (copies.h).
   std::optional<Loss> loss = {};  ///< What resuming a restored group would destroy.
 };

@@ -66,6 +66,8 @@ void Group::save() {
   raft::Members members = core.members();
   if (next_key_ && members.voters == std::vector{world_.me.key()}) members.voters = {*next_key_};
   track_forgotten_version();
+  log_store_.save_base(core.log());
+  if (!core.lost_log()) store_flag(Meta::copied, is_copy_, false);
   const GroupRecord record{
       core.persistent(), std::move(members),        core.committed(), core.log().last_time_ms(),
       core.log().base(), state_machine_.position(), core.lost_log()};
@@ -91,6 +93,8 @@ Result<void> Group::load() {
   if (is_sole_voter() && can_store()) raft_->campaign();
   PTWOP_TRY(const auto resumes, world_.ports.store.get(Table::meta, row_key(Meta::resumes)));
   resumes_by_itself_ = resumes.has_value();
+  PTWOP_TRY(const auto copied, world_.ports.store.get(Table::meta, row_key(Meta::copied)));
+  is_copy_ = copied.has_value();
   if (awaits_resume() && membership_) copies_.compare();
   PTWOP_CHECK(transfer_.load());
   return proposals_.load();
@@ -144,9 +148,13 @@ void Group::receive(raft::Message message) {
     }
   }
   const bool leader_quiesces = message.quiesce;
+  const raft::Id from = message.from;
   if (!leader_quiesces) wake_for(message);
   raft_->receive(std::move(message));
   if (!leader_quiesces || is_leader()) return;
+  // A replica that ignores this leader must keep ticking, to ask for a snapshot or a lower term.
+  const bool follows = raft_->leader() == from && !raft_->diverged();
+  if (!follows) return wake();
   if (idle() && raft_->committed() == raft_->log().last_index()) quiesce();
 }
 
@@ -281,12 +289,12 @@ void Group::tick() {
 }
 
 void Group::request_snapshot_if_needed() {
-  if (!raft_->leader()) return;
+  const auto source = raft_->leader() ? raft_->leader() : raft_->contradicted_by();
+  if (!source) return;
   const bool lacks_state =
       membership_ && membership_->readable() && state_machine_.number() < raft_->log().base().index;
   const bool needs_first_request = (lacks_state || raft_->diverged()) && !transfer_.receiving();
-  if (needs_first_request || transfer_.take_interrupted())
-    outgoing_.emplace_back(*raft_->leader(), 'w', "");
+  if (needs_first_request || transfer_.take_interrupted()) outgoing_.emplace_back(*source, 'w', "");
 }
 
 // A leader also does this, less often, to discover a group that was split off by `raft.restore`.
@@ -358,7 +366,7 @@ void Group::advance() {
     apply_deferred_ |= out.changed_from && !is_leader();
     for (const raft::ReadIndex& read : out.reads) proposals_.on_read_index(read);
     for (const raft::Message& message : out.messages)
-      if (message.kind == raft::Message::Kind::snapshot)
+      if (message.kind == raft::Message::Kind::snapshot && !message.refused)
         transfer_.request_for(message.to);
       else
         outgoing_.emplace_back(message.to, 'r', raft::encode(message));

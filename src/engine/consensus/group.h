@@ -17,6 +17,7 @@
 #include <map>
 #include <optional>
 
+#include "engine/common/origin.h"
 #include "engine/consensus/assessment.h"
 #include "engine/consensus/copies.h"
 #include "engine/consensus/expiry.h"
@@ -54,7 +55,12 @@ class Group : GroupPart {
   /// replica stops voting until it has caught up (raft::Config::lost_log). Otherwise it forces a
   /// new group, so that no version is issued twice. Unless the state `is_complete`, it first asks
   /// the readers, and leaves the decision to the operator if one has a better copy.
-  void begin_anew(bool is_complete = false);
+  void begin_anew(Origin origin, bool is_complete = false);
+  /// True if this replica does not vote only because its data folder is a copy.
+  bool is_copy() const { return is_copy_ && raft_->lost_log(); }
+  /// Lets such a replica vote again, on the operator's word that the folder was only moved. Passes
+  /// that on to the other voters, until there is a leader or for `timeout_ms`.
+  void confirm_move(uint64_t timeout_ms);
   bool is_sole_voter() const { return voters() == std::vector{world_.me.key()}; }
   /// True if this replica is the only voter, comes from a backup, and has found no later group.
   bool awaits_resume() const {
@@ -113,6 +119,7 @@ class Group : GroupPart {
   GroupFacts facts() const;
   const std::vector<list::PublicKey>& voters() const { return raft_->members().voters; }
   bool votes(const list::PublicKey& id) const { return raft_->votes(id); }
+  bool votes_here() const { return votes(world_.me.key()); }
   bool lost_log() const { return raft_->lost_log(); }
   /// True while the state is one that a repair has salvaged. See kSalvagedBase.
   bool is_salvaged() const { return raft_->log().base() == kSalvagedBase; }
@@ -207,7 +214,8 @@ class Group : GroupPart {
   void fetch_snapshot();
   void restore(const Snapshot& snapshot);
   void tick_copies();
-  void set_resumes_by_itself(bool resumes);
+  /// Changes a flag, and the row that is present while the flag is set.
+  void store_flag(Meta kind, bool& flag, bool value);
   Result<void> apply_whole_log();
   void start_era(const raft::Point& at);
   bool handle_earlier_restore(const raft::Message& message);
@@ -239,7 +247,8 @@ class Group : GroupPart {
   LogStore log_store_{core_, home_, transfer_};
   Leases leases_{core_, home_};
   Copies copies_{core_, home_};
-  bool resumes_by_itself_ = false, has_fetched_copy_ = false;
+  bool resumes_by_itself_ = false, has_fetched_copy_ = false, is_copy_ = false;
+  uint64_t confirms_until_ms_ = 0;  ///< See `confirm_move`.
   /// The member whose copy is being fetched.
   struct Source {
     list::PublicKey id;

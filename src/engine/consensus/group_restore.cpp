@@ -1,4 +1,4 @@
-// Group: recovery from a backup, and from the loss of the quorum.
+// Group: recovery from a backup or a copied folder, and from the loss of the quorum.
 #include <algorithm>
 
 #include "engine/consensus/group.h"
@@ -15,15 +15,17 @@ constexpr uint64_t kSourceMs = 120'000;
 
 }  // namespace
 
-void Group::begin_anew(bool is_complete) {
+void Group::begin_anew(Origin origin, bool is_complete) {
   if (!raft_) return;
+  const bool is_only_copied = origin == Origin::copy && (is_copy_ || !raft_->lost_log());
+  store_flag(Meta::copied, is_copy_, is_only_copied);
   const auto may_vote = [this](const access::Member& member) {
     return member.id != world_.me.key() && member.role != access::Role::read;
   };
   if (is_sole_voter() && membership_ && membership_->readable() &&
       std::ranges::none_of(membership_->members(), may_vote)) {
     const bool asks = !is_complete && world_.ports.has_kubo && !copies_.readers().empty();
-    set_resumes_by_itself(asks);
+    store_flag(Meta::resumes, resumes_by_itself_, asks);
     if (!asks) {
       core_.break_if_failed(force_new_group(is_complete));
       return;
@@ -41,11 +43,20 @@ void Group::begin_anew(bool is_complete) {
   save();
 }
 
-void Group::set_resumes_by_itself(bool resumes) {
-  if (std::exchange(resumes_by_itself_, resumes) == resumes) return;
-  const Bytes key = row_key(Meta::resumes);
-  resumes ? turn_.txn.put(Table::meta, key, {}) : turn_.txn.erase(Table::meta, key);
+void Group::store_flag(Meta kind, bool& flag, bool value) {
+  if (std::exchange(flag, value) == value) return;
+  const Bytes key = row_key(kind);
+  value ? turn_.txn.put(Table::meta, key, {}) : turn_.txn.erase(Table::meta, key);
   turn_.sync_with_commit();
+}
+
+void Group::confirm_move(uint64_t timeout_ms) {
+  if (!is_copy()) return;
+  raft_->clear_lost_log();
+  save();
+  if (is_sole_voter()) raft_->campaign();
+  confirms_until_ms_ = world_.now_ms() + timeout_ms;
+  wake();
 }
 
 CopyStatus Group::own_copy() const {
@@ -66,7 +77,11 @@ void Group::compare_copies() {
 
 void Group::on_copy_notice(const list::PublicKey& from, const Notice& notice) {
   if (notice.kind == Notice::Kind::copy_report) return copies_.on_report(from, notice.payload);
-  Copies::report(core_, from, home_.order, own_copy());
+  if (notice.kind == Notice::Kind::copy_query)
+    return Copies::report(core_, from, home_.order, own_copy());
+  // With a leader, this replica recovers without taking anyone's word.
+  if (votes(from) && membership_->role(from) != access::Role::read && !raft_->has_leader())
+    confirm_move(0);
 }
 
 void Group::fetch_copy(const list::PublicKey& member) {
@@ -76,6 +91,11 @@ void Group::fetch_copy(const list::PublicKey& member) {
 
 void Group::tick_copies() {
   const uint64_t now = world_.now_ms();
+  if (raft_->has_leader()) confirms_until_ms_ = 0;
+  if (now < confirms_until_ms_)
+    for (const list::PublicKey& id : voters())
+      if (id != world_.me.key())
+        Notice{Notice::Kind::move_confirmed, home_.order, {}}.send(core_, id);
   // A group that waits for its operator keeps asking, so that `doctor` can name the best copy.
   if (copies_.is_comparing() || awaits_resume()) copies_.tick();
   if (source_ && transfer_.receiving()) source_->until_ms = now + kSourceMs;
@@ -88,7 +108,7 @@ void Group::tick_copies() {
     if (!transfer_.receiving()) outgoing_.emplace_back(source_->id, 'w', "");
   }
   if (!resumes_by_itself_ || copies_.is_comparing() || !can_store()) return;
-  set_resumes_by_itself(false);
+  store_flag(Meta::resumes, resumes_by_itself_, false);
   if (!awaits_resume() || copies_.loss_by_forcing(own_copy())) return;
   core_.break_if_failed(force_new_group());
 }

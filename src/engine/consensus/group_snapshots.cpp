@@ -24,13 +24,14 @@ void Group::on_snapshot(const list::PublicKey& from, BytesView block) {
 void Group::fetch_snapshot() {
   // A download takes time. It is obsolete once the log has passed it, unless it starts a new era.
   if (!raft_->outdated()) transfer_.cancel_up_to(state_machine_.number());
-  const auto taken = transfer_.fetch(state_machine_.number());
+  // Every leader contradicts a salvaged log, which says nothing about its writes.
+  const auto taken = transfer_.fetch(state_machine_.number(), raft_->diverged() && !is_salvaged());
   if (!taken) return;
   has_fetched_copy_ = std::exchange(source_, std::nullopt).has_value();
-  transfer_.install(taken->number);
+  transfer_.install(*taken);
   ChannelState state = state_now();
   restore(taken->snapshot);
-  state_machine_.begin_at({taken->snapshot.at.index, taken->snapshot.tag});
+  state_machine_.begin_at({taken->snapshot.at.index, taken->snapshot.tag}, taken->fork);
   const auto last = types::last_applied_time(state, world_.me.key());
   if (!last) return core_.break_turn(last.error());
   proposals_.fail_as_unknown(*last);
@@ -41,7 +42,8 @@ void Group::restore(const Snapshot& snapshot) {
   core_.feed.note_all_changed();
   if (snapshot.at.index <= raft_->committed() && !raft_->outdated())
     return;  // the log is current; only the state was behind, for lack of a key
-  log_store_.erase_for_snapshot(raft_->log(), snapshot.at);
+  if (raft_->diverged()) transfer_.kept().replace(std::nullopt);
+  log_store_.erase_for_snapshot(*raft_, snapshot.at);
   raft_->restore(snapshot.at, snapshot.time_ms, snapshot.members);
   turn_.sync_with_commit();
   save();

@@ -12,6 +12,7 @@ GroupFacts Group::facts() const {
           .core = &core,
           .needs_leader = home_.address.empty() || !idle(),
           .outdated = state_machine_.outdated(),
+          .is_copy = is_copy(),
           .is_comparing = resumes_by_itself_ || copies_.is_comparing(),
           .loss = awaits_resume() ? copies_.loss_by_forcing(own_copy()) : std::nullopt};
 }

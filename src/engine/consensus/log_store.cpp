@@ -28,7 +28,22 @@ Result<raft::Log> LogStore::load(const GroupRecord& record) {
       }));
   if (damaged) return fail(Code::corrupt, "the channel's Raft log is corrupt");
   stored_to_ = base.index + entries.size();
-  return raft::Log(base, record.time_ms, std::move(entries));
+  raft::Log log(base, record.time_ms, std::move(entries));
+  PTWOP_TRY(const auto row, world_.ports.store.get(Table::meta, row_key(Meta::log_base)));
+  stored_base_ = row.value_or(Bytes());
+  if (stored_base_.size() == sizeof(uint64_t) + raft::Fingerprint::kSize &&
+      read_be64(stored_base_) == base.index)
+    log.set_base_fingerprint(raft::Fingerprint::from(stored_base_.substr(sizeof(uint64_t))));
+  return log;
+}
+
+void LogStore::save_base(const raft::Log& log) {
+  const uint64_t index = log.base().index;
+  const auto known = index > 0 ? log.fingerprint(index) : std::nullopt;
+  const Bytes row = known ? be64(index).append(known->view()) : Bytes();
+  if (std::exchange(stored_base_, row) == row) return;
+  const Bytes key = row_key(Meta::log_base);
+  known ? turn_.txn.put(Table::meta, key, row) : turn_.txn.erase(Table::meta, key);
 }
 
 void LogStore::save(const raft::Log& log, uint64_t from) {
@@ -39,9 +54,9 @@ void LogStore::save(const raft::Log& log, uint64_t from) {
   stored_to_ = log.last_index();
 }
 
-void LogStore::erase_for_snapshot(const raft::Log& log, const raft::Point& at) {
-  const uint64_t until = log.has(at) ? at.index : stored_to_;
-  for (uint64_t index = log.base().index + 1; index <= until; ++index)
+void LogStore::erase_for_snapshot(const raft::Core& raft, const raft::Point& at) {
+  const uint64_t until = raft.continues(at) ? at.index : stored_to_;
+  for (uint64_t index = raft.log().base().index + 1; index <= until; ++index)
     turn_.txn.erase(Table::nodes, entry_key(index));
   stored_to_ = std::max(at.index, until < stored_to_ ? stored_to_ : 0);
 }
@@ -64,10 +79,12 @@ bool LogStore::compact(raft::Core& raft, uint64_t applied) {
     }
   }
   if (log.base().index >= until) return false;
-  while (log.bytes() > kLogBytesKept && log.base().index < until) {
-    turn_.txn.erase(Table::nodes, entry_key(log.base().index + 1));
-    raft.forget(log.base().index + 1);
+  uint64_t last = log.base().index;
+  for (size_t bytes = log.bytes(); bytes > kLogBytesKept && last < until;) {
+    bytes -= raft::size_of(log.at(++last));
+    turn_.txn.erase(Table::nodes, entry_key(last));
   }
+  raft.forget(last);
   return true;
 }
 

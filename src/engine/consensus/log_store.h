@@ -15,7 +15,9 @@ class LogStore : GroupPart {
   /// Stores the entries from the index `from` on, and erases those that `log` no longer has.
   void save(const raft::Log& log, uint64_t from);
   /// Erases the entries that a snapshot at `at` is about to replace.
-  void erase_for_snapshot(const raft::Log& log, const raft::Point& at);
+  void erase_for_snapshot(const raft::Core& raft, const raft::Point& at);
+  /// Stores the fingerprint of the log's base, if it has changed.
+  void save_base(const raft::Log& log);
   /// Drops applied entries from a large log, and returns true if it did. A replica without the read
   /// key applies nothing, so it drops committed entries instead.
   bool compact(raft::Core& raft, uint64_t applied);
@@ -32,6 +34,7 @@ class LogStore : GroupPart {
 
   SnapshotTransfer& transfer_;
   uint64_t stored_to_ = 0;  ///< Last log index written to the store.
+  Bytes stored_base_;       ///< The row Meta::log_base, or empty.
   uint64_t ask_for_snapshot_at_ms_ = 0;
 };
 

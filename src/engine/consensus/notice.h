@@ -20,6 +20,7 @@ struct Notice {
     lease_reply = 'L',
     copy_query = 'k',  ///< Both are defined in copies.h.
     copy_report = 'K',
+    move_confirmed = 'M',  ///< No payload. See Group::confirm_move.
   };
   Kind kind = Kind::time;
   list::ListId log;
@@ -28,7 +29,9 @@ struct Notice {
   static bool is_about_lease(Kind of) {
     return of == Kind::lease_request || of == Kind::lease_reply;
   }
-  static bool is_about_copies(Kind of) { return of == Kind::copy_query || of == Kind::copy_report; }
+  static bool is_about_copies(Kind of) {
+    return of == Kind::copy_query || of == Kind::copy_report || of == Kind::move_confirmed;
+  }
   /// Returns nullopt if `message` is not a notice. The payload points into `message`.
   static std::optional<Notice> from(BytesView message) {
     constexpr size_t kKindAt = 1 + list::ListId::kSize;

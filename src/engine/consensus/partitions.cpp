@@ -108,7 +108,8 @@ void Partitions::drop(const std::string& name, bool keeps_database) {
       turn_.txn.erase_prefix(table, channel_prefix(number));
   }
   const uint32_t number = held->second.home.number;
-  for (const Meta kind : {Meta::resumes, Meta::group, Meta::group_clock})
+  for (const Meta kind :
+       {Meta::resumes, Meta::copied, Meta::group, Meta::group_clock, Meta::log_base})
     turn_.txn.erase(Table::meta, meta_key(kind, number));
   for (const Meta kind : {Meta::kept_snapshot, Meta::spare_state})
     turn_.txn.erase_prefix(Table::meta, meta_key(kind, number));
@@ -236,12 +237,6 @@ Result<std::vector<PartitionStatus>> Partitions::status(const std::string& after
   return out;
 }
 
-/// True if a forced new main group has discarded the write that created the partition.
-bool Partitions::was_discarded(const Held& held) const {
-  const auto restart = types::last_forced_restart(main_.state_now());
-  return restart && *restart && held.made > (*restart)->version && held.made < (*restart)->first;
-}
-
 Result<void> Partitions::follow(const StateMachine::PlacementChanges& placed) {
   if (placed.any || !placed.names.empty()) unknown_.clear();
   std::set<std::string> names = placed.names;
@@ -260,7 +255,7 @@ Result<void> Partitions::follow(const StateMachine::PlacementChanges& placed) {
       placed_names_->emplace(raft_log_id(record_.cid, name, placement->made), name);
     const auto held = held_.find(name);
     if (held != held_.end() && (!placement || placement->made != held->second.made))
-      drop(name, placed.any && was_discarded(held->second));
+      drop(name, placed.fork && held->second.made > *placed.fork);
     if (!placement || (!holds(name) && !lists_me(*placement))) continue;
     Held& current = holds(name) ? held_.at(name) : hold(name, *placement);
     current.reported_voters.clear();  // makes maintain() run again

@@ -135,7 +135,6 @@ class Partitions : ChannelPart {
   }
   void unload(Held& held);
   void drop(const std::string& name, bool keeps_database = false);
-  bool was_discarded(const Held& held) const;
   Result<void> drop_unused();
   void on_unknown_group(const list::ListId& order);
   /// Returns the name and placement of the partition with this log id, or nullopt if there is none.

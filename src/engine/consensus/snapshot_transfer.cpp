@@ -22,7 +22,7 @@ constexpr BytesView kReplacedMarker = "r";
 
 void SnapshotTransfer::begin(const raft::Core& core, const list::At& applied) {
   const uint64_t index = applied.position.number;
-  if (recipients_.empty() || maker_ || !world_.kubo.connected) return;
+  if (recipients_.empty() || maker_ || !world_.kubo.connected || core.diverged()) return;
   made_at_ms_ = world_.now_ms();
   pending_puts_ = 0;
   if (!membership_->readable()) {
@@ -40,7 +40,7 @@ void SnapshotTransfer::begin(const raft::Core& core, const list::At& applied) {
 void SnapshotTransfer::send(const raft::Core& core, const list::At& applied, Outgoing& out) {
   if (!maker_) return;
   const bool old = maker_->done() && maker_->snapshot().at.index < core.log().base().index;
-  if (old || world_.now_ms() > made_at_ms_ + kSnapshotMs) return maker_.reset();
+  if (old || core.diverged() || world_.now_ms() > made_at_ms_ + kSnapshotMs) return maker_.reset();
   if (building()) {
     auto blocks = maker_->make();
     if (!blocks) return core_.break_turn(blocks.error());
@@ -83,14 +83,17 @@ void SnapshotTransfer::drop(uint32_t number) {
   turn_.txn.erase(Table::meta, marker_key(number));
 }
 
-void SnapshotTransfer::install(uint32_t number) {
+void SnapshotTransfer::install(const Taken& taken) {
+  const uint32_t number = taken.number;
   assert(number != home_.state);
-  const auto discards = types::discards_writes(state_now(), ChannelState(turn_.txn, number));
+  const auto held = types::last_held_version(state_now());
+  const bool discards = taken.fork && held && *held > *taken.fork;
+  if (discards) maker_.reset();
   turn_.txn.erase(Table::meta, marker_key(number));
   const uint32_t replaced = std::exchange(home_.state, number);
   turn_.sync_with_commit();
   // `save_discarded` lists the keys of a `raft` channel. A database can only be kept whole.
-  if (discards && *discards && core_.view->has(types::Feature::tables))
+  if (discards && core_.view->has(types::Feature::tables))
     return turn_.txn.put(Table::meta, kept_database_key(core_.number, replaced), home_.partition);
   turn_.txn.put(Table::meta, marker_key(replaced), Bytes(kReplacedMarker));
   unused_.insert(replaced);
@@ -127,7 +130,8 @@ void SnapshotTransfer::cancel_up_to(uint64_t index) {
   incoming_.reset();
 }
 
-std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch(uint64_t applied) {
+std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch(uint64_t applied,
+                                                               bool has_diverged) {
   if (!incoming_) return std::nullopt;
   incoming_->progressed = false;
   if (world_.now_ms() > incoming_->until_ms || (receiving() && !store_next_chunk())) {
@@ -139,12 +143,12 @@ std::optional<SnapshotTransfer::Taken> SnapshotTransfer::fetch(uint64_t applied)
     return std::nullopt;
   }
   request_chunks();
-  if (incoming_->taken == incoming_->snapshot.chunks.size()) save_discarded(applied);
-  if (!incoming_->comparison.done()) return std::nullopt;
+  if (incoming_->taken == incoming_->snapshot.chunks.size()) save_discarded(applied, has_diverged);
+  if (!incoming_->comparison || !incoming_->comparison->done()) return std::nullopt;
   if (incoming_->discarded > 0)
-    log::warn("engine", "raft.restore on another replica discarded local writes; see raft.aside",
+    log::warn("engine", "the voters lack writes that this replica had; see raft.aside",
               {{"channel", core_.view->address}, {"keys", incoming_->discarded}});
-  Taken taken{std::move(incoming_->snapshot), incoming_->number};
+  Taken taken{std::move(incoming_->snapshot), incoming_->number, incoming_->comparison->fork()};
   incoming_.reset();
   return taken;
 }
@@ -208,15 +212,17 @@ void SnapshotTransfer::on_block(const ipld::Cid& cid, const Result<Bytes>& block
   incoming_->blocks[cid] = *block;
 }
 
-/// If the downloaded state comes from a forced new group, saves some more of the local writes that
-/// it discards, for `raft.aside`. Starts over if the local state has changed.
-void SnapshotTransfer::save_discarded(uint64_t applied) {
-  if (std::exchange(incoming_->compared_at, applied) != applied) {
-    incoming_->comparison = {};
+/// Saves some more of the local writes that the downloaded state lacks, for `raft.aside`. Starts
+/// over if the local state has changed.
+void SnapshotTransfer::save_discarded(uint64_t applied, bool has_diverged) {
+  const ChannelState next(turn_.txn, incoming_->number);
+  if (std::exchange(incoming_->compared_at, applied) != applied || !incoming_->comparison) {
+    const auto fork = find_fork(state_now(), next, has_diverged);
+    if (!fork) return core_.break_turn(fork.error());
+    incoming_->comparison.emplace(*fork);
     incoming_->discarded = 0;
   }
-  const auto discarded =
-      incoming_->comparison.next(state_now(), ChannelState(turn_.txn, incoming_->number));
+  const auto discarded = incoming_->comparison->advance(state_now(), next);
   if (!discarded) return core_.break_turn(discarded.error());
   for (const auto& [key, entry] : *discarded)
     turn_.txn.put(Table::meta, row_key(Meta::discarded_write, key), entry);

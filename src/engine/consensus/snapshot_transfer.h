@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "engine/consensus/kept_snapshot.h"
+#include "engine/consensus/lineage.h"
 #include "engine/consensus/proposals.h"
 #include "engine/consensus/snapshot.h"
 #include "raft/core.h"
@@ -48,16 +49,17 @@ class SnapshotTransfer : GroupPart {
   struct Taken {
     Snapshot snapshot;
     uint32_t number = 0;
+    std::optional<uint64_t> fork;  ///< See `find_fork`.
   };
   /// Takes one bounded step of the download, which writes rows under a new storage number. Returns
-  /// the snapshot once it is complete; the caller must then `install` that number.
-  /// `applied` is the last log index in the current state.
-  std::optional<Taken> fetch(uint64_t applied);
+  /// the snapshot once it is complete; the caller must then `install` it. `applied` is the last log
+  /// index in the current state. For `has_diverged`, see `find_fork`.
+  std::optional<Taken> fetch(uint64_t applied, bool has_diverged);
   /// Abandons the download if its snapshot is not later than log index `index`.
   void cancel_up_to(uint64_t index);
-  /// Makes the rows under `number` the group's state, without copying them. The previous state
+  /// Makes the downloaded rows the group's state, without copying them. The previous state
   /// stays readable until `erase_unused`. A database that loses writes is kept (databases.h).
-  void install(uint32_t number);
+  void install(const Taken& taken);
   /// Call after a commit. Deletes replaced states and interrupted downloads with the next one.
   void erase_unused() {
     for (const uint32_t number : std::exchange(unused_, {})) drop(number);
@@ -87,7 +89,7 @@ class SnapshotTransfer : GroupPart {
   Result<void> store_next_chunk();
   void keep_chunks();
   void request_chunks();
-  void save_discarded(uint64_t applied);
+  void save_discarded(uint64_t applied, bool has_diverged);
 
   struct Incoming {
     Snapshot snapshot;
@@ -100,7 +102,7 @@ class SnapshotTransfer : GroupPart {
     uint64_t until_ms = 0;
     bool progressed = false;  ///< The last step did something, so the next one may too.
     /// The comparison with the current state as of log index `compared_at`, and its results.
-    types::DiscardedWriteScan comparison;
+    std::optional<DiscardedWriteScan> comparison;
     uint64_t compared_at = 0, discarded = 0;
   };
 

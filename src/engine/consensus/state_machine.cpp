@@ -5,6 +5,7 @@
 
 #include "access/identity.h"
 #include "base/log.h"
+#include "engine/consensus/lineage.h"
 #include "engine/lists/carrier_reader.h"
 #include "types/placement.h"
 
@@ -85,6 +86,7 @@ Result<bool> StateMachine::apply_node(const raft::Entry& entry, const list::Node
     return false;
   }
   PTWOP_CHECK(types::set_last_applied_time(state, node.list.writer, node.time));
+  PTWOP_TRY(const uint64_t version_before, types::last_write_version(state));
   std::vector<Result<types::CommandResult>> outcomes;
   for (const Bytes& op : ops) {
     outcomes.push_back(types::apply_command(
@@ -104,6 +106,7 @@ Result<bool> StateMachine::apply_node(const raft::Entry& entry, const list::Node
       for (types::Touched& one : touched) core_.feed.note_changed(std::move(one.row));
     }
   }
+  PTWOP_CHECK(record_lineage(state, version_before, entry, node.cid.tag()));
   for (const auto& outcome : outcomes) {
     if (!outcome) continue;
     freed_bytes_ += outcome->freed_bytes;

@@ -33,10 +33,12 @@ class StateMachine : GroupPart {
   /// Call after a commit. Has the store compact the group's rows once enough pages were deleted.
   void reclaim_space();
 
-  /// Continues from a snapshot at `at`. Any placement or expiry time may have changed.
-  void begin_at(const list::Position& at) {
+  /// Continues from a snapshot at `at`. Any placement or expiry time may have changed. `fork` is
+  /// the result of `find_fork` (lineage.h).
+  void begin_at(const list::Position& at, std::optional<uint64_t> fork) {
     at_ = at;
     placed_.any = true;
+    placed_.fork = fork;
     next_expiry_ms_ = 0;
   }
 
@@ -48,7 +50,8 @@ class StateMachine : GroupPart {
   /// The partitions whose placement changed in this turn.
   struct PlacementChanges {
     std::set<std::string> names;
-    bool any = false;  ///< Partitions not in `names` may have changed too.
+    bool any = false;              ///< Partitions not in `names` may have changed too.
+    std::optional<uint64_t> fork;  ///< The writes after this version were discarded.
   };
   PlacementChanges take_placement_changes() { return std::exchange(placed_, {}); }
   /// Returns and clears other members' control nodes (role and key changes) applied in this turn.

@@ -17,10 +17,10 @@ class RaftChannel final : public MemberChannel {
 
   void begin(access::Manifest manifest) override;
   Result<void> load() override;
-  void begin_anew() override {
-    MemberChannel::begin_anew();
-    group_.begin_anew();
-    partitions_.each([](Group& its) { its.begin_anew(); });
+  void begin_anew(Origin origin) override {
+    MemberChannel::begin_anew(origin);
+    group_.begin_anew(origin);
+    partitions_.each([origin](Group& its) { its.begin_anew(origin); });
   }
   Result<void> hand_over(const list::PublicKey& next) override {
     group_.hand_over(next);

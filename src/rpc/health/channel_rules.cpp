@@ -266,14 +266,16 @@ void check_databases(const Facts& facts, const ChannelFacts& channel, const Repo
                         : "R"));
   const std::string dismiss = fmt::format("To delete them, run: ptwopctl raft dismiss {}.", name);
   for (const auto& [number, partition] : channel.kept_databases)
-    report.note(fmt::format("a forced new group has replaced partition {}, and may lack some of "
-                            "its writes; the earlier database is kept",
+    report.note(fmt::format("the voters lack writes to partition {} that this replica had, "
+                            "because of a restore or a disk snapshot; the earlier database is kept",
                             partition),
                 fmt::format("To read those writes, run: ptwopctl sql export {} FILE aside={}. {}",
                             name, number, dismiss));
   if (channel.has_discarded_writes && channel.kept_databases.empty())
-    report.note("a forced new group has discarded writes that this replica had",
-                fmt::format("To list them, run: ptwopctl raft aside {}. {}", name, dismiss));
+    report.note(
+        "this replica has discarded writes that the voters lack, because of a restore or a disk "
+        "snapshot",
+        fmt::format("To list them, run: ptwopctl raft aside {}. {}", name, dismiss));
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // raft.restore: forces a new Raft group for a channel, for one partition, or for all of them.
 // raft.dismiss: deletes what that has discarded.
+// raft.confirm: lets voters continue whose data folders were only moved.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -111,7 +112,40 @@ Result<std::string> restore_all(Backend& backend, const std::string& channel,
   return render_outcomes(main.at, outcomes);
 }
 
+/// Confirms all channels in parallel. Blocks, so call it on the files thread.
+Result<std::string> confirm_all(Backend& backend, uint64_t timeout_ms) {
+  const Shown shown(backend, "raft.confirm");
+  std::vector<std::string> names;
+  for (const auto& [name, channel] : backend.directory->all())
+    if (channel->has(types::Feature::consensus)) names.push_back(name);
+  const auto answers = std::make_shared<Answers<bool>>(names.size());
+  backend.submit([=](engine::Engine& engine) {
+    for (size_t i = 0; i < names.size(); ++i)
+      engine.confirm_move(names[i], timeout_ms,
+                          [answers, i](const Result<bool>& one) { answers->bring(i, one); });
+  });
+  PTWOP_TRY(const auto results, answers->wait(backend.ending));
+  std::string out;
+  json::Writer w(out);
+  w.object().key("ok");
+  w.boolean(std::ranges::all_of(results, [](const auto& one) { return one->ok(); }));
+  w.key("channels").array();
+  for (size_t i = 0; i < names.size(); ++i) {
+    const Result<bool>& one = *results[i];
+    if (one && !*one) continue;
+    const std::string why = one ? "" : one.error().message;
+    w.object_of("channel", names[i], "outcome", one ? std::string_view("confirmed") : "failed",
+                "why", json::or_null(why));
+  }
+  w.end_array().end_object();
+  return out;
+}
+
 }  // namespace
+
+Result<void> raft_confirm(Request& request, const RaftConfirmParams& params) {
+  return run_job(request, confirm_all, static_cast<uint64_t>(params.timeout_ms));
+}
 
 Result<void> raft_restore(Request& request, const RaftRestoreParams& params) {
   const std::string channel(params.channel);

@@ -45,7 +45,7 @@ class Resume(fixtures.FolderCase):
     def test_a_disk_snapshot_resets_only_the_followers_that_saw_more(self):
         before = self.write("kept")
         self.daemon.stop()
-        shutil.copytree(self.daemon.data, self.folder / "image")
+        self.daemon.disk_snapshot(self.folder / "image")
         self.daemon.start()
         after = self.write("lost")
         self.daemon.stop()
@@ -62,7 +62,7 @@ class Resume(fixtures.FolderCase):
 
     def test_a_disk_snapshot_is_noticed_at_the_empty_entry_of_a_new_leader(self):
         self.daemon.stop()
-        shutil.copytree(self.daemon.data, self.folder / "image")
+        self.daemon.disk_snapshot(self.folder / "image")
         cursors = []
         for name in ("lost", "other"):
             shutil.rmtree(self.daemon.data)
@@ -86,7 +86,7 @@ class Resume(fixtures.FolderCase):
         self.write("old")
         self.copy_to_spare()
         self.daemon.stop()
-        shutil.copytree(self.daemon.data, self.folder / "image")
+        self.daemon.disk_snapshot(self.folder / "image")
         self.daemon.start()
         return self.spare, self.write("new")["kv"]
 

@@ -4,7 +4,6 @@ Run it when you change `engine/channel/roles`, `access/epochs`.
 """
 
 import itertools
-import shutil
 import unittest
 
 import fixtures
@@ -52,7 +51,7 @@ class OldImage(fixtures.FolderCase):
     def check_key_is_renewed(self, nodes_after_revocation):
         owner, deputy, leaver = self.owner, self.deputy, self.leaver
         owner.stop()
-        shutil.copytree(owner.data, self.folder / "image")
+        owner.disk_snapshot(self.folder / "image")
         owner.start()
         self.add_control_nodes(3)
         self.carry(owner, deputy)

@@ -181,7 +181,7 @@ class DiskImage(Restores):
     def test_a_write_is_lost_although_its_position_is_used_again(self) -> None:
         self.write("put", "first", value={})
         self.daemon.stop()
-        self.backup = shutil.copytree(self.daemon.data, self.folder / "image")
+        self.backup = self.daemon.disk_snapshot(self.folder / "image")
         self.daemon.start()
         self.open()
         self.do("await m.put('a', { n: 1 }); await m.flush()")

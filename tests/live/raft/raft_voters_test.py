@@ -122,7 +122,7 @@ class Seats(ThreeCase):
     def test_the_leader_repairs_a_voter_that_starts_from_an_old_image(self):
         leader, follower, _ = self.leader_and_followers()
         follower.stop()
-        shutil.copytree(follower.data, self.folder / "image")
+        follower.disk_snapshot(self.folder / "image")
         follower.start()
         self.take(follower, "ada", **PATIENT)
         follower.kill()

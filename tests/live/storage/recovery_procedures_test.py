@@ -3,7 +3,6 @@
 Run it when you change `raft`, `engine/consensus/group_restore`.
 """
 
-import shutil
 import unittest
 
 import damage
@@ -131,9 +130,9 @@ class Procedures(ConsoleCase):
         self.follow_page()
         self.check_that_it_votes(self.three)
 
-    def test_start_from_an_old_image(self):
+    def test_start_from_a_snapshot(self):
         self.three.kill()
-        shutil.copytree(self.three.data, self.folder / "image")
+        self.three.disk_snapshot(self.folder / "image")
         self.write(self.three.start(), "late")
         mishaps.wipe(self.three)
         (self.folder / "image").rename(self.three.data)

@@ -239,7 +239,7 @@ class Alone(fixtures.FolderCase):
         mishaps.restore(one, self.folder / "backup")
         self.assertEqual(state(), (1, [[1, 3]]))
         one.stop()
-        shutil.copytree(one.data, sound)
+        one.disk_snapshot(sound)
         outcomes = set()
         for file in damage.by_size(one, "*.sst"):
             shutil.rmtree(one.data)

@@ -93,7 +93,7 @@ class Alone : engine::Gossip, engine::BlockStore, engine::PeerStream, Clock, Ent
   void start(bool restored = false) {
     engine = std::make_unique<engine::Engine>(
         ports(), std::move(*access::Identity::from_seed(Bytes(32, 'm'))));
-    REQUIRE(engine->open(restored).ok());
+    REQUIRE(engine->open(restored ? engine::Origin::backup : engine::Origin::unchanged).ok());
     engine->on_kubo({true, true});
     engine->turn();
     log.clear();

@@ -81,6 +81,26 @@ TEST_CASE(
   CHECK(types::count_get(engine::StateView(net[0].store(), ref->number), "k")->value == 5);
 }
 
+TEST_CASE("a used idempotency key refuses another fingerprint, unless it was stored without one") {
+  Network net(1, 3);
+  const auto ref = net[0].create("c", "count");
+  std::string outcomes;
+  const auto add = [&](const char* key, uint64_t fingerprint) {
+    net[0]->write(
+        "c", types::count_type(), {types::count_add_op("k", 1)}, key,
+        [&](const Result<engine::Written>& written) { outcomes += written ? '+' : '-'; }, nullptr,
+        nullptr, {}, fingerprint);
+  };
+  add("unchecked", 0);
+  for (int round = 0; round < 2; ++round, net[0].restart()) {  // in one turn, then from the store
+    add("unchecked", 8);
+    for (const uint64_t fingerprint : {7, 8, 7}) add("checked", fingerprint);
+    net[0]->turn();
+    CHECK(std::ranges::count(std::exchange(outcomes, {}), '-') == 1);
+  }
+  CHECK(types::count_get(engine::StateView(net[0].store(), ref->number), "k")->value == 2);
+}
+
 TEST_CASE("a failed commit keeps nothing, and the next write goes through") {
   Network net(1, 4);
   const auto ref = net[0].create("notes", "kv");

@@ -426,6 +426,93 @@ TEST_CASE("a replica whose committed entries were lost by the others asks for a 
   }
 }
 
+TEST_CASE("a follower notices that its leader was rolled back and uses a term again") {
+  Group group(1, 1);
+  const auto lead = [&](std::vector<Bytes> writes) {
+    group.restart(1, Log(), 0, false);
+    group.at(1).campaign();
+    for (Bytes& write : writes) group.at(1).propose(std::move(write), 0);
+    group.take(1);
+  };
+  const auto connect = [&] {
+    group.post.push_back(group.at(2).follow(id(1)));
+    group.rounds(1, 3);
+  };
+  lead({"a", "ada"});
+  connect();
+  REQUIRE(group.at(2).committed() == 3);
+  bool diverges = true;
+  SUBCASE("the last entry differs") { lead({"a", "bob"}); }
+  SUBCASE("the log is longer") { lead({"a", "bob", "c"}); }
+  SUBCASE("the log is a prefix") { lead({"a"}); }
+  SUBCASE("only no-ops follow the difference") { lead({"a", ""}); }
+  SUBCASE("the follower has compacted its log") {
+    group.at(2).forget(3);
+    lead({"a", "bob"});
+  }
+  SUBCASE("the follower has compacted its log beyond the leader's end") {
+    group.at(2).forget(3);
+    lead({});
+  }
+  SUBCASE("nothing was lost") {
+    lead({"a", "ada", "c"});
+    diverges = false;
+  }
+  SUBCASE("a read comes before any append") {
+    for (const Bytes last : {"bob", ""}) {
+      lead(last.empty() ? std::vector<Bytes>{"a"} : std::vector<Bytes>{"a", last});
+      group.at(2).read(7);
+      group.settle();
+      CHECK(group.reads.empty());
+    }
+  }
+  connect();
+  CHECK(group.at(2).diverged() == diverges);
+}
+
+TEST_CASE("a follower replaces an uncommitted entry that has the leader's term and index") {
+  Group group(3);
+  group.at(1).campaign();
+  group.settle();
+  group.at(2).receive(
+      {.from = id(1), .term = 1, .at = {1, 1}, .entries = {{{1, 2}, 0, {}, "ada"}}});
+  REQUIRE(group.at(2).log().last_index() == 2);
+  (void)group.at(2).take();
+  group.at(1).propose("bob", 0);
+  group.settle();
+  group.rounds(1, 2);
+  CHECK(group.applied[1] == std::vector<Bytes>{"", "bob"});
+}
+
+TEST_CASE("a non-member returns to an earlier term only for a leader that has a quorum") {
+  Group group(3, 1);
+  group.at(1).campaign();
+  group.settle();
+  group.at(4).receive({.from = id(2), .term = 5});
+  (void)group.at(4).take();
+  tick(group.at(4), 2 * Core::kElectionTicks);
+  const auto hear_leader = [&](const std::vector<size_t>& deaf) {
+    group.at(4).receive({.from = id(1), .term = 1});
+    for (Message& message : group.at(4).take().messages)
+      if (message.term == 1) group.post.push_back(std::move(message));  // Readers raise no term.
+    group.settle(deaf);
+  };
+  hear_leader({2, 3});
+  CHECK(group.at(4).persistent().term == 5);
+  hear_leader({});
+  CHECK(group.at(4).persistent().term == 1);
+  CHECK(group.at(4).leader() == id(1));
+  CHECK(group.at(4).lost_log());
+}
+
+TEST_CASE("a leader that meets another leader of its term steps down") {
+  Group group(3);
+  group.at(1).campaign();
+  group.settle();
+  group.at(1).receive({.from = id(2), .term = 1});
+  CHECK_FALSE(group.at(1).is_leader());
+}
+
 TEST_CASE("who follows cannot take all terms from the others") {
   Group group(1);
   group.at(1).receive(

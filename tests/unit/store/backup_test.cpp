@@ -250,7 +250,7 @@ TEST_CASE_FIXTURE(Backed, "a later release's backup is named as that, and left a
        {changed(later, "keep ", "file" + file + "keep "),
         changed(later, "keep ", "plugin" + file + "keep "),
         changed(later, "keep ", "compression zstd\nkeep "),
-        changed(later, "keep 1", "keep 1 daily"), changed(later, " store.key", " rocksdb/key"),
+        changed(later, "keep 7", "keep 7 daily"), changed(later, " store.key", " rocksdb/key"),
         changed(later, "backup 1", "backup 2")}) {
     CAPTURE(list);
     spill(to + "/BACKUP", list);
