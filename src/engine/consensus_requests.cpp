@@ -13,11 +13,15 @@ Error no_partition(const GroupRef& of) {
   return fail(Code::not_found, "there is no partition \"{}\"", of.partition);
 }
 
-Result<void> may_vote(const Channel& channel, const list::PublicKey& id) {
+Result<void> may_vote(const Channel& channel, const GroupRef& of, const list::PublicKey& id) {
   if (!channel.carries())
     return fail(Code::invalid_params,
                 "this replica was joined with carry=false, so it takes no part in Raft; change the "
                 "voters on another replica");
+  if (!of.partition.empty() && !may_hold_partition(*channel.membership(), id))
+    return fail(Code::invalid_params,
+                "nothing was changed: a partition's voter must be a member that can read and "
+                "write; grant it the role write");
   const access::Role role = channel.membership()->role(id);
   if (role != access::Role::none && role != access::Role::read) return {};
   return fail(Code::invalid_params,
@@ -210,7 +214,7 @@ void Engine::set_voter(const GroupRef& of, const std::string& id, VoterChange ho
   if (!channel) return e.refuse(done, channel.error());
   if (of.partition.empty())
     if (const auto may = e.governed(of.channel); !may) return e.refuse(done, may.error());
-  if (const auto may = may_vote(**channel, *key); how == VoterChange::add && !may)
+  if (const auto may = may_vote(**channel, of, *key); how == VoterChange::add && !may)
     return e.refuse(done, may.error());
   if (how == VoterChange::add && of.partition.empty() && *key == e.world.me.key())
     if (const auto resumed = (*channel)->resume_from_backup(); !resumed)
@@ -253,7 +257,7 @@ void Engine::begin_partition(const GroupRef& of, const std::vector<std::string>&
   if (voters.size() > limits::kVotersMax) return e.refuse(done, too_many_voters());
   for (const std::string& voter : voters) {
     const auto key = access::key_from_did(voter);
-    const auto may = key ? may_vote(**channel, *key) : key.error();
+    const auto may = key ? may_vote(**channel, of, *key) : key.error();
     if (!may) return e.refuse(done, may.error());
   }
   e.with_group(of, true, timeout_ms, [=, this, &e](const Result<Group*>& group) mutable {

@@ -153,7 +153,7 @@ std::vector<list::PublicKey> Partitions::nearest() const {
   std::vector<std::pair<uint64_t, list::PublicKey>> near;
   for (const list::PublicKey& id : main_.voters()) {
     const auto ms = core_.reach.lane.round_trip_ms(id, record_.cid);
-    if (membership_->may_write(id))
+    if (may_hold_partition(*membership_, id))
       near.emplace_back(id == world_.me.key() ? 0 : 1 + ms.value_or(UINT64_MAX - 1), id);
   }
   std::ranges::sort(near);

@@ -17,6 +17,11 @@
 
 namespace ptwop::engine {
 
+/// Whether `id` can vote in a partition. A member that cannot read never learns of a placement.
+inline bool may_hold_partition(const access::Membership& membership, const list::PublicKey& id) {
+  return membership.may_write(id) && access::reads(membership.role(id));
+}
+
 class Partitions : ChannelPart {
  public:
   Partitions(ChannelCore& core, Group& main) : ChannelPart(core), main_(main) {}
@@ -57,7 +62,8 @@ class Partitions : ChannelPart {
   Result<std::vector<PartitionStatus>> status(const std::string& after, size_t limit);
   /// Returns the facts of every partition of the channel, by name. Loads none.
   Result<std::vector<GroupFacts>> facts() const;
-  /// Returns the main group's voters that may write: this daemon first, then by round-trip time.
+  /// Returns the main group's voters that may hold a partition: this daemon first, then by
+  /// round-trip time.
   std::vector<list::PublicKey> nearest() const;
   /// Returns the default voters for a new partition: the first three of `nearest()`.
   std::vector<list::PublicKey> best_voters() const {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "engine/consensus/partitions.h"
+
 namespace ptwop::engine {
 namespace {
 
@@ -34,7 +36,7 @@ void Rebalancer::tick() {
 Result<std::optional<Rebalancer::Named>> Rebalancer::find() const {
   std::vector<std::pair<uint64_t, list::PublicKey>> loads;  // reachable voters only
   for (const list::PublicKey& id : main_.voters())
-    if (membership_->may_write(id) && core_.reaches(id)) loads.emplace_back(0, id);
+    if (may_hold_partition(*membership_, id) && core_.reaches(id)) loads.emplace_back(0, id);
   const auto votes = [](const types::Placement& its, const list::PublicKey& id) {
     return std::ranges::find(its.voters, id) != its.voters.end();
   };

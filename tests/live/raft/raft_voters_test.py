@@ -166,6 +166,20 @@ class Seats(ThreeCase):
 class Shop(ThreeCase):
     channel, kind = "shop", "sql"
 
+    def test_a_voter_that_cannot_read_holds_no_partition(self):
+        a, b, c = self.daemons
+        blind = self.daemon("blind", self.nodes[2])
+        blind.call("channel.join", address=a.call("channel.info", channel="shop")["address"], name="shop")
+        a.call("channel.grant", channel="shop", id=identity(blind), role="send")
+        a.call("raft.add", channel="shop", id=identity(blind), **PATIENT)
+        for other in (b, c):
+            a.call("raft.remove", channel="shop", id=identity(other), **PATIENT)
+        a.call("sql.exec", channel="shop", partition="north", statements=[{"sql": "create table stock(n)"}], **PATIENT)
+        voters_of_north = a.call("raft.status", channel="shop", partition="north")["voters"]
+        self.assertEqual([voter["id"] for voter in voters_of_north], [identity(a)])
+        refused = a.refusal("sql.place", channel="shop", partition="north", voters=[identity(a), identity(blind)])
+        self.assertEqual(refused.code, INVALID_PARAMS)
+
     def test_voters_leave_one_after_the_other_and_the_last_one_still_writes(self):
         a, b, c = self.daemons
 
