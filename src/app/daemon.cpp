@@ -549,6 +549,7 @@ class Daemon {
       server_.close();
       kubo_.stop();
       if (store_) (void)store_->flush();  // If that fails, the log still has everything.
+      if (store_) (void)store::renew_stamp(folder_);  // If that fails, the earlier one is valid.
       store_.reset();
       log::info("app", "stopped");
     });

@@ -75,4 +75,8 @@ Result<void> settle_origin(const DataFolder& folder) {
   return folder.has(kRestored) ? folder.remove(kRestored) : Result<void>();
 }
 
+Result<void> renew_stamp(const DataFolder& folder) {
+  return find_origin(folder) == engine::Origin::unchanged ? write_stamp(folder) : Result<void>();
+}
+
 }  // namespace ptwop::store

@@ -21,7 +21,7 @@ ROWS = {
     "engine/consensus/proposals.cpp": ["`raft.txn`"],
     "engine/consensus_requests.cpp": ["lock name"],
     "engine/engine.cpp": ["waiting calls"],
-    "engine/governing.cpp": ["forward clock jump"],
+    "engine/purging.cpp": ["forward clock jump"],
     "http/conditional_write.cpp": ["attempts of a conditional write"],
     "sql/query/query.cpp": ["words, literals and symbols"],
     "rpc/allowances.cpp": ["record written without a token"],

@@ -98,8 +98,7 @@ class Purge : public std::enable_shared_from_this<Purge> {
   }
 
   std::string_view rewrite_remedy() const {
-    if (channel_->is_derived())
-      return "write their rows again, as in REPLACE INTO t SELECT * FROM t";
+    if (channel_->is_derived()) return "write their rows again as manual/retention.md describes";
     if (channel_->has(types::Feature::sequence)) return "delete the batches' other entries too";
     if (channel_->type.load()->is_signed())
       return "let the authors write the batches' other keys again";

@@ -65,6 +65,11 @@ class Alone(fixtures.FolderCase):
         self.assertEqual(count_lists(), first + 1)
         daemon.restart()
         self.assertEqual(count_lists(), first + 1)
+        stamp_while_running = (daemon.data / "STAMP").read_bytes()
+        daemon.stop()
+        (daemon.data / "STAMP").write_bytes(stamp_while_running)  # as if a copy were put back over the same files
+        daemon.start()
+        self.assertEqual(count_lists(), first + 2)
 
 
 class OnlyVoter(fixtures.FolderCase):

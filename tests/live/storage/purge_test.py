@@ -3,10 +3,11 @@
 Run it when you change `engine/purging`, `rpc/methods/channel_purge`, `sql/tables/documents/purge`.
 """
 
+import re
 import unittest
 
 import advice
-from daemon import wait_until
+from daemon import REPO, wait_until
 from fixtures import identity, wait_for
 from retention_case import RetentionCase, Secret
 
@@ -271,10 +272,32 @@ class Tables(PurgeCase):
         self.sql(van, f"INSERT INTO customer VALUES (1, 'Ann', {blob(secret)}), (2, 'Bob', NULL)")
         self.send(van, self.admin)
         self.migrate(self.admin, "ALTER TABLE customer DROP card; PRAGMA user_version = 2")
-        self.assertIn("REPLACE INTO t SELECT * FROM t", self.refused("writer_away", dropped=True).message)
-        self.sql(self.admin, "REPLACE INTO customer SELECT * FROM customer")
+        self.assertIn("manual/retention.md", self.refused("writer_away", dropped=True).message)
+        self.write_again("customer")
         self.assert_purged(secret)
         self.assertEqual(self.rows(self.admin, "SELECT * FROM customer"), [[1, "Ann"], [2, "Bob"]])
+
+    def write_again(self, table):
+        """Runs the command that the manual gives."""
+        manual = (REPO / "src/manual/retention.md").read_text()
+        statement = re.search(r'ptwopctl sql shop --split "(.*REPLACE.*)"', manual)[1]
+        done = self.admin.ctl("sql", "c", "--split", re.sub(r"\bt\b", table, statement))
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_writing_rows_again_keeps_the_rows_that_refer_to_them(self):
+        self.create("tables")
+        self.sql(self.admin, "CREATE TABLE customer(id INTEGER PRIMARY KEY, card)")
+        self.sql(self.admin, "CREATE TABLE sale(id INTEGER PRIMARY KEY, customer REFERENCES customer ON DELETE CASCADE)")
+        van, secret = self.member("van"), Secret()
+        self.sql(van, f"INSERT INTO customer VALUES (1, {blob(secret)}), (2, NULL)")
+        self.send(van, self.admin)
+        self.sql(self.admin, "INSERT INTO sale VALUES (7, 1); UPDATE customer SET card = NULL")
+        self.refused("writer_away")
+        self.write_again("customer")
+        self.assert_purged(secret)
+        self.send(self.admin, van)
+        for daemon in (self.admin, van):
+            self.assertEqual(self.rows(daemon, "SELECT * FROM sale"), [[7, 1]])
 
     def test_rows_that_were_inserted_while_a_shared_table_was_dropped(self):
         self.create("tables")

@@ -39,7 +39,7 @@ TEST_CASE("arguments") {
   CHECK(after({"channel", "grant", "notes", "did:key:z", ""}) ==
         Words{"admin", "adopt=", "read", "send", "write"});
   CHECK(after({"kv", "get", "notes", "key=a", ""}) ==
-        Words{"as_of=", "false", "siblings=", "true"});
+        Words{"as_of=", "false", "siblings=", "stale=", "true"});
   CHECK(after({"--socket", "/s", "kv", "--raw", "get", "v"}) == Words{"visits"});
 }
 

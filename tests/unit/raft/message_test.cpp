@@ -36,13 +36,15 @@ TEST_CASE("a message comes back as it was") {
   CHECK(read->entries[0].at == Point{5, 11});
   CHECK(read->entries[0].data == "first");
   CHECK(read->entries[1].members == append().entries[1].members);
-  Message vote{.kind = Message::Kind::vote, .refused = true, .pre_vote = true, .leader = key(4)};
+  Message vote{.kind = Message::Kind::vote, .refused = true, .pre_vote = true};
   const auto said = decode(encode(vote));
   REQUIRE(said.ok());
   CHECK(said->refused);
   CHECK(said->pre_vote);
   CHECK_FALSE(said->forced);
-  CHECK(said->leader == key(4));
+  const auto redirect = decode(encode({.kind = Message::Kind::redirect, .leader = key(4)}));
+  REQUIRE(redirect.ok());
+  CHECK(redirect->leader == key(4));
 }
 
 TEST_CASE("what cannot be is refused") {

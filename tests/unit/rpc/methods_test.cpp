@@ -183,7 +183,7 @@ TEST_CASE_FIXTURE(Fixture, "kv.batch is all or nothing, and one node") {
 TEST_CASE_FIXTURE(Fixture, "the same request id writes once") {
   const std::string first = put("a", R"("value":1,"request":"r1")");
   CHECK(put("a", R"("request":"r1","value":1)") == first);
-  CHECK(put("a", R"("value":2,"request":"r1")").find("already used") != std::string::npos);
+  CHECK(put("a", R"("value":2,"request":"r1")") == "error -32602");
   CHECK(member(get("a"), "value") == "1");
   const std::string add = R"({"channel":"count","by":5,"request":"c"})";
   const std::string sum = client.call("count.add", add);

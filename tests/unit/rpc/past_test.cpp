@@ -177,8 +177,9 @@ TEST_CASE("a large one goes in several writes, and happens once") {
   const int after = nodes();
   fill("c");
   CHECK(channel.ask("channel.revert", once) == done);
-  CHECK(channel.ask("channel.revert", channel.in(to + R"(,"prefix":"7","request":"r")"))
-            .find("already used") != std::string::npos);
+  CHECK(channel.client.call("channel.revert",
+                            "{" + channel.in(to + R"(,"prefix":"7","request":"r")") + "}") ==
+        "error -32602");
   CHECK(nodes() == after + 1);
   CHECK(member(channel.ask("kv.get", channel.in(R"(,"key":"7")")), "value") == "c");
 }

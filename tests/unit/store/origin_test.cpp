@@ -41,7 +41,7 @@ TEST_CASE("a copy is noticed once") {
   }
   SUBCASE("also if it overwrites the files of the original") {
     start_in(temp.data());
-    fs::copy(copy, temp.data(), fs::copy_options::overwrite_existing);
+    fs::copy(copy, temp.data(), fs::copy_options::overwrite_existing | fs::copy_options::recursive);
     CHECK(start_in(temp.data()) == Origin::copy);
     CHECK(start_in(temp.data()) == Origin::unchanged);
   }

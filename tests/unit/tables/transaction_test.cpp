@@ -111,7 +111,7 @@ TEST_CASE("an idempotency key outlasts a restart, and so does its failure") {
   CHECK(mentions(shop.exec(kTill, twin, {}, "twin").error().message, "UNIQUE"));
   shop.restart(kTill, false);
   CHECK(must(shop.exec(kTill, sale, {}, "sale")) == first);
-  CHECK(mentions(shop.exec(kTill, twin, {}, "sale").error().message, "other statements"));
+  CHECK(mentions(shop.exec(kTill, twin, {}, "sale").error().message, "a different request"));
   shop.write(kTill, "DELETE FROM stock WHERE item = 'tea'");
   CHECK(mentions(shop.exec(kTill, twin, {}, "twin").error().message, "failed before"));
   CHECK(shop.merged("SELECT * FROM stock") == R"([["rice",4]])");
