@@ -73,7 +73,7 @@ function longToNumber(digits) {
   const number = Number(digits), isExact = BigInt(number) === BigInt(digits), printsSame = String(number) === digits;
   const remedy = "Create the client with { bigint: true }";
   if (!isExact && !printsSame) throw new RangeError(`The result contains ${digits}, which a number cannot hold exactly. ${remedy}.`);
-  if (!printsSame) warn(`The result contains ${digits}, which as a number is printed and written back as ${number}`, remedy);
+  if (!printsSame) warn(`The result contains ${digits}, which as a number prints as ${number} and cannot be written back`, remedy);
   return number;
 }
 

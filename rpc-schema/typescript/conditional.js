@@ -6,6 +6,7 @@ import { toBase64 } from "./bases.js";
 import { encode } from "./cbor.js";
 import { invalidRequest } from "./errors.js";
 import { amend } from "./outbox.js";
+import { StoredJson } from "./values.js";
 
 const SENT = { state: "sent" }, CONFLICT = { state: "conflict" };
 
@@ -15,7 +16,7 @@ export const fingerprint = (json) => (json === undefined ? "" : toBase64(encode(
 export const isSame = (a, b) => fingerprint(a) === fingerprint(b);
 
 export const callOn = (gateway, key, verb, params) =>
-  gateway.call(`${gateway.channel.type}.${verb}`, { [gateway.channel.type === "doc" ? "id" : "key"]: key, ...params });
+  (gateway.channel.type === "doc" ? gateway.call(`doc.${verb}`, { id: key, ...params }) : gateway.call(`kv.${verb}`, { key, ...params }));
 
 /** Resolves with the result of `get`. A missing key has the version 0. */
 export const readValue = (gateway, key) =>
@@ -36,7 +37,7 @@ export async function sendConditional(store, gateway, write) {
   }
   try {
     const if_version = write.version;
-    return await (json === undefined ? send("del", { if_version }) : send("put", { value: json, ttl_ms, request, if_version }));
+    return await (json === undefined ? send("del", { if_version }) : send("put", { value: new StoredJson(json), ttl_ms, request, if_version }));
   } catch (error) {
     if (error.kind !== "other_version") throw error;
     // A deletion has no idempotency key, and a put's is remembered only for a day.

@@ -14,7 +14,7 @@
 // synced                 The rows reflect the settled writes up to this id.
 // ahead                  See spare.js.
 // stale, audit           A reload is due; a check of the mirror's own writes is due.
-// scoped                 See unnamed.js.
+// scoped, tokenless      See unnamed.js.
 import { randomId } from "./caller.js";
 import { Stopwatch } from "./clock.js";
 import { resultOf } from "./storage.js";
@@ -31,11 +31,14 @@ export function deleteCopy({ log, copies }, name) {
   log.delete(batchesAfter(name));
 }
 
-/** Deletes the copies that have not been synced for a long time before `now_ms`. A tab that has one open loads it again. */
-export async function deleteUnused(stores, now_ms) {
+/** Deletes the copies whose `meta` passes `test`. A tab that has one open loads it again. */
+export async function deleteCopies(stores, test) {
   const [names, metas] = await Promise.all([stores.copies.getAllKeys(), stores.copies.getAll()].map(resultOf));
-  for (const name of names.filter((_, i) => (metas[i].time_ms ?? metas[i].created_ms) < now_ms - UNUSED_MS)) deleteCopy(stores, name);
+  for (const name of names.filter((_, i) => test(metas[i]))) deleteCopy(stores, name);
 }
+
+/** Deletes the copies that have not been synced for a long time before `now_ms`. */
+export const deleteUnused = (stores, now_ms) => deleteCopies(stores, (meta) => (meta.time_ms ?? meta.created_ms) < now_ms - UNUSED_MS);
 
 export const countLive = (rows) => [...rows].filter(({ json }) => json !== undefined).length;
 

@@ -100,14 +100,14 @@ export class Feed {
 
   /** `sent` are the writes that were accepted before the request. Those up to the id `checked` were found earlier. */
   #commit(meta, items, reset, sent, checked) {
-    const { copy } = this.#store, gateway = this.#gateway, { address, type } = gateway.channel, { author, limit } = this.#options;
+    const { copy } = this.#store, gateway = this.#gateway, { address, type } = gateway.channel, { author, limit, user } = this.#options;
     const held = isHeld(meta), isOwn = ({ key }) => author && key.startsWith(author.prefix);
     let rows = items.map(({ row }) => row);
     if (held) {
       const listed_ms = limit ? 0 : meta.ahead[0].time_ms;
       rows = rows.filter((row) => isProgress(row, copy.rows.get(row.key), isOwn(row) ? 0 : listed_ms));
     }
-    Object.assign(meta, { address, type, gateway: gateway.url, time_ms: gateway.now(), audit: meta.audit || reset, scoped: true });
+    Object.assign(meta, { address, type, gateway: gateway.url, time_ms: gateway.now(), audit: meta.audit || reset, scoped: true, tokenless: !user });
     meta.stale = reset ? held : meta.stale || rows.length < items.length;
     meta.forged = this.forged || (meta.forged && !reset);
     if (!gateway.jumped()) meta.offset_ms = gateway.now() - Date.now();

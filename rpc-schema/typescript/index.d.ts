@@ -68,7 +68,7 @@ export function verifyRecord(address: string, record: string, options?: { writer
   Promise<{ key: string; author: string; time_ms: number; expires_ms?: number; value?: Value; deleted?: true }>;
 
 export interface MirrorOptions {
-  /** Names the queue and the copy, so that people who share a browser do not share them. Give the id of the signed-in user. */
+  /** Names the queue and the copy, so that people who share a browser do not share them. Give the id of the signed-in user. Required with a token. */
   user?: string;
   /** Copies only the keys that start with it. Without a `user`, it also selects the writes that the mirror lists and sends. */
   prefix?: string;
@@ -111,7 +111,10 @@ export interface MirrorWrite {
   patch?: { [name: string]: Value };
   deleted?: true;
   private?: true;
-  /** Why it was rejected. The kind is "write_lost" if the daemon accepted the write, and then lost it. */
+  /**
+   * Why it was rejected. The kind is "write_lost" if the daemon accepted the write, and then lost it.
+   * It is "unknown_user" if an earlier version queued it without a `user`.
+   */
   error?: PtwopError;
 }
 
@@ -139,8 +142,8 @@ export interface MirrorStatus {
 
 /**
  * In "conflict" and "rejected", `value`, `patch` or `deleted` is the write that was not applied, or was lost.
- * `replaced` is a record or document that this device had not seen, and that one of its writes overwrites.
- * If a patch brings a deleted document back, `replaced` has `deleted`, and its `value` is null.
+ * `replaced` is a record of an `owned` channel that this device had not seen, and that one of its writes overwrites.
+ * In an event that version 0.7 has stored, it can also be a document, or have `deleted` and the `value` null.
  */
 export type MirrorEvent =
   | { type: "change"; keys: string[]; replaced?: MirrorEntry & { deleted?: true } }
@@ -162,9 +165,12 @@ export interface Mirror {
   more(count?: number): Promise<void>;
   /** Requests the number of records under each path, or with `exact` at it. The gateway stops counting at `limit` (1,000). */
   count(paths: string[], options?: { exact?: boolean; limit?: number }): Promise<Array<{ path: string; count: number; capped: boolean }>>;
-  /** The write is visible at once. Resolves when it is stored in the queue. */
+  /** The write is visible at once. Resolves when it is stored in the queue. Over a private record it is private, unless `private` is false. */
   put(key: string, value: Value, options?: { ttl_ms?: number; private?: boolean }): Promise<void>;
-  /** Changes fields of a document as `doc.patch` does: objects are merged, and null removes a field. Otherwise like `put`. */
+  /**
+   * Changes fields of a document as `doc.patch` does: objects are merged, and null removes a field. Otherwise like `put`.
+   * It becomes a conflict if it would overwrite a change or deletion that the mirror has not shown.
+   */
   patch(key: string, patch: { [name: string]: Value | undefined }): Promise<void>;
   delete(key: string): Promise<void>;
   /** Returns the queued and failed writes of this channel, author and `user`. Without a `user`, only those under the `prefix`. */
@@ -208,7 +214,7 @@ export interface Client<Long = LongInteger> extends Methods<Long> {
    * `at` as `since`. `signal` ends the loop.
    */
   changes(channel: string, options?: { prefix?: string; since?: string; wait?: boolean; signal?: AbortSignal }): AsyncGenerator<(Change<ResultValue<Long>> & { anew?: undefined; at?: string }) | { anew: true; at: string }>;
-  /** Opens a copy of the channel in IndexedDB, without waiting for the network. For browsers only. */
+  /** Opens a copy of the channel in IndexedDB, without waiting for the network. For browsers only. With a token, it needs a `user`. */
   mirror(channel: string, options?: MirrorOptions): Promise<Mirror>;
   /**
    * Runs `work` in a transaction, which commits when `work` returns and rolls back if it throws.

@@ -12,12 +12,13 @@ import { TabLink } from "./link.js";
 import { Listeners } from "./listeners.js";
 import { discard, isFailed, isQueued, requeue } from "./outbox.js";
 import { applyPatch, isObject } from "./patch.js";
+import { inheritsPrivacy } from "./private.js";
 import { ADDRESS, isKey, isTime, subtle } from "./record.js";
 import { toEntry } from "./rows.js";
 import { covers, inScope } from "./selection.js";
 import { Store } from "./store.js";
 import { Sync } from "./sync.js";
-import { importUnnamed } from "./unnamed.js";
+import { importUnnamed, UNKNOWN_USER } from "./unnamed.js";
 import { fromJson, toJson, toJsonAt } from "./values.js";
 import { View } from "./view.js";
 
@@ -37,9 +38,13 @@ function checkOptions(endpoints, { prefix = "", path, reverse, limit, author, ty
   if (path !== undefined && typeof path !== "string") throw new TypeError("`path` must be a string.");
   if (limit !== undefined && (path === undefined || !isTime(limit))) throw new TypeError("`limit` must be a positive integer, and needs a `path`.");
   if (user !== undefined && (typeof user !== "string" || !user)) throw new TypeError("`user` must be a string that is not empty.");
+  const hasToken = endpoints.some(({ token }) => token);
+  if (hasToken && !user)
+    throw new TypeError("A mirror with a token needs the option `user`, or the next person in this browser would get its data and its queue. "
+      + "Nothing was opened. Give the id of the signed-in user.");
   subtle();
   if (!globalThis.navigator?.locks) throw new TypeError("A mirror needs a browser with IndexedDB and Web Locks.");
-  return { prefix, path, reverse, limit, author, type, user };
+  return { prefix, path, reverse, limit, author, type, user, hasToken };
 }
 
 export class Mirror {
@@ -138,7 +143,7 @@ export class Mirror {
     if (encrypted && !this.#options.author) throw new TypeError("Nothing was queued: a private value needs an `author`.");
     const json = toJsonAt(value, ["value"], {});
     fingerprint(json);  // Refuses invalid links.
-    await this.#enqueue({ key: this.#checkKey(key), json, ttl_ms, private: Boolean(encrypted) });
+    await this.#enqueue({ key: this.#checkKey(key), json, ttl_ms, private: Boolean(encrypted), public: encrypted === false });
   }
 
   async patch(key, fields) {
@@ -159,7 +164,7 @@ export class Mirror {
     const { key, patch, until_ms } = failed, ttl_ms = until_ms ? until_ms - this.now() : failed.ttl_ms;
     if (ttl_ms <= 0) return this.discard(id).then(() => false);
     const json = patch && covers(this.#options, key) ? applyPatch(this.#view.row(key)?.json, patch) : failed.json;
-    return this.#enqueue({ key, json, patch, ttl_ms: patch ? undefined : ttl_ms, private: failed.private }, failed);
+    return this.#enqueue({ key, json, patch, ttl_ms: patch ? undefined : ttl_ms, private: failed.private, public: failed.public }, failed);
   }
 
   async discard(id) {
@@ -245,13 +250,16 @@ export class Mirror {
   async #enqueue(write, failed) {
     this.#closed.signal.throwIfAborted();
     const { copy } = this.#store, { key } = write, shown = this.#view.latest(key);
-    Object.assign(write, copy.stamp(), { state: "queued", request: randomId(), scoped: !failed || failed.scoped });
+    Object.assign(write, copy.stamp(), { state: "queued", request: randomId(), scoped: !failed || failed.scoped, tokenless: !this.#options.user });
+    // A retry keeps the basis of the failed write if the mirror cannot show the key. Writes are taken over without their copy.
+    const showsKey = covers(this.#options, key) && (copy.meta.loaded || shown || failed?.error?.data?.kind !== UNKNOWN_USER);
     if (!write.patch) write.after = shown?.write?.request;
-    else write.seen = covers(this.#options, key) ? [this.#view.row(key)?.json] : failed.seen;
+    else write.seen = showsKey ? [this.#view.row(key)?.json] : failed.seen;
     if (this.#options.author) {
+      if (shown?.private && inheritsPrivacy(write)) write.private = true;
       write.seen_ms = shown?.write?.seen_ms ?? shown?.time_ms ?? 0;
       write.floor_ms = Math.max(copy.rows.get(key)?.time_ms ?? 0, failed?.floor_ms ?? 0);
-    } else if (covers(this.#options, key)) write.base = fingerprint(this.#view.row(key)?.json);
+    } else if (showsKey) write.base = fingerprint(this.#view.row(key)?.json);
     else write.base = failed.state === "conflict" ? null : failed.base;
     const saved = failed ? this.#store.publish((stores) => requeue(stores, failed, write), "strict") : this.#store.append(write);
     this.#unsaved.set(write, saved);

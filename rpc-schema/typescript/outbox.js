@@ -1,6 +1,6 @@
 // The life of a write. Each function runs inside one transaction, so any number of tabs can call them at once.
 //
-// A write is {id, request, state, key, json, patch, ttl_ms, private, scoped} and a `Copy.stamp`; a deletion has no `json`.
+// A write is {id, request, state, key, json, patch, ttl_ms, private, public, scoped, tokenless} and a `Copy.stamp`; a deletion has no `json`.
 // With a `patch`, `json` is the document as the tab then showed it. A tab of version 0.5 or earlier sends that as a conditional put.
 // `request` names it for good. It gets a new `id` with each `state`:
 //
@@ -9,12 +9,14 @@
 // rejected  Refused or lost, with `error`. Kept until the app discards it, or puts or deletes the key. A lost one expires at `until_ms`.
 // conflict  Lost to another write. Kept until the app discards it.
 //
-// `after` is the write that the tab showed for the key; a patch has none. relay.js, conditional.js and unseen.js describe their own fields.
+// `after` is the write that the tab showed for the key; a patch has none. private.js, unnamed.js, relay.js, conditional.js
+// and unseen.js describe their own fields.
 import { fromBase64 } from "./bases.js";
 import { randomId } from "./caller.js";
 import { Reader } from "./cbor.js";
 import { plainError } from "./errors.js";
-import { applyPatch, combine, undoPatch } from "./patch.js";
+import { combine, undoPatch } from "./patch.js";
+import { inheritsPrivacy } from "./private.js";
 import { covers } from "./selection.js";
 import { resultOf } from "./storage.js";
 
@@ -55,18 +57,31 @@ async function enqueuePatch(stores, write) {
 }
 
 /**
+ * Passes privacy on to the signed `write` from the key's stored `writes`, or else from the author's record `own`.
+ * The tab may not have shown these, and the gateway may never get them.
+ */
+function inheritPrivacy(write, writes, own) {
+  if (!inheritsPrivacy(write)) return;
+  const last = writes.findLast(isQueued);
+  const replacesPrivate = writes.some((one) => one.private && (isQueued(one) || one.state === "rejected"));
+  if (last?.public && write.after === last.request) write.public = true;
+  else if (replacesPrivate || (own?.private && own.time_ms >= write.seen_ms)) write.private = true;
+}
+
+/**
  * Queues a write in place of the key's queued ones. Only a new write, which is `unmerged`, also replaces the rejected ones.
  * An `adopted` write may be older than the author's latest record.
  */
 async function enqueue(stores, { unmerged, ...write }, { adopted } = {}) {
   if (write.patch) return enqueuePatch(stores, write);
-  const signed = write.base === undefined;
+  const signed = write.base === undefined, writes = await ofKey(stores, write.key);
   if (signed) {
     const own = await resultOf(stores.own.get(write.key));
     if (!adopted) write.floor_ms = Math.max(write.floor_ms, own?.time_ms ?? 0);
     if (write.after && own?.request === write.after) write.seen_ms = own.time_ms;
+    if (!write.record) inheritPrivacy(write, writes, own);
   }
-  for (const earlier of (await ofKey(stores, write.key)).reverse()) {
+  for (const earlier of writes.reverse()) {
     const follows = write.after === earlier.request;
     // A conditional write that may have arrived must be resolved, because the next one depends on it. So must a patch.
     const replaces = isQueued(earlier) ? signed || (follows && earlier.version === undefined && !earlier.patch)
@@ -99,13 +114,14 @@ async function bypass(stores, gone) {
     if (next.after === gone.request) stores.writes.put({ ...next, base: gone.base, after: gone.after });
 }
 
-const seenBy = ({ seen, base }) => seen ?? [base ? new Reader(fromBase64(base)).item() : undefined];
+/** The documents that a write to a `doc` channel was made over. */
+export const seenBy = ({ seen, base }) => seen ?? [base ? new Reader(fromBase64(base)).item() : undefined];
 
-/** Adds `documents`, or else those that `write` was made over, to what the patches that are queued after it have seen. */
-async function addSeen(stores, write, documents) {
+/** Adds the documents that `write` was made over to what the patches that are queued after it have seen. */
+async function addSeen(stores, write) {
   for (const next of await ofKey(stores, write.key))
-    if (isQueued(next) && next.seen && next.id > write.id)
-      stores.writes.put({ ...next, seen: [...next.seen, ...documents ?? seenBy(write)].slice(0, SEEN_MAX) });
+    if (isQueued(next) && next.patch && next.id > write.id)
+      stores.writes.put({ ...next, seen: [...seenBy(next), ...seenBy(write)].slice(0, SEEN_MAX) });
 }
 
 /** Keeps a write that is not queued, and reports it if it has failed. Resolves with its id. */
@@ -140,7 +156,6 @@ export async function settle(stores, write, outcome) {
   stores.writes.delete(stored.id);
   if (outcome.state === "rejected") await bypass(stores, stored);
   if (!sent) await addSeen(stores, stored);
-  else if (outcome.replaced?.deleted) await addSeen(stores, stored, [applyPatch(undefined, stored.patch)]);  // One report is enough.
   return addSettled(stores, { ...stored, record: undefined, ...outcome });
 }
 

@@ -1,5 +1,5 @@
-// The author's latest record for each key, {key, record, request, time_ms, expires_ms, deleted, due, reported}, kept in
-// case a gateway loses it. `due` is the URL of a gateway that lacks the record.
+// The author's latest record for each key, {key, record, request, time_ms, expires_ms, deleted, private, due, reported},
+// kept in case a gateway loses it. `due` is the URL of a gateway that lacks the record.
 import { randomId } from "./caller.js";
 import { plainError } from "./errors.js";
 import { addSettled } from "./outbox.js";
@@ -9,9 +9,9 @@ import { covers } from "./selection.js";
 import { resultOf } from "./storage.js";
 
 /** Keeps a signed write or row, unless a later one is kept. */
-export async function keepOwn({ own }, { key, json, record, request, time_ms, expires_ms }) {
+export async function keepOwn({ own }, { key, json, record, request, time_ms, expires_ms, private: encrypted }) {
   const kept = await resultOf(own.get(key));
-  if (!kept || kept.time_ms < time_ms) own.put({ key, record, request, time_ms, expires_ms, deleted: json === undefined });
+  if (!kept || kept.time_ms < time_ms) own.put({ key, record, request, time_ms, expires_ms, deleted: json === undefined, private: encrypted });
   else if (request && kept.record === record) own.put({ ...kept, request });
 }
 

@@ -1,6 +1,7 @@
 // Values that only their author can read. ../vectors/README.md gives the format.
 import { concat, encode, Reader, utf8 } from "./cbor.js";
 import { subtle } from "./record.js";
+import { fromJson } from "./values.js";
 
 const LABEL = utf8("ptwop/private/1");
 const NONCE_BYTES = 12;
@@ -12,7 +13,12 @@ async function crypt(operation, seed, address, key, iv, bytes) {
   return new Uint8Array(await subtle()[operation]({ name: "AES-GCM", iv, additionalData: utf8(key) }, secret, bytes));
 }
 
-export const isEncrypted = (value) => ArrayBuffer.isView(value) && LABEL.every((byte, i) => value[i] === byte);
+const isEncrypted = (value) => ArrayBuffer.isView(value) && LABEL.every((byte, i) => value[i] === byte);
+
+export const isEncryptedJson = (json) => Boolean(json?.["/"]) && isEncrypted(fromJson(json));
+
+/** Whether a write must become private if it replaces a private value. It is `public` if the app has asked for that. */
+export const inheritsPrivacy = (write) => write.json !== undefined && !write.private && !write.public && !isEncryptedJson(write.json);
 
 export async function encrypt(seed, address, key, json) {
   const nonce = crypto.getRandomValues(new Uint8Array(NONCE_BYTES));

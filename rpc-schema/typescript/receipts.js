@@ -106,8 +106,8 @@ export async function checkReceipts(store, gateway, kept, unreached) {
   await store.publish(async (stores) => {
     const writes = await ofKey(stores, kept.key), listed = writes.find(({ request }) => request === kept.failed);
     if ((await resultOf(stores.own.get(kept.key)))?.revision !== kept.revision || writes.some(replaces)) return;
-    // The app has dealt with the write, or has a later value of its own.
-    const isObsolete = ({ id, lost }) => (lost && !listed) || writes.some((write) => write.state === "conflict" && write.id > id);
+    // The app has dealt with the write, or has a later value of its own. A patch is no whole value.
+    const isObsolete = ({ id, lost }) => (lost && !listed) || writes.some((write) => write.state === "conflict" && !write.patch && write.id > id);
     const lost = kept.expires_ms <= gateway.now() ? [] : missing.filter((one) => !isObsolete(one) && !isInEffect(kept, one, shown.value));
     let failed = listed?.request;
     if (!lost.length || kept.receipts.some((one) => Boolean(one.lost) !== lost.includes(one))) {

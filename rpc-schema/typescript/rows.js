@@ -1,13 +1,12 @@
 // Turns what a gateway sent into a row of the copy, and a row into an entry for the app.
 import { believedTime } from "./clock.js";
-import { isEncrypted } from "./private.js";
+import { isEncryptedJson } from "./private.js";
 import { isTime, openRecord } from "./record.js";
 import { fromJson, toJsonAt } from "./values.js";
 
 async function decryptRow(row, address, author) {
-  const bytes = row.json?.["/"] && fromJson(row.json);
   // Bytes that only look like a private value stay as they are.
-  const value = isEncrypted(bytes) ? await author.decrypt(address, row.key, bytes).catch(() => undefined) : undefined;
+  const value = isEncryptedJson(row.json) ? await author.decrypt(address, row.key, fromJson(row.json)).catch(() => undefined) : undefined;
   if (value !== undefined) Object.assign(row, { json: toJsonAt(value, [], { keepsNumbers: true }), private: true });
 }
 
@@ -43,6 +42,6 @@ export function toEntry(row) {
   // A list of many entries decodes only the values that are used.
   const entry = { key, get value() { return value ??= fromJson(json); }, author, writer, time_ms, expires_ms, pending };
   if (row.private) entry.private = true;
-  if (row.deleted) entry.deleted = true;
+  if (row.deleted) entry.deleted = true;  // Only in a report that version 0.7 has stored.
   return entry;
 }

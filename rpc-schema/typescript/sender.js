@@ -4,7 +4,7 @@ import { pause } from "./caller.js";
 import { sendConditional } from "./conditional.js";
 import { Disconnected, isRefusal, plainError } from "./errors.js";
 import { backoff } from "./gateway.js";
-import { find, isQueued, isUnmerged, merge, report, settle } from "./outbox.js";
+import { find, isQueued, isUnmerged, merge, settle } from "./outbox.js";
 import { keepOwn, settleOwn } from "./own.js";
 import { checkReceipts, keepReceipt } from "./receipts.js";
 import { sendSigned } from "./relay.js";
@@ -21,7 +21,7 @@ const RATE_PATIENCE_MS = 10_000;  // A shorter wait is not worth moving to anoth
 const isBriefLimit = (error) => error.kind === "rate_limited" && backoff(error, 0) < RATE_PATIENCE_MS;
 
 /** Whether other writes may succeed although one has failed with `error`. */
-const isSelective = (error) => ["not_permitted", "future_time", "rate_limited"].includes(error.kind) && !isBriefLimit(error);
+const isSelective = (error) => ["not_permitted", "future_time", "rate_limited", "other_version"].includes(error.kind) && !isBriefLimit(error);
 
 export class Sender {
   /** Why writes are waiting. */
@@ -94,8 +94,6 @@ export class Sender {
           if (this.#author && outcome.state === "sent") await keepOwn(stores, write);
           const id = await settle(stores, write, { ...outcome, gateway: gateway.url });
           if (!this.#author && outcome.state === "sent") await keepReceipt(stores, gateway, write, { ...outcome, id });
-          if (outcome.replaced)
-            await report(stores, { request: `${write.request} replaced`, key: write.key, row: outcome.replaced, scoped: true });
         });
       }));
       if (refusal) await store.publish((stores) => settle(stores, queued, { state: "rejected", error: plainError(refusal) }));

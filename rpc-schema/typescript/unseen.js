@@ -1,22 +1,21 @@
-// Sends a queued patch, and finds out whether it overwrites something that its author had not seen. A patch has these fields:
+// Sends a queued patch, unless it would overwrite something that its author had not seen. A patch has these fields:
 //
 // seen      The documents whose fields count as seen; the first is the one that the tab showed. A missing document is undefined.
-//           Version 0.6 or earlier did not record this, so its patches are sent unchecked.
+//           Version 0.6 recorded only `base`. After a conflict it is the daemon's document, for a retry by a mirror that lacks the key.
 // version   Always 0, and only marks the patch as possibly arrived. With another number, a tab of version 0.5 or earlier
 //           would overwrite the other fields.
-// checked   The document's version at the last check, which was at `checked_ms`.
-// replaced  The row with that version, if the patch overwrites an unseen part of it. It is reported once the patch is accepted.
+// checked   The document's version at the last check. It is void if version 0.7 has set `replaced`, because that check failed.
 //
-// The patch is sent on the condition that the version is still `checked`. A repeated request succeeds whatever the version.
-// So `other_version` proves that the patch has not arrived, and success that `replaced` is what it has overwritten.
+// The patch is always sent on the condition that the version is still `checked`. A repeated request succeeds whatever the version.
+// So `other_version` proves that the patch has not arrived, and success that it has overwritten nothing unseen.
 import { callOn, isSame, readValue } from "./conditional.js";
-import { invalidRequest, isRefusal } from "./errors.js";
-import { amend } from "./outbox.js";
+import { invalidRequest } from "./errors.js";
+import { amend, seenBy } from "./outbox.js";
 import { applyPatch, isObject, memberOf } from "./patch.js";
 import { resultOf } from "./storage.js";
+import { StoredJson } from "./values.js";
 
-const CONDITIONAL_ATTEMPTS = 3;  // The next one has no condition, so that a busy document cannot hold up a patch.
-const REQUEST_KEPT_MS = 86_400_000;  // How long the daemon recognizes a repeated request.
+const ATTEMPTS_MAX = 4;  // Then the patch waits, so that a busy document cannot hold up other keys.
 const NEVER_CHECKED = 1;  // Stands for a version that no document has.
 
 /** Whether `patch` changes a part of `json` that none of the values `seen` has. */
@@ -27,38 +26,31 @@ function overwritesUnseen(patch, json, seen) {
   return !seen.some(isObject) || Object.keys(json).some((name) => inMember(name, null));
 }
 
-/** Resolves with the fields `checked` and `replaced` for the daemon's present document. */
-async function check(store, gateway, { key, patch, seen, replaced, checked_ms }) {
-  // A document that cannot be read, for example because it is too large, can still be patched.
-  const shown = await readValue(gateway, key).catch((error) => (isRefusal(error) ? undefined : Promise.reject(error)));
-  if (!shown) return { checked: undefined, replaced: undefined };
-  const { value: json, version: checked, writer, time_ms, expires_ms } = shown;
-  // An earlier attempt has arrived, but the daemon has forgotten its request.
-  if (gateway.now() - checked_ms > REQUEST_KEPT_MS && isSame(applyPatch(json, patch), json)) return { checked, replaced };
+/** Whether the patch `write` conflicts with the daemon's document `json`. */
+async function conflicts(store, write, json) {
   // A tab may not have shown the patches that other tabs had sent.
-  const { receipts = [] } = await store.read(({ own }) => resultOf(own.get(key))) ?? {};
+  const { receipts = [] } = await store.read(({ own }) => resultOf(own.get(write.key))) ?? {}, seen = seenBy(write);
   const own = receipts.reduce((all, one) => (one.patch ? applyPatch(all, one.patch) : all), seen[0]);
-  const row = json === undefined ? { key, json: null, deleted: true } : { key, json, writer, time_ms, expires_ms };
-  return { checked, checked_ms: gateway.now(), replaced: overwritesUnseen(patch, json, [...seen, own]) ? row : undefined };
+  return overwritesUnseen(write.patch, json, [...seen, own]);
 }
 
 /** Resolves with the outcome for `settle` and `keepReceipt`, or with nothing if the write has left the queue. */
 export async function sendPatch(store, gateway, write) {
   if (gateway.channel.type !== "doc") throw invalidRequest("Only a doc channel takes patches: nothing was sent. Use put().");
-  const { key, patch, request, seen } = write;
-  let if_version = seen && (write.checked ?? NEVER_CHECKED);
-  for (let attempt = 0; ; attempt++) {
-    if (attempt || write.version === undefined) {
-      const found = seen && await check(store, gateway, write);
-      write = await store.write((stores) => amend(stores, write, () => ({ ...found, version: 0 })), "strict");
+  const { key, patch, request } = write;
+  for (let attempt = 1; ; attempt++) {
+    if (attempt > 1 || write.version === undefined) {
+      const { value, version } = await readValue(gateway, key);
+      if (await conflicts(store, write, value)) return { state: "conflict", seen: [value] };
+      write = await store.write((stores) => amend(stores, write, () => ({ version: 0, checked: version, replaced: undefined })), "strict");
       if (!write) return undefined;
-      if_version = attempt < CONDITIONAL_ATTEMPTS ? write.checked : undefined;
     }
     try {
-      const { at } = await callOn(gateway, key, "patch", { patch, request, if_version });
-      return { state: "sent", at, accepted_ms: gateway.now(), replaced: write.replaced };
+      const if_version = write.replaced ? NEVER_CHECKED : write.checked ?? NEVER_CHECKED;
+      const { at } = await callOn(gateway, key, "patch", { patch: new StoredJson(patch), request, if_version });
+      return { state: "sent", at, accepted_ms: gateway.now() };
     } catch (error) {
-      if (error.kind !== "other_version" || if_version === undefined) throw error;
+      if (error.kind !== "other_version" || attempt === ATTEMPTS_MAX) throw error;
     }
   }
 }

@@ -18,6 +18,12 @@ export class Link {
   constructor(cid) { this.cid = cid; }
 }
 
+/** DAG-JSON from a mirror's storage. Its integers beyond 2^53 are marked as such, so a `number` of that size is a float, and stays one. */
+export class StoredJson {
+  // An `Author` from another copy of this package does not know the class, but calls an own `toJSON`.
+  constructor(json) { this.toJSON = () => fromJson(json); }
+}
+
 // These checks avoid `instanceof`, which fails for values from another realm (an iframe, or a test runner's sandbox).
 const tagOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
 
@@ -55,11 +61,12 @@ function checkNumber(number, path, rules) {
   if (Number.isNaN(number) || (!Number.isFinite(number) && !rules.allowsInfinity?.(path)))
     refuse(path, `is ${number}, which cannot be stored`, "Use null or a string");
   // A number beyond the range of 64-bit integers is unambiguous: it is a float.
-  if (Math.abs(number) < 2 ** 53 || Math.abs(number) > 2 ** 63) return number;
-  const problem = `is ${number}, an integer beyond 2^53 that may have been rounded`;
-  if (Math.abs(number) === 2 ** 63) refuse(path, problem, "Use a BigInt");
-  warn(`${nameOf(path)} ${problem}`, "Use a BigInt");
-  return rules.keepsNumbers ? number : BigInt(String(number));  // The digits that it prints as, not its exact value.
+  if (rules.keepsNumbers || Math.abs(number) < 2 ** 53 || Math.abs(number) > 2 ** 63) return number;
+  const exact = BigInt(number);
+  if (String(exact) !== String(number))
+    refuse(path, `is a number that prints as ${number} but equals ${exact}`, "Use a BigInt, and read such integers with { bigint: true }");
+  warn(`${nameOf(path)} is ${number}, an integer beyond 2^53 that may have been rounded`, "Use a BigInt");
+  return exact;
 }
 
 function objectToJson(object, path, rules) {
@@ -81,6 +88,7 @@ function objectToJson(object, path, rules) {
  * part first. A whole number beyond 2^53 becomes a BigInt, unless `rules.keepsNumbers` is set.
  */
 export function toJsonAt(value, path, rules) {
+  if (value instanceof StoredJson) rules = { ...rules, keepsNumbers: true };
   if (typeof value?.toJSON === "function" && Object.hasOwn(value, "toJSON")) value = value.toJSON();
   if (rules.replace) value = rules.replace(value, path);
   if (value === undefined && typeof path.at(-1) === "number") {

@@ -44,7 +44,7 @@ export class View {
     [this.#overlay, this.#rowOf] = [new Map(), new Map()];
     for (const write of shown.filter(({ key }) => covers(this.#options, key))) {
       const under = write.patch && this.row(write.key), old = known.get(write.request);
-      const row = old?.write.state === write.state && old.under === under ? old : this.#toRow(write, under);
+      const row = old?.write.state === write.state && old.private === write.private && old.under === under ? old : this.#toRow(write, under);
       this.#overlay.set(write.key, row);
       this.#rowOf.set(write.request, row);
     }

@@ -31,7 +31,7 @@ export async function use(where, token) {
   const refused = await db.kv.put("notes", "date", new Date()).catch((error) => error.name);
   const missing = await db.kv.get("notes", "none").catch((error) => error.kind);
   if (globalThis.document) {
-    const mirror = await db.mirror("notes");
+    const mirror = await db.mirror("notes", { user: "ada" });
     await mirror.loaded();
     if (!mirror.get("id")) throw new Error("The mirror lacks the key.");
   }
@@ -89,7 +89,7 @@ function List({ mirror }) {
 }
 
 globalThis.start = async (url, token) => {
-  globalThis.mirror = await new Client(url, { token }).mirror("notes", { prefix: "react/" });
+  globalThis.mirror = await new Client(url, { token }).mirror("notes", { prefix: "react/", user: "ada" });
   createRoot(document.body.appendChild(document.createElement("p"))).render(h(List, { mirror }));
 };
 """

@@ -3,6 +3,7 @@
 Run it when you change `rpc-schema/typescript`.
 """
 
+import base64
 import re
 import threading
 import unittest
@@ -128,6 +129,91 @@ class Writes(mirror_test.Case):
         self.wait("m.status.error.kind === 'rate_limited'")
         self.do("await m.delete(p + 'a')")
         wait_until(lambda: not self.stored())
+
+
+class Private(mirror_test.Case):
+    """A put over a private record stays private. Every value that must stay private starts with "secret"."""
+
+    def tearDown(self):
+        records = [base64.urlsafe_b64decode(params["record"] + "==") for params in self.a.sent("owned.relay")]
+        super().tearDown()
+        self.assertEqual([record for record in records if b"secret" in record], [])
+
+    def public(self):
+        self.come_back()
+        return {name: value for name, value in self.stored().items() if isinstance(value, str)}
+
+    def write_elsewhere(self, name):
+        """The author's other device writes a private record."""
+        record = self.do(f"""const key = p + "{name}";
+                             return me.sign("{self.address}", key, await me.encrypt("{self.address}", key, "secret"))""")
+        self.call("owned.relay", record=record)
+
+    def test_only_private_false_publishes(self):
+        self.open()
+        self.do("for (const name of 'abcd') await m.put(p + name, 'secret', { private: true }); await m.flush()")
+        self.a.down = True
+        self.assertTrue(self.do("m.put(p + 'a', 'secret 2'); return m.get(p + 'a').private && m.writes()[0].private"))
+        self.do("""await m.put(p + 'b', 'secret 2', { private: undefined, ttl_ms: 600_000 });
+                   await m.put(p + 'c', 'open', { private: false });
+                   await m.put(p + 'd', 'draft', { private: false }); await m.put(p + 'd', 'open');
+                   await m.put(p + 'e', 'secret', { private: true }); await m.put(p + 'e', 'secret 2')""")
+        self.assertEqual(self.public(), {"c": "open", "d": "open"})
+        self.do("await m.put(p + 'c', 'edited')")
+        self.assertEqual(self.public(), {"c": "edited", "d": "open"})
+        self.shows({"a": "secret 2", "b": "secret 2", "c": "edited", "d": "open", "e": "secret 2"})
+
+    def test_a_record_that_the_mirror_has_not_shown(self):
+        self.a.down = True
+        self.open()
+        self.write_elsewhere("a")
+        self.do("await m.put(p + 'a', 'secret 2')")
+        self.assertEqual(self.public(), {})
+        self.shows({"a": "secret 2"})
+
+    def test_a_record_that_becomes_private_after_the_check(self):
+        self.open()
+        self.write_elsewhere("a")
+        self.do("m.close()")
+        self.origin = mirror_test.serve_client(self.stack)
+        self.a.faults["kv.get"] = mirror_test.refuse("not_found")
+        self.a.down = True
+        self.open(before=f"await (await Author.import('{self.do('return me.export()')}')).save()")
+        self.do("await m.put(p + 'a', 'late')")
+        self.assertEqual(self.public(), {})
+        self.shows({"a": "late"})
+
+    def test_a_queued_write_of_another_tab(self):
+        self.a.down = True
+        self.open()
+        first, second = self.browser.session, self.new_tab()
+        self.open(before="delete BroadcastChannel.prototype.onmessage; globalThis.setInterval = () => {}")
+        self.browser.session = first
+        self.do("await m.put(p + 'a', 'secret', { private: true })")
+        self.browser.session = second
+        self.assertEqual(self.do("const before = shown(); await m.put(p + 'a', 'secret 2'); return before"), {})
+        self.browser.session = first
+        self.shows({"a": "secret 2"})
+        self.assertEqual(self.public(), {})
+
+    def test_a_rejected_private_write_and_a_retry(self):
+        self.open()
+        self.do("await m.put(p + 'a', 'secret'.repeat(5000), { private: true }); await m.flush(); await m.put(p + 'a', 'secret')")
+        self.assertEqual(self.public(), {})
+        self.a.faults["owned.relay"] = mirror_test.refuse("too_large")
+        self.do("await m.put(p + 'b', 'old'); await m.put(p + 'a', 'open', { private: false }); await m.flush()")
+        self.a.faults.clear()
+        self.write_elsewhere("b")
+        self.wait("m.get(p + 'b')")
+        self.do("for (const { id } of m.writes()) await m.retry(id)")
+        self.assertEqual(self.public(), {"a": "open"})
+        self.shows({"a": "open", "b": "old"})
+
+    def test_an_encrypted_value_is_not_encrypted_twice(self):
+        self.open()
+        for value in ("secret", "secret 2"):
+            self.do(f"await m.put(p + 'a', await me.encrypt('{self.address}', p + 'a', '{value}')); await m.flush()")
+            self.shows({"a": value})
 
 
 if __name__ == "__main__":

@@ -104,7 +104,7 @@ class Patches(mirror_test.Case):
 
 
 class Unseen(mirror_test.Case):
-    """A patch reports the document if it overwrites a part that the mirror did not show."""
+    """A patch is a conflict if it would overwrite a part that the mirror did not show."""
 
     TYPE = "doc"
 
@@ -125,14 +125,20 @@ class Unseen(mirror_test.Case):
         self.do(f"await m.patch('a', {patch})")
         wait_until(lambda: self.a.sent("doc.patch"))
 
-    def finish(self, value: object, replaced: list[object]) -> None:
+    def conflicts(self) -> list[object]:
+        patches: list[object] = self.do("return m.writes().map(({ state, patch }) => (state === 'conflict' ? patch : state))")
+        return patches
+
+    def finish(self, value: object, conflicts: list[object]) -> None:
+        """Sends the queue. `value` is the document that must result, or None."""
         self.a.faults.clear()
         self.come_back()
-        self.assertEqual((self.call("doc.get", id="a")["value"], self.replaced()), (value, replaced))
+        stored = {entry["id"]: entry["value"] for entry in self.call("doc.list")["entries"]}
+        self.assertEqual((stored.get("a"), self.conflicts(), self.replaced()), (value, conflicts, []))
 
-    def test_which_changes_are_reported(self) -> None:
+    def test_which_changes_conflict(self) -> None:
         seen = {"s": 0, "t": 0, "n": {"x": 0, "y": 0}, "l": [0], "link": LINK}
-        cases = {  # The mirror's patches, the other member's patch, and whether that is reported.
+        cases = {  # The mirror's patches, the other member's patch, and whether they conflict.
             "same field": ([{"s": 1}], {"s": 2}, True),
             "other field": ([{"s": 1, "link": 1, "l": [1]}], {"t": 2}, False),
             "equal value": ([{"s": 1, "l": [1]}], {"s": 1, "l": [1]}, False),
@@ -163,35 +169,55 @@ class Unseen(mirror_test.Case):
         for key, (mine, theirs, _) in cases.items():
             self.do(f"for (const patch of fromJson(JSON.parse({json.dumps(json.dumps(mine))}))) await m.patch('{key}', patch)")
             self.call("doc.patch", id=key, patch=theirs)
+        theirs_alone = {key: self.call("doc.get", id=key)["value"] for key, (_, _, conflicts) in cases.items() if conflicts}
         self.open()
         self.come_back()
-        keys = self.do("return events.filter(({ replaced }) => replaced).map(({ keys }) => keys[0])")
-        self.assertEqual(sorted(keys), sorted(key for key, (_, _, reported) in cases.items() if reported))
+        keys = self.do("return m.writes().map(({ key }) => key)")
+        self.assertEqual({key: self.call("doc.get", id=key)["value"] for key in keys}, theirs_alone)
 
-    def test_the_report_has_the_entry_and_waits_for_a_subscriber(self) -> None:
+    def test_a_conflict_waits_for_a_subscriber_and_is_retried_as_a_patch(self) -> None:
         self.start(s=0, t=0)
         self.a.down = True
         self.do("await m.patch('a', { s: 1 })")
-        self.theirs(s=2)
-        entry = self.call("doc.get", id="a")
+        self.theirs(s=2, t=2)
         self.open(listen=False)
         self.come_back()
         self.open()
-        self.wait("events.some(({ replaced }) => replaced)")
+        self.wait("reports('conflict').length")
         self.assertEqual(
-            self.do("return JSON.parse(JSON.stringify(events.flatMap(({ replaced }) => replaced ?? [])))"),
-            [{"key": "a", "value": {"s": 2, "t": 0}, "writer": entry["writer"], "time_ms": entry["time_ms"], "pending": False}],
+            self.do("return [events.filter(({ type }) => type === 'conflict'), shown()]"),
+            [[{"type": "conflict", "key": "a", "value": {"s": 1, "t": 0}, "patch": {"s": 1}}], {"a": {"s": 2, "t": 2}}],
         )
+        self.do("await m.retry(m.writes()[0].id)")
+        self.finish({"s": 1, "t": 2}, [])
 
-    def test_a_deletion_is_reported_once(self) -> None:
+    def test_a_conflict_can_be_retried_under_another_prefix(self) -> None:
+        self.start(s=0)
+        self.a.down = True
+        self.do("await m.patch('a', { s: 1 })")
+        self.theirs(s=2)
+        self.finish({"s": 2}, [{"s": 1}])
+        self.open("prefix: 'b'")
+        self.do("await m.retry(m.writes()[0].id)")
+        self.wait("!m.status.queued")
+        self.finish({"s": 1}, [])
+
+    def test_no_patch_brings_a_deleted_document_back(self) -> None:
         self.start(s=0, t=0)
         self.attempt("{ u: 1 }")
-        self.do("await m.patch('a', { t: 1 })")
         self.call("doc.del", id="a")
-        self.finish({"u": 1, "t": 1}, [None])
-        self.assertIs(self.do("return events.find(({ replaced }) => replaced).replaced.deleted"), True)
+        self.wait("!('s' in m.get('a').value)")
+        self.do("await m.patch('a', { t: 1 })")
+        self.finish(None, [{"u": 1}, {"t": 1}])
 
-    def test_creating_a_document_replaces_nothing(self) -> None:
+    def test_the_writes_that_build_on_a_conflict_overwrite_nothing(self) -> None:
+        self.start(s=0, t=0)
+        self.attempt("{ s: 1 }")
+        self.do("await m.patch('a', { t: 1 }); await m.put('a', { ...m.get('a').value, u: 1 }); await m.patch('a', { s: 3 })")
+        self.theirs(s=2)
+        self.finish({"s": 2, "t": 1}, [{"s": 1}, None, {"s": 3}])
+
+    def test_creating_a_document_is_no_conflict(self) -> None:
         self.start(s=0)
         self.a.down = True
         self.do("await m.delete('a'); await m.patch('a', { n: { x: 1 } }); await m.patch('a', { n: { y: 1 } })")
@@ -202,7 +228,7 @@ class Unseen(mirror_test.Case):
         self.a.down = True
         self.open()
         self.do("await m.patch('a', { s: 1 })")
-        self.finish({"s": 1}, [{"s": 2}])
+        self.finish({"s": 2}, [{"s": 1}])
 
     def test_a_change_that_was_shown_between_two_patches_is_seen(self) -> None:
         self.start(s=0, t=0)
@@ -220,7 +246,7 @@ class Unseen(mirror_test.Case):
         self.theirs(s=2, t=2)
         self.wait("m.get('a').value.t === 2")
         self.do("await m.patch('a', { s: 3 })")
-        self.finish({"s": 3, "t": 2}, [{"s": 2, "t": 2}])
+        self.finish({"s": 2, "t": 2}, [{"s": 3}])
 
     def test_the_patch_of_another_tab_is_its_own(self) -> None:
         self.start(s=0)
@@ -234,62 +260,51 @@ class Unseen(mirror_test.Case):
         self.wait("m.get('a').value.s === 2")
         self.finish({"s": 2}, [])
 
-    def test_a_repeated_patch_that_had_arrived_is_reported_once(self) -> None:
+    def test_a_repeated_patch_that_had_arrived_is_no_conflict(self) -> None:
         self.start(s=0)
-        self.a.down = True
+        self.a.faults["doc.patch"] = mirror_test.lose_response(self.a)
         self.do("await m.patch('a', { s: 1 })")
-        self.theirs(s=2)
-        self.a.faults["doc.patch"], self.a.down = mirror_test.lose_response(self.a), False
         wait_until(lambda: self.a.down)
         self.theirs(s=3)
         self.open()
-        self.finish({"s": 3}, [{"s": 2}])
+        self.finish({"s": 3}, [])
 
     def test_a_repeated_patch_that_had_not_arrived_is_checked_again(self) -> None:
         self.start(s=0)
         self.attempt("{ s: 1 }")
         self.theirs(s=2)
-        self.finish({"s": 1}, [{"s": 2}])
+        self.finish({"s": 2}, [{"s": 1}])
 
-    def test_a_value_that_is_gone_when_the_patch_arrives_is_not_reported(self) -> None:
-        self.start(s=0)
-        self.hold("doc.get")
-        self.do("await m.patch('a', { s: 1 })")
-        self.theirs(s=2)
-        self.hold("doc.patch")
-        del self.a.faults["doc.get"]
-        wait_until(lambda: self.a.sent("doc.patch"))
-        self.theirs(s=1)
-        self.finish({"s": 1}, [])
-
-    def test_the_report_outlasts_the_idempotency_key(self) -> None:
+    def test_a_patch_that_outlasts_its_idempotency_key_is_no_conflict(self) -> None:
         def forgotten(params: object, forward: Callable[[], object]) -> object:
             del self.a.faults["doc.patch"]
             return mirror_test.refuse("other_version")(params, forward)
 
         self.start(s=0)
-        self.a.down = True
+        self.a.faults["doc.patch"] = mirror_test.lose_response(self.a)
         self.do("await m.patch('a', { s: 1 })")
-        self.theirs(s=2)
-        self.a.faults["doc.patch"], self.a.down = mirror_test.lose_response(self.a), False
         wait_until(lambda: self.a.down)
         self.a.faults["doc.patch"] = forgotten
-        self.a.faults["gateway.describe"] = mirror_test.alter(lambda result: result.update(now_ms=result["now_ms"] + 2 * 86_400_000))
         self.open()
         self.come_back()
-        self.assertEqual(self.replaced(), [{"s": 2}])
+        self.finish({"s": 1}, [])
 
-    def test_a_document_that_keeps_changing_does_not_hold_up_a_patch(self) -> None:
-        def interfere(_params: object, forward: Callable[[], object]) -> object:
-            self.theirs(s=2, t=len(self.a.sent("doc.patch")))
+    def test_a_document_that_keeps_changing_is_never_patched_unchecked(self) -> None:
+        def interfere(params: dict[str, object], forward: Callable[[], object]) -> object:
+            if params["id"] == "a":
+                self.theirs(t=len(self.a.sent("doc.patch")))
             return forward()
 
         self.start(s=0)
         self.a.faults["doc.patch"] = interfere
-        self.do("await m.patch('a', { s: 1 }); await m.flush()")
-        self.assertEqual((self.call("doc.get", id="a")["value"]["s"], len(self.replaced())), (1, 1))
+        self.do("await m.patch('a', { s: 1 }); await m.patch('b', { s: 1 })")
+        self.wait("m.status.error?.kind === 'other_version' && m.status.queued === 1")
+        self.assertEqual([self.call("doc.get", id=key)["value"]["s"] for key in "ab"], [0, 1])
+        self.a.faults.clear()
+        self.come_back()
+        self.assertEqual((self.call("doc.get", id="a")["value"]["s"], self.conflicts()), (1, []))
 
-    def test_a_rejected_patch_replaces_nothing(self) -> None:
+    def test_the_value_under_a_rejected_patch_was_seen(self) -> None:
         self.start(s=0, t=0)
         self.attempt("{ s: 1, t: 1 }")
         self.do("await m.patch('a', { s: 3 })")
@@ -297,7 +312,7 @@ class Unseen(mirror_test.Case):
         refuse = mirror_test.refuse("too_large")
         self.a.faults["doc.patch"] = lambda params, forward: refuse(params, forward) if "t" in params["patch"] else forward()
         self.do("await m.flush()")
-        self.finish({"s": 3, "t": 2}, [])
+        self.finish({"s": 3, "t": 2}, ["rejected"])
 
     def test_the_value_under_a_discarded_patch_was_seen(self) -> None:
         self.start(s=0)
@@ -310,7 +325,7 @@ class Unseen(mirror_test.Case):
         self.a.down = True
         self.do("await m.put('a', { s: 1 }); await m.patch('a', { s: 3 })")
         self.theirs(t=2)
-        self.finish({"s": 3, "t": 2}, [])
+        self.finish({"s": 3, "t": 2}, [None])
 
     def test_a_patch_waits_for_a_read_that_may_succeed_later(self) -> None:
         self.start(s=0)
@@ -318,13 +333,13 @@ class Unseen(mirror_test.Case):
         self.do("await m.patch('a', { s: 1 })")
         self.wait("m.status.error?.kind === 'rate_limited'")
         self.theirs(s=2)
-        self.finish({"s": 1}, [{"s": 2}])
+        self.finish({"s": 2}, [{"s": 1}])
 
-    def test_a_patch_is_sent_if_the_read_is_refused_for_good(self) -> None:
+    def test_a_patch_is_rejected_if_the_read_is_refused_for_good(self) -> None:
         self.start(s=0)
         self.a.faults["doc.get"] = mirror_test.refuse("too_large")
         self.do("await m.patch('a', { s: 1 }); await m.flush()")
-        self.finish({"s": 1}, [])
+        self.finish({"s": 0}, ["rejected"])
 
 
 class Kv(mirror_test.Case):

@@ -141,6 +141,28 @@ class Doc(Kv):
         self.restore()
         self.assertEqual(self.lost(), {"a": {"title": "theirs", "size": 1, "done": True}})
 
+    def test_a_conflicting_patch_does_not_hide_a_lost_document(self) -> None:
+        self.back_up()
+        self.open()
+        self.do("await m.put('a', { title: 'milk' }); await m.flush()")
+        self.restore()
+        self.do("await m.patch('a', { done: true })")
+        self.assertEqual((self.lost(), self.values()), ({"a": {"title": "milk"}}, {}))
+
+    def test_a_lost_document_keeps_its_large_numbers(self) -> None:
+        numbers = {"integer": 2**60, "float": 2.0**60}
+        self.back_up()
+        self.open()
+        self.do("await m.put('a', { title: 'milk' }); await m.flush()")
+        self.write("patch", "a", patch=numbers)
+        self.wait("m.get('a').value.float")
+        self.restore()
+        self.come_back()
+        self.wait(f"{LOST}.length === 1")
+        self.retry()
+        stored = self.call("doc.get", id="a")["value"]
+        self.assertEqual([repr(stored[name]) for name in numbers], [repr(number) for number in numbers.values()])
+
 
 class ManyWrites(Restores):
     TYPE = "kv"

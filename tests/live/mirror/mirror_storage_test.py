@@ -151,9 +151,16 @@ class UpgradeKv(Upgrade):
         wait_until(lambda: self.a.down)
         self.do("await m.put('a', 2); await m.put('a', 3)")
         self.open()
+        self.resume()
         self.shows({"a": 3})
         self.come_back()
         self.assertEqual((self.stored(), self.reports("conflict")), ({"a": 3}, []))
+
+    def resume(self):
+        """Before version 0.6, a write has no user, and so needs a retry."""
+        self.assertEqual(self.do("return [m.status.queued, m.writes().at(-1).value]"), [0, 3])
+        self.a.down = False
+        self.do("await m.loaded(); await m.retry(m.writes().at(-1).id)")
 
 
 class OwnedOf04(Upgrade):
@@ -202,42 +209,62 @@ class KvOf05(UpgradeKv):
 class KvOf06(UpgradeKv):
     RELEASE = "51160e41"
 
+    def resume(self):
+        self.assertEqual(self.do("return m.status.failed"), 0)
 
-class KvOf07(UpgradeKv):
+
+class KvOf07(KvOf06):
     RELEASE = "b6e76968"
 
 
 class UsersKv(Upgrade):
-    """An app starts to give the option `user`."""
+    """An app with a token starts to give the option `user`."""
 
     TYPE = "kv"
 
-    def test_each_user_takes_over_the_writes_under_their_prefix(self):
-        self.call("kv.put", key="ada/old", value=0)
-        self.open("prefix: 'ada/'", before=OLD)
-        self.do("await m.loaded()")
-        self.a.down = True
-        self.do("await m.put('ada/a', 1); await m.put('ada/a', 2)")
-        self.open("prefix: 'bob/'", before=OLD)
-        self.do("await m.put('bob/b', 3)")
-        for user, prefix, shown in (("bob", "bob/", {"b": 3}), ("ada", "ada/", {"a": 2, "old": 0}), ("eve", "", {})):
-            self.open(f"user: '{user}', prefix: '{prefix}'")
-            self.assertEqual(self.do("return [shown(), m.writes().length]"), [shown, min(len(shown), 1)])
-        for user, stored in (("eve", {"old": 0}), ("ada", {"old": 0, "a": 2}), ("bob", {"old": 0, "a": 2, "b": 3})):
-            self.open(f"user: '{user}'")
-            self.come_back()
-            self.wait("m.status.synced")
-            self.assertEqual((self.stored(), self.do("return m.writes()")), (stored, []))
+    def open_old(self, options=""):
+        self.open(f"user: undefined, {options}", before=OLD, listen=False)
 
-    def test_new_data_without_a_user_is_not_taken_over(self):
-        self.call("kv.put", key="old", value=0)
-        self.open()
+    def listed(self):
+        return self.do("return m.writes().map(({ key, value, state, error }) => [key, value ?? null, error?.kind ?? state])")
+
+    def test_the_first_user_gets_the_writes_as_rejected_and_no_rows(self):
+        for key in ("wages", "changed", "deleted", "contested"):
+            self.call("kv.put", key=key, value=0)
+        self.open_old()
         self.do("await m.loaded()")
         self.a.down = True
-        self.do("await m.put('a', 1)")
-        for options, shown in (("user: 'ada'", {}), ("", {"a": 1, "old": 0})):
-            self.open(options)
-            self.assertEqual(self.do("return shown()"), shown)
+        self.open_old()
+        self.do("await m.put('new', 1); await m.put('changed', 2); await m.delete('deleted'); await m.put('contested', 3)")
+        self.call("kv.put", key="contested", value=9)
+        before, writes = self.stored(), {"new": 1, "changed": 2, "deleted": None, "contested": 3}
+        self.open("user: 'bob'")
+        self.assertEqual((self.do("return shown()"), self.listed()), ({}, [[key, value, "unknown_user"] for key, value in writes.items()]))
+        self.wait("reports('rejected').length === 4")
+        self.do(f"globalThis.visitor = await new Client('{self.a.url}').mirror('{self.address}')")
+        self.assertEqual(self.do("return [visitor.list(), visitor.writes()]"), [[], []])
+        self.open("user: 'cy'")
+        self.assertEqual(self.listed(), [])
+        self.open("user: 'bob', prefix: 'other/'")
+        self.come_back()
+        self.wait("m.status.synced")
+        self.assertEqual(self.stored(), before)
+
+        self.a.down = True
+        self.open("user: 'bob'")
+        self.do("for (const { id } of m.writes()) await m.retry(id)")
+        self.come_back()
+        self.assertEqual(self.stored(), {"wages": 0, "new": 1, "changed": 2, "contested": 9})
+        self.assertEqual(self.listed(), [["contested", 3, "conflict"]])
+
+    def test_each_user_takes_over_the_writes_under_their_prefix(self):
+        self.a.down = True
+        for user in ("ada", "bob"):
+            self.open_old(f"prefix: '{user}/'")
+            self.do(f"await m.put('{user}/a', 1)")
+        for user in ("bob", "ada"):
+            self.open(f"user: '{user}', prefix: '{user}/'")
+            self.assertEqual(self.listed(), [[f"{user}/a", 1, "unknown_user"]])
 
 
 class UsersKv04(UsersKv):
@@ -246,6 +273,89 @@ class UsersKv04(UsersKv):
 
 class UsersKv05(UsersKv):
     RELEASE = "71d24cb"
+
+
+class UsersKv06(UsersKv):
+    RELEASE = "51160e41"
+
+
+class UsersKv07(UsersKv):
+    RELEASE = "b6e76968"
+
+    def test_failed_writes_and_receipts_are_taken_over(self):
+        self.a.faults["kv.put"] = lambda params, forward: mirror_test.refuse("too_large")(params, forward) if params["value"] else forward()
+        self.open_old()
+        self.do("await m.put('refused', 1); await m.put('lost', 0); await m.flush()")
+        self.open()
+        self.wait("m.status.synced")
+        self.assertEqual(self.reports("rejected"), [["refused", "too_large"]])
+        self.a.faults["channel.wait"] = mirror_test.refuse("not_reached")
+        self.call("kv.del", key="lost")
+        self.wait("m.writes().length === 2")
+        self.assertEqual(self.listed(), [["refused", 1, "too_large"], ["lost", 0, "write_lost"]])
+
+
+class Tokens(mirror_test.Case):
+    TYPE = "kv"
+
+    def test_no_mirror_opens_with_a_token_and_without_a_user(self):
+        errors = self.do(f"""const author = await Author.load(), open = new Client("{self.a.url}");
+            const signedIn = new Client("{self.b.url}", {{ token: "{self.token}" }});
+            const ways = [[signedIn], [signedIn, {{ prefix: "a" }}], [signedIn, {{ author }}], [open, {{ author, gateways: [signedIn] }}]];
+            return Promise.all(ways.map(([db, options]) => db.mirror("{self.address}", options).then(() => "opened", String)))""")
+        self.assertEqual([error.startswith("TypeError: A mirror with a token needs the option `user`") for error in errors], [True] * 4)
+        self.assertEqual(self.do("return (await indexedDB.databases()).map(({ name }) => name)"), ["ptwop authors"])
+
+    def test_new_data_without_a_token_is_not_taken_over(self):
+        self.call("kv.put", key="old", value=0)
+        self.call("gateway.open")
+        visit = f"globalThis.m = await new Client('{self.a.url}').mirror('{self.address}');"
+        self.do(f"{visit} await m.loaded()")
+        self.a.down = True
+        self.do("await m.put('a', 1)")
+        self.open()
+        self.assertEqual(self.do("return [shown(), m.writes()]"), [{}, []])
+        self.assertEqual(self.do(f"{visit} return shown()"), {"a": 1, "old": 0})
+
+
+class OwnedWithToken07(Upgrade):
+    RELEASE = "b6e76968"
+
+    def test_an_authors_writes_are_sent_only_by_a_retry(self):
+        def open_with_token(options, before=""):
+            self.browser.load(self.origin)
+            self.do(f"""{before}; globalThis.me = await Author.load();
+                const db = new Client("{self.a.url}", {{ token: "{self.token}" }});
+                globalThis.m = await db.mirror("{self.address}", {{ author: me, {options} }})""")
+
+        self.a.down = True
+        open_with_token("", OLD)
+        self.do("await m.put(me.prefix + 'a', 'secret', { private: true })")
+        open_with_token("user: 'ada'")
+        self.come_back()
+        self.wait("m.status.synced")
+        self.assertEqual((self.stored(), self.do("return m.writes().map(({ error }) => error.kind)")), ({}, ["unknown_user"]))
+        self.do("await m.retry(m.writes()[0].id); await m.flush()")
+        self.assertEqual(list(self.stored()["a"]), ["/"])
+
+
+class PrivateOf07(Upgrade):
+    RELEASE = "b6e76968"
+
+    def test_a_queued_edit_of_a_private_record_stays_private(self):
+        self.open(before=OLD)
+        self.do("for (const name of 'ab') await m.put(p + name, 'draft', { private: true }); await m.flush()")
+        self.a.calls.clear()
+        self.a.faults["owned.relay"] = mirror_test.refuse("overloaded")
+        self.do("await m.put(p + 'a', 'signed')")
+        wait_until(lambda: self.a.sent("owned.relay"))
+        self.a.down = True
+        self.do("await m.put(p + 'b', 'unsigned')")
+        self.open()
+        self.a.faults.clear()
+        self.come_back()
+        self.shows({"a": "signed", "b": "unsigned"})
+        self.assertEqual([list(value) for value in self.stored().values()], [["/"]] * 2)
 
 
 class UsersOwned(Upgrade):
@@ -269,36 +379,56 @@ class UsersOwned04(UsersOwned):
 class PatchesOf06(Upgrade):
     TYPE, RELEASE = "doc", "51160e41"
 
-    def test_only_the_new_patches_report_what_they_replace(self) -> None:
-        for key in "ab":
+    def documents(self):
+        return {entry["id"]: entry["value"] for entry in self.call("doc.list")["entries"]}
+
+    def test_queued_patches_merge_or_conflict(self):
+        for key in "abc":
             self.call("doc.put", id=key, value={"s": 0, "t": 0})
         self.open(before=OLD)
         self.do("await m.loaded()")
         self.a.down = True
         self.open(before=OLD)
-        self.do("await m.patch('a', { s: 1 }); await m.patch('b', { s: 1 })")
+        self.do("for (const key of 'abc') await m.patch(key, { s: 1 })")
         self.open()
-        self.do("await m.patch('a', { s: 3 }); await m.patch('b', { t: 3 })")
-        self.call("doc.patch", id="b", patch={"s": 2, "t": 2})
+        self.do("await m.patch('a', { s: 3 })")
+        self.call("doc.patch", id="a", patch={"t": 2})
+        self.call("doc.patch", id="b", patch={"s": 2})
+        self.call("doc.del", id="c")
         self.come_back()
-        self.assertEqual([self.call("doc.get", id=key)["value"] for key in "ab"], [{"s": 3, "t": 0}, {"s": 1, "t": 3}])
-        self.assertEqual(self.replaced(), [{"s": 1, "t": 2}])
+        self.assertEqual(self.documents(), {"a": {"s": 3, "t": 2}, "b": {"s": 2, "t": 0}})
+        self.assertEqual(self.do("return m.writes().map(({ key, state }) => [key, state])"), [["b", "conflict"], ["c", "conflict"]])
 
-
-class PatchesOf07(Upgrade):
-    TYPE, RELEASE = "doc", "b6e76968"
-
-    def test_a_queued_patch_reports_what_it_replaces(self):
-        self.call("doc.put", id="a", value={"s": 0, "t": 0})
+    def test_an_attempted_patch_is_checked_again(self):
+        self.call("doc.put", id="a", value={"s": 0})
         self.open(before=OLD)
         self.do("await m.loaded()")
         self.a.down = True
         self.open(before=OLD)
         self.do("await m.patch('a', { s: 1 })")
+        self.call("doc.patch", id="a", patch={"s": 2})
+        self.a.faults["doc.patch"], self.a.down = mirror_test.refuse("overloaded"), False
+        wait_until(lambda: self.a.sent("doc.patch"))
         self.open()
-        self.call("doc.patch", id="a", patch={"s": 2, "t": 2})
+        self.a.faults.clear()
         self.come_back()
-        self.assertEqual((self.call("doc.get", id="a")["value"], self.replaced()), ({"s": 1, "t": 2}, [{"s": 2, "t": 2}]))
+        self.assertEqual((self.documents(), self.do("return m.writes()[0].state")), ({"a": {"s": 2}}, "conflict"))
+
+
+class PatchesOf07(PatchesOf06):
+    RELEASE = "b6e76968"
+
+    def test_a_stored_report_is_still_delivered(self):
+        self.call("doc.put", id="a", value={"s": 0})
+        self.open(before=OLD, listen=False)
+        self.do("await m.loaded()")
+        self.a.down = True
+        self.open(before=OLD, listen=False)
+        self.do("await m.patch('a', { s: 1 })")
+        self.call("doc.del", id="a")
+        self.come_back()
+        self.open()
+        self.wait("events.some(({ replaced }) => replaced?.deleted)")
 
 
 if __name__ == "__main__":

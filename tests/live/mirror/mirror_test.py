@@ -96,11 +96,11 @@ class Case(unittest.TestCase):
         self.tabs.remove(tab)
 
     def open(self, options="", listen=True, before=""):
-        """Loads the page again, and opens the mirror `m`. `me` is its author."""
+        """Loads the page again, and opens the mirror `m`. `me` is its author. One with a token has the user "ada"."""
         self.browser.load(self.origin)
-        client, author = ("{}", "author: me,") if self.TYPE == "owned" else (json.dumps({"token": self.token}), "")
+        client, identity = ("{}", "author: me,") if self.TYPE == "owned" else (json.dumps({"token": self.token}), "user: 'ada',")
         self.do(f"""{HELPERS} {before}; globalThis.me = await Author.load(); globalThis.p = me.prefix;
-                    globalThis.m = await new Client("{self.a.url}", {client}).mirror("{self.address}", {{ {author} {options} }});
+                    globalThis.m = await new Client("{self.a.url}", {client}).mirror("{self.address}", {{ {identity} {options} }});
                     {"listen()" if listen else ""}""")
 
     def shows(self, expected):
@@ -500,6 +500,16 @@ class Kv(Case):
             const database = await resultOf(indexedDB.open(name));
             return (await resultOf(database.transaction("log").objectStore("log").getAll())).flatMap(({ rows }) => rows).length""")
         self.assertLess(rows, 7 * 600)
+
+    def test_a_number_is_queued_exactly_or_not_at_all(self):
+        self.open()
+        errors = self.do("""const value = { n: [2 ** 60] }, calls = [m.put('a', value), m.patch('a', value)];
+                            return Promise.all(calls.map((call) => call.catch(({ name }) => name)))""")
+        self.assertEqual((errors, self.do("return m.writes()")), (["TypeError"] * 2, []))
+        self.write("a", 2**60)
+        self.wait("!!m.get('a')")
+        self.do("await m.put('b', m.get('a').value); await m.flush()")
+        self.assertEqual(self.stored(), {"a": 2**60, "b": 2**60})
 
 
 class Doc(Kv):

@@ -67,8 +67,9 @@ await run({
     await assert.rejects(me.sign(address, `${authors.bob.prefix}a`, 1), /must start with/);
     await assert.rejects(me.sign(address, me.prefix + "é".repeat(500), 1), /1 KiB/);
     await assert.rejects(me.sign(address, me.prefix, 1, { expires_ms: 0.5 }), /times/);
-    for (const value of [undefined, NaN, new Date(), 2n ** 63n, { "/": 1 }, "\ud800", new Link("bafy"), new Link("no CID")])
+    for (const value of [undefined, NaN, new Date(), 2n ** 63n, [2 ** 60], { "/": 1 }, "\ud800", new Link("bafy"), new Link("no CID")])
       await assert.rejects(me.sign(address, me.prefix, value), TypeError);
+    await assert.rejects(me.encrypt(address, me.prefix, { id: 2 ** 60 }), /equals 1152921504606846976/);
     const times = await Promise.all([1, 2, 3].map(async () => (await verifyRecord(address, await me.sign(address, me.prefix, 1))).time_ms));
     assert.ok(times[0] < times[1] && times[1] < times[2]);
   },

@@ -68,6 +68,24 @@ await run({
     await db.rpc.discover();
   },
 
+  async numbers_that_would_get_other_digits() {
+    const [db] = clients(), [exact] = clients({ bigint: true }), refusal = { name: "TypeError", message: /prints as .* but equals .*nothing was sent/ };
+    console.warn = () => {};
+    for (const number of [2 ** 60, -(2 ** 60), 1234567890123456789, 1_700_000_000_123 * 1e6, 2 ** 63 - 1024])
+      for (const call of [
+        () => db.kv.put("kv", "digits", number),
+        () => exact.kv.batch("kv", [{ put: { key: "digits", value: { ids: [{ toJSON: () => number }] } } }]),
+        () => db.doc.patch("doc", "digits", { a: { b: number } }),
+        () => db.count.add("count", { key: "digits", by: number }),
+        () => db.sql.query("sql", "select ?", { args: [number] }),
+        () => db.transaction("sql", (tx) => tx.exec("select :id", { id: number })),
+      ]) await assert.rejects(call, refusal, `${call} with ${number}`);
+    await exact.kv.put("kv", "digits", { id: 2n ** 60n });
+    await assert.rejects(db.kv.put("kv", "digits", (await db.kv.get("kv", "digits")).value), refusal);
+    await exact.kv.put("kv", "digits", (await exact.kv.get("kv", "digits")).value);
+    assert.deepEqual((await exact.kv.get("kv", "digits")).value, { id: 2n ** 60n });
+  },
+
   async infinity_on_the_wire() {
     const lines = [];
     const path = await fakeSocket(({ id }, connection, line) => {

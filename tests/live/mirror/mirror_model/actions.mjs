@@ -25,7 +25,9 @@ export const USE = {
       const recent = before && before.tab !== tab && !(before.stored_ms < time.now - 50), queued = tab.mirror.writes().some((one) => one.key === key && one.state === "queued");
       if (recent || time.now - world.last.silence < 1100 || (!queued && tab.mirror.get(key)?.value !== gateways[0].live(key)?.value)) rules.contested.add(key);
     }
-    return track(world, tab, { key, value }, value ? tab.mirror.put(key, value) : tab.mirror.delete(key));
+    const options = world.type === "owned" ? time.pick([{}, {}, {}, { private: true }, { private: false }]) : {};
+    const write = { key, value, private: options.private, overPrivate: tab.mirror.get(key)?.private, shown: tab.mirror.get(key)?.value };
+    return track(world, tab, write, value ? tab.mirror.put(key, value, options) : tab.mirror.delete(key));
   },
 
   /** Writes one key while its earlier writes are on their way. */
@@ -70,7 +72,8 @@ export const USE = {
     const { time } = world, rival = time.chance(0.2), author = world.authors[rival ? 0 : 1], time_ms = world.nextTime();
     const key = author.prefix + time.pick(NAMES), gateway = time.pick(world.gateways);
     const value = !rival && time.chance(0.25) ? undefined : `${rival ? "rival" : "other"}${time_ms % 1e6}`;
-    const record = await (value ? author.sign(ADDRESS, key, value, { time_ms }) : author.signDeletion(ADDRESS, key, { time_ms }));
+    const stored = rival && time.chance(0.5) ? await author.encrypt(ADDRESS, key, value) : value;
+    const record = await (value ? author.sign(ADDRESS, key, stored, { time_ms }) : author.signDeletion(ADDRESS, key, { time_ms }));
     world.rules.contested.add(key);
     gateway.add({ ...decode(record), rival });
     return `${gateway.url} ${key.slice(-8)}=${value}`;

@@ -9,12 +9,15 @@ const STORAGE_STEP_MS = 0.25;
 
 const hash = (...parts) => createHash("sha512").update(Buffer.concat(parts)).digest();
 
-// WebCrypto's threads would make runs differ. Here a signature is a hash, and a key is its own public key.
+// WebCrypto's threads would make runs differ. Here a signature is a hash, a key is its own public key, and the cipher changes nothing.
 const subtle = {
   importKey: async (_format, bytes) => Buffer.from(bytes.subarray(-32)),
   exportKey: async (_format, key) => ({ d: key.toString("base64url"), x: key.toString("base64url") }),
   sign: async (_algorithm, key, message) => hash(key, message),
   verify: async (_algorithm, key, signature, message) => hash(key, message).equals(signature),
+  deriveKey: async (_algorithm, material) => material,
+  encrypt: async (_algorithm, _key, bytes) => bytes,
+  decrypt: async (_algorithm, _key, bytes) => bytes,
   digest: async (_algorithm, bytes) => hash(bytes),
 };
 

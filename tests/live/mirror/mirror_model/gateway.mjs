@@ -1,9 +1,11 @@
-// A model of a gateway. Its replica is a set of operations {key, value, time_ms, expires_ms, record, request, at}.
+// A model of a gateway. Its replica is a set of operations {key, value, encrypted, time_ms, expires_ms, record, request, at}.
+// `encrypted` is the stored form of a private `value`.
 import { ARRAY, Reader, UINT } from "../../../../rpc-schema/typescript/cbor.js";
 
 export const ADDRESS = "/ptwop/bafymodel";
 export const TOO_LARGE = "large";  // A value that starts with this is always refused.
 const PAGE_MAX = 3;
+const PRIVATE_HEAD_BYTES = 27;  // The label and the nonce.
 
 const refuse = (kind, data) => { throw { code: 1, message: kind, data: { kind, ...data } }; };
 const pathOf = (key) => key.slice(key.indexOf("/") + 1);
@@ -17,6 +19,7 @@ export function decode(record) {
   reader.text();
   const op = { record, key: reader.text(), time_ms: reader.head(UINT) };
   if (count > 4) op.value = reader.item();
+  if (op.value?.["/"]) [op.encrypted, op.value] = [op.value, new Reader(Buffer.from(op.value["/"].bytes, "base64").subarray(PRIVATE_HEAD_BYTES)).item()];
   if (count > 5) op.expires_ms = reader.head(UINT);
   return op;
 }
@@ -69,8 +72,8 @@ export class Gateway {
       return { address: ADDRESS, type, now_ms: Math.floor(time.now), features: ["behind", "path", "seen_ms"] };
     if (method === "channel.changes") return this.#poll(params);
     if (method === "kv.get") {
-      const { value, time_ms, expires_ms } = this.live(params.key) ?? refuse("not_found");
-      return { value, time_ms, expires_ms, version: time_ms };
+      const { value, encrypted, time_ms, expires_ms } = this.live(params.key) ?? refuse("not_found");
+      return { value: encrypted ?? value, time_ms, expires_ms, version: time_ms };
     }
     if (method === "channel.wait") return [...this.ops].some(({ at }) => at === params.at) ? { reached: true } : refuse("not_reached");
     const op = method === "owned.relay" ? decode(params.record) : params;

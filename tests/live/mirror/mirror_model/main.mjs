@@ -10,6 +10,7 @@ import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 
 import { MUTANTS } from "./mutants.mjs";
+import { PatchRun } from "./patches.mjs";
 import { SCENES } from "./scenes.mjs";
 import { World } from "./world.mjs";
 
@@ -31,7 +32,10 @@ async function compile([file, right, wrong] = []) {
   return (globals) => (run ??= new Function("globalThis", ...Object.keys(globals), `${text}; return client`))(globals, ...Object.values(globals));
 }
 
-const failureOf = (seed, load, trace) => new World(seed, load, trace).run().catch((error) => error);
+function failureOf(seed, load, trace) {
+  const world = new World(seed, load, trace);
+  return (seed % 8 === 2 ? new PatchRun(world) : world).run().catch((error) => error);
+}
 
 const [first, last] = process.argv.slice(2);
 if (first === "mutants") {

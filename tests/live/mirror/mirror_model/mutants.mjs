@@ -17,5 +17,10 @@ export const MUTANTS = {
   lost_writes_untold: ["sender.js", "await keepReceipt(stores, gateway, write, { ...outcome, id })", "", "undone write"],
   receipts_unchecked: ["sender.js", "await this.#checkReceipts()", ";", "stuck"],
   replacement_untold: ["relay.js", "if (isNew)", "if (false)", "replaced unseen"],
+  shown_privacy_ignored: ["private.js", "write.json !== undefined &&", "false &&", "published"],
+  unseen_privacy_ignored: ["relay.js", 'import { inheritsPrivacy, isEncryptedJson } from "./private.js"', "const inheritsPrivacy = () => false", "published"],
+  patch_unchecked: ["unseen.js", "await conflicts(store, write, value)", "false", "overwrote unseen"],
+  patch_unconditional: ["unseen.js", "request, if_version }", "request }", "overwrote unseen"],
+  any_field_conflicts: ["unseen.js", "if (isObject(patch)) return", "if (false) return", "needless conflict"],
   snapshot_kept: ["mirror.js", "this.#entries = null", "", "outdated snapshot"],
 };

@@ -24,6 +24,8 @@ export class Rules {
   /** A tab sends the record `op`. */
   offered(op) {
     const { time, last } = this.#world, at = this.writes.findIndex(({ value }) => value && value === op.value), write = this.writes[at];
+    if (write && (write.private ?? write.overPrivate)) this.#expect(op.encrypted, `published: ${op.value}`);
+    if (write?.private === false) this.#expect(!op.encrypted, `needlessly private: ${op.value}`);
     if (!write || write.retried || this.#offered.has(op.value) || last.clear) return;
     this.#offered.add(op.value);
     const outdated = this.writes.slice(at + 1).some(({ key, stored_ms }) => key === op.key && stored_ms < time.now - LAG_MS);
@@ -35,6 +37,7 @@ export class Rules {
   delivered(op, old) {
     const resent = op.value?.startsWith("rival") || this.#delivered.some(({ record }) => record && record === op.record);
     if (old?.rival && !resent) this.#replaced.push(old.value);
+    if (old?.encrypted && op.value && !op.encrypted && !resent) this.#expect(this.#mayPublish(op.value, old), `published: ${op.value} over ${old.value}`);
     this.#delivered.push({ ...op, at: this.#world.time.now });
   }
 
@@ -89,6 +92,13 @@ export class Rules {
       const [{ key }] = candidates, stored = gateways[0].live(key)?.value;
       assert(failed.has(key) || this.contested.has(key) || candidates.some(({ value }) => value === stored), `undone write: ${textOf(candidates)}`);
     }
+  }
+
+  /** Whether the put of `value`, or one that it was made over, says `private: false`, or was made over a public record after `old`. */
+  #mayPublish(value, old) {
+    const write = this.writes.find((one) => one.value === value);
+    if (write?.private === false || this.#world.gateways.some(({ ops }) => [...ops].some((op) => op.value === write?.shown && op.time_ms > old.time_ms))) return true;
+    return Boolean(write?.shown) && this.#mayPublish(write.shown, old);
   }
 
   /** For each key, its last stored write, and the later ones whose tab did not learn the result. */

@@ -141,7 +141,6 @@ export const SCENES = {
 
   async private_writes_are_marked(world) {
     const { author, gateway, time, store, open } = await start(world);
-    author.encrypt = async (_address, _key, value) => value;  // The model has no cipher.
     gateway.mode = "down";
     await store("1", "older", { time_ms: time.now - 1000 });
     await store("2", "newer", { time_ms: time.now + 100_000 });

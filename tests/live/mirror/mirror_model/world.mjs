@@ -26,7 +26,7 @@ export class World {
     const time = this.time = new Scheduler(seed), start = time.now;
     this.#trace = trace && ((text) => trace(`${((time.now - start) / 1000).toFixed(3)} ${text}`));
     this.type = seed % 4 ? "owned" : "kv";
-    this.user = seed % 3 ? undefined : "ada";
+    this.user = seed % 3 ? "ada" : undefined;
     const urls = this.type === "kv" || time.chance(0.3) ? ["http://a"] : ["http://a", "http://b"];
     this.gateways = urls.map((url) => new Gateway(this, url));
     this.browser = new Browser(time, load, (...given) => this.#fetch(...given));
@@ -68,9 +68,10 @@ export class World {
     const { time, browser, rules } = this, tab = new Tab(browser), owned = this.type === "owned", { Author, Client } = tab.client;
     const window = owned ? { path: "a/", reverse: true, limit: 2 } : {};
     const options = whole ? {} : time.pick([{}, {}, { prefix: `${this.mine}a/` }, window]);
-    const token = whole || time.chance(0.75) ? "write" : time.pick(["read", "revoked"]);
+    const token = whole || !this.user || time.chance(0.75) ? "write" : time.pick(["read", "revoked"]);
     browser.tabs.push(Object.assign(tab, { name: ++this.#opened, options, token, size: options.limit, times: new Map(), waiting: 0 }));
-    const [first, ...gateways] = this.gateways.map(({ url }) => new Client(url, { token }));
+    // Without a user, the mirror has no token, and the gateways let anybody write.
+    const [first, ...gateways] = this.gateways.map(({ url }) => new Client(url, { token: this.user && token }));
     Author.import(KEYS[0]).then((author) => first.mirror(ADDRESS, { ...options, user: this.user, type: this.type, ...(owned && { author, gateways }) })).then((mirror) => {
       tab.mirror = mirror;
       rules.told(tab, { type: "change", keys: mirror.list().map(({ key }) => key) });
