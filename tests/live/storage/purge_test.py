@@ -280,8 +280,8 @@ class Tables(PurgeCase):
     def write_again(self, table):
         """Runs the command that the manual gives."""
         manual = (REPO / "src/manual/retention.md").read_text()
-        statement = re.search(r'ptwopctl sql shop --split "(.*REPLACE.*)"', manual)[1]
-        done = self.admin.ctl("sql", "c", "--split", re.sub(r"\bt\b", table, statement))
+        statement = re.search(r'ptwopctl sql shop split=true "(.*REPLACE.*)"', manual)[1]
+        done = self.admin.ctl("sql", "c", "split=true", re.sub(r"\bt\b", table, statement))
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_writing_rows_again_keeps_the_rows_that_refer_to_them(self):
