@@ -24,8 +24,10 @@ Result<std::string> read_all(int fd, std::string_view name) {
     if (got == 0) return out;
     out.append(chunk, static_cast<size_t>(got));
     if (out.size() > limits::kRequestBytesMax)
-      return wrong("{} exceeds the request limit of {} MiB: nothing was sent. Split it.", name,
-                   limits::kRequestBytesMax >> 20);
+      return wrong(
+          "{} is too large: nothing was sent. A value may have {} KiB, a SQL row 1 MiB, and a "
+          "whole request {} MiB.",
+          name, limits::kValueBytesMax >> 10, limits::kRequestBytesMax >> 20);
   }
 }
 

@@ -99,9 +99,10 @@ class UnixConnection final : public net::UnixStream, private InputBudget::Client
       case Framing::Found::nothing:
         return false;
       case Framing::Found::too_long:
-        session.refuse(
-            Code::invalid_request,
-            fmt::format("A request line must be at most {} bytes.", limits::kRequestBytesMax));
+        session.refuse(Code::invalid_request,
+                       fmt::format("The request is too large, and was not run. A value may have {} "
+                                   "KiB, a SQL row 1 MiB, and a whole request at most {} bytes.",
+                                   limits::kValueBytesMax >> 10, limits::kRequestBytesMax));
         return false;
       case Framing::Found::too_deep:
         session.refuse(Code::invalid_request,

@@ -156,6 +156,9 @@ func bindNumbered(statements []statement, args []driver.NamedValue, prefixes str
 					return nil, fmt.Errorf("ptwop: parameter %d (%s) has no argument, so nothing was run", position+1, name)
 				}
 			}
+			if err := checkSize(args[i]); err != nil {
+				return nil, err
+			}
 			values, used[i] = append(values, toArgument(args[i].Value)), true
 			position++
 		}

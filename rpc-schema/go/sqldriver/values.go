@@ -3,15 +3,34 @@ package sqldriver
 import (
 	"cmp"
 	"database/sql/driver"
+	"fmt"
 	"strings"
 	"time"
+
+	"ptwopdb/ptwop"
 )
+
+const valueBytesMax = 1 << 20
 
 // Times are stored as text in UTC, which sorts in order, and which SQLite's date functions read.
 const storedTime = "2006-01-02 15:04:05.999999999-07:00"
 
 // time.Parse also accepts a fraction after the seconds.
 var timeLayouts = []string{"2006-01-02 15:04:05Z07:00", time.DateTime, "2006-01-02 15:04Z07:00", "2006-01-02 15:04", time.DateOnly}
+
+// checkSize refuses a value that no row can hold. Sent to the daemon, it might exceed a request,
+// and close the connection.
+func checkSize(arg driver.NamedValue) error {
+	text, _ := arg.Value.(string)
+	blob, _ := arg.Value.([]byte)
+	size := len(text) + len(blob)
+	if size <= valueBytesMax {
+		return nil
+	}
+	return &ptwop.Error{Code: 105, Kind: ptwop.ErrTooLarge, Message: fmt.Sprintf(
+		"Argument %d has %d bytes, but a SQL value or table row must not exceed 1 MiB "+
+			"(900 KiB for a row of a tables channel). Nothing was run. Store large files in IPFS.", arg.Ordinal, size)}
+}
 
 func toArgument(value driver.Value) any {
 	switch v := value.(type) {

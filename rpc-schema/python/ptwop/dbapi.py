@@ -56,7 +56,7 @@ from ptwop.placeholder import Placeholder
 from ptwop.pragmas import SESSION_FLAGS, Settings
 from ptwop.request import new_key
 from ptwop.sqlite_errors import as_sqlite3, locked, with_code
-from ptwop.statements import PLACES_MAX, Statement, parsed
+from ptwop.statements import PLACES_MAX, VALUE_BYTES_MAX, Statement, parsed
 from ptwop.step import EMPTY_RESULT, Result, Step, error_text
 from ptwop.timeouts import DEFAULT_TIMEOUT, OUTCOME_S, Timeouts, within
 from ptwop.transactions import Transactions, UnknownOutcome
@@ -112,7 +112,7 @@ LOCKING_MODES = ("immediate", "exclusive")
 SAVEPOINT = "ptwop_transaction"  # Stands for the program's transaction within a migration.
 # The limits in which the daemon differs from SQLite's defaults. The number of parameters is the oldest supported SQLite's.
 LIMITS = {
-    sqlite3.SQLITE_LIMIT_LENGTH: 1 << 20,
+    sqlite3.SQLITE_LIMIT_LENGTH: VALUE_BYTES_MAX,
     sqlite3.SQLITE_LIMIT_LIKE_PATTERN_LENGTH: 1000,
     sqlite3.SQLITE_LIMIT_ATTACHED: 0,
     sqlite3.SQLITE_LIMIT_WORKER_THREADS: 0,

@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import Mapping
 from typing import Any
 
+from ptwop import errors
 from ptwop.methods import SqlExecStatements
 from ptwop.pragmas import FLAGS, SESSION_FLAGS
 
@@ -23,6 +24,7 @@ CHANGES = ("insert", "update", "delete", "replace")
 WRITING_PRAGMAS = ("incremental_vacuum", "optimize")
 SETTABLE_PRAGMAS = ("application_id", "defer_foreign_keys", "user_version", *SESSION_FLAGS)
 PLACES_MAX = 32766  # SQLite's default limit on parameters.
+VALUE_BYTES_MAX = 1 << 20
 
 
 @dataclasses.dataclass(frozen=True)
@@ -127,17 +129,32 @@ def literal(value: Any) -> str:
     return ""
 
 
+def check_size(size: int, number: int) -> None:
+    """Refuses a value that no row can hold. Sent to the daemon, it might exceed a request, and close the connection."""
+    if size > VALUE_BYTES_MAX:
+        message = (
+            f"Parameter {number} has {size} bytes, but a SQL value or table row must not exceed 1 MiB "
+            "(900 KiB for a row of a tables channel). The statement was not run. Store large files in IPFS."
+        )
+        raise errors.TooLarge({"code": 105, "message": message, "data": {"kind": "too_large", "retryable": False}})
+
+
 def adapted(value: Any, number: int) -> Any:
     """Converts a parameter to a type that SQLite stores, applying sqlite3's registered adapters."""
     kind = type(value)
-    if value is None or (kind is int and -(1 << 63) <= value < 1 << 63) or (kind is str and value.isascii()):
+    if (
+        value is None
+        or (kind is int and -(1 << 63) <= value < 1 << 63)
+        or (kind is str and value.isascii() and len(value) <= VALUE_BYTES_MAX)
+    ):
         return value
     if kind not in (int, float, str, bytes):
         value = sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
     if isinstance(value, (bytearray, memoryview)):
-        return bytes(value)
-    if isinstance(value, str):
-        value.encode()  # Raises UnicodeEncodeError for a lone surrogate.
+        value = bytes(value)
+    if isinstance(value, (str, bytes)):
+        # Encoding raises UnicodeEncodeError for a lone surrogate.
+        check_size(len(value.encode() if isinstance(value, str) else value), number)
     if isinstance(value, float) and math.isnan(value):
         return None
     if isinstance(value, int) and not -(1 << 63) <= value < 1 << 63:

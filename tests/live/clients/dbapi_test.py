@@ -568,6 +568,18 @@ class DbApi(fixtures.FolderCase):
             db.execute("delete from t returning *")
         self.assertEqual(db.execute("select count(*) from t").fetchall(), [(0,)])
 
+    def test_a_value_beyond_a_request_is_refused_with_the_limit_for_a_row(self):
+        db = self.connect()
+        db.execute("create table photo(data)")
+        db.execute("insert into photo values (?)", [bytes(1_000_000)])
+        for value in (bytes(3_000_000), memoryview(bytes(3_000_000)), "x" * 5_000_000, "é" * 3_000_000):
+            with self.assertRaisesRegex(dbapi.DataError, "row must not exceed 1 MiB"):
+                db.execute("insert into photo values (?)", [value])
+            with self.assertRaisesRegex(dbapi.DataError, "row must not exceed 1 MiB"):
+                db.executemany("insert into photo values (:data)", [{"data": value}])
+        db.commit()
+        self.assertEqual(db.execute("select length(data) from photo").fetchall(), [(1_000_000,)])
+
     def test_a_daemon_that_lacks_a_parameter_is_not_asked_again_without_it(self):
         db = self.connect()
         refusal = ptwop.errors.InvalidParams({"code": -32602, "message": 'sql.begin has no parameter "immediate".', "data": {}})

@@ -177,6 +177,7 @@ func TestSQLOptions(t *testing.T) {
 	large := numbers(3) + "INSERT INTO t SELECT i, zeroblob(500000) FROM n"
 	Is(t, Err(withTable(t, "tables?socket="+d.Socket).Exec(large)), ptwop.ErrTooLarge)
 	Must(Open(t, "tables?split=true&socket="+d.Socket).Exec(large))
+	Is(t, Err(Open(t, "tables?socket="+d.Socket).Exec("INSERT INTO t VALUES (9, ?)", make([]byte, 3<<20))), ptwop.ErrTooLarge)
 }
 
 func TestSQLResultsOfSeveralPages(t *testing.T) {
