@@ -856,12 +856,14 @@ type ChannelCreateParams struct {
 type ChannelExportParams struct {
 	// Local name or address of the channel.
 	Channel string `json:"channel"`
-	// File to write; an existing file is replaced.
+	// File to write; an earlier export is replaced.
 	To string `json:"to"`
 	// Export only this data list.
 	List string `json:"list,omitzero"`
 	// Export only batches after these tokens (the recipient's channel.clock).
 	Since any `json:"since,omitzero"`
+	// Replace an existing file even if it is not an export.
+	Overwrite bool `json:"overwrite,omitzero"`
 }
 
 type ChannelGrantParams struct {
@@ -1364,6 +1366,8 @@ type KVDelPrefixParams struct {
 	Prefix string `json:"prefix"`
 	// Do not wait for the first sync: use the data that has arrived.
 	Stale bool `json:"stale,omitzero"`
+	// Maximum keys to delete, 1 to 1000 per call.
+	Limit int64 `json:"limit,omitzero"`
 }
 
 type KVExpireParams struct {
@@ -1952,7 +1956,7 @@ type Functions struct {
 type SQLExportParams struct {
 	// Local name or address of the channel.
 	Channel string `json:"channel"`
-	// File to write; an existing file is replaced.
+	// File to write; an earlier export is replaced.
 	File string `json:"file"`
 	// The database within the channel; by default main.
 	Partition string `json:"partition,omitzero"`
@@ -1965,6 +1969,8 @@ type SQLExportParams struct {
 	Force bool `json:"force,omitzero"`
 	// Export a `tables` channel although some of its rows are hidden; the file lacks those rows.
 	OmitHidden bool `json:"omit_hidden,omitzero"`
+	// Replace an existing file even if it is not an export.
+	Overwrite bool `json:"overwrite,omitzero"`
 }
 
 type SQLImportParams struct {

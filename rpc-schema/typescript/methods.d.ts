@@ -1298,7 +1298,7 @@ export interface Methods<Long = bigint> {
     /** Create a channel. */
     create(name: string, type: string, more?: { public?: boolean; history_ms?: number; keep_ms?: number; tombstone_ms?: number; schema?: string; require_upgrade?: boolean; journal?: string }): Promise<ChannelOpened>;
     /** Export a channel to a CAR file. */
-    export(channel: string, to: string, more?: { list?: string; since?: string | Array<string> }): Promise<ChannelExportResult>;
+    export(channel: string, to: string, more?: { list?: string; since?: string | Array<string>; overwrite?: boolean }): Promise<ChannelExportResult>;
     /** Grant a role in a channel. */
     grant(channel: string, id: string, role: string, more?: { adopt?: boolean }): Promise<ChannelGrantResult>;
     /** Import a channel from a CAR file. */
@@ -1392,7 +1392,7 @@ export interface Methods<Long = bigint> {
     /** Delete a key. */
     del(channel: string, key: string, more?: { if_version?: number; stale?: boolean }): Promise<KvDelResult>;
     /** Delete the keys that start with a prefix. */
-    del_prefix(channel: string, prefix: string, more?: { stale?: boolean }): Promise<KvDelPrefixResult>;
+    del_prefix(channel: string, prefix: string, more?: { stale?: boolean; limit?: number }): Promise<KvDelPrefixResult>;
     /** Change or remove a key's expiry. */
     expire(channel: string, key: string, more?: { ttl_ms?: number; if_version?: number; stale?: boolean }): Promise<KvExpireResult>;
     /** Read a key. */
@@ -1496,7 +1496,7 @@ export interface Methods<Long = bigint> {
     /** Run SQL statements in one atomic transaction. */
     exec(channel: string, statements: Array<SqlExecStatements<Value>>, more?: { partition?: string; request?: string; tx?: string; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number; split?: boolean; migration?: boolean; cancel_on_close?: boolean; stale?: boolean }): Promise<SqlExecResult<ResultValue>>;
     /** Export a database to a plain SQLite file. */
-    export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean; omit_hidden?: boolean }): Promise<SqlExportResult>;
+    export(channel: string, file: string, more?: { partition?: string; stale?: boolean; aside?: number; force?: boolean; omit_hidden?: boolean; overwrite?: boolean }): Promise<SqlExportResult>;
     /** Import a plain SQLite file into a channel. */
     import(channel: string, file: string, more?: { partition?: string; schema?: number; replace?: boolean; share_schema?: boolean; stale?: boolean }): Promise<SqlImportResult>;
     /** Apply a schema migration to all databases of a channel. */

@@ -75,7 +75,7 @@ Result<void> check_new_file(const std::string& to, const std::string& folder) {
 }
 
 Result<void> write_new_file(const std::string& to, BytesView bytes) {
-  PTWOP_TRY(auto file, files::NewFile::make(to));
+  PTWOP_TRY(auto file, files::NewFile::make(to, ".ptwop-part"));
   PTWOP_CHECK(file.write(bytes));
   return file.finish();
 }

@@ -173,6 +173,15 @@ Error no_such_name(const Method& method, std::string_view name, const Param* nea
       usage_of(method));
 }
 
+Error unexpected_word(const Method& method, const Word& word) {
+  if (const auto name = unknown_name(method, word); !name.empty())
+    return no_such_name(method, name, nullptr);
+  return wrong(
+      "Unexpected argument \"{}\": nothing was sent. If it belongs to the previous argument, put "
+      "quotes around both. Give an optional parameter as name=value.\nUsage: {}",
+      clean(cut(word.text, 60)), usage_of(method));
+}
+
 Error unknown_noun(std::string_view word) {
   std::vector<std::string_view> nouns;
   for (const Extra& extra : extras()) nouns.push_back(extra.name);
@@ -206,8 +215,8 @@ Result<const Method*> find_command(std::span<const Word> words) {
                             : fmt::format("Did you mean {} {}?", words[0].text, near));
 }
 
-Result<Arguments> read_arguments(const Method& method, std::span<const Word> words, ValueAs as,
-                                 Input& input) {
+Result<json::Value> read_arguments(const Method& method, std::span<const Word> words, ValueAs as,
+                                   Input& input) {
   if (as != ValueAs::json_or_text && !param_of_type(method, ParamType::value))
     return wrong("{} takes no value that --{} could send.", words_of(method),
                  as == ValueAs::bytes ? "bytes" : "text");
@@ -229,43 +238,33 @@ Result<Arguments> read_arguments(const Method& method, std::span<const Word> wor
     if (slot) return wrong("{} is given twice.", param->name);
     PTWOP_TRY(slot, argument(*param, word.text.substr(param->name.size() + 1), false, as, input));
   }
-  Arguments out{object_value(), {}};
   size_t at = 0;
   for (const Word* word : positional) {
     while (at < given.size() && given[at]) ++at;
-    if (at == given.size())
-      return wrong("Unexpected argument \"{}\".\nUsage: {}", clean(cut(word->text, 60)),
-                   usage_of(method));
+    if (at == given.size() || needs_name(method, method.params[at]))
+      return unexpected_word(method, *word);
     auto value = argument(method.params[at], word->text, word->literal, as, input);
     // `expires=5` where there is no such name: that is what is wrong, not what it was taken for.
     if (const auto name = unknown_name(method, *word); !value && !name.empty())
       return no_such_name(method, name, nullptr);
     PTWOP_TRY(given[at], std::move(value));
-    if (should_be_named(method, method.params[at]))
-      out.stray_words.push_back({&method.params[at], word->text});
   }
+  json::Value out = object_value();
   for (size_t i = 0; i < given.size(); ++i) {
     if (!given[i] && method.params[i].required)
       return wrong("{} is missing.\nUsage: {}", method.params[i].name, usage_of(method));
-    if (given[i]) set(out.params, method.params[i].name, std::move(*given[i]));
+    if (given[i]) set(out, method.params[i].name, std::move(*given[i]));
   }
   return out;
 }
 
-bool should_be_named(const Method& method, const Param& param) {
+bool needs_name(const Method& method, const Param& param) {
   // `channel join ADDRESS NAME`, `channel import FILE NAME` and `member name DID NAME` are the
   // documented forms. The name is only a local label.
   const bool is_local_name =
       param.name == "name" && (method.name == "channel.join" || method.name == "channel.import" ||
                                method.name == "member.name");
   return !param.required && method.role != rpc::ClientRole::read && !is_local_name;
-}
-
-std::string stray_word_warning(const StrayWord& word) {
-  return fmt::format(
-      "\"{0}\" is used as the optional parameter {1}. If that is intended, write {1}={2}. If it "
-      "belongs to the previous argument, put quotes around both.",
-      clean(cut(word.text, 60)), word.param->name, shell_quoted(clean(cut(word.text, 60))));
 }
 
 ParamType argument_type(const Param& param) {

@@ -15,22 +15,10 @@ namespace ptwop::ctl {
 /// The method that the first two words name. The error lists what there is, or what is near.
 Result<const rpc::Method*> find_command(std::span<const Word> words);
 
-/// A word without `name=` that filled an optional parameter of a write. It is often the rest of a
-/// value whose quotes were forgotten.
-struct StrayWord {
-  const rpc::Param* param;
-  std::string text;
-};
-
-struct Arguments {
-  json::Value params;  ///< An object.
-  std::vector<StrayWord> stray_words;
-};
-
 /// The parameters that the words after noun and verb stand for:
 /// - `name=value` sets that parameter if the method has one of that name, and is refused if it has
 ///   one that is nearly called so; all other words fill, in order, the parameters that were not set
-///   by name.
+///   by name. A word that would fill a parameter that `needs_name` is refused.
 /// - A string is taken as it is, never as JSON. A value is what `as` says; JSON with a mistake in
 /// it
 ///   is refused. Tokens are one token, a JSON list of them, one a line, or a result that holds them
@@ -39,13 +27,12 @@ struct Arguments {
 /// - For values, tokens, objects and lists `@path` stands for a file's content and `-` for standard
 ///   input, without a final line end.
 /// - After `--` a word is data: no name=value, no @file, no -, and JSON with a mistake is text.
-Result<Arguments> read_arguments(const rpc::Method& method, std::span<const Word> words, ValueAs as,
-                                 Input& input);
+Result<json::Value> read_arguments(const rpc::Method& method, std::span<const Word> words,
+                                   ValueAs as, Input& input);
 
-/// Whether giving the parameter by position causes a warning.
-bool should_be_named(const rpc::Method& method, const rpc::Param& param);
-/// The warning, which names the parameter.
-std::string stray_word_warning(const StrayWord& word);
+/// Whether the parameter is taken only as `name=value`. A bare word in its place is often the rest
+/// of a value whose quotes were forgotten.
+bool needs_name(const rpc::Method& method, const rpc::Param& param);
 
 /// The type as it is read from the command line, where every `_ms` integer is a duration. A point
 /// in time is declared as `moment` in the schema and stays one.

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <deque>
-#include <map>
 #include <optional>
 #include <utility>
 
@@ -15,6 +14,8 @@
 #include "ctl/batch_lines.h"
 #include "ctl/confirm.h"
 #include "ctl/daemon_exit.h"
+#include "ctl/prefix_deletion.h"
+#include "ctl/remarks.h"
 #include "ctl/schemas.h"
 #include "ctl/values.h"
 #include "rpc/reply.h"
@@ -23,8 +24,6 @@ namespace ptwop::ctl {
 namespace {
 
 constexpr size_t kReadBytes = 64 << 10;
-/// For each parameter of a command, so that a bulk load does not flood standard error.
-constexpr size_t kStrayWarningsMax = 5;
 
 Error too_long() {
   return fail(Code::too_large, "The request is longer than {} MiB: it was not sent.",
@@ -70,8 +69,16 @@ Lane lane_of(const std::string& method) {
   return reads && method != "channel.wait" && method != "system.stop" ? Lane::read : Lane::alone;
 }
 
+/// What is needed to judge a response.
+struct Expected {
+  std::string method;
+  int64_t rows = 0;  ///< rows_wanted()
+  std::optional<PrefixDeletion> deletion;
+};
+
 struct Pending {
   std::string id;
+  Expected expected;
   std::string request;
   uint64_t limit_ms = 0;
   Lane lane = Lane::alone;
@@ -83,6 +90,7 @@ struct Slot {
   Time deadline;
   bool answered = false;
   std::string line;
+  Expected expected;
 };
 
 class Batch {
@@ -128,23 +136,20 @@ class Batch {
                           "of the input was run.",
                           line.number));
     if (is_skipped(line.text)) return;
-    const BatchLine parsed = read_batch_line(line.text, line.number, input_);
+    BatchLine parsed = read_batch_line(line.text, line.number, input_);
     if (!parsed.call) return refuse(parsed.id, parsed.call.error());
-    const Call& call = *parsed.call;
+    Call& call = *parsed.call;
+    Expected expected{call.method, rows_wanted(call), PrefixDeletion::of(call)};
+    if (is_query(call.method) && expected.rows > kResponseRowsMax)
+      set(call.params, "limit", integer_value(kResponseRowsMax));
+    if (expected.deletion) call.params = expected.deletion->params();
+    const Lane lane = expected.deletion ? Lane::alone : lane_of(call.method);
     const int64_t id = static_cast<int64_t>(first_ + slots_.size());
-    Pending next{parsed.id, request_line(id, call.method, to_json(call.params)),
-                 connection_.limit_ms(answer_ms(call)), lane_of(call.method)};
+    Pending next{parsed.id, std::move(expected),
+                 request_line(id, call.method, to_json(call.params)),
+                 connection_.limit_ms(answer_ms(call)), lane};
     if (next.request.size() > limits::kRequestBytesMax) return refuse(next.id, too_long());
     pending_ = std::move(next);
-    for (const StrayWord& word : call.stray_words) warn_about(word, line.number);
-  }
-
-  void warn_about(const StrayWord& word, uint64_t line) {
-    const size_t count = ++stray_words_[word.param];
-    if (count > kStrayWarningsMax) return;
-    warn(fmt::format(
-        "line {}: {}{}", line, stray_word_warning(word),
-        count == kStrayWarningsMax ? " Further lines like this are not reported." : ""));
   }
 
   void start_pending() {
@@ -152,7 +157,9 @@ class Batch {
     lane_ = pending_->lane;
     ++under_way_;
     connection_.client().queue(pending_->request);
-    slots_.push_back({std::move(pending_->id), in_ms(pending_->limit_ms)});
+    slots_.push_back({.id = std::move(pending_->id),
+                      .deadline = in_ms(pending_->limit_ms),
+                      .expected = std::move(pending_->expected)});
     pending_.reset();
   }
 
@@ -202,7 +209,7 @@ class Batch {
 
   Result<void> take_answers() {
     while (const auto line = connection_.client().next_line()) {
-      PTWOP_TRY(const Answer answer, read_answer(*line));
+      PTWOP_TRY(Answer answer, read_answer(*line));
       const bool known = answer.id.is(json::Kind::integer) &&
                          answer.id.integer >= static_cast<int64_t>(first_) &&
                          answer.id.integer < static_cast<int64_t>(first_ + slots_.size());
@@ -210,14 +217,27 @@ class Batch {
       Slot& slot = slots_[static_cast<size_t>(answer.id.integer) - first_];
       if (slot.answered)
         return fail(Code::internal, "The daemon sent two responses to one request.");
-      slot.answered = true;
-      --under_way_;
-      slot.line = fmt::format(R"({{"jsonrpc":"2.0","id":{},"{}":{}}})", slot.id,
-                              answer.ok ? "result" : "error", to_json(answer.body));
-      failed_ |= !answer.ok;
-      daemon_exits_ |= announces_exit(answer);
+      take(std::move(answer), slot);
     }
     return {};
+  }
+
+  void take(Result<Answer> answer, Slot& slot) {
+    Expected& expected = slot.expected;
+    if (expected.deletion && !expected.deletion->finishes_with(answer)) {
+      connection_.client().queue(
+          request_line(answer->id.integer, expected.method, to_json(expected.deletion->params())));
+      slot.deadline = in_ms(connection_.limit_ms(0));
+      return;
+    }
+    slot.answered = true;
+    --under_way_;
+    slot.line = fmt::format(R"({{"jsonrpc":"2.0","id":{},"{}":{}}})", slot.id,
+                            answer->ok ? "result" : "error", to_json(answer->body));
+    const std::string why = shortfall(expected.method, expected.rows, answer->body);
+    if (!why.empty()) complain(fmt::format("request {}: {}", slot.id, why));
+    failed_ |= !answer->ok || !why.empty();
+    daemon_exits_ |= announces_exit(*answer);
   }
 
   void read_input() {
@@ -253,7 +273,6 @@ class Batch {
   bool end_of_input_ = false;
   bool failed_ = false;
   bool daemon_exits_ = false;
-  std::map<const rpc::Param*, size_t> stray_words_;  ///< How many filled each parameter.
   std::optional<Pending> pending_;  ///< Read, and waits for its lane. Its id counts on being next.
   Lane lane_ = Lane::alone;         ///< Of those under way.
   size_t under_way_ = 0;            ///< Sent and not answered.

@@ -57,8 +57,7 @@ Result<Call> read_call(const Options& options, Input& input) {
   if (options.keep) words.push_back({"keep=" + *options.keep});
   if (options.interval) words.push_back({"interval_ms=" + *options.interval});
   if (options.to) words.push_back({"to=" + *options.to});
-  PTWOP_TRY(Arguments arguments, read_arguments(*method, words, options.value_as, input));
-  json::Value& params = arguments.params;
+  PTWOP_TRY(json::Value params, read_arguments(*method, words, options.value_as, input));
   if (!options.channels.empty())
     PTWOP_CHECK(set_by_flag(params, "channels", text_list(options.channels), "--channel"));
   if (!options.prefixes.empty())
@@ -74,8 +73,7 @@ Result<Call> read_call(const Options& options, Input& input) {
     if (!repair) return wrong("--repair cannot be used with " + words_of(*method) + ".");
     PTWOP_CHECK(set_by_flag(params, "repair", boolean_value(true), "--repair"));
   }
-  return Call{std::string(method->name), std::move(params), false,
-              std::move(arguments.stray_words)};
+  return Call{std::string(method->name), std::move(params)};
 }
 
 Result<std::vector<std::string>> split_words(std::string_view line) {
@@ -105,6 +103,14 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
   }
   if (quote != 0) return wrong(std::string("The quote ") + quote + " is not closed.");
   return words;
+}
+
+bool is_query(std::string_view method) { return method == "query.run" || method == "sql.query"; }
+
+int64_t rows_wanted(const Call& call) {
+  const bool has_rows = is_query(call.method) || call.method == "sql.exec";
+  if (!has_rows || call.direct || member_true(call.params, "cursor")) return 0;
+  return member_integer(call.params, "limit", kUnlimited);
 }
 
 bool takes_long(const Call& call) {

@@ -146,7 +146,7 @@ std::vector<std::string> arguments_of(const Method& method, std::span<const std:
     }
     const Param& param = method.params[i];
     // A value without its name is offered only where that is the expected form.
-    const bool by_position = param.required || (!should_be_named(method, param) &&
+    const bool by_position = param.required || (!needs_name(method, param) &&
                                                 argument_type(param) != rpc::ParamType::span);
     if (is_next && by_position)
       for (std::string& value : values_of(method, param, current, channels))

@@ -228,7 +228,8 @@ constexpr std::array kExtras = {
         "Up to 64 requests are in flight at once. Each sees the effects of earlier lines, because\n"
         "writes are pipelined only with writes, and reads only with reads.\n\n"
         "Prints one JSON-RPC response per request, in order. Its \"id\" is the request's, or else\n"
-        "the line number. Exits with 1 if any request failed."},
+        "the line number. Exits with 1 if any request failed, or if the rows of a query do not\n"
+        "fit into one response."},
     Extra{"watch", run_watch, Operands::channel,
           "watch CHANNEL [prefix=P] [path=P] [since=now] [--state FILE] [--exec CMD]",
           "Follow a channel and print each change on one line",

@@ -242,7 +242,6 @@ int run_keep(const Options& options, Output&) {
   SystemInput input;
   auto put = read_call(as_put, input);
   if (!put) return wrong_usage(put.error().message);
-  for (const StrayWord& word : put->stray_words) warn(stray_word_warning(word));
   return Keep(options, std::move(*put)).run();
 }
 

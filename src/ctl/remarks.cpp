@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "base/phrases.h"
+#include "ctl/output.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
@@ -165,10 +166,52 @@ std::string rotation_warning(const Call& call, Connection& connection) {
       first_names(channels, kNamedMax));
 }
 
+std::string shortfall(std::string_view method, int64_t rows, const json::Value& result) {
+  if (method == "sql.migrate") return about_migration(result);
+  if (const json::Value& ok = member(result, "ok"); ok.is(json::Kind::boolean) && !ok.boolean)
+    return method == "channel.verify"
+               ? "Verification found problems. If you have not yet, run it with --repair."
+               : "The command did not succeed in full. Its result says what is left.";
+  const auto is_cut = [rows](const json::Value& one) {
+    return member_true(one, "more") && std::ssize(member(one, "rows").items) < rows;
+  };
+  if (is_cut(result))
+    return "The result exceeds one response, so rows are missing. Run the query outside a batch.";
+  if (std::ranges::any_of(member(result, "results").items, is_cut))
+    return "The statements were run, so do not repeat them. Their result exceeds one response, so "
+           "rows are missing. Read them with sql query.";
+  return "";
+}
+
+std::string omitted_partitions(const json::Value& result) {
+  const json::Value* omitted = result.find("omitted");
+  if (!omitted) return "";
+  return fmt::format("The result is incomplete: these partitions are unreachable: {}.",
+                     clean_json(to_json(*omitted)));
+}
+
+int report_request_failure(const Options& options, const Call& call, const Result<Answer>& answer) {
+  if (!answer) return complain(answer.error().message, kUnreachable);
+  const json::Value& error = answer->body;
+  const Code code = code_of(error);
+  const json::Value& data = member(error, "data");
+  const std::string_view kind = member_text(data, "kind");
+  if (options.json) {
+    note(clean_json(to_json(error)));
+  } else {
+    complain(fmt::format("{}: {} ({}{}{})", call.method, member_text(error, "message"),
+                         static_cast<int>(code), kind.empty() ? "" : " ", kind));
+    const std::string_view next =
+        call.direct || awaits_first_sync(error) ? next_step(code) : next_step_after(error);
+    if (!next.empty()) note(next);
+    if (const json::Value& lost = member(data, "conflicts"); !lost.items.empty())
+      note("Its conflicts: " + clean_json(to_json(lost)));
+  }
+  return error_row(code).exit_code;
+}
+
 std::string remark(const Call& call, const json::Value& result, Connection& connection) {
-  if (const json::Value* omitted = result.find("omitted"))
-    return fmt::format("The result is incomplete: these partitions are unreachable: {}.",
-                       clean_json(to_json(*omitted)));
+  if (result.find("omitted")) return omitted_partitions(result);
   if (call.method == "sql.import" && result.find("hint")) return clean(member_text(result, "hint"));
   if (call.method.starts_with("query.") || call.method == "sql.import")
     return clean(member_text(result, "warning"));
@@ -177,17 +220,12 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
   if (call.method == "system.backup") return about_backup(result);
   if (call.method == "channel.purge") return about_purge(result);
   if (const json::Value* tickets = result.find("cancelled_tickets")) return about_tickets(*tickets);
-  if (call.method == "sql.migrate") return about_migration(result);
   if (call.method == "channel.export") return about_export(call, connection);
   if (call.method == "doc.put" && member_true(call.params, "held"))
     return "The document is ephemeral, and is deleted now that this connection closes. Use "
            "ptwopctl keep to maintain it.";
   if (const json::Value* differs = result.find("differs"); call.method == "sql.query" && differs)
     return about_partitions(*differs);
-  if (const json::Value* ok = result.find("ok"); call.method == "channel.verify" && ok &&
-                                                 ok->is(json::Kind::boolean) && !ok->boolean &&
-                                                 !call.params.find("repair"))
-    return "Verification found problems. Run it again with --repair to repair them where possible.";
   return "";
 }
 

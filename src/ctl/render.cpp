@@ -241,4 +241,9 @@ std::string render_raw(const json::Value& result) {
   return out;
 }
 
+void write_raw(const json::Value& result, Output& out) {
+  const std::string raw = render_raw(result);
+  out.write(out.terminal() ? clean_lines(raw) : raw);
+}
+
 }  // namespace ptwop::ctl

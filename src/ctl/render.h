@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/json.h"
+#include "ctl/output.h"
 
 namespace ptwop::ctl {
 
@@ -33,6 +34,8 @@ std::string raw_text(const json::Value& value);
 /// --raw: text followed by a line end, bytes exactly as they are, a list's parts one after the
 /// other, else JSON and a line end.
 std::string render_raw(const json::Value& result);
+/// Writes render_raw(result). Control characters are escaped for a terminal only.
+void write_raw(const json::Value& result, Output& out);
 
 /// "2026-11-21 11:03:56" in the local time zone.
 std::string local_time(int64_t unix_ms);

@@ -2,17 +2,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
-#include <limits>
 
-#include "base/limits.h"
 #include "ctl/command.h"
 #include "ctl/confirm.h"
 #include "ctl/connection.h"
-#include "ctl/csv/writer.h"
 #include "ctl/daemon_exit.h"
 #include "ctl/entry_points.h"
 #include "ctl/name_book.h"
+#include "ctl/paging.h"
+#include "ctl/prefix_deletion.h"
 #include "ctl/progress.h"
 #include "ctl/remarks.h"
 #include "ctl/render.h"
@@ -34,18 +32,17 @@ json::Value without_plain_ticket(json::Value result) {
   return result;
 }
 
-constexpr int64_t kCursorPageRows = 10'000;
-
 class Request {
  public:
   Request(const Options& options, const Call& call, Connection& connection, Output& out)
       : options_(options), call_(call), connection_(connection), out_(out) {}
 
   int run() {
-    if (options_.all) return all_pages();
-    if (options_.csv) return all_rows();
-    const std::vector<std::string> warnings = early_warnings();
-    if (!options_.json) std::ranges::for_each(warnings, warn);
+    if (prints_entries(options_, call_)) return print_entries(options_, call_, connection_, out_);
+    if (options_.csv || (is_query(call_.method) && rows_wanted(call_) > 0))
+      return print_rows(options_, call_, connection_, out_);
+    const std::string warning = rotation_warning(call_, connection_);
+    if (!options_.json && !warning.empty()) warn(warning);
     if (asks_first(options_, call_)) {
       const auto may = may_revert(connection_, call_.params, out_.columns());
       if (!may) return wrong_usage(may.error().message);
@@ -61,7 +58,7 @@ class Request {
                        ? end_membership(connection_, call_.method, call_.params)
                    : may_ask && call_.method == "gateway.open"
                        ? open_channel(connection_, call_.params)
-                       : connection_.call(call_.method, call_.params, answer_ms(call_));
+                       : send();
     progress = {};
     if (!outcome) return kFailed;
     if (consent == Consent::given && says(*outcome, Code::would_lose_data)) {
@@ -72,23 +69,23 @@ class Request {
       outcome = connection_.call(call_.method, forced);
     }
     const Result<Answer>& answer = *outcome;
-    if (!answer) return lost(answer.error());
-    if (!answer->ok) return refused(answer->body);
+    if (options_.fallback && says(answer, Code::not_found)) {
+      show_fallback();
+      return kDone;
+    }
+    if (!answer || !answer->ok) return report_request_failure(options_, call_, answer);
     if (call_.method == "channel.verify" && !call_.direct &&
         member_true(answer->body, "rebuilding"))
       return verify_after_repair();
     // With --json, standard error holds nothing but the error object if the request fails.
-    if (options_.json) std::ranges::for_each(warnings, warn);
+    if (options_.json && !warning.empty()) warn(warning);
     if (call_.method == "channel.join") return finish_join(answer->body);
     show(answer->body);
     if (announces_exit(*answer)) return wait_for_exit(connection_);
     if (const std::string more = remark(call_, answer->body, connection_); !more.empty())
       note(more);
-    // channel.verify: what is amiss, and is not mended, is a failure to whoever runs it in a
-    // script.
-    if (const json::Value* ok = answer->body.find("ok");
-        ok && ok->is(json::Kind::boolean) && !ok->boolean)
-      return kFailed;
+    if (const auto why = shortfall(call_.method, rows_wanted(call_), answer->body); !why.empty())
+      return complain(why, kFailed);
     if (options_.sync && answer->body.find("at"))
       return wait_for_peer(options_, connection_, *call_.params.find("channel"),
                            member_text(answer->body, "at"));
@@ -97,6 +94,11 @@ class Request {
   }
 
  private:
+  Result<Answer> send() {
+    if (auto deletion = PrefixDeletion::of(call_)) return deletion->run(connection_);
+    return connection_.call(call_.method, call_.params, answer_ms(call_));
+  }
+
   std::jthread start_progress() const {
     const std::string& socket = connection_.client().path();
     if (const json::Value& channel = member(call_.params, "channel");
@@ -145,40 +147,6 @@ class Request {
     return std::max(repaired, Request(options_, again, connection_, out_).run());
   }
 
-  /// The warnings that are known before the request is sent.
-  std::vector<std::string> early_warnings() {
-    std::vector<std::string> out;
-    std::ranges::transform(call_.stray_words, std::back_inserter(out), stray_word_warning);
-    if (std::string text = rotation_warning(call_, connection_); !text.empty())
-      out.push_back(std::move(text));
-    return out;
-  }
-
-  static int lost(const Error& error) { return complain(error.message, kUnreachable); }
-
-  /// Says what the daemon's error means. Exit codes come from the error table.
-  int refused(const json::Value& error) {
-    const Code code = code_of(error);
-    if (code == Code::not_found && options_.fallback) {
-      show_fallback();
-      return kDone;
-    }
-    const json::Value& data = member(error, "data");
-    const std::string_view kind = member_text(data, "kind");
-    if (options_.json) {
-      note(clean_json(to_json(error)));
-    } else {
-      complain(fmt::format("{}: {} ({}{}{})", call_.method, member_text(error, "message"),
-                           static_cast<int>(code), kind.empty() ? "" : " ", kind));
-      const std::string_view next =
-          call_.direct || awaits_first_sync(error) ? next_step(code) : next_step_after(error);
-      if (!next.empty()) note(next);
-      if (const json::Value& lost = member(data, "conflicts"); !lost.items.empty())
-        note("Its conflicts: " + clean_json(to_json(lost)));
-    }
-    return error_row(code).exit_code;
-  }
-
   void show_fallback() {
     if (options_.raw || (out_.terminal() && !options_.json && !call_.direct))
       return out_.line(*options_.fallback);
@@ -188,7 +156,7 @@ class Request {
   void show(const json::Value& result) {
     const bool table = !options_.raw && !options_.json && !call_.direct && out_.terminal();
     if (options_.raw) {
-      show_raw(result);
+      write_raw(result, out_);
     } else if (table) {
       json::Value shown = without_plain_ticket(result);
       if (!member_true(result, "stopping")) NameBook(connection_).label_result(call_.method, shown);
@@ -198,91 +166,13 @@ class Request {
     }
     out_.flush();  // what is said about it stands below it
     if (result.find("invitation") && result.find("warning")) warn(member_text(result, "warning"));
-    if (member_true(result, "more") && result.find("rows"))
-      note(fmt::format("There are more rows: narrow the query, or set a larger limit=.{}",
-                       !call_.direct ? " --csv writes all rows." : ""));
-    if (const int64_t unread = member_integer(result, "next"); unread && (table || options_.raw))
+    if (!table && !options_.raw) return;  // JSON shows `next` and `cursor` itself.
+    if (const std::string_view cursor = member_text(result, "cursor"); table && !cursor.empty())
+      note(fmt::format("There are more rows: use ptwopctl query next {}", cursor));
+    if (const int64_t unread = member_integer(result, "next"))
       note(fmt::format("The response is full: only the first {} keys were read.", unread));
-    // JSON shows `next` itself. A script that got as many entries as it asked for needs no note.
-    const bool limit_reached =
-        std::ssize(member(result, "entries").items) == member_integer(call_.params, "limit", -1);
-    if (const std::string_view next = member_text(result, "next");
-        !next.empty() && (table || (options_.raw && !limit_reached)))
+    if (const std::string_view next = member_text(result, "next"); !next.empty())
       note(fmt::format("There are more entries: use --all, or after={}", next));
-  }
-
-  /// Requests the first page of `wanted` rows, with a cursor.
-  Result<Answer> first_rows(int64_t wanted) {
-    json::Value params = call_.params;
-    set(params, "cursor", boolean_value(true));
-    set(params, "limit", integer_value(std::min(wanted, kCursorPageRows)));
-    return connection_.call(call_.method, params, answer_ms(call_));
-  }
-
-  /// Writes all rows, or the first `limit`, as CSV, holding one page at a time. Fails if any are
-  /// missing.
-  int all_rows() {
-    const int64_t limit =
-        member_integer(call_.params, "limit", std::numeric_limits<int64_t>::max());
-    CsvWriter csv(out_.terminal());
-    int64_t written = 0;
-    auto page = first_rows(limit);
-    for (bool first = true;; first = false) {
-      if (!page || !page->ok) {
-        const int code = page ? refused(page->body) : lost(page.error());
-        // An expired cursor is `not_found`, whose exit code would mean a missing key.
-        return first ? code : report_incomplete(written, page ? kFailed : code);
-      }
-      out_.write(csv.format(page->body, *options_.csv, first));
-      const bool writable = out_.flush();  // Output::finish reports a failure.
-      const int64_t count = std::ssize(member(page->body, "rows").items);
-      written += count;
-      if (const std::string more = remark(call_, page->body, connection_); !more.empty())
-        note(more);
-      if (page->body.find("omitted")) return report_incomplete(written, kFailed);
-      if (!member_true(page->body, "more")) return kDone;
-      const json::Value* cursor = page->body.find("cursor");
-      json::Value params = object_value();
-      if (cursor) set(params, "cursor", *cursor);
-      if (!writable || written >= limit) {
-        if (cursor) (void)connection_.call("query.close", params);
-        return kDone;
-      }
-      if (!cursor || count == 0) {
-        complain("The daemon did not send the remaining rows. Select the rows in parts.");
-        return report_incomplete(written, kFailed);
-      }
-      set(params, "limit", integer_value(std::min(limit - written, kCursorPageRows)));
-      if (const json::Value* timeout = call_.params.find("timeout_ms"))
-        set(params, "timeout_ms", *timeout);
-      page = connection_.call("query.next", params, answer_ms(call_));
-    }
-  }
-
-  /// Entries one a line, page after page.
-  int all_pages() {
-    json::Value params = call_.params;
-    if (!params.find("limit")) set(params, "limit", integer_value(limits::kPageMax));
-    for (;;) {
-      const auto answer = connection_.call(call_.method, params, answer_ms(call_));
-      if (!answer) return lost(answer.error());
-      if (!answer->ok) return refused(answer->body);
-      const json::Value* entries = answer->body.find("entries");
-      if (!entries) return complain("The response has no entries field.", kUnreachable);
-      for (const json::Value& entry : entries->items)
-        options_.raw ? show_raw(entry) : out_.line(clean_json(to_json(entry)));
-      const std::string_view next = member_text(answer->body, "next");
-      if (next.empty() || !out_.flush()) return kDone;
-      if (next == member_text(params, "after"))
-        return complain("The daemon keeps returning the same page.", kUnreachable);
-      set(params, "after", text_value(std::string(next)));
-    }
-  }
-
-  void show_raw(const json::Value& value) {
-    const std::string raw = render_raw(value);
-    // What was stored must not act on a terminal; a file or a pipe gets it as it is.
-    out_.write(out_.terminal() ? clean_lines(raw) : raw);
   }
 
   const Options& options_;

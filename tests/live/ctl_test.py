@@ -232,8 +232,8 @@ class Values(Live):
             refused = run(self.daemon.socket_path, *words)
             self.assertEqual((refused.returncode, refused.stdout), (USAGE, b""))
             self.assertIn(name, refused.stderr)
-        self.assertEqual(run(self.daemon.socket_path, "count", "add", "visits", "--", "kye=front").returncode, DONE)
-        self.assertEqual(self.json("count", "get", "visits", "key=kye=front")["value"], 1)
+        self.ctl("count", "add", "visits", "key=kye=front")
+        self.assertEqual(self.json("count", "get", "visits", "--", "kye=front")["value"], 1)
 
     def test_names_and_their_end(self):
         self.ctl("kv", "put", "notes", "a=b", "--", "value=5")
@@ -292,28 +292,21 @@ class Values(Live):
 
 
 class StrayWords(Live):
-    def test_the_write_runs_and_the_warning_names_the_parameter(self):
-        for flags in ([], ["--json"], ["--raw"]):
-            result = run(self.daemon.socket_path, "kv", "put", "notes", "title", "Chapter", "1200000", *flags)
-            self.assertEqual(result.returncode, DONE)
-            self.assertRegex(result.stderr, rb"^ptwopctl: warning: .*ttl_ms=1200000.*\n$")
-        self.assertEqual(self.raw("kv", "get", "notes", "title"), b"Chapter\n")
-        self.ctl("kv", "put", "notes", "title", "Chapter 12", "ttl_ms=20m")
+    def test_the_write_is_refused(self):
+        self.ctl("kv", "put", "notes", "title", "Chapter 4", "ttl_ms=20m")
+        for words in (["kv", "put", "notes", "title", "Chapter", "1200000"], ["kv", "del", "notes", "title", "1"]):
+            result = run(self.daemon.socket_path, *words)
+            self.assertEqual((result.returncode, result.stdout), (USAGE, b""))
+            self.assertIn(f'"{words[-1]}": nothing was sent'.encode(), result.stderr)
+        self.assertEqual(self.raw("kv", "get", "notes", "title"), b"Chapter 4\n")
 
-    def test_an_error_stays_one_json_object(self):
-        result = run(self.daemon.socket_path, "--json", "kv", "put", "nowhere", "title", "Chapter", "12")
-        self.assertEqual(json.loads(result.stderr)["data"]["kind"], "no_channel")
+    def test_batch_refuses_the_line(self):
+        result = run(self.daemon.socket_path, "batch", stdin=b"log add journal door opened\nlog add journal 'door closed'\n")
+        self.assertEqual((result.returncode, ["error" in json.loads(line) for line in result.stdout.splitlines()]), (FAILED, [True, False]))
+        self.assertEqual(self.raw("log", "list", "journal"), b"door closed\n")
 
-    def test_batch_names_the_line_and_does_not_flood(self):
-        result = run(self.daemon.socket_path, "batch", stdin=b"count add visits page\n" * 100 + b"log add journal door opened\n")
-        self.assertEqual((result.returncode, len(result.stdout.splitlines())), (DONE, 101))
-        warnings = result.stderr.decode().splitlines()
-        self.assertEqual(len(warnings), 6)
-        self.assertRegex(warnings[4], "line 5: .*key=page.*Further lines")
-        self.assertRegex(warnings[5], "line 101: .*request=opened")
-
-    def test_keep_warns_too(self):
-        self.assertIn(b"ttl_ms=12", run(self.daemon.socket_path, "keep", "nowhere", "web", "{}", "12").stderr)
+    def test_keep_refuses_too(self):
+        self.ctl("keep", "nowhere", "web", "{}", "12", code=USAGE)
 
     def test_help_explains_durations(self):
         for words in (["help", "arguments"], ["help", "kv", "put"], ["man", "ptwopctl"]):
@@ -506,8 +499,7 @@ class Outcomes(Live):
         self.assertEqual(self.raw("log", "list", "long", "--all", "limit=7", "reverse=true").split(),
                          [str(n).encode() for n in reversed(range(2345))])
         self.ctl("channel", "list", "--all", code=USAGE)
-        # --raw hides `next`, so a first page must not pass for the whole list.
-        self.assertIn(b"--all", run(self.daemon.socket_path, "log", "list", "long", "--raw").stderr)
+        self.assertEqual(self.raw("log", "list", "long").split(), [str(n).encode() for n in range(2345)])
         self.assertEqual(self.raw("log", "list", "long", "limit=2"), b"0\n1\n")
 
     def test_status(self):

@@ -195,6 +195,8 @@ class Methods(OfflineCase):
         ended = self.connection.call("raft.lock", channel="raft", name="ended", ttl_ms=1000, request="ended")["token"]
         self.connection.call("raft.unlock", channel="raft", name="ended", token=ended)
         endless = "WITH RECURSIVE t(x) AS (SELECT 1 UNION ALL SELECT x FROM t) SELECT max(x) FROM t"
+        taken = self.folder / "taken"
+        taken.write_text("not an export")
         special = {
             ("channel.create", "wrong_type"): {"name": "w", "type": "raft", "history_ms": 1},
             ("channel.set", "wrong_type"): {"channel": "raft", "history_ms": 1},
@@ -260,6 +262,8 @@ class Methods(OfflineCase):
             ("sql.exec", "not_found"): {"channel": "sql", "statements": [{"sql": "select 1"}], "tx": "nothing"},
             ("sql.exec", "too_large"): {"channel": "sql", "statements": [{"sql": "select 1"}], "partition": "k" * 1025},
             ("sql.exec", "timed_out"): {"channel": "sql", "statements": [{"sql": endless}], "timeout_ms": 5},
+            ("sql.export", "exists"): {"channel": "sql", "file": str(taken)},
+            ("channel.export", "exists"): {"channel": "kv", "to": str(taken)},
             ("sql.export", "not_found"): {"channel": "sql", "file": str(self.folder / "x.db"), "partition": "nothing"},
             ("sql.export", "too_large"): {"channel": "sql", "file": str(self.folder / "x.db"), "partition": "k" * 1025},
             ("sql.import", "too_large"): {"channel": "sql", "file": str(self.folder / "x.db"), "partition": "k" * 1025},
@@ -310,7 +314,7 @@ class Methods(OfflineCase):
                         other.call("channel.export", channel="c", to=str(self.folder / "foreign.car"))
                     params = {"from": str(self.folder / "foreign.car"), "name": "kv"}
                 elif method == "identity.export":
-                    to = {"not_found": self.folder / "no/such", "exists": "/etc/passwd"}[kind]
+                    to = {"not_found": self.folder / "no/such", "exists": taken}[kind]
                     params = {"to": str(to), "clear": True}
                 elif (method, kind) == ("identity.import", "not_found"):
                     params = {"from": str(self.folder / "nothing")}

@@ -1313,9 +1313,9 @@ class Channel:
         """Create a channel."""
         return cast("ChannelOpened", self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "schema": schema, "require_upgrade": require_upgrade, "journal": journal}))
 
-    def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
+    def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None, overwrite: bool | None = None) -> ChannelExportResult:
         """Export a channel to a CAR file."""
-        return cast("ChannelExportResult", self._call("channel.export", {"channel": channel, "to": to, "list": list, "since": since}))
+        return cast("ChannelExportResult", self._call("channel.export", {"channel": channel, "to": to, "list": list, "since": since, "overwrite": overwrite}))
 
     def grant(self, channel: str, id: str, role: str, *, adopt: bool | None = None) -> ChannelGrantResult:
         """Grant a role in a channel."""
@@ -1506,9 +1506,9 @@ class Kv:
         """Delete a key."""
         return cast("KvDelResult", self._call("kv.del", {"channel": channel, "key": key, "if_version": if_version, "stale": stale}))
 
-    def del_prefix(self, channel: str, prefix: str, *, stale: bool | None = None) -> KvDelPrefixResult:
+    def del_prefix(self, channel: str, prefix: str, *, stale: bool | None = None, limit: int | None = None) -> KvDelPrefixResult:
         """Delete the keys that start with a prefix."""
-        return cast("KvDelPrefixResult", self._call("kv.del_prefix", {"channel": channel, "prefix": prefix, "stale": stale}))
+        return cast("KvDelPrefixResult", self._call("kv.del_prefix", {"channel": channel, "prefix": prefix, "stale": stale, "limit": limit}))
 
     def expire(self, channel: str, key: str, *, ttl_ms: int | None = None, if_version: int | None = None, stale: bool | None = None) -> KvExpireResult:
         """Change or remove a key's expiry."""
@@ -1721,9 +1721,9 @@ class Sql:
         """Run SQL statements in one atomic transaction."""
         return cast("SqlExecResult", self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration, "cancel_on_close": cancel_on_close, "stale": stale}))
 
-    def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None, omit_hidden: bool | None = None) -> SqlExportResult:
+    def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None, omit_hidden: bool | None = None, overwrite: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
-        return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force, "omit_hidden": omit_hidden}))
+        return cast("SqlExportResult", self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force, "omit_hidden": omit_hidden, "overwrite": overwrite}))
 
     def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None, share_schema: bool | None = None, stale: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""
@@ -1855,9 +1855,9 @@ class AsyncChannel:
         """Create a channel."""
         return cast("ChannelOpened", await self._call("channel.create", {"name": name, "type": type, "public": public, "history_ms": history_ms, "keep_ms": keep_ms, "tombstone_ms": tombstone_ms, "schema": schema, "require_upgrade": require_upgrade, "journal": journal}))
 
-    async def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None) -> ChannelExportResult:
+    async def export(self, channel: str, to: str, *, list: str | None = None, since: str | List[str] | None = None, overwrite: bool | None = None) -> ChannelExportResult:
         """Export a channel to a CAR file."""
-        return cast("ChannelExportResult", await self._call("channel.export", {"channel": channel, "to": to, "list": list, "since": since}))
+        return cast("ChannelExportResult", await self._call("channel.export", {"channel": channel, "to": to, "list": list, "since": since, "overwrite": overwrite}))
 
     async def grant(self, channel: str, id: str, role: str, *, adopt: bool | None = None) -> ChannelGrantResult:
         """Grant a role in a channel."""
@@ -2048,9 +2048,9 @@ class AsyncKv:
         """Delete a key."""
         return cast("KvDelResult", await self._call("kv.del", {"channel": channel, "key": key, "if_version": if_version, "stale": stale}))
 
-    async def del_prefix(self, channel: str, prefix: str, *, stale: bool | None = None) -> KvDelPrefixResult:
+    async def del_prefix(self, channel: str, prefix: str, *, stale: bool | None = None, limit: int | None = None) -> KvDelPrefixResult:
         """Delete the keys that start with a prefix."""
-        return cast("KvDelPrefixResult", await self._call("kv.del_prefix", {"channel": channel, "prefix": prefix, "stale": stale}))
+        return cast("KvDelPrefixResult", await self._call("kv.del_prefix", {"channel": channel, "prefix": prefix, "stale": stale, "limit": limit}))
 
     async def expire(self, channel: str, key: str, *, ttl_ms: int | None = None, if_version: int | None = None, stale: bool | None = None) -> KvExpireResult:
         """Change or remove a key's expiry."""
@@ -2263,9 +2263,9 @@ class AsyncSql:
         """Run SQL statements in one atomic transaction."""
         return cast("SqlExecResult", await self._call("sql.exec", {"channel": channel, "statements": statements, "partition": partition, "request": request, "tx": tx, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms, "split": split, "migration": migration, "cancel_on_close": cancel_on_close, "stale": stale}))
 
-    async def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None, omit_hidden: bool | None = None) -> SqlExportResult:
+    async def export(self, channel: str, file: str, *, partition: str | None = None, stale: bool | None = None, aside: int | None = None, force: bool | None = None, omit_hidden: bool | None = None, overwrite: bool | None = None) -> SqlExportResult:
         """Export a database to a plain SQLite file."""
-        return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force, "omit_hidden": omit_hidden}))
+        return cast("SqlExportResult", await self._call("sql.export", {"channel": channel, "file": file, "partition": partition, "stale": stale, "aside": aside, "force": force, "omit_hidden": omit_hidden, "overwrite": overwrite}))
 
     async def import_(self, channel: str, file: str, *, partition: str | None = None, schema: int | None = None, replace: bool | None = None, share_schema: bool | None = None, stale: bool | None = None) -> SqlImportResult:
         """Import a plain SQLite file into a channel."""

@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "ctl/bulk/table_rows.h"
 #include "ctl/csv/reload_check.h"
+#include "ctl/remarks.h"
 #include "ctl/render.h"
 #include "ctl/sql/characters.h"
 #include "ctl/sql/shell.h"
@@ -452,6 +453,7 @@ int SqlShell::each_row(const std::string& select, const std::string& rowid, Dump
       progress.problem =
           "The database changed during the dump, so the output is not a consistent "
           "snapshot. Dump it again while there are no writes.";
+    if (page.find("omitted")) progress.problem = omitted_partitions(page);
     for (const json::Value& row : member(page, "rows").items) {
       visit(row);
       previous = row.items.back().integer;

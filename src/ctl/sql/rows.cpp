@@ -103,23 +103,6 @@ std::string line_text(const Lines& lines) {
   return out;
 }
 
-/// Formats a page as a part of one result object, which has no `cursor`.
-std::string answer_text(const json::Value& answer, SqlPage page) {
-  if (page.first && page.last) return to_json(answer) + '\n';
-  std::string out;
-  if (page.first) {
-    out = "{";
-    for (const auto& [name, value] : answer.members)
-      if (name != "rows" && name != "more" && name != "cursor")
-        out += to_json(text_value(name)) + ':' + to_json(value) + ',';
-    out += R"("rows":[)";
-  }
-  bool comma = !page.first;
-  for (const json::Value& row : member(answer, "rows").items)
-    out += (std::exchange(comma, true) ? "," : "") + to_json(row);
-  return page.last ? out + "],\"more\":false}\n" : out;
-}
-
 std::string objects_text(const json::Value& answer, SqlPage page) {
   const auto& columns = member(answer, "columns").items;
   std::string out = page.first ? "[" : "";
@@ -149,9 +132,24 @@ std::optional<SqlMode> sql_mode(std::string_view name) {
   return found == kModes.end() ? std::nullopt : std::optional(found->second);
 }
 
+std::string result_json(const json::Value& answer, SqlPage page) {
+  std::string out;
+  if (page.first) out = R"({"columns":)" + to_json(member(answer, "columns")) + R"(,"rows":[)";
+  bool comma = !page.first;
+  for (const json::Value& row : member(answer, "rows").items)
+    out += (std::exchange(comma, true) ? "," : "") + to_json(row);
+  if (!page.last) return clean_json(out);
+  out += ']';
+  for (const auto& [name, value] : answer.members)
+    if (name != "columns" && name != "rows" && name != "cursor")
+      out += ',' + to_json(text_value(name)) + ':' + to_json(value);
+  return clean_json(out + "}\n");
+}
+
 std::string sql_rows(const json::Value& answer, SqlMode mode, bool headings, bool terminal,
                      CsvWriter& csv, SqlPage page) {
-  if (mode == SqlMode::answer) return clean_json(answer_text(answer, page));
+  if (mode == SqlMode::answer && page.first && page.last) return clean_json(to_json(answer)) + '\n';
+  if (mode == SqlMode::answer) return result_json(answer, page);
   if (mode == SqlMode::json) return clean_json(objects_text(answer, page));
   const bool names = headings && page.first;
   if (mode == SqlMode::csv) return csv.format(answer, CsvStyle::exact, names);

@@ -31,6 +31,10 @@ struct SqlPage {
   bool first = true, last = true;
 };
 
+/// Formats a page as its part of one JSON object, which has no `cursor`. The members other than
+/// `columns` and `rows` are those of the last page.
+std::string result_json(const json::Value& answer, SqlPage page);
+
 /// Formats a page of a result of sql.query. The pages of the JSON modes add up to one document; the
 /// aligned modes draw one table per page. If `terminal` is set, control characters are escaped.
 /// `csv` formats the two CSV modes; pass the same writer for all results of one output.

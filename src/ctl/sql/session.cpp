@@ -6,6 +6,7 @@
 #include <csignal>
 #include <utility>
 
+#include "ctl/command.h"
 #include "ctl/output.h"
 #include "ctl/progress.h"
 #include "ctl/sql/transaction.h"
@@ -15,7 +16,6 @@
 namespace ptwop::ctl {
 namespace {
 
-constexpr int64_t kQueryRowsMax = 100'000;  // rpc-schema/sql.json
 constexpr uint64_t kStaleQueryTimeoutMs = 1'000, kReconnectWaitMs = 10'000, kMigrationMs = 600'000;
 constexpr int kTriesMax = 3;
 constexpr std::chrono::seconds kNoticeAfter{1};
@@ -129,7 +129,7 @@ Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, 
   json::Value params = database();
   set(params, "sql", text_value(std::string(sql)));
   if (args) set(params, "args", *args);
-  set(params, "limit", integer_value(kQueryRowsMax));
+  set(params, "limit", integer_value(kResponseRowsMax));
   if (!state_.members.empty() && partition_ != "*") set(params, "session", state_);
   if (cursor) set(params, "cursor", boolean_value(true));
   constexpr uint64_t kBusyTimeoutMsMax = 600'000;
@@ -154,7 +154,7 @@ Result<Answer> SqlSession::next_page(const json::Value& page) {
     return fail(Code::shutting_down, "Interrupted.");
   }
   json::Value params = object_value({{"cursor", member(page, "cursor")}});
-  set(params, "limit", integer_value(kQueryRowsMax));
+  set(params, "limit", integer_value(kResponseRowsMax));
   add_timeout(params);
   return call("query.next", params);
 }
@@ -169,7 +169,7 @@ Result<Answer> SqlSession::query_stale(std::string_view sql) {
   json::Value params = database();
   set(params, "sql", text_value(std::string(sql)));
   set(params, "stale", boolean_value(true));
-  set(params, "limit", integer_value(kQueryRowsMax));
+  set(params, "limit", integer_value(kResponseRowsMax));
   set(params, "timeout_ms", integer_value(kStaleQueryTimeoutMs));
   return call("sql.query", params);
 }

@@ -12,6 +12,8 @@
 
 #include "base/limits.h"
 #include "ctl/decode.h"
+#include "ctl/paging.h"
+#include "ctl/remarks.h"
 #include "ctl/sql/characters.h"
 #include "ctl/sql/line_editor.h"
 #include "ctl/text.h"
@@ -63,11 +65,12 @@ size_t line_of(const SqlStatement& statement, int64_t offset) {
 }
 
 std::string too_long_message(const SqlText& text) {
-  return fmt::format("The statement is longer than the limit of {} MiB, so it was not run. {}",
-                     limits::kRequestBytesMax >> 20,
-                     text.in_string_or_comment()
-                         ? "Check it for a string or comment that is never closed."
-                         : "Split it, or check it for a missing semicolon or quote.");
+  return fmt::format(
+      "The statement is longer than the limit of {} MiB, so it was not run. A row may have 1 MiB. "
+      "{}",
+      limits::kRequestBytesMax >> 20,
+      text.in_string_or_comment() ? "Check it for a string or comment that is never closed."
+                                  : "Split it, or check it for a missing semicolon or quote.");
 }
 
 }  // namespace
@@ -244,10 +247,11 @@ int SqlShell::query(const SqlPiece& piece) {
   if (!answer || !answer->ok)
     return failed(answer, {&statement, 1}, "", says(answer, Code::no_majority) ? kStaleAdvice : "");
   for (bool first = true;; first = false) {
-    const json::Value& page = answer->body;
+    const json::Value page = std::move(answer->body);
     const bool last = !page.find("cursor");
     out_.write(sql_rows(page, mode_, headings_, out_.terminal(), csv_, {first, last}));
     const bool written = out_.flush();
+    if (last && page.find("omitted")) return report_error(piece.line, omitted_partitions(page));
     if (last) return member_true(page, "more") ? report_error(piece.line, kRowsMissing) : kDone;
     if (!written) {
       session_.close_cursor(page);
@@ -258,6 +262,7 @@ int SqlShell::query(const SqlPiece& piece) {
     if (!answer || !answer->ok)
       return report_error(piece.line, "The output is incomplete. " + message_of(answer),
                           answer ? kFailed : kUnreachable);
+    carry_over(page, answer->body);
   }
 }
 

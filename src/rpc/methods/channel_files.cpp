@@ -5,12 +5,14 @@
 
 #include <charconv>
 
+#include "access/manifest.h"
 #include "base/files.h"
 #include "engine/blocks/archive.h"
 #include "engine/engine.h"
 #include "ipld/car.h"
 #include "ipld/dag_cbor.h"
 #include "rpc/methods/channels.h"
+#include "rpc/methods/export_target.h"
 #include "rpc/methods/work.h"
 #include "rpc/reply.h"
 
@@ -48,12 +50,33 @@ std::optional<uint64_t> stated_length(const ipld::CarBlock& block) {
   return parsed.ec == std::errc() ? std::optional(bytes) : std::nullopt;
 }
 
+/// Reads the header and the first block, which in an export is the channel's manifest.
+Result<Bytes> read_root_block(ipld::CarReader& car, const std::string& path) {
+  auto roots = car.roots();
+  if (!roots) return fail(roots.error().code, path + ": " + roots.error().message);
+  const auto root = roots->size() == 1 ? ipld::Cid::from_bytes(roots->front())
+                                       : Result<ipld::Cid>(fail(Code::corrupt, ""));
+  auto first = root ? car.next() : Result<std::optional<ipld::CarBlock>>(root.error());
+  if (!first || !*first || (*first)->cid != root->bytes() ||
+      ipld::Cid::of((*first)->bytes) != *root)
+    return fail(Code::corrupt,
+                path + " is not a channel export: it does not begin with a channel's manifest.");
+  return Bytes((*first)->bytes);
+}
+
 // --- export --------------------------------------------------------------------------------------
 
 struct Export {
   std::string to;
   engine::ArchiveOf of;
+  bool overwrite = false;
 };
+
+bool is_channel_export(files::Input& file) {
+  ipld::CarReader car([&](char* to, size_t size) { return file.read(to, size); });
+  const auto root = read_root_block(car, "");
+  return root && access::read_manifest(*root);
+}
 
 Result<void> overwrite(const std::string& path, size_t offset, BytesView bytes) {
   const files::Fd fd(::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
@@ -66,6 +89,7 @@ Result<void> overwrite(const std::string& path, size_t offset, BytesView bytes) 
 Result<std::string> write_export(Backend& backend, const Export& what,
                                  const engine::ChannelRef& channel) {
   PTWOP_CHECK(check_outside(backend, what.to));
+  PTWOP_CHECK(check_export_target(what.to, what.overwrite, is_channel_export));
   auto file = files::NewFile::make(what.to, kPartSuffix);
   if (!file) return path_error(file.error());
   Shown shown(backend, "channel.export");
@@ -91,6 +115,7 @@ Result<std::string> write_export(Backend& backend, const Export& what,
       }));
   PTWOP_CHECK(flush());
   PTWOP_CHECK(overwrite(what.to + kPartSuffix, length_at, length_section(file->written())));
+  PTWOP_CHECK(check_export_target(what.to, what.overwrite, is_channel_export));
   if (const auto finished = file->finish(); !finished) return path_error(finished.error());
   return json::object_text("lists", done.lists, "nodes", done.nodes, "bytes", file->written());
 }
@@ -121,7 +146,7 @@ class Import {
     if (!file) return path_error(file.error());
     Shown shown(backend_, "channel.import");
     ipld::CarReader car([&](char* to, size_t size) { return file->read(to, size); });
-    PTWOP_TRY(const Bytes manifest, read_manifest(car));
+    PTWOP_TRY(const Bytes manifest, read_root_block(car, from_));
     PTWOP_TRY(const auto first_node, check_length(car, file->size()));
     PTWOP_CHECK(open_channel(manifest));
     PTWOP_CHECK(send());  // nothing yet: how much is here before
@@ -164,19 +189,6 @@ class Import {
     const auto sent = send();
     return fail(block.error().code, "{}: {} {} earlier blocks were imported.", from_,
                 block.error().message, sent ? blocks_ : blocks_ - batch_.size());
-  }
-
-  Result<Bytes> read_manifest(ipld::CarReader& car) {
-    auto roots = car.roots();
-    if (!roots) return fail(roots.error().code, from_ + ": " + roots.error().message);
-    const auto root = roots->size() == 1 ? ipld::Cid::from_bytes(roots->front())
-                                         : Result<ipld::Cid>(fail(Code::corrupt, ""));
-    auto first = root ? car.next() : Result<std::optional<ipld::CarBlock>>(root.error());
-    if (!first || !*first || (*first)->cid != root->bytes() ||
-        ipld::Cid::of((*first)->bytes) != *root)
-      return fail(Code::corrupt,
-                  from_ + " is not a channel export: it does not begin with a channel's manifest.");
-    return Bytes((*first)->bytes);
   }
 
   /// Reads the block after the manifest, and fails if it shows that the file is truncated. Exports
@@ -250,7 +262,7 @@ class Import {
 Result<void> channel_export(Request& request, const ChannelExportParams& params) {
   PTWOP_CHECK(check_channel(params.channel));
   PTWOP_CHECK(check_path(params.to));
-  Export what{std::string(params.to), {}};
+  Export what{std::string(params.to), {}, params.overwrite};
   if (params.list) {
     const auto id = from_hex(*params.list);
     if (!id || id->size() != list::ListId::kSize)

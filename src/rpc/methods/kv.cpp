@@ -220,10 +220,10 @@ struct Deletions {
 };
 
 Result<Deletions> deletions_for(const KvFormat& format, const types::StateReader& state,
-                                std::string_view prefix, uint64_t now_ms) {
+                                std::string_view prefix, size_t limit, uint64_t now_ms) {
   // Leaves room in the batch for the signatures of an `owned` channel.
   constexpr size_t kKeyBytesPerWrite = limits::kBatchBytesMax / 2;
-  PTWOP_TRY(const auto page, types::kv_list(state, prefix, std::nullopt, limits::kPageMax,
+  PTWOP_TRY(const auto page, types::kv_list(state, prefix, std::nullopt, limit,
                                             /*reverse=*/false, now_ms, format));
   Deletions out;
   size_t bytes = 0;
@@ -319,13 +319,15 @@ Result<void> kv_expire(Request& request, const KvExpireParams& params) {
 
 // The scan runs on the reader's thread, so that it cannot delay other writes.
 Result<void> kv_del_prefix(Request& request, const KvDelPrefixParams& params) {
+  PTWOP_CHECK(check_range("limit", params.limit, 1, limits::kPageMax));
   const KvFormat& format = format_of(request);
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, format.type));
   request.reader()([later = request.later(), &backend = request.backend, &format, channel,
-                    prefix = std::string(params.prefix)] {
+                    prefix = std::string(params.prefix),
+                    limit = static_cast<size_t>(params.limit)] {
     const uint64_t now_ms = backend.clock->wall_ms();
     auto found = deletions_for(format, engine::LatestState(*backend.store, *channel, now_ms),
-                               prefix, now_ms);
+                               prefix, limit, now_ms);
     if (!found) return later.fail(found.error());
     if (found->ops.empty()) return later.result(R"({"deleted":0,"more":false})");
     auto done =

@@ -10,12 +10,14 @@
 #include "base/json_text.h"
 #include "base/json_value.h"
 #include "rpc/methods/channels.h"
+#include "rpc/methods/export_target.h"
 #include "rpc/methods/sql.h"
 #include "rpc/methods/tables.h"
 #include "rpc/methods/work.h"
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
 #include "sql/sqlite/connection.h"
+#include "sql/sqlite/export_mark.h"
 #include "sql/sqlite/hidden_rows.h"
 #include "sql/sqlite/overlay.h"
 #include "sql/sqlite/plain.h"
@@ -72,8 +74,14 @@ struct ExportOptions {
   std::string to;
   bool stale = false, force = false;
   std::optional<int64_t> aside;
-  bool omit_hidden = false;
+  bool omit_hidden = false, overwrite = false;
 };
+
+bool is_database_export(files::Input& file) {
+  Bytes header(sql::kFileHeaderBytes, '\0');
+  const auto size = file.read(header.data(), header.size());
+  return size && sql::has_export_mark(BytesView(header).substr(0, *size));
+}
 
 Result<void> check_no_hidden_rows(const Backend& backend, const engine::ChannelView& channel,
                                   const sqldb::SharedView& view) {
@@ -151,6 +159,7 @@ Result<std::string> export_database(Backend& backend, const Database& database,
   PTWOP_CHECK(check_outside(backend, to));
   PTWOP_CHECK(check_no_journal(to));
   PTWOP_CHECK(check_may_overwrite(backend, database, options));
+  PTWOP_CHECK(check_export_target(to, options.overwrite, is_database_export));
   Shown shown(backend, "sql.export");
   PTWOP_TRY(const Exported current, read_database(backend, database, options));
   const uint32_t count = current.pages->count();
@@ -163,7 +172,8 @@ Result<std::string> export_database(Backend& backend, const Database& database,
   if (!file) return path_error(file.error());
   Bytes buffer;
   for (uint32_t number = 1; number <= count; ++number) {
-    PTWOP_TRY(const Bytes page, current.pages->page(number));
+    PTWOP_TRY(Bytes page, current.pages->page(number));
+    if (number == 1) sql::mark_as_export(page);
     buffer += page;
     if (buffer.size() < kFlushBytes && number < count) continue;
     if (backend.ending()) return ending();
@@ -171,6 +181,7 @@ Result<std::string> export_database(Backend& backend, const Database& database,
     buffer.clear();
     shown.tell(file->written(), uint64_t{count} * types::kSqlPageBytes);
   }
+  PTWOP_CHECK(check_export_target(to, options.overwrite, is_database_export));
   if (const auto finished = file->finish(); !finished) return path_error(finished.error());
   return json::object_text("bytes", file->written(), "schema", current.schema, "at", current.at);
 }
@@ -411,7 +422,7 @@ Result<void> sql_export(Request& request, const SqlExportParams& params) {
   PTWOP_TRY(const Database database, database_of(request, params.partition));
   return run_job(request, export_database, database,
                  ExportOptions{std::string(params.file), params.stale, params.force, params.aside,
-                               params.omit_hidden});
+                               params.omit_hidden, params.overwrite});
 }
 
 Result<void> sql_import(Request& request, const SqlImportParams& params) {

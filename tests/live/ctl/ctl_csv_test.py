@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """ptwopctl --csv and --spreadsheet: cells read back as they were, and an export is complete or fails.
 
-Run it when you change `ctl/csv/writer`, `ctl/requests`.
+Run it when you change `ctl/csv/writer`, `ctl/paging`.
 """
 
 import codecs

@@ -87,7 +87,7 @@ class Waiting(ThreeCase):
         self.sync(two, guest, "sql", "shop", "begin; insert into t values (2); commit")
         self.sync(two, guest, "sql", "shop", "--partition", "paris", "insert into t values (2)", code=1)  # it has no copy
         self.sync(one, two, "sql", "migrate", "shop", "1", '[{"sql": "create table u(x)"}]')
-        self.sync(one, guest, "sql", "place", "shop", "paris", f'["{identity(one)}", "{identity(guest)}"]')
+        self.sync(one, guest, "sql", "place", "shop", "paris", f'voters=["{identity(one)}", "{identity(guest)}"]')
         self.clocks_are_reached("shop")
         one.restart()
         self.clocks_are_reached("shop")

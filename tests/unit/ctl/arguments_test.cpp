@@ -29,19 +29,7 @@ FakeInput typed;
 
 Result<json::Value> read(std::string_view method, const std::vector<Word>& words,
                          ValueAs as = ValueAs::json_or_text) {
-  PTWOP_TRY(Arguments arguments, read_arguments(*rpc::find_method(method), words, as, typed));
-  return std::move(arguments.params);
-}
-
-/// `parameter=word ` for each word that causes a warning.
-std::string stray_words(std::string_view method, const std::vector<Word>& words) {
-  const auto arguments =
-      read_arguments(*rpc::find_method(method), words, ValueAs::json_or_text, typed);
-  REQUIRE(arguments);
-  std::string out;
-  for (const StrayWord& word : arguments->stray_words)
-    out += std::string(word.param->name) + '=' + word.text + ' ';
-  return out;
+  return read_arguments(*rpc::find_method(method), words, as, typed);
 }
 
 /// The parameters as JSON, or "wrong".
@@ -64,21 +52,26 @@ TEST_CASE("words fill what was not set by name, in order") {
   CHECK(params("kv.put", {{"value=v"}, {"notes"}, {"k"}}) ==
         R"({"channel":"notes","key":"k","value":"v"})");
   CHECK(params("count.add", {{"visits"}, {"by=5"}}) == R"({"channel":"visits","by":5})");
-  CHECK(params("count.add", {{"visits"}, {"clicks"}, {"-5"}}) ==
+  CHECK(params("count.add", {{"visits"}, {"key=clicks"}, {"by=-5"}}) ==
         R"({"channel":"visits","key":"clicks","by":-5})");
   CHECK(params("system.info", {}) == "{}");
 }
 
-TEST_CASE("a word without a name is reported if it fills an optional parameter of a write") {
-  CHECK(stray_words("kv.put", {{"c"}, {"k"}, {"Chapter"}, {"12"}, {"b"}}) ==
-        "ttl_ms=12 request=b ");
-  CHECK(stray_words("kv.put", {{"c"}, {"k"}, {"Chapter", true}, {"12", true}}) == "ttl_ms=12 ");
-  CHECK(stray_words("count.add", {{"visits"}, {"5"}}) == "key=5 ");
-  CHECK(stray_words("channel.create", {{"c"}, {"kv"}, {"true"}}) == "public=true ");
-  CHECK(stray_words("kv.put", {{"c"}, {"k"}, {"v"}, {"ttl_ms=12"}}).empty());
-  CHECK(stray_words("kv.list", {{"c"}, {"prefix"}}).empty());
-  CHECK(stray_words("channel.join", {{"/ptwop/x"}, {"notes"}}).empty());
-  CHECK(stray_words("channel.import", {{"/x.car"}, {"notes"}}).empty());
+TEST_CASE("a word without a name is refused if it would fill an optional parameter of a write") {
+  CHECK(params("kv.put", {{"c"}, {"k"}, {"Room"}, {"12"}}) == "wrong");
+  CHECK(params("kv.put", {{"c"}, {"k"}, {"Room", true}, {"12", true}}) == "wrong");
+  CHECK(params("kv.put", {{"c"}, {"k"}, {"ttl_ms=12"}, {"Room"}, {"b"}}) == "wrong");
+  CHECK(params("kv.del", {{"c"}, {"Room"}, {"12"}}) == "wrong");
+  CHECK(params("log.add", {{"c"}, {"door"}, {"open"}}) == "wrong");
+  CHECK(params("count.add", {{"visits"}, {"5"}}) == "wrong");
+  CHECK(params("channel.create", {{"c"}, {"kv"}, {"true"}}) == "wrong");
+  CHECK(params("channel.join", {{"/ptwop/x"}, {"my"}, {"notes"}}) == "wrong");
+  CHECK(params("kv.put", {{"c"}, {"k"}, {"v"}, {"ttl_ms=12"}}) != "wrong");
+  CHECK(params("kv.list", {{"c"}, {"prefix"}}) != "wrong");
+  CHECK(params("raft.lock", {{"c"}, {"job"}, {"10s"}}) != "wrong");
+  CHECK(params("channel.join", {{"/ptwop/x"}, {"notes"}}) != "wrong");
+  CHECK(params("channel.import", {{"/x.car"}, {"notes"}}) != "wrong");
+  CHECK(params("member.name", {{"did:key:x"}, {"laptop"}}) != "wrong");
 }
 
 TEST_CASE("every _ms parameter takes a duration") {
@@ -269,10 +262,9 @@ TEST_CASE("every example of the schemas goes through the grammar and comes back"
       const auto back = read_arguments(**command, std::span(options->words).subspan(2),
                                        ValueAs::json_or_text, typed);
       REQUIRE(back);
-      CHECK(back->stray_words.empty());
       for (const auto& [name, value] : example.params.members) {
-        REQUIRE(back->params.find(name));
-        CHECK(to_json(*back->params.find(name)) == to_json(value));
+        REQUIRE(back->find(name));
+        CHECK(to_json(*back->find(name)) == to_json(value));
       }
     }
   }
@@ -294,6 +286,6 @@ TEST_CASE("a command line keeps what could be read as something else") {
     const auto back =
         read_arguments(put, std::span(options->words).subspan(2), ValueAs::json_or_text, typed);
     REQUIRE(back);
-    CHECK(to_json(back->params) == to_json(wanted));
+    CHECK(to_json(*back) == to_json(wanted));
   }
 }

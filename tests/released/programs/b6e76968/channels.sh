@@ -14,6 +14,6 @@ id=$(ptwopctl --raw log add events started)
 test "$(ptwopctl --raw log get events "$id")" = started
 
 ptwopctl channel create hits count
-ptwopctl count add hits home 2
-ptwopctl count add hits home 3
+ptwopctl count add hits key=home by=2
+ptwopctl count add hits key=home by=3
 test "$(ptwopctl --raw count get hits home)" = 5
