@@ -17,7 +17,7 @@ export const MUTANTS = {
   lost_writes_untold: ["sender.js", "await keepReceipt(stores, gateway, write, { ...outcome, id })", "", "undone write"],
   receipts_unchecked: ["sender.js", "await this.#checkReceipts()", ";", "stuck"],
   replacement_untold: ["relay.js", "if (isNew)", "if (false)", "replaced unseen"],
-  shown_privacy_ignored: ["private.js", "write.json !== undefined &&", "false &&", "published"],
+  privacy_not_inherited: ["private.js", "!isEncryptedJson(write.json)", "false", "published"],
   unseen_privacy_ignored: ["relay.js", 'import { inheritsPrivacy, isEncryptedJson } from "./private.js"', "const inheritsPrivacy = () => false", "published"],
   patch_unchecked: ["unseen.js", "await conflicts(store, write, value)", "false", "overwrote unseen"],
   patch_unconditional: ["unseen.js", "request, if_version }", "request }", "overwrote unseen"],

@@ -27,7 +27,7 @@ export class PatchRun {
   }
 
   async run() {
-    const world = this.#world, { time, browser } = world, canDelete = time.chance(0.5), sharesFields = time.chance(0.7);
+    const world = this.#world, { time, browser } = world, canDelete = time.chance(0.5), sharesFields = time.chance(0.5);
     for (const id of IDS) this.#store(id, { s: "first", t: "first" });
     this.#open();
     await time.advance(2000);
