@@ -101,7 +101,9 @@ AREAS = {
         crash="damage kill slow_disk",
     ),
     "tables": named(
-        live="load_dump_tables page_conflicts upgrade_histories_released", unit="sql tables", sim="tables tables-mutants upgrades"
+        live="load_dump_tables page_choices page_conflicts upgrade_histories_released",
+        unit="sql tables",
+        sim="tables tables-mutants upgrades",
     ),
 }
 

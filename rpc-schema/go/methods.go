@@ -2267,9 +2267,12 @@ type ChannelInfoResult struct {
 	// The peers heard from since the daemon started. In a private channel, newcomers and peers that
 	// only relay it appear under an alias.
 	Peers []Peer `json:"peers"`
-	// The generation of the channel's encryption key; 0 for a public channel.
-	Epoch int64  `json:"epoch"`
-	Sync  string `json:"sync,omitzero"`
+	// The generation of the channel's encryption key. It is 0 in a public channel, and in a private
+	// one whose keys have not arrived: see `public`.
+	Epoch int64 `json:"epoch"`
+	// True if the channel is not encrypted. Absent while the type is unknown.
+	Public bool   `json:"public,omitzero"`
+	Sync   string `json:"sync,omitzero"`
 	// The number of batches that peers have announced and this replica does not have.
 	Missing int64 `json:"missing"`
 	// The number of batches that are stored here, or committed by a Raft group, and that this replica
@@ -2317,7 +2320,8 @@ type ChannelInfoResult struct {
 	// How long a deletion is remembered without its value. Present only for a kv, doc or log channel
 	// with retention.
 	TombstoneMs *int64 `json:"tombstone_ms,omitzero"`
-	// Whether a device whose app is behind is kept from writing. Present only with `schema=own`.
+	// Whether a device whose app is behind is kept from writing. Present only with `schema=own`, and
+	// during the first sync only if it is true.
 	RequireUpgrade bool `json:"require_upgrade,omitzero"`
 	// The app's table of applied migrations, in lower case. Present only if channel.create named one.
 	Journal string `json:"journal,omitzero"`

@@ -84,6 +84,7 @@ export interface ChannelInfoResult {
   lists: Array<ListInfo>;
   peers: Array<Peer>;
   epoch: number;
+  public?: boolean;
   sync?: string;
   missing: number;
   unapplied?: number;

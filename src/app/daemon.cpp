@@ -123,6 +123,10 @@ class Daemon {
   std::optional<int> run() {
     const bool is_denied = disk_.denied_file().has_value();
     load_small_files();
+    // A copy of the folder may list sessions that have ended since.
+    if (store::find_origin(folder_) != engine::Origin::unchanged)
+      (void)folder_.remove(store::kSessions);
+    backend_.tokens.open_sessions(folder_.in(store::kSessions), clock_.wall_ms());
     if (passed_)
       config_.socket = "passed in by systemd";
     else if (!listen())

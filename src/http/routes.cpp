@@ -62,12 +62,22 @@ Response file(const Asset& asset) {
           .is_console = true};
 }
 
-/// Handles POST /session: exchanges the one-time code in a `ptwopctl page` link for a session
-/// token.
+/// Any other secret than a session's is left as it is, and gets the same response.
+Response sign_out(const Message& message, rpc::Backend& backend) {
+  const auto ended = backend.tokens.end_session(secret_of(message));
+  if (!ended) return problem(ended.error());
+  if (*ended) backend.work([&tokens = backend.tokens] { (void)tokens.sync_sessions(); });
+  return {.status = 204};
+}
+
+/// Handles /session. POST exchanges the one-time code in a `ptwopctl page` link for a session
+/// token, and DELETE ends a session.
 Response session(const Message& message, const ServerState& server) {
   rpc::Backend& backend = server.services.backend;
-  if (message.method != Verb::post) return wrong_verb("POST");
+  if (message.method != Verb::post && message.method != Verb::delete_)
+    return wrong_verb("POST, DELETE");
   if (auto refusal = unsupported_conditions(message)) return std::move(*refusal);
+  if (message.method == Verb::delete_) return sign_out(message, backend);
   const auto token = backend.tokens.exchange(secret_of(message), backend.clock->wall_ms());
   if (!token) return unauthorized();
   return {.type = kJson, .body = json::object_text("token", *token)};

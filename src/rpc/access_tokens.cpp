@@ -3,12 +3,19 @@
 #include <fmt/format.h>
 #include <sodium.h>
 
+#include <filesystem>
+
+#include "base/files.h"
 #include "base/json.h"
 #include "base/json_value.h"
+#include "base/log.h"
 #include "base/phrases.h"
+#include "base/spare_file.h"
 
 namespace ptwop::rpc {
 namespace {
+
+using Kind = AccessToken::Kind;
 
 constexpr size_t kSecretBytes = 32;
 constexpr std::string_view kPrefix = "ptwop_";        ///< Makes a leaked token easy to recognize.
@@ -38,6 +45,18 @@ Result<AccessToken> token_from(const json::Value& stored) {
   return token;
 }
 
+/// If the file cannot be replaced, as on a full disk, it is deleted: it may list an ended session.
+Result<void> write_sessions(const std::string& path, std::string_view text) {
+  const auto written = files::write_unsynced(path, text);
+  if (written) return {};
+  std::error_code error;
+  std::filesystem::remove(path, error);
+  if (error) return written.error();
+  log::warn("http", "cannot save the console's sessions, so they end when the daemon stops",
+            {{"why", written.error().message}});
+  return {};
+}
+
 }  // namespace
 
 std::string describe_stored_token(const json::Value& stored) {
@@ -65,19 +84,45 @@ Result<void> AccessTokens::open(std::string path) {
   return {};
 }
 
-Result<void> AccessTokens::save(ByHash tokens) {
+void AccessTokens::open_sessions(std::string path, uint64_t wall_ms) {
+  sessions_path_ = std::move(path);
+  const auto text = files::read_all(sessions_path_);
+  if (!text) return;
+  const auto all = json::parse(*text);
+  if (!all) return;
+  const MutexLock lock(mutex_);
+  for (const json::Value& stored : all->items) {
+    auto token = token_from(stored);
+    auto hash = from_hex(json::member_text(stored, "hash"));
+    if (!token || !hash || token->expires_ms <= wall_ms) continue;
+    token->kind = Kind::session;
+    by_hash_[std::move(*hash)] = std::make_shared<const AccessToken>(std::move(*token));
+  }
+}
+
+Result<void> AccessTokens::save(ByHash tokens, Kind changed) {
   std::string text;
   json::Writer w(text);
   w.array();
   for (const auto& [hash, token] : tokens) {
-    if (!token->persistent) continue;
+    if (token->kind != changed) continue;
     w.object().key("name").string(token->name).key("hash").string(hex(hash));
     w.key("role").string(role_name(token->role)).key("expires_ms").number(token->expires_ms);
     w.members("channels", token->channels, "prefixes", token->prefixes).end_object();
   }
   w.end_array();
-  PTWOP_CHECK(file_.write(text));
+  if (changed == Kind::named) PTWOP_CHECK(file_.write(text));
+  if (changed == Kind::session) PTWOP_CHECK(write_sessions(sessions_path_, text));
   by_hash_ = std::move(tokens);
+  return {};
+}
+
+Result<void> AccessTokens::erase(ByHash::const_iterator entry) {
+  const auto token = entry->second;
+  ByHash next = by_hash_;
+  next.erase(entry->first);
+  PTWOP_CHECK(save(std::move(next), token->kind));
+  *token->removed = true;
   return {};
 }
 
@@ -88,10 +133,10 @@ Result<std::string> AccessTokens::add(AccessToken token) {
       return fail(Code::exists,
                   "A token named \"{}\" already exists. Remove it first, or choose another name.",
                   token.name);
-  if (!token.persistent) return put(by_hash_, std::move(token));
+  const Kind kind = token.kind;
   ByHash next = by_hash_;
   std::string secret = put(next, std::move(token));
-  PTWOP_CHECK(save(std::move(next)));
+  PTWOP_CHECK(save(std::move(next), kind));
   return secret;
 }
 
@@ -109,15 +154,34 @@ std::string AccessTokens::put(ByHash& tokens, AccessToken token) {
 std::optional<std::string> AccessTokens::exchange(std::string_view secret, uint64_t wall_ms) {
   const MutexLock lock(mutex_);
   std::erase_if(by_hash_, [&](const auto& item) {
-    return !item.second->persistent && !item.second->valid(wall_ms);
+    return item.second->kind != Kind::named && !item.second->valid(wall_ms);
   });
   const auto found = by_hash_.find(hash_of(secret));
-  if (found == by_hash_.end() || !found->second->once) return std::nullopt;
+  if (found == by_hash_.end() || found->second->kind != Kind::link) return std::nullopt;
   AccessToken token = *found->second;
   by_hash_.erase(found);
-  token.once = false;
+  token.kind = Kind::session;
   token.expires_ms = wall_ms + kSessionMs;
-  return put(by_hash_, std::move(token));
+  std::string session = put(by_hash_, std::move(token));
+  if (const auto saved = save(by_hash_, Kind::session); !saved)
+    log::warn("http", "cannot save a console session, so it ends when the daemon stops",
+              {{"why", saved.error().message}});
+  return session;
+}
+
+Result<bool> AccessTokens::end_session(std::string_view secret) {
+  const MutexLock lock(mutex_);
+  const auto found = by_hash_.find(hash_of(secret));
+  if (found == by_hash_.end() || found->second->kind != Kind::session) return false;
+  PTWOP_CHECK(erase(found));
+  return true;
+}
+
+Result<void> AccessTokens::sync_sessions() const {
+  // The file's content need not be durable: a power cut may empty it, which ends all sessions.
+  const std::string folder = std::filesystem::path(sessions_path_).parent_path();
+  if (!files::sync_folder(folder)) return files::system_error("sync", folder);
+  return {};
 }
 
 Result<void> AccessTokens::remove(std::string_view name) {
@@ -126,12 +190,9 @@ Result<void> AccessTokens::remove(std::string_view name) {
       std::ranges::find_if(by_hash_, [&](const auto& item) { return item.second->name == name; });
   if (found == by_hash_.end())
     return fail(Code::not_found, "There is no token named \"{}\".", name);
-  const auto token = found->second;
-  ByHash next = by_hash_;
-  next.erase(found->first);
-  PTWOP_CHECK(save(std::move(next)));
-  *token->removed = true;
-  return {};
+  const bool is_session = found->second->kind == Kind::session;
+  PTWOP_CHECK(erase(found));
+  return is_session ? sync_sessions() : Result<void>();
 }
 
 std::vector<AccessToken> AccessTokens::all() const {
@@ -148,7 +209,8 @@ std::shared_ptr<const AccessToken> AccessTokens::find(std::string_view secret,
   const MutexLock lock(mutex_);
   auto found = by_hash_.find(hash);
   if (found == by_hash_.end()) found = by_hash_.find(hash + kConfinedMark);
-  return found != by_hash_.end() && found->second->valid(wall_ms) && !found->second->once
+  return found != by_hash_.end() && found->second->valid(wall_ms) &&
+                 found->second->kind != Kind::link
              ? found->second
              : nullptr;
 }

@@ -9,6 +9,8 @@
 namespace ptwop::store {
 
 inline constexpr const char* kHttpTokens = "http-tokens";
+/// The web console's sessions. No backup has them, so a restore cannot revive one that has ended.
+inline constexpr const char* kSessions = "sessions";
 /// The channels that are open without a token.
 inline constexpr const char* kOpenChannels = "open-channels";
 /// The local names of members.
@@ -85,6 +87,7 @@ inline constexpr auto kStoredFiles = [] {
       {"replaced", derived, omitted},       // An empty database, during an import of a key.
       {"LOCK", derived, omitted},
       {kStamp, derived, omitted},
+      {kSessions, derived, omitted},  // Without it, the console's users sign in again.
       {"DAMAGED", derived, omitted},
       {"CHECKED", derived, omitted},
       {"REPAIR", derived, omitted},

@@ -96,6 +96,7 @@ class ChannelInfoResult(TypedDict):
     lists: List[ListInfo]
     peers: List[Peer]
     epoch: int
+    public: NotRequired[bool]
     sync: NotRequired[str]
     missing: int
     unapplied: NotRequired[int]

@@ -34,7 +34,7 @@ const details = (now) => [
     ["Batches not yet applied", number(now.unapplied)],
     ["Batches without a confirmed copy", number(now.only_here)],
     ["Readable", yesNo(now.readable)], ["Writable", yesNo(now.writable)],
-    ["Encrypted", now.type ? yesNo(now.epoch > 0) : undefined],
+    ["Encrypted", now.public === undefined ? undefined : yesNo(!now.public)],
     ["Apps must upgrade to write", now.require_upgrade === undefined ? undefined : yesNo(now.require_upgrade)],
     ["Migration journal", now.journal],
   ])),

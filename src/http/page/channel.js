@@ -53,7 +53,7 @@ export function channelView(signal, {channel: name, tab}) {
     const problems = channel?.findings.filter((one) => one.level === "problem" || one.isUrgent) ?? [];
     update(head, h("div", {class: "title"}, h("h1", {}, name), channel && h("div", {class: "row tags"},
       channel.type && h("span", {class: "tag"}, channel.type),
-      channel.type && channel.epoch === 0 && h("span", {class: "tag"}, "public"),
+      channel.public && h("span", {class: "tag"}, "public"),
       badge(channel.level, channel.label), conflictsLink(channel))),
     problems.length > 0 && h("div", {class: "card"}, findingList(problems)));
     // The tabs are built again only if this daemon's access has changed, such as after joining.

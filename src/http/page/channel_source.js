@@ -122,7 +122,7 @@ export function fieldsOf(values) {
   return [...names];
 }
 
-export const fieldOf = (value, name) => (value && Object.hasOwn(value, name) ? value[name] : undefined);
+export const fieldOf = (value, name) => (isRecord(value) && Object.hasOwn(value, name) ? value[name] : undefined);
 
 /** Resolves to a Map from key to expiry time. Queries do not return those. */
 async function readExpiries({address: channel, noun, has}, signal) {

@@ -47,7 +47,8 @@ function excerpt(version, versions) {
     h("details", {}, h("summary", {class: "hint"}, "Whole value"), h("bdi", {class: "value"}, text))];
 }
 
-function comparison({label, sides, lines}, button) {
+/** Draws the table of a section. `button` draws the `choice` of a version. */
+export function comparison({label, sides, lines}, button) {
   const versionCell = (version, _, versions) => h("td", {}, h("div", {class: "version"},
     h("div", {}, excerpt(version, versions), byline(version.write)), button(version.choice)));
   return h("table", {class: "versions", "aria-label": label},

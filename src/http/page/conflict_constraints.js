@@ -1,13 +1,19 @@
 // The sections of a card (conflict_tables.js) for a shown row that needs a correction: it breaks a
 // constraint, or a migration may have left it wrong.
-import {plainText} from "./cells.js";
+import {shortText} from "./cells.js";
 import {askForParent, askForValues, confirmEffects} from "./conflict_dialogs.js";
-import {areOpen, isDeleted, isHidden, KEEP, resolve, RESTORE_PARENT, shownWrite} from "./conflict_sql.js";
+import {areOpen, isDeleted, isHidden, KEEP, resolve, RESTORE_PARENT, shownWrite, withValues} from "./conflict_sql.js";
+import {namingRivals, restoreOrAsk} from "./conflict_unique.js";
 import {parse, same} from "./json.js";
+import {who} from "./names.js";
 import {deletionEffects} from "./row_effects.js";
 import {rowName} from "./row_names.js";
 import {named, sql} from "./sql_text.js";
 import {assignment, isRow, isUnchanged, valuesIn} from "./table_reader.js";
+import {confirmed} from "./widgets.js";
+
+/** Ends the `detail` of a conflict that an upgrade of its writer can settle. */
+const UPGRADE = / Upgrade that device, .*/;
 
 /** Applies `statement` to the row, if the conflict is still open and the row has the values shown. */
 const change = (conflict, {reader, table, row}, statement, guards = []) =>
@@ -29,7 +35,7 @@ function correction(conflict, subject, names, text) {
   const wanted = writable.filter(({name}) => names.includes(name));
   return {label: "Correct", run: () => askForValues({
     title: `Correct “${subject.name}”`, text, row: subject.row, columns: wanted.length ? wanted : writable,
-    write: (edits) => assign(conflict, subject, edits),
+    write: namingRivals(subject, (edits) => assign(conflict, subject, edits)),
   })};
 }
 
@@ -90,7 +96,8 @@ export function brokenReference(conflict, subject) {
   const deleted = parent && conflict.parent_json !== null && parse(conflict.parent_json);
   const missing = deleted ? `“${rowName(parent, deleted)}” in ${parentName}, which was deleted`
     : `a row of ${parentName} that is missing`;
-  const restore = () => resolve(reader, RESTORE_PARENT, [conflict], [sql`parent_json = ${conflict.parent_json}`]);
+  const restore = () => restoreOrAsk({reader, table: parent, row: deleted}, (edits) =>
+    resolve(reader, withValues(RESTORE_PARENT, edits), [conflict], [sql`parent_json = ${conflict.parent_json}`]));
   return section(subject, from, shownWrite(conflict), {
     label, text: `This row refers to ${parent ? missing : `${parentName}, which this device lacks`}.`,
     details: Object.entries(deleted || {}).map(([name, value]) => [name, {value}]),
@@ -104,13 +111,36 @@ export function brokenReference(conflict, subject) {
   });
 }
 
-// The conflict may name a dropped column. A migration may have left any other one wrong.
-export function unconverted(conflict, subject) {
-  const names = subject.table.columns.map(({name}) => name).filter((name) => name === conflict.column_name);
-  return section(subject, names, conflict, {
-    label: "Not converted", text: `${conflict.detail} Upgrade the app on all devices before you change it here.`,
-    code: names.length ? undefined : `${conflict.column_name}: ${plainText(conflict.lost_value)}`,
-    choices: [correction(conflict, subject, [], "Enter the values as this version of the app expects them."),
-      {label: "Accept as it is", run: () => resolve(subject.reader, KEEP, [conflict])}],
-  });
+const writerOf = ({writer}) => (writer ? who(writer) : "the device that wrote it");
+
+/** Returns the cause of a conflict of the kind `unconverted`, and the one step to take next. */
+export const unconvertedText = (conflict) => conflict.detail.replace(UPGRADE,
+  () => ` Upgrade the app on ${writerOf(conflict)}, and let it sync. That normally settles this card.`);
+
+/** The choice that accepts an unconverted row. It asks first, because no later upgrade converts that row. */
+export const acceptance = (label, conflict, reader) => ({label, async run() {
+  const text = `This stops the conversion for good, on all replicas. The row stays as it is${
+    UPGRADE.test(conflict.detail) ? `, even after the app is upgraded on ${writerOf(conflict)}` : ""}.`;
+  if (await confirmed("Leave the row unconverted?", text, label)) await resolve(reader, KEEP, [conflict]);
+}});
+
+// The conflict names one column, which may be a dropped one. A migration may have left any other one wrong.
+export async function unconverted(conflict, subject) {
+  const {reader, table, row, isShown, describe} = subject, {column_name: column, lost_value: lost} = conflict;
+  const isKnown = table.columns.some(({name}) => name === column);
+  const others = Object.entries({...parse(conflict.other_json ?? "{}"), ...(!isKnown && {[column]: lost})});
+  const lines = others.map(([name, value]) => ({name, isMarked: true, versions: [{value}, {note: "no such column"}]}));
+  if (isKnown) {
+    lines.push({name: column, versions: [lost === null ? {note: "no value"} : await describe(column, lost),
+      await describe(column, row[column])]});
+  }
+  const written = others.map(([name, value]) => `${name} ${shortText(value)}`).join(", ");
+  return {
+    label: "Not converted", text: unconvertedText(conflict), lines,
+    sides: [{title: "As written", write: conflict}, {title: "Shown here"}],
+    choices: isShown ? [
+      correction(conflict, subject, [], `Enter the values as this version of the app expects them.${
+        written && ` Another version wrote ${written}.`}`),
+      acceptance("Accept as it is", conflict, reader)] : [],
+  };
 }

@@ -1,5 +1,6 @@
 // The dialogs of the Conflicts tab. Each stays open, and shows the error, if its write fails.
 import {plainText} from "./cells.js";
+import {comparison} from "./conflict_cards.js";
 import {h} from "./dom.js";
 import {containing} from "./filter.js";
 import {formField} from "./form.js";
@@ -8,7 +9,7 @@ import {same} from "./json.js";
 import {rowName} from "./row_names.js";
 import {anyOf, named, sql} from "./sql_text.js";
 import {fieldsOf, valuesIn} from "./table_reader.js";
-import {dialog, failure, field, formDialog, input, select} from "./widgets.js";
+import {checkbox, dialog, failure, field, formDialog, input, select} from "./widgets.js";
 
 const CHOICES_MAX = 50;
 const EFFECTS = {
@@ -44,14 +45,36 @@ export function confirmEffects({title, text, options, verb, effects, write}) {
   verb, () => write(effects.flatMap(({guard}) => guard ?? [])), "danger");
 }
 
+/**
+ * Lets the user choose a version in each of `lines` (conflict_cards.js). `preferred(name)` is the side
+ * that is chosen at first. Returns {element, chosen}, where `chosen(side)` lists the lines' names.
+ */
+export function versionChooser(sides, lines, preferred) {
+  const radios = lines.map(({name}, line) => sides.map(({title}, side) => h("input",
+    {type: "radio", name: `line-${line}`, "aria-label": `${name}: ${title}`, checked: side === preferred(name)})));
+  return {
+    element: comparison({label: "Values to keep", sides, lines: lines.map(({name, versions}, line) =>
+      ({name, versions: versions.map((one, side) => ({...one, choice: radios[line][side]}))}))},
+    (radio) => checkbox("Keep", radio)),
+    chosen: (side) => lines.filter((_, line) => radios[line][side].checked).map(({name}) => name),
+  };
+}
+
+/** Compares `row` with its `rivals`, which are [name, row]. */
+const rivalTable = (row, rivals) => comparison({
+  label: "The rows that clash", sides: [{title: "To restore"}, ...rivals.map(([title]) => ({title}))],
+  lines: Object.keys(row).map((name) =>
+    ({name, versions: [row, ...rivals.map(([, one]) => one)].map((one) => ({value: one[name], note: ""}))})),
+}, () => null);
+
 /** Asks for new values for `columns` of `row`. `write` gets those that were changed, as [name, value]. */
-export function askForValues({title, text, columns, row, write}) {
+export function askForValues({title, text, columns, row, rivals = [], verb = "Save", write}) {
   const fields = columns.map((column) =>
     formField(column, row[column.name], ["text", "number", ...(column.nullable ? ["null"] : [])]));
   const edits = () => fields.map(({name, get}) => [name, get()]).filter(([name, value]) => !same(value, row[name]));
   let isEdited = false;
   const form = h("div", {class: "form", oninput: () => { isEdited = true; }}, fields.map(({element}) => element));
-  formDialog(title, [h("p", {}, text), form], "Save", () => {
+  formDialog(title, [h("p", {}, text), rivals.length > 0 && rivalTable(row, rivals), form], verb, () => {
     if (!edits().length) throw new Error("Nothing was written: change a value first.");
     return write(edits());
   }, "main", () => isEdited).querySelector("textarea")?.focus();

@@ -1,15 +1,19 @@
 // Lists and resolves the rows of ptwop_conflicts.
+import {stringify} from "./json.js";
 import {allOf, joined, sql} from "./sql_text.js";
 
 export const KEEP = sql`DELETE FROM ptwop_conflicts`;
 export const RESTORE = sql`UPDATE ptwop_conflicts SET restore = 1`;
 export const RESTORE_PARENT = sql`UPDATE ptwop_conflicts SET restore_parent = 1`;
 export const MERGE = sql`UPDATE ptwop_conflicts SET merge = 1`;
+/** Makes RESTORE or RESTORE_PARENT give the deleted row other values, if there are `edits`: [name, value]. */
+export const withValues = (statement, edits) =>
+  (edits.length ? sql`${statement}, new_values = ${stringify(Object.fromEntries(edits))}` : statement);
 /** Shows a hidden row, with the values in `json`. */
 export const showWith = (json) => sql`UPDATE ptwop_conflicts SET lost_value = ${json}`;
 
 export const listing = (limit) => sql`SELECT rowid AS id, kind, table_name, row_key, column_name, lost_value, detail,
-  writer, time_ms, shown_key, row_json, shown_writer, shown_time_ms, parent_json, cause
+  writer, time_ms, shown_key, row_json, shown_writer, shown_time_ms, parent_json, cause, other_json
   FROM ptwop_conflicts LIMIT ${limit}`;
 
 export const isHidden = ({kind}) => kind === "unique" || kind === "rejected";

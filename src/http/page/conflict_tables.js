@@ -4,7 +4,8 @@
 // subject: {reader, table, row, name, isShown, describe}. `table` is undefined if this device lacks
 // it. `row` may be hidden or deleted.
 import {plainText, shortText} from "./cells.js";
-import {brokenConstraint, brokenReference, causesOfReferences, unconverted} from "./conflict_constraints.js";
+import {acceptance, brokenConstraint, brokenReference, causesOfReferences, unconverted, unconvertedText}
+  from "./conflict_constraints.js";
 import {duplicate, rejected} from "./conflict_duplicates.js";
 import {isDeleted, isHidden, KEEP, listing, resolve} from "./conflict_sql.js";
 import {deletedRow, overwritten} from "./conflict_values.js";
@@ -26,6 +27,10 @@ const note = (conflict, {reader}, mayDismiss = false) => ({
   write: conflict,
   choices: [mayDismiss && {label: "Dismiss", run: () => resolve(reader, KEEP, [conflict])}],
 });
+
+/** For a row of a table that a migration has dropped. */
+const unconvertedNote = (conflict, subject) => ({...note(conflict, subject),
+  label: "Not converted", text: unconvertedText(conflict), choices: [acceptance("Dismiss", conflict, subject.reader)]});
 
 async function subjectOf(reader, table, conflicts) {
   const [{row_key: key, row_json: json, kind, lost_value: lost}] = conflicts;
@@ -54,7 +59,7 @@ async function rowCard(reader, table, conflicts, remark) {
     ...(lost.length ? [(isDeleted(lost[0]) ? deletedRow : overwritten)(lost, subject)] : []),
     ...conflicts.filter(({kind}) => kind !== "value")
       .map((one) => (table && SECTIONS[one.kind]
-        ? SECTIONS[one.kind](one, subject) : note(one, subject, one.kind === "unconverted"))),
+        ? SECTIONS[one.kind](one, subject) : (one.kind === "unconverted" ? unconvertedNote : note)(one, subject))),
   ]);
   const compared = sections.flatMap(({lines = []}) => lines.map(({name}) => name));
   const rank = ([name, value]) => (value === null ? 2 : table?.key.includes(name) ? 1 : 0);

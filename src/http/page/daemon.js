@@ -2,7 +2,7 @@
 // has it.
 import {parse, stringify} from "./json.js";
 
-export const NOT_FOUND = 102;
+export const NOT_FOUND = 102, NOT_REACHED = 302;
 export const BATCH_MAX = 100;
 
 // Reads that show what has arrived during a channel's first sync. The page shows that state too.
@@ -19,9 +19,19 @@ const emit = (what, ...more) => listeners[what].forEach((then) => then(...more))
 export const token = () => sessionStorage.getItem(TOKEN_KEY);
 export function signIn(given) { sessionStorage.setItem(TOKEN_KEY, given.trim()); }
 /** `error` says why, unless the user asked for it. */
-export function signOut(error = undefined) {
+function forgetToken(error = undefined) {
   sessionStorage.removeItem(TOKEN_KEY);
   emit("out", error);
+}
+
+/** Forgets the token at once. If it is a session's, the daemon ends that too. */
+export async function signOut() {
+  const headers = {Authorization: `Bearer ${token()}`};
+  forgetToken();
+  const reply = await fetch("/session", {method: "DELETE", headers, keepalive: true}).catch(() => null);
+  if (reply?.ok || token()) return;
+  forgetToken(new Error("This browser is signed out, but the daemon could not end the session. "
+    + "It expires within 12 hours. To end it sooner, use ptwopctl token list and ptwopctl token remove."));
 }
 
 /**
@@ -60,7 +70,7 @@ async function request(target, options = {}) {
     throw new Error(`The daemon did not respond (HTTP ${reply.status}). A write may or may not have taken effect.`);
   if (reply.status === 401) {
     const error = new Refused({message: "The token is invalid or has expired."});
-    if (token()) signOut(error);
+    if (token()) forgetToken(error);
     throw error;
   }
   return reply;

@@ -21,7 +21,7 @@ export const cannotSave = (error) =>
 
 /** Resolves to true if `what` may be deleted. Asks unless the history of `channel` can restore it. */
 export const confirmDeletion = async (what, channel = undefined) =>
-  (channel?.has.revert && (channel.history_ms ?? Infinity) >= UNDO_MS)
+  (channel?.has.revert && !channel.first_sync && (channel.history_ms ?? Infinity) >= UNDO_MS)
     || await confirmed(`Delete ${what}?`, "It is deleted on all replicas. This cannot be undone.", "Delete");
 
 export const changes = (before, after) =>

@@ -7,7 +7,7 @@ import {editDocument} from "./documents.js";
 import {h} from "./dom.js";
 import {size, when} from "./format.js";
 import {grid} from "./grid.js";
-import {isNumber} from "./json.js";
+import {isNumber, isRecord} from "./json.js";
 import {editKey} from "./keys.js";
 import {logPanel} from "./log_panel.js";
 import {looksLikeTime} from "./log_time.js";
@@ -34,20 +34,22 @@ export const viewOf = (has) => VIEWS.find(([feature]) => has[feature])?.[1];
 const open = (channel, key, fields) => viewOf(channel.has).open(channel, key, fields)
   .catch((error) => dialog(key, failure(error)));
 
-/** Returns a column for each top-level field of the page's values, or else one for whole values. */
+/** Returns a column for each top-level field of the page's objects, and one for its other values. */
 function valueColumns({has}, page, sort) {
   const values = page.map((entry) => entry.value).filter((value) => value !== undefined);
   const column = (title, id, read) => ({
     id, title, sort: id, number: allNumbers(values.map(read)), hasNumbers: values.map(read).some(isNumber),
     hasTimes: values.map(read).some(looksLikeTime), show: (entry) => cell(read(entry.value)),
   });
-  const fields = (has.ids && fieldsOf(values)) || [];
+  const fields = (has.ids && fieldsOf(values.filter(isRecord))) || [];
   if (!fields.length) return [column("Value", "value", (value) => value)];
   // The sorted column stays, even if no entry on this page has the field.
   const names = [...new Set([...(sort.startsWith("field:") ? [sort.slice(6)] : []), ...fields])];
   const shown = new Set(names.slice(0, FIELDS_SHOWN));
-  return names.slice(0, FIELDS_OFFERED).sort().map((name) =>
+  const columns = names.slice(0, FIELDS_OFFERED).sort().map((name) =>
     ({...column(name, `field:${name}`, (value) => fieldOf(value, name)), name, optional: !shown.has(name)}));
+  return values.every(isRecord) ? columns
+    : [...columns, column("Other value", "value", (value) => (isRecord(value) ? undefined : value))];
 }
 
 function columnsOf(channel, page, sort) {

@@ -12,6 +12,9 @@ const LABELS = {
 };
 const SYNC_LEVELS = {behind: "behind", local: "local", caught_up: "good"};
 
+/** True if the daemon reports that it has no Kubo, so that it can reach no member. */
+export const isOffline = (system) => system?.kubo.state === "offline";
+
 const finding = (level, text, advice = "") => ({level, text, advice});
 const worst = (levels) => Object.keys(LABELS).find((level) => levels.includes(level)) ?? "good";
 
@@ -53,19 +56,24 @@ function* daemonFindings({system, health, failures}) {
   if (!health) yield finding("checking");
 }
 
-function unconfirmed(others) {
+function unconfirmed({members = []}, others, system) {
   const behind = others.filter(({level}) => level === "behind");
   if (behind.length > BEHIND_NAMED)
     return [{...finding("behind", `${plural(behind.length, "member")} have ${UNCONFIRMED}`), tab: "members"}];
-  return behind.map(({id, peer}) => ({member: id, ...finding("behind", `${who(id)} has ${UNCONFIRMED}`,
-    peer?.lane === "stream" ? "" : "Check that its daemon is running. If it is gone for good, revoke it.")}));
+  const mayManage = system?.role === "admin"
+    && members.some(({id, role}) => id === system.identity && role === "admin");
+  // Whether an admin can be revoked depends on who became one first.
+  const advice = (role) =>
+    `Check that its daemon is running.${mayManage && role !== "admin" ? " If it is gone for good, revoke it." : ""}`;
+  return behind.map(({id, role, peer}) =>
+    ({member: id, ...finding("behind", `${who(id)} has ${UNCONFIRMED}`, peer?.lane === "stream" ? "" : advice(role))}));
 }
 
 /** Returns the other members. `level` is unset for a sender, which need not store others' writes. */
 function otherMembers(channel, {system, confirmations, isCurrent}) {
   if (!system) return [];  // This daemon's identity is unknown, so nobody can be told from it.
   const peers = new Map(channel.peers.map((peer) => [peer.id, peer]));
-  const levelOf = ({id, role}) => (role === "send" ? undefined
+  const levelOf = ({id, role}) => (role === "send" ? undefined : isOffline(system) ? "unknown"
     : (isCurrent && confirmations.get(`${channel.address} ${id}`)?.level) || "checking");
   return (channel.members ?? []).filter(({id}) => id !== system.identity)
     .map((member) => ({...member, peer: peers.get(member.id), level: levelOf(member)}));
@@ -79,7 +87,7 @@ function judgeChannel(channel, known) {
     .map((one) => (one.check === "sync" && channel.first_sync ? {...one, isUrgent: true} : one));
   const all = channel.error
     ? [finding("problem", "The channel's status could not be read.", channel.error.message)]
-    : [...told, ...unconfirmed(others)];
+    : [...told, ...unconfirmed(channel, others, known.system)];
   const isBlind = !known.system || Object.keys(known.failures).length > 0;
   const isChecked = channel.members && known.health?.findings.some((one) => one.channel === channel.name);
   const level = worst([...[...all, ...others].map((one) => one.level),

@@ -1,5 +1,5 @@
 // The Members tab: roles, local names, open tickets and the history of grants.
-import {call} from "./daemon.js";
+import {call, NOT_REACHED} from "./daemon.js";
 import {h, update} from "./dom.js";
 import {ago, plural, when} from "./format.js";
 import {icon} from "./icons.js";
@@ -7,9 +7,10 @@ import {invite} from "./invite.js";
 import {change, onChannel} from "./monitor.js";
 import {nameOf, person, who, whoExactly} from "./names.js";
 import {isDaemonAdmin, mayManage, ROLES} from "./roles.js";
-import {badge, card, copyable, dialog, failure, field, formDialog, input, rowButton, select, table} from "./widgets.js";
+import {badge, card, confirmed, copyable, dialog, failure, field, formDialog, input, rowButton, select, table}
+  from "./widgets.js";
 
-const STATES = {good: "Confirmed", behind: "Behind", checking: "Checking"};
+const STATES = {good: "Confirmed", behind: "Behind", checking: "Checking", unknown: "Unknown"};
 const NAME_HINT = "Only this daemon knows the name. It applies to all channels, also in ptwopctl.";
 const HISTORY_SHOWN = 100, MEMBERS_SHOWN = 100;
 
@@ -44,13 +45,21 @@ function grant({address: channel, name: title}) {
   });
 }
 
+/** Asks again if another member may hold writes of `id` that this replica lacks. Resolves to {} if declined. */
+const revokeSafely = (channel, id) => change("channel.revoke", {channel, id, only_if_safe: true})
+  .catch(async (error) => {
+    if (error.code !== NOT_REACHED) throw error;
+    return await confirmed(`Revoke ${who(id)} anyway?`, error.message, "Revoke anyway")
+      ? change("channel.revoke", {channel, id, now: true}) : {};
+  });
+
 function revoke({address: channel, name}, id) {
   formDialog(`Revoke ${who(id)}?`, [
     h("p", {}, `The member loses all its roles in ${name}. Its writes that have not reached this `
       + "daemon are undone on every replica. It may keep the data that it has already read."),
     copyable(id),
   ], "Revoke", async () => {
-    const {cancelled_tickets: tickets} = await change("channel.revoke", {channel, id});
+    const {cancelled_tickets: tickets} = await revokeSafely(channel, id);
     if (!tickets) return;
     dialog("Tickets cancelled", [h("p", {}, "The member could have returned with these tickets, so they are "
       + "cancelled too. Newcomers that have not used theirs yet need a new invitation."), ...tickets.map(copyable)]);

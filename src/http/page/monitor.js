@@ -1,12 +1,12 @@
 // Keeps a current picture of the daemon and its channels, which the views subscribe to.
-import {BATCH_MAX, call, callAll, Refused} from "./daemon.js";
+import {BATCH_MAX, call, callAll, NOT_REACHED, Refused} from "./daemon.js";
 import {judge} from "./findings.js";
 import {setNames} from "./names.js";
 import {poll} from "./poll.js";
 
 const FACTS_MS = 2000, CHECK_MS = 3000, CONFIRM_MS = 2500, OVERDUE_MS = 10_000, QUIET_MS = 10_000;
 const SAMPLES_MS = 180_000, RECONFIRM_MS = 30_000;
-const NOT_PERMITTED = -32003, NO_CHANNEL = 101, NOT_REACHED = 302;
+const NOT_PERMITTED = -32003, NO_CHANNEL = 101;
 /** Each member that is asked gets one token per list. This many take 2 MB, half of a request's limit. */
 const TOKENS_MAX = 50_000;
 

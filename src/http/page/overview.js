@@ -2,6 +2,7 @@
 import {activity} from "./charts.js";
 import {conflictsLink} from "./conflicts.js";
 import {h, update} from "./dom.js";
+import {isOffline} from "./findings.js";
 import {ago, batches, number, plural, size} from "./format.js";
 import {icon} from "./icons.js";
 import {channelButtons} from "./join.js";
@@ -14,8 +15,23 @@ import {badge, card, empty, table} from "./widgets.js";
 
 const PEERS_SHOWN = 50;
 
-/** Returns the headline and the sentence below it. */
+/** Words the writes of the channels without another member, or returns undefined if they have none. */
+function withoutCopy(channels) {
+  const alone = channels.filter(({level, only_here: onlyHere}) => level === "local" && onlyHere > 0);
+  const total = alone.reduce((sum, channel) => sum + channel.only_here, 0);
+  if (!total) return undefined;
+  const which = alone.length === 1 ? `The channel ${alone[0].name} has` : `${number(alone.length)} channels have`;
+  return {headline: `${plural(total, "batch has", "batches have")} no copy on another replica`,
+    detail: `${which} no other member. Invite one, or keep a backup.`};
+}
+
+/** Returns the headline, the sentence below it, and the level to show if it is not `level`. */
 function verdict({level, channels, system}, findings) {
+  const uncopied = withoutCopy(channels);
+  if (uncopied && level === "local") return [`Nothing is replicated: ${uncopied.headline}`, uncopied.detail];
+  if (uncopied && level === "good")
+    return [uncopied.headline, `${uncopied.detail} The rest is in sync with the reachable members.`, "local"];
+  const cause = isOffline(system) && "This daemon has no Kubo, so it cannot reach the other members.";
   const count = (its) => channels.filter((channel) => channel.level === its).length;
   const local = count("local")
     ? ` ${plural(count("local"), "channel has", "channels have")} no other member.` : "";
@@ -27,8 +43,9 @@ function verdict({level, channels, system}, findings) {
   return {
     problem: [`${plural(problems, "problem needs", "problems need")} attention`,
       "Data may be stuck until this is resolved."],
-    behind: ["Not everything is in sync", "Some writes are not applied here, or not confirmed by other members."],
-    unknown: ["The sync status is unknown", "Other members may have writes that are missing here."],
+    behind: ["Not everything is in sync",
+      cause || "Some writes are not applied here, or not confirmed by other members."],
+    unknown: ["The sync status is unknown", cause || "Other members may have writes that are missing here."],
     checking: system ? ["Checking…", "Waiting for the daemon's answers."]
       : ["The sync status is unknown", "Only some channels are visible."],
     local: ["Nothing is replicated yet", channels.length
@@ -85,7 +102,7 @@ function peerTable({channels, system}) {
     const stream = roles.some((one) => one.peer?.lane === "stream");
     return [h("b", {}, person(id)),
       count("behind") && !silent ? badge("behind", `Behind in ${plural(count("behind"), "channel")}`)
-        : memberBadge(["checking", "good"].find(count), silent),
+        : memberBadge(["unknown", "checking", "good"].find(count), silent),
       stream ? "direct stream" : h("span", {class: "dim"}, "no stream"),
       seen ? ago(seen) : "not seen yet", number(roles.length), renameButton(id)];
   }), {stack: true}),
@@ -96,9 +113,9 @@ function peerTable({channels, system}) {
 export function overview(signal) {
   const [banner, plots, channels, peers] = ["", "plots", "", ""].map((kind) => h("div", {class: kind}));
   onStatus(signal, (now) => {
-    const findings = notices(now), [headline, detail] = verdict(now, findings);
-    update(banner, h("section", {class: `card verdict ${now.level}`},
-      h("div", {class: "headline"}, icon(now.level),
+    const findings = notices(now), [headline, detail, level = now.level] = verdict(now, findings);
+    update(banner, h("section", {class: `card verdict ${level}`},
+      h("div", {class: "headline"}, icon(level),
         h("div", {}, h("h2", {"aria-live": "polite"}, headline), h("p", {}, detail))),
       findingList(findings)));
     update(plots, activity(now.samples));

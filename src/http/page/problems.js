@@ -1,5 +1,6 @@
 // Shows findings (findings.js) as a list, and groups them by their cause for the overview.
 import {h} from "./dom.js";
+import {isOffline} from "./findings.js";
 import {icon} from "./icons.js";
 import {channelUrl} from "./routes.js";
 
@@ -54,8 +55,9 @@ function absentMember(one, {findings, others}, absent) {
 }
 
 /** Returns one notice for each cause. What follows from the absence of Kubo or a member is listed as its `effects`. */
-export function notices({findings, channels}) {
-  const kubo = findings.find(({kind}) => kind === "kubo_unreachable");
+export function notices({findings, channels, system}) {
+  const kubo = findings.find(({kind}) => kind === "kubo_unreachable")
+    ?? (isOffline(system) && findings.find(({check}) => check === "kubo"));
   const shown = (channel) => channel.findings.filter(({level}) => level !== "note" || channel.level !== "local");
   const absent = new Set(channels.flatMap(shown).map(({member}) => member));
   const byCause = new Map(), rest = [];
@@ -69,7 +71,7 @@ export function notices({findings, channels}) {
   }
   const grouped = [...byCause].map(([cause, its]) => {
     const all = worstFirst(merged(its)), head = cause === kubo ? kubo : all.find(({member}) => member === cause);
-    return {...head, level: cause === kubo ? kubo.level : all[0].level, effects: all.filter((one) => one !== head),
+    return {...head, level: worstFirst([head, ...all])[0].level, effects: all.filter((one) => one !== head),
       channels: [...new Set(its.map(({channel}) => channel))]};
   });
   return [...findings.filter((one) => !byCause.has(one)), ...grouped, ...merged(rest)];

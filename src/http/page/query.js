@@ -51,7 +51,8 @@ export function queryView() {
     () => async (params, signal) => {
       sessionStorage.setItem(LAST_QUERY_KEY, params.sql);
       const result = await call("query.run", params, signal);
-      if (result.omitted) throw new Error(`The result is incomplete: no daemon that holds ${result.omitted.join(", ")} is reachable.`);
+      if (result.omitted)
+        throw new Error(`The result is incomplete: no daemon that holds ${result.omitted.join(", ")} is reachable.`);
       return result;
     });
   sql.value = sessionStorage.getItem(LAST_QUERY_KEY) ?? "SELECT name, type, columns FROM channels";

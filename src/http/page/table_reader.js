@@ -24,6 +24,9 @@ export function grouped(items, keyOf) {
 /** A row is an object with a value for each column, and for `rowid` if that is the table's key. */
 export const fieldsOf = (table) => [...new Set([...table.key, ...table.columns.map(({name}) => name)])];
 
+/** Returns the columns that an edit can change. */
+export const editable = (table) => table.columns.filter(({isKey, generated}) => !isKey && !generated);
+
 /** The condition that the row with the alias t has these values in `columns`. */
 export const hasValues = (columns, values) =>
   allOf(columns.map((name, i) => sql`${named("t", name)} IS ${values[i]}`));

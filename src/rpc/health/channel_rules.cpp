@@ -129,20 +129,30 @@ void check_access(const Facts& facts, const ChannelFacts& channel, const Report&
     return report.note(
         "the channel can be written here but not read, as is usual for a hub or a sensor");
   if (!view.readable) return explain_no_role(facts, channel.info, report);
-  if (role == "read" || channel.info.epoch == 0)
+  if (role == "read" || view.is_public)
     return report.note("the channel can be read here but not written", advice);
   report.problem(Kind::no_role, "the channel cannot be written, because no grant is known here",
                  advice);
 }
 
-void check_silent_members(const ChannelInfo& info, const Report& report) {
+std::string silence_advice(const Facts& facts, const ChannelFacts& channel, std::string_view name) {
+  if (!facts.kubo.connected)
+    return fmt::format("They may be running, because this daemon hears no member without Kubo. {}",
+                       kubo_advice(facts.kubo));
+  return fmt::format("Run ptwopctl doctor on those machines. If one is gone for good{}",
+                     is_admin(facts, channel)
+                         ? fmt::format(": ptwopctl channel revoke {} DID", name)
+                         : ", tell an admin of the channel.");
+}
+
+void check_silent_members(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  const ChannelInfo& info = channel.info;
   if (info.silent.empty()) return;
+  const std::string name = shell_quoted(report.channel);
   report.note(fmt::format("{} silent for more than three days: {}",
                           counted(info.silent.size(), "member"), first_names(info.silent)),
-              fmt::format("To list all, run: ptwopctl channel members {0} silent=true. Run "
-                          "ptwopctl doctor on those machines. If one is gone for good: ptwopctl "
-                          "channel revoke {0} DID",
-                          shell_quoted(report.channel)));
+              fmt::format("To list all, run: ptwopctl channel members {} silent=true. {}", name,
+                          silence_advice(facts, channel, name)));
 }
 
 void check_releases(const ChannelFacts& channel, const Report& report) {
@@ -284,6 +294,11 @@ bool has_expired_ticket(const ChannelInfo& info, uint64_t now_ms) {
   return info.ticket_expires_ms != 0 && info.ticket_expires_ms < now_ms;
 }
 
+bool is_admin(const Facts& facts, const ChannelFacts& channel) {
+  const auto me = std::ranges::find(channel.members, facts.identity, &engine::Member::id);
+  return me != channel.members.end() && me->role == "admin";
+}
+
 void check_app(const ChannelInfo& info, Findings& out) {
   const engine::UpgradeSettings& settings = info.upgrades;
   const Report report{out, "channel", info.channel->name};
@@ -321,7 +336,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
     for (const auto& [partition, holder] : held->second) check_lock(partition, holder, report);
   check_peers(facts, channel, {out, "peers", report.channel});
   check_dials(facts, *info.channel, {out, "network", report.channel});
-  check_sync(info, {out, "sync", report.channel});
+  check_sync(facts, channel, {out, "sync", report.channel});
   check_lists(info, report);
   check_retention(facts, channel, report);
   const auto why = facts.underived.find(info.channel->number);
@@ -331,7 +346,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   if (out.size() == before && std::ranges::count(facts.engine.problems, report.channel,
                                                  &engine::HealthProblem::channel) == 0)
     report.ok("");
-  check_silent_members(info, {out, "peers", report.channel});
+  check_silent_members(facts, channel, {out, "peers", report.channel});
   check_pin(facts, info, report);
   check_app(info, out);
   if (const uint64_t open = info.channel->conflicts())

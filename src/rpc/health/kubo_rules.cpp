@@ -36,7 +36,7 @@ bool is_vulnerable(std::string_view version) {
 void check_connection(const Facts& facts, const Report& report) {
   if (!facts.kubo.is_used)
     return report.note("Kubo is disabled (--kubo none), so nothing is replicated",
-                       "To replicate, start ptwopd without that setting.");
+                       std::string(kubo_advice(facts.kubo)));
   if (!facts.own_kubo_command.empty() && !forbids(facts.kubo, "id"))
     return report.problem(
         Kind::kubo_unreachable,
@@ -152,6 +152,11 @@ void check_outbox(const Facts& facts, const Report& report) {
 }
 
 }  // namespace
+
+std::string_view kubo_advice(const KuboSnapshot& kubo) {
+  return kubo.is_used ? "To replicate, first connect this daemon to its Kubo."
+                      : "To replicate, start ptwopd without --kubo none.";
+}
 
 void check_pin(const Facts& facts, const engine::ChannelInfo& info, const Report& report) {
   // Some older versions of Kubo store only blocks of up to 1 MiB.

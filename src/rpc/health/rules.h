@@ -42,6 +42,12 @@ inline constexpr std::string_view kNotByTurns =
 /// True if this daemon lacks the role of its ticket, and that ticket has expired.
 bool has_expired_ticket(const engine::ChannelInfo& info, uint64_t now_ms);
 
+/// True if this daemon has the role admin in the channel.
+bool is_admin(const Facts& facts, const engine::ChannelFacts& channel);
+
+/// What to do while this daemon has no Kubo. It replaces advice that blames other members.
+std::string_view kubo_advice(const KuboSnapshot& kubo);
+
 // The parts of `examine`.
 void check_backup(const BackupFolder& folder, uint64_t now_ms, const Report& report);
 void check_kubo(const Facts& facts, Findings& out);
@@ -51,7 +57,7 @@ void check_channel(const Facts& facts, const engine::ChannelFacts& channel, Find
 void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report);
 /// What to do if no other replica of the channel responds.
 std::string connection_advice(const Facts& facts, const engine::ChannelView& channel);
-void check_sync(const engine::ChannelInfo& info, const Report& report);
+void check_sync(const Facts& facts, const engine::ChannelFacts& channel, const Report& report);
 /// Adds the notes on the app of a channel with `schema=own`.
 void check_app(const engine::ChannelInfo& info, Findings& out);
 void check_retention(const Facts& facts, const engine::ChannelFacts& channel, const Report& report);

@@ -41,22 +41,39 @@ void report_backlog(const engine::ChannelInfo& info, const Report& report) {
               "write faster than this machine can apply: write less, or use a faster machine.");
 }
 
-void report_unknown(const engine::ChannelInfo& info, const Report& report) {
+void report_unknown(const Facts& facts, const engine::ChannelFacts& channel, const Report& report) {
+  const engine::ChannelInfo& info = channel.info;
   const engine::ChannelView& view = *info.channel;
   if (!view.readable && !view.writable) return;  // The rules for access name the cause.
   if (info.is_deserted)
     return report.note(
         "all other members have left the channel",
-        "Let one join again, or invite another. Revoke those that are gone for good.");
-  report.note(view.first_sync ? "its first sync has not ended, so data may be missing"
-                              : "this replica may be behind: no other replica has confirmed that "
-                                "it is up to date",
-              fmt::format("Another member must be online. To wait for that, run: ptwopctl channel "
-                          "sync {}.",
-                          shell_quoted(view.name)));
+        is_admin(facts, channel)
+            ? "Let one join again, or invite another. Revoke those that are gone for good."
+            : "Let one join again.");
+  report.note(
+      view.first_sync ? "its first sync has not ended, so data may be missing"
+                      : "this replica may be behind: no other replica has confirmed that "
+                        "it is up to date",
+      !facts.kubo.connected
+          ? std::string(kubo_advice(facts.kubo))
+          : fmt::format("Another member must be online. To wait for that, run: ptwopctl channel "
+                        "sync {}.",
+                        shell_quoted(view.name)));
 }
 
-void report_only_here(const engine::ChannelInfo& info, const Report& report) {
+std::string only_here_advice(const Facts& facts, const engine::ChannelInfo& info) {
+  if (!facts.kubo.connected)
+    return fmt::format("{} Until then, keep a backup: ptwopctl backup TO.",
+                       kubo_advice(facts.kubo));
+  if (info.channel->has(types::Feature::consensus))
+    return "Bring another member online, or add voters. Until then, keep a backup: "
+           "ptwopctl backup TO.";
+  return "Keep this daemon running until another member is online, or make a backup: "
+         "ptwopctl backup TO.";
+}
+
+void report_only_here(const Facts& facts, const engine::ChannelInfo& info, const Report& report) {
   const std::string batches = counted(info.only_here, "batch");
   if (info.alone)
     return report.note(batches + " only on this machine, because the channel has no other member",
@@ -70,20 +87,18 @@ void report_only_here(const engine::ChannelInfo& info, const Report& report) {
                   : batches +
                         " possibly only on this machine: no other replica has "
                         "confirmed a copy since this daemon started",
-              info.channel->has(types::Feature::consensus)
-                  ? "Bring another member online, or add voters. Until then, keep a backup: "
-                    "ptwopctl backup TO."
-                  : "Keep this daemon running until another member is online, or make a backup: "
-                    "ptwopctl backup TO.");
+              only_here_advice(facts, info));
 }
 
 }  // namespace
 
-void check_sync(const engine::ChannelInfo& info, const Report& report) {
-  if (engine::sync_state(info) == engine::SyncState::unknown) report_unknown(info, report);
+void check_sync(const Facts& facts, const engine::ChannelFacts& channel, const Report& report) {
+  const engine::ChannelInfo& info = channel.info;
+  if (engine::sync_state(info) == engine::SyncState::unknown)
+    report_unknown(facts, channel, report);
   if (info.missing > 0) report_missing(info, report);
   report_backlog(info, report);
-  if (info.only_here > 0) report_only_here(info, report);
+  if (info.only_here > 0) report_only_here(facts, info, report);
 }
 
 }  // namespace ptwop::rpc::health

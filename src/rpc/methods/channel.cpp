@@ -93,7 +93,10 @@ Result<uint64_t> wait_limit(const Request& request, int64_t timeout_ms) {
 
 void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   render_summary(w, *info.channel, info.nodes);
-  if (const types::Type* type = info.channel->type) render_features(w, *type);
+  if (const types::Type* type = info.channel->type) {
+    render_features(w, *type);
+    w.key("public").boolean(info.channel->is_public.load());
+  }
   w.key("lists").array();
   for (const engine::ListInfo& list : info.lists) {
     w.object().key("list").string(list.list).key("writer").string(list.writer);
@@ -124,7 +127,9 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.kept.history_ms) w.key("history_ms").number(*info.kept.history_ms);
   if (info.kept.keep_ms) w.key("keep_ms").number(*info.kept.keep_ms);
   if (info.kept.tombstone_ms) w.key("tombstone_ms").number(*info.kept.tombstone_ms);
-  if (info.channel->has(types::Feature::own_schema))
+  // During the first sync, the setting may not have arrived.
+  if (info.channel->has(types::Feature::own_schema) &&
+      (info.upgrades.is_required || !info.channel->first_sync))
     w.key("require_upgrade").boolean(info.upgrades.is_required);
   if (!info.upgrades.journal.empty()) w.key("journal").string(info.upgrades.journal);
   if (info.channel->app_behind) w.key("app_behind").boolean(true);

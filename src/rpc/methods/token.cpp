@@ -70,8 +70,7 @@ Result<void> token_link(Request& request, const TokenLinkParams& params) {
                 {.name = fmt::format("page {}", ipld::Cid::of(unique).text().substr(50)),
                  .role = role,
                  .expires_ms = now + kLinkTtlMs,
-                 .persistent = false,
-                 .once = true}));
+                 .kind = AccessToken::Kind::link}));
   request.result() += json::object_text("url", request.backend.http + "/#once=" + secret);
   return {};
 }

@@ -248,7 +248,9 @@ Result<void> Transaction::run_on_rows(std::string_view sql, const json::Value* a
     }
   }
   Result<void> recorded = open.rows.end_statement(done ? &*open.assigned : nullptr);
-  const auto is_choice = [](const auto& column) { return column.first == "ptwop_conflicts"; };
+  const auto is_choice = [](const auto& column) {
+    return column.first == "ptwop_conflicts" && column.second != "new_values";
+  };
   if (!choices_.empty() && std::ranges::count_if(statement.assigned, is_choice) > 1)
     choices_.refusal =
         "Only the column restore, restore_parent, merge or lost_value of ptwop_conflicts can be "

@@ -275,8 +275,8 @@ class Duplicates(ConflictsCase):
                 "Moves 7 rows of sale to the row that stays": ["jam 0", "jam 1", "jam 2", "jam 3", "jam 4", "and 2 more"],
             },
         )
-        self.has("values for name, email are discarded")
-        self.has("Keep phone: 555")
+        kept = self.page.run("[...document.querySelectorAll('dialog :checked')].map((one) => one.ariaLabel)")
+        self.assertEqual(kept, ["name: Shown", "email: Shown", "phone: Hidden"])
         self.assertNotIn("Triggers", self.page.text())
         self.check_layout("merge")
         self.confirm()
@@ -288,10 +288,10 @@ class Duplicates(ConflictsCase):
         self.duplicate()
         self.choose("Annie", "Merge")
         self.effects()
-        self.page.run("document.querySelector('dialog [type=checkbox]').click()")
+        self.page.run("['phone: Shown', 'email: Hidden'].forEach((name) => document.querySelector(`[aria-label='${name}']`).click())")
         self.confirm()
         self.has("No conflicts.")
-        self.assertEqual(self.select("SELECT name, phone FROM customer"), [["Ann", None]])
+        self.assertEqual(self.select("SELECT name, email, phone FROM customer"), [["Ann", "Ann@example.org", None]])
 
     def test_restore_a_duplicate_that_an_app_has_replaced(self):
         self.duplicate()
@@ -308,7 +308,7 @@ class Duplicates(ConflictsCase):
         self.choose("Annie", "Keep both")
         self.refused("change a value first")
         self.fill("email", "ANN@example.org")
-        self.refused("UNIQUE")
+        self.refused("“Ann” already has the same email.")
         self.check_layout("both")
         self.page.click("Close")
         self.page.click("Keep editing")
@@ -537,7 +537,8 @@ class Corrections(ConflictsCase):
         self.open_conflicts()
         self.assertRegex(self.card("tea"), r"Not converted .* van \d{4}-.* price 4 ")
         self.check_layout("versions")
-        self.settle("bag", "Accept as it is")
+        self.choose("bag", "Accept as it is")
+        self.confirm()
         self.choose("tea", "Correct")
         self.fill("price", "400")
         self.confirm()
@@ -568,10 +569,12 @@ class Corrections(ConflictsCase):
             self.van, "UPDATE item SET colour = 'blue'", "INSERT INTO item VALUES (2, 'jam', NULL)", "INSERT INTO memo VALUES (7, 'menu')"
         )
         self.open_conflicts()
-        self.assertRegex(self.card("tea TEA"), r"Not converted .*colour: blue")
+        self.assertRegex(self.card("tea TEA"), r"Not converted .* colour blue no such column")
         self.assertRegex(self.card("jam"), r"Not converted .* label ")
-        self.settle("tea TEA", "Accept as it is")
-        self.settle("7", "Dismiss")
+        for title, button in (("tea TEA", "Accept as it is"), ("7", "Dismiss")):
+            self.choose(title, button)
+            self.confirm()
+            self.gone(title)
         self.choose("jam", "Correct")
         self.fill("label", "JAM")
         self.confirm()

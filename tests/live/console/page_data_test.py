@@ -440,6 +440,20 @@ class Logs(DataCase):
         plotted(-8, 108, 59)
         self.keep("plot")
 
+    def test_an_entry_that_is_no_object_leaves_the_columns_and_the_plot(self):
+        self.add_readings(3, lambda i: {"length": 7, "t": 20 + i})
+        self.choose("log")
+        self.choose_value("#plotted", "field:t")
+        self.has("t, 3 values")
+        self.page.type("#fresh", "hello")
+        self.page.click("Add")
+        self.wait_rows([["", "", "hello"], ["7", "22", ""], ["7", "21", ""], ["7", "20", ""]], slice(1, 4))
+        self.page.click("Overview")
+        self.choose("log")
+        self.choose_value("#plotted", "field:t")
+        self.has("t, 3 values")
+        self.keep("mixed-log")
+
     def test_a_field_gives_the_time_to_the_plot_and_the_range(self):
         def reading(hour):
             utc = datetime.datetime(2026, 3, 1, tzinfo=datetime.UTC) + datetime.timedelta(hours=hour)

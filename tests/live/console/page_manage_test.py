@@ -176,6 +176,8 @@ class Manage(PageCase):
         self.assertEqual(self.daemon.call("member.names")["names"], [{"did": SOMEBODY, "name": "warehouse"}])
         self.click_in_row("warehouse", "Revoke")
         self.has("Revoke warehouse?")
+        self.submit()
+        self.has("Revoke warehouse anyway?")  # Without Kubo, the member's last writes cannot be fetched.
         self.assertIn(SOMEBODY, roles())
         self.confirm()
         self.assertNotIn(SOMEBODY, roles())

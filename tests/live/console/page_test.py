@@ -151,8 +151,10 @@ class Page(PageCase):
         self.daemon.stop()
         self.page.wait("!document.querySelector('#gone').hidden")
         self.keep("gone")
-        self.daemon.start()  # who came by a link has to come by another one
-        self.has("Sign in")
+        self.daemon.start()
+        self.page.wait("document.querySelector('#gone').hidden")
+        self.daemon.call("kv.put", channel="my kv", key="after the restart", value=1)
+        self.has("after the restart")
         self.page.seen.clear()
 
     def test_on_a_telephone_in_the_dark(self):

@@ -182,6 +182,23 @@ TEST_CASE_FIXTURE(Healthy, "health: silent members are a note, with or without p
   CHECK(found() == "clock/note peers/no_peers peers/note");
 }
 
+TEST_CASE_FIXTURE(Healthy, "health: only an admin with a Kubo is advised to revoke") {
+  info.silent = {"did:key:you"};
+  CHECK(says("channel revoke"));
+  SUBCASE("another role") { channel.members[0].role = "write"; }
+  SUBCASE("no Kubo") { facts.kubo = {}; }
+  CHECK_FALSE(says("revoke"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: without Kubo, no other member is asked to come online") {
+  info.checked = false;
+  info.only_here = 1;
+  CHECK(says("online"));
+  facts.kubo = {.is_used = false};
+  CHECK_FALSE(says("online"));
+  CHECK(says("start ptwopd without --kubo none. Until then, keep a backup"));
+}
+
 TEST_CASE_FIXTURE(Healthy, "health: why a replica has no access") {
   view.readable = view.writable = false;
   CHECK(found() == "channel/no_role");
@@ -256,7 +273,7 @@ TEST_CASE_FIXTURE(Healthy, "health: limited access by design is a note") {
   view.writable = false;
   CHECK(found() == "channel/no_role");
   SUBCASE("a reader") { channel.members[0].role = "read"; }
-  SUBCASE("a public channel") { info.epoch = 0; }
+  SUBCASE("a public channel") { view.is_public = true; }
   SUBCASE("a sensor") {
     channel.members[0].role = "send";
     view.readable = false;

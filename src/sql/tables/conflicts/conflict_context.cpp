@@ -16,6 +16,7 @@ Result<ConflictContext> context_of(const View& view, const Schema& schema,
   PTWOP_TRY(const auto lost, row ? types::DocConflicts() : types::doc_conflicts(state, *id));
   append_row_json(out.row, *table,
                   row_from(*table, conflict.key, row ? row->object : lost.deleted));
+  if (row && conflict.kind == "unconverted") out.other = members_json(row->object, table);
 
   PTWOP_TRY(const auto stored,
             types::Document::row(state, conflict.rival.empty() ? *id : conflict.rival));

@@ -7,6 +7,8 @@ namespace ptwop::tables {
 struct ConflictContext {
   /// The row as a JSON object, even if it is hidden or deleted. Empty if there is none.
   std::string row;
+  /// For an unconverted row, its values in the columns that this device lacks, as a JSON object.
+  std::string other;
   /// Of the value that has won, the deletion, or the row that hides this one. For other conflicts,
   /// of the row's last change.
   std::optional<list::PublicKey> writer;

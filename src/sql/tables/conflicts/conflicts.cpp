@@ -19,8 +19,9 @@ const Column* column_at(const Definition& table, BytesView path) {
   return column == table.columns.end() ? nullptr : &*column;
 }
 
-/// Returns a document's cells as a JSON object, for a row whose definition is unknown.
-std::string members_json(BytesView object) {
+}  // namespace
+
+std::string members_json(BytesView object, const Definition* table) {
   std::map<std::string_view, Value> values;
   const auto add = [&values](std::string_view member, BytesView cell) {
     if (const auto value = decode_cell(cell); value && !is_weak(member))
@@ -30,6 +31,8 @@ std::string members_json(BytesView object) {
   each_member(object, [&](std::string_view member, BytesView cells) {
     if (is_weak(member)) each_member(cells, add);
   });
+  if (table)
+    for (const Column& column : table->columns) values.erase(column.member);
   std::string out = "{";
   for (const auto& [member, value] : values) {
     json::append_string(out += out.size() > 1 ? "," : "", member);
@@ -37,8 +40,6 @@ std::string members_json(BytesView object) {
   }
   return out + '}';
 }
-
-}  // namespace
 
 bool is_moot(const Definition& table, const std::optional<Bytes>& object,
              const types::DocConflict& lost) {

@@ -22,6 +22,8 @@ struct Conflict {
   std::string rival = {};   ///< Of a duplicate: the id of the row that hides it.
   bool is_doubt = false;    ///< Of an unconverted row: see Listing.
   types::Rank rank = {};    ///< Of a lost value: its write.
+  /// Of a conflict whose deleted row or parent is to be restored: the client's `new_values`.
+  std::optional<std::string> new_values = {};
 };
 
 /// Narrows a search. It may still return other conflicts.
@@ -109,6 +111,10 @@ Result<std::vector<Conflict>> find_waiting_rows(const types::StateReader& state,
                                                 const Schema& schema, bool count_only = false);
 /// Returns the number of conflicts that the engine does not count.
 Result<size_t> count_derived_conflicts(const View& view);
+
+/// Returns a document's cells as a JSON object, by their names in storage. Omits the columns of
+/// `table`, if that is given.
+std::string members_json(BytesView object, const Definition* table = nullptr);
 
 /// True if the table's definition shows that `lost` is no loss. `object` is the row, if it exists.
 bool is_moot(const Definition& table, const std::optional<Bytes>& object,

@@ -16,11 +16,11 @@ constexpr const char* kConflictColumns =
     "detail TEXT, writer TEXT, time_ms INTEGER, restore INTEGER HIDDEN, merge INTEGER HIDDEN, "
     "shown_key HIDDEN, row_json TEXT HIDDEN, shown_writer TEXT HIDDEN, "
     "shown_time_ms INTEGER HIDDEN, restore_parent INTEGER HIDDEN, parent_json TEXT HIDDEN, "
-    "cause TEXT HIDDEN)";
+    "cause TEXT HIDDEN, other_json TEXT HIDDEN, new_values TEXT HIDDEN)";
 constexpr int kFilteredColumns = 3, kValueColumn = 4, kDetailColumn = 5, kRestoreColumn = 8,
               kMergeColumn = 9, kShownKeyColumn = 10, kRowColumn = 11, kShownWriterColumn = 12,
               kShownTimeColumn = 13, kRestoreParentColumn = 14, kParentColumn = 15,
-              kCauseColumn = 16;
+              kCauseColumn = 16, kOtherColumn = 17, kNewValuesColumn = 18;
 /// A join reads the table many times, so a cursor keeps up to this many rows.
 constexpr size_t kCachedConflictsMax = 10'000;
 
@@ -62,11 +62,17 @@ struct ConflictsTable : sqlite3_vtab {
         "a reference names, SET restore_parent = 1. To show a hidden row with other values, change "
         "them in its lost_value.";
     if (!choices || Value::of(values[0]).is_null()) return refuse(kUsage);
-    const Conflict& conflict = choices->by_rowid.at(sqlite3_value_int64(values[0]));
+    Conflict conflict = choices->by_rowid.at(sqlite3_value_int64(values[0]));
     const bool updates = values.size() > 1;
     const auto is_set = [&](size_t column) {
       return updates && Value::of(values[2 + column]) == Value::of_integer(1);
     };
+    if (const Value given = updates ? Value::of(values[2 + kNewValuesColumn]) : Value();
+        !given.is_null()) {
+      if (!is_set(kRestoreColumn) && !is_set(kRestoreParentColumn))
+        return refuse("new_values needs restore = 1 or restore_parent = 1.");
+      conflict.new_values = given.bytes;
+    }
     if (is_set(kRestoreParentColumn)) {
       if (conflict.kind != "foreign_key")
         return refuse(
@@ -154,7 +160,7 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
     if (column == 7 && row.writer) sqlite3_result_int64(to, static_cast<int64_t>(row.time_ms));
     if (column == kShownKeyColumn && !row.rival.empty()) key(key_in_id(row.rival));
     if (column < kRowColumn || sqlite3_vtab_nochange(to)) return SQLITE_OK;
-    if (column >= kRestoreParentColumn) {
+    if (column >= kRestoreParentColumn && column <= kCauseColumn) {
       const auto value = deletion_column(row, column);
       if (value) text(*value);
       return value ? SQLITE_OK : table().report(value.error());
@@ -162,6 +168,7 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
     const auto context = context_of(view(), *schema_, row);
     if (!context) return table().report(context.error());
     if (column == kRowColumn) text(context->row);
+    if (column == kOtherColumn) text(context->other);
     if (column == kShownWriterColumn && context->writer) text(access::did_from(*context->writer));
     if (column == kShownTimeColumn && context->time_ms > 0)
       sqlite3_result_int64(to, static_cast<int64_t>(context->time_ms));

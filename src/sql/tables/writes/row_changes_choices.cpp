@@ -23,6 +23,37 @@ Result<void> insert_missing(sqlite3* connection, const Definition& table, std::s
   return error;
 }
 
+/// Returns the cells in the JSON object `text` that differ from those in `before`, by the name of
+/// their column. Returns nullopt unless they are SQL values for columns outside the key.
+std::optional<std::map<std::string, Bytes>> changed_cells(const Definition& table,
+                                                          std::string_view text,
+                                                          const json::Value& before = {}) {
+  const auto after = json::parse(text);
+  if (!after || after->kind != json::Kind::object) return std::nullopt;
+  std::map<std::string, Bytes> cells;
+  for (const json::Member& member : after->members) {
+    const json::Value* const old = before.find(member.name);
+    if (old && json::to_json(*old) == json::to_json(member.value)) continue;
+    const Column* const column = table.column_named(member.name);
+    const auto value = Value::from_json(member.value);
+    if (!column || column->in_key || !value) return std::nullopt;
+    cells[column->name] = encode_cell(*value);
+  }
+  return cells;
+}
+
+Cells with_cells(const Definition& table, Cells row, const std::map<std::string, Bytes>& cells) {
+  for (const auto& [name, cell] : cells) row[table.index_of(*table.column_named(name))] = cell;
+  return row;
+}
+
+Error bad_new_values(const std::string& id) {
+  return fail(Code::invalid_params,
+              "new_values must be a JSON object with SQL values for columns outside the key, and "
+              "{} must be a deleted row. The statement has changed nothing.",
+              describe_row(id));
+}
+
 }  // namespace
 
 // The columns that its triggers and foreign key actions set are unknown.
@@ -62,6 +93,14 @@ Result<void> RowChanges::restore(sqlite3* connection, std::vector<Conflict> conf
   std::map<std::string, ColumnValues> winners;
   for (const auto& [conflict, cause] : values)
     if (conflict.kind == "value") winners[conflict.id][conflict.column] = conflict.value;
+  for (const auto& [conflict, cause] : values) {
+    if (!conflict.new_values) continue;
+    const Definition* const table = schema_.table_of(conflict.id);
+    PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, is_own_));
+    const auto cells = table ? changed_cells(*table, *conflict.new_values) : std::nullopt;
+    if (object || !cells) return bad_new_values(conflict.id);
+    for (const auto& [name, cell] : *cells) winners[conflict.id][name] = cell;
+  }
   std::set<std::string> duplicates;
   for (const auto& [conflict, cause] : values) {
     PTWOP_CHECK(restore(connection, conflict, winners[conflict.id]));
@@ -163,14 +202,17 @@ Result<void> RowChanges::restore_parent(sqlite3* connection, const Conflict& con
                 "window. Select such conflicts with WHERE parent_json IS NOT NULL.",
                 conflict.table, key);
   }
+  const auto changed = changed_cells(*parent->table, conflict.new_values.value_or("{}"));
+  if (!changed) return bad_new_values(parent->writes.id);
   PTWOP_TRY(const auto rows, deleted_.with_ancestors(std::move(*parent)));
   for (const DeletedRows::Row& row : rows) {
     PTWOP_CHECK(deleted_.check_uncontested(row));
     PTWOP_TRY(Bytes copy, row.copy(version_ ? &version_->cells() : nullptr));
     Assigned assigned;
     assigned.restore_from(*row.table, std::move(copy), version_);
-    const Result<void> done =
-        insert_missing(connection, *row.table, "ABORT", row.writes.id, row.cells());
+    const Cells cells =
+        &row == &rows.front() ? with_cells(*row.table, row.cells(), *changed) : row.cells();
+    const Result<void> done = insert_missing(connection, *row.table, "ABORT", row.writes.id, cells);
     PTWOP_CHECK(end_choice(assigned));
     if (!done) return done.error();
   }
@@ -180,23 +222,16 @@ Result<void> RowChanges::restore_parent(sqlite3* connection, const Conflict& con
 Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
                                  std::string_view values) {
   const Definition* const table = schema_.table_of(conflict.id);
-  const auto before = json::parse(value_of(conflict.value).bytes), after = json::parse(values);
-  const Error refusal =
-      fail(Code::invalid_params,
-           "The new lost_value of {} must be a JSON object with SQL values for columns of this "
-           "device's table, and the same key. The statement has changed nothing.",
-           describe_row(conflict.id));
-  if (!table || !before || !after || after->kind != json::Kind::object) return refusal;
+  const auto before = json::parse(value_of(conflict.value).bytes);
+  const auto changed = table && before ? changed_cells(*table, values, *before) : std::nullopt;
+  if (!changed)
+    return fail(Code::invalid_params,
+                "The new lost_value of {} must be a JSON object with SQL values for columns of "
+                "this device's table, and the same key. The statement has changed nothing.",
+                describe_row(conflict.id));
   PTWOP_TRY(const auto object, document_at(view_.state(), conflict.id, true));
-  Cells row = row_from(*table, conflict.key, object.value_or(""));
-  for (const json::Member& member : after->members) {
-    const json::Value* const old = before->find(member.name);
-    if (old && json::to_json(*old) == json::to_json(member.value)) continue;
-    const Column* const column = table->column_named(member.name);
-    const auto value = Value::from_json(member.value);
-    if (!column || column->in_key || !value) return refusal;
-    row[table->index_of(*column)] = encode_cell(*value);
-  }
+  const Cells row =
+      with_cells(*table, row_from(*table, conflict.key, object.value_or("")), *changed);
   touches_.push_back({conflict.id});
   Result<void> done = run_with(connection, "INSERT OR ABORT " + table->into_values(), row);
   PTWOP_CHECK(end_choice({.columns = {}, .unhides = true}));

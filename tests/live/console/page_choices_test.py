@@ -1,0 +1,141 @@
+"""The web console's conflict cards show all values that a choice is about, and lose none without asking.
+
+Run it when you change `src/http/page`, `sql/tables/conflicts`.
+"""
+
+import unittest
+
+from page_conflicts_test import ConflictsCase
+
+TO_EUROS = (
+    "ALTER TABLE item ADD euro REAL",
+    "UPDATE item SET euro = cents / 100.0",
+    "ALTER TABLE item DROP cents",
+    "PRAGMA user_version = 2",
+)
+CUSTOMER = "CREATE TABLE customer(id INTEGER PRIMARY KEY, name TEXT, email TEXT UNIQUE, points INT DEFAULT 0)"
+
+
+class Unconverted(ConflictsCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.create_own("CREATE TABLE item(id INTEGER PRIMARY KEY, name TEXT, cents INT)")
+        self.write(self.till, "INSERT INTO item VALUES (1, 'gin', 900)")
+        self.write(self.till, *TO_EUROS, migration=True)
+        self.write(self.van, "INSERT INTO item VALUES (2, 'tea', 1250)")
+        self.open_conflicts()
+
+    def test_the_card_shows_what_the_old_app_wrote(self) -> None:
+        self.assertRegex(self.card("tea"), r"As written van .* Shown here cents 1250 no such column euro no value null")
+        self.check_layout("unconverted")
+        self.choose("tea", "Correct")
+        self.has("Another version wrote cents 1250.")
+        self.fill("euro", "12.5")
+        self.confirm()
+        self.has("No conflicts.")
+
+    def test_accepting_asks_and_the_card_gives_one_order(self) -> None:
+        card = self.card("tea")
+        self.assertIn("Upgrade the app on van, and let it sync.", card)
+        self.assertEqual([card.count(word) for word in ("Upgrade", "accept")], [1, 0])
+        self.choose("tea", "Accept as it is")
+        self.has("This stops the conversion for good")
+        self.keep("accept")
+        self.close()
+        self.assertEqual(self.select("SELECT kind FROM ptwop_conflicts"), [["unconverted"]])
+        self.write(self.van, *TO_EUROS, migration=True)
+        self.carry(self.van, self.till)
+        self.has("No conflicts.")
+        self.assertEqual(self.select("SELECT euro FROM item WHERE id = 2"), [[12.5]])
+
+
+class Merge(ConflictsCase):
+    def test_each_column_that_differs_has_a_choice(self) -> None:
+        self.create_own(CUSTOMER)
+        self.write(self.till, "INSERT INTO customer(id, name, email) VALUES (1, 'Ann', 'ann@example.org')")
+        self.write(self.van, "INSERT INTO customer VALUES (2, 'Annie', 'ann@example.org', 70)")
+        self.open_conflicts()
+        self.choose("Annie", "Merge")
+        self.effects()
+        radios = self.page.run("[...document.querySelectorAll('dialog [type=radio]')].map((one) => [one.ariaLabel, one.checked])")
+        self.assertEqual(dict(radios), {"name: Shown": True, "name: Hidden": False, "points: Shown": True, "points: Hidden": False})
+        self.page.run("document.querySelector('[aria-label=\"points: Hidden\"]').click()")
+        self.check_layout("merge-choices")
+        self.confirm()
+        self.has("No conflicts.")
+        self.assertEqual(self.select("SELECT * FROM customer"), [[1, "Ann", "ann@example.org", 70]])
+
+
+class TakenValue(ConflictsCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.create_own(CUSTOMER, "CREATE TABLE sale(id INTEGER PRIMARY KEY, title TEXT, customer_id INT REFERENCES customer)")
+        self.write(self.till, "INSERT INTO customer VALUES (1, 'Ann', 'a@example.org', 5), (3, 'Cy', 'c@example.org', 0)")
+        self.carry(self.till, self.van)
+
+    def restore(self, title: str, button: str, points: int) -> None:
+        """Bob has taken the address that Ann would get."""
+        self.open_conflicts()
+        self.choose(title, button)
+        self.has("“Bob” already has the same email.")
+        self.assertNotIn("UNIQUE", self.page.text())
+        self.check_layout("taken")
+        self.fill("email", "c@example.org")
+        self.refused("“Cy” already has the same email.")
+        self.fill("email", "ann@example.org")
+        self.confirm()
+        self.has("No conflicts.")
+        self.assertEqual(self.select("SELECT * FROM customer WHERE id = 1"), [[1, "Ann", "ann@example.org", points]])
+        self.assertEqual(self.select("SELECT email FROM customer WHERE id > 1 ORDER BY id"), [["a@example.org"], ["c@example.org"]])
+
+    def replace_ann(self) -> None:
+        self.write(self.till, "DELETE FROM customer WHERE id = 1", "INSERT INTO customer VALUES (2, 'Bob', 'a@example.org', 0)")
+
+    def test_a_deleted_row(self) -> None:
+        self.write(self.van, "UPDATE customer SET points = 70 WHERE id = 1")
+        self.replace_ann()
+        self.restore("Ann", "Restore the row", 70)
+
+    def test_a_deleted_parent(self) -> None:
+        self.write(self.van, "INSERT INTO sale VALUES (1, 'tea', 1)")
+        self.replace_ann()
+        self.restore("tea", "Restore the deleted row", 5)
+
+    def test_a_lost_value(self) -> None:
+        self.write(self.till, "UPDATE customer SET email = 'first@example.org' WHERE id = 1")
+        self.carry(self.till, self.van)
+        self.write(self.van, "UPDATE customer SET email = 'a@example.org' WHERE id = 1")
+        self.write(self.till, "UPDATE customer SET email = 'last@example.org' WHERE id = 1")
+        self.write(self.till, "INSERT INTO customer VALUES (2, 'Bob', 'a@example.org', 0)")
+        self.restore("Ann", "Restore", 5)
+
+    def test_the_daemon_refuses_bad_new_values(self) -> None:
+        self.write(self.van, "UPDATE customer SET points = 70", "INSERT INTO sale VALUES (1, 'tea', 1)")
+        self.write(self.till, "UPDATE customer SET points = 9 WHERE id = 3")
+        self.replace_ann()
+        self.open_conflicts()
+
+        def refusal(change: str) -> str:
+            return str(self.till.refusal("sql.exec", channel="shop", statements=[{"sql": f"UPDATE ptwop_conflicts SET {change}"}]).message)
+
+        for choice, kind in (("restore", "value"), ("restore_parent", "foreign_key")):
+            for bad in ("''", "5", "'[]'", """'{"id": 4}'""", """'{"unknown": 4}'""", """'{"email": []}'"""):
+                self.assertIn("new_values must be", refusal(f"{choice} = 1, new_values = {bad} WHERE kind = '{kind}' AND row_key = 1"))
+        self.assertIn("must be a deleted row", refusal("restore = 1, new_values = '{}' WHERE row_key = 3"))
+        self.assertIn("new_values needs", refusal("new_values = '{}'"))
+        self.assertEqual(self.select("SELECT count(*), count(new_values) FROM ptwop_conflicts"), [[3, 0]])
+
+    def test_an_index_on_an_expression_offers_all_values(self) -> None:
+        self.write(self.van, "UPDATE customer SET points = 70 WHERE id = 1")
+        self.write(self.till, "CREATE UNIQUE INDEX by_name ON customer(lower(name))", "PRAGMA user_version = 2", migration=True)
+        self.write(self.till, "DELETE FROM customer WHERE id = 1", "INSERT INTO customer VALUES (2, 'ANN', NULL, 0)")
+        self.open_conflicts()
+        self.choose("Ann", "Restore the row")
+        self.has("Another row already has the same unique value.")
+        self.fill("name", "Ann B.")
+        self.confirm()
+        self.assertEqual(self.select("SELECT name, points FROM customer WHERE id = 1"), [["Ann B.", 70]])
+
+
+if __name__ == "__main__":
+    unittest.main()
