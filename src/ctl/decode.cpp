@@ -1,100 +1,121 @@
 #include "ctl/decode.h"
 
+#include <algorithm>
 #include <array>
-#include <boost/locale/utf.hpp>
 #include <cerrno>
-#include <iterator>
 
+#include "base/bytes.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
 namespace {
 
-namespace utf = boost::locale::utf;
-using namespace std::string_view_literals;
+struct Mark {
+  std::string_view bytes;
+  const char* encoding;
+};
 
-constexpr std::string_view kMark16le = "\xff\xfe", kMark16be = "\xfe\xff";
-// The number of bytes needed to distinguish UTF-8, UTF-16 and UTF-32.
-constexpr size_t kDetectBytes = 4;
+/// UTF-32LE comes before UTF-16LE, whose mark is the start of its own.
+constexpr std::array kMarks = {Mark{kByteOrderMark, "UTF-8"}, Mark{{"\xff\xfe\0\0", 4}, "UTF-32LE"},
+                               Mark{{"\0\0\xfe\xff", 4}, "UTF-32BE"}, Mark{"\xff\xfe", "UTF-16LE"},
+                               Mark{"\xfe\xff", "UTF-16BE"}};
 
-Error other_encoding(std::string_view name, std::string_view iconv_name) {
-  return wrong("The text is in {}. Convert it with `iconv -f {} -t UTF-8`.", name, iconv_name);
+const Mark* find_mark(std::string_view bytes) {
+  const auto* const mark =
+      std::ranges::find_if(kMarks, [&](const Mark& one) { return bytes.starts_with(one.bytes); });
+  return mark == kMarks.end() ? nullptr : mark;
+}
+
+/// Whether the input so far is a mark, or the start of one.
+bool may_become_mark(std::string_view bytes) {
+  return std::ranges::any_of(kMarks,
+                             [&](const Mark& mark) { return mark.bytes.starts_with(bytes); });
 }
 
 }  // namespace
 
+bool needs_encoding(std::string_view bytes) {
+  // In UTF-16LE, the zero byte of a line end comes after it.
+  const size_t line_end = std::min(bytes.find_first_of("\r\n"), bytes.size());
+  return !find_mark(bytes) && bytes.substr(0, line_end + 2).find('\0') != bytes.npos;
+}
+
+Result<void> Decoder::set_encoding(const std::string& encoding) {
+  // "" would mean the locale's encoding, and a suffix such as //IGNORE would drop characters.
+  if (!encoding.empty() && encoding.find('/') == encoding.npos) {
+    iconv_t handle = ::iconv_open("UTF-8", encoding.c_str());
+    if (reinterpret_cast<intptr_t>(handle) != -1) {
+      converter_.reset(handle);
+      encoding_ = encoding;
+      return {};
+    }
+  }
+  return wrong("The encoding \"{}\" is unknown. `iconv -l` lists the known ones.", clean(encoding));
+}
+
 Result<void> Decoder::add(std::string_view piece, std::string& out) {
   rest_ += piece;
-  if (encoding_ == Encoding::unknown) PTWOP_CHECK(detect(false));
-  if (encoding_ == Encoding::unknown) return {};
-  if (encoding_ != Encoding::utf8) return take_utf16(out);
-  append(out, rest_);
-  rest_.clear();
-  return {};
+  return decode(false, out);
 }
 
 Result<void> Decoder::finish(std::string& out) {
-  if (encoding_ == Encoding::unknown) {
-    PTWOP_CHECK(detect(true));
-    PTWOP_CHECK(add("", out));
-  }
-  if (!rest_.empty()) return wrong("The text is in UTF-16, and ends within a character.");
+  PTWOP_CHECK(decode(true, out));
+  if (converter_) PTWOP_CHECK(convert(true, out));
   if (return_) out += '\r';
   return_ = false;
   return {};
 }
 
-Result<void> Decoder::detect(bool at_end) {
-  const std::string_view text = rest_;
-  const char first = text.empty() ? 'x' : text.front();
-  const bool may_be_marked =
-      first == kByteOrderMark[0] || first == kMark16le[0] || first == kMark16be[0];
-  const bool may_be_wide = text.size() < 2 || first == '\0' || text[1] == '\0';
-  if (!at_end && text.size() < kDetectBytes && (may_be_marked || may_be_wide)) return {};
-  if (text.starts_with("\xff\xfe\0\0"sv) || text.starts_with("\0\0\xfe\xff"sv))
-    return other_encoding("UTF-32", "UTF-32");
-  const auto zero = [&](size_t at) { return text[at] == '\0'; };
-  if (text.size() >= kDetectBytes && zero(0) == zero(2) && zero(1) == zero(3) &&
-      zero(0) != zero(1)) {
-    if (mode_ == Mode::lines)
-      return other_encoding("UTF-16 without a byte-order mark", zero(0) ? "UTF-16BE" : "UTF-16LE");
-    encoding_ = zero(0) ? Encoding::utf16be : Encoding::utf16le;
-    return {};
+Result<void> Decoder::decode(bool at_end, std::string& out) {
+  if (!started_) {
+    if (!at_end && may_become_mark(rest_)) return {};
+    PTWOP_CHECK(take_mark());
+    started_ = true;
   }
-  // A UTF-16 byte-order mark with nothing after it is more likely binary data than empty text.
-  const bool marked16 = text.size() > kMark16le.size();
-  encoding_ = marked16 && text.starts_with(kMark16le)   ? Encoding::utf16le
-              : marked16 && text.starts_with(kMark16be) ? Encoding::utf16be
-                                                        : Encoding::utf8;
-  if (encoding_ != Encoding::utf8)
-    rest_.erase(0, kMark16le.size());
-  else if (text.starts_with(kByteOrderMark))
-    rest_.erase(0, kByteOrderMark.size());
+  if (converter_) return convert(false, out);
+  if (mode_ == Mode::lines && in_first_line_) PTWOP_CHECK(check_first_line());
+  append(out, rest_);
+  rest_.clear();
   return {};
 }
 
-Result<void> Decoder::take_utf16(std::string& out) {
-  const size_t low = encoding_ == Encoding::utf16le ? 0 : 1;
-  std::u16string units;
-  for (size_t i = 0; i + 1 < rest_.size(); i += 2)
-    units += static_cast<char16_t>(static_cast<unsigned char>(rest_[i + low]) |
-                                   static_cast<unsigned char>(rest_[i + 1 - low]) << 8);
-  std::string text;
-  auto at = units.cbegin();
-  while (at != units.cend()) {
-    auto next = at;
-    const utf::code_point character = utf::utf_traits<char16_t>::decode(next, units.cend());
-    if (character == utf::incomplete) break;
-    if (character == utf::illegal) {
-      append(out, text);
-      return wrong("The text begins as UTF-16, but is not valid UTF-16 here.");
-    }
-    utf::utf_traits<char>::encode(character, std::back_inserter(text));
-    at = next;
+Result<void> Decoder::check_first_line() {
+  if (needs_encoding(rest_))
+    return wrong(
+        "The first line has a zero byte. If the text is in UTF-16, save it with a byte-order mark, "
+        "or as UTF-8.");
+  in_first_line_ = rest_.find_first_of("\r\n") == rest_.npos;
+  return {};
+}
+
+Result<void> Decoder::take_mark() {
+  const Mark* const mark = find_mark(rest_);
+  // A UTF-16 byte-order mark with nothing after it is more likely binary data than empty text.
+  if (!mark || (rest_ == mark->bytes && rest_ != kByteOrderMark)) return {};
+  if (converter_ && !lower(encoding_).starts_with("utf"))
+    return wrong(
+        "The text begins with a Unicode byte-order mark, so it is not in {}. Leave out --encoding.",
+        clean(encoding_));
+  rest_.erase(0, mark->bytes.size());
+  converter_.reset();
+  return mark->bytes == kByteOrderMark ? Result<void>() : set_encoding(mark->encoding);
+}
+
+Result<void> Decoder::convert(bool flush, std::string& out) {
+  char* from = rest_.data();
+  size_t left = rest_.size();
+  std::array<char, 4096> buffer;
+  for (int error = E2BIG; error == E2BIG;) {
+    char* to = buffer.data();
+    size_t room = buffer.size();
+    const size_t result = ::iconv(converter_.get(), flush ? nullptr : &from, &left, &to, &room);
+    error = result == SIZE_MAX ? errno : 0;
+    append(out, {buffer.data(), to});
+    if (error == EILSEQ || (flush && !rest_.empty()))
+      return wrong("The text is not valid {}.", clean(encoding_));
   }
-  rest_.erase(0, 2 * static_cast<size_t>(at - units.cbegin()));
-  append(out, text);
+  rest_.erase(0, rest_.size() - left);
   return {};
 }
 
@@ -111,43 +132,5 @@ void Decoder::append(std::string& out, std::string_view text) {
     at = end + 1;
   }
 }
-
-Result<Transcoder> Transcoder::open(const std::string& encoding) {
-  // "" would mean the locale's encoding, and a suffix such as //IGNORE would drop characters.
-  if (!encoding.empty() && encoding.find('/') == encoding.npos) {
-    iconv_t handle = ::iconv_open("UTF-8", encoding.c_str());
-    if (reinterpret_cast<intptr_t>(handle) != -1) return Transcoder(handle, encoding);
-  }
-  return wrong("The encoding \"{}\" is unknown. `iconv -l` lists the known ones.", clean(encoding));
-}
-
-Result<void> Transcoder::add(std::string_view piece, std::string& out) {
-  rest_ += piece;
-  char* from = rest_.data();
-  size_t left = rest_.size();
-  std::array<char, 4096> buffer;
-  for (int error = E2BIG; error == E2BIG;) {
-    char* to = buffer.data();
-    size_t room = buffer.size();
-    error = ::iconv(handle_.get(), &from, &left, &to, &room) == SIZE_MAX ? errno : 0;
-    out.append(buffer.data(), to);
-    if (error == EILSEQ) return invalid();
-  }
-  rest_.erase(0, rest_.size() - left);
-  return {};
-}
-
-Result<void> Transcoder::finish(std::string& out) {
-  // Some encodings hold a letter back until they know whether an accent follows.
-  std::array<char, 64> buffer;
-  char* to = buffer.data();
-  size_t room = buffer.size();
-  if (!rest_.empty() || ::iconv(handle_.get(), nullptr, nullptr, &to, &room) == SIZE_MAX)
-    return invalid();
-  out.append(buffer.data(), to);
-  return {};
-}
-
-Error Transcoder::invalid() const { return wrong("The text is not valid {}.", clean(encoding_)); }
 
 }  // namespace ptwop::ctl

@@ -13,20 +13,26 @@ namespace ptwop::ctl {
 
 inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";  ///< In UTF-8.
 
-/// Detects UTF-8 and UTF-16, and drops a byte-order mark. Refuses UTF-32 by name. Any other input
-/// passes unchanged, so the caller must check that the result is valid UTF-8.
+/// Whether `bytes`, the start of an input, has no byte-order mark but a zero byte in its first
+/// line. Such an input is not UTF-8 text, although it may be valid UTF-8.
+bool needs_encoding(std::string_view bytes);
+
+/// Converts with iconv(3), from the encoding of a byte-order mark or else from a named one, and
+/// drops the mark. Any other input passes unchanged, so the caller must check that the result is
+/// valid UTF-8.
 class Decoder {
  public:
   enum class Mode : uint8_t {
-    /// CRLF becomes LF. UTF-16 needs a byte-order mark, because the input may be binary data.
+    /// CRLF becomes LF. Refuses an input that needs_encoding(), unless one is named.
     lines,
-    /// For SQL and CSV, whose parsers know which line ends are data: keeps line ends. Also reads
-    /// UTF-16 without a byte-order mark if it begins with two Latin-1 characters.
+    /// For SQL and CSV, whose parsers know which line ends are data.
     verbatim,
   };
 
   Decoder() = default;
   explicit Decoder(Mode mode) : mode_(mode) {}
+  /// Names the encoding, before the first `add`. Fails if the system does not know it.
+  Result<void> set_encoding(const std::string& encoding);
   /// Appends the complete characters to `out`; on an error, those before it. The decoder is
   /// unusable after an error.
   Result<void> add(std::string_view piece, std::string& out);
@@ -34,38 +40,24 @@ class Decoder {
   Result<void> finish(std::string& out);
 
  private:
-  enum class Encoding : uint8_t { unknown, utf8, utf16le, utf16be };
-
-  Result<void> detect(bool at_end);
-  Result<void> take_utf16(std::string& out);
-  void append(std::string& out, std::string_view text);
-
-  Mode mode_ = Mode::lines;
-  Encoding encoding_ = Encoding::unknown;
-  std::string rest_;     ///< Input that has not been decoded yet.
-  bool return_ = false;  ///< The last character was \r, and is held back.
-};
-
-/// Converts from an encoding that the user named, with iconv(3). `add` and `finish` work as
-/// Decoder's do.
-class Transcoder {
- public:
-  /// Fails if the system does not know the encoding.
-  static Result<Transcoder> open(const std::string& encoding);
-  Result<void> add(std::string_view piece, std::string& out);
-  Result<void> finish(std::string& out);
-
- private:
   struct Close {
     void operator()(iconv_t handle) const { ::iconv_close(handle); }
   };
-  Transcoder(iconv_t handle, std::string encoding)
-      : handle_(handle), encoding_(std::move(encoding)) {}
-  Error invalid() const;
 
-  std::unique_ptr<void, Close> handle_;
+  Result<void> decode(bool at_end, std::string& out);
+  Result<void> take_mark();
+  Result<void> check_first_line();
+  /// Converts `rest_`. With `flush`, emits the letter that some encodings hold back instead.
+  Result<void> convert(bool flush, std::string& out);
+  void append(std::string& out, std::string_view text);
+
+  Mode mode_ = Mode::lines;
   std::string encoding_;
-  std::string rest_;  ///< An incomplete character.
+  std::unique_ptr<void, Close> converter_;  ///< Null if the input passes unchanged.
+  std::string rest_;                        ///< Input that has not been decoded yet.
+  bool started_ = false;                    ///< It is known whether the input has a mark.
+  bool in_first_line_ = true;
+  bool return_ = false;  ///< The last character was \r, and is held back.
 };
 
 }  // namespace ptwop::ctl

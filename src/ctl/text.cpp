@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <array>
 #include <boost/locale/utf.hpp>
+#include <clocale>
+#include <cwchar>
 
 namespace ptwop::ctl {
 namespace {
@@ -21,12 +23,6 @@ constexpr std::array kActive = {
     Range{0, 0x1f},        Range{0x7f, 0x9f},     Range{0x61c, 0x61c},
     Range{0x200e, 0x200f}, Range{0x2028, 0x202e}, Range{0x2066, 0x2069},
     Range{0xfeff, 0xfeff}, Range{0xfff9, 0xfffb}, Range{0xe0000, 0xe007f}};
-constexpr std::array kNarrow = {Range{0x300, 0x36f}, Range{0x200b, 0x200d}, Range{0x20d0, 0x20f0},
-                                Range{0xfe00, 0xfe0f}};
-constexpr std::array kWide = {
-    Range{0x1100, 0x115f}, Range{0x2e80, 0xa4cf},   Range{0xac00, 0xd7a3},
-    Range{0xf900, 0xfaff}, Range{0xfe30, 0xfe6f},   Range{0xff00, 0xff60},
-    Range{0xffe0, 0xffe6}, Range{0x1f300, 0x1faff}, Range{0x20000, 0x3fffd}};
 
 struct Character {
   std::string_view bytes;
@@ -75,8 +71,15 @@ std::string cleaned(std::string_view text, bool lines) {
   return out;
 }
 
+/// wcwidth(3) needs a UTF-8 locale, which the user's may not be. A character that it does not know
+/// takes one column.
 size_t columns_of(const Character& c) {
-  return within(kNarrow, c.code) ? 0 : within(kWide, c.code) ? 2 : 1;
+  if (!c.valid || c.code < 0x80) return 1;
+  static const auto kUtf8 = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+  const auto before = ::uselocale(kUtf8);  // changes nothing if the locale is missing
+  const int columns = ::wcwidth(static_cast<wchar_t>(c.code));
+  ::uselocale(before);
+  return columns < 0 ? 1 : static_cast<size_t>(columns);
 }
 
 }  // namespace

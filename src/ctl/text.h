@@ -22,8 +22,7 @@ std::string clean_json(std::string_view json);
 /// Converts ASCII letters to upper case.
 std::string upper(std::string_view text);
 
-/// Columns on a terminal: wide characters count 2, combining ones 0. Estimated from ranges, without
-/// a locale.
+/// Columns on a terminal: wide characters count 2, combining ones 0, whatever the user's locale.
 size_t width(std::string_view text);
 /// `text` with spaces after it, up to a width of `columns`.
 std::string padded(std::string_view text, size_t columns);

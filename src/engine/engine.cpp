@@ -353,7 +353,7 @@ void Engine::wait(const std::string& name, std::vector<std::string> tokens, uint
       return e.refuse(done,
                       fail(Code::invalid_params,
                            "invalid position token: pass the `at` value that a write returned"));
-    ats.push_back(*at);
+    if (at->position.number > 0) ats.push_back(*at);  // 0 is before the first write of a list
   }
   Channel* channel = e.channels.find(name);
   if (!channel) return e.refuse(done, no_channel(name));

@@ -11,7 +11,7 @@ SENSORS, RECENT, CHUNK, REPEATS = 100, 3_600, 100_000, 51
 def load(daemon, channel, count):
     for first in range(0, count, CHUNK):
         rows = (json.dumps({"sensor": f"s{n % SENSORS}", "celsius": n % 40}) for n in range(first, min(count, first + CHUNK)))
-        daemon.ctl("load", channel, "-", stdin="\n".join(rows), timeout_s=600).check_returncode()
+        daemon.ctl("load", channel, "-", "--label", first, stdin="\n".join(rows), timeout_s=600).check_returncode()
 
 
 def measure(daemon, sizes):

@@ -51,6 +51,7 @@ Result<LoadInput> LoadInput::check(const LoadOptions& options, ChannelKind kind,
     return Result<void>();
   };
   PTWOP_TRY(input.totals_, input.pass(&input.report_, count));
+  if (!options.force) PTWOP_CHECK(check_findings(input.findings()));
   return input;
 }
 
@@ -78,7 +79,8 @@ Result<LoadTotals> LoadInput::pass(CellReport* report, const BatchVisitor& visit
   std::optional<RowForm>& form = totals.form;
   if (table_) form = table_->form();
   std::optional<DuplicateFinder> keys;
-  if (report && options_.replace && !adds_rows(kind_)) keys.emplace();
+  // A forced load that replaces no row leaves repeated keys to the table's constraint.
+  if (report && !adds_rows(kind_) && (options_.replace || !options_.force)) keys.emplace();
   RowInserter inserter(options_, columns_, report);
   uint64_t seen = 0, position = 0;
   // Returns "" for a row that is left out.
@@ -128,31 +130,37 @@ Result<LoadTotals> LoadInput::pass(CellReport* report, const BatchVisitor& visit
   return totals;
 }
 
-std::vector<std::string> LoadInput::notes() const {
-  std::vector<std::string> out = table_ ? table_->notes() : std::vector<std::string>();
+LoadFinding LoadInput::repeated_key() const {
+  const Duplicates& found = totals_.duplicates;
+  const bool in_table = kind_ == ChannelKind::table;
+  return LoadFinding::refusal(fmt::format(
+      "{}, line {}: the key {} already occurred on line {}. One row for each key in {} leaves {} "
+      "of {} rows. --last-wins keeps the last row with each key{}",
+      options_.file.source.path, found.line,
+      shown_cell(in_table ? shown_key(found.key) : found.key), found.earlier_line,
+      in_table ? clean(key_list(columns_)) : shown_cell(*totals_.form->key),
+      totals_.rows - found.rows, totals_.rows,
+      !in_table          ? ". To keep all, choose a unique field with --key, or use a log channel."
+      : options_.replace ? "."
+                         : ", and also updates the rows that the table already has."));
+}
+
+LoadFindings LoadInput::findings() const {
+  LoadFindings out = table_ ? table_->findings() : LoadFindings();
   const std::string& path = options_.file.source.path;
-  for (std::string& warning : report_.warnings(path)) out.push_back(std::move(warning));
-  if (totals_.form && !totals_.form->warning.empty())
-    out.push_back(fmt::format("{}: {}", path, totals_.form->warning));
-  if (const Duplicates& found = totals_.duplicates; found.rows > 0)
-    out.push_back(fmt::format(
-        "{}, line {}: the key {} already occurred on line {}. A row replaces an earlier row "
-        "with the same key in {}, which leaves {} of {} rows. {}",
-        path, found.line,
-        shown_cell(kind_ == ChannelKind::table ? shown_key(found.key) : found.key),
-        found.earlier_line,
-        kind_ == ChannelKind::table ? clean(key_list(columns_)) : shown_cell(*totals_.form->key),
-        totals_.rows - found.rows, totals_.rows,
-        kind_ == ChannelKind::table
-            ? "--no-replace stops at such a row."
-            : "To keep all, choose a unique field with --key, or use a log channel."));
+  const auto add_warning = [&](std::string_view what) {
+    out.push_back(LoadFinding::warning(fmt::format("{}: {}", path, what)));
+  };
+  for (LoadFinding& finding : report_.findings(path, kind_ == ChannelKind::table))
+    out.push_back(std::move(finding));
+  if (totals_.form && !totals_.form->warning.empty()) add_warning(totals_.form->warning);
+  if (totals_.duplicates.rows > 0 && !options_.last_wins) out.push_back(repeated_key());
   if (shape_ == JsonShape::either && kind_ == ChannelKind::log && !options_.value)
-    out.push_back(
-        fmt::format("{}: its only line is an array, so each element is an entry. --whole-row "
-                    "stores the array as one entry.",
-                    path));
+    add_warning(
+        "its only line is an array, so each element is an entry. --whole-row stores the array as "
+        "one entry.");
   if (totals_.expired > 0)
-    out.push_back(fmt::format("{}: expired rows are left out ({} in all).", path, totals_.expired));
+    add_warning(fmt::format("expired rows are left out ({} in all).", totals_.expired));
   return out;
 }
 

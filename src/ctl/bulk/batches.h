@@ -33,7 +33,8 @@ class LoadInput {
   using BatchVisitor = std::function<Result<void>(LoadBatch batch)>;
 
   /// Reads the whole input and checks every row. `options` must outlive the result. Errors name the
-  /// line and the remedy. `columns` are those of an existing SQL table.
+  /// line and the remedy, and include the findings that refuse a load without --force. `columns`
+  /// are those of an existing SQL table.
   static Result<LoadInput> check(const LoadOptions& options, ChannelKind kind,
                                  ImportColumns columns = {});
 
@@ -41,13 +42,14 @@ class LoadInput {
   Result<void> read(const BatchVisitor& visit) const;
   const LoadTotals& totals() const { return totals_; }
   const std::optional<CsvTable>& csv() const { return table_; }
-  /// Warnings about how the input was understood.
-  std::vector<std::string> notes() const;
+  /// How the input is understood. Once it has passed the check, all are to be shown as warnings.
+  LoadFindings findings() const;
   /// An error about a row. In an array, where rows can share a line, it also has `number`, from 1.
   Error row_error(size_t line, uint64_t number, std::string_view what) const;
 
  private:
   LoadInput(const LoadOptions& options, ChannelKind kind);
+  LoadFinding repeated_key() const;
   /// The pass that checks the rows has a `report`.
   Result<LoadTotals> pass(CellReport* report, const BatchVisitor& visit) const;
 

@@ -39,6 +39,12 @@ bool is_day_number(std::string_view cell, const std::string& heading) {
          name.starts_with("date") || heading.ends_with("Date");
 }
 
+/// Whether the cell is a number such as 19.90 or 1,5, which lossless_value() leaves as text.
+bool is_unconverted_number(const std::string& cell, NumberStyle style) {
+  return (resembles_number(cell) || resembles_amount(cell)) && !looks_like_code(cell) &&
+         !lossless_value(cell, style);
+}
+
 }  // namespace
 
 CsvTable::CsvTable(const LoadOptions& options, ImportLayout layout)
@@ -46,7 +52,7 @@ CsvTable::CsvTable(const LoadOptions& options, ImportLayout layout)
       layout_(std::move(layout)),
       style_{layout_.format.separator, options.file.decimal},
       quotes_headings_(!layout_.header || has_needless_quotes(*layout_.header)),
-      notes_(layout_.notes) {
+      findings_(layout_.findings) {
   for (const ImportField& field : layout_.fields) {
     if (field.use != ImportField::Use::stored) continue;
     columns_.push_back({field.column.name, DetectedType(style_, !options.file.table.empty())});
@@ -82,12 +88,12 @@ Result<CsvTable> CsvTable::survey(const LoadOptions& options, ChannelKind kind,
   return table;
 }
 
-Result<std::vector<std::string>> CsvTable::each_row(
+Result<LoadFindings> CsvTable::each_row(
     const std::function<Result<void>(CsvRow& row, uint64_t position)>& visit) const {
   PTWOP_TRY(ImportRows rows, ImportRows::open(options_.file, layout_));
   for (;;) {
     PTWOP_TRY(auto row, rows.next());
-    if (!row) return rows.notes();
+    if (!row) return rows.findings();
     for (size_t i = 0; i < columns_.size(); ++i) {
       std::string& cell = row->cells[i];
       if (options_.file.apostrophes && cell.starts_with('\'')) {
@@ -109,9 +115,9 @@ Result<void> CsvTable::survey_rows(StatusLine& status,
     if (status.due()) status.show(fmt::format("reading: {} rows", position));
     return visit(row);
   };
-  PTWOP_TRY(const auto notes, each_row(show_and_visit));
-  for (const std::string& one : notes)
-    if (std::ranges::count(notes_, one) == 0) notes_.push_back(one);
+  PTWOP_TRY(const LoadFindings found, each_row(show_and_visit));
+  for (const LoadFinding& one : found)
+    if (std::ranges::count(findings_, one) == 0) findings_.push_back(one);
   return {};
 }
 
@@ -125,12 +131,13 @@ Result<void> CsvTable::survey_values(bool new_table, StatusLine& status) {
       stored.asked = Type::text;
       if (stored.affinity == ImportColumn::Affinity::none) stored.type = Type::text;
     }
-    if (new_table) {
+    // A column without a value gets no type, so that a later load can store numbers or text in it.
+    if (new_table && (column->declared || !column->detected.is_empty())) {
       const bool is_text = column->type == CellType::text;
       stored.type = is_text ? Type::text : Type::number;
       stored.affinity = is_text ? ImportColumn::Affinity::text : ImportColumn::Affinity::numeric;
-      if (column->is_key) stored.key = 1, stored.required = true;
     }
+    if (new_table && column->is_key) stored.key = 1, stored.required = true;
     column->stored = stored;
     ++column;
   }
@@ -138,7 +145,7 @@ Result<void> CsvTable::survey_values(bool new_table, StatusLine& status) {
   values_.emplace(options_.file, layout_);
   PTWOP_CHECK(survey_rows(status, [this](CsvRow& row) { return values_->inspect(row); }));
   PTWOP_CHECK(values_->settle());
-  if (auto warning = values_->warning()) notes_.push_back(std::move(*warning));
+  if (auto finding = values_->finding()) findings_.push_back(std::move(*finding));
   return {};
 }
 
@@ -206,13 +213,13 @@ Result<void> CsvTable::find_export_columns(ChannelKind kind) {
   for (const size_t index : {size_t{0}, writer, time})
     if (Column& column = columns_[index]; index != 0 || kind == ChannelKind::log)
       column.left_out = column.declared = true;
-  notes_.push_back(
+  findings_.push_back(LoadFinding::warning(
       csv_error(options_.file.source.path, layout_.format.first_line,
-                fmt::format("the columns {} and {} describe exported entries, so they were left "
+                fmt::format("the columns {} and {} describe exported entries, so they are left "
                             "out. --whole-row keeps them. CSV has no types: only an export in JSON "
                             "Lines restores all values exactly.",
                             shown_cell(columns_[writer].name), shown_cell(columns_[time].name)))
-          .message);
+          .message));
   return {};
 }
 
@@ -251,9 +258,11 @@ std::optional<Doubt> CsvTable::doubt_about(const CsvRow& row, size_t index, bool
   } else if (!column.stored.asked) {
     if (is_new_table_ && column.declared && cell.find(',') != cell.npos && resembles_number(cell))
       return Doubt::grouped_to_text;
-    if (options_.file.typed && quotes_all &&
-        column.stored.affinity == ImportColumn::Affinity::none && sqlite_number(cell))
-      return Doubt::quoted_to_text;
+    if (options_.file.typed && column.stored.affinity == ImportColumn::Affinity::none) {
+      if (quotes_all && sqlite_number(cell)) return Doubt::quoted_to_text;
+      if (!row.in_quotes[index] && is_unconverted_number(cell, style_))
+        return Doubt::number_to_text;
+    }
     if (options_.file.typed && !row.in_quotes[index] && column.stored.type == Type::other) {
       const auto value = lossless_value(cell, style_);
       if (value && value->is(json::Kind::boolean)) return Doubt::word_to_number;

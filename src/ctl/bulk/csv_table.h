@@ -30,8 +30,8 @@ class CsvTable {
   /// The flags that state what was detected, each after a space.
   std::string detected_flags() const;
   const RowForm& form() const { return form_; }
-  /// Warnings about how the file was understood.
-  const std::vector<std::string>& notes() const { return notes_; }
+  /// About the file's layout and rows. Those about cells are in the CellReport.
+  const LoadFindings& findings() const { return findings_; }
 
  private:
   struct Column {
@@ -47,8 +47,8 @@ class CsvTable {
   CsvTable(const LoadOptions& options, ImportLayout layout);
   Result<void> declare_types(ChannelKind kind, bool has_types);
   Result<void> find_export_columns(ChannelKind kind);
-  /// One pass over the rows, with their cells normalized. Returns the warnings about them.
-  Result<std::vector<std::string>> each_row(
+  /// One pass over the rows, with their cells normalized. Returns the findings about them.
+  Result<LoadFindings> each_row(
       const std::function<Result<void>(CsvRow& row, uint64_t position)>& visit) const;
   Result<void> survey_rows(StatusLine& status,
                            const std::function<Result<void>(CsvRow& row)>& visit);
@@ -68,7 +68,7 @@ class CsvTable {
   std::vector<Column> columns_;
   RowForm form_;
   std::optional<ImportValues> values_;  ///< Converts the cells for a SQL table.
-  std::vector<std::string> notes_;
+  LoadFindings findings_;
 };
 
 }  // namespace ptwop::ctl

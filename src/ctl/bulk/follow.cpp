@@ -220,18 +220,25 @@ class Follower {
       warn(fmt::format("line {}: {}", line.number, form.warning));
     PTWOP_TRY(RowEntry entry, entry_of_row(std::move(row), form));
     PTWOP_CHECK(check_entry(entry, kind_, false));
-    const auto warn_once = [&](bool& warned, const auto& check) {
-      if (warned) return;
-      CellReport report;
-      check(entry, line.number, report);
-      for (const std::string& warning : report.warnings("standard input")) {
-        warn(warning + " Later lines are not checked for this.");
-        warned = true;
-      }
-    };
-    warn_once(warned_of_rounding_, report_rounded);
-    warn_once(warned_of_left_out_, report_left_out);
+    PTWOP_CHECK(check_cells(entry, line.number));
     return entry;
+  }
+
+  /// Fails if a cell would be changed or dropped. With --force, warns once of each kind instead.
+  Result<void> check_cells(const RowEntry& entry, uint64_t line) {
+    const auto check = [&](bool& warned, const auto& find) -> Result<void> {
+      if (warned) return {};
+      CellReport report;
+      find(entry, line, report);
+      const LoadFindings findings = report.findings("standard input", false);
+      if (!options_.force) return check_findings(findings);
+      for (const LoadFinding& finding : findings)
+        warn(finding.message + " Later lines are not checked for this.");
+      warned = !findings.empty();
+      return {};
+    };
+    PTWOP_CHECK(check(warned_of_rounding_, report_rounded));
+    return check(warned_of_left_out_, report_left_out);
   }
 
   void reject(uint64_t line, std::string_view why) {

@@ -9,7 +9,7 @@
 namespace ptwop::ctl {
 
 struct FollowResult {
-  int exit_code = kDone;
+  int exit_code = kDone;  ///< Of the failure that ended it. A rejected line does not end it.
   uint64_t written = 0, rejected = 0, expired = 0;
   std::string position;  ///< The position token of the last batch; empty if there was none.
 };

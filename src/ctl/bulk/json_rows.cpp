@@ -5,22 +5,22 @@
 #include <string>
 #include <utility>
 
+#include "base/bytes.h"
 #include "base/json_lazy.h"
 #include "base/json_text.h"
 #include "base/limits.h"
-#include "ctl/csv/source.h"
-#include "ctl/decode.h"
+#include "ctl/csv/source_text.h"
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
 namespace {
 
-/// Reads a UTF-8 or UTF-16 source byte by byte as UTF-8, with bounded memory. CRLF and CR are read
+/// Reads a source byte by byte as UTF-8, with bounded memory. CRLF and CR are read
 /// as LF. An error ends the text early, and `status` then returns it.
 class TextCursor {
  public:
   explicit TextCursor(const CsvSource& source)
-      : path_(source.path), reader_(SourceReader::open(source)) {}
+      : path_(source.path), reader_(SourceText::open(source, Decoder::Mode::lines)) {}
 
   /// Whether there is another byte. It must have returned true before `peek` or `take` is called.
   bool more() { return at_ < text_.size() || refill(); }
@@ -64,25 +64,15 @@ class TextCursor {
   bool refill() {
     text_.clear();
     at_ = 0;
-    while (text_.empty() && reader_ && decoded_ && !ended_) {
-      const auto chunk = reader_->next();
-      if (!chunk) {
-        reader_ = chunk.error();
-        break;
-      }
-      ended_ = chunk->empty();
-      decoded_ = ended_ ? decoder_.finish(text_) : decoder_.add(*chunk, text_);
-    }
+    while (text_.empty() && reader_ && !reader_->ended()) decoded_ = reader_->read(text_);
     return !text_.empty();
   }
 
   std::string path_;
-  Result<SourceReader> reader_;
-  Decoder decoder_;
+  Result<SourceText> reader_;
   Result<void> decoded_;  ///< An error lies at the end of `text_`.
   std::string text_;
   size_t at_ = 0, line_ = 1, indent_ = 0;
-  bool ended_ = false;
 };
 
 /// The text of a row, and where it begins. The text is cut off once it is too long.
@@ -122,6 +112,7 @@ Result<json::Value> parse_row(const TextCursor& in, const RowText& row, std::str
                      fmt::format("the row does not end within 4 MiB.{}", advice));
   auto value = parse_row_text(row.text, row.line);
   if (value) return value;
+  if (!valid_utf8(row.text)) advice = kEncodingAdvice;
   // On the row's first line, the parser counts columns from the start of the row.
   std::string message = value.error().message;
   const std::string label = fmt::format("JSON: line {}, column ", row.line);
@@ -135,7 +126,6 @@ Result<json::Value> parse_row(const TextCursor& in, const RowText& row, std::str
 
 /// If the very first line is bad, the file is probably in another format.
 std::string_view format_advice(std::string_view line) {
-  if (line.starts_with("\x1f\x8b")) return " Decompress the file first.";
   if (line.starts_with('[')) return " If the input is one JSON array, leave out --jsonl.";
   if (!line.starts_with('{')) return " If the input is CSV, add --csv.";
   return line.ends_with('}') ? "" : " Each line must hold one row, as `jq -c` prints them.";

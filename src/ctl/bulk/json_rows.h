@@ -1,5 +1,5 @@
-// Reads the rows of a JSON Lines file or of a JSON array, one at a time. The file may be UTF-8 or
-// UTF-16, with LF, CRLF or CR line ends. Errors name the file and the line.
+// Reads the rows of a JSON Lines file or of a JSON array, one at a time. Lines end with LF, CRLF or
+// CR. Errors name the file and the line.
 #pragma once
 #include <cstdint>
 #include <functional>

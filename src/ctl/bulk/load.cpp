@@ -23,6 +23,11 @@
 namespace ptwop::ctl {
 namespace {
 
+/// Whether an earlier request with the same idempotency key has written the batch.
+bool is_replayed(const Answer& answer, int64_t sent_ms) {
+  return member_integer(answer.body, "time_ms", sent_ms) < sent_ms;
+}
+
 /// Writes the checked input to its channel. The arguments must outlive it.
 class Loader {
  public:
@@ -45,7 +50,7 @@ class Loader {
     const bool acknowledged = drain_to(0);
     status_.erase();
     if (!acknowledged) return report_batch(*failure_);
-    if (read) return kDone;
+    if (read) return adds_rows(channel_.kind) && done_ > 0 ? record_completion() : kDone;
     if (stopped)
       complain(fmt::format("Interrupted. {} {}", rows_so_far(), how_to_continue()));
     else
@@ -102,14 +107,40 @@ class Loader {
       } else {
         done_ += first.lines.size();
         last_line_ = first.lines.back();
-        if (member_integer(first.answer->body, "time_ms", first.sent_ms) < first.sent_ms)
-          repeated_ += first.lines.size();
+        if (is_replayed(*first.answer, first.sent_ms)) repeated_ += first.lines.size();
         position_ = member_text(first.answer->body, "at");
         in_flight_.pop_front();
         status_.show(rows_line(channel_.name, done_, input_.totals().rows));
       }
     }
     return !failure_;
+  }
+
+  /// Records, as the idempotency key of an empty batch, that all batches were confirmed. If an
+  /// earlier run has recorded that, this run did not continue it: the rows are new ones that equal
+  /// the old, or a mistake. Returns the exit code.
+  int record_completion() const {
+    const int64_t sent_ms = unix_now_ms();
+    const auto answer = channel_.connection.client().call(
+        channel_.batch_method(), channel_.batch_params("[]", idempotency_key()),
+        channel_.deadline());
+    if (!answer || !answer->ok) {
+      const int code = report_failure(answer);
+      note(fmt::format("{} The end of the load is not confirmed. {}", rows_so_far(),
+                       how_to_continue()));
+      return code;
+    }
+    if (repeated_ == 0 || !is_replayed(*answer, sent_ms)) return kDone;
+    // The keys of the first batches expire before the others.
+    const std::string outcome =
+        repeated_ == done_ ? "Nothing was written."
+                           : fmt::format("Only the first {} were added again.", done_ - repeated_);
+    return complain(
+        fmt::format("These rows are already stored: a load of the same {} into {} was completed "
+                    "within the last day. {} If they are new rows that equal the earlier ones, "
+                    "give this load a --label of its own.",
+                    counted(done_, "row"), clean(channel_.name), outcome),
+        kFailed);
   }
 
   int report_batch(const Result<Answer>& answer) const {
@@ -175,8 +206,8 @@ void print_load_result(const Options& options, const LoadTotals& totals, uint64_
   const uint64_t written = totals.rows - repeated;
   if (repeated > 0)
     warn(fmt::format(
-        "{} of {} rows were not added again, because a load of the same rows wrote them within the "
-        "last day. To add all rows once more, give the load a new --label.",
+        "{} of {} rows were not added again, because an interrupted load of the same rows wrote "
+        "them. To add all rows once more, give the load a new --label.",
         repeated, totals.rows));
   const uint64_t replaced = totals.duplicates.rows;
   const std::string of_replaced =
@@ -236,7 +267,11 @@ int run_load(const Options& given, Output& out) {
     const FollowResult done = follow_input(channel, *load);
     if (done.exit_code != kDone) return done.exit_code;
     print_follow_result(options, done, out);
-    return finish_load(options, channel, done.position, out);
+    const int code = finish_load(options, channel, done.position, out);
+    if (done.rejected == 0) return code;
+    complain(fmt::format("The load is incomplete: it left out {}, named above, and wrote {}.",
+                         counted(done.rejected, "line"), counted(done.written, "row")));
+    return code == kDone ? kFailed : code;
   }
   const Word& file = options.words[2];
   const auto copy = spool_if_needed(load->file.source, file.text == "-" && !file.literal);
@@ -244,7 +279,7 @@ int run_load(const Options& given, Output& out) {
   if (table) return run_table_load(options, *load, out);
   const auto input = LoadInput::check(*load, channel.kind);
   if (!input) return refuse_input(input.error());
-  for (const std::string& warning : input->notes()) warn(warning);
+  for (const LoadFinding& finding : input->findings()) warn(finding.message);
 
   Loader loader(channel, *load, *input);
   if (const int code = loader.run(); code != kDone) return code;

@@ -21,6 +21,12 @@ constexpr std::array kLoadFlags = {
     Flag{"--value", Takes::required, "COLUMN", "Store only this column or field"},
     Flag{"--whole-row", Takes::nothing, "",
          "Store each row as an object, even if it looks like a row of a dump"},
+    Flag{"--last-wins", Takes::nothing, "",
+         "Keep the last of the rows with the same key; in a table, implies --replace"},
+    Flag{"--force", Takes::nothing, "",
+         "Only warn of cells that are changed, dropped or do not fit their column"},
+    Flag{"--encoding", Takes::required, "NAME",
+         "Such as WINDOWS-1252 (default: that of a byte-order mark, or else UTF-8)"},
     Flag{"--jsonl", Takes::nothing, "", "Read JSON Lines, whatever the file's name"},
     Flag{"--follow", Takes::nothing, "", "Store JSON Lines from standard input as they arrive"},
     Flag{"--max-delay", Takes::required, "TIME",
@@ -36,8 +42,6 @@ constexpr std::array kLoadFlags = {
          "CSV: point or comma, the decimal mark in columns of type number"},
     Flag{"--separator", Takes::required, "S",
          "CSV: comma, semicolon, tab, pipe or one ASCII character (default: detected)"},
-    Flag{"--encoding", Takes::required, "NAME",
-         "CSV: an encoding such as WINDOWS-1252 (default: UTF-8 or UTF-16)"},
     Flag{"--header", Takes::nothing, "", "CSV: the first row has the headings, even if numeric"},
     Flag{"--header-line", Takes::required, "N", "CSV: the headings are on line N"},
     Flag{"--no-header", Takes::nothing, "",
@@ -69,10 +73,11 @@ constexpr std::string_view kImportHelp =
 Adds the rows of a CSV file to a table. A new table gets one TEXT column per heading, and --key
 names its primary key. For an existing table, headings are matched to columns by name; without
 headings, cells go by position. Empty rows are left out. In a numeric column, an empty cell becomes
-NULL and 1.234,5 or 1,234.5 becomes a number. A cell that does not fit its column causes a warning.
+NULL and 1.234,5 or 1,234.5 becomes a number.
 
-The whole file is checked before anything is written, and an ambiguous file is refused. Rows are
-then written in several transactions. If one fails, the error shows the command that continues.
+The whole file is checked before anything is written. It is refused if it is ambiguous, repeats a
+key, or has a cell that would be changed or does not fit its column. Rows are then written in
+several transactions. If one fails, the error shows the command that continues.
 
 )";
 
@@ -105,6 +110,9 @@ Result<void> set_general_flag(LoadOptions& load, std::string_view name, const st
   if (name == "--value") load.value = value;
   if (name == "--label") load.label = value;
   if (name == "--whole-row") load.whole_row = true;
+  if (name == "--last-wins") load.last_wins = true;
+  if (name == "--force") load.force = true;
+  if (name == "--encoding") load.file.source.encoding = value;
   if (name == "--jsonl") load.jsonl = true;
   if (name == "--follow") load.follow = true;
   if (name == "--ignore-extra") load.file.ignore_extra = true;
@@ -125,7 +133,6 @@ Result<void> set_csv_flag(LoadOptions& load, std::string_view name, const std::s
   ImportOptions& file = load.file;
   if (name == "--type") return declare_type(load, value);
   if (name == "--missing") load.missing = value;
-  if (name == "--encoding") file.source.encoding = value;
   if (name == "--quotes" || name == "--no-quotes") file.quotes = name == "--quotes";
   if (name == "--as-is") file.as_is = true;
   if (name == "--header" || name == "--header-line") file.header = true;
@@ -164,7 +171,7 @@ Result<std::string> set_flags(LoadOptions& load, const Options& options) {
     if (is_csv_flag || (name == "--ignore-extra" && !to_table)) csv_only = name;
     const auto set_flag = is_csv_flag ? set_csv_flag : set_general_flag;
     PTWOP_CHECK(set_flag(load, name, value.value_or("")));
-    if (follows && (name == "--skip" || name == "--label"))
+    if (follows && (name == "--skip" || name == "--label" || name == "--encoding"))
       return wrong("--follow and {} cannot be combined.", name);
     if (!follows && name == "--max-delay") return wrong("--max-delay needs --follow.");
     if (name == "--skip") continue;
@@ -201,6 +208,9 @@ Result<LoadOptions> with_flags(LoadOptions load, const Options& options) {
           "--no-header cannot be combined with --header, --header-line or --ignore-extra.");
     file.header = false;
   }
+  if (load.last_wins && has_load_flag(options, "--no-replace"))
+    return wrong("--last-wins and --no-replace cannot be combined.");
+  load.replace = load.replace || load.last_wins;
   if (file.as_is && file.decimal) return wrong("--as-is cannot be combined with --decimal.");
   if (load.follow) PTWOP_CHECK(check_follow(options, !csv_only.empty()));
   if (load.jsonl && options.csv)

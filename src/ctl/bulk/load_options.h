@@ -29,7 +29,9 @@ struct LoadOptions {
   std::optional<std::string> missing;     ///< A cell that stands for an empty one.
   std::optional<std::string> key, value;
   bool whole_row = false;
-  uint64_t skip = 0;  ///< For CSV into a table, `file.skip` counts instead.
+  bool last_wins = false;  ///< A row may replace an earlier row of the input.
+  bool force = false;      ///< LoadFindings that would refuse the input only warn.
+  uint64_t skip = 0;       ///< For CSV into a table, `file.skip` counts instead.
   std::optional<std::string> label;
   bool follow = false;
   uint64_t max_delay_ms = 1000;

@@ -13,6 +13,12 @@
 namespace ptwop::ctl {
 namespace {
 
+/// The type of a new column, after a space, or "" for none.
+const char* type_clause(ImportColumn::Type type) {
+  if (type == ImportColumn::Type::number) return " NUMERIC";
+  return type == ImportColumn::Type::text ? " TEXT" : "";
+}
+
 class TableLoader {
  public:
   TableLoader(SqlSession& session, LoadOptions options)
@@ -66,7 +72,7 @@ class TableLoader {
     });
     status_.erase();
     if (read || result_.written > 0)
-      for (const std::string& warning : input->notes()) warn(warning);
+      for (const LoadFinding& finding : input->findings()) warn(finding.message);
     result_.replaced = input->totals().duplicates.rows;
     if (read) return true;
     if (result_.failure.empty())
@@ -87,8 +93,7 @@ class TableLoader {
   bool create(ImportColumns columns) {
     std::vector<std::string> definitions;
     for (const ImportColumn& column : columns)
-      definitions.push_back(sql_quoted_name(column.name) +
-                            (column.type == ImportColumn::Type::number ? " NUMERIC" : " TEXT") +
+      definitions.push_back(sql_quoted_name(column.name) + type_clause(column.type) +
                             (column.key > 0 ? " PRIMARY KEY" : ""));
     const auto created = session_.write({{fmt::format(
         "CREATE TABLE {}({})", sql_quoted_name(table_), fmt::join(definitions, ", "))}});

@@ -156,8 +156,7 @@ Result<std::string> RowInserter::statement(const json::Value& row, size_t line) 
   if (key_column && std::ranges::all_of(key.items, is_blank))
     report_->add(Doubt::empty_key, line, key_column->name, "");
   key_.reset();
-  if (key_column && options_.replace && std::ranges::none_of(key.items, is_null))
-    key_ = to_json(key);
+  if (key_column && std::ranges::none_of(key.items, is_null)) key_ = to_json(key);
   std::string out;
   json::Writer writer(out);
   writer.object().members("sql", sql + after_).key("args").raw('[' + args + ']').end_object();
@@ -204,9 +203,10 @@ std::string dumped_csv_row(json::Value row, ImportColumns columns, CsvWriter& cs
     else if (!cell.is(json::Kind::object))
       is_plain &= lossless_value(cell.text, {}).has_value();
     if (!is_plain && !cell.is(json::Kind::object)) cell = tagged("value", std::move(cell));
-    quoted.push_back(is_text &&
-                     (cell.text.empty() || trimmed_cell(cell.text) != cell.text ||
-                      (column.type != ImportColumn::Type::text && lossless_value(cell.text, {}))));
+    quoted.push_back(is_text && (cell.text.empty() || trimmed_cell(cell.text) != cell.text ||
+                                 (column.type != ImportColumn::Type::text &&
+                                  (lossless_value(cell.text, {}) || resembles_number(cell.text) ||
+                                   resembles_amount(cell.text)))));
   }
   return csv.format_row(row, style, quoted);
 }

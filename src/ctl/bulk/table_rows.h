@@ -36,8 +36,8 @@ class RowInserter {
 
   /// Returns the statement as JSON text. The error says what is wrong with the row.
   Result<std::string> statement(const json::Value& row, size_t line);
-  /// The primary key of the last row, if that replaces any row with the same key. Two keys are
-  /// equal if they are for SQLite.
+  /// The primary key of the last row, unless a part of it is NULL or missing. Two keys are equal if
+  /// they are for SQLite.
   const std::optional<std::string>& key() const { return key_; }
 
  private:

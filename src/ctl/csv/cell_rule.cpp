@@ -29,77 +29,92 @@ constexpr size_t kPhoneDigitsMin = 7;
 std::string_view explanation(Doubt doubt) {
   switch (doubt) {
     case Doubt::rounded:
-      return "was rounded, because a 64-bit number cannot hold all its digits. To keep them, "
-             "store the column as text.";
+      return "is rounded, because a 64-bit number cannot hold all its digits. To keep them, store "
+             "the column as text: with --type {1} in CSV, or as a string in JSON.";
     case Doubt::loses_zeros:
-      return "was stored as a number, without its leading zeros or plus sign. To keep them, load "
-             "it into a TEXT column. --type {0} confirms the number.";
+      return "becomes a number, without its leading zeros or plus sign. To keep them, load it into "
+             "a TEXT column. In CSV, --type {0} confirms the number.";
     case Doubt::text_to_number:
-      return "was stored as a number, because SQLite converts text in a column of this type. To "
-             "keep the text, load it into a TEXT column.";
+      return "is stored as a number, because SQLite converts text in a column of this type. To "
+             "keep the text, load it into a TEXT column. In CSV, --type {0} confirms the number.";
     case Doubt::boolean_to_text:
-      return "was stored as the text 1 or 0. To keep the word, write it as a string.";
+      return "becomes the text 1 or 0. To keep the word, write it as a string.";
     case Doubt::word_to_number:
-      return "was stored as the number 1 or 0. --type {1} keeps the word. If it is a boolean, "
-             "write 1 or 0, or use a BOOLEAN column.";
+      return "becomes the number 1 or 0. --type {1} keeps the word. If it is a boolean, write 1 or "
+             "0, or use a BOOLEAN column.";
     case Doubt::real_to_text:
-      return "was stored as text in SQLite's own notation, as 1.10 becomes 1.1. To keep it as it "
-             "is written, write it as a string.";
+      return "becomes text in SQLite's own notation, as 1.10 becomes 1.1. To keep it as it is "
+             "written, write it as a string.";
     case Doubt::left_out:
-      return "was left out: the row has the field names of a dump, so only its value was stored. "
+      return "is left out: the row has the field names of a dump, so only its value is stored. "
              "--whole-row keeps all fields, and --value value confirms the value alone.";
     case Doubt::quoted_to_value:
-      return "is in quotes, but was not stored as text. --type {1} keeps the column as text.";
+      return "is in quotes, but is not stored as text. --type {1} keeps the column as text, and "
+             "--type {0} confirms numbers.";
     case Doubt::quoted_to_text:
-      return "was stored as text, because it is in quotes and the column has no type. --type {0} "
-             "converts it, and --type {1} confirms it.";
+      return "is stored as text, because it is in quotes and the column has no type. --type {0} "
+             "converts it, and --type {1} confirms the text.";
+    case Doubt::number_to_text:
+      return "does not convert to a number without loss, and the column has no type, so it is "
+             "stored as text. --type {0} converts it, and --type {1} confirms the text.";
     case Doubt::numbers_to_text:
-      return "does not convert to a number without loss, so the whole column was stored as text. "
-             "--type {0} converts it, and --type {1} confirms it.";
+      return "does not convert to a number without loss, so the whole column is stored as text. "
+             "--type {0} converts it, --missing reads a cell such as n/a as empty, and --type {1} "
+             "confirms the text.";
     case Doubt::amounts_to_text:
-      return "is not a plain number, so the whole column was stored as text. To calculate with "
-             "it, remove its symbols and units. --type {1} confirms the text.";
+      return "is not a plain number, so the whole column is stored as text. To calculate with it, "
+             "remove its symbols and units. --type {1} confirms the text.";
     case Doubt::grouped_to_text:
-      return "was stored as text, and SQLite calculates only with the digits before its comma. To "
-             "store numbers, create the table with numeric columns before the import.";
+      return "is stored as text, and SQLite calculates only with the digits before its comma. "
+             "--type {0} converts it, and --type {1} confirms the text.";
     case Doubt::keeps_apostrophe:
-      return "was stored with its apostrophe. If the file is from the web console or from "
-             "--spreadsheet, load it with --spreadsheet.";
+      return "keeps its apostrophe. If the file is from the web console or from --spreadsheet, "
+             "load it with --spreadsheet.";
     case Doubt::keeps_formula:
-      return "was stored as it is, although a spreadsheet shows only the text in its quotes.";
+      return "is stored as it is, although a spreadsheet shows only the text in its quotes. "
+             "--as-is confirms it.";
     case Doubt::day_number:
-      return "was stored as a number, but may be a spreadsheet's count of days. Save dates as "
+      return "is stored as a number, but may be a spreadsheet's count of days. Save dates as "
              "YYYY-MM-DD. --type {0} confirms the number.";
     case Doubt::not_a_number:
-      return "is not a number. It was stored as text, which sum() and avg() count as 0.";
+      return "is not a number. It is stored as text, which sum() and avg() count as 0. In CSV, "
+             "--missing reads such a cell as empty.";
     case Doubt::partly_a_number:
-      return "is not a number. It was stored as text: SQLite calculates only with the digits at "
-             "its start, and sorts it after all numbers.";
+      return "is not a number. It is stored as text: SQLite calculates only with the digits at its "
+             "start, and sorts it after all numbers. Remove its symbols and units.";
     case Doubt::not_an_integer:
-      return "is not an integer. It was stored as a real number.";
+      return "is not an integer. It is stored as a real number.";
     case Doubt::not_a_boolean:
-      return "was not stored as 1 or 0, so it equals neither TRUE nor FALSE. Write 1 or 0.";
+      return "is not stored as 1 or 0, so it equals neither TRUE nor FALSE. Write 1 or 0.";
     case Doubt::not_a_date:
       return "is not a date of the form YYYY-MM-DD, with an optional HH:MM:SS, or there is no such "
-             "day. It was not converted, so SQLite's date functions will not read it correctly.";
+             "day. It is not converted, so SQLite's date functions misread it.";
     case Doubt::not_a_time:
-      return "is not a time of the form HH:MM or HH:MM:SS, on a 24-hour clock. It was not "
-             "converted, so SQLite's date functions will not read it correctly.";
+      return "is not a time of the form HH:MM or HH:MM:SS, on a 24-hour clock. It is not "
+             "converted, so SQLite's date functions misread it.";
     case Doubt::empty:
-      return "is empty. It was stored as empty text, which is neither NULL nor of the column's "
-             "type.";
+      return "is empty. It is stored as empty text, which is neither NULL nor of the column's "
+             "type. If the column allows NULL, --typed reads an empty CSV cell as that.";
     case Doubt::empty_key:
       return "is an empty primary key. The table keeps only one row with that key, so fill it in.";
     case Doubt::column_is_text:
-      return "was stored as text, because --type cannot change the type of an existing column. "
-             "Load the file into a new table.";
+      return "is stored as text, because --type cannot change the type of an existing column. Load "
+             "the file into a new table.";
     case Doubt::column_is_numeric:
-      return "was stored as a number, because --type and --text cannot change the type of an "
+      return "is stored as a number, because --type and --text cannot change the type of an "
              "existing column. Load the file into a new table.";
     case Doubt::key_is_text:
-      return "was stored as text in spite of --type, because keys are always text.";
+      return "is stored as text in spite of --type, because keys are always text.";
   }
   return "";
+}
+
+/// Whether the cell is stored as the text that the file has. A document may hold any text, but a
+/// table's column would compare and add it wrongly.
+bool keeps_text(Doubt doubt) {
+  return doubt == Doubt::numbers_to_text || doubt == Doubt::amounts_to_text ||
+         doubt == Doubt::keeps_apostrophe || doubt == Doubt::keeps_formula ||
+         doubt == Doubt::key_is_text;
 }
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
@@ -289,8 +304,8 @@ void CellReport::add(Doubt doubt, size_t line, const std::string& column, std::s
   if (found.count++ == 0) found = {line, cell_in_column(cell, column), 1};
 }
 
-std::vector<std::string> CellReport::warnings(const std::string& path) const {
-  std::multimap<size_t, std::string> by_line;
+LoadFindings CellReport::findings(const std::string& path, bool for_table) const {
+  std::multimap<size_t, LoadFinding> by_line;
   for (const auto& [key, found] : found_) {
     const std::string column = clean(key.first);
     std::string text =
@@ -298,10 +313,11 @@ std::vector<std::string> CellReport::warnings(const std::string& path) const {
         fmt::format(fmt::runtime(explanation(key.second)), shell_quoted(column + "=number"),
                     shell_quoted(column + "=text"));
     if (found.count > 1) text += fmt::format(" The column has {} such cells.", found.count);
-    by_line.emplace(found.line, csv_error(path, found.line, text).message);
+    by_line.emplace(found.line, LoadFinding{csv_error(path, found.line, text).message,
+                                            for_table || !keeps_text(key.second)});
   }
-  std::vector<std::string> out;
-  for (auto& [line, text] : by_line) out.push_back(std::move(text));
+  LoadFindings out;
+  for (auto& [line, finding] : by_line) out.push_back(std::move(finding));
   return out;
 }
 

@@ -1,5 +1,5 @@
-// The rule for all targets of `load`: a cell is stored as the file means it, or `load` warns or
-// refuses, and names the row and the column.
+// The rule for all targets of `load`: a cell is stored as the file means it, or `load` refuses the
+// file, and names the row and the column.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -7,9 +7,9 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "base/json.h"
+#include "ctl/csv/finding.h"
 #include "ctl/csv/import_table.h"
 
 namespace ptwop::ctl {
@@ -26,6 +26,7 @@ enum class Doubt : uint8_t {
   left_out,          ///< A field is dropped, because its row only resembles a row of a dump.
   quoted_to_value,   ///< A cell in quotes becomes a number, boolean or null.
   quoted_to_text,    ///< A number stays text, in a file that quotes every cell.
+  number_to_text,    ///< 19.90 stays text, in a column without a type.
   numbers_to_text,   ///< The cell makes a column of numbers a text column.
   amounts_to_text,   ///< The same, for a cell such as $4.55.
   grouped_to_text,   ///< `.import` stores 1,5 in a new text column.
@@ -51,8 +52,9 @@ enum class Doubt : uint8_t {
 class CellReport {
  public:
   void add(Doubt doubt, size_t line, const std::string& column, std::string_view cell);
-  /// One warning for each, in the order of their lines.
-  std::vector<std::string> warnings(const std::string& path) const;
+  /// One finding for each, in the order of their lines. All are refusals, except those about text
+  /// that is stored unchanged outside a table.
+  LoadFindings findings(const std::string& path, bool for_table) const;
 
  private:
   struct Found {

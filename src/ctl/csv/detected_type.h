@@ -12,12 +12,13 @@ namespace ptwop::ctl {
 /// A column holds values if all its cells convert without loss, and otherwise text.
 class DetectedType {
  public:
-  /// With `for_table`, the only values are numbers, and an empty column is for text.
+  /// With `for_table`, the only values are numbers, and an empty column counts as text.
   DetectedType(NumberStyle style, bool for_table) : style_(style), for_table_(for_table) {}
 
   /// `marked` means that the file marks the cell as text, which does not decide the type.
   void add(const std::string& cell, size_t line, bool marked);
   bool is_text() const { return first_text_ || (for_table_ && filled_ == 0); }
+  bool is_empty() const { return filled_ == 0; }
   /// Reports the cell that makes the type doubtful, if there is one.
   void report(const std::string& column, CellReport& report) const;
 

@@ -10,39 +10,10 @@
 #include "ctl/values.h"
 
 namespace ptwop::ctl {
-namespace {
-
-struct BinaryFormat {
-  std::string_view signature, message;
-};
-
-constexpr std::array kBinaryFormats = {
-    BinaryFormat{"PK\x03\x04", "a workbook or a ZIP archive, not CSV. Save or extract it as CSV"},
-    BinaryFormat{"\xd0\xcf\x11\xe0", "an Excel workbook, not CSV. Save it as CSV"},
-    BinaryFormat{"\x1f\x8b", "compressed with gzip. Decompress it first"},
-    BinaryFormat{{"SQLite format 3\0", 16},
-                 "a SQLite database, not CSV. Load it with `ptwopctl sql import`"},
-};
-
-}  // namespace
 
 Result<CsvFile> CsvFile::open(const CsvSource& source, CsvFormat format) {
-  PTWOP_TRY(SourceReader input, SourceReader::open(source));
-  CsvFile file(std::move(input), source, format);
-  PTWOP_TRY(const std::string chunk, file.file_.next());
-  for (const BinaryFormat& binary : kBinaryFormats)
-    if (chunk.starts_with(binary.signature)) return wrong("{} is {}.", source.path, binary.message);
-  if (source.encoding) {
-    const bool marked = chunk.starts_with(kByteOrderMark) || chunk.starts_with("\xff\xfe") ||
-                        chunk.starts_with("\xfe\xff");
-    if (marked && !lower(*source.encoding).starts_with("utf"))
-      return wrong(
-          "{} begins with a Unicode byte-order mark, so it is not in {}. Leave out --encoding.",
-          source.path, clean(*source.encoding));
-    PTWOP_TRY(file.transcoder_, Transcoder::open(*source.encoding));
-  }
-  file.decode(chunk);
-  return file;
+  PTWOP_TRY(SourceText text, SourceText::open(source, Decoder::Mode::verbatim));
+  return CsvFile(std::move(text), source, format);
 }
 
 Result<std::optional<CsvRow>> CsvFile::next() {
@@ -52,34 +23,18 @@ Result<std::optional<CsvRow>> CsvFile::next() {
     if (*row) {
       for (const std::string& cell : (*row)->cells)
         if (!valid_utf8(cell))
-          return csv_error(path_, (*row)->line,
-                           fmt::format("{} is not valid UTF-8. Name the file's encoding, for "
-                                       "example --encoding WINDOWS-1252.",
-                                       shown_cell(cell)));
+          return csv_error(
+              path_, (*row)->line,
+              fmt::format("{} is not valid UTF-8.{}", shown_cell(cell), kEncodingAdvice));
       return row;
     }
-    if (undecodable_) return csv_error(path_, reader_.line(), undecodable_->message);
-    if (ended_) return row;
-    PTWOP_TRY(const std::string chunk, file_.next());
-    decode(chunk);
+    if (!read_) return csv_error(path_, reader_.line(), read_.error().message);
+    if (text_.ended()) return row;
+    std::string piece;
+    read_ = text_.read(piece);
+    reader_.add(piece);
+    if (read_ && text_.ended()) reader_.finish();
   }
-}
-
-/// Passes a chunk to the parser. An empty chunk is the end of the file.
-void CsvFile::decode(std::string_view chunk) {
-  ended_ = chunk.empty();
-  const auto check = [&](const Result<void>& done) {
-    if (!done && !undecodable_) undecodable_ = done.error();
-  };
-  std::string converted, text;
-  if (transcoder_) {
-    check(ended_ ? transcoder_->finish(converted) : transcoder_->add(chunk, converted));
-    chunk = converted;
-  }
-  check(decoder_.add(chunk, text));
-  if (ended_) check(decoder_.finish(text));
-  reader_.add(text);
-  if (ended_ && !undecodable_) reader_.finish();
 }
 
 Error csv_error(const std::string& path, size_t line, std::string_view what) {

@@ -4,30 +4,25 @@
 #include <string>
 
 #include "ctl/csv/reader.h"
-#include "ctl/csv/source.h"
-#include "ctl/decode.h"
+#include "ctl/csv/source_text.h"
 
 namespace ptwop::ctl {
 
 class CsvFile {
  public:
-  /// Fails if the file cannot be opened, or is a known binary format such as a workbook.
+  /// Fails as SourceText::open does.
   static Result<CsvFile> open(const CsvSource& source, CsvFormat format);
   /// Returns nothing at the end of the file. Errors name the file and the line.
   Result<std::optional<CsvRow>> next();
 
  private:
-  CsvFile(SourceReader file, const CsvSource& source, CsvFormat format)
-      : file_(std::move(file)), path_(source.path), reader_(format, source.row_mib) {}
-  void decode(std::string_view chunk);
+  CsvFile(SourceText text, const CsvSource& source, CsvFormat format)
+      : text_(std::move(text)), path_(source.path), reader_(format, source.row_mib) {}
 
-  SourceReader file_;
+  SourceText text_;
   std::string path_;
-  std::optional<Transcoder> transcoder_;
-  Decoder decoder_{Decoder::Mode::verbatim};
   CsvReader reader_;
-  std::optional<Error> undecodable_;  ///< Reported after the rows that precede it.
-  bool ended_ = false;
+  Result<void> read_;  ///< An error is reported after the rows that precede it.
 };
 
 /// An error of the form "PATH, line N: WHAT".

@@ -104,7 +104,7 @@ bool commas_can_separate(const CsvSample& other) {
 /// Chooses by the shape of the rows. `samples[0]` was read with commas.
 Result<const CsvSample*> choose_by_shape(std::span<const CsvSample> samples,
                                          const ImportOptions& options, ImportColumns columns,
-                                         std::vector<std::string>& notes) {
+                                         LoadFindings& findings) {
   const std::string& path = options.source.path;
   const CsvSample& commas = samples[0];
   std::vector<const CsvSample*> fitting;
@@ -119,8 +119,10 @@ Result<const CsvSample*> choose_by_shape(std::span<const CsvSample> samples,
       return wrong(
           "{0}: the separator could be {1} or {2}. Add --separator {1} or --separator {2}.", path,
           first, second);
-    notes.push_back(fmt::format(
-        "{}: the cells were split at commas, but --separator {} would also fit.", path, second));
+    findings.push_back(LoadFinding::refusal(fmt::format(
+        "{}, line {}: the cells are split at commas, but --separator {} would also fit. "
+        "--separator comma confirms the commas.",
+        path, commas.rows[0].line, second)));
   }
   if (!fitting.empty()) return fitting[0];
 
@@ -132,11 +134,11 @@ Result<const CsvSample*> choose_by_shape(std::span<const CsvSample> samples,
   if (one_column && columns.empty()) {
     for (const CsvSample& sample : samples)
       if (is_rectangular(sample, 1))
-        notes.push_back(fmt::format(
-            "{}: the file was read as one column. If line {} is a title above {}-separated "
-            "cells, {} with --header-line {}.",
-            path, sample.rows[0].line, separator_name(sample.format.separator), options.redo(),
-            sample.rows[1].line));
+        findings.push_back(LoadFinding::refusal(fmt::format(
+            "{}, line {}: the file is read as one column. If this line is a title above "
+            "{}-separated cells, add --header-line {}. --separator comma confirms the one column.",
+            path, sample.rows[0].line, separator_name(sample.format.separator),
+            sample.rows[1].line)));
     return &commas;
   }
   // The rows differ in width. Use the most frequent separator, so that errors name the right row.
@@ -147,9 +149,9 @@ Result<const CsvSample*> choose_by_shape(std::span<const CsvSample> samples,
 
 /// Returns the sample for the file's separator. That is the first of: the option, a `sep=` line,
 /// the separator that yields the table's column names, the separator that yields rows of equal
-/// width. Fails if several fit equally well. Appends warnings to `notes`.
+/// width. Fails if several fit equally well. Reports a doubtful choice in `findings`.
 Result<CsvSample> detect_separator(const ImportOptions& options, ImportColumns columns,
-                                   std::vector<std::string>& notes) {
+                                   LoadFindings& findings) {
   PTWOP_TRY(const auto declared, declared_separator(options.source));
   const size_t first_line = std::max<size_t>(options.header_line, declared ? 2 : 1);
   if (const auto separator = options.separator ? options.separator : declared)
@@ -167,7 +169,7 @@ Result<CsvSample> detect_separator(const ImportOptions& options, ImportColumns c
     samples.push_back(std::move(sample));
   }
   if (most_names > 0 || columns.size() == 1) return std::move(samples[best]);
-  PTWOP_TRY(const CsvSample* chosen, choose_by_shape(samples, options, columns, notes));
+  PTWOP_TRY(const CsvSample* chosen, choose_by_shape(samples, options, columns, findings));
   return *chosen;
 }
 
@@ -181,7 +183,7 @@ class LayoutDetector {
       : options_(options), columns_(columns) {}
 
   Result<ImportLayout> run() {
-    PTWOP_TRY(sample_, detect_separator(options_, columns_, layout_.notes));
+    PTWOP_TRY(sample_, detect_separator(options_, columns_, layout_.findings));
     // Any of these rows may be the headings. The data is read again later.
     for (CsvRow& row : sample_.rows)
       for (std::string& cell : row.cells)
@@ -189,11 +191,6 @@ class LayoutDetector {
     if (sample_.rows.empty())
       return sample_.error.value_or(wrong("{} has no rows.", options_.source.path));
     const CsvRow& first = sample_.rows[0];
-    for (const std::string& cell : first.cells)
-      if (cell.find('\0') != cell.npos && !options_.source.encoding)
-        return refuse(first,
-                      "it contains NUL bytes. Name the file's encoding, for example --encoding "
-                      "UTF-16LE, or --encoding UTF-8 to keep them.");
     layout_.format = sample_.format;
     layout_.skip = options_.skip;
     const CsvRow& fullest = *std::ranges::max_element(sample_.rows, {}, filled_cells);
@@ -204,15 +201,15 @@ class LayoutDetector {
                          : std::ranges::all_of(sample_.rows, is_padded)))
       layout_.format.trim = false;
     if (layout_.format.trim)
-      warn(layout_.header ? *layout_.header : first,
-           "a space follows each separator, so the spaces around all cells were removed. --as-is "
-           "keeps them.");
+      doubt(layout_.header ? *layout_.header : first,
+            "a space follows each separator, so the spaces around all cells are removed. --as-is "
+            "keeps them.");
     if (layout_.header && layout_.skip > 0 && !options_.header)
-      warn(*layout_.header,
-           fmt::format("these headings are never imported, so --skip left out {} below them. "
-                       "Write --header --skip {} if that is intended.",
-                       layout_.skip == 1 ? "the row" : fmt::format("{} rows", layout_.skip),
-                       layout_.skip));
+      doubt(*layout_.header,
+            fmt::format("these headings are never imported, so --skip leaves out {} below them. "
+                        "Write --header --skip {} if that is intended.",
+                        layout_.skip == 1 ? "the row" : fmt::format("{} rows", layout_.skip),
+                        layout_.skip));
     return std::move(layout_);
   }
 
@@ -222,8 +219,9 @@ class LayoutDetector {
   Error refuse(const CsvRow& row, std::string_view what) const {
     return csv_error(options_.source.path, row.line, what);
   }
-  void warn(const CsvRow& row, std::string_view what) {
-    layout_.notes.push_back(refuse(row, what).message);
+  /// Refuses the file, unless the load is forced.
+  void doubt(const CsvRow& row, std::string_view what) {
+    layout_.findings.push_back(LoadFinding::refusal(refuse(row, what).message));
   }
   void set_header(const CsvRow& row) {
     layout_.header = row;
@@ -265,9 +263,9 @@ class LayoutDetector {
     if (layout_.stored_columns().empty()) return refuse(first, "all headings are empty.");
     const auto number = std::ranges::find_if(first.cells, is_number_cell);
     if (number != first.cells.end() && !options_.header)
-      warn(first, fmt::format("it was used as the headings, although {} is a number. If it is "
-                              "data, {} with --no-header.",
-                              shown_cell(*number), options_.redo()));
+      doubt(first, fmt::format("it is taken as the headings, although {} is a number. If it is "
+                               "data, add --no-header. --header confirms the headings.",
+                               shown_cell(*number)));
     return check_duplicates();
   }
 
@@ -297,10 +295,10 @@ class LayoutDetector {
       store_by_position();
       if (!options_.header && options_.skip == 0 &&
           std::ranges::none_of(sample_.rows[0].cells, is_number_cell))
-        warn(sample_.rows[0],
-             fmt::format("it does not name the columns of {}, so it was imported as data. "
-                         "--header leaves it out; --no-header confirms that it is data.",
-                         clean(options_.table)));
+        doubt(sample_.rows[0],
+              fmt::format("it does not name the columns of {}, so it is imported as data. "
+                          "--header leaves it out; --no-header confirms that it is data.",
+                          clean(options_.table)));
       return {};
     }
     const CsvRow& header = sample_.rows[*index];
@@ -324,7 +322,9 @@ class LayoutDetector {
                                           "data. Add --header-line {} to skip the lines above, or "
                                           "--no-header to import all lines.",
                                           row.line, header.line));
-    warn(header, "the lines above these headings were taken as a title and left out.");
+    doubt(header, fmt::format("the lines above these headings are taken as a title and left out. "
+                              "--header-line {} confirms that.",
+                              header.line));
     return {};
   }
 
@@ -363,7 +363,9 @@ class LayoutDetector {
                       fmt::join(unknown, ", "), missing.empty() ? "" : ", and " + no_heading,
                       match.known > 0 ? "--ignore-extra to leave those cells out, or " : "",
                       in_order && !declared ? "--header to import by position, or " : ""));
-    if (!missing.empty()) warn(header, no_heading + ", so the default value was used.");
+    if (!missing.empty())
+      layout_.findings.push_back(LoadFinding::warning(
+          refuse(header, no_heading + ", so the default value is used.").message));
     return check_duplicates();
   }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "ctl/csv/finding.h"
 #include "ctl/csv/import_options.h"
 #include "ctl/csv/import_table.h"
 
@@ -26,7 +27,7 @@ struct ImportLayout {
   std::vector<ImportField> fields;  ///< One per cell of a row.
   uint64_t skip = 0;                ///< Rows to leave out, below the header if there is one.
   size_t fullest_line = 0;  ///< A later line that may hold the real headings; 0 if there is none.
-  std::vector<std::string> notes;  ///< Warnings to print after a successful import.
+  LoadFindings findings;
 
   /// The columns that receive a value, in the order of the cells.
   std::vector<ImportColumn> stored_columns() const {

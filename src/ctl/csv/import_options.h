@@ -28,11 +28,6 @@ struct ImportOptions {
   bool is_generated(std::string_view heading) const {
     return std::ranges::count(generated, trimmed_cell(heading)) > 0;
   }
-
-  /// The start of the advice to repeat an import that misread the file.
-  std::string_view redo() const {
-    return table.empty() ? "remove the loaded rows and load it" : "drop the table and import it";
-  }
 };
 
 }  // namespace ptwop::ctl

@@ -118,22 +118,27 @@ Error ImportRows::refuse(const CsvRow& row, const std::string& what) const {
                                what, layout_.fullest_line));
 }
 
-std::vector<std::string> ImportRows::notes() const {
-  std::vector<std::string> out;
-  const auto warn = [&](size_t line, std::string_view what) {
-    out.push_back(csv_error(options_.source.path, line, what).message);
+LoadFindings ImportRows::findings() const {
+  LoadFindings out;
+  const auto at = [&](size_t line, std::string_view what) {
+    return csv_error(options_.source.path, line, what).message;
   };
   if (empty_rows_ > 0)
-    warn(first_empty_line_,
-         fmt::format("this empty row was left out ({} in all). --as-is keeps empty rows.",
-                     empty_rows_));
+    out.push_back(LoadFinding::warning(
+        at(first_empty_line_,
+           fmt::format("this empty row is left out ({} in all). --as-is keeps empty rows.",
+                       empty_rows_))));
   if (merged_rows_ > 0)
-    warn(first_merged_line_,
-         fmt::format("a quote merged several lines into this row ({} in all). If they are separate "
-                     "rows, {} with --no-quotes. --quotes confirms that they are one.",
-                     merged_rows_, options_.redo()));
+    out.push_back(LoadFinding::refusal(
+        at(first_merged_line_,
+           fmt::format("a quote merges several lines into this row ({} in all). If they are "
+                       "separate rows, add --no-quotes. --quotes confirms that they are one.",
+                       merged_rows_))));
   if (totals_line_ != 0)
-    warn(totals_line_, "the last row looks like a row of totals, and was imported as data.");
+    out.push_back(LoadFinding::refusal(
+        at(totals_line_,
+           "the last row looks like a row of totals, and is imported as data. Remove the line, or "
+           "confirm it with --as-is.")));
   return out;
 }
 

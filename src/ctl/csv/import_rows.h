@@ -18,8 +18,8 @@ class ImportRows {
   Result<std::optional<CsvRow>> next();
   /// The number of rows read below the header. As `--skip`, it resumes after the last row returned.
   uint64_t position() const { return position_; }
-  /// Warnings about the rows. Complete once `next` has reached the end.
-  std::vector<std::string> notes() const;
+  /// Complete once `next` has reached the end.
+  LoadFindings findings() const;
 
  private:
   ImportRows(CsvFile file, const ImportOptions& options, const ImportLayout& layout)

@@ -62,6 +62,7 @@ Result<void> ImportValues::inspect_number(const CsvRow& row, size_t index) {
   } else if (!point || !comma) {
     remember(point ? needs_point_ : needs_comma_);
   } else if (*point != *comma) {
+    remember(two_readings_);
     // 1.234 is an ordinary number, except with semicolons: spreadsheets use those where the comma
     // is the decimal mark.
     if (separator_ == ';' || text.find(',') != text.npos) remember(ambiguous_);
@@ -119,9 +120,15 @@ json::Value ImportValues::convert(CsvRow& row, size_t index, bool quotes_all) co
   return text_value(std::move(cell));
 }
 
-std::optional<std::string> ImportValues::warning() const {
+std::optional<LoadFinding> ImportValues::finding() const {
   if (options_.decimal || !needs_comma_) return std::nullopt;
-  return about(*needs_comma_, "has a decimal comma, so all numbers were read that way.").message;
+  const std::string other =
+      two_readings_ ? fmt::format(", even {} on line {}", two_readings_->shown, two_readings_->line)
+                    : "";
+  const std::string what = fmt::format(
+      "has a decimal comma, so all numbers are read that way{}. --decimal comma confirms that.",
+      other);
+  return LoadFinding{about(*needs_comma_, what).message, two_readings_.has_value()};
 }
 
 ImportValues::Cell ImportValues::cell_at(const CsvRow& row, size_t index) const {

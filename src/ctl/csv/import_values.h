@@ -32,8 +32,9 @@ class ImportValues {
   std::optional<char> decimal() const {
     return options_.decimal || needs_comma_ || ambiguous_ ? std::optional(decimal_) : std::nullopt;
   }
-  /// Names the cell that revealed a decimal comma, if one did.
-  std::optional<std::string> warning() const;
+  /// Names the cell that revealed a decimal comma, if one did. It is a refusal if that changes the
+  /// meaning of another cell, such as 1.234.
+  std::optional<LoadFinding> finding() const;
 
  private:
   struct Cell {
@@ -51,7 +52,7 @@ class ImportValues {
   bool may_be_header_;  ///< The next row is the first of the file, and may be unknown headings.
   char decimal_ = '.';
   // The first cell of each kind:
-  std::optional<Cell> needs_point_, needs_comma_, ambiguous_, word_;
+  std::optional<Cell> needs_point_, needs_comma_, two_readings_, ambiguous_, word_;
 };
 
 }  // namespace ptwop::ctl

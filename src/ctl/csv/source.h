@@ -10,7 +10,7 @@ namespace ptwop::ctl {
 
 struct CsvSource {
   std::string path;
-  std::optional<std::string> encoding;  ///< A name for iconv. Default: UTF-8 or UTF-16, detected.
+  std::optional<std::string> encoding;  ///< A name for iconv. A byte-order mark comes first.
   /// If set, this is read, and `path` only names the source in messages.
   std::shared_ptr<const ScratchFile> copy;
   size_t row_mib = 1;  ///< The size limit of a CSV row.

@@ -75,6 +75,16 @@ bool Writer::write(Write&& write) {
   const bool reads = membership_->readable();  // else it takes effect where it can be read
   if (admit && (reads || ops.empty()))  // an oversized write has no operations, only its error
     if (const auto ok = admit(state, ops); !ok) return refuse(ok.error());
+  if (ops.empty() && !request.empty() && value) {  // an empty batch records only its key
+    const list::ListId& own = own_[false].id;
+    const Written written{list::At{own, lists_.record_or_empty(own).held}.token(),
+                          {.value = value}};
+    turn_.txn.put(Table::meta, record_key,
+                  encode(RequestRecord{world_.trusted_clock.latest_ms(), written, fingerprint}));
+    turn_.sync_before_sending();
+    turn_.reply<Written>(std::move(done), written);
+    return false;
+  }
   if (ops.empty()) return refuse(fail(Code::not_found, "the write contains no operations"));
   if (owner && ops.size() > 1)  // it begins anew: who held it before holds it no more
     if (const auto op = type.read(ops.front())) owners_[std::string(op->key)] = {owner};

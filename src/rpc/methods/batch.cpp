@@ -124,7 +124,7 @@ Result<Write> read_additions(const Request& request, const json::Value& ops,
   PTWOP_CHECK(check_channel(request.channel()));
   PTWOP_TRY(Write write, new_write(request, type, request_id));
   write.time_ms = static_cast<int64_t>(request.backend.clock->wall_ms());
-  PTWOP_CHECK(read_ops(request, ops, write, append));
+  if (!request_id || json::count(ops) > 0) PTWOP_CHECK(read_ops(request, ops, write, append));
   return write;
 }
 

@@ -47,7 +47,7 @@ using AppendOp = Result<void> (*)(Write& write, const Clock& clock, const json::
 /// If the batch is too large, records that error in `write.size`.
 Result<void> read_ops(const Request& request, const json::Value& ops, Write& write,
                       AppendOp append);
-/// Returns the write of log.batch or count.batch.
+/// Returns the write of log.batch or count.batch. `ops` may be empty if there is a `request_id`.
 Result<Write> read_additions(const Request& request, const json::Value& ops,
                              std::optional<std::string_view> request_id,
                              const types::CrdtType& type, AppendOp append);

@@ -221,7 +221,7 @@ class Tables(PageCase):
         self.daemon.call("sql.exec", channel="my sql", statements=[create, *statements, odd])
         self.choose("sql")
         self.has("41 rows")
-        self.load(self.export("JSON Lines", "t.jsonl"), "copy", "table=t")
+        self.load(self.export("JSON Lines", "t.jsonl"), "copy", "table=t", "--force")
         self.assertEqual(*(self.daemon.ctl("dump", name, "table=t").stdout for name in ("copy", "my sql")))
         self.page.click("Export")
         self.page.click("CSV")

@@ -1,4 +1,4 @@
-"""`load` stores a cell as the file means it, or names its row and column. Whatever `dump` writes loads again.
+"""`load` stores a cell as the file means it, or refuses the file and names the cell. Whatever `dump` writes loads again.
 
 Run it when you change `ctl/bulk`, `ctl/csv`.
 """
@@ -20,7 +20,7 @@ import random_values
 from daemon import PATIENCE_S, PTWOPCTL, Daemon
 from slow import slow
 
-DONE, USAGE = 0, 3
+DONE, FAILED, USAGE = 0, 1, 3
 SILENT = r"\A\Z"
 
 
@@ -58,6 +58,18 @@ class Case(unittest.TestCase):
         """Returns the messages."""
         return self.ctl("load", channel, "-", *flags, stdin=content, code=code)[1]
 
+    def forced(self, channel: str, content: str, *flags: str) -> str:
+        """The load is refused and writes nothing. With --force, each reason is a warning. Returns the refusal."""
+        before = self.daemon.call("channel.clock", channel=channel)
+        refusal = self.load(channel, content, *flags, code=USAGE)
+        self.assertEqual(self.daemon.call("channel.clock", channel=channel), before)
+        reasons, advice, _ = refusal.removeprefix("ptwopctl: ").partition(" --force loads it anyway. Nothing was written.")
+        self.assertTrue(advice, refusal)
+        warnings = self.load(channel, content, *flags, "--force")
+        for reason in reasons.splitlines():
+            self.assertIn(f"warning: {reason}", warnings)
+        return refusal
+
     def rows(self, channel: str, sql: str = "SELECT * FROM t") -> list[Any]:
         return self.daemon.call("sql.query", channel=channel, sql=sql)["rows"]
 
@@ -68,9 +80,9 @@ class Case(unittest.TestCase):
 
 class ExistingColumns(Case):
     def check(self, cases: Sequence[tuple[str, Any, Any, str | None]], content: str, *flags: str) -> None:
-        """Loads one row with a column for each case: its type, its cell, what is stored, and the warning."""
+        """Loads one row with a column for each case: its type, its cell, what --force stores, and the refusal."""
         name = self.channel("sql", f"({', '.join(f'c{i} {case[0]}' for i, case in enumerate(cases))})")
-        messages = self.load(name, content, "table=t", *flags)
+        messages = (self.forced if any(case[3] for case in cases) else self.load)(name, content, "table=t", *flags)
         for i, (case, stored) in enumerate(zip(cases, self.rows(name)[0], strict=True)):
             with self.subTest(case=case, content=content[:10]):
                 self.assert_same(stored, case[2])
@@ -190,7 +202,7 @@ class ExistingColumns(Case):
             names = [f"c{i}" for i in range(len(used))]
             definition = f"({', '.join(map(' '.join, zip(names, used)))}){suffix}"
             ours, theirs = self.channel("sql", definition), self.channel("sql", definition)
-            self.load(ours, "\n".join(json.dumps(dict.fromkeys(names, cell)) for cell in cells), "table=t")
+            self.load(ours, "\n".join(json.dumps(dict.fromkeys(names, cell)) for cell in cells), "table=t", "--force")
             insert = f"INSERT INTO t VALUES ({', '.join(['?1'] * len(used))})"
             self.daemon.call("sql.exec", channel=theirs, statements=[{"sql": insert, "args": [cell]} for cell in cells])
             for row, expected in zip(self.rows(ours), self.rows(theirs), strict=True):
@@ -205,7 +217,7 @@ class ExistingColumns(Case):
 class Keys(Case):
     def test_empty_keys(self) -> None:
         for kind in ("tables", "sql"):
-            messages = self.load(self.channel(kind), "mail,name\na,Ann\n,Bo\n,Cy\n", "table=t", "--csv", "--key", "mail")
+            messages = self.forced(self.channel(kind), "mail,name\na,Ann\n,Bo\n,Cy\n", "table=t", "--csv", "--key", "mail")
             self.assertRegex(messages, '(?s)line 3: "" in column "mail" is an empty primary key.*line 4: .*"mail".* 2 of 3 rows')
 
     def test_keys_are_compared_as_sqlite_compares_them(self) -> None:
@@ -220,7 +232,7 @@ class Keys(Case):
         ):
             with self.subTest(definition):
                 name = self.channel("sql", definition)
-                result = json.loads(self.ctl("load", name, "-", "table=t", "--csv", stdin=keys)[0])
+                result = json.loads(self.ctl("load", name, "-", "table=t", "--csv", "--force", stdin=keys)[0])
                 self.assertEqual((len(self.rows(name)), result["written"] - result.get("replaced", 0)), (kept, kept))
 
     def test_missing_does_not_empty_a_key(self) -> None:
@@ -240,9 +252,14 @@ class RowsLikeDumps(Case):
     def check(self, kind: str, content: str, flags: Sequence[str], stored: Any, left_out: Sequence[str]) -> None:
         with self.subTest(kind=kind, content=content, flags=flags):
             name = self.channel(kind)
-            messages = self.load(name, content, *flags)
+            if left_out and "--follow" in flags:
+                messages = self.load(name, content, *flags, code=FAILED)
+                self.assertEqual(self.daemon.call(f"{kind}.list", channel=name)["entries"], [])
+                self.assertIn("is left out", self.load(name, content, *flags, "--force"))
+            else:
+                messages = (self.forced if left_out else self.load)(name, content, *flags)
             self.assertEqual(self.daemon.call(f"{kind}.list", channel=name)["entries"][-1]["value"], stored)
-            self.assertEqual(re.findall(r'line 2: .* in column "(\w+)" was left out.*--whole-row', messages), left_out)
+            self.assertEqual(re.findall(r'line 2: .* in column "(\w+)" is left out.*--whole-row', messages), left_out)
             self.assertEqual(bool(messages), bool(left_out), messages)
 
     def test_fields_that_are_left_out_are_reported(self) -> None:
@@ -269,20 +286,21 @@ class DetectedColumns(Case):
         content = csv_of([["id", *(f"c{i}" for i in range(len(columns)))], *zip("abc", *columns)])
         for kind in ("kv", "doc", "log", "sql", "tables"):
             flags = ["table=t", "--key", "id"] if kind in ("sql", "tables") else []
-            named = re.findall(r'line 2: .* in column "c(\d+)" .*stored as text', self.load(self.channel(kind), content, "--csv", *flags))
+            messages = (self.forced if flags else self.load)(self.channel(kind), content, "--csv", *flags)
+            named = re.findall(r'line 2: .* in column "c(\d+)" .*stored as text', messages)
             self.assertEqual(sorted(map(int, named)), list(range(len(doubtful))), kind)
 
     def test_null_among_numbers_makes_a_text_column_of_a_table(self) -> None:
-        self.assertRegex(self.load(self.channel("sql"), "n\n1\nnull", "--csv", "table=t"), 'line 3: "null" in column "n"')
+        self.assertRegex(self.forced(self.channel("sql"), "n\n1\nnull", "--csv", "table=t"), 'line 3: "null" in column "n"')
 
     def test_text_in_quotes_that_becomes_a_number_is_reported(self) -> None:
         for kind, flags in (("doc", []), ("sql", ["table=t"])):
-            self.assertRegex(self.load(self.channel(kind), '"id","zip"\n1,"90210"', "--csv", *flags), 'line 2: "90210" in column "zip"')
+            self.assertRegex(self.forced(self.channel(kind), '"id","zip"\n1,"90210"', "--csv", *flags), 'line 2: "90210" in column "zip"')
             self.assertEqual(self.load(self.channel(kind), '"id","zip"\n"1","90210"', "--csv", *flags), "")
 
     def test_day_numbers_are_reported_under_a_heading_for_dates(self) -> None:
         for kind, flags in (("log", []), ("sql", ["table=t"])):
-            messages = self.load(self.channel(kind), "Due date,salary,day\n45322,45322,31", "--csv", *flags)
+            messages = self.forced(self.channel(kind), "Due date,salary,day\n45322,45322,31", "--csv", *flags)
             self.assertEqual(re.findall(r'line 2: .* in column "(.*)" .*count of days', messages), ["Due date"])
 
     def test_a_counter_names_the_column_of_a_bad_amount(self) -> None:
@@ -291,8 +309,41 @@ class DetectedColumns(Case):
     def test_rounded_numbers_are_reported(self) -> None:
         long = "0.12345678901234567890123"
         row = f'\n{{"id": "a", "n": [{long}]}}\n'
-        for content, flags in ((f"id,n\na,{long}", ["--csv", "--type", "n=number"]), (row, []), (row, ["--follow"])):
-            self.assertRegex(self.load(self.channel("doc"), content, *flags), f'line 2: "{long}" in column "n" was rounded')
+        for content, flags in ((f"id,n\na,{long}", ["--csv", "--type", "n=number"]), (row, [])):
+            self.assertRegex(self.forced(self.channel("doc"), content, *flags), f'line 2: "{long}" in column "n" is rounded')
+        for flags, code, written in (([], FAILED, ["b"]), (["--force"], DONE, ["a", "b"])):
+            name = self.channel("doc")
+            self.assertIn("is rounded", self.load(name, row + '{"id": "b"}', "--follow", *flags, code=code))
+            self.assertEqual([one["id"] for one in self.daemon.call("doc.list", channel=name)["entries"]], written)
+
+    def test_a_column_without_values_gets_no_type(self) -> None:
+        for kind, first in itertools.product(("sql", "tables"), ("id,n,note\n", "id,n,note\n1,,\n")):
+            name = self.channel(kind)
+            for content in (first, "id,n,note\n2,5,hello\n10,10,007\n"):
+                self.assertEqual(self.load(name, content, "table=t", "--csv", "--key", "id"), "")
+            self.assertEqual(self.rows(name, "SELECT max(id), max(n), min(note) FROM t"), [[10, 10, "007"]])
+            self.assertRegex(self.load(name, "id,n\n3,19.90", "table=t", "--csv", code=USAGE), 'line 2: "19.90".*--type n=number')
+            self.load(name, "id,n\n3,19.90", "table=t", "--csv", "--type", "n=number")
+            self.assertEqual(self.rows(name, "SELECT max(n) FROM t"), [[19.9]])
+
+    def test_the_flag_that_a_refusal_names_loads_the_file_without_a_warning(self) -> None:
+        for definition, content, flags, rows in (
+            ("(n INT)", "n\n02134", "--type n=number", [[2134]]),
+            ("(n INT)", "n\n1\nn/a", "--missing n/a", [[1], [None]]),
+            ("(n UUID)", "n\n12e3", "--type n=number", [[12000]]),
+            ("(n TEXT)", "n\n'007", "--spreadsheet", [["007"]]),
+            ("(n TEXT)", 'n\n="7"', "--as-is", [['="7"']]),
+            ("(n)", "n\n1.10", "--type n=text", [["1.10"]]),
+            ("(k PRIMARY KEY, n)", "k,n\n1,1\n1,2", "--last-wins", [[1, 2]]),
+            ("", "n\n1\n007", "--type n=text", [["1"], ["007"]]),
+            ("", "n\n$4.55", "--type n=text", [["$4.55"]]),
+            ("", "n\n19.90", "--type n=number", [[19.9]]),
+            ("", "day\n45322", "--type day=number", [[45322]]),
+        ):
+            with self.subTest(definition=definition, content=content):
+                name = self.channel("sql", definition)
+                self.assertIn(flags.removesuffix(" n/a"), self.load(name, content, "table=t", "--csv", code=USAGE))
+                self.assertEqual((self.load(name, content, "table=t", "--csv", *flags.split()), self.rows(name)), ("", rows))
 
 
 class RoundTrips(Case):
@@ -312,7 +363,7 @@ class RoundTrips(Case):
                     self.assertTrue(flags)
                     continue
                 copy = self.channel(kind)
-                messages = self.load(copy, dump, *flags)
+                messages = self.load(copy, dump, *flags, *(["--force"] if flags else []))
                 self.assertEqual(self.entries(kind, copy), self.entries(kind, source), (seed, kind, dump, messages))
                 self.assertTrue(flags or not messages, (seed, messages))
                 silent += bool(flags)
@@ -327,7 +378,7 @@ class RoundTrips(Case):
         exact, _ = self.ctl("dump", source, "table=t")
         for flags in ([], ["--csv"], ["--spreadsheet"]):
             copy = self.channel(kind, definition)
-            self.load(copy, self.ctl("dump", source, "table=t", *flags)[0], "table=t", *flags)
+            self.load(copy, self.ctl("dump", source, "table=t", *flags)[0], "table=t", "--force", *flags)
             self.assertEqual(self.ctl("dump", copy, "table=t")[0], exact, (seed, definition, flags))
 
     def test_random_values(self) -> None:

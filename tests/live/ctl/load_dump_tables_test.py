@@ -68,7 +68,7 @@ class Tables(unittest.TestCase):
         for flags in ([], ["--csv"], ["--spreadsheet"]):
             with self.subTest(kind=kind, definition=definition, flags=flags):
                 copy = self.channel(definition, kind=kind)
-                self.load(copy, self.ctl("dump", source, "table=t", *flags)[0], *flags)
+                self.load(copy, self.ctl("dump", source, "table=t", *flags)[0], *flags, "--force")
                 self.assert_same_rows(source, copy, sql)
 
     # --- load and dump
@@ -85,6 +85,14 @@ class Tables(unittest.TestCase):
             self.write(source, *map(insert.format, LITERALS.split(";")))
             self.daemon.call("sql.exec", channel=source, statements=[{"sql": insert.format("?"), "args": [real]} for real in reals])
             self.round_trips(source, definition, sql, kind)
+
+    def test_a_dump_whose_values_fit_their_columns_needs_no_flag(self) -> None:
+        definition = "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b TEXT, c REAL, d DATE)"
+        source = self.channel(definition, "INSERT INTO t VALUES (1, '19.90', '007', 1.5, '2024-01-31'), (2, '$4', '1,5', NULL, NULL)")
+        for flags in ([], ["--csv"], ["--spreadsheet"]):
+            copy = self.channel(definition)
+            self.assertEqual(self.load(copy, self.ctl("dump", source, "table=t", *flags)[0], *flags)[1], "")
+            self.assert_same_rows(source, copy, "SELECT * FROM t ORDER BY 1")
 
     def test_rows_that_look_empty_or_like_headings_load_again(self) -> None:
         for columns, rows in (
@@ -145,16 +153,18 @@ class Tables(unittest.TestCase):
             self.assertEqual(self.rows(name), rows, words)
         (self.folder / "in.jsonl").write_text('{"id": 3}')
         self.ctl("sql", name, ".import --jsonl in.jsonl t")
-        result, warning = self.load(name, '{"id": 3, "age": 1}\n{"id": 3, "age": 2}')
-        self.assertRegex(warning, 'line 2: the key "3" already occurred on line 1')
+        repeated = '{"id": 3, "age": 1}\n{"id": 3, "age": 2}'
+        self.assertRegex(self.load(name, repeated, code=USAGE)[1], 'line 2: the key "3" already occurred on line 1.*--last-wins')
+        self.assertIn("cannot be combined", self.load(name, repeated, "--last-wins", "--no-replace", code=USAGE)[1])
+        result, _ = self.load(name, repeated, "--last-wins")
         self.assertEqual((json.loads(result)["replaced"], self.rows(name)[2]), (1, [3, None, 2]))
 
     def test_csv_creates_a_table(self) -> None:
         people, name = "mail,age,zip\nann,31,007\nbo,,12\n", self.channel()
-        self.assertIn("--key", self.load(name, people, "--csv", code=FAILED)[1])
+        self.assertIn("--key", self.load(name, people, "--csv", "--type", "zip=text", code=FAILED)[1])
         self.assertIn("no table t", self.load(name, "{}", code=USAGE)[1])
         for _ in range(2):
-            self.load(name, people, "--csv", "--key", "mail")
+            self.load(name, people, "--csv", "--key", "mail", "--type", "zip=text")
             self.assertEqual(self.rows(name), [["ann", 31, "007"], ["bo", None, "12"]])
         self.assertIn("primary key", self.load(name, people, "--csv", "--key", "age", code=USAGE)[1])
         (self.folder / "in.csv").write_text(people)

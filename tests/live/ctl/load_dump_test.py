@@ -113,6 +113,10 @@ class Bulk(Live):
         self.assertIn("Nothing was written", messages)
         self.assertEqual(self.entries(kind, name), [])
 
+    def needs_force(self, kind, content, expected, message, suffix=".csv"):
+        self.refuses(kind, content, message + ".*--force", suffix=suffix)
+        self.loads(kind, content, expected, "--force", suffix=suffix, warning=message)
+
 
 class RoundTrip(Bulk):
     def copy(self, kind, name):
@@ -175,7 +179,7 @@ class Forms(Bulk):
             self.loads(kind, people, {"ann": {"age": 31, "city": "Oslo"}, "007": {"city": "Rome"}}, "--key", "name")
         self.loads("kv", people, {"Oslo": 31, "Rome": None}, "--key=city", "--value=age")
         self.loads("log", people, [{"name": "ann", "age": 31, "city": "Oslo"}, {"name": "007", "city": "Rome"}])
-        self.loads("kv", "key,value\na,x\nb,y\na,\n", {"a": "", "b": "y"}, warning="2 of 3 rows")
+        self.loads("kv", "key,value\na,x\nb,y\na,\n", {"a": "", "b": "y"}, "--last-wins")
         self.loads("doc", "ID,value\n1,2\n", {"1": {"value": 2}})
         self.loads("count", "page,hits,note\na,2,x\nb,-1,y\na,+03,z\n", {"a": 5, "b": -1}, "--key", "page", "--value", "hits")
         self.loads("kv", "a,1\n", {"a": 1}, "--no-header", "--key", "c1", "--value", "c2")
@@ -227,6 +231,13 @@ class Forms(Bulk):
         for encoding, end in (("utf-8-sig", "\r\n"), ("utf-16", "\n"), ("utf-8", "\r")):
             self.loads("kv", f'{end}{{"key": "a", "name": "Zoë"}}{end} '.encode(encoding), expected, "--jsonl")
 
+    def test_an_encoding_is_never_guessed(self):
+        for text, suffix in (("key,name\na,Zoë\n", ".csv"), ('"key","name"\na,Zoë', ".csv"), ('{"key": "a", "name": "Zoë"}\n', ".jsonl")):
+            for start, encoding in itertools.product(("", "\r\n"), ("UTF-16LE", "UTF-16BE", "UTF-32LE", "CP1252")):
+                content = (start + text).encode(encoding)
+                self.refuses("kv", content, "--encoding" if encoding == "CP1252" else "line 1: .*zero byte.*--encoding", suffix=suffix)
+                self.loads("kv", content, {"a": {"name": "Zoë"}}, "--encoding", encoding, suffix=suffix)
+
     def test_pipes_leave_no_file_behind(self):
         temporary = self.folder / "temporary"
         temporary.mkdir()
@@ -253,24 +264,25 @@ class Forms(Bulk):
     def test_stray_quotes_in_tsv(self):
         text = 'key\tvalue\na\t"Heroes\nb\tLow\nc\tsingle 12"\n'
         merged = {"a": "Heroes\nb\tLow\nc\tsingle 12"}
-        self.loads("kv", text, merged, suffix=".tsv", warning="line 2: a quote merged.*--no-quotes")
+        self.needs_force("kv", text, merged, "line 2: a quote merges.*--no-quotes", suffix=".tsv")
         self.loads("kv", text, merged, "--quotes", suffix=".tsv")
         self.loads("kv", text, {"a": '"Heroes', "b": "Low", "c": 'single 12"'}, "--no-quotes", suffix=".tsv")
-        self.loads("log", 'title\n"a\nb"\n', [{"title": "a\nb"}], suffix=".tsv", warning="line 2: a quote merged")
+        self.needs_force("log", 'title\n"a\nb"\n', [{"title": "a\nb"}], "line 2: a quote merges", suffix=".tsv")
 
 
 class Keys(Bulk):
-    def test_rows_that_replace_each_other_are_reported(self):
-        text, warning = "id,n\na,1\nb,2\nb,3\na,4\n", 'line 4: the key "b" already occurred on line 3.* 2 of 4 rows.*--key'
+    def test_rows_that_replace_each_other_are_refused(self):
+        text, warning = "id,n\na,1\nb,2\nb,3\na,4\n", 'line 4: the key "b" already occurred on line 3.* 2 of 4 rows.*--last-wins.*--key'
         for kind in ("kv", "doc"):
-            self.loads(kind, text, {"a": {"n": 4}, "b": {"n": 3}}, warning=warning)
+            self.needs_force(kind, text, {"a": {"n": 4}, "b": {"n": 3}}, warning)
+            self.loads(kind, text, {"a": {"n": 4}, "b": {"n": 3}}, "--last-wins")
         self.loads("kv", text, {"a": {"n": 4}, "b": {"n": 3}}, "--skip", "2")
-        self.loads("kv", lines_of([{"id": 1}, {"id": "1"}]), {"1": {}}, suffix="", warning="1 of 2 rows")
+        self.needs_force("kv", lines_of([{"id": 1}, {"id": "1"}]), {"1": {}}, "1 of 2 rows", suffix="")
 
     def test_distant_duplicates_are_found_with_and_without_a_temporary_file(self):
         path = self.file(lines_of({"key": str(number % 4000).ljust(1000, "x")} for number in range(4700)), "")
         for folder in (self.folder, self.folder / "none"):
-            output, messages = self.attempt("load", self.channel("kv"), path, environment={"TMPDIR": str(folder)})
+            output, messages = self.attempt("load", self.channel("kv"), path, "--force", environment={"TMPDIR": str(folder)})
             self.assertRegex(messages, r"line 4001: .* on line 1\.")
             self.assertEqual((json.loads(output)["written"], json.loads(output)["replaced"]), (4700, 700))
 
@@ -435,7 +447,7 @@ class Refusals(Bulk):
         for words, candidate in (
             (["dump", "not"], "notes"),
             (["load", "--key", "a", "not"], "notes"),
-            (["load", "notes", "--la"], "--label"),
+            (["load", "notes", "--lab"], "--label"),
             (["load", "notes", self.file("")[:-1]], ".csv"),
         ):
             self.assertTrue(self.ctl("__complete", "--", *socket, *words).decode().endswith(candidate + "\n"), words)
@@ -482,10 +494,9 @@ class Repeats(Bulk):
         rows = [{"key": "same", "value": number} for number in range(3 * BATCH)]
         name, path = self.channel("kv"), self.file(lines_of(rows), ".jsonl")
         socket = self.relay("kv", lambda number, send: refusal(501, "disk_full") if number == 1 else send())
-        self.assertIn(
-            f"0 of 6000 rows were written. The next {2 * BATCH} may", self.attempt("load", name, path, path=socket, code=FAILED)[1]
-        )
-        self.attempt("load", name, path)
+        _, messages = self.attempt("load", name, path, "--last-wins", path=socket, code=FAILED)
+        self.assertIn(f"0 of 6000 rows were written. The next {2 * BATCH} may", messages)
+        self.attempt("load", name, path, "--last-wins")
         self.assertEqual(self.contents("kv", name), {"same": 3 * BATCH - 1})
 
     def test_ctrl_c_reports_what_was_written(self):
@@ -497,10 +508,24 @@ class Repeats(Bulk):
         self.assertIn(f"Interrupted. {sum(self.contents('count', name).values())} of 8200 rows", messages)
 
     def test_the_same_rows_again_need_a_label(self):
-        name = self.channel("count")
-        for flags, total, warned in (([], 1, False), ([], 1, True), (["--label", "2"], 2, False), (["--label", "2"], 2, True)):
-            _, messages = self.attempt("load", name, "-", *flags, stdin=b'{"key":"a","value":1}')
-            self.assertEqual((self.contents("count", name), "--label" in messages), ({"a": total}, warned))
+        for kind in ("log", "count"):
+            name = self.channel(kind)
+            for flags, total, code in (([], 1, DONE), ([], 1, FAILED), (["--label", "2"], 2, DONE), (["--label", "2"], 2, FAILED)):
+                _, messages = self.attempt("load", name, "-", *flags, stdin=b'{"key":"a","value":1}', code=code)
+                self.assertEqual(self.contents(kind, name), {"a": total} if kind == "count" else [{"key": "a", "value": 1}] * total)
+                self.assertRegex(messages, r"\Aptwopctl: These rows are already stored.*Nothing was written.*--label" if code else r"\A\Z")
+
+    def test_a_load_that_wrote_all_rows_but_did_not_end_is_continued_once(self):
+        path = self.file(lines_of(self.ROWS), ".jsonl")
+        for on_batch in (
+            lambda number, send: send() if number < 3 else send() and b"",  # the last rows are not confirmed
+            lambda number, send: send() if number < 4 else b"",  # the end is not recorded
+        ):
+            name = self.channel("log")
+            self.assertIn("repeat the command", self.attempt("load", name, path, path=self.relay("log", on_batch), code=UNREACHABLE)[1])
+            self.assertEqual(json.loads(self.attempt("load", name, path)[0])["repeated"], len(self.ROWS))
+            self.assertIn("already stored", self.attempt("load", name, path, code=FAILED)[1])
+            self.check_once("log", name)
 
     def test_files_with_the_same_beginning_are_different_loads(self):
         name = self.channel("log")
@@ -530,7 +555,7 @@ class Repeats(Bulk):
 
     def test_a_terminal_shows_a_bar(self):
         socket = self.relay("kv", lambda _, send: time.sleep(0.11) or send())
-        code, shown = on_terminal(socket, "load", self.channel("kv"), self.file(lines_of(self.ROWS), ".jsonl"))
+        code, shown = on_terminal(socket, "load", self.channel("kv"), self.file(lines_of(self.ROWS), ".jsonl"), "--last-wins")
         self.assertEqual(code, DONE)
         self.assertRegex(shown.decode(), r"\[#+-+\] +48 %, 2000 of 4100 rows.*\r\x1b\[KLoaded 4100 rows into \w+: 3 kept, 4097 replaced")
 
@@ -556,7 +581,7 @@ class Follow(Bulk):
 
     def follows(self, kind, content, expected, rejected, *flags):
         name = self.channel(kind)
-        output, messages = self.attempt("load", name, "-", "--follow", *flags, stdin=content)
+        output, messages = self.attempt("load", name, "-", "--follow", *flags, stdin=content, code=FAILED if rejected else DONE)
         self.assertEqual(self.contents(kind, name), expected)
         self.assertEqual([int(line) for line in re.findall(r"line (\d+) is not stored", messages)], rejected)
         self.assertEqual(json.loads(output)["rejected"], len(rejected))
@@ -643,7 +668,7 @@ class Follow(Bulk):
             self.wait_for_message("line 4")
             self.assertEqual(self.contents("log", name), [])
             process.send_signal(number)
-            self.ends(process)
+            self.ends(process, FAILED)
             self.assertEqual(self.contents("log", name), [1, 2])
             self.wait_for_message("line 5 is not stored: it was incomplete")
 
@@ -700,6 +725,7 @@ class Follow(Bulk):
             ("- --follow --csv", "only JSON Lines"),
             ("- --follow --skip 1", "cannot be combined"),
             ("- --follow --label a", "cannot be combined"),
+            ("- --follow --encoding UTF-16LE", "cannot be combined"),
             ("file --follow", "only standard input"),
         ):
             self.assertIn(message, self.attempt("load", "journal", *words.split(), code=USAGE)[1])
@@ -772,6 +798,17 @@ class Batches(Bulk):
             name = self.channel(kind)
             for ops in ([], [{"put": good}], *([{"add": good}, {"add": one}] for one in bad)):
                 self.assertEqual(self.daemon.refusal(f"{kind}.batch", channel=name, ops=ops).code, -32602, ops)
+            self.assertEqual(self.entries(kind, name), [])
+
+    def test_an_empty_batch_records_only_its_idempotency_key(self):
+        for kind, add in (("log", {"value": 1}), ("count", {"key": "a", "by": 1})):
+            name = self.channel(kind)
+            first = self.daemon.call(f"{kind}.batch", channel=name, ops=[], request="end")
+            self.daemon.call("channel.wait", channel=name, at=first["at"])
+            self.daemon.kill()
+            self.daemon.start()
+            self.assertEqual(self.daemon.call(f"{kind}.batch", channel=name, ops=[], request="end"), first)
+            self.assertEqual(self.daemon.refusal(f"{kind}.batch", channel=name, ops=[{"add": add}], request="end").code, -32602)
             self.assertEqual(self.entries(kind, name), [])
 
     def test_expires_ms(self):

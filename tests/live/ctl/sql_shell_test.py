@@ -189,7 +189,7 @@ class Shell(fixtures.FolderCase):
         out = self.sql('select * from "new one" order by rowid', "--csv")
         self.assertEqual(list(csv.reader(out.splitlines(keepends=True))), rows)
         # A mistake far behind: what was written is said, and how to go on.
-        self.sql("create table t(id integer primary key, b)")
+        self.sql("create table t(id integer unique, b)")
         (self.folder / "b.csv").write_text("".join(f"{min(number, 2500)},x\n" for number in range(2600)))
         said = self.sql(f".import {self.folder}/b.csv t", code=FAILED)
         self.assertIn("b.csv, line 2502: SQLite says: UNIQUE", said)

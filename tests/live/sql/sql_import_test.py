@@ -90,6 +90,13 @@ class Files(unittest.TestCase):
             self.assertRegex(done.stderr.decode(), cause + ".* Nothing was written.")
             self.assertEqual(self.rows() if columns else self.column_names(), [])
 
+    def needs_force(self, content, columns, rows, cause, options="", confirmed_by=None, names=None):
+        """The import is refused. It stores `rows` with --force, and silently with the flags `confirmed_by`."""
+        self.refuses(content, columns, cause + ".*--force", options)
+        self.reads(content, columns, rows, f"{options} --force", cause, names)
+        if confirmed_by:
+            self.reads(content, columns, rows, f"{options} {confirmed_by}", names=names)
+
     def reads_people(self, content, **more):
         for columns in (None, TEXTS):
             self.reads(content, columns, ROWS, names=["name", "city"], **more)
@@ -104,20 +111,22 @@ class Files(unittest.TestCase):
     def test_stray_quotes(self):
         for s in "\t|":
             text = f'name{s}city\na{s}"b\nc{s}d"\n'
-            self.reads(text, TEXTS, [["a", f"b\nc{s}d"]], warning="line 2: a quote merged.*--no-quotes")
+            self.needs_force(text, TEXTS, [["a", f"b\nc{s}d"]], "line 2: a quote merges.*--no-quotes", confirmed_by="--quotes")
             self.reads(text, TEXTS, [["a", '"b'], ["c", 'd"']], "--no-quotes")
-        self.reads('name\t"city\na\tb"\nc\td\n', None, [["c", "d"]], warning="line 1: a quote merged")
+        self.needs_force('name\t"city\na\tb"\nc\td\n', None, [["c", "d"]], "line 1: a quote merges")
         self.reads('name\tcity\n"a\tb"\t"c\nd"\n', TEXTS, [["a\tb", "c\nd"]])
         for rows in ('a\t"b\n', 'a\t"b" c\n', '"a\tb\nc\td"\n'):
             self.refuses("name\tcity\n" + rows, TEXTS, "line 2: .*--no-quotes")
 
     def test_encodings(self):
-        for encoding in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"):
+        for encoding in ("utf-8-sig", "utf-16", "utf-32"):
             self.reads_people(PEOPLE.encode(encoding))
+        for encoding in ("UTF-16LE", "UTF-16BE"):
+            self.refuses(PEOPLE.encode(encoding), None, "line 1: .*zero byte.*--encoding")
+            self.reads_people(PEOPLE.encode(encoding), options=f"--encoding {encoding}")
         self.reads('name,city\r\n"a\r\nb",c\r\n'.encode("utf-16"), TEXTS, [["a\r\nb", "c"]])
         self.refuses(PEOPLE.encode("cp1252"), None, r'line 2: "Jos\\xe9" is not valid UTF-8.*--encoding WINDOWS-1252')
         self.reads_people(PEOPLE.encode("cp1252"), options="--encoding windows-1252")
-        self.refuses(PEOPLE.encode("utf-32"), None, "UTF-32")
         self.reads_people(PEOPLE.encode("utf-32"), options="--encoding=UTF-32")
         self.refuses("имя,город\nя,ты\n".encode("utf-16-le"), None, "line 1: .*--encoding UTF-16LE")
         self.refuses(b"name,city\na,b\nc,\x81\n", None, "line 3: .*not valid CP1252", "--encoding CP1252")
@@ -135,19 +144,19 @@ class Files(unittest.TestCase):
         self.reads("Ann;2\nBob;3\n", AMOUNTS, [["Ann", 2], ["Bob", 3]])
         self.refuses("Ann;1,5\nBob;2,5\n", AMOUNTS, "--separator comma or --separator semicolon")
         self.reads("Ann;1,5\nBob;2,5\n", AMOUNTS, [["Ann", 1.5], ["Bob", 2.5]], "--separator semicolon --decimal comma")
-        self.reads("a,b;c\n1,2;3\n", None, [["1", "2;3"]], warning="--separator semicolon would also fit")
+        self.needs_force("a,b;c\n1,2;3\n", None, [["1", "2;3"]], "--separator semicolon would also fit", confirmed_by="--separator comma")
         self.refuses("name;city\nAnn;Rome\nBob\n", None, "line 3: it has 1 cell.*semicolon")
 
     def test_other_separators_inside_cells_stay(self):
         self.reads("a;b\nc;d\n", "tags", [["a;b"], ["c;d"]], "--no-header")
         self.reads("tags\na;b\nc\n", None, [["a;b"], ["c"]])
-        self.reads("tags\na;b\nc;d\n", None, [["a;b"], ["c;d"]], warning="--header-line 2")
-        self.reads("1,a|b\n2,c|d\n", "id integer, tags", [[1, "a|b"], [2, "c|d"]], warning="--separator pipe")
+        self.needs_force("tags\na;b\nc;d\n", None, [["a;b"], ["c;d"]], "--header-line 2", confirmed_by="--separator comma")
+        self.needs_force("1,a|b\n2,c|d\n", "id integer, tags", [[1, "a|b"], [2, "c|d"]], "--separator pipe")
 
     def test_spaces(self):
         padded = 'name, city\nAnn, "Rome, Italy"\nBob , " Oslo"\n'
         for columns in (None, TEXTS):
-            self.reads(padded, columns, [["Ann", "Rome, Italy"], ["Bob", " Oslo"]], warning="spaces", names=["name", "city"])
+            self.needs_force(padded, columns, [["Ann", "Rome, Italy"], ["Bob", " Oslo"]], "spaces", names=["name", "city"])
             self.reads("name ,city\u00a0\n Ann , Rome\n", columns, [[" Ann ", " Rome"]], names=["name", "city"])
         self.reads("name, city\nAnn, Rome\n", None, [["Ann", " Rome"]], "--as-is", names=["name", " city"])
         self.reads("1, a\n2,b\n", "id integer, t", [[1, " a"], [2, "b"]])
@@ -178,15 +187,15 @@ class Files(unittest.TestCase):
 
     def test_files_without_headings(self):
         self.reads("name,2\nBob,3\n", AMOUNTS, [["name", 2], ["Bob", 3]])
-        self.reads("Ann,Rome\n", TEXTS, [["Ann", "Rome"]], warning="line 1: .*imported as data")
+        self.needs_force("Ann,Rome\n", TEXTS, [["Ann", "Rome"]], "line 1: .*imported as data", confirmed_by="--no-header")
         self.reads("name,city\n", TEXTS, [["name", "city"]], "--no-header")
-        self.reads("Ann,2\nBob,3\n", None, [["Bob", "3"]], warning="line 1: .*--no-header")
+        self.needs_force("Ann,2\nBob,3\n", None, [["Bob", "3"]], "line 1: .*--no-header", confirmed_by="--header")
         self.reads("Ann,2\nBob,3\n", None, [["Ann", "2"], ["Bob", "3"]], "--no-header", names=["c1", "c2"])
         self.reads(",name\n0,Ann\n", None, [["0", "Ann"]], names=["", "name"])
 
     def test_titles(self):
         for title in ("Report,\n,\n", "# Exported today\n# by Ann\n"):
-            self.reads(title + PEOPLE, TEXTS, ROWS, warning="line 3: .*title")
+            self.needs_force(title + PEOPLE, TEXTS, ROWS, "line 3: .*title.*--header-line 3", confirmed_by="--header-line 3")
             self.refuses(title + PEOPLE, None, "add --header-line 3")
         self.reads_people('The "big\n"report\n' + PEOPLE, options="--header-line 3")
         self.refuses("Bob,Oslo\n" + PEOPLE, TEXTS, "line 2: .*line 1 above it looks like data")
@@ -208,11 +217,13 @@ class Files(unittest.TestCase):
         def stored(*values):
             return [["a", value] for value in values]
 
-        self.reads(
+        self.reads(amounts("12,5"), AMOUNTS, stored(12.5), warning='line 2: "12,5".*decimal comma')
+        self.needs_force(
             amounts("1.234", "12,5", "1\u00a0234,5", "-1.234.567"),
             AMOUNTS,
             stored(1234, 12.5, 1234.5, -1234567),
-            warning='line 3: "12,5".*decimal comma',
+            'line 3: "12,5".*decimal comma.*"1.234"',
+            confirmed_by="--decimal comma",
         )
         self.reads(amounts("1,234", "1,234.5", " 2e3 ", "", separator=","), AMOUNTS, stored(1234, 1234.5, 2000, None))
         self.reads(amounts("1.234", separator=","), AMOUNTS, stored(1.234))
@@ -224,25 +235,30 @@ class Files(unittest.TestCase):
         self.refuses(amounts("1.5"), AMOUNTS, "not a number with a decimal comma", "--decimal comma")
         self.refuses(amounts("1.5", "2,5"), AMOUNTS, 'line 3: "2,5".*"1.5".* on line 2')
         for text in ("12 kg", "１２", "2024-01-02", "10.0.0.1"):
-            self.reads(amounts(text), AMOUNTS, stored(text), warning=f'line 2: "{text}" in column "amount" is not a number')
+            self.needs_force(amounts(text), AMOUNTS, stored(text), f'line 2: "{text}" in column "amount" is not a number')
         self.reads(amounts("12 kg", "1,5", ""), AMOUNTS, stored("12 kg", "1,5", ""), "--as-is")
-        self.reads(amounts(""), AMOUNTS + " not null", stored(""), warning="line 2: .*is empty")
+        self.needs_force(amounts(""), AMOUNTS + " not null", stored(""), "line 2: .*is empty")
         self.refuses(amounts("12a"), "name, amount integer primary key", "cannot store text")
         self.refuses(amounts(""), "name, amount integer primary key", "line 2: .*is empty")
         self.refuses("Item1,Sales 2024\nAnn,2\n", AMOUNTS, "line 1: .*--header")
-        self.reads(amounts("n/a"), AMOUNTS, stored("n/a"), warning='line 2: "n/a".*stored as text')
+        self.needs_force(amounts("n/a"), AMOUNTS, stored("n/a"), 'line 2: "n/a".*stored as text')
         self.reads(amounts("1,5", ""), "name, amount point", stored("1,5", ""))
-        self.reads(amounts("1,5", "007"), None, stored("1,5", "007"), warning='line 2: "1,5".*stored as text')
+        self.needs_force(amounts("1,5", "007"), None, stored("1,5", "007"), 'line 2: "1,5".*as text', confirmed_by="--type amount=text")
+        self.reads(amounts("1,5"), None, stored(1.5), "--type amount=number --decimal comma")
         self.refuses(amounts("1,5"), None, "numeric columns", "--decimal comma")
 
-    def test_warnings_about_dates_and_totals(self):
-        self.reads(
-            "day\n2024-01-02\n01/02/2024\n", "day date", [["2024-01-02"], ["01/02/2024"]], warning='line 3: "01/02/2024".*YYYY-MM-DD'
+    def test_dates_and_totals(self):
+        self.needs_force("day\n2024-01-02\n01/02/2024\n", "day date", [["2024-01-02"], ["01/02/2024"]], 'line 3: "01/02/2024".*YYYY-MM-DD')
+        self.needs_force(
+            "day\n2460311.5\n1704153600\n45293\n", "day date", [[2460311.5], [1704153600], [45293]], 'line 4: "45293".*YYYY-MM-DD'
         )
-        self.reads(
-            "day\n2460311.5\n1704153600\n45293\n", "day date", [[2460311.5], [1704153600], [45293]], warning='line 4: "45293".*YYYY-MM-DD'
-        )
-        self.reads("name,amount\nAnn,2\nTotal,2\n", AMOUNTS, [["Ann", 2], ["Total", 2]], warning="line 3: .*totals")
+        self.needs_force("name,amount\nAnn,2\nTotal,2\n", AMOUNTS, [["Ann", 2], ["Total", 2]], "line 3: .*totals", confirmed_by="--as-is")
+
+    def test_a_repeated_key(self):
+        content = "id,name\n1,Ann\n1,Bo\n"
+        for columns in ("id integer primary key, name", "id integer primary key on conflict ignore, name"):
+            self.refuses(content, columns, 'line 3: the key "1" already occurred on line 2.*--last-wins')
+            self.reads(content, columns, [[1, "Bo"]], "--last-wins")
 
     def test_skip(self):
         for headings in ("Who,Where", "name,town", "name ,city "):
@@ -250,14 +266,14 @@ class Files(unittest.TestCase):
         self.reads("city,name\nRome,Ann\n", TEXTS, [["Ann", "Rome"]], "--skip 1")
         self.reads("Report,\n,\n" + PEOPLE, TEXTS, ROWS, "--skip 3")
         self.reads(PEOPLE, TEXTS, ROWS, "--skip 1")
-        self.reads(PEOPLE, TEXTS, ROWS[1:], "--skip 2", warning="--skip left out the row below them. Write --header --skip 1 ")
+        self.needs_force(PEOPLE, TEXTS, ROWS[1:], "--skip leaves out the row below them. Write --header --skip 1 ", "--skip 2")
         self.reads(PEOPLE, TEXTS, ROWS[1:], "--header --skip 1")
 
     def test_the_printed_command_resumes_a_failed_import(self):
         def content(last):
             return ("Café\namount;id\n0,5;0\n;\n" + "".join(f"1.000;{number}\n" for number in [*range(1, 1100), last])).encode("cp1252")
 
-        done = self.load(content(7), "id integer primary key, amount real", "--encoding CP1252")
+        done = self.load(content(7), "id integer primary key, amount real", "--encoding CP1252 --force")
         self.assertEqual(done.returncode, FAILED, done.stderr)
         self.assertRegex(done.stderr.decode(), "line 1104: .*UNIQUE.*\n1000 of 1101 rows")
         (self.folder / "in.csv").write_bytes(content(1100))
@@ -333,7 +349,7 @@ class Files(unittest.TestCase):
 
     def test_script_line_ends_and_encodings(self):
         lines = ["-- first", "insert into T values ('é\r\n\r'); -- second", ".headers off", "insert into T -- third", "values (2)"]
-        for end, encoding in (("\n", "utf-8"), ("\r", "utf-8"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"), ("\r", "utf-16-be")):
+        for end, encoding in (("\n", "utf-8"), ("\r", "utf-8"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"), ("\r", "utf-16")):
             for done in self.run_script(end.join(lines), encoding):
                 with self.subTest(end=end, encoding=encoding):
                     self.assertEqual(done.returncode, DONE, done.stderr)

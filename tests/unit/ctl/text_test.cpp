@@ -29,6 +29,9 @@ TEST_CASE("columns") {
   CHECK(width("äöü") == 3);
   CHECK(width("漢字") == 4);
   CHECK(width("e\xcc\x81") == 1);
+  CHECK(width("\u2705\u26a1") == 4);              // emoji among the narrow symbols
+  CHECK(width("\u0e01\u0e34\u05d1\u05bc") == 2);  // Thai and Hebrew letters, each with a mark
+  CHECK(width("\xff") == 1);
   CHECK(cut("abcdef", 6) == "abcdef");
   CHECK(cut("abcdefg", 6) == "abcde…");
   CHECK(cut("漢字漢字", 6) == "漢字…");
