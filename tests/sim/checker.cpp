@@ -2389,6 +2389,8 @@ std::string Checker::rows(size_t replica) const {
   there.erase('e');  // only where something went
   if (there['F'] > expected['c']) return "the meta table has a first sync of no channel";
   there.erase('F');
+  if (there['W'] > expected['c']) return "the meta table has left members of no channel";
+  there.erase('W');
   there.erase('m');  // only of lists that began anew
   if (there['q'] > expected['l'] || there['o'] > expected['c'])
     return "the meta table has compaction records of lists or channels that do not exist";

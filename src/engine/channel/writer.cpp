@@ -75,7 +75,8 @@ bool Writer::write(Write&& write) {
   const bool reads = membership_->readable();  // else it takes effect where it can be read
   if (admit && (reads || ops.empty()))  // an oversized write has no operations, only its error
     if (const auto ok = admit(state, ops); !ok) return refuse(ok.error());
-  if (ops.empty() && !request.empty() && value) {  // an empty batch records only its key
+  // An empty batch has a result, and records only its key. A lookup of a key has no result.
+  if (ops.empty() && !request.empty() && value) {
     const list::ListId& own = own_[false].id;
     const Written written{list::At{own, lists_.record_or_empty(own).held}.token(),
                           {.value = value}};

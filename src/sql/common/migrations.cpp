@@ -1,10 +1,12 @@
 #include "sql/common/migrations.h"
 
 #include <fmt/format.h>
+#include <sqlite3.h>
 
 #include "base/json.h"
 #include "sql/common/pages.h"
 #include "sql/sqlite/connection.h"
+#include "sql/sqlite/statement.h"
 
 namespace ptwop::sqldb {
 
@@ -23,6 +25,27 @@ Result<Migrations> read_migrations(std::shared_ptr<const engine::StoreReader> st
     if (row.items.size() == 2 && row.items[0].integer > 0)
       out[static_cast<uint64_t>(row.items[0].integer)] = row.items[1].text;
   return out;
+}
+
+Result<void> check_migration_syntax(std::string_view statement) {
+  sql::Handle empty;
+  const int code = sql::open_database(empty, ":memory:", SQLITE_OPEN_READWRITE);
+  PTWOP_CHECK(sql::checked(empty.get(), code));
+  PTWOP_CHECK(sql::apply_limits(empty.get()));
+  // Merely compiling a PRAGMA can change the whole process.
+  const auto ignore_pragmas = [](void*, int action, const char*, const char*, const char*,
+                                 const char*) {
+    return action == SQLITE_PRAGMA ? SQLITE_IGNORE : SQLITE_OK;
+  };
+  sqlite3_set_authorizer(empty.get(), ignore_pragmas, nullptr);
+  if (sql::prepare(empty.get(), statement)) return {};
+  // Any other error depends on the partition's tables.
+  const std::string_view why = sqlite3_errmsg(empty.get());
+  if (!why.ends_with("syntax error") && why != "incomplete input" &&
+      !why.starts_with("unrecognized token"))
+    return {};
+  return fail(Code::invalid_params, "The migration was not recorded: {}. Correct its SQL.",
+              why.substr(0, 200));
 }
 
 std::string add_migration(uint64_t version, const std::string& statements) {

@@ -208,8 +208,8 @@ void Writer::resume(const Result<std::string>& caught_up) {
 /// wait, for the lock or for a staged migration to commit.
 Result<bool> Writer::migrate(SqlTask& task) {
   PTWOP_TRY(const Bytes last, pages_->stored().last_migration());
-  // Only sql.migrate repeats a migration after a timeout or a full disk.
-  if (task.kind == SqlTask::Kind::migrate && std::exchange(failure_may_pass_, false)) {
+  // Only sql.migrate repeats a migration that has failed.
+  if (task.kind == SqlTask::Kind::migrate && failed_.second != 0) {
     migration_.clear();
     failed_ = {};
   }
@@ -247,7 +247,6 @@ Result<bool> Writer::migrate(SqlTask& task) {
     if (!done) {
       why = fmt::format("version {}: {}", next->first, done.error().message);
       failed_ = {last, next->first};
-      failure_may_pass_ = error_row(done.error().code).retryable;
       break;
     }
     own.abandoned = [] { return false; };

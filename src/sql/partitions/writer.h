@@ -152,7 +152,6 @@ class Writer final : public DatabaseWriter {
   Bytes migration_;  ///< ID of the last transaction on kMigrations that migrate() has handled.
   /// The last failed migration: the transaction ID of kMigrations then, and the version.
   std::pair<Bytes, uint64_t> failed_;
-  bool failure_may_pass_ = false;  ///< The error of `failed_` is retryable.
 };
 
 }  // namespace ptwop::sqldb

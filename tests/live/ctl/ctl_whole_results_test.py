@@ -84,6 +84,16 @@ class Queries(WithSql):
         statements = '[{"sql": "create table t(b)"}]'
         self.assertEqual(self.json("sql", "migrate", "fleet", "2", statements, code=FAILED)["failed"][0]["partition"], "van")
         self.ctl("batch", stdin=f"sql migrate fleet 2 '{statements}'\n".encode(), code=FAILED)
+        self.ctl("sql", "fleet", "--partition", "van", "drop table t")
+        self.assertNotIn("failed", self.json("sql", "migrate", "fleet", "2", statements))
+        self.ctl("sql", "fleet", "--partition", "van", "select b from t")
+
+    def test_a_migration_with_a_syntax_error_is_not_recorded(self) -> None:
+        self.daemon.call("channel.create", name="empty", type="sql")
+        for typo in ("creat table t(a)", "create table t(a", "create table t(a default 'x)"):
+            refusal = self.daemon.refusal("sql.migrate", channel="empty", version=1, statements=[{"sql": typo}])
+            self.assertIn("was not recorded", refusal.message)
+        self.ctl("sql", "migrate", "empty", "1", '[{"sql": "create table t(a)"}, {"sql": "insert into t values (1)"}]')
 
 
 class Listings(Live):

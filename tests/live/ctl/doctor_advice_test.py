@@ -209,7 +209,7 @@ class Permissions(fixtures.FolderCase):
         daemon.call("system.backup", to=str(backup))
         daemon.stop()
         daemon.data = self.folder / "restored"
-        restore = unprivileged([PTWOPCTL, "restore", backup, daemon.data])
+        restore = unprivileged([PTWOPCTL, "restore", backup, daemon.data, "--access", "keep"])
         for path in (max(backup.glob("files/*"), key=os.path.getsize), *backup.iterdir()):
             with self.subTest(path.name):
                 mode = path.stat().st_mode
