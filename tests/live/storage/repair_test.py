@@ -236,7 +236,7 @@ class Alone(fixtures.FolderCase):
         one.call("sql.exec", channel="app", statements=[{"sql": "INSERT INTO note VALUES (1)"}])
         self.assertEqual(state(), (1, [[1, 3]]))
         one.call("system.backup", to=str(self.folder / "backup"))
-        mishaps.restore(one, self.folder / "backup")
+        mishaps.restore(one, self.folder / "backup", "--access", "keep")
         self.assertEqual(state(), (1, [[1, 3]]))
         one.stop()
         one.disk_snapshot(sound)
