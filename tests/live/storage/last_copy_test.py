@@ -277,11 +277,11 @@ class WithReader(fixtures.FolderCase):
         wait_until(lambda: rows(two, "SELECT n FROM t") == [["new"]])
         two.restart()
         for partition in ("main", "north"):
-            export, dismiss = advice.commands(advice.note(two, f"replaced partition {partition}")["advice"])
+            export, dismiss = advice.commands(advice.note(two, f"writes to partition {partition}")["advice"])
             advice.run(two, export, FILE=self.folder / "kept.db")
             self.assertEqual(rows_in_file(self.folder / "kept.db", "SELECT n FROM t"), [[partition]])
         advice.run(two, dismiss)
-        self.assertNotIn("forced", two.ctl("doctor").stdout)
+        self.assertNotIn("database is kept", two.ctl("doctor").stdout)
         self.assertEqual(rows(two, "SELECT n FROM t"), [["new"]])
 
     def test_one_of_two_voters_rotates_only_after_it_has_stopped_voting(self):
