@@ -65,7 +65,8 @@ function encode(method, params) {
 
 function checkSize(body) {
   if (body.length * 3 > REQUEST_BYTES_MAX && new TextEncoder().encode(body).length > REQUEST_BYTES_MAX)
-    throw invalidRequest(`The request exceeds ${REQUEST_BYTES_MAX} bytes: nothing was sent. Split it.`);
+    throw invalidRequest("The request is too large: nothing was sent. "
+      + `A value may have 900 KiB, a SQL row 1 MiB, and a whole request at most ${REQUEST_BYTES_MAX} bytes.`);
 }
 
 /** Converts an integer beyond 2^53 to a number that has its exact value or prints as its digits. Throws if there is none. */

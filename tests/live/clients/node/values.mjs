@@ -50,7 +50,9 @@ await run({
       () => db.sql.query("sql", "select ?", { args: [[NaN]] }),
       () => db.sql.query("sql", "select 1", { timeout_ms: Infinity }),
     ]) await assert.rejects(call, { name: "TypeError", message: /nothing was sent/ }, String(call));
-    await assert.rejects(db.kv.put("kv", "k", "€".repeat(1_500_000)), { name: "PtwopError", kind: "invalid_request" });
+    const limits = /nothing was sent\. A value may have 900 KiB, a SQL row 1 MiB, and a whole request at most 4194304 bytes/;
+    for (const value of ["€".repeat(1_500_000), new Uint8Array(3_200_000)])
+      await assert.rejects(db.kv.put("kv", "k", value), { name: "PtwopError", kind: "invalid_request", message: limits });
     await db.doc.batch("doc", [{ patch: { id: "d", patch: { a: null }, if_version: undefined } }]);
     assert.deepEqual(sent, ["doc.batch"]);
   },
