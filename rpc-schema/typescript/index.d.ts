@@ -169,13 +169,16 @@ export interface Mirror {
   put(key: string, value: Value, options?: { ttl_ms?: number; private?: boolean }): Promise<void>;
   /**
    * Changes fields of a document as `doc.patch` does: objects are merged, and null removes a field. Otherwise like `put`.
-   * It becomes a conflict if it would overwrite a change or deletion that the mirror has not shown.
+   * It becomes a conflict if it would overwrite a change or deletion that the mirror has not shown, or if it builds on a conflict.
    */
   patch(key: string, patch: { [name: string]: Value | undefined }): Promise<void>;
   delete(key: string): Promise<void>;
   /** Returns the queued and failed writes of this channel, author and `user`. Without a `user`, only those under the `prefix`. */
   writes(): MirrorWrite[];
-  /** Queues a failed write again, over the present value. Resolves with false if there is none, it has expired, or its key has a queued write. */
+  /**
+   * Queues a failed write again, over the present value. Resolves with false if there is none, it has expired, its key has a queued
+   * write, or the retry would change the order of a patch and another write.
+   */
   retry(id: string): Promise<boolean>;
   /** Forgets a queued or failed write. Resolves with false if there is none. One that is on its way may still arrive. */
   discard(id: string): Promise<boolean>;

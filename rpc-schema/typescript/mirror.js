@@ -251,6 +251,7 @@ export class Mirror {
     this.#closed.signal.throwIfAborted();
     const { copy } = this.#store, { key } = write, shown = this.#view.latest(key);
     Object.assign(write, copy.stamp(), { state: "queued", request: randomId(), scoped: !failed || failed.scoped, tokenless: !this.#options.user });
+    if (!failed) write.known = this.#store.writes.at(-1)?.id ?? 0;
     // A retry keeps the basis of the failed write if the mirror cannot show the key. Writes are taken over without their copy.
     const showsKey = covers(this.#options, key) && (copy.meta.loaded || shown || failed?.error?.data?.kind !== UNKNOWN_USER);
     if (!write.patch) write.after = shown?.write?.request;

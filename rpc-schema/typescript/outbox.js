@@ -9,12 +9,13 @@
 // rejected  Refused or lost, with `error`. Kept until the app discards it, or puts or deletes the key. A lost one expires at `until_ms`.
 // conflict  Lost to another write. Kept until the app discards it.
 //
-// `after` is the write that the tab showed for the key; a patch has none. private.js, unnamed.js, relay.js, conditional.js
-// and unseen.js describe their own fields.
+// `after` is the write that the tab showed for the key; a patch has none. private.js, unnamed.js, relay.js, conditional.js,
+// unseen.js and order.js describe their own fields.
 import { fromBase64 } from "./bases.js";
 import { randomId } from "./caller.js";
 import { Reader } from "./cbor.js";
 import { plainError } from "./errors.js";
+import { buildsOn, conflictsUnder, isInOrder, originOf } from "./order.js";
 import { combine, undoPatch } from "./patch.js";
 import { inheritsPrivacy } from "./private.js";
 import { covers } from "./selection.js";
@@ -53,7 +54,7 @@ async function enqueuePatch(stores, write) {
   stores.writes.delete(last.id);
   // The earlier patch has hidden all later changes of its fields.
   const seen = last.seen.map((before) => undoPatch(write.seen[0], last.patch, before));
-  return add(stores.writes, { ...write, patch, seen, base: last.base, first: last.first ?? last.id });
+  return add(stores.writes, { ...write, patch, seen, base: last.base, known: last.known, origin: last.origin, first: last.first ?? last.id });
 }
 
 /**
@@ -142,8 +143,10 @@ export async function withdraw({ writes, reports }, write) {
 /** Gives a queued write the `state` and the other fields of `outcome`. Resolves with its new id, if it was still queued. */
 export async function settle(stores, write, outcome) {
   const stored = await find(stores, write), sent = outcome.state === "sent";
+  const writes = await ofKey(stores, write.key);
   let moved = false;
-  for (const other of sent ? await ofKey(stores, write.key) : []) {
+  for (const other of sent ? writes : []) {
+    if (stored && isFailed(other) && buildsOn(stored, other)) stores.writes.put({ ...other, overtaken: true });
     if (stored && !stored.patch && other.state === "sent") stores.writes.delete(other.id);
     // The write was replaced on its way. A `flush` that waits for it need not wait for its successor.
     // The writes after the successor move too, to keep their order.
@@ -155,6 +158,7 @@ export async function settle(stores, write, outcome) {
   if (!stored) return undefined;
   stores.writes.delete(stored.id);
   if (outcome.state === "rejected") await bypass(stores, stored);
+  if (outcome.state === "conflict") stored.behind = conflictsUnder(stored, writes).map(originOf);
   if (!sent) await addSeen(stores, stored);
   return addSettled(stores, { ...stored, record: undefined, ...outcome });
 }
@@ -170,10 +174,11 @@ export async function discard(stores, { key, request }) {
   return true;
 }
 
-/** Queues `write` in place of `failed`, unless that is gone or the key has a queued write. Resolves with whether it did. */
+/** Queues `write` in place of `failed`, unless that is gone or out of order, or the key has a queued write. Resolves with whether it did. */
 export async function requeue(stores, failed, write) {
-  if ((await ofKey(stores, write.key)).some(isQueued) || !await discard(stores, failed)) return false;
-  await enqueue(stores, write);
+  const writes = await ofKey(stores, write.key), stored = writes.find(({ request }) => request === failed.request);
+  if (!stored || writes.some(isQueued) || !isInOrder(stored, writes) || !await discard(stores, stored)) return false;
+  await enqueue(stores, { ...write, origin: originOf(stored) });
   return true;
 }
 

@@ -24,6 +24,10 @@ export function undoPatch(json, patch, before) {
   return present.length || isObject(before) ? Object.fromEntries(present) : before;
 }
 
+/** Whether two patches change a common field. Anything but an object changes all fields. */
+export const overlap = (a, b) =>
+  !isObject(a) || !isObject(b) || Object.keys(a).some((name) => Object.hasOwn(b, name) && overlap(a[name], b[name]));
+
 /** One patch with the effect of `first` and then `second`. Undefined if there is none: a patch cannot replace an object by another. */
 export function combine(first, second) {
   if (!isObject(second)) return second;

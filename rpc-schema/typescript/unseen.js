@@ -1,4 +1,5 @@
-// Sends a queued patch, unless it would overwrite something that its author had not seen. A patch has these fields:
+// Sends a queued patch, unless it would overwrite something that its author had not seen, or builds on a conflict.
+// A patch has these fields:
 //
 // seen      The documents whose fields count as seen; the first is the one that the tab showed. A missing document is undefined.
 //           Version 0.6 recorded only `base`. After a conflict it is the daemon's document, for a retry by a mirror that lacks the key.
@@ -10,7 +11,8 @@
 // So `other_version` proves that the patch has not arrived, and success that it has overwritten nothing unseen.
 import { callOn, isSame, readValue } from "./conditional.js";
 import { invalidRequest } from "./errors.js";
-import { amend, seenBy } from "./outbox.js";
+import { conflictsUnder } from "./order.js";
+import { amend, ofKey, seenBy } from "./outbox.js";
 import { applyPatch, isObject, memberOf } from "./patch.js";
 import { resultOf } from "./storage.js";
 import { StoredJson } from "./values.js";
@@ -26,8 +28,9 @@ function overwritesUnseen(patch, json, seen) {
   return !seen.some(isObject) || Object.keys(json).some((name) => inMember(name, null));
 }
 
-/** Whether the patch `write` conflicts with the daemon's document `json`. */
+/** Whether the patch `write` conflicts with the daemon's document `json`, or builds on a conflict. */
 async function conflicts(store, write, json) {
+  if (conflictsUnder(write, await store.read((stores) => ofKey(stores, write.key))).length) return true;
   // A tab may not have shown the patches that other tabs had sent.
   const { receipts = [] } = await store.read(({ own }) => resultOf(own.get(write.key))) ?? {}, seen = seenBy(write);
   const own = receipts.reduce((all, one) => (one.patch ? applyPatch(all, one.patch) : all), seen[0]);

@@ -103,9 +103,7 @@ class Patches(mirror_test.Case):
         self.assertEqual((errors, self.do("return m.writes()")), (["TypeError"] * 4, []))
 
 
-class Unseen(mirror_test.Case):
-    """A patch is a conflict if it would overwrite a part that the mirror did not show."""
-
+class OneDocument(mirror_test.Case):
     TYPE = "doc"
 
     def start(self, **fields: object) -> None:
@@ -135,6 +133,10 @@ class Unseen(mirror_test.Case):
         self.come_back()
         stored = {entry["id"]: entry["value"] for entry in self.call("doc.list")["entries"]}
         self.assertEqual((stored.get("a"), self.conflicts(), self.replaced()), (value, conflicts, []))
+
+
+class Unseen(OneDocument):
+    """A patch is a conflict if it would overwrite a part that the mirror did not show."""
 
     def test_which_changes_conflict(self) -> None:
         seen = {"s": 0, "t": 0, "n": {"x": 0, "y": 0}, "l": [0], "link": LINK}
@@ -320,12 +322,12 @@ class Unseen(mirror_test.Case):
         self.do("await m.patch('a', { s: 3 }); await m.discard(m.writes()[0].id)")
         self.finish({"s": 3}, [])
 
-    def test_the_value_under_a_conflicting_put_was_seen(self) -> None:
+    def test_the_value_under_a_discarded_put_was_seen(self) -> None:
         self.start(s=LINK, t=0)
         self.a.down = True
-        self.do("await m.put('a', { s: 1 }); await m.patch('a', { s: 3 })")
+        self.do("await m.put('a', { s: 1 }); await m.patch('a', { s: 3 }); await m.discard(m.writes()[0].id)")
         self.theirs(t=2)
-        self.finish({"s": 3, "t": 2}, [None])
+        self.finish({"s": 3, "t": 2}, [])
 
     def test_a_patch_waits_for_a_read_that_may_succeed_later(self) -> None:
         self.start(s=0)
@@ -340,6 +342,89 @@ class Unseen(mirror_test.Case):
         self.a.faults["doc.get"] = mirror_test.refuse("too_large")
         self.do("await m.patch('a', { s: 1 }); await m.flush()")
         self.finish({"s": 0}, ["rejected"])
+
+
+class Order(OneDocument):
+    """No retry undoes a write that was made on top of the failed one."""
+
+    def conflict(self, script: str) -> None:
+        self.start(n={"x": 0, "y": 0})
+        self.a.down = True
+        self.do(script)
+        self.theirs(n={"x": 2})
+
+    def retry(self, *indexes: int) -> list[bool]:
+        """Retries these entries of `writes()`, and sends each before the next."""
+        done: list[bool] = self.do(f"""const all = m.writes(), done = [];
+            for (const at of {list(indexes)}) {{ done.push(await m.retry(all[at].id)); await m.flush(); }}
+            return done""")
+        return done
+
+    def test_the_patches_that_build_on_a_conflict_fail_with_it(self) -> None:
+        patches = [{"n": None}, {"n": {"z": 1}, "o": None}, {"o": {"x": 1}, "p": None}]
+        self.conflict(f"for (const patch of {json.dumps(patches)}) await m.patch('a', patch)")
+        self.finish({"n": {"x": 2, "y": 0}}, list(patches))
+        self.assertEqual(self.retry(2, 1, 0, 2, 1, 2), [False, False, True, False, True, True])
+        self.finish({"n": {"z": 1}, "o": {"x": 1}}, [])
+
+    def test_a_patch_of_a_sibling_field_is_sent(self) -> None:
+        self.start(n={"x": 0})
+        self.attempt("{ n: { x: 1 } }")
+        self.do("await m.patch('a', { n: { y: 1 } })")
+        self.theirs(n={"x": 2})
+        self.finish({"n": {"x": 2, "y": 1}}, [{"n": {"x": 1}}])
+        self.assertEqual(self.retry(0), [True])
+        self.finish({"n": {"x": 1, "y": 1}}, [])
+
+    def test_a_patch_fails_with_a_put(self) -> None:
+        self.conflict("await m.put('a', { s: 1 }); await m.patch('a', { t: 1 })")
+        self.finish({"n": {"x": 2, "y": 0}}, [None, {"t": 1}])
+        self.assertEqual(self.retry(0, 1), [True, True])
+        self.finish({"s": 1, "t": 1}, [])
+
+    def test_a_patch_fails_with_a_deletion_and_can_be_retried_without_it(self) -> None:
+        self.conflict("await m.delete('a'); await m.patch('a', { t: 1 })")
+        self.finish({"n": {"x": 2, "y": 0}}, [None, {"t": 1}])
+        self.do("await m.discard(m.writes()[0].id)")
+        self.assertEqual(self.retry(0), [True])
+        self.finish({"n": {"x": 2, "y": 0}, "t": 1}, [])
+
+    def test_the_order_outlasts_a_second_conflict(self) -> None:
+        self.conflict("await m.patch('a', { n: { x: 1 } }); await m.put('a', { s: 1 })")
+        self.finish({"n": {"x": 2, "y": 0}}, [{"n": {"x": 1}}, None])
+        self.a.down = True
+        self.do("await m.retry(m.writes()[0].id); await m.patch('a', { t: 1 })")
+        self.theirs(n={"x": 3})
+        self.finish({"n": {"x": 3, "y": 0}}, [None, {"n": {"x": 1}, "t": 1}])
+        self.assertEqual(self.retry(0, 1, 0), [False, True, True])
+        self.finish({"s": 1}, [])
+
+    def test_a_tab_that_has_not_learned_of_the_conflict_builds_on_it(self) -> None:
+        self.conflict("await m.put('a', { s: 1 })")
+        first, second = self.browser.session, self.new_tab()
+        self.open(before="BroadcastChannel.prototype.addEventListener = () => {}; delete BroadcastChannel.prototype.onmessage")
+        self.browser.session = first
+        self.finish({"n": {"x": 2, "y": 0}}, [None])
+        self.browser.session = second
+        self.assertEqual(self.do("const { value } = m.get('a'); await m.patch('a', { t: 1 }); return value"), {"s": 1})
+        self.browser.session = first
+        self.wait("m.status.failed === 2")
+        self.finish({"n": {"x": 2, "y": 0}}, [None, {"t": 1}])
+
+    def test_a_listed_conflict_holds_up_no_new_patch(self) -> None:
+        self.conflict("await m.put('a', { s: 1 })")
+        self.finish({"n": {"x": 2, "y": 0}}, [None])
+        self.do("await m.patch('a', { n: 1 })")
+        self.finish({"n": 1}, [None])
+
+    def test_a_rejected_write_is_not_retried_over_the_patch_that_followed_it(self) -> None:
+        self.conflict("await m.patch('a', { s: null }); await m.patch('a', { s: { x: 1 } })")
+        refuse = mirror_test.refuse("too_large")
+        self.a.faults["doc.patch"] = lambda params, forward: forward() if params["patch"]["s"] else refuse(params, forward)
+        self.come_back()
+        self.a.faults.clear()
+        self.assertEqual(self.retry(0), [False])
+        self.finish({"n": {"x": 2, "y": 0}, "s": {"x": 1}}, ["rejected"])
 
 
 class Kv(mirror_test.Case):

@@ -94,8 +94,10 @@ export class PatchRun {
   #checkEnd(mirror) {
     const failed = mirror.writes();
     assert(mirror.status.synced, `stuck: ${JSON.stringify(mirror.status)}`);
-    for (const { key, patch } of failed)
+    for (const { key, patch } of failed) {
       assert(Object.keys(patch).some((field) => this.#contested.has(`${key} ${field}`)), `needless conflict: ${key} ${JSON.stringify(patch)}`);
+      for (const field of Object.keys(patch)) this.#contested.add(`${key} ${field}`);  // A later patch of the field may fail with this one.
+    }
     for (const id of IDS)
       for (const field of SHARED) {
         // The last stored patch, and the later ones whose tab did not learn the result.
