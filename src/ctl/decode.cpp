@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <optional>
 
 #include "base/bytes.h"
 #include "ctl/text.h"
@@ -31,6 +32,17 @@ const Mark* find_mark(std::string_view bytes) {
 bool may_become_mark(std::string_view bytes) {
   return std::ranges::any_of(kMarks,
                              [&](const Mark& mark) { return mark.bytes.starts_with(bytes); });
+}
+
+/// For the name of an encoding that has two byte orders, returns the name to which LE or BE is
+/// added.
+std::optional<std::string_view> without_byte_order(const std::string& encoding) {
+  std::string name = lower(encoding);
+  std::erase(name, '-');
+  if (name == "utf16" || name == "ucs2" || name == "unicode" || name == "csunicode")
+    return "UTF-16";
+  if (name == "utf32" || name == "ucs4") return "UTF-32";
+  return std::nullopt;
 }
 
 }  // namespace
@@ -91,6 +103,11 @@ Result<void> Decoder::check_first_line() {
 
 Result<void> Decoder::take_mark() {
   const Mark* const mark = find_mark(rest_);
+  if (const auto family = without_byte_order(encoding_); family && !mark)
+    return wrong(
+        "The text has no byte-order mark, and {0} does not name a byte order. Use --encoding {1}LE "
+        "or --encoding {1}BE.",
+        clean(encoding_), *family);
   // A UTF-16 byte-order mark with nothing after it is more likely binary data than empty text.
   if (!mark || (rest_ == mark->bytes && rest_ != kByteOrderMark)) return {};
   if (converter_ && !lower(encoding_).starts_with("utf"))

@@ -159,6 +159,8 @@ LoadFindings LoadInput::findings() const {
     add_warning(
         "its only line is an array, so each element is an entry. --whole-row stores the array as "
         "one entry.");
+  if (options_.file.drops_rows && options_.force)
+    add_warning("the table's ON CONFLICT clauses can drop rows, which still count as written.");
   if (totals_.expired > 0)
     add_warning(fmt::format("expired rows are left out ({} in all).", totals_.expired));
   return out;

@@ -39,10 +39,11 @@ bool is_day_number(std::string_view cell, const std::string& heading) {
          name.starts_with("date") || heading.ends_with("Date");
 }
 
-/// Whether the cell is a number such as 19.90 or 1,5, which lossless_value() leaves as text.
-bool is_unconverted_number(const std::string& cell, NumberStyle style) {
-  return (resembles_number(cell) || resembles_amount(cell)) && !looks_like_code(cell) &&
-         !lossless_value(cell, style);
+/// Whether the cell looks like a number, but stays text in a column without a type. With `typed`,
+/// that is one such as 19.90, 1,5 or 02134.
+bool is_unconverted_number(const std::string& cell, NumberStyle style, bool typed) {
+  return (resembles_number(cell) || resembles_amount(cell)) &&
+         !(typed && lossless_value(cell, style));
 }
 
 }  // namespace
@@ -258,9 +259,9 @@ std::optional<Doubt> CsvTable::doubt_about(const CsvRow& row, size_t index, bool
   } else if (!column.stored.asked) {
     if (is_new_table_ && column.declared && cell.find(',') != cell.npos && resembles_number(cell))
       return Doubt::grouped_to_text;
-    if (options_.file.typed && column.stored.affinity == ImportColumn::Affinity::none) {
+    if (column.stored.affinity == ImportColumn::Affinity::none) {
       if (quotes_all && sqlite_number(cell)) return Doubt::quoted_to_text;
-      if (!row.in_quotes[index] && is_unconverted_number(cell, style_))
+      if (!row.in_quotes[index] && is_unconverted_number(cell, style_, options_.file.typed))
         return Doubt::number_to_text;
     }
     if (options_.file.typed && !row.in_quotes[index] && column.stored.type == Type::other) {

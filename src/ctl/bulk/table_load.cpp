@@ -59,6 +59,10 @@ class TableLoader {
     if (!generated || !generated->ok) return stop(generated);
     for (const json::Value& row : member(generated->body, "rows").items)
       options_.file.generated.push_back(row.items[0].text);
+    const auto defined = session_.query(kTableDefinitionSql, &name);
+    if (!defined || !defined->ok) return stop(defined);
+    for (const json::Value& row : member(defined->body, "rows").items)
+      options_.file.drops_rows = drops_rows(row.items[0].text);
     const auto input = LoadInput::check(options_, ChannelKind::table, columns);
     if (!input) return stop(input.error().message, kUsage);
     if (columns.empty() && !create(input->csv()->columns())) return false;
@@ -141,8 +145,13 @@ class TableLoader {
     result_.failure =
         input.row_error(batch.lines[first + index], batch.positions[first + index], result_.failure)
             .message;
-    if (member_text(data, "constraint") == "foreign_key")
+    const std::string constraint(member_text(data, "constraint"));
+    if (constraint == "foreign_key")
       result_.failure += " Load its parent first, or add --no-foreign-keys.";
+    else if (!constraint.empty() && constraint != "check" && options_.file.drops_rows &&
+             !options_.force)
+      result_.failure +=
+          " The table's ON CONFLICT clauses can drop rows, so they apply only with --force.";
   }
 
   /// The command that continues after the written rows, and reads the file the same way.

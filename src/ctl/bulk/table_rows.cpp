@@ -55,6 +55,18 @@ json::Value key_part(json::Value stored, const ImportColumn& column) {
 
 }  // namespace
 
+bool drops_rows(std::string_view definition) {
+  std::vector<sql::Token> tokens;
+  while (const sql::Token token = sql::take_token(definition)) tokens.push_back(token);
+  for (size_t i = 3; i < tokens.size(); ++i) {
+    if (!tokens[i - 2].is({"on"}) || !tokens[i - 1].is({"conflict"})) continue;
+    // After NOT NULL, REPLACE keeps the row, and stores the column's default.
+    if (tokens[i].is({"ignore"}) || (tokens[i].is({"replace"}) && !tokens[i - 3].is({"null"})))
+      return true;
+  }
+  return false;
+}
+
 std::vector<ImportColumn> table_columns(const json::Value& description) {
   using Collation = ImportColumn::Collation;
   std::vector<ImportColumn> columns;
@@ -102,8 +114,10 @@ Result<void> RowInserter::match(const json::Value& row) {
     if (column->key == 0) updates.push_back(fmt::format("{0}=excluded.{0}", names.back()));
   }
   if (names.empty()) return wrong("none of its fields is a column of the table.");
-  before_ = fmt::format("INSERT INTO {}({}) VALUES(", sql_quoted_name(options_.file.table),
-                        fmt::join(names, ","));
+  // OR ABORT also overrides the conflict clauses in triggers, so other tables do not get it.
+  const bool aborts = options_.file.drops_rows && !options_.force;
+  before_ = fmt::format("INSERT {}INTO {}({}) VALUES(", aborts ? "OR ABORT " : "",
+                        sql_quoted_name(options_.file.table), fmt::join(names, ","));
   after_ = ")";
   // REPLACE would delete the old row, and with it the rows that refer to it.
   if (const std::string key = key_list(columns_); options_.replace && !key.empty())

@@ -23,6 +23,11 @@ inline constexpr std::string_view kTableColumnsSql =
 /// Selects the names of its other columns, which SQLite computes.
 inline constexpr std::string_view kGeneratedColumnsSql =
     "select name from pragma_table_xinfo(?1) where hidden > 1";
+/// Selects its CREATE TABLE statement.
+inline constexpr std::string_view kTableDefinitionSql =
+    "select sql from sqlite_schema where type = 'table' and name = ?1 collate nocase";
+/// Whether the statement has an ON CONFLICT clause that skips a new row or deletes an old one.
+bool drops_rows(std::string_view definition);
 std::vector<ImportColumn> table_columns(const json::Value& description);
 /// The quoted names of the primary key's columns, in the key's order, separated by commas.
 std::string key_list(ImportColumns columns);

@@ -34,6 +34,9 @@ std::string_view explanation(Doubt doubt) {
     case Doubt::loses_zeros:
       return "becomes a number, without its leading zeros or plus sign. To keep them, load it into "
              "a TEXT column. In CSV, --type {0} confirms the number.";
+    case Doubt::gains_zeros:
+      return "is filled up with zeros, but a spreadsheet may have cut off its last digits. Save it "
+             "with all its digits. In CSV, --type {0} confirms the number.";
     case Doubt::text_to_number:
       return "is stored as a number, because SQLite converts text in a column of this type. To "
              "keep the text, load it into a TEXT column. In CSV, --type {0} confirms the number.";
@@ -55,8 +58,9 @@ std::string_view explanation(Doubt doubt) {
       return "is stored as text, because it is in quotes and the column has no type. --type {0} "
              "converts it, and --type {1} confirms the text.";
     case Doubt::number_to_text:
-      return "does not convert to a number without loss, and the column has no type, so it is "
-             "stored as text. --type {0} converts it, and --type {1} confirms the text.";
+      return "is stored as text, but the column has no type, so other loads can store numbers in "
+             "it. --type {0} converts it. For text, use a TEXT column, or pass --type {1} in every "
+             "load.";
     case Doubt::numbers_to_text:
       return "does not convert to a number without loss, so the whole column is stored as text. "
              "--type {0} converts it, --missing reads a cell such as n/a as empty, and --type {1} "
@@ -117,6 +121,11 @@ bool keeps_text(Doubt doubt) {
          doubt == Doubt::key_is_text;
 }
 
+/// Whether the column's type is one for which --type can ask for plain numbers instead.
+bool allows_number(Doubt doubt) {
+  return doubt == Doubt::not_a_boolean || doubt == Doubt::not_a_date || doubt == Doubt::not_a_time;
+}
+
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
 bool is_number(const json::Value& value) {
@@ -167,6 +176,17 @@ bool differs(std::string_view text, const json::Value& stored) {
   if (text.size() > kSafeDigits && text.find_first_of(".eE") == text.npos)
     return significant_digits(text) != significant_digits(fmt::format("{:.0f}", stored.real));
   return is_rounded(text, stored.real);
+}
+
+/// Whether the exponent of the decimal number `text` stands for digits that the text does not have.
+/// That is how a spreadsheet shortens a barcode. A program's shortest form of a real is exact.
+bool gains_zeros(std::string_view text) {
+  const size_t mark = text.find_first_of("eE");
+  if (mark == text.npos) return false;
+  const size_t decimals = mark - std::min(text.find('.'), mark - 1) - 1;
+  const auto exponent = sqlite_number(text.substr(mark + 1));
+  return exponent && std::cmp_greater(exponent->integer, decimals) &&
+         !lossless_value(std::string(text), {});
 }
 
 /// Removes two digits from the start of `text`, if they are in the range and follow `before`.
@@ -294,6 +314,8 @@ FittedCell in_other_column(json::Value value, const ImportColumn& column) {
     cell.doubt = Doubt::loses_zeros;
   else if (unasked && column.type == Type::other && written != cell.value.text)
     cell.doubt = Doubt::text_to_number;
+  else if (unasked && column.affinity != Affinity::real && gains_zeros(written))
+    cell.doubt = Doubt::gains_zeros;
   return cell;
 }
 
@@ -301,17 +323,20 @@ FittedCell in_other_column(json::Value value, const ImportColumn& column) {
 
 void CellReport::add(Doubt doubt, size_t line, const std::string& column, std::string_view cell) {
   Found& found = found_[{column, doubt}];
-  if (found.count++ == 0) found = {line, cell_in_column(cell, column), 1};
+  if (found.count++ == 0)
+    found = {line, cell_in_column(cell, column), 1, sqlite_number(cell).has_value()};
 }
 
 LoadFindings CellReport::findings(const std::string& path, bool for_table) const {
   std::multimap<size_t, LoadFinding> by_line;
   for (const auto& [key, found] : found_) {
     const std::string column = clean(key.first);
-    std::string text =
-        found.cell + ' ' +
-        fmt::format(fmt::runtime(explanation(key.second)), shell_quoted(column + "=number"),
-                    shell_quoted(column + "=text"));
+    const std::string as_number = shell_quoted(column + "=number");
+    std::string text = found.cell + ' ' +
+                       fmt::format(fmt::runtime(explanation(key.second)), as_number,
+                                   shell_quoted(column + "=text"));
+    if (found.is_number && allows_number(key.second))
+      text += fmt::format(" In CSV, --type {} confirms a column of numbers.", as_number);
     if (found.count > 1) text += fmt::format(" The column has {} such cells.", found.count);
     by_line.emplace(found.line, LoadFinding{csv_error(path, found.line, text).message,
                                             for_table || !keeps_text(key.second)});

@@ -19,6 +19,7 @@ enum class Doubt : uint8_t {
   // The value changes:
   rounded,
   loses_zeros,       ///< 02134 or +4930123456 becomes a number.
+  gains_zeros,       ///< 4.00639E+12 becomes 4006390000000.
   text_to_number,    ///< Text such as 1.10 or 12e3, in a column whose type is not for numbers.
   boolean_to_text,   ///< true becomes "1".
   word_to_number,    ///< The CSV cell true becomes 1, in a column that is not for booleans.
@@ -26,7 +27,7 @@ enum class Doubt : uint8_t {
   left_out,          ///< A field is dropped, because its row only resembles a row of a dump.
   quoted_to_value,   ///< A cell in quotes becomes a number, boolean or null.
   quoted_to_text,    ///< A number stays text, in a file that quotes every cell.
-  number_to_text,    ///< 19.90 stays text, in a column without a type.
+  number_to_text,    ///< 19.90 or 02134 stays text, in a column without a type.
   numbers_to_text,   ///< The cell makes a column of numbers a text column.
   amounts_to_text,   ///< The same, for a cell such as $4.55.
   grouped_to_text,   ///< `.import` stores 1,5 in a new text column.
@@ -61,6 +62,7 @@ class CellReport {
     size_t line = 0;
     std::string cell;
     uint64_t count = 0;
+    bool is_number = false;
   };
   std::map<std::pair<std::string, Doubt>, Found> found_;
 };

@@ -22,6 +22,7 @@ struct ImportOptions {
   bool ignore_extra = false, as_is = false;
   bool apostrophes = false;  ///< The file was written with --spreadsheet.
   bool typed = false;        ///< Cells have types, as in the dump of a table (ImportValues).
+  bool drops_rows = false;   ///< The table's ON CONFLICT clause drops rows without an error.
   /// The table's generated columns. A file may have them, but SQLite computes their values.
   std::vector<std::string> generated;
 

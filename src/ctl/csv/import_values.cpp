@@ -73,8 +73,9 @@ Result<void> ImportValues::inspect_number(const CsvRow& row, size_t index) {
 Result<void> ImportValues::settle() {
   if (options_.decimal && std::ranges::none_of(columns_, is_numeric))
     return wrong(
-        "--decimal applies to numeric columns, and the import fills none. Create {} with INTEGER "
-        "or REAL columns first.",
+        "--decimal applies to numeric columns, and the import fills none. Add --type "
+        "COLUMN=number, "
+        "or create {} with INTEGER or REAL columns first.",
         clean(options_.table));
   if (needs_point_ && needs_comma_)
     return about(*needs_comma_,
@@ -104,9 +105,12 @@ json::Value ImportValues::convert(CsvRow& row, size_t index, bool quotes_all) co
   if (type == Type::number) {
     if (text.empty() && !column.required) return {};
     auto number = plain_number(text, decimal_);
-    // fit_cell() converts the text, and needs its sign and zeros as they were written.
-    if (number && text.starts_with('+')) number->insert(0, 1, '+');
-    return text_value(number ? std::move(*number) : std::move(cell));
+    if (!number) return text_value(std::move(cell));
+    // fit_cell() converts the text, and needs its sign, zeros and exponent as they were written.
+    if (text.starts_with('+')) number->insert(0, 1, '+');
+    if (const size_t mark = number->find('e'); mark != text.npos && (*number)[mark + 1] != '-')
+      number->replace(mark, text.npos, text.substr(text.find_first_of("eE")));
+    return text_value(std::move(*number));
   }
   const bool has_type = type == Type::boolean || type == Type::date || type == Type::time;
   const bool is_bare = options_.typed && (!row.in_quotes[index] || (quotes_all && has_type));

@@ -108,6 +108,12 @@ class ExistingColumns(Case):
             ("INT", "02134", 2134, "leading zeros"),
             ("NUMERIC", "+4930123456", 4930123456, "plus sign"),
             ("STRING", "007", 7, "leading zeros"),
+            ("INT", "4.00639E+12", 4006390000000, r'"4.00639E\+12" .*cut off'),
+            ("NUMERIC", "8.90141E+19", 8.90141e19, "cut off"),
+            ("INT", "1.230E+02", 123, None),
+            ("INT", "1e+05", 100000, None),
+            ("NUMERIC", "1.5E-07", 1.5e-07, None),
+            ("REAL", "6.022E+23", 6.022e23, None),
             ("UUID", "12e3", 12000, "as a number"),
             ("JSON", "1.10", 1.1, "as a number"),
             ("INT", "1.5", 1.5, "not an integer"),
@@ -147,7 +153,7 @@ class ExistingColumns(Case):
             ("", "true", 1, "1 or 0.*--type c0=text"),
             ("STRING", "FALSE", 0, "1 or 0"),
             ("", '"true"', "true", None),
-            ("", "007", "007", None),
+            ("", '"007"', "007", None),
             ("", "hello", "hello", None),
         ]
         self.check(cases, "c0,c1,c2,c3,c4\n" + ",".join(case[1] for case in cases), "--csv")
@@ -166,6 +172,7 @@ class ExistingColumns(Case):
             ("", "007", "007", None),
             ("TEXT", 0.1 + 0.2, "0.30000000000000004", None),
             ("INT", "02134", 2134, "leading zeros"),
+            ("INT", "4.00639E+12", 4006390000000, "cut off"),
             ("INT", "n/a", "n/a", "not a number"),
             ("INT", [1], "[1]", "not a number"),
             ("REAL", 2**53 + 1, float(2**53), "rounded"),
@@ -319,9 +326,9 @@ class DetectedColumns(Case):
     def test_a_column_without_values_gets_no_type(self) -> None:
         for kind, first in itertools.product(("sql", "tables"), ("id,n,note\n", "id,n,note\n1,,\n")):
             name = self.channel(kind)
-            for content in (first, "id,n,note\n2,5,hello\n10,10,007\n"):
+            for content in (first, "id,n,note\n2,5,hello\n10,10,A7\n"):
                 self.assertEqual(self.load(name, content, "table=t", "--csv", "--key", "id"), "")
-            self.assertEqual(self.rows(name, "SELECT max(id), max(n), min(note) FROM t"), [[10, 10, "007"]])
+            self.assertEqual(self.rows(name, "SELECT max(id), max(n), min(note) FROM t"), [[10, 10, "A7"]])
             self.assertRegex(self.load(name, "id,n\n3,19.90", "table=t", "--csv", code=USAGE), 'line 2: "19.90".*--type n=number')
             self.load(name, "id,n\n3,19.90", "table=t", "--csv", "--type", "n=number")
             self.assertEqual(self.rows(name, "SELECT max(n) FROM t"), [[19.9]])
@@ -333,6 +340,12 @@ class DetectedColumns(Case):
             ("(n UUID)", "n\n12e3", "--type n=number", [[12000]]),
             ("(n TEXT)", "n\n'007", "--spreadsheet", [["007"]]),
             ("(n TEXT)", 'n\n="7"', "--as-is", [['="7"']]),
+            ("(n INT)", "n\n4.00639E+12", "--type n=number", [[4006390000000]]),
+            ("(n DATE)", "n\n45322", "--type n=number", [[45322]]),
+            ("(n TIME)", "n\n0.5", "--type n=number", [[0.5]]),
+            ("(n BOOLEAN)", "n\n2", "--type n=number", [[2]]),
+            ("(n)", "n\n02134", "--type n=text", [["02134"]]),
+            ("(n)", "n\n+4930123456", "--type n=text", [["+4930123456"]]),
             ("(n)", "n\n1.10", "--type n=text", [["1.10"]]),
             ("(k PRIMARY KEY, n)", "k,n\n1,1\n1,2", "--last-wins", [[1, 2]]),
             ("", "n\n1\n007", "--type n=text", [["1"], ["007"]]),
@@ -344,6 +357,29 @@ class DetectedColumns(Case):
                 name = self.channel("sql", definition)
                 self.assertIn(flags.removesuffix(" n/a"), self.load(name, content, "table=t", "--csv", code=USAGE))
                 self.assertEqual((self.load(name, content, "table=t", "--csv", *flags.split()), self.rows(name)), ("", rows))
+
+
+class ConflictClauses(Case):
+    def test_a_row_that_the_table_would_drop_fails(self) -> None:
+        for kind, columns, last, forced in (
+            ("sql", "mail UNIQUE ON CONFLICT REPLACE", "a", [[2, "a"]]),
+            ("sql", "mail, UNIQUE (mail) on /* both */ conflict ignore", "a", [[1, "a"]]),
+            ("tables", "mail NOT NULL ON CONFLICT IGNORE", None, [[1, "a"]]),
+        ):
+            with self.subTest(kind=kind, columns=columns):
+                name = self.channel(kind, f"(id INTEGER PRIMARY KEY, {columns})")
+                content = '{"id": 1, "mail": "a"}\n' + json.dumps({"id": 2, "mail": last})
+                self.assertRegex(self.load(name, content, "table=T", code=FAILED), "line 2: .*constraint failed.*--force")
+                self.assertEqual(self.rows(name), [])
+                self.assertIn("can drop rows", self.load(name, content, "table=t", "--force"))
+                self.assertEqual(self.rows(name), forced)
+
+    def test_clauses_that_keep_all_rows_apply(self) -> None:
+        name = self.channel("sql", "(n NOT NULL ON CONFLICT REPLACE DEFAULT 'ON CONFLICT IGNORE')")
+        trigger = "CREATE TRIGGER note AFTER INSERT ON t BEGIN INSERT OR IGNORE INTO seen VALUES (1); END"
+        self.daemon.call("sql.exec", channel=name, statements=[{"sql": "CREATE TABLE seen(n UNIQUE)"}, {"sql": trigger}])
+        self.assertEqual(self.load(name, '{"n": 1}\n{"n": null}', "table=t"), "")
+        self.assertEqual(self.rows(name), [[1], ["ON CONFLICT IGNORE"]])
 
 
 class RoundTrips(Case):

@@ -128,6 +128,9 @@ class Files(unittest.TestCase):
         self.refuses(PEOPLE.encode("cp1252"), None, r'line 2: "Jos\\xe9" is not valid UTF-8.*--encoding WINDOWS-1252')
         self.reads_people(PEOPLE.encode("cp1252"), options="--encoding windows-1252")
         self.reads_people(PEOPLE.encode("utf-32"), options="--encoding=UTF-32")
+        for name, family in (("UTF-16", "UTF-16"), ("utf16", "UTF-16"), ("UCS-2", "UTF-16"), ("UTF-32", "UTF-32")):
+            for order in ("LE", "BE"):
+                self.refuses(PEOPLE.encode(family + order), None, f"{family}LE or --encoding {family}BE", f"--encoding {name}")
         self.refuses("имя,город\nя,ты\n".encode("utf-16-le"), None, "line 1: .*--encoding UTF-16LE")
         self.refuses(b"name,city\na,b\nc,\x81\n", None, "line 3: .*not valid CP1252", "--encoding CP1252")
         self.refuses(PEOPLE.encode("utf-8-sig"), None, "byte-order mark", "--encoding CP1252")
@@ -164,7 +167,7 @@ class Files(unittest.TestCase):
     def test_headings_are_matched_by_name(self):
         self.reads("CITY,Name\nRome,Ann\n", TEXTS, [["Ann", "Rome"]])
         self.reads("Last Name,first-name\nSmith,Ann\n", "first_name, last_name", [["Ann", "Smith"]])
-        self.reads("ab,a_b\n1,2\n", "a_b, ab", [["2", "1"]])
+        self.reads("ab,a_b\nx,y\n", "a_b, ab", [["y", "x"]])
         self.reads(
             "name\nAnn\n",
             "id integer primary key, name, city default 'Rome'",
@@ -245,7 +248,15 @@ class Files(unittest.TestCase):
         self.reads(amounts("1,5", ""), "name, amount point", stored("1,5", ""))
         self.needs_force(amounts("1,5", "007"), None, stored("1,5", "007"), 'line 2: "1,5".*as text', confirmed_by="--type amount=text")
         self.reads(amounts("1,5"), None, stored(1.5), "--type amount=number --decimal comma")
-        self.refuses(amounts("1,5"), None, "numeric columns", "--decimal comma")
+        self.refuses(amounts("1,5"), None, "numeric columns.*--type COLUMN=number", "--decimal comma")
+        self.needs_force(
+            amounts("4,00639E+12"), "name, amount int", stored(4006390000000), "cut off", "--decimal comma", "--type amount=number"
+        )
+
+    def test_a_number_does_not_become_text_in_a_column_without_a_type(self):
+        for cell in ("02134", "10001"):
+            self.needs_force(f"zip\n{cell}\n", "zip", [[cell]], "line 2: .*no type", confirmed_by="--type zip=text")
+        self.reads("zip\n10001\n", "zip", [[10001]], "--type zip=number")
 
     def test_dates_and_totals(self):
         self.needs_force("day\n2024-01-02\n01/02/2024\n", "day date", [["2024-01-02"], ["01/02/2024"]], 'line 3: "01/02/2024".*YYYY-MM-DD')
@@ -259,6 +270,12 @@ class Files(unittest.TestCase):
         for columns in ("id integer primary key, name", "id integer primary key on conflict ignore, name"):
             self.refuses(content, columns, 'line 3: the key "1" already occurred on line 2.*--last-wins')
             self.reads(content, columns, [[1, "Bo"]], "--last-wins")
+
+    def test_a_conflict_clause_drops_no_row(self):
+        for clause in ("replace", "ignore"):
+            done = self.load("name,city\nAnn,Rome\nBo,Rome\n", f"name, city unique on conflict {clause}", "")
+            self.assertEqual((done.returncode, self.rows()), (FAILED, []))
+            self.assertRegex(done.stderr.decode(), "line 3: .*UNIQUE")
 
     def test_skip(self):
         for headings in ("Who,Where", "name,town", "name ,city "):
