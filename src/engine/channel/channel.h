@@ -6,10 +6,10 @@
 
 #include "engine/channel/contacts.h"
 #include "engine/channel/core.h"
-#include "engine/common/origin.h"
 #include "engine/channel/history.h"
 #include "engine/channel/own_lists_only.h"
 #include "engine/channel/write.h"
+#include "engine/common/origin.h"
 
 namespace ptwop::engine {
 
