@@ -70,7 +70,7 @@ engine::Origin find_origin(const DataFolder& folder) {
 
 Result<void> settle_origin(const DataFolder& folder) {
   // On a full disk the daemon still serves reads. The earlier stamp stays, which is safe.
-  if (const auto written = write_stamp(folder); !written && written.error().code != Code::disk_full)
+  if (auto written = write_stamp(folder); !written && written.error().code != Code::disk_full)
     return written;
   return folder.has(kRestored) ? folder.remove(kRestored) : Result<void>();
 }

@@ -102,7 +102,8 @@ class StartOnFullDisk(fixtures.FolderCase):
             statements = [{"sql": "CREATE TABLE t(n)"}, {"sql": f"INSERT INTO t VALUES ('{partition}')"}]
             before.call("sql.exec", channel="shop", partition=partition, statements=statements)
         before.stop()
-        daemon = FullFromTheStart(self.folder / "full", before.data)
+        before.disk_snapshot(self.folder / "same")  # It stands for the same folder, whose disk has filled up.
+        daemon = FullFromTheStart(self.folder / "full", self.folder / "same")
         daemon.data.mkdir()
         self.stack.callback(daemon.kill)
         daemon.start()

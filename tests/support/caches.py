@@ -24,7 +24,15 @@ await client.close();
 
 def node_command(script: str, daemon: Daemon, channel: str) -> list[str]:
     """The script gets the URL of the client's folder, the daemon's socket and the channel."""
-    return ["node", "--input-type=module", "--eval", script, (REPO / "rpc-schema" / "typescript").as_uri(), str(daemon.socket_path), channel]
+    return [
+        "node",
+        "--input-type=module",
+        "--eval",
+        script,
+        (REPO / "rpc-schema" / "typescript").as_uri(),
+        str(daemon.socket_path),
+        channel,
+    ]
 
 
 def check_caches(case: unittest.TestCase, daemon: Daemon, channel: str) -> None:

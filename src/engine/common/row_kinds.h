@@ -106,10 +106,10 @@ constexpr std::optional<RowKind> row_kind(Meta kind) {
     case Meta::restarted_list:
     case Meta::copy:              return {{many, relisted}};
 
+    case Meta::left_members:      // Their next hello shows it again.
     // A group that has lost one of these two does not vote until it has caught up.
     case Meta::group:
     case Meta::forgotten_version: return {{one, fetched}};
-    case Meta::left_members:      return {{one, fetched}};  // Their next hello shows it again.
     case Meta::pins:              // It outlasts its channel, until Kubo has released the pin.
     case Meta::peer_address:      return {{daemon, fetched}};
 

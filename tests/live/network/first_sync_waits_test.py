@@ -26,7 +26,9 @@ WRITES = {
     "doc": [("doc.put", {"id": key, "value": {"n": 1}}) for key in ("early", "late")],
     "log": [("log.add", {"value": value}) for value in ("early", "late")],
     "count": [("count.add", {"key": "n", "by": by}) for by in (100, 900)],
-    "tables": [("sql.exec", {"statements": [{"sql": sql}]}) for sql in ("create table t(n integer primary key)", "insert into t values (1), (3)")],
+    "tables": [
+        ("sql.exec", {"statements": [{"sql": sql}]}) for sql in ("create table t(n integer primary key)", "insert into t values (1), (3)")
+    ],
 }
 FOLLOWER = """
 const { Client } = await import(`${process.argv[1]}/index.js`);
