@@ -15,7 +15,7 @@
 namespace ptwop::rpc {
 namespace {
 
-using Kind = AccessToken::Kind;
+using TokenKind = AccessToken::Kind;
 
 constexpr size_t kSecretBytes = 32;
 constexpr std::string_view kPrefix = "ptwop_";        ///< Makes a leaked token easy to recognize.
@@ -95,12 +95,12 @@ void AccessTokens::open_sessions(std::string path, uint64_t wall_ms) {
     auto token = token_from(stored);
     auto hash = from_hex(json::member_text(stored, "hash"));
     if (!token || !hash || token->expires_ms <= wall_ms) continue;
-    token->kind = Kind::session;
+    token->kind = TokenKind::session;
     by_hash_[std::move(*hash)] = std::make_shared<const AccessToken>(std::move(*token));
   }
 }
 
-Result<void> AccessTokens::save(ByHash tokens, Kind changed) {
+Result<void> AccessTokens::save(ByHash tokens, TokenKind changed) {
   std::string text;
   json::Writer w(text);
   w.array();
@@ -111,8 +111,8 @@ Result<void> AccessTokens::save(ByHash tokens, Kind changed) {
     w.members("channels", token->channels, "prefixes", token->prefixes).end_object();
   }
   w.end_array();
-  if (changed == Kind::named) PTWOP_CHECK(file_.write(text));
-  if (changed == Kind::session) PTWOP_CHECK(write_sessions(sessions_path_, text));
+  if (changed == TokenKind::named) PTWOP_CHECK(file_.write(text));
+  if (changed == TokenKind::session) PTWOP_CHECK(write_sessions(sessions_path_, text));
   by_hash_ = std::move(tokens);
   return {};
 }
@@ -133,7 +133,7 @@ Result<std::string> AccessTokens::add(AccessToken token) {
       return fail(Code::exists,
                   "A token named \"{}\" already exists. Remove it first, or choose another name.",
                   token.name);
-  const Kind kind = token.kind;
+  const TokenKind kind = token.kind;
   ByHash next = by_hash_;
   std::string secret = put(next, std::move(token));
   PTWOP_CHECK(save(std::move(next), kind));
@@ -154,16 +154,16 @@ std::string AccessTokens::put(ByHash& tokens, AccessToken token) {
 std::optional<std::string> AccessTokens::exchange(std::string_view secret, uint64_t wall_ms) {
   const MutexLock lock(mutex_);
   std::erase_if(by_hash_, [&](const auto& item) {
-    return item.second->kind != Kind::named && !item.second->valid(wall_ms);
+    return item.second->kind != TokenKind::named && !item.second->valid(wall_ms);
   });
   const auto found = by_hash_.find(hash_of(secret));
-  if (found == by_hash_.end() || found->second->kind != Kind::link) return std::nullopt;
+  if (found == by_hash_.end() || found->second->kind != TokenKind::link) return std::nullopt;
   AccessToken token = *found->second;
   by_hash_.erase(found);
-  token.kind = Kind::session;
+  token.kind = TokenKind::session;
   token.expires_ms = wall_ms + kSessionMs;
   std::string session = put(by_hash_, std::move(token));
-  if (const auto saved = save(by_hash_, Kind::session); !saved)
+  if (const auto saved = save(by_hash_, TokenKind::session); !saved)
     log::warn("http", "cannot save a console session, so it ends when the daemon stops",
               {{"why", saved.error().message}});
   return session;
@@ -172,7 +172,7 @@ std::optional<std::string> AccessTokens::exchange(std::string_view secret, uint6
 Result<bool> AccessTokens::end_session(std::string_view secret) {
   const MutexLock lock(mutex_);
   const auto found = by_hash_.find(hash_of(secret));
-  if (found == by_hash_.end() || found->second->kind != Kind::session) return false;
+  if (found == by_hash_.end() || found->second->kind != TokenKind::session) return false;
   PTWOP_CHECK(erase(found));
   return true;
 }
@@ -190,7 +190,7 @@ Result<void> AccessTokens::remove(std::string_view name) {
       std::ranges::find_if(by_hash_, [&](const auto& item) { return item.second->name == name; });
   if (found == by_hash_.end())
     return fail(Code::not_found, "There is no token named \"{}\".", name);
-  const bool is_session = found->second->kind == Kind::session;
+  const bool is_session = found->second->kind == TokenKind::session;
   PTWOP_CHECK(erase(found));
   return is_session ? sync_sessions() : Result<void>();
 }
@@ -210,7 +210,7 @@ std::shared_ptr<const AccessToken> AccessTokens::find(std::string_view secret,
   auto found = by_hash_.find(hash);
   if (found == by_hash_.end()) found = by_hash_.find(hash + kConfinedMark);
   return found != by_hash_.end() && found->second->valid(wall_ms) &&
-                 found->second->kind != Kind::link
+                 found->second->kind != TokenKind::link
              ? found->second
              : nullptr;
 }
