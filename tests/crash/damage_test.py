@@ -156,7 +156,7 @@ class Run:
                 try:
                     self.daemons[0].call("channel.purge", channel=rng.choice(("kv", "doc", "owned")), timeout_ms=300)
                 except RpcError as error:
-                    self.assertEqual(error.data["kind"], "not_erased")  # It goes on in the background.
+                    assert error.data["kind"] == "not_erased", error  # It goes on in the background.
             victim.call("system.backup", to=str(victim.folder / "backup"))  # It also writes table files.
         data.write_some(60)
         data.wait_for_all()

@@ -12,7 +12,7 @@ ANSWERS = 30  # between two steps, so that a copy or a stopped voter falls behin
 ELECTION_MS = 2500  # enough for two voters to elect a leader, if they wrongly can
 # What a daemon responds while it lacks the channel or its keys: no_channel, no_manifest, no_write_role, no_read_key,
 # and shutting_down after an identity import.
-NOT_JOINED = {-32000, 101, 301, 402, 401}
+NOT_JOINED = {-32000, 101, 301, 302, 402, 401}
 
 
 def wipe(daemon):
