@@ -130,7 +130,7 @@ class Engine {
   /// `request`: exactly-once id, or empty. `admit` stands in the place of the type's own admission
   /// of a write of one operation. `owner`: it holds the place of the first one
   /// (types::EphemeralRules) as long as this connection is there. `value`: is answered as such.
-  /// Without operations it only answers for an earlier write of this `request` (else: not_found).
+  /// A write without operations records only its `request`, unless `admit` refuses it.
   /// A used `request` is refused unless `fingerprint` matches (RequestRecord).
   void write(const std::string& channel, const types::CrdtType& type, std::vector<Bytes> ops,
              std::string request, Done<Written> done, const Admit& admit = nullptr,

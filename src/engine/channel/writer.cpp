@@ -75,8 +75,7 @@ bool Writer::write(Write&& write) {
   const bool reads = membership_->readable();  // else it takes effect where it can be read
   if (admit && (reads || ops.empty()))  // an oversized write has no operations, only its error
     if (const auto ok = admit(state, ops); !ok) return refuse(ok.error());
-  // An empty batch has a result, and records only its key. A lookup of a key has no result.
-  if (ops.empty() && !request.empty() && value) {
+  if (ops.empty() && !request.empty()) {  // An empty batch records only its key.
     const list::ListId& own = own_[false].id;
     const Written written{list::At{own, lists_.record_or_empty(own).held}.token(),
                           {.value = value}};

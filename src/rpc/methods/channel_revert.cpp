@@ -135,13 +135,13 @@ class Revert {
   /// Writes `ops` and waits for the commit. The result carries the number of keys changed so far.
   /// With empty `ops`, only looks up the result of an earlier write with this `request`.
   Result<engine::Written> write(std::vector<Bytes> ops, const std::string& request) {
-    const auto changed = ops.empty() ? std::nullopt : std::optional(changed_);
     return ask_engine<engine::Written>(
-        backend_,
-        [&type = type_, &clock = *backend_.clock, address = channel_->address, request,
-         ops = std::move(ops), changed, fingerprint = fingerprint_](Engine& engine, auto done) {
+        backend_, [&type = type_, &clock = *backend_.clock, address = channel_->address, request,
+                   ops = std::move(ops), changed = changed_,
+                   fingerprint = fingerprint_](Engine& engine, auto done) {
           const auto admit = [&type, &clock](const types::StateReader& state,
                                              std::vector<Bytes>& upon) -> Result<void> {
+            if (upon.empty()) return fail(Code::not_found, "No earlier write has this key.");
             if (!type.has(types::Feature::documents)) return {};
             PTWOP_TRY(upon, types::doc_ops_upon(state, upon, clock.wall_ms()));
             return {};

@@ -348,11 +348,9 @@ Result<void> sql_migrate(Request& request, const SqlMigrateParams& params) {
   PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, types::sql_type()));
   if (params.version < 1) return fail(Code::invalid_params, "\"version\" must be at least 1.");
   PTWOP_TRY(const std::string statements, statements_of(params.statements));
-  for (const json::Value& statement : json::Items(params.statements)) {
-    const auto text = json::member_text(statement, "sql");
-    PTWOP_CHECK(sql::check_no_stored_regexp(text));
-    PTWOP_CHECK(sqldb::check_migration_syntax(text));
-  }
+  for (const json::Value& statement : json::Items(params.statements))
+    PTWOP_CHECK(sql::check_no_stored_regexp(json::member_text(statement, "sql")));
+  PTWOP_CHECK(sqldb::check_migration_syntax(params.statements));
   Backend& backend = request.backend;
   const Later later = request.later(AnswerSize::large);
   const uint64_t version = static_cast<uint64_t>(params.version),

@@ -27,25 +27,24 @@ Result<Migrations> read_migrations(std::shared_ptr<const engine::StoreReader> st
   return out;
 }
 
-Result<void> check_migration_syntax(std::string_view statement) {
-  sql::Handle empty;
-  const int code = sql::open_database(empty, ":memory:", SQLITE_OPEN_READWRITE);
-  PTWOP_CHECK(sql::checked(empty.get(), code));
-  PTWOP_CHECK(sql::apply_limits(empty.get()));
+Result<void> check_migration_syntax(const json::Value& statements) {
+  PTWOP_TRY(const sql::Handle empty, sql::open_in_memory());
   // Merely compiling a PRAGMA can change the whole process.
   const auto ignore_pragmas = [](void*, int action, const char*, const char*, const char*,
                                  const char*) {
     return action == SQLITE_PRAGMA ? SQLITE_IGNORE : SQLITE_OK;
   };
   sqlite3_set_authorizer(empty.get(), ignore_pragmas, nullptr);
-  if (sql::prepare(empty.get(), statement)) return {};
-  // Any other error depends on the partition's tables.
-  const std::string_view why = sqlite3_errmsg(empty.get());
-  if (!why.ends_with("syntax error") && why != "incomplete input" &&
-      !why.starts_with("unrecognized token"))
-    return {};
-  return fail(Code::invalid_params, "The migration was not recorded: {}. Correct its SQL.",
-              why.substr(0, 200));
+  for (const json::Value& statement : json::Items(statements)) {
+    if (sql::prepare(empty.get(), json::member_text(statement, "sql"))) continue;
+    // Any other error depends on the partition's tables.
+    const std::string_view why = sqlite3_errmsg(empty.get());
+    if (why.ends_with("syntax error") || why == "incomplete input" ||
+        why.starts_with("unrecognized token"))
+      return fail(Code::invalid_params, "The migration was not recorded: {}. Correct its SQL.",
+                  why.substr(0, 200));
+  }
+  return {};
 }
 
 std::string add_migration(uint64_t version, const std::string& statements) {

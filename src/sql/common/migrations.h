@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/clock.h"
+#include "base/json.h"
 #include "engine/common/directory.h"
 
 namespace ptwop::sqldb {
@@ -17,8 +18,8 @@ using Migrations = std::map<uint64_t, std::string>;
 Result<Migrations> read_migrations(std::shared_ptr<const engine::StoreReader> store,
                                    uint32_t channel, const Clock& clock);
 
-/// Fails if `statement` has a syntax error. Its migration could never be applied or replaced.
-Result<void> check_migration_syntax(std::string_view statement);
+/// Fails if a statement has a syntax error. Its migration could never be applied or replaced.
+Result<void> check_migration_syntax(const json::Value& statements);
 
 /// Returns a transaction for the partition kMigrations that adds `version` if it is the next one.
 /// If the version then exists, the last statement returns one row: 1 if the stored statements equal

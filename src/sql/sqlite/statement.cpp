@@ -148,6 +148,14 @@ int open_database(Handle& to, const char* name, int flags, const char* vfs) {
   return code;
 }
 
+Result<Handle> open_in_memory() {
+  Handle handle;
+  const int code = open_database(handle, ":memory:", SQLITE_OPEN_READWRITE);
+  PTWOP_CHECK(checked(handle.get(), code));
+  PTWOP_CHECK(apply_limits(handle.get()));
+  return handle;
+}
+
 int run_script(sqlite3* connection, const char* sql) {
   return sqlite3_exec(connection, sql, nullptr, nullptr, nullptr);
 }

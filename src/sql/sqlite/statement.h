@@ -34,6 +34,8 @@ Error not_read_only();
 /// Opens a connection without a mutex, and returns a SQLite result code. `to` may be set even after
 /// a failure, to hold its message.
 int open_database(Handle& to, const char* name, int flags, const char* vfs = nullptr);
+/// Opens an empty database in memory, with the limits of apply_limits().
+Result<Handle> open_in_memory();
 /// Runs the daemon's own statements, and returns a SQLite result code.
 int run_script(sqlite3* connection, const char* sql);
 /// Registers a scalar function. `data` is its sqlite3_user_data().

@@ -55,11 +55,8 @@ Result<std::vector<SchemaObject>> read_objects(sqlite3* connection) {
 }
 
 Result<sql::Handle> open_scratch(const std::vector<std::string>& statements) {
-  sql::Handle handle;
-  const int code = sql::open_database(handle, ":memory:", SQLITE_OPEN_READWRITE);
+  PTWOP_TRY(sql::Handle handle, sql::open_in_memory());
   sqlite3* const made = handle.get();
-  PTWOP_CHECK(sql::checked(made, code));
-  PTWOP_CHECK(sql::apply_limits(made));
   PTWOP_CHECK(execute(made, "PRAGMA page_size=512"));
   // Merely compiling a PRAGMA can change the whole process.
   const auto authorize = [](void*, int action, const char* name, const char*, const char*,
