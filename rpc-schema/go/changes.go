@@ -3,6 +3,7 @@ package ptwop
 import (
 	"context"
 	"iter"
+	"net"
 	"time"
 )
 
@@ -85,8 +86,11 @@ func (c *Client) poll(ctx context.Context, params ChannelChangesParams) (Channel
 	for {
 		page, err := c.Channel.Changes(ctx, params)
 		isOutage := isAny(err, ErrNoResponse, ErrStarting, ErrShuttingDown, ErrOverloaded, ErrTimedOut)
-		if !isOutage || c.lifetime.Err() != nil {
+		if !isOutage {
 			return page, err
+		}
+		if c.lifetime.Err() != nil { // The call may have failed before it noticed Close.
+			return page, noResponse(net.ErrClosed)
 		}
 		if !sleep(ctx, retryPause) {
 			return page, noResponse(endOf(ctx))
