@@ -1985,8 +1985,8 @@ type SQLImportParams struct {
 	// Replace the partition's tables and data; fails if it is written during the import.
 	Replace bool `json:"replace,omitzero"`
 	// With `schema=own`: devices that have no schema yet start from this one; needs the channel's role
-	// admin.
-	ShareSchema bool `json:"share_schema,omitzero"`
+	// admin. By default, an admin's device shares the schema if the import gives it its first.
+	ShareSchema *bool `json:"share_schema,omitzero"`
 	// Do not wait for the first sync: use the data that has arrived.
 	Stale bool `json:"stale,omitzero"`
 }
@@ -3338,8 +3338,8 @@ type SQLImportResult struct {
 	// With `schema=own`: names the file's triggers, indexes, views and empty tables that the device's
 	// schema lacks. They were not created.
 	Warning string `json:"warning,omitzero"`
-	// With `schema=own`: says that other devices need `share_schema`, if the import has given this
-	// device its first schema without it.
+	// With `schema=own`: says what other devices need, if the import has given this device its first
+	// schema and has not shared it.
 	Hint string `json:"hint,omitzero"`
 }
 
@@ -3481,7 +3481,7 @@ type SystemHealthResult struct {
 
 type SystemHealthResultFindings struct {
 	// The topic, such as `kubo`, `disk`, `peers`, `sync` or `channel`. The note `app_behind` says that
-	// this device's app needs an upgrade.
+	// this device's app needs an upgrade. The note `no_schema` says that it has rows, but no schema.
 	Check string `json:"check"`
 	// A `pending` check is decided within 15 seconds: call again.
 	Verdict string  `json:"verdict"`

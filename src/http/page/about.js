@@ -35,7 +35,8 @@ const details = (now) => [
     ["Batches without a confirmed copy", number(now.only_here)],
     ["Readable", yesNo(now.readable)], ["Writable", yesNo(now.writable)],
     ["Encrypted", now.public === undefined ? undefined : yesNo(!now.public)],
-    ["Apps must upgrade to write", now.require_upgrade === undefined ? undefined : yesNo(now.require_upgrade)],
+    ["Apps must upgrade to use converted tables",
+      now.require_upgrade === undefined ? undefined : yesNo(now.require_upgrade)],
     ["Migration journal", now.journal],
   ])),
   card("Storage", null, facts([

@@ -2,7 +2,8 @@
 //
 // card:    {title, place, details, remark, sections, state}. `details` lists the row's other values
 //          as [name, version]. `state` is all the data that the card's choices rely on.
-// section: {label, text, details, code, write, sides, lines, choices}, for one kind of conflict.
+// section: {label, text, details, code, write, sides, lines, warning, choices}, for one kind of
+//          conflict. `warning` is what the user must know before a choice.
 // side:    {title, write}, a column of the comparison.
 // line:    {name, versions, isMarked}, with one version for each side.
 // version: {value, refersTo, note, write, choice}. `note` stands in for an undefined value.
@@ -69,6 +70,7 @@ export function conflictCard({title, place, details = [], remark, sections, stat
     one.details?.length > 0 && detailList(one.details),
     one.code ? h("pre", {}, one.code) : null, byline(one.write),
     one.lines?.length > 0 && comparison(one, button),
+    one.warning ? h("p", {}, one.warning) : null,
     isWritable && !!one.choices?.some(Boolean) && h("div", {class: "row"}, one.choices.map(button)));
   return h("section", {class: "card conflict"},
     h("header", {},

@@ -5,8 +5,8 @@ import {askForParent, askForValues, confirmEffects} from "./conflict_dialogs.js"
 import {areOpen, isDeleted, isHidden, KEEP, resolve, RESTORE_PARENT, shownWrite, withValues} from "./conflict_sql.js";
 import {namingRivals, restoreOrAsk} from "./conflict_unique.js";
 import {parse, same} from "./json.js";
-import {who} from "./names.js";
-import {deletionEffects} from "./row_effects.js";
+import {who, withNames} from "./names.js";
+import {deletionEffects, notUndone} from "./row_effects.js";
 import {rowName} from "./row_names.js";
 import {named, sql} from "./sql_text.js";
 import {assignment, isRow, isUnchanged, valuesIn} from "./table_reader.js";
@@ -82,7 +82,7 @@ export function causesOfReferences(conflicts, tableNamed) {
   }));
 }
 
-export function brokenReference(conflict, subject) {
+export async function brokenReference(conflict, subject) {
   const {reader, table} = subject, label = "Broken reference";
   const reference = referenceOf(conflict, table);
   if (!reference) return {label, text: `This row violates ${conflict.detail}.`};
@@ -100,6 +100,7 @@ export function brokenReference(conflict, subject) {
     resolve(reader, withValues(RESTORE_PARENT, edits), [conflict], [sql`parent_json = ${conflict.parent_json}`]));
   return section(subject, from, shownWrite(conflict), {
     label, text: `This row refers to ${parent ? missing : `${parentName}, which this device lacks`}.`,
+    warning: deleted && await notUndone(reader, parent, deleted),
     details: Object.entries(deleted || {}).map(([name, value]) => [name, {value}]),
     choices: [
       deleted && {label: "Restore the deleted row", run: restore},
@@ -123,6 +124,17 @@ export const acceptance = (label, conflict, reader) => ({label, async run() {
     UPGRADE.test(conflict.detail) ? `, even after the app is upgraded on ${writerOf(conflict)}` : ""}.`;
   if (await confirmed("Leave the row unconverted?", text, label)) await resolve(reader, KEEP, [conflict]);
 }});
+
+/** For a conflict of the kind `unconverted` that has no row, and so lists its whole table. */
+export const unconvertedTable = (conflict, reader) => ({
+  label: "Table not converted", text: withNames(conflict.detail), write: conflict,
+  warning: "Any row of this table may be wrong. Check and correct its rows, and then accept the table.",
+  choices: [{label: "Accept the table", async run() {
+    const text = "This removes the card for good, on all replicas. No row changes.";
+    if (await confirmed(`Accept ${conflict.table_name} as it is?`, text, "Accept the table"))
+      await resolve(reader, KEEP, [conflict]);
+  }}],
+});
 
 // The conflict names one column, which may be a dropped one. A migration may have left any other one wrong.
 export async function unconverted(conflict, subject) {

@@ -24,7 +24,8 @@ export const shownWrite = ({shown_writer: writer, shown_time_ms: time}) => ({wri
 function selection(conflicts) {
   const [{kind, table_name: table, row_key: key, detail}] = conflicts;
   return allOf([sql`rowid IN (${joined(conflicts.map(({id}) => sql`${id}`))})`, sql`kind = ${kind}`,
-    sql`detail IS ${detail}`, ...(key === null ? [] : [sql`table_name = ${table}`, sql`row_key = ${key}`])]);
+    sql`detail IS ${detail}`, ...(key === null && kind !== "unconverted" ? [] : [sql`table_name = ${table}`]),
+    ...(key === null ? [] : [sql`row_key = ${key}`])]);
 }
 
 /** The condition that all `conflicts` are still open. */

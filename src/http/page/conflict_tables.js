@@ -4,8 +4,8 @@
 // subject: {reader, table, row, name, isShown, describe}. `table` is undefined if this device lacks
 // it. `row` may be hidden or deleted.
 import {plainText, shortText} from "./cells.js";
-import {acceptance, brokenConstraint, brokenReference, causesOfReferences, unconverted, unconvertedText}
-  from "./conflict_constraints.js";
+import {acceptance, brokenConstraint, brokenReference, causesOfReferences, unconverted, unconvertedTable,
+  unconvertedText} from "./conflict_constraints.js";
 import {duplicate, rejected} from "./conflict_duplicates.js";
 import {isDeleted, isHidden, KEEP, listing, resolve} from "./conflict_sql.js";
 import {deletedRow, overwritten} from "./conflict_values.js";
@@ -77,9 +77,11 @@ export async function inTables({address, has}, limit, signal, written) {
   const {tableNamed, version} = await readSchema(reader), isComplete = !more && listed.length < wanted;
   const causes = causesOfReferences(listed, tableNamed);
   const groups = grouped(listed.filter((one) => !causes.has(one)),
-    (one) => (one.row_key === null ? one.id : [one.table_name, one.row_key]));
+    (one) => (one.row_key === null ? [one.id, one.kind, one.table_name, one.detail] : [one.table_name, one.row_key]));
   const cards = await Promise.all(groups.slice(0, limit).map((conflicts) => {
     const [first] = conflicts;
+    if (first.row_key === null && first.kind === "unconverted")
+      return {title: first.table_name, state: first, sections: [unconvertedTable(first, reader)]};
     if (first.row_key === null) {
       // Only a migration ends a conflict of a device's own schema.
       const mayDismiss = first.kind === "schema" && !(has.own_schema && first.writer === null);

@@ -2,6 +2,7 @@
 import {restoreDuplicate} from "./conflict_duplicates.js";
 import {areOpen, KEEP, resolve, RESTORE, shownWrite, withValues} from "./conflict_sql.js";
 import {restoreOrAsk} from "./conflict_unique.js";
+import {notUndone} from "./row_effects.js";
 import {sql} from "./sql_text.js";
 import {assignment, isRow, isUnchanged} from "./table_reader.js";
 
@@ -50,6 +51,7 @@ export async function deletedRow(conflicts, subject) {
   }));
   return {
     label: "Deleted", text: CAUSES[cause] ?? "One device deleted this row while another changed it.",
+    warning: table && await notUndone(reader, table),
     sides: [{title: "Current", write: shownWrite(conflicts[0])}, {title: "Lost"}], lines,
     choices: [{label: "Keep deleted", run: () => resolve(reader, KEEP, conflicts)},
       table && {label: "Restore the row", run: restore}],

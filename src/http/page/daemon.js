@@ -3,6 +3,7 @@
 import {parse, stringify} from "./json.js";
 
 export const NOT_FOUND = 102, NOT_REACHED = 302;
+const APP_BEHIND = 406;
 export const BATCH_MAX = 100;
 
 // Reads that show what has arrived during a channel's first sync. The page shows that state too.
@@ -88,6 +89,9 @@ async function post(message, signal) {
 /** Calls a JSON-RPC method and returns its result. Throws `Refused` if the request is rejected. */
 export async function call(method, params = {}, signal = undefined) {
   const reply = await post({jsonrpc: "2.0", id: 1, method, params: withStale(method, params)}, signal);
+  // An export waits for the first sync, so it is stale only if this device's app is behind.
+  if (reply.error?.code === APP_BEHIND && params.cursor === true && !params.stale)
+    return call(method, {...params, stale: true}, signal);
   if (reply.error) throw new Refused(reply.error);
   return reply.result;
 }

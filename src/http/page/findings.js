@@ -30,7 +30,8 @@ export function fromHealth({check, kind, voter, message, advice, channel, verdic
     : message;
   if (channel && /^\d+ open conflict/.test(text))
     return {...finding(verdict, sentence(text), "Review them on the channel's Conflicts tab."), tab: "conflicts"};
-  if (check === "app_behind") return {...finding(verdict, sentence(text), advice), isUrgent: true};
+  if (check === "app_behind" || check === "no_schema")
+    return {...finding(verdict, sentence(text), advice), isUrgent: true};
   const named = sentence(withNames(text));
   if (channel && /^\d+ members? silent/.test(text)) {
     return {...finding(verdict, named, "The channel's Members tab lists them first."), tab: "members",

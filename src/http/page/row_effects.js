@@ -64,6 +64,30 @@ function cascade(root, condition) {
 }
 
 /**
+ * Resolves to a text on what stays as it is if a deleted row of `table` is restored, or to "". The daemon
+ * does not record which rows a deletion has reached, so the text names all that the foreign keys allow.
+ * Pass `row` if its deleted parents are restored with it.
+ */
+export async function notUndone(reader, table, row = {}) {
+  const roots = new Set();
+  for (const {parent, from, to} of table.references) {
+    const values = valuesIn(row, from);
+    if (parent && !values.includes(null) && !await reader.rowWith(parent, to, values)) roots.add(parent);
+  }
+  for (const root of roots) root.references.forEach(({parent}) => parent && roots.add(parent));
+  const reached = new Set([...roots, table].flatMap((root) => cascade(root, sql`0`).tables));
+  const names = (rule, nameOf) => [...new Set([...reached].flatMap(({referrers}) => referrers)
+    .filter(({onDelete}) => onDelete === rule).map(nameOf))].join(", ");
+  const column = ({child, from}) => `${child.name} (${from.join(", ")})`;
+  const deleted = names("CASCADE", ({child}) => child.name);
+  const cleared = names("SET NULL", column), reset = names("SET DEFAULT", column);
+  const sentences = [deleted && `Any deleted rows of ${deleted} stay deleted.`,
+    cleared && `Any cleared references in ${cleared} stay empty.`,
+    reset && `Any reset references in ${reset} keep their default.`].filter(Boolean).join(" ");
+  return sentences && `Restoring does not undo what the deletion did to other rows. ${sentences}`;
+}
+
+/**
  * Resolves to the effects of deleting the rows of `root` that meet `condition`, including those rows.
  * `successor` is the row that the same statement inserts into `root`, if there is one.
  */

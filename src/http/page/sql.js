@@ -25,7 +25,8 @@ function statementBox(info, partition, chosen) {
   const label = `SQL for this ${info.has.consensus ? "partition" : "channel"}`;
   const box = queryBox(label, "Run reads, and Write changes data.", () => {
     const its = chosen();
-    return (params, signal) => ask("sql.query", {channel, partition: its, ...params}, signal);
+    return (params, signal) =>
+      ask("sql.query", {channel, partition: its, stale: !info.has.consensus && !params.cursor, ...params}, signal);
   });
   const {write, again} = once({
     buttons: box.buttons, waits: (now) => { box.sql.readOnly = partition.disabled = now; },

@@ -306,8 +306,9 @@ void check_app(const ChannelInfo& info, Findings& out) {
     Report{out, "app_behind", report.channel}.note(
         "this device's app is behind: another device has run a migration that changes data",
         settings.is_required
-            ? "Upgrade the app on this device. Until then its writes are refused, because the "
-              "channel has require_upgrade."
+            ? "Upgrade the app on this device. Until then, statements are refused if they read or "
+              "write a table whose values the missing migrations have changed. Any other table "
+              "works, and a query with stale=true reads all of them."
             : "Upgrade the app on this device. Until then the old app can misread or copy "
               "converted values.");
   if (info.channel->lacks_version)
@@ -343,6 +344,13 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
   if (!check_definitions(facts, info, report) && why != facts.underived.end())
     report.problem(Kind::storage_failed, "its SQL tables cannot be updated from the merged rows",
                    why->second + " The daemon keeps trying.");
+  // During the first sync, a shared schema may still arrive.
+  if (facts.without_schema.contains(info.channel->number) && !info.channel->first_sync)
+    Report{out, "no_schema", report.channel}.note(
+        "the channel has rows, but this device has no schema, so it shows no tables",
+        "Run the app's migrations on this device. Or let an admin share a schema, as "
+        "manual/load.md describes under \"Share a schema\". A device that only keeps a copy of the "
+        "rows needs neither.");
   if (out.size() == before && std::ranges::count(facts.engine.problems, report.channel,
                                                  &engine::HealthProblem::channel) == 0)
     report.ok("");

@@ -1,6 +1,8 @@
 // The health rules: pure functions from the daemon's state to findings. The engine itself judges
 // Raft groups and failed storage (engine::Health), because it holds writes back on that basis.
 #pragma once
+#include <set>
+
 #include "engine/engine.h"
 #include "rpc/backend.h"
 #include "rpc/health/report.h"
@@ -28,6 +30,8 @@ struct Facts {
   /// By the channel's number: each error about a definition that needs a newer SQLite, and the
   /// partitions that have it. A `tables` channel names none.
   std::map<uint32_t, std::map<std::string, std::vector<std::string>>> newer_definitions;
+  /// The numbers of the channels with `schema=own` that have rows, but no schema on this device.
+  std::set<uint32_t> without_schema;
   /// By the channel's number, and the partition.
   std::map<uint32_t, std::map<std::string, sqldb::LockHolder>> lock_holders;
 };

@@ -12,6 +12,7 @@
 #include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
+#include "rpc/methods/tables.h"
 #include "sql/common/integrity.h"
 #include "sql/common/pages.h"
 #include "sql/databases/databases.h"
@@ -234,6 +235,7 @@ class Examination : public std::enable_shared_from_this<Examination> {
   void read_schemas() {
     for (size_t i = 0; i < kChannelsPerTurn && !unread_.empty(); ++i, unread_.pop_front()) {
       const auto& [channel, partition] = unread_.front();
+      if (lacks_schema(backend_, channel)) facts_.without_schema.insert(channel->number);
       const auto checked = check_definitions(channel, partition);
       if (checked) continue;
       auto& partitions = facts_.newer_definitions[channel->number][checked.error().message];

@@ -4,6 +4,7 @@
 #include "rpc/first_sync.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
+#include "rpc/methods/tables.h"
 #include "sql/databases/databases.h"
 
 namespace ptwop::rpc {
@@ -69,7 +70,14 @@ Result<void> query_run(Request& request, const QueryRunParams& params) {
                      args = std::move(args)](const query::Bounds& bounds) {
     const auto given = json::parse_lazy(args);
     const json::Value* const its = given && !given->is(json::Kind::null) ? &*given : nullptr;
-    return query::open_query(readable(backend, token, stale), sql, its, bounds, *backend.clock);
+    const query::Channels channels = readable(backend, token, stale);
+    auto query = query::open_query(channels, sql, its, bounds, *backend.clock);
+    if (query) return query;
+    Error error = query.error();
+    for (const auto& [name, channel] : channels.by_name)
+      for (const std::string& prefix : {name, channel->address})
+        error = explain_missing_table(backend, channel, std::move(error), prefix + '.');
+    return decltype(query)(error);
   };
   if (!params.stale) request.allow_late_wait();
   return respond_with_page(request, params.limit, params.timeout_ms, params.cursor, open);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mutex.h"
 #include "rpc/methods/batch.h"
+#include "rpc/methods/tables.h"
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
 #include "sql/query/query.h"
@@ -104,6 +105,15 @@ SqlTask task_of(Request& request, SqlTask::Kind kind, const Database& database, 
   task.probe_client = later.probe();
   task.done = [later](const Result<std::string>& answer) { later.answer(answer); };
   return task;
+}
+
+/// Makes the task's error say so if a table is missing because the device has no schema.
+void explain_missing_tables(const Backend& backend, SqlTask& task) {
+  if (!task.channel->has(types::Feature::own_schema) || task.is_migration) return;
+  task.done = [&backend, channel = task.channel,
+               done = std::move(task.done)](const Result<std::string>& answer) {
+    answer ? done(answer) : done(explain_missing_table(backend, channel, answer.error()));
+  };
 }
 
 /// Runs a read barrier on every local partition, and on every remote one without a reachable
@@ -263,6 +273,7 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
   task.request = params.request.value_or("");
   task.splits = params.split;
   task.is_migration = params.migration && database.channel->has(types::Feature::own_schema);
+  explain_missing_tables(request.backend, task);
   attach_functions(request, std::move(functions), task);
   request.backend.databases->run(std::move(task));
   return {};
@@ -411,6 +422,7 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
     w.key("cursor").boolean(true);
   }
   w.end_object().end_array();
+  explain_missing_tables(backend, task);
   attach_functions(request, std::move(functions), task);
   if (partition == kAllPartitions)
     backend.databases->cursors().run_in_turn(

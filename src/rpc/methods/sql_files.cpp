@@ -430,7 +430,7 @@ Result<void> sql_import(Request& request, const SqlImportParams& params) {
   PTWOP_TRY(const Database database, database_of(request, params.partition));
   if (params.schema < 0 || (params.schema > 0 && database.channel->is_derived()))
     return fail(Code::invalid_params, "\"schema\" must be a version from sql.migrate, or 0.");
-  if (params.share_schema && !database.channel->is_derived())
+  if (params.share_schema.value_or(false) && !database.channel->is_derived())
     return fail(Code::invalid_params, "\"share_schema\" is only for tables channels.");
   const std::string from(params.file);
   if (database.channel->is_derived())

@@ -5,10 +5,12 @@
 
 #include "base/json_text.h"
 #include "base/json_value.h"
+#include "engine/common/roster.h"
 #include "rpc/methods/work.h"
 #include "sql/databases/databases.h"
 #include "sql/tables/derivation/starting_schema.h"
 #include "sql/tables/import/import_plan.h"
+#include "sql/tables/schema/journals.h"
 
 namespace ptwop::rpc {
 namespace {
@@ -34,12 +36,17 @@ class RowImport {
 
   /// Returns the last members of the response, and its closing brace.
   Result<std::string> run(sqlite3* file) {
-    const bool shares = is_own_ && options_.share_schema;
-    if (shares) PTWOP_CHECK(tables::check_may_share_schema(*channel_));
+    const bool must_share = is_own_ && options_.share_schema.value_or(false);
+    if (must_share) PTWOP_CHECK(tables::check_may_share_schema(*channel_));
     PTWOP_TRY(const tables::ImportPlan plan, checked_plan(file));
     file_version_ = plan.file_version;
     PTWOP_CHECK(create_schema(plan));
-    if (shares) PTWOP_CHECK(share_schema());
+    std::string hint;
+    if (must_share) {
+      PTWOP_CHECK(share_schema());
+    } else if (plan.is_first_schema) {
+      PTWOP_TRY(hint, share_first_schema());
+    }
     for (const tables::TableImport& table : plan.tables) all_rows_ += table.rows();
     for (const tables::TableImport& table : plan.tables)
       if (const auto copied = copy_rows(file, table); !copied)
@@ -47,12 +54,7 @@ class RowImport {
                     "The import stopped, and its schema and {} of its rows stay in the channel. "
                     "Remove the cause, and run it again with replace=true. {}",
                     rows_, copied.error().message);
-    if (plan.is_first_schema && !shares)
-      return R"("hint":"Other devices will run all of the app's migrations, which can hide values )"
-             R"(and double default rows. To let them start from this file's schema, import it )"
-             R"(with share_schema=true: add replace=true to repeat this import, before the app )"
-             R"(writes.",)" +
-             at_;
+    if (!hint.empty()) return fmt::format(R"("hint":"{}",{})", hint, at_);
     if (plan.omitted.empty()) return at_;
     std::string out = R"("warning":)";
     json::append_string(out, fmt::format("The rows were imported into this device's schema, which "
@@ -128,6 +130,31 @@ class RowImport {
     return {};
   }
 
+  /// Shares the schema if that is allowed and possible. Otherwise returns a hint, which needs no
+  /// escaping in JSON.
+  Result<std::string> share_first_schema() {
+    const auto hint = [](std::string_view cause, std::string_view remedy) {
+      return fmt::format(
+          "The schema was not shared, because {}. Other devices show no tables until they run all "
+          "of the app's migrations, which can hide values and double default rows.{}",
+          cause, remedy);
+    };
+    constexpr std::string_view kRemedy =
+        " To let them start from this file's schema, import the file on an admin's device with "
+        "share_schema=true replace=true, before the app writes.";
+    if (options_.share_schema.has_value()) return hint("of share_schema=false", kRemedy);
+    const auto shared = share_schema();
+    if (shared) return std::string();
+    if (shared.error().code == Code::not_admin)
+      return hint("this device is not an admin of the channel", kRemedy);
+    if (shared.error().code == Code::too_large) return hint("it is larger than 900 KiB", "");
+    return fail(
+        shared.error().code,
+        "The tables were created, but the schema was not shared, and no row was imported. "
+        "Remove the cause, and run the import again with share_schema=true replace=true. {}",
+        shared.error().message);
+  }
+
   Result<void> copy_rows(sqlite3* file, const tables::TableImport& table) {
     std::vector<std::string> batch;
     size_t bytes = 0;
@@ -184,6 +211,34 @@ Result<std::string> import_rows(Backend& backend, const engine::ChannelRef& chan
         return {};
       }));
   return fmt::format(R"({{"bytes":{},{})", uint64_t{file->count()} * sql::kPageBytes, end);
+}
+
+bool lacks_schema(const Backend& backend, const engine::ChannelRef& channel) {
+  if (!channel->has(types::Feature::own_schema)) return false;
+  const auto view = backend.databases->deriver(channel)->view_of(backend.store->as_now());
+  const auto lacks = view ? tables::has_rows_without_schema(*view) : view.error();
+  return lacks && *lacks;
+}
+
+// Migration tools probe for their journal, and some compare the error's text. So that one stays.
+Error explain_missing_table(const Backend& backend, const engine::ChannelRef& channel, Error error,
+                            std::string_view prefix) {
+  if (error.code != Code::invalid_params || !error.message.ends_with('.')) return error;
+  const std::string message = lower(error.message);
+  const std::string missing = ": no such table: " + lower(std::string(prefix));
+  const size_t at = message.find(missing);
+  if (at == std::string::npos) return error;
+  std::string table = message.substr(at + missing.size());
+  if (table.ends_with('.')) table.pop_back();
+  if (table.starts_with("main.")) table.erase(0, table.find('.') + 1);
+  const auto roster = channel->roster();
+  if (tables::Journals{roster ? lower(roster->journal) : ""}.contains(table) ||
+      !lacks_schema(backend, channel))
+    return error;
+  error.message +=
+      " The channel has rows, but this device has no schema: it has not run the app's migrations, "
+      "and no admin has shared a schema. Run the app's migrations on this device.";
+  return error;
 }
 
 }  // namespace ptwop::rpc

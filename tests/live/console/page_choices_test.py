@@ -5,7 +5,7 @@ Run it when you change `src/http/page`, `sql/tables/conflicts`.
 
 import unittest
 
-from page_conflicts_test import ConflictsCase
+from page_conflicts_test import SHOP, ConflictsCase
 
 TO_EUROS = (
     "ALTER TABLE item ADD euro REAL",
@@ -47,6 +47,82 @@ class Unconverted(ConflictsCase):
         self.carry(self.van, self.till)
         self.has("No conflicts.")
         self.assertEqual(self.select("SELECT euro FROM item WHERE id = 2"), [[12.5]])
+
+
+class Behind(ConflictsCase):
+    def test_a_device_that_is_behind_shows_and_exports_converted_tables(self) -> None:
+        self.create_own("CREATE TABLE item(id INTEGER PRIMARY KEY, name TEXT, price INT)")
+        self.write(self.van, "INSERT INTO item VALUES (1, 'gin', 9)")
+        self.write(self.van, "UPDATE item SET price = price * 101", "PRAGMA user_version = 2", migration=True)
+        self.till.call("channel.set", channel="shop", require_upgrade=True)
+        self.carry(self.van, self.till)
+        self.open_console(self.till)
+        self.visit("shop")
+        self.has("app is behind")
+        self.has("909")
+        self.page.run("document.querySelector('#sql').value = 'SELECT price + 1 FROM item'")
+        self.page.click("Run")
+        self.has("910")
+        for method, params in (
+            ("sql.query", "channel: 'shop', sql: 'SELECT price FROM item'"),
+            ("query.run", "sql: 'SELECT price FROM [shop.item]'"),
+        ):
+            self.page.run(f"""window.exported = null; void import(new URL('daemon.js', document.querySelector('script[src]').src))
+                .then(({{call}}) => call('{method}', {{{params}, cursor: true}}))
+                .then(({{rows}}) => String(rows), String).then((text) => {{ window.exported = text; }})""")
+            self.page.wait("!!window.exported")
+            self.assertEqual(self.page.run("window.exported"), "909")
+
+    def test_a_device_without_a_schema_says_so(self) -> None:
+        self.create("tables", schema="own")
+        self.carry(self.till, self.van)
+        self.write(self.van, CUSTOMER, "PRAGMA user_version = 1", migration=True)
+        self.write(self.van, "INSERT INTO customer(name) VALUES ('Ann')")
+        self.carry(self.van, self.till)
+        self.open_console(self.till)
+        self.visit("shop")
+        self.has("this device has no schema")
+
+
+class RestoredParent(ConflictsCase):
+    STAYS = (
+        "Restoring does not undo what the deletion did to other rows. Any deleted rows of sale, line stay deleted. "
+        "Any cleared references in visit (customer_id) stay empty. Any reset references in call (customer_id) keep their default."
+    )
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.create_own(
+            *SHOP, "CREATE TABLE call(id INTEGER PRIMARY KEY, customer_id INT DEFAULT 9 REFERENCES customer ON DELETE SET DEFAULT)"
+        )
+        self.write(self.till, "INSERT INTO customer(id, name) VALUES (1, 'Ann'), (9, 'Nobody')", "INSERT INTO sale VALUES (1, 'gin', 1)")
+        self.write(
+            self.till, "INSERT INTO line VALUES (1, 'ice')", "INSERT INTO visit VALUES (1, 'lunch', 1)", "INSERT INTO call VALUES (1, 1)"
+        )
+        self.carry(self.till, self.van)
+        self.write(self.till, "DELETE FROM customer WHERE id = 1")
+
+    def restore(self, title: str, button: str) -> None:
+        self.open_conflicts()
+        self.assertIn(self.STAYS, self.card(title))
+        self.check_layout("stays")
+        self.settle(title, button)
+        self.assertEqual(self.select("SELECT name FROM customer WHERE id = 1"), [["Ann"]])
+        self.assertEqual(self.select("SELECT (SELECT count(*) FROM sale), (SELECT count(*) FROM line)"), [[0, 0]])
+        self.assertEqual(self.select("SELECT visit.customer_id, call.customer_id FROM visit, call"), [[None, 9]])
+
+    def test_a_deleted_parent(self) -> None:
+        self.write(self.van, "INSERT INTO debt VALUES (1, 250, 1)")
+        self.restore("cents 250", "Restore the deleted row")
+
+    def test_a_parent_whose_parent_is_restored_too(self) -> None:
+        self.write(self.van, "INSERT INTO line VALUES (1, 'lime')")
+        self.open_conflicts()
+        self.assertIn("references in visit (customer_id) stay empty", self.card("lime"))
+
+    def test_a_deleted_row(self) -> None:
+        self.write(self.van, "UPDATE customer SET phone = '555' WHERE id = 1")
+        self.restore("Ann", "Restore the row")
 
 
 class Merge(ConflictsCase):

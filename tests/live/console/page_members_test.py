@@ -91,7 +91,7 @@ class Members(BrowserCase):
         self.assertEqual(claims("open"), (True, ["Encrypted no"]))
         self.assertEqual(claims("elsewhere"), (False, []))
         self.two.start()
-        wait_until(lambda: claims("private") == (False, ["Encrypted yes", "Apps must upgrade to write yes"]))
+        wait_until(lambda: claims("private") == (False, ["Encrypted yes", "Apps must upgrade to use converted tables yes"]))
 
     def test_the_headline_names_writes_without_a_copy(self) -> None:
         for name in ("notes", "shared"):

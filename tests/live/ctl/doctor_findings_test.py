@@ -92,6 +92,48 @@ class AppNotes(DevicesCase):
             "behind in shop: upgrade it" in daemon.ctl("status").stdout,
         ]
 
+    def verdicts(self, daemon):
+        return [(one["check"], one["verdict"]) for one in daemon.call("system.health")["findings"] if one["channel"] == "shop"]
+
+    def test_a_device_with_rows_but_no_schema_says_so(self):
+        def messages(table):
+            sql = f"SELECT * FROM {table}"
+            return [
+                van.refusal("sql.query", channel="shop", sql=sql).message,
+                van.refusal("sql.exec", channel="shop", statements=[{"sql": "SELECT 1"}, {"sql": f"DELETE FROM {table}"}]).message,
+                van.refusal("query.run", sql=f"SELECT * FROM [shop.{table}]").message,
+            ]
+
+        def assert_plain(table):
+            for message in messages(table):
+                self.assertRegex(message, rf"no such table: (shop\.)?{table}\.$")
+
+        script = f"{self.TABLE}; PRAGMA user_version = 1"
+        self.migrate(self.till, script)
+        van = self.device("van")
+        assert_plain("item")
+        self.assertNotIn(("no_schema", "note"), self.verdicts(van))
+
+        self.write(self.till, "INSERT INTO item VALUES (1, 5)")
+        self.carry(self.till, van)
+        for message in messages("item"):
+            self.assertRegex(message, r"no such table: (shop\.)?item\. The channel has rows, but this device has no schema")
+        assert_plain("goose_db_version")
+        self.assertNotIn("no schema", van.refusal("query.run", sql="SELECT * FROM item").message)
+        self.assertIn("migrations", advice.note(van, "has no schema")["advice"])
+        self.assertIn(("no_schema", "note"), self.verdicts(van))
+        self.assertNotIn(("channel", "ok"), self.verdicts(van))
+        connection = dbapi.connect("shop", socket=str(van.socket_path))
+        self.addCleanup(connection.close)
+        with self.assertRaisesRegex(sqlite3.OperationalError, "^no such table: item.*has no schema"):
+            connection.execute("SELECT * FROM item")
+        with self.assertRaisesRegex(sqlite3.OperationalError, "^no such table: alembic_version$"):
+            connection.execute("SELECT * FROM alembic_version")
+
+        self.migrate(van, script)
+        assert_plain("absent")
+        self.assertNotIn(("no_schema", "note"), self.verdicts(van))
+
     def test_a_device_is_behind_until_it_has_run_a_conversion(self):
         converts, insert = "UPDATE item SET price = price * 100; PRAGMA user_version = 2", "INSERT INTO item(price) VALUES (5)"
         van = self.device("van")

@@ -233,8 +233,36 @@ class StartingSchema(ImportCase):
         self.assertEqual(self.rows(van, "SELECT * FROM item"), [*ITEMS, [3, "jam"]])
         self.assertEqual(self.rows(van, "SELECT count(*), version FROM event, schema_migrations"), [[3, 1]])
 
+    def test_an_admin_shares_its_first_schema_by_default(self) -> None:
+        self.assertNotIn("hint", self.load(self.file(FIRST + ROWS)))
+        self.assertEqual(self.rows(self.device("van"), "SELECT * FROM item"), ITEMS)
+
+    def test_a_later_import_shares_it_only_on_request(self) -> None:
+        self.migrate(FIRST)
+        self.assertNotIn("hint", self.load(self.file(FIRST + ROWS)))
+        van = self.device("van")
+        self.assertEqual(self.rows(van, "SELECT name FROM sqlite_schema"), [])
+        self.till.ctl("sql", "import", "shop", self.file("VACUUM"), "share_schema=true").check_returncode()
+        self.carry(self.till, van)
+        self.assertEqual(self.rows(van, "SELECT * FROM item"), ITEMS)
+
+    def test_another_member_is_told_that_it_has_not_shared_it(self) -> None:
+        van = self.device("van")
+        done = van.ctl("sql", "import", "shop", self.file(FIRST + ROWS))
+        self.assertEqual(done.returncode, 0)
+        self.assertRegex(done.stderr, "not an admin.*show no tables.*share_schema=true")
+        self.carry(van, self.till)
+        self.share(self.till)
+        self.assertEqual(self.rows(self.device("desk"), "SELECT * FROM item"), ITEMS)
+
+    def test_a_schema_that_is_too_large_to_share_is_imported(self) -> None:
+        views = "".join(f"CREATE VIEW v{i} AS SELECT '{'x' * 50_000}';" for i in range(19))
+        self.assertIn("larger than 900 KiB", self.load(self.file(FIRST + views + ROWS))["hint"])
+        self.assertEqual(self.table("item"), ITEMS)
+
     def test_the_hint_says_how_to_share_it_later(self) -> None:
-        self.assertIn("share_schema=true", self.load(self.file(FIRST + ROWS))["hint"])
+        done = self.till.call("sql.import", channel="shop", file=self.file(FIRST + ROWS), share_schema=False)
+        self.assertIn("share_schema=true", done["hint"])
         van = self.device("van")
         self.assertEqual(self.rows(van, "SELECT name FROM sqlite_schema"), [])
         self.share(self.till)

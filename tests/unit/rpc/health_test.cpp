@@ -433,7 +433,7 @@ TEST_CASE_FIXTURE(Healthy, "health: an app that is behind is a note") {
   CHECK(found().empty());
   view.app_behind = true;
   CHECK(found() == "app_behind/note");
-  CHECK(says("its writes are refused"));
+  CHECK(says("statements are refused if they read or write a table"));
   info.upgrades.is_required = false;
   CHECK(found() == "app_behind/note");
   CHECK(says("can misread or copy converted values"));

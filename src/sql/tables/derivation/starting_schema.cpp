@@ -61,4 +61,17 @@ Result<Bytes> find_starting_schema(const View& view) {
   return Bytes();
 }
 
+Result<bool> has_rows_without_schema(const View& view) {
+  PTWOP_TRY(const Bytes own, view.own_record());
+  if (!own.empty()) return false;
+  PTWOP_TRY(const Bytes shared, find_starting_schema(view));
+  if (!shared.empty()) return false;
+  bool has_rows = false;
+  PTWOP_CHECK(each_stored_row(view.state(), {}, Bytes(1, kSchemaId + 1), [&](auto&&...) {
+    has_rows = true;
+    return false;
+  }));
+  return has_rows;
+}
+
 }  // namespace ptwop::tables

@@ -12,5 +12,7 @@ Result<Bytes> starting_schema_op(const View& view);
 /// Returns the newest valid record that an admin has published, or an empty string. Fails with
 /// `outdated` if there is none that this SQLite can read, but one for a newer SQLite.
 Result<Bytes> find_starting_schema(const View& view);
+/// Whether the channel has rows, while this device has neither a record nor one to start from.
+Result<bool> has_rows_without_schema(const View& view);
 
 }  // namespace ptwop::tables
