@@ -6,6 +6,7 @@
 #include "sql/common/integrity.h"
 #include "sql/sqlite/newer_definition.h"
 #include "sql/tables/conflicts/conflicts.h"
+#include "sql/tables/derivation/hidden_rows.h"
 #include "sql/tables/derivation/starting_schema.h"
 #include "sql/tables/derivation/upkeep.h"
 #include "sql/tables/schema/own_schema.h"
@@ -30,10 +31,13 @@ Result<void> check_own_record(const tables::View& view) {
 // Another version of SQLite may have accepted other definitions of a shared schema.
 bool Deriver::is_current(const tables::View& view) const {
   if (!view.is_current()) return false;
-  if (fits_sqlite_ || view.count() == 0) return true;
-  const auto header = view.page(1);
-  if (header && sql::writer_version(*header) == sql::own_version()) fits_sqlite_ = true;
-  return fits_sqlite_;
+  if (fits_release_ || view.count() == 0) return true;
+  if (channel_->has(types::Feature::own_schema)) {
+    if (const auto lacks = tables::lacks_hidden_index(view); lacks && !*lacks) fits_release_ = true;
+  } else if (const auto header = view.page(1)) {
+    if (sql::writer_version(*header) == sql::own_version()) fits_release_ = true;
+  }
+  return fits_release_;
 }
 
 SharedView Deriver::current() const {
@@ -190,7 +194,7 @@ Result<void> Deriver::end_step() {
   const Step step = *std::exchange(step_, std::nullopt);
   PTWOP_TRY(tables::View view, view_of(ports_.store.as_now()));
   view.use_documents_of(step.view);
-  if (view.head().version == step.version) fits_sqlite_ = true;
+  if (view.head().version == step.version) fits_release_ = true;
   if (view.head().version == step.version && step.result.replaces) is_damaged_ = false;
   if (view.head().version == step.version && view.is_current()) return settle(std::move(view));
   later([this] { return derive(); });

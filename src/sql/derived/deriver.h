@@ -82,8 +82,8 @@ class Deriver : public std::enable_shared_from_this<Deriver> {
   const engine::ChannelRef channel_;
   const std::shared_ptr<tables::SchemaCache> schemas_ = std::make_shared<tables::SchemaCache>();
   std::atomic<bool> has_left_ = false, is_damaged_ = false;
-  /// Set once the pages are known to have the definitions that this process's SQLite can read.
-  mutable std::atomic<bool> fits_sqlite_ = channel_->has(types::Feature::own_schema);
+  /// Set once the pages and notes are known to fit this release and its SQLite.
+  mutable std::atomic<bool> fits_release_ = false;
   /// Clients wait while the pages may need upkeep, so that they do not see its parts.
   std::atomic<bool> is_unsettled_ = channel_->has(types::Feature::own_schema);
 

@@ -1,5 +1,8 @@
 // Merging duplicates, and counting the constraints that a merge has broken.
-#include "devices.h"
+#include <fmt/format.h>
+
+#include "releases.h"
+#include "sql/tables/documents/view.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
@@ -157,6 +160,77 @@ TEST_CASE("duplicates: an old version does not merge rows that have a newer colu
   all.write(kTill, "INSERT INTO tag VALUES (1, 'fever')");
   all.write(kVan, "INSERT INTO tag VALUES (2, 'fever', 'red')");
   CHECK(all.on_both("SELECT kind FROM ptwop_conflicts") == R"([["unique"]])");
+}
+
+TEST_CASE("duplicates: rows of a later version are merged once this device has that version") {
+  Devices all(kTagged + Script{"PRAGMA user_version = 1"});
+  const Script upgrade{"CREATE TABLE other(id INTEGER PRIMARY KEY)", "PRAGMA user_version = 2"};
+  all.upgrade(kVan, upgrade);
+  tag_on_both(all);
+  deliver_to_till(all);
+  CHECK(sim::must(all.query(kTill, "SELECT DISTINCT kind FROM ptwop_conflicts ORDER BY 1")) ==
+        R"([["foreign_key"],["unique"]])");
+  all.upgrade(kTill, upgrade);
+  CHECK(sim::must(all.query(kTill, "SELECT tag FROM post WHERE id = 20")) == "[[1]]");
+  CHECK(sim::must(all.query(kTill, kConflicts)) == "[]");
+}
+
+TEST_CASE("hidden rows: a write to another row needs no derivation") {
+  Devices all(kInvoices);
+  write_invoices(all);
+  REQUIRE(all.on_both("SELECT count(*) FROM ptwop_conflicts WHERE kind = 'unique'") == "[[1]]");
+  all.write(kTill, "DELETE FROM line");
+  const auto journal_end = [&all] {
+    const Bytes key = engine::journal_end_key(all.channel(kTill)->number);
+    return sim::must(all.disk(kTill).get(engine::Table::index, key));
+  };
+  const auto before = journal_end();
+  all.write(kTill, "INSERT INTO invoice VALUES (3, 18, 'b', 'Friday'), (4, 19, 'd', 'Friday')");
+  all.write(kTill, "UPDATE invoice SET day = 'Sunday' WHERE id = 3");
+  all.write(kTill, "DELETE FROM invoice WHERE id = 4");
+  CHECK(journal_end() == before);
+  all.write(kTill, "UPDATE invoice SET number = 20 WHERE id = 1");
+  CHECK(sim::must(all.query(kTill, "SELECT id FROM invoice ORDER BY 1")) == "[[1],[2]]");
+  CHECK(all.on_both("SELECT row_key, shown_key FROM ptwop_conflicts") == "[[3,2]]");
+}
+
+TEST_CASE("hidden rows: their count follows a table that is filled again or dropped") {
+  Devices all({kInvoices[0]});
+  all.separate();
+  for (const size_t i : {kTill, kVan})
+    all.write(i,
+              fmt::format("INSERT INTO invoice VALUES ({0}1, 1, NULL, 0), ({0}2, 2, NULL, 0)", i));
+  const auto count = [&all] {
+    all.sync();
+    REQUIRE(all.query(kTill, "SELECT 1"));
+    return all.channel(kTill)->derived_conflicts.load();
+  };
+  CHECK(count() == 2);
+  all.upgrade(kTill, {"ALTER TABLE invoice ADD note"});
+  CHECK(count() == 2);
+  all.write(kTill, "UPDATE invoice SET number = 3 WHERE number = 1");
+  CHECK(count() == 1);
+  all.upgrade(kTill, {"DROP TABLE invoice"});
+  CHECK(count() == 0);
+}
+
+TEST_CASE("hidden rows: pages whose notes have no index are derived again") {
+  Devices all(kInvoices);
+  write_invoices(all);
+  REQUIRE(sim::must(all.query(kTill, "SELECT id FROM invoice")) == "[[1]]");
+  const auto key = std::bind_front(engine::derived_note_key, all.channel(kTill)->number);
+  engine::Changes erasures;
+  REQUIRE(all.disk(kTill).scan(
+      engine::Table::index, key(Bytes(1, tables::kDuplicateNote)), key(tables::kHiddenNotesEnd),
+      false, [&](BytesView note, BytesView) {
+        erasures.push_back({engine::Change::Kind::erase, engine::Table::index, Bytes(note), {}});
+        return true;
+      }));
+  REQUIRE(!erasures.empty());
+  REQUIRE(all.disk(kTill).commit(std::move(erasures), true));
+  all.restart(kTill);
+  all.write(kTill, "UPDATE invoice SET number = 18");
+  CHECK(sim::must(all.query(kTill, "SELECT id FROM invoice ORDER BY 1")) == "[[1],[2]]");
 }
 
 TEST_CASE("duplicates: only merge = 1 moves references") {

@@ -414,9 +414,9 @@ Result<size_t> count_derived_conflicts(const View& view) {
     PTWOP_TRY(const auto waiting, find_waiting_rows(view.state(), *schema, true));
     return count + schema->conflicts.size() + waiting.size();
   }
-  PTWOP_TRY(const Notes hidden, view.notes({&kHiddenNote, 1}));
+  PTWOP_TRY(const uint64_t hidden, view.hidden_count());
   PTWOP_TRY(const Notes unknown, view.notes({&kMemberNote, 1}));
-  count += hidden.size() + unknown.size();
+  count += hidden + unknown.size();
   for (const FullText& index : schema->own->full_texts) count += index.warning().empty() ? 0 : 1;
   for (const std::string& prefix : schema->own->history.former_keys)
     if (schema->stored_as(stored_name(prefix)))

@@ -63,13 +63,10 @@ Result<std::optional<Cells>> comparable_values(const types::StateReader& state,
   for (size_t i = 0; i < cells.size(); ++i)
     is_comparable &= !cells[i].shows_weak(table.columns[i]) ||
                      cells[i].weak_name == types::first_seed(row->object);
-  for (const types::Rank& write : row->edits()) {
-    PTWOP_TRY(const Provenance origin, versions.origin_of(row->stored, write));
-    is_comparable &= !origin.version || !versions.is_later(*origin.version);
-  }
+  PTWOP_TRY(const bool is_later, has_later_write(*row, versions));
   Cells values = row_from(table, *key, cells);
   values[table.key[0]].clear();
-  return is_comparable ? std::optional(std::move(values)) : std::nullopt;
+  return is_comparable && !is_later ? std::optional(std::move(values)) : std::nullopt;
 }
 
 /// A write ends the conflicts of its row, which only a user may decide.
@@ -253,25 +250,44 @@ class ReferenceMover {
 
 }  // namespace
 
+Result<bool> has_later_write(const RowWrites& row, CellVersions& versions) {
+  for (const types::Rank& write : row.edits()) {
+    PTWOP_TRY(const Provenance origin, versions.origin_of(row.stored, write));
+    if (origin.version && versions.is_later(*origin.version)) return true;
+  }
+  return false;
+}
+
+bool may_have_equal_duplicates(const Definition& table) {
+  return std::ranges::all_of(table.columns, [&table](const Column& column) {
+    return column.in_key || table.unique_names.contains(lower(column.name));
+  });
+}
+
+Result<bool> is_equal_duplicate(const types::StateReader& state, CellVersions& versions,
+                                const Definition& table, const std::string& id,
+                                const std::string& rival) {
+  if (!rival.starts_with(table.prefix)) return false;
+  PTWOP_TRY(const auto values, comparable_values(state, versions, table, id));
+  if (!values) return false;
+  PTWOP_TRY(const auto others, comparable_values(state, versions, table, rival));
+  return values == others;
+}
+
+// A merge deletes a row, so it does not rely on the note alone.
 Result<Merges> find_equal_duplicates(const View& view, const Schema& schema,
                                      CellVersions& versions) {
   Merges merges;
   const engine::StateView state = view.state();
-  PTWOP_TRY(const Notes hidden, view.notes({&kHiddenNote, 1}));
-  for (const auto& [key, rival] : hidden) {
+  PTWOP_TRY(const Notes equal, view.notes({&kEqualNote, 1}));
+  for (const auto& [key, note] : equal) {
     const std::string id = key.substr(1);
     const Definition* const table = schema.table_of(id);
-    const auto is_identifying = [table](const Column& column) {
-      return column.in_key || table->unique_names.contains(lower(column.name));
-    };
-    if (!table || !rival.starts_with(table->prefix) ||
-        !std::ranges::all_of(table->columns, is_identifying))
-      continue;
-    PTWOP_TRY(const auto values, comparable_values(state, versions, *table, id));
-    PTWOP_TRY(const auto others, comparable_values(state, versions, *table, rival));
+    PTWOP_TRY(const Bytes rival, view.note(kHiddenNote + id));
     PTWOP_TRY(const bool is_disputed, has_lost_values(state, std::max(id, rival)));
-    if (values && values == others && !is_disputed)
-      merges[std::max(id, rival)] = std::min(id, rival);
+    if (is_disputed || !table || !may_have_equal_duplicates(*table)) continue;
+    PTWOP_TRY(const bool is_equal, is_equal_duplicate(state, versions, *table, id, rival));
+    if (is_equal) merges[std::max(id, rival)] = std::min(id, rival);
     if (merges.size() == kMergesMax) break;
   }
   return merges;

@@ -10,8 +10,16 @@ namespace ptwop::tables {
 
 using Merges = std::map<std::string, std::string>;  ///< The survivor's id, by the duplicate's.
 
-/// Returns some of the duplicates that are the same thing as the row that hides them. Of each pair,
-/// the smaller id survives, because devices can disagree on which one is older.
+/// Whether all columns of the table identify a row. Other tables have no equal duplicates.
+bool may_have_equal_duplicates(const Definition& table);
+/// Whether a hidden row of such a table is the same thing as `rival`, which is its kHiddenNote.
+Result<bool> is_equal_duplicate(const types::StateReader& state, CellVersions& versions,
+                                const Definition& table, const std::string& id,
+                                const std::string& rival);
+/// Whether a later version of the app has written the row. That version may allow duplicates.
+Result<bool> has_later_write(const RowWrites& row, CellVersions& versions);
+/// Returns some of the equal duplicates that derivation has noted. Of each pair, the smaller id
+/// survives, because devices can disagree on which one is older.
 Result<Merges> find_equal_duplicates(const View& view, const Schema& schema,
                                      CellVersions& versions);
 /// Returns the id of the row into which a deleted row was merged, or an empty string.

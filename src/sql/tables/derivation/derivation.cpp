@@ -9,6 +9,7 @@
 #include "ipld/cid.h"
 #include "ipld/dag_cbor.h"
 #include "sql/tables/conflicts/conflicts.h"
+#include "sql/tables/conflicts/duplicates.h"
 #include "sql/tables/conflicts/moved_references.h"
 #include "sql/tables/derivation/broken_rows.h"
 #include "sql/tables/derivation/hidden_rows.h"
@@ -118,8 +119,14 @@ class Derivation {
     if (status.stage == Stage::invalid) status.position = view_.journal_end();
     progress_ = Progress::decode(status.progress);
     PTWOP_TRY(conflicts_, types::count_conflicts(state_));
-    PTWOP_TRY(const Notes stored_notes, view_.notes({}));
-    notes_ = stored_notes;
+    PTWOP_TRY(Notes stored_notes, view_.notes_between({}, {&kHiddenNote, 1}));
+    PTWOP_TRY(notes_, view_.notes_between(kHiddenNotesEnd, {}));
+    notes_.merge(stored_notes);
+    stored_notes = notes_;
+    if (schema_.own) {
+      PTWOP_TRY(const uint64_t count, view_.hidden_count());
+      hidden_.emplace(view_, count);
+    }
     PTWOP_CHECK(create_tables());
     if (options_.indexes_first) PTWOP_CHECK(create_objects());
     if (schema_.own) PTWOP_CHECK(prepare_own());
@@ -136,12 +143,14 @@ class Derivation {
       PTWOP_CHECK(broken_.finish(std::bind_front(&Derivation::relaxed_text, this)));
     else
       broken_.postpone();
-    if (schema_.own) PTWOP_CHECK(unconverted_.finish(is_complete()));
+    if (schema_.own) PTWOP_CHECK(unconverted_.finish(is_complete(), *hidden_));
+    if (schema_.own) PTWOP_CHECK(note_equal_duplicates(stored_notes));
     status.stage = is_complete() || PTWOP_MUTANT(half_is_shown) ? Stage::complete : Stage::partial;
     status.progress = progress_.encode();
     for (const auto& [key, note] : stored_notes)
       if (!notes_.contains(key)) step_.notes.emplace_back(key, "");
     std::ranges::set_difference(notes_, stored_notes, std::back_inserter(step_.notes));
+    if (hidden_) std::ranges::copy(hidden_->changes(), std::back_inserter(step_.notes));
     return status;
   }
 
@@ -187,10 +196,15 @@ class Derivation {
       }
     }
     if (schema_.own) PTWOP_CHECK(drop_outdated_full_texts(kept));
+    const auto is_kept = [&](BytesView key) {
+      const Definition* const table = schema_.table_of(key.substr(1));
+      return table && kept.contains(lower(table->name()));
+    };
+    for (const auto& [key, note] : notes_)
+      if (hidden_ && key.starts_with(kTableNote) && !is_kept(key))
+        PTWOP_CHECK(hidden_->release_table(key.substr(1)));
     std::erase_if(notes_, [&](const auto& note) {
-      const Definition* const table = schema_.table_of(BytesView(note.first).substr(1));
-      return note.first.size() > 1 && !unconverted_.keeps_note(note.first) &&
-             !(table && kept.contains(lower(table->name())));
+      return note.first.size() > 1 && !unconverted_.keeps_note(note.first) && !is_kept(note.first);
     });
     for (const auto& [sql, table] : missing) {
       if (!table) continue;
@@ -230,7 +244,6 @@ class Derivation {
   }
 
   Result<void> prepare_own() {
-    hidden_.emplace(state_, notes_);
     PTWOP_TRY(const auto objects, read_objects(connection_));
     for (const FullText& index : schema_.own->full_texts)
       if (std::ranges::count(objects, index.object) > 0)
@@ -367,15 +380,46 @@ class Derivation {
     for (auto column = progress_.relaxed.begin(); column != progress_.relaxed.end();) {
       const Definition& table = *schema_.table_of(column->first);
       const auto& name = std::ranges::find(table.columns, column->second, &Column::member)->name;
-      PTWOP_TRY(const bool has_null,
-                sql::finds_row(connection_,
-                               fmt::format("SELECT 1 FROM {} WHERE {} IS NULL",
-                                           sql::quote_name(table.name()), sql::quote_name(name))));
       // A hidden row with NULL would relax the column again.
-      const auto hidden = notes_.lower_bound(kHiddenNote + table.prefix);
-      const bool may_hide =
-          hidden != notes_.end() && hidden->first.starts_with(kHiddenNote + table.prefix);
-      column = has_null || may_hide ? std::next(column) : progress_.relaxed.erase(column);
+      PTWOP_TRY(const Notes hidden,
+                hidden_ ? hidden_->notes(kHiddenNote + table.prefix, 1) : Notes());
+      const std::string find_null =
+          fmt::format("SELECT 1 FROM {} WHERE {} IS NULL", sql::quote_name(table.name()),
+                      sql::quote_name(name));
+      PTWOP_TRY(const bool may_have_null,
+                hidden.empty() ? sql::finds_row(connection_, find_null) : true);
+      column = may_have_null ? std::next(column) : progress_.relaxed.erase(column);
+    }
+    return {};
+  }
+
+  /// A change of either row hides a duplicate again, so only those of this step need a test. A new
+  /// version of any device can change the result for all.
+  Result<void> note_equal_duplicates(const Notes& stored_notes) {
+    const auto has_changed = [&](char kind) {
+      const auto before = stored_notes.find({kind});
+      const auto now = notes_.find({kind});
+      return now != notes_.end() && (before == stored_notes.end() || *before != *now);
+    };
+    const bool tests_all = has_changed(kSchemaNote) || has_changed(kVersionsNote);
+    if (!tests_all && hidden_->changes().empty()) return {};
+    PTWOP_TRY(const auto log, view_.schemas().get_versions(notes_[{kVersionsNote}], [this] {
+      return VersionLog::load(view_);
+    }));
+    CellVersions versions(view_, *log, {schema_.own->steps, log->links()});
+    for (const auto& [prefix, table] : schema_.tables) {
+      if (!may_have_equal_duplicates(table)) continue;
+      const Bytes from = kHiddenNote + prefix;
+      const Notes& changes = hidden_->changes();
+      PTWOP_TRY(const Notes hidden, tests_all
+                                        ? hidden_->notes(from)
+                                        : Notes(changes.lower_bound(from),
+                                                changes.lower_bound(types::after_prefix(from))));
+      for (const auto& [key, rival] : hidden) {
+        PTWOP_TRY(const bool is_equal,
+                  is_equal_duplicate(state_, versions, table, key.substr(1), rival));
+        hidden_->set_note(kEqualNote + key.substr(1), is_equal ? "1" : "");
+      }
     }
     return {};
   }
@@ -389,7 +433,7 @@ class Derivation {
   DerivationStep& step_;
   uint64_t conflicts_ = 0;
   Progress progress_;
-  Notes notes_;
+  Notes notes_;  ///< All but those of `hidden_`.
   BrokenRows broken_{schema_, notes_, connection_};
   UnconvertedRows unconverted_{view_, schema_, notes_};
   std::optional<HiddenRows> hidden_;  ///< Set with `schema=own`.
@@ -403,7 +447,9 @@ class Derivation {
 
 Result<DerivationStep> derive_step(View view, const DerivationOptions& options,
                                    const Clock& clock) {
-  DerivationStep step{.replaces = view.head().status.stage == Stage::invalid};
+  PTWOP_TRY(const bool replaces,
+            view.head().status.stage == Stage::invalid ? true : lacks_hidden_index(view));
+  DerivationStep step{.replaces = replaces};
   if (step.replaces) view.discard_pages();
   PTWOP_TRY(const auto schema, view.schema());
   sql::Connection connection(clock, true);

@@ -33,10 +33,11 @@ Bytes listing_rule(const CellVersions& cells, const Steps& steps, const std::str
   return ipld::sha256(out.out());
 }
 
-RowTest listed_row_test(const types::StateReader& state, const Notes& notes, Doubts& doubts,
+RowTest listed_row_test(const types::StateReader& state, const HiddenRows& hidden, Doubts& doubts,
                         const std::string& prefix, Bytes rule) {
-  const auto count_in = [&doubts, &notes](const RowWrites& row) -> Result<uint64_t> {
-    PTWOP_TRY(const auto listings, doubts.listings_of(row, notes.contains(kHiddenNote + row.id)));
+  const auto count_in = [&doubts, &hidden](const RowWrites& row) -> Result<uint64_t> {
+    PTWOP_TRY(const Bytes cause, hidden.note(kHiddenNote + row.id));
+    PTWOP_TRY(const auto listings, doubts.listings_of(row, !cause.empty()));
     return uint64_t{listings.size()};
   };
   const auto count = [&state, count_in](const std::string& id) -> Result<uint64_t> {
@@ -69,7 +70,7 @@ void UnconvertedRows::note_row(const Definition& table, BytesView object) {
   if (has_doubt_mark(object)) notes_[kDoubtNote + table.prefix] = "1";
 }
 
-Result<void> UnconvertedRows::finish(bool is_last) {
+Result<void> UnconvertedRows::finish(bool is_last, const HiddenRows& hidden) {
   Bytes& key = notes_[Bytes(1, kVersionsNote)];
   if (has_new_versions_ || key.empty()) key = be64(view_.journal_end());
   PTWOP_TRY(const auto log,
@@ -96,7 +97,7 @@ Result<void> UnconvertedRows::finish(bool is_last) {
     else if (!is_last && has_changed)
       list.invalidate();
     else if (is_last && (has_changed || !list.follows(rule)))
-      PTWOP_CHECK(list.update(listed_row_test(state, notes_, doubts, prefix, rule),
+      PTWOP_CHECK(list.update(listed_row_test(state, hidden, doubts, prefix, rule),
                               std::move(changed_[prefix])));
   }
   return {};

@@ -1,5 +1,6 @@
 // Keeps the lists (flagged_rows.h) of the rows that are unconverted or doubtful (doubts.h).
 #pragma once
+#include "sql/tables/derivation/hidden_rows.h"
 #include "sql/tables/documents/flagged_rows.h"
 
 namespace ptwop::tables {
@@ -18,7 +19,7 @@ class UnconvertedRows {
   /// Call for each row that is derived.
   void note_row(const Definition& table, BytesView object);
   /// Call at the end of the step. More steps follow unless `is_last`.
-  Result<void> finish(bool is_last);
+  Result<void> finish(bool is_last, const HiddenRows& hidden);
 
  private:
   const View& view_;

@@ -14,6 +14,14 @@ namespace ptwop::tables {
 using Notes = std::map<Bytes, Bytes>;
 /// a row's id → the id of the row that hides it, or a zero byte and SQLite's error
 inline constexpr char kHiddenNote = 'h';
+inline constexpr char kDuplicateNote =
+    'i';                                 ///< a hash of a row's id, and an id that it hides → "1"
+inline constexpr char kEqualNote = 'j';  ///< a hidden row's id → "1": see is_equal_duplicate()
+/// A whole key → the number of hidden rows, unless it is 0. A release that does not maintain
+/// kDuplicateNote erases this note in each step, because its key names no table.
+inline constexpr BytesView kHiddenCountNote = "k#";
+/// The keys from kHiddenNote up to this one belong to hidden_rows.h.
+inline constexpr BytesView kHiddenNotesEnd = "l";
 inline constexpr char kTableNote = 't';  ///< Definition::prefix → a hash of the table's definition
 /// Definition::prefix → an unknown member of a row that also lacks a column
 inline constexpr char kMemberNote = 'm';
@@ -94,16 +102,25 @@ class View final : public sql::Pages {
   }
   /// Returns the notes that begin with `prefix`.
   Result<Notes> notes(BytesView prefix, size_t limit = SIZE_MAX) const {
+    return notes_between(prefix, types::after_prefix(Bytes(prefix)), limit);
+  }
+  /// Returns the notes from the key `from` up to `until`, or to the end if that is empty.
+  Result<Notes> notes_between(BytesView from, BytesView until, size_t limit = SIZE_MAX) const {
     Notes out;
     if (count() == 0) return out;
-    const Bytes from = engine::derived_note_key(channel_->number, prefix);
-    PTWOP_CHECK(pages_->scan(engine::Table::index, from, types::after_prefix(from), false,
+    const Bytes all = engine::derived_note_key(channel_->number);
+    PTWOP_CHECK(pages_->scan(engine::Table::index, all + Bytes(from),
+                             until.empty() ? types::after_prefix(all) : all + Bytes(until), false,
                              [&](BytesView key, BytesView note) {
-                               out.emplace_hint(out.end(), key.substr(from.size() - prefix.size()),
-                                                note);
+                               out.emplace_hint(out.end(), key.substr(all.size()), note);
                                return out.size() < limit;
                              }));
     return out;
+  }
+  /// Returns the number of hidden rows in all tables.
+  Result<uint64_t> hidden_count() const {
+    PTWOP_TRY(const Bytes number, note(kHiddenCountNote));
+    return number.size() == sizeof(uint64_t) ? read_be64(number) : 0;
   }
 
  private:

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include "sql/tables/derivation/hidden_rows.h"
 #include "sql/tables/schema/constraints.h"
 #include "sql/tables/writes/row_changes.h"
 
@@ -116,11 +117,10 @@ Result<void> HiddenDuplicates::note_change(sqlite3* connection, int action,
   const auto [known, is_new] = tables_.try_emplace(definition.prefix);
   Table& table = known->second;
   if (is_new) {
-    PTWOP_TRY(const Notes hidden, view_.notes(kHiddenNote + definition.prefix));
-    for (const auto& [key, rival] : hidden)
-      if (rival.starts_with(definition.prefix)) table.hidden_by[rival].insert(key.substr(1));
+    PTWOP_TRY(const uint64_t count, view_.hidden_count());
+    table.may_hide = count > 0;
   }
-  if (table.hidden_by.empty()) return {};
+  if (!table.may_hide) return {};
   Statement& statement = table.statement;
   const bool follows_deletion = std::exchange(statement.has_just_deleted, action == SQLITE_DELETE);
   for (const bool is_after : {false, true}) {
@@ -128,6 +128,10 @@ Result<void> HiddenDuplicates::note_change(sqlite3* connection, int action,
     PTWOP_TRY(const std::string id,
               hooked_row_id(connection, definition, is_after, is_after ? new_rowid : old_rowid));
     if (is_after) statement.written[id] |= follows_deletion;
+    if (!is_after && !table.hidden_by.contains(id)) {
+      PTWOP_TRY(const auto ids, duplicates_of(view_, id));
+      if (!ids.empty()) table.hidden_by[id].insert(ids.begin(), ids.end());
+    }
     const auto hidden = table.hidden_by.find(id);
     if (hidden == table.hidden_by.end()) continue;
     if (table.outdated.insert(id).second && !table.changed.contains(id))
@@ -260,6 +264,7 @@ Result<std::vector<std::string>> HiddenDuplicates::end_statement(sql::Connection
   std::vector<std::string> removed;
   for (auto& [prefix, table] : tables_) {
     const Definition* const definition = schema_.table_of(prefix);
+    if (table.hidden_by.empty()) table.statement = {};
     if (!definition || (table.outdated.empty() && table.statement.written.empty())) continue;
     if (!has_succeeded) table.statement = {};
     PTWOP_TRY(Ids found, find_deleted(connection, sql, *definition, table, bounds));

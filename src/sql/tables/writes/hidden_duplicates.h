@@ -38,7 +38,8 @@ class HiddenDuplicates {
   };
   /// A table that the transaction has written.
   struct Table {
-    std::map<std::string, Ids> hidden_by;  ///< By the id of the shown row.
+    bool may_hide = false;
+    std::map<std::string, Ids> hidden_by;  ///< By the id of each touched row that hides others.
     /// The shown rows of `hidden_by` that it has changed. Each has its cells before the running
     /// statement, which are empty if the row was missing.
     std::map<std::string, Cells> changed;

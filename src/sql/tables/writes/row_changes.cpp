@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "sql/tables/derivation/broken_rows.h"
+#include "sql/tables/derivation/hidden_rows.h"
 #include "sql/tables/documents/weak_values.h"
 #include "sql/tables/writes/misread_rows.h"
 #include "types/doc.h"
@@ -26,6 +27,13 @@ bool changes_value(sqlite3* connection) {
       return true;
   }
   return false;
+}
+
+/// Whether the row is hidden or hides another, so that a change of it may reveal a row.
+Result<bool> affects_hidden_rows(const View& view, const std::string& id) {
+  PTWOP_TRY(const Bytes cause, view.note(kHiddenNote + id));
+  PTWOP_TRY(const auto duplicates, duplicates_of(view, id));
+  return !cause.empty() || !duplicates.empty();
 }
 
 Error is_not_shown(std::string_view id) {
@@ -346,6 +354,7 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
   const Definition* prepared_for = nullptr;
   sql::Statement select;
   bool has_doubts = false;
+  PTWOP_TRY(const uint64_t hidden_count, is_own_ ? view_.hidden_count() : uint64_t{0});
   for (auto from = touches_.begin(), until = from; from != touches_.end(); from = until) {
     until =
         std::find_if(from, touches_.end(), [&](const Touch& one) { return one.id != from->id; });
@@ -359,10 +368,7 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
                 sql::prepare(connection,
                              fmt::format("SELECT {} FROM {} WHERE {}", table->column_list(),
                                          sql::quote_name(table->name()), table->key_condition())));
-      // Any change can reveal a hidden row, and the app's triggers may not maintain an FTS5 table.
-      PTWOP_TRY(const Notes hidden,
-                is_own_ ? view_.notes(kHiddenNote + table->prefix, 1) : Notes());
-      is_exact_ &= hidden.empty() && !table->has_full_text;
+      is_exact_ &= !table->has_full_text;  // The app's triggers may not maintain its index.
       const bool may_accept = version_ && !version_->imports_other_version();
       PTWOP_TRY(const Bytes listed,
                 may_accept ? view_.note(flagged_key(table->prefix, Flag::unconverted)) : Bytes());
@@ -376,6 +382,10 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
       }));
     }
     PTWOP_TRY(Ops ops, row_ops(row));
+    if (is_exact_ && hidden_count > 0 && row.object) {
+      PTWOP_TRY(const bool may_reveal, affects_hidden_rows(view_, row.id));
+      is_exact_ = !may_reveal;
+    }
     if (has_doubts) PTWOP_CHECK(accept_doubts(row, ops));
     PTWOP_CHECK(batch_.add(std::move(ops)));
   }
