@@ -69,8 +69,8 @@ const (
 	ErrNotAuthor Kind = "not_author"
 	// An admin of the channel has blocked this author. Nothing was written.
 	ErrBlocked Kind = "blocked"
-	// This device's app is behind: the channel has require_upgrade, and another device has run a
-	// migration that changes data. Upgrade the app.
+	// This device's app is behind: a migration on another device has changed values in a table that
+	// the statement uses. Upgrade the app.
 	ErrAppBehind Kind = "app_behind"
 	// The disk is full. Nothing was written.
 	ErrDiskFull Kind = "disk_full"
@@ -845,9 +845,9 @@ type ChannelCreateParams struct {
 	TombstoneMs *int64 `json:"tombstone_ms,omitzero"`
 	// For tables channels: with `own`, only rows replicate, and each device migrates its own schema.
 	Schema string `json:"schema,omitzero"`
-	// With `schema=own`: a device cannot write until its app has run each migration that has changed
-	// data on another device.
-	RequireUpgrade bool `json:"require_upgrade,omitzero"`
+	// With `schema=own`: a device cannot use a table until its app has run the migrations that have
+	// changed its values; true by default.
+	RequireUpgrade *bool `json:"require_upgrade,omitzero"`
 	// With `schema=own`: the app's own table of applied migrations, which then stays local to each
 	// device; it can never change.
 	Journal string `json:"journal,omitzero"`
@@ -989,8 +989,8 @@ type ChannelSetParams struct {
 	// For kv, doc, log and tables channels: how long a deletion is remembered without its value; a
 	// year by default.
 	TombstoneMs *int64 `json:"tombstone_ms,omitzero"`
-	// With `schema=own`: a device cannot write until its app has run each migration that has changed
-	// data on another device.
+	// With `schema=own`: a device cannot use a table until its app has run the migrations that have
+	// changed its values; true by default.
 	RequireUpgrade *bool `json:"require_upgrade,omitzero"`
 	// Always refused: only channel.create takes it.
 	Journal string `json:"journal,omitzero"`
@@ -2320,8 +2320,8 @@ type ChannelInfoResult struct {
 	// How long a deletion is remembered without its value. Present only for a kv, doc or log channel
 	// with retention.
 	TombstoneMs *int64 `json:"tombstone_ms,omitzero"`
-	// Whether a device whose app is behind is kept from writing. Present only with `schema=own`, and
-	// during the first sync only if it is true.
+	// Whether a device whose app is behind is kept from the tables that a newer app has changed.
+	// Present only with `schema=own`, after the first sync.
 	RequireUpgrade bool `json:"require_upgrade,omitzero"`
 	// The app's table of applied migrations, in lower case. Present only if channel.create named one.
 	Journal string `json:"journal,omitzero"`

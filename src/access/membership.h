@@ -189,7 +189,7 @@ class Membership {
   /// How long what is there stays.
   KeepOp kept() const { return kept_ ? kept_->op : KeepOp(); }
   uint64_t tombstone_ms() const { return (tombstones_ ? tombstones_->op : TombstonesOp()).keep_ms; }
-  bool requires_upgrade() const { return upgrade_ && upgrade_->op.is_required; }
+  bool requires_upgrade() const { return !upgrade_ || upgrade_->op.is_required; }
   /// See JournalOp. Empty if the channel has none, or its node has not arrived.
   const std::string& journal() const { return journal_; }
   /// The time of each purge (PurgeOp::before_ms), and the admin that ordered it.

@@ -121,7 +121,9 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   if (const access::KeepOp op{kept.history_ms, kept.keep_ms.value_or(0)}; op.forgets())
     channel.govern({access::encode(op)});
   if (kept.tombstone_ms) channel.govern({access::encode(access::TombstonesOp{*kept.tombstone_ms})});
-  if (upgrades.is_required) channel.govern({access::encode(access::UpgradeOp{true})});
+  // The default is stored too, because 0.7.0 has the other one.
+  if (channel.view()->has(types::Feature::own_schema))
+    channel.govern({access::encode(access::UpgradeOp{upgrades.is_required})});
   world.turn.reply(std::move(done), channel.view());
 }
 

@@ -139,9 +139,11 @@ Result<std::string> TablesReplicas::migrate(size_t i, const std::vector<std::str
              {.statements = statements_json(statements), .request = request, .is_migration = true});
 }
 
-std::string TablesReplicas::begin(size_t i, bool splits) {
-  const auto response =
-      must(ask(i, {.kind = sqldb::SqlTask::Kind::begin, .is_immediate = true, .splits = splits}));
+std::string TablesReplicas::begin(size_t i, bool splits, bool is_migration) {
+  const auto response = must(ask(i, {.kind = sqldb::SqlTask::Kind::begin,
+                                     .is_immediate = true,
+                                     .splits = splits,
+                                     .is_migration = is_migration}));
   return must(json::parse(response)).find("tx")->text;
 }
 

@@ -34,7 +34,7 @@ class TablesReplicas {
                            const std::string& tx = {}, const std::string& request = {});
   Result<std::string> migrate(size_t i, const std::vector<std::string>& statements,
                               const std::string& request = {});
-  std::string begin(size_t i, bool splits = false);
+  std::string begin(size_t i, bool splits = false, bool is_migration = false);
   Result<std::string> commit(size_t i, const std::string& tx);
   void roll_back(size_t i, const std::string& tx);
   /// Returns the rows as JSON.

@@ -43,6 +43,10 @@ class UpgradesWorld {
     for (size_t i = 1; i < kUpgradingDevices; ++i)
       all_[i].clock_offset_ms = static_cast<int64_t>(random_.below(4'000)) - 2'000;
     if (forgets) all_[0]->keep("c", {60'000, {}, {}}, [](auto kept) { must(kept); });
+    // Old apps write at any time, as if they had not received the newer runs.
+    all_[0]->keep(
+        "c", {}, [](auto kept) { must(kept); }, false);
+    all_.sync();
     // A conversion by key is known only once it has changed a value.
     for (size_t i = 0; i < kUpgradingDevices - (is_by_key_ ? 0 : 1); ++i) upgrade(i, 1);
     for (size_t i = 0; i < kUpgradingDevices && is_by_key_; ++i) note_write(i + 1, i);

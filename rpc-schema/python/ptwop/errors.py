@@ -141,7 +141,7 @@ class Blocked(Error):
 
 
 class AppBehind(Error):
-    """This device's app is behind: the channel has require_upgrade, and another device has run a migration that changes data. Upgrade the app."""
+    """This device's app is behind: a migration on another device has changed values in a table that the statement uses. Upgrade the app."""
 
 
 class DiskFull(Error):

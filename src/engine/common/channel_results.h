@@ -69,7 +69,7 @@ struct Retention {
 
 /// The settings of a channel with `schema=own`. See access::UpgradeOp and access::JournalOp.
 struct UpgradeSettings {
-  bool is_required = false;
+  bool is_required = true;
   std::string journal = {};  ///< Empty if there is none.
 };
 

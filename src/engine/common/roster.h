@@ -15,7 +15,7 @@ struct Roster {
   std::set<list::PublicKey> admins;
   /// Needed to read the nodes that compaction has copied.
   std::map<ipld::Cid, access::Epoch> epochs;
-  /// With `schema=own`: a device whose app is behind may not write.
+  /// With `schema=own`: a device whose app is behind may not use the tables that have changed.
   bool requires_upgrade = false;
   /// With `schema=own`: the lower-case name of the app's table of applied migrations, or empty.
   std::string journal = {};

@@ -128,8 +128,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (info.kept.keep_ms) w.key("keep_ms").number(*info.kept.keep_ms);
   if (info.kept.tombstone_ms) w.key("tombstone_ms").number(*info.kept.tombstone_ms);
   // During the first sync, the setting may not have arrived.
-  if (info.channel->has(types::Feature::own_schema) &&
-      (info.upgrades.is_required || !info.channel->first_sync))
+  if (info.channel->has(types::Feature::own_schema) && !info.channel->first_sync)
     w.key("require_upgrade").boolean(info.upgrades.is_required);
   if (!info.upgrades.journal.empty()) w.key("journal").string(info.upgrades.journal);
   if (info.channel->app_behind) w.key("app_behind").boolean(true);
@@ -203,7 +202,8 @@ Result<engine::UpgradeSettings> upgrades_of(const ChannelCreateParams& params,
     return fail(Code::invalid_params,
                 "\"journal\" must be a table name of 1 to 200 bytes, without control characters, "
                 "that does not begin with ptwop_ or sqlite_. Nothing was created.");
-  return engine::UpgradeSettings{params.require_upgrade, std::string(params.journal.value_or(""))};
+  return engine::UpgradeSettings{params.require_upgrade.value_or(true),
+                                 std::string(params.journal.value_or(""))};
 }
 
 void render_members(bool history, bool only_silent, json::Writer& w,

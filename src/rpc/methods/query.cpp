@@ -15,7 +15,7 @@ constexpr int64_t kRowsMax = 100'000, kTimeMsMax = 600'000;
 query::Channels readable(const Backend& backend, const AccessToken& token, bool stale) {
   query::Channels out{.forwarding = &backend.databases->forwarding(),
                       .databases = backend.databases,
-                      .omits_unreachable = stale};
+                      .allows_stale = stale};
   const auto all = backend.directory->all();
   // Before the snapshot, which must have all the data of the other channels.
   for (const auto& [name, channel] : all)

@@ -121,8 +121,12 @@ Result<void> Readers::begin(Reader& reader, const Snapshot& snapshot, const SqlT
   if (task.conversation) task.conversation->use_query_thread();
   reader.connection->set_capacity(task.cursor ? sql::Capacity::for_cursors(ports_.temp_folder)
                                               : sql::Capacity());
-  return reader.connection->begin(snapshot.pages,
-                                  !snapshot.content.empty() && snapshot.content == reader.seen);
+  const bool is_same = !snapshot.content.empty() && snapshot.content == reader.seen;
+  if (!is_same && task.channel->is_derived()) {
+    PTWOP_TRY(reader.refused,
+              tables::ChangedTables::find(static_cast<const tables::View&>(*snapshot.pages)));
+  }
+  return reader.connection->begin(snapshot.pages, is_same);
 }
 
 /// Keeps a reader that has read `snapshot` without an error, and releases the store's snapshot.
@@ -151,6 +155,8 @@ Result<std::string> Readers::run_on(Reader reader, const Snapshot& snapshot, con
   if (rest) bounds.spool = &rest->spool;
   PTWOP_CHECK(begin(reader, snapshot, task));
   if (const json::Value* const session = one.find("session")) reader.connection->resume(*session);
+  if (!task.stale)
+    PTWOP_CHECK(reader.refused.check(*reader.connection, one.find("sql")->text, bounds));
   std::string out;
   PTWOP_CHECK(reader.connection->run_query(one.find("sql")->text, one.find("args"), bounds, out,
                                            {.keep_open = task.cursor && !rest}));
@@ -172,6 +178,7 @@ Result<std::string> Readers::exec(const SqlTask& task, const Snapshot& snapshot)
   PTWOP_CHECK(begin(reader, snapshot, task));
   const auto run = [&](std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                        std::string& results) -> Result<void> {
+    PTWOP_CHECK(reader.refused.check(connection, sql, bounds));
     std::string rows;
     PTWOP_CHECK(connection.run_query(sql, args, bounds, rows,
                                      {.write_error = write_in_read_only_transaction}));

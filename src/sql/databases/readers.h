@@ -12,7 +12,7 @@
 #include "sql/common/task.h"
 #include "sql/databases/read_transactions.h"
 #include "sql/sqlite/connection.h"
-#include "sql/tables/documents/view.h"
+#include "sql/tables/versions/app_behind.h"
 
 namespace ptwop::sqldb {
 
@@ -40,7 +40,8 @@ class Readers {
     uint32_t channel = 0;
     std::string partition;
     std::unique_ptr<sql::Connection> connection;
-    Bytes seen;  ///< Identifies the content of the snapshot that it read.
+    Bytes seen;                     ///< Identifies the content of the snapshot that it read.
+    tables::ChangedTables refused;  ///< In that snapshot.
     list::PublicKey me;
     /// Until when queries may skip the engine, on the monotonic clock.
     uint64_t stale_until_ms = 0, linearizable_until_ms = 0;

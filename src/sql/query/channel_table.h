@@ -31,7 +31,7 @@ struct QueryContext {
   const sqldb::Forwarding* forwarding = nullptr;
   sqldb::Databases* databases = nullptr;  ///< See Channels::databases.
   bool stale = true;                      ///< Read remote partitions without a read barrier.
-  bool omits_unreachable = false;         ///< See Channels::omits_unreachable.
+  bool allows_stale = false;              ///< See Channels::allows_stale.
   uint64_t until_ms = 0;                  ///< Deadline on the monotonic clock.
   std::function<bool()> late;             ///< Returns true if the query must abort.
   /// The error behind a failure that SQLite knows only as a result code.

@@ -144,6 +144,9 @@ Result<void> Partitions::find_all() {
     auto view = context_.databases->current_view(channel_, context_.until_ms, context_.late);
     note_waiting(false);
     if (!view) return context_.late() ? sql::sqlite_error(nullptr, SQLITE_INTERRUPT) : view.error();
+    if (!context_.allows_stale) {
+      PTWOP_TRY(refused_, tables::ChangedTables::find(**view));
+    }
     derived_ = std::move(*view);
     names_ = {"main"};
     return {};
@@ -182,7 +185,7 @@ Result<void> Partitions::each_kind(const std::string& table, const UseKind& use)
       continue;
     }
     PTWOP_TRY(const auto response, remote_.wait(pending.extract(name).mapped()));
-    if (!response && !context_.omits_unreachable) return partition_unreachable(name);
+    if (!response && !context_.allows_stale) return partition_unreachable(name);
     if (!response) {
       omitted_.insert(name);
       continue;
@@ -220,6 +223,10 @@ Result<bool> Partitions::add_table(sqlite3* connection, const std::string& name,
   };
   PTWOP_CHECK(each_kind(table, note));
   if (all.kinds.empty()) return false;
+  if (derived_) {
+    PTWOP_TRY(const auto its, open("main"));
+    PTWOP_CHECK(refused_.check(*its, "SELECT * FROM " + sql::quote_name(table), bounds_));
+  }
 
   const auto most = std::ranges::max_element(of_kind, {}, &std::vector<std::string>::size);
   const size_t usual = static_cast<size_t>(most - of_kind.begin());

@@ -12,6 +12,7 @@
 #include "sql/query/channel_table.h"
 #include "sql/query/rows.h"
 #include "sql/remote/table_kind.h"
+#include "sql/tables/versions/app_behind.h"
 
 namespace ptwop::query {
 
@@ -65,6 +66,7 @@ class Partitions {
   std::set<std::string> remote_names_;  ///< The remote ones among `names_`.
   std::map<std::string, std::weak_ptr<sql::Connection>> open_;
   std::shared_ptr<const sql::Pages> derived_;  ///< The database of a `tables` channel.
+  tables::ChangedTables refused_;              ///< Of that database.
   std::string differences_;
   std::set<std::string> omitted_;
 };

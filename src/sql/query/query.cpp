@@ -30,7 +30,7 @@ class Query final : public OpenQuery {
                  .forwarding = channels.forwarding,
                  .databases = channels.databases,
                  .stale = stale,
-                 .omits_unreachable = channels.omits_unreachable,
+                 .allows_stale = channels.allows_stale,
                  .until_ms = bounds.until_ms},
         bounds_(bounds),
         incomplete_(channels.incomplete) {
@@ -365,8 +365,8 @@ Result<std::unique_ptr<OpenQuery>> query_partitions(
     bool stale, const engine::ChannelRef& channel, std::string_view sql, const json::Value* args,
     const Bounds& bounds, const Clock& clock, std::string& out) {
   auto query = std::make_unique<Query>(
-      Channels{.store = std::move(store), .forwarding = forwarding, .omits_unreachable = stale},
-      stale, bounds, clock);
+      Channels{.store = std::move(store), .forwarding = forwarding, .allows_stale = stale}, stale,
+      bounds, clock);
   PTWOP_TRY(const bool more, query->run_on_partitions(channel, sql, args, out));
   return std::unique_ptr<OpenQuery>(more ? std::move(query) : nullptr);
 }

@@ -25,8 +25,9 @@ struct Channels {
   const sqldb::Forwarding* forwarding = nullptr;
   /// Supplies the databases of `tables` channels. If null, they have no tables.
   sqldb::Databases* databases = nullptr;
-  /// Leave out a partition that no reachable daemon holds, instead of failing.
-  bool omits_unreachable = false;
+  /// Instead of failing, leave out a partition that no reachable daemon holds, and read a table
+  /// that a newer version of the app has changed.
+  bool allows_stale = false;
   /// By channel number: the error of a query that names this channel.
   std::map<uint32_t, Error> incomplete;
 };

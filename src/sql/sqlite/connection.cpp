@@ -15,6 +15,7 @@
 #include "sql/sqlite/regexp.h"
 #include "sql/sqlite/statement.h"
 #include "sql/sqlite/tokens.h"
+#include "sql/sqlite/unreported_reads.h"
 #include "sql/sqlite/watchdog.h"
 
 namespace ptwop::sql {
@@ -307,6 +308,12 @@ Result<Statement> Connection::prepare_to_run(std::string_view sql, const Bounds&
   PTWOP_CHECK(check_no_stored_django_function(sql));
   PTWOP_TRY(statement, prepare(handle_.get(), sql));
   prepared_ = rights_.effects();
+  if (rights_.records_uses() && !sqlite3_stmt_isexplain(statement.get())) {
+    rights_.trust();
+    const Result<void> added = add_unreported_reads(handle_.get(), sql, prepared_);
+    rights_.distrust();
+    PTWOP_CHECK(added);
+  }
   return statement;
 }
 
@@ -317,16 +324,21 @@ Result<void> Connection::check(std::string_view sql, const Bounds& bounds) {
   });
 }
 
-Result<Effects::Columns> Connection::columns_read_by(std::string_view sql, const Bounds& bounds) {
+Result<Effects> Connection::effects_of(std::string_view sql, const Bounds& bounds) {
   const Effects last = prepared_;
   const bool recorded = rights_.records_uses();
   rights_.record_uses(true);
   cached_write_.reset();
   const Result<void> checked = check(sql, bounds);
   rights_.record_uses(recorded);
-  Effects::Columns read = std::exchange(prepared_, last).read;
+  Effects effects = std::exchange(prepared_, last);
   if (!checked) return checked.error();
-  return read;
+  return effects;
+}
+
+Result<Effects::Columns> Connection::columns_read_by(std::string_view sql, const Bounds& bounds) {
+  PTWOP_TRY(Effects effects, effects_of(sql, bounds));
+  return std::move(effects.read);
 }
 
 Result<void> Connection::use(const Bounds& bounds,

@@ -78,7 +78,8 @@ class Connection {
   void record_uses(bool on) { rights_.record_uses(on); }
   /// Fails as run() would if `sql` cannot be prepared. Runs nothing.
   Result<void> check(std::string_view sql, const Bounds& bounds);
-  /// Like check(), but returns Effects::read, and leaves last_statement() as it is.
+  /// Like check(), but returns all Effects, and leaves last_statement() as it is.
+  Result<Effects> effects_of(std::string_view sql, const Bounds& bounds);
   Result<Effects::Columns> columns_read_by(std::string_view sql, const Bounds& bounds);
   /// Calls `work` with the SQLite connection, for the daemon's own statements. They have no
   /// authorizer, so they must not evaluate untrusted expressions. Errors are handled as in run().
@@ -164,6 +165,22 @@ class Connection {
   Statement cached_query_;  ///< The last query's statement, reused if the same SQL comes again.
   Statement cached_write_;  ///< The same for a write that is repeated within a transaction.
   Statement open_query_;    ///< Positioned on the first row of its next page.
+};
+
+/// Turns a flag of the connection off for its lifetime, without changing the client's setting.
+class FlagOff {
+ public:
+  FlagOff(Connection& connection, std::string_view name) : connection_(connection), name_(name) {
+    connection_.set_flag(name_, false);
+  }
+  ~FlagOff() {
+    if (connection_.in_transaction()) connection_.set_flag(name_, was_on_);
+  }
+
+ private:
+  Connection& connection_;
+  const std::string_view name_;
+  const bool was_on_ = connection_.has_flag(name_);
 };
 
 /// Runs one query on a temporary connection; see Connection::run_query().

@@ -68,12 +68,14 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
     if (refused_.empty()) refused_ = std::move(why);
     return false;
   };
+  effects_.is_indirect |= inner;
   switch (action) {
     case SQLITE_READ:
       if (records_uses_) effects_.read.emplace(first, second ? second : "");
       return true;
     case SQLITE_SELECT:
     case SQLITE_RECURSIVE:
+      effects_.selects = true;
       return true;
     case SQLITE_SAVEPOINT:
       effects_.savepoint = {first, second};

@@ -10,13 +10,15 @@ namespace ptwop::sql {
 
 /// What a statement is prepared to do.
 struct Effects {
+  static constexpr const char* kAnyColumn = "\x01";
   /// The tables that the statement may write, alter or drop.
   std::set<std::string> written;
   /// The columns that the statement may update, each as its table's name and its own.
   using Columns = std::set<std::pair<std::string, std::string>>;
   Columns assigned;
   /// Set only after Rights::record_uses(): the columns that the statement may read, and the tables
-  /// from which it may delete. A column's name is empty if it only counts the table's rows.
+  /// from which it may delete. A column's name is empty if it only counts the table's rows, and
+  /// kAnyColumn if SQLite does not tell which ones it reads.
   Columns read;
   std::set<std::string> deleted;
   /// The savepoint operation (BEGIN, RELEASE or ROLLBACK) and the savepoint's name; both empty for
@@ -28,6 +30,8 @@ struct Effects {
   /// does not execute such a PRAGMA; the caller must apply it.
   std::optional<std::pair<std::string, bool>> flag;
   bool writes_data = false, defines = false, inserts = false;
+  bool selects = false;      ///< It is a query, or contains one.
+  bool is_indirect = false;  ///< It uses a view, a trigger or a WITH clause.
 };
 
 /// A SQLite authorizer. It also records the effects of the statement being prepared.

@@ -70,13 +70,18 @@ void Transaction::on_savepoint(std::string_view action, const std::string& name)
   open_->rows.on_savepoint(action, name);
   open_->resolutions.on_savepoint(action, name);
   if (action == "ROLLBACK") open_->duplicates.on_rollback();
-  if (open_->migration) open_->migration->on_savepoint(action, name);
+  if (open_->version) open_->version->on_savepoint(action, name);
+  if (!open_->migration) return;
+  open_->migration->on_savepoint(action, name);
+  keys_.on_savepoint(action, name);
 }
 
 Result<void> Transaction::begin(std::shared_ptr<const View> view, const Options& options,
                                 const sql::Bounds& bounds) {
   PTWOP_TRY(const auto schema, view->schema());
   PTWOP_TRY(auto log, schema->own ? versions_of(*view) : std::shared_ptr<const VersionLog>());
+  PTWOP_TRY(auto refused,
+            options.is_migration ? ChangedTables() : ChangedTables::find(*view, *schema));
   const uint64_t version = view->head().version;
   // A migration edits sqlite_schema, which a rollback does not tell SQLite's cache.
   const uint64_t cached = std::exchange(cached_version_, options.is_migration ? 0 : version);
@@ -89,22 +94,20 @@ Result<void> Transaction::begin(std::shared_ptr<const View> view, const Options&
   }
   auto change = std::make_unique<OwnSchemaChange>(schema, options.is_migration);
   OwnSchemaChange& own = *change;
-  const auto roster = view->channel()->roster();
   auto versions = std::make_unique<VersionChange>(*view, *schema, std::move(log), clock_);
-  const bool is_behind = roster && roster->requires_upgrade && versions->is_behind();
   if (!options.file_version.empty()) versions->import_from(options.file_version);
   open_
       .emplace(std::move(view), std::move(change), true, std::move(versions),
                weak_name(clock_, entropy_))
       .own = &own;
-  open_->is_behind = is_behind;
+  open_->refused = std::move(refused);
   keys_.begin(*open_->view, own, clock_, entropy_,
               options.is_migration ? &open_->version->cells() : nullptr);
   if (!options.is_migration && schema->own->triggers.empty()) return {};
   auto begun = connection_.use(bounds, [&](sqlite3* handle) {
     if (options.skips_triggers) return use_triggers(handle, {});
     if (!options.is_migration) return use_triggers(handle, schema->own->triggers);
-    const FlagOff unchecked(connection_, "foreign_keys");
+    const sql::FlagOff unchecked(connection_, "foreign_keys");
     return open_->migration.emplace(*open_->view, own, *open_->version, open_->weak_name)
         .begin(handle);
   });
@@ -127,8 +130,8 @@ Result<void> Transaction::run(std::string_view sql, const json::Value* args,
       PTWOP_CHECK(
           connection_.use(bounds, std::bind_front(&Migration::end_step, &*open_->migration)));
   }
-  if (open_->migration) open_->migration->begin_statement(sql, args);
-  std::optional<FlagOff> unchecked;
+  if (open_->migration) open_->migration->begin_statement();
+  std::optional<sql::FlagOff> unchecked;
   if (open_->migration && !first.is({"pragma"})) unchecked.emplace(connection_, "foreign_keys");
   Result<void> done = first.is({"create", "alter", "drop"}) ? define(sql, args, bounds, out)
                       : open_->migration                    ? migrate(sql, args, bounds, out)
@@ -163,7 +166,8 @@ Result<void> Transaction::define(std::string_view sql, const json::Value* args,
     PTWOP_CHECK(connection_.check(sql, bounds));
     dropped = connection_.last_statement().dropped.value_or("");
   }
-  if (open_->migration) open_->migration->note_drop(dropped);
+  const Definition* const table = open_->schema->named(lower(dropped));
+  const std::string dropped_prefix = table ? table->prefix : "";
   const auto tell = [&](auto step) {
     return connection_.use(
         bounds, [&](sqlite3* handle) { return (*open_->schema.*step)(handle, sql, dropped); });
@@ -175,13 +179,16 @@ Result<void> Transaction::define(std::string_view sql, const json::Value* args,
     PTWOP_CHECK(tell(&SchemaChange::update));
     if (!open_->migration) return {};
     return connection_.use(bounds, [&](sqlite3* handle) {
-      return open_->migration->end_definition(handle, sql, connection_.last_statement());
+      return open_->migration->end_definition(handle, sql, connection_.last_statement(),
+                                              dropped_prefix);
     });
   });
 }
 
 /// Carries out what a statement has done to ptwop_conflicts.
 Result<void> Transaction::resolve(const sql::Bounds& bounds) {
+  for (const auto& [rowid, conflict] : choices_.by_rowid)
+    PTWOP_CHECK(open_->refused.check(conflict.table));
   return atomically(bounds, [&] {
     return connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
       for (const Conflict& one : choices_.merged) open_->resolutions.add(one);
@@ -202,19 +209,6 @@ Result<void> Transaction::resolve(const sql::Bounds& bounds) {
   });
 }
 
-Result<void> Transaction::check_writes_no_rows(std::string_view sql, const sql::Bounds& bounds) {
-  if (first_word(sql).is({"explain"})) return {};
-  PTWOP_CHECK(connection_.check(sql, bounds));
-  const auto is_shared = [this](const std::string& table) {
-    return table == "ptwop_conflicts" || open_->schema->named(lower(table));
-  };
-  if (std::ranges::none_of(connection_.last_statement().written, is_shared)) return {};
-  return fail(Code::app_behind,
-              "This device's app is behind: another device has run a migration that changes data, "
-              "and the channel has require_upgrade. Nothing was written. Upgrade the app on this "
-              "device, and run its migrations.");
-}
-
 Result<void> Transaction::manipulate(std::string_view sql, const json::Value* args,
                                      const sql::Bounds& bounds, std::string& out) {
   Result<void> done = run_on_rows(sql, args, bounds, out);
@@ -228,8 +222,8 @@ Result<void> Transaction::manipulate(std::string_view sql, const json::Value* ar
 Result<void> Transaction::run_on_rows(std::string_view sql, const json::Value* args,
                                       const sql::Bounds& bounds, std::string& out) {
   Open& open = *open_;
-  if (open.is_behind) PTWOP_CHECK(check_writes_no_rows(sql, bounds));
   if (sql != open.last_sql || sql.empty()) {
+    PTWOP_CHECK(open.refused.check(connection_, sql, bounds));
     open.last_sql = sql;
     open.assigned.reset();
     open.rewritten = with_generated_keys(sql, open.schema->finder());

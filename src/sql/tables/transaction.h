@@ -3,29 +3,13 @@
 #include "sql/sqlite/connection.h"
 #include "sql/tables/conflicts/conflicts_table.h"
 #include "sql/tables/migration/migration.h"
+#include "sql/tables/versions/app_behind.h"
 #include "sql/tables/writes/hidden_duplicates.h"
 #include "sql/tables/writes/key_generator.h"
 #include "sql/tables/writes/resolutions.h"
 #include "sql/tables/writes/row_changes.h"
 
 namespace ptwop::tables {
-
-/// Turns a flag of the connection off for its lifetime, without changing the client's setting.
-class FlagOff {
- public:
-  FlagOff(sql::Connection& connection, std::string_view name)
-      : connection_(connection), name_(name) {
-    connection_.set_flag(name_, false);
-  }
-  ~FlagOff() {
-    if (connection_.in_transaction()) connection_.set_flag(name_, was_on_);
-  }
-
- private:
-  sql::Connection& connection_;
-  const std::string_view name_;
-  const bool was_on_ = connection_.has_flag(name_);
-};
 
 /// Runs one transaction at a time. Not thread-safe.
 class Transaction {
@@ -81,9 +65,9 @@ class Transaction {
     HiddenDuplicates duplicates{*view, *schema};
     Resolutions resolutions;
     std::optional<Migration> migration;
-    bool is_behind = false;           ///< It may not write rows until the app is upgraded.
-    bool is_checked = false;          ///< The migration has begun to commit.
-    std::string last_sql, rewritten;  ///< A cache for with_generated_keys()...
+    ChangedTables refused;                         ///< None in a migration.
+    bool is_checked = false;                       ///< The migration has begun to commit.
+    std::string last_sql, rewritten;               ///< A cache for with_generated_keys()...
     std::optional<RowChanges::Assigned> assigned;  ///< ...and the columns that it sets.
   };
 
@@ -94,8 +78,6 @@ class Transaction {
   void on_savepoint(std::string_view action, const std::string& name);
   /// Undoes `work` if it fails.
   Result<void> atomically(const sql::Bounds& bounds, const std::function<Result<void>()>& work);
-  /// Fails with app_behind if the statement would write replicated rows.
-  Result<void> check_writes_no_rows(std::string_view sql, const sql::Bounds& bounds);
   Result<void> resolve(const sql::Bounds& bounds);
   /// Does the work of manipulate(), except for the removal of hidden duplicates.
   Result<void> run_on_rows(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,

@@ -14,9 +14,11 @@ Result<void> Transaction::migrate(std::string_view sql, const json::Value* args,
   }));
   Result<void> done = run_tolerantly(sql, rewritten, args, bounds, out);
   if (!connection_.in_transaction()) return done;
-  Result<void> recorded = connection_.use(bounds, [&](sqlite3* handle) {
-    return migration.end_statement(handle, sql, args,
-                                   done ? &connection_.last_statement() : nullptr);
+  Result<void> recorded = connection_.use(bounds, [&](sqlite3* handle) -> Result<void> {
+    PTWOP_TRY(const bool has_effect,
+              migration.end_statement(handle, sql, args, connection_.last_statement(), done.ok()));
+    if (!has_effect) keys_.rewind(false);
+    return {};
   });
   if (done && recorded) recorded = end_statement(sql, bounds);
   if (!recorded) connection_.rollback();
@@ -48,7 +50,8 @@ Result<void> Transaction::run_tolerantly(std::string_view sql, std::string_view 
     case Retry::none:
       break;
     case Retry::replacing: {
-      const FlagOff single(connection_, "recursive_triggers");  // It would fire DELETE triggers.
+      const sql::FlagOff single(connection_,
+                                "recursive_triggers");  // It would fire DELETE triggers.
       keys_.rewind(false);
       return run_sparing_own_rows(*or_replace(rewritten), args, bounds, done.error(), out);
     }

@@ -7,6 +7,7 @@ Run it when you change what a migration publishes, or how that is read.
 import contextlib
 
 from upgrades.case import HistoriesCase
+from upgrades.checks import MIXED_CHECKS
 from upgrades.histories import Scenario
 from upgrades.recorded import Recording
 from upgrades.shapes import SHAPES
@@ -16,6 +17,7 @@ TIME_LIMIT_S = 3600  # The release may have to be built.
 
 class BesideThePreviousRelease(HistoriesCase):
     DAEMONS = ("previous", "current", "previous", "current")
+    CHECKS = MIXED_CHECKS
 
     def test_any_order(self):
         self.play_all(Scenario(shape, seed) for seed, shape in enumerate(SHAPES))
@@ -25,6 +27,8 @@ class BesideThePreviousRelease(HistoriesCase):
 
 
 class Recorded(HistoriesCase):
+    CHECKS = MIXED_CHECKS
+
     @classmethod
     def setUpClass(cls):
         """Each test starts its own daemons."""

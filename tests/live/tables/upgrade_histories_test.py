@@ -1,11 +1,11 @@
 """Four devices write, sync and upgrade their app in random order. In the end their tables equal those of one SQLite database that took
 the old writes, then the migration, then the new writes. A row that differs is listed.
 
-No design meets that fully, so the exceptions are counted. The counts vary with the seeds, so their limits apply to the seeds 0 to 9.
-Fresh seeds get the checks that hold for every history (support/upgrades/checks.py). PTWOP_SEED sets the first fresh seed, and
+Every history must pass the checks in support/upgrades/checks.py. Right rows that are listed all the same, and upgrades that fail, are
+counted. Those counts vary with the seeds, so their limits apply to the seeds 0 to 9. PTWOP_SEED sets the first fresh seed, and
 PTWOP_SEEDS the number of histories for each shape and test. A failure prints the command that replays its history.
 
-As a script, it prints the counts for each shape. `--help` explains the columns and the options, such as `--gated`:
+As a script, it prints the counts for each shape. `--help` explains the columns and the options, such as `--ungated`:
 
     PYTHONPATH=tests/support python3 tests/live/tables/upgrade_histories_test.py
 
@@ -18,14 +18,14 @@ import os
 from upgrades import report
 from upgrades.case import HistoriesCase
 from upgrades.histories import Scenario
-from upgrades.shapes import DATA_SHAPES, SCHEMA_SHAPES, SHAPES
+from upgrades.shapes import DATA_SHAPES, DEPENDENT_SHAPES, SCHEMA_SHAPES, SHAPES
 
 TIME_LIMIT_S = 1800
 FIRST_SEED = int(os.environ.get("PTWOP_SEED", "1"))
 SEEDS = int(os.environ.get("PTWOP_SEEDS", "2"))
 FIXED_SEEDS = range(10)
 # In rows per 200 histories.
-WRONG_AND_UNLISTED_MAX, RIGHT_BUT_LISTED_MAX = 30, 80
+RIGHT_BUT_LISTED_MAX = 80
 FAILED_UPGRADES_MAX = 11  # histories of DATA_SHAPES, as many as with 0.6.0
 
 
@@ -51,7 +51,6 @@ class FixedSeeds(HistoriesCase):
 
     def check_limits(self, shapes, failed_upgrades_max):
         scores = self.play_all(fixed_scenarios(shapes))
-        self.check_limit(scores, ("silent", "outdated"), WRONG_AND_UNLISTED_MAX)
         self.check_limit(scores, ("needless",), RIGHT_BUT_LISTED_MAX)
         self.check_limit(scores, ("refused",), failed_upgrades_max)
 
@@ -61,17 +60,16 @@ class FixedSeeds(HistoriesCase):
     def test_renames_and_rebuilds(self):
         self.check_limits(SCHEMA_SHAPES, 0)
 
-    def test_require_upgrade_prevents_wrong_copies(self):
-        copying = [shape for shape in SHAPES if shape.copies_price_to]  # No other app can copy wrongly.
-        self.check_limit(self.play_all(fixed_scenarios(copying, gated=True)), ("old app",), 0)
+    def test_results_that_depend_on_other_values(self):
+        self.check_limits(DEPENDENT_SHAPES, 0)
 
 
 class FreshSeeds(HistoriesCase):
     def test_any_order(self):
         self.play_all(fresh_scenarios())
 
-    def test_any_order_with_require_upgrade(self):
-        self.play_all(fresh_scenarios(gated=True))
+    def test_any_order_without_require_upgrade(self):
+        self.play_all(fresh_scenarios(gated=False))
 
     def test_orderly_upgrades(self):
         self.play_all(fresh_scenarios(orderly=True))

@@ -71,6 +71,9 @@ class App:
         else:
             db.execute(f"DELETE FROM {name} WHERE id = ?", (key,))
 
+    def read_items(self, db, version):
+        db.execute(f"SELECT * FROM {self._sql_name(version, 'item')}")
+
     def rows(self, db, version):
         """Returns {row: cells} for all tables, ordered by table and key."""
         rows = {}

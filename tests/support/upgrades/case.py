@@ -10,7 +10,7 @@ from .scoring import Score
 
 
 class HistoriesCase(unittest.TestCase):
-    DAEMONS = ALL_CURRENT
+    DAEMONS, CHECKS = ALL_CURRENT, ALL_CHECKS
 
     @classmethod
     def setUpClass(cls):
@@ -24,7 +24,7 @@ class HistoriesCase(unittest.TestCase):
     def how_to_replay(self, scenario):
         return f"To replay: {replay_command(scenario, self.DAEMONS)}"
 
-    def play_all(self, scenarios, checks=ALL_CHECKS):
+    def play_all(self, scenarios):
         """Returns the scores. Each history that fails a check is reported with the command that replays it."""
         scores = []
         for scenario in scenarios:
@@ -34,7 +34,7 @@ class HistoriesCase(unittest.TestCase):
             except Exception as error:
                 raise AssertionError(f"{error}\n{replay}") from error
             with self.subTest(shape=scenario.shape.name, seed=scenario.seed):
-                if faults := faults_of(score, checks):
+                if faults := faults_of(score, self.CHECKS):
                     self.fail("\n".join((*faults, replay)))
             scores.append(score)
         return scores

@@ -19,11 +19,13 @@ def different_rows(score):
 
 
 def different_conflicts(score):
-    """They also list the same conflicts."""
+    """Those with the same release of the daemon also list the same conflicts."""
+    first = {}
     return [
-        f"only one of the devices {min(score.history.endings)} and {device} lists {difference}"
+        f"only one of the devices {other} and {device} lists {difference}"
         for device, ending in score.history.endings.items()
-        if (difference := ending.conflicts ^ score.ending.conflicts)
+        for other in [first.setdefault(ending.daemon, device)]
+        if (difference := ending.conflicts ^ score.history.endings[other].conflicts)
     ]
 
 
@@ -47,16 +49,14 @@ def inexact_results(score):
     return faults
 
 
-def wrong_copies(score):
-    """With `require_upgrade`, no old app copies a converted value.
-
-    This leaves out histories in which the late device runs a step first. Its tables are empty then, so it may convert nothing.
-    """
-    history = score.history
-    return score.describe({"old app"}) if history.scenario.gated and not history.late_device_led else []
+def unlisted_faults(score):
+    """With default settings, a wrong row is listed, unless it is a new app's own copy of a listed value."""
+    return score.describe({"silent", "outdated", "old app"}) if score.history.scenario.gated else []
 
 
-ALL_CHECKS = (different_rows, different_conflicts, unexpected_errors, inexact_results, wrong_copies)
+ALL_CHECKS = (different_rows, different_conflicts, unexpected_errors, inexact_results, unlisted_faults)
+# A run by 0.7.0 or earlier lists no table.
+MIXED_CHECKS = tuple(check for check in ALL_CHECKS if check is not unlisted_faults)
 
 
 def faults_of(score, checks=ALL_CHECKS):

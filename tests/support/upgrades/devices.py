@@ -27,7 +27,7 @@ class Fleet:
 
     @contextlib.contextmanager
     def devices(self, app, gated):
-        """Yields the devices of a new channel. `gated` sets `require_upgrade`."""
+        """Yields the devices of a new channel. Unless `gated`, it has `require_upgrade=false`."""
         devices = Devices(self, f"history{next(self._numbers)}", app, gated)
         devices.create_channel()
         yield devices
@@ -36,16 +36,16 @@ class Fleet:
 
 
 class Database:
-    """Runs an app's SQL on a daemon, within the transaction `tx` if there is one."""
+    """Runs an app's SQL on a daemon, within the transaction `tx` if there is one. A `stale` one also reads what its app may not."""
 
-    def __init__(self, daemon, channel, tx=None):
-        self.daemon, self.channel, self.tx = daemon, channel, tx
+    def __init__(self, daemon, channel, tx=None, stale=False):
+        self.daemon, self.channel, self.tx, self.stale = daemon, channel, tx, stale
 
     def execute(self, sql, arguments=()):
         sql = re.sub(r"hkey\([^)]*\)", "NULL", sql)  # The daemon generates the key.
         where = {"channel": self.channel, "timeout_ms": TIMEOUT_MS} | ({"tx": self.tx} if self.tx else {})
         if sql.startswith("SELECT") and not self.tx:
-            result = self.daemon.call("sql.query", sql=sql, **where)
+            result = self.daemon.call("sql.query", sql=sql, stale=self.stale, **where)
         else:
             (result,) = self.daemon.call("sql.exec", statements=[{"sql": sql, "args": list(arguments)}], **where)["results"]
         return [tuple(row) for row in result.get("rows", ())]
@@ -61,7 +61,7 @@ class Devices:
         self._carried = {}  # the source's position at the last sync, by source and target
 
     def create_channel(self):
-        settings = {"require_upgrade": True} if self.gated else {}
+        settings = {} if self.gated else {"require_upgrade": False}
         self.daemons[0].call("channel.create", name=self.channel, type="tables", schema="own", **settings)
         for device in DEVICES[1:]:
             self.call(0, "channel.grant", id=fixtures.identity(self.daemons[device]), role="write")
@@ -71,8 +71,8 @@ class Devices:
     def call(self, device, method, **params):
         return self.daemons[device].call(method, channel=self.channel, **params)
 
-    def database(self, device, tx=None):
-        return Database(self.daemons[device], self.channel, tx)
+    def database(self, device, tx=None, stale=False):
+        return Database(self.daemons[device], self.channel, tx, stale)
 
     def sync(self, source, target):
         """Gives `target` all that `source` has. Returns whether that was news to it."""
@@ -105,9 +105,11 @@ class Devices:
         self.versions[device] = version
         self._wait_for_upkeep(device)
 
-    def write(self, device, row, kind, cells):
-        """Returns False if `require_upgrade` has refused the write."""
+    def write(self, device, row, kind, cells, copies_price=False):
+        """Returns False if the device is behind, and has refused the write or the query for the price."""
         try:
+            if copies_price:
+                self.app.read_items(self.database(device), self.versions[device])
             self.app.write(self.database(device), self.versions[device], row, kind, cells)
         except RpcError as error:
             if self.gated and error.data["kind"] == "app_behind":
@@ -116,13 +118,13 @@ class Devices:
         return True
 
     def rows(self, device):
-        return self.app.rows(self.database(device), self.versions[device])
+        return self.app.rows(self.database(device, stale=True), self.versions[device])
 
     def view(self, device):
         return self.app.view(self.database(device))
 
     def conflicts(self, device):
-        """Returns the set of (kind, row) in `ptwop_conflicts`. The key of the row is None for a conflict of the schema."""
+        """Returns the set of (kind, row) in `ptwop_conflicts`. The key of the row is None for a whole table, or a conflict of the schema."""
         listed = self.database(device).execute("SELECT kind, table_name, row_key FROM ptwop_conflicts")
         return {(kind, (self.app.old_name(self.versions[device], table), key)) for kind, table, key in listed}
 

@@ -26,7 +26,7 @@ class Scenario:
 
     shape: Shape
     seed: int
-    gated: bool = False  # the channel has `require_upgrade`
+    gated: bool = True  # otherwise the channel has `require_upgrade=false`
     # Each device syncs before it upgrades, only the newest version writes, and the first to upgrade is one that `may_lead`.
     orderly: bool = False
 
@@ -57,6 +57,7 @@ class Ending:
     rows: dict
     view: dict
     conflicts: set
+    daemon: type = None
 
 
 @dataclasses.dataclass
@@ -134,7 +135,8 @@ class Player:
         self.sync_until_quiet()
         for device in DEVICES:
             if self.versions[device] == LAST_VERSION:
-                self.history.endings[device] = Ending(self.devices.rows(device), self.devices.view(device), self.devices.conflicts(device))
+                shown = self.devices.rows(device), self.devices.view(device), self.devices.conflicts(device)
+                self.history.endings[device] = Ending(*shown, type(self.devices.daemons[device]))
 
     def sync(self, source, target):
         """Returns whether the target has received anything."""
@@ -205,7 +207,7 @@ class Player:
         if not write or not self.is_playable(device, write, rows):
             return
         cells = self.app.form(version, write.cells) | write.copied
-        if not self.devices.write(device, write.row, write.kind, cells):
+        if not self.devices.write(device, write.row, write.kind, cells, copies_price=bool(write.copied)):
             self.log(device, "is behind, and may not write")
             return
         self.log(device, f"{write.kind}s {write.row} {cells}")

@@ -12,7 +12,7 @@ from .checks import NOT_RIGHT, faults_of
 from .devices import DEVICES, Fleet
 from .histories import Scenario, play
 from .scoring import VERDICTS, Score
-from .shapes import DATA_SHAPES, SCHEMA_SHAPES, SHAPES
+from .shapes import DATA_SHAPES, DEPENDENT_SHAPES, SCHEMA_SHAPES, SHAPES
 
 COMMAND = "PYTHONPATH=tests/support python3 tests/live/tables/upgrade_histories_test.py"
 ALL_CURRENT = ("current",) * len(DEVICES)
@@ -27,7 +27,7 @@ def start_fleet(stack, daemons):
 
 def replay_command(scenario, daemons=ALL_CURRENT):
     options = ["--shape", scenario.shape.name, "--seed", scenario.seed, "--seeds", 1, "--events"]
-    options += ["--gated"] * scenario.gated + ["--orderly"] * scenario.orderly + ([] if daemons == ALL_CURRENT else ["--daemons", *daemons])
+    options += ["--ungated"] * (not scenario.gated) + ["--orderly"] * scenario.orderly + ([] if daemons == ALL_CURRENT else ["--daemons", *daemons])
     return f"{COMMAND} {shlex.join(map(str, options))}"
 
 
@@ -45,7 +45,7 @@ def parse_arguments():
     parser.add_argument("--shape", action="append", choices=[shape.name for shape in SHAPES], metavar="NAME", help="only this shape")
     parser.add_argument("--seed", type=int, default=0, help="the first seed (default: 0)")
     parser.add_argument("--seeds", type=int, default=10, help="the number of histories for each shape (default: 10)")
-    parser.add_argument("--gated", action="store_true", help="set require_upgrade")
+    parser.add_argument("--ungated", action="store_true", help="set require_upgrade=false")
     parser.add_argument("--orderly", action="store_true", help="each device syncs before it upgrades, and no old app writes")
     parser.add_argument("--daemons", nargs=len(DEVICES), choices=DAEMONS, default=ALL_CURRENT, help="one for each device")
     parser.add_argument("--events", action="store_true", help="print each event, and each row that is wrong or listed")
@@ -55,7 +55,7 @@ def parse_arguments():
 def count_shape(fleet, shape, arguments):
     counts = collections.Counter()
     for seed in range(arguments.seed, arguments.seed + arguments.seeds):
-        score = Score(play(fleet, Scenario(shape, seed, arguments.gated, arguments.orderly)))
+        score = Score(play(fleet, Scenario(shape, seed, not arguments.ungated, arguments.orderly)))
         counts.update(score.counts())
         if arguments.events:
             print(f"{shape.name}, seed {seed}: the shape's steps begin with version {score.app.first_change}")
@@ -70,7 +70,7 @@ def main():
     with contextlib.ExitStack() as stack:
         fleet = start_fleet(stack, arguments.daemons)
         print(table_line("", COLUMNS))
-        for group in (DATA_SHAPES, SCHEMA_SHAPES):
+        for group in (DATA_SHAPES, SCHEMA_SHAPES, DEPENDENT_SHAPES):
             shapes = [shape for shape in group if not arguments.shape or shape.name in arguments.shape]
             total = collections.Counter()
             for shape in shapes:

@@ -1,7 +1,7 @@
 """The specification of upgrades, and a verdict on each row of a history.
 
 Once all devices have upgraded and synced, the tables equal those of one SQLite database that took the old writes, then the
-migration, then the new writes. A row that differs is listed.
+migration, then the new writes. A row that differs is listed. A listed table covers its rows, and those of their parents.
 """
 
 import collections
@@ -9,6 +9,7 @@ import functools
 
 from .app import LAST_VERSION, parent_of, plain_sqlite
 from .histories import Ending
+from .shapes import REFERENCES
 
 VERDICTS = {
     "silent": "wrong and not listed, by a migration's fault",
@@ -16,7 +17,8 @@ VERDICTS = {
     "old app": "wrong and not listed: an old app has copied a converted value",
     "new app": "wrong and not listed: a new app has copied an unconverted value",
     "listed": "wrong and listed",
-    "needless": "right, but listed",
+    "needless": "right, but listed by row",
+    "covered": "right, but its table is listed",
     "right": "right and not listed",
 }
 
@@ -61,7 +63,7 @@ class Score:
         else:  # Every device has failed to upgrade, so there is no row to judge.
             self.ending, self.expected = Ending({}, {}, set()), {}
         self.shown = self.ending.view
-        self.listed = self._listed_rows()
+        self.listed, self.listed_tables = self._listed_rows(), self._listed_tables()
         self.verdicts = {row: self._judge(row) for row in sorted(self.expected.keys() | self.shown.keys())}
 
     def counts(self):
@@ -79,8 +81,8 @@ class Score:
     def _judge(self, row):
         writes = self._writes_to(row)
         if self._is_right(row, writes):
-            return "needless" if row in self.listed else "right"
-        if row in self.listed or self._lacks_its_parent(row):
+            return "needless" if row in self.listed else "covered" if row[0] in self.listed_tables else "right"
+        if row in self.listed or row[0] in self.listed_tables or self._lacks_its_parent(row):
             return "listed"
         if writes and self._has_copied_another_unit(writes[0]):
             is_old = self.app.form(writes[0].version, writes[0].cells) == writes[0].cells
@@ -94,6 +96,10 @@ class Score:
         plans = {("plan", 0) for table, _ in listed if table == "plan"}
         owners = {parent_of(row, rows[row]) for row in listed if row[0] == "profile" and row in rows}
         return listed | plans | owners
+
+    def _listed_tables(self):
+        tables = {table for kind, (table, key) in self.ending.conflicts if kind == "unconverted" and key is None}
+        return tables | {REFERENCES[table][1] for table in tables & REFERENCES.keys()}
 
     def _writes_to(self, row):
         return [write for write in self.history.writes if write.row == row]

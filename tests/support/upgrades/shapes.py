@@ -361,4 +361,40 @@ SCHEMA_SHAPES = [
     ),
 ]
 
-SHAPES = DATA_SHAPES + SCHEMA_SHAPES
+# Steps whose result depends on other rows, or on other columns of its own row.
+DEPENDENT_SHAPES = [
+    Shape(
+        "totals",
+        [["ALTER TABLE item ADD sold", "UPDATE item SET sold = (SELECT sum(qty) FROM sale WHERE item = item.id)"]],
+        [items("sold"), sales("qty")],
+    ),
+    Shape(
+        "totals, ORM",
+        [
+            [
+                "ALTER TABLE item ADD sold",
+                for_each("SELECT sum(qty), item FROM sale GROUP BY item", "UPDATE item SET sold = ? WHERE id = ?", lambda *row: row),
+            ]
+        ],
+        [items("sold"), sales("qty")],
+    ),
+    Shape(
+        "running numbers",
+        [["ALTER TABLE sale ADD number", "UPDATE sale SET number = (SELECT count(*) FROM sale AS earlier WHERE earlier.id <= sale.id)"]],
+        [sales("number")],
+    ),
+    Shape("delete the unused", [["DELETE FROM item WHERE id NOT IN (SELECT item FROM sale)"]], [items("name")]),
+    Shape(
+        "totals, then a copy",
+        [
+            ["ALTER TABLE item ADD sold", "UPDATE item SET sold = (SELECT sum(qty) FROM sale WHERE item = item.id)"],
+            [CREATE_PROFILE, "INSERT INTO profile(id, item, secret) SELECT hkey(id), id, sold FROM item"],
+        ],
+        [items("sold, (SELECT group_concat(secret) FROM profile WHERE item = item.id)")],
+    ),
+    Shape("convert by REPLACE", [["REPLACE INTO item SELECT id, name, price * 100, colour FROM item"]], [items("price")], after(1, in_cents), harmless_step=ADD_SALE_NOTE),
+    Shape("update by condition", [["UPDATE item SET colour = 'gold' WHERE price > 50"]], [items("price, colour")]),
+    Shape("backfill by condition", [["ALTER TABLE item ADD dear", "UPDATE item SET dear = 1 WHERE price > 50"]], [items("price, dear")]),
+]
+
+SHAPES = DATA_SHAPES + SCHEMA_SHAPES + DEPENDENT_SHAPES

@@ -1,5 +1,5 @@
-// A device whose app lacks a step that has changed data says so. With require_upgrade, it may not
-// write.
+// A device whose app lacks a step that has changed data says so, and may not use the tables in
+// which that step has changed values.
 #include <fmt/ranges.h>
 
 #include "releases.h"
@@ -8,13 +8,6 @@ using namespace ptwop;
 using namespace ptwop::test;
 
 namespace {
-
-void require_upgrade(Devices& all, bool is_required) {
-  all[kTill]->keep(
-      "c", {}, [](auto set) { sim::must(set); }, is_required);
-  all.run_ms(10);
-  all.sync();
-}
 
 bool is_behind(Devices& all, size_t i) {
   all.on(i, "SELECT 1");
@@ -57,24 +50,63 @@ TEST_CASE("app behind: only a step that converts, copies or deletes users' value
   }
 }
 
-TEST_CASE("app behind: with require_upgrade, the first write fails until the device has upgraded") {
-  Devices all(kItems);
+TEST_CASE("app behind: a table is refused if a step has changed values that the device can see") {
+  const std::string columns = "id INTEGER PRIMARY KEY, name, price";
+  const std::vector<std::pair<Script, bool>> steps{
+      {{kCents[0]}, true},
+      {{"SELECT * FROM item", "UPDATE item SET price = 100 WHERE id = 1"}, true},
+      {rebuild("item", columns, " SELECT id, name, price * 100"), true},
+      {{"REPLACE INTO item SELECT id, name, price * 100 FROM item"}, true},
+      {{"ALTER TABLE item RENAME price TO cost", "UPDATE item SET cost = cost * 100"}, true},
+      {{"DELETE FROM item WHERE price = 1"}, true},
+      {{"DELETE FROM item WHERE price = 0"}, false},
+      {{"ALTER TABLE item ADD label", "UPDATE item SET label = upper(name)"}, false},
+      {release(2, {"ALTER TABLE item ADD n DEFAULT 1"}) + Script{"UPDATE item SET n = 2"}, false},
+      {{"INSERT INTO note(title) SELECT name FROM item"}, false},
+      {{"UPDATE note SET title = upper(title)"}, false},
+  };
+  for (const auto& [step, is_refused] : steps) {
+    const std::string text = fmt::format("{}", fmt::join(step, "; "));
+    INFO(text);
+    Devices all(Script{kNotes[0]} + kItems);
+    all.require_upgrade(true);
+    all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1)");
+    all.upgrade(kTill, release(3, step));
+    all.sync();
+    const bool expected = is_refused;
+    CHECK(mentions(all.error_of(kVan, {"SELECT * FROM item"}), "app_behind") == expected);
+  }
+}
+
+TEST_CASE("app behind: each use of a changed table fails until the device has upgraded") {
+  Devices all(Script{"CREATE TABLE sale(id INTEGER PRIMARY KEY, name, price)",
+                     "CREATE TABLE visit(id INTEGER PRIMARY KEY, item REFERENCES item)",
+                     "CREATE TABLE log(id INTEGER PRIMARY KEY)", kItems[0],
+                     "CREATE VIEW goods AS SELECT sale.id FROM sale NATURAL JOIN item",
+                     "CREATE TRIGGER t AFTER INSERT ON log BEGIN DELETE FROM item; END",
+                     "CREATE VIRTUAL TABLE search USING fts5(name, content=item)", kItems[1]});
   all.upgrade(kTill, kCents);
   CHECK(is_behind(all, kVan));
   all.write(kVan, "INSERT INTO item VALUES (1, 'tea', 1)");
-  require_upgrade(all, true);
+  all.require_upgrade(true);
   const std::string tx = all.begin(kVan);
-  for (const char* const write :
+  for (const char* const sql :
        {"INSERT INTO item VALUES (2, 'jam', 2)", "UPDATE item SET price = 2", "DELETE FROM item",
-        "DELETE FROM ptwop_conflicts"}) {
-    const auto refused = all.exec(kVan, {write}, tx);
+        "SELECT count(*) FROM item", "SELECT * FROM goods", "SELECT * FROM search",
+        "; SELECT sale.id FROM sale JOIN item USING (price)", "INSERT INTO sale SELECT * FROM item",
+        "INSERT INTO log VALUES (1)"}) {
+    INFO(sql);
+    const auto refused = all.exec(kVan, {sql}, tx);
     REQUIRE_FALSE(refused.ok());
     CHECK(refused.error().code == Code::app_behind);
   }
-  CHECK(all.exec(kVan, {"SELECT * FROM item"}, tx).ok());
+  CHECK(all.exec(kVan, {"INSERT INTO visit VALUES (1, 1)", "PRAGMA table_info(item)"}, tx).ok());
+  CHECK(all.exec(kVan, {"INSERT INTO visit VALUES (2, 2)"}, tx).error().code != Code::app_behind);
   CHECK(all.commit(kVan, tx).ok());
+  CHECK(all.query(kVan, kPrices).error().code == Code::app_behind);
   SUBCASE("or the setting is off") {
-    require_upgrade(all, false);
+    all.require_upgrade(false);
+    CHECK(all.query(kVan, kPrices).ok());
     all.write(kVan, "UPDATE item SET name = 'Tea'");
   }
   all.upgrade(kVan, kCents);
@@ -89,7 +121,7 @@ TEST_CASE("app behind: a device without a version, or with a squashed one, may w
     return "INSERT INTO schema_migrations VALUES ('" + step + "')";
   };
   Devices all({kItems[0], journal, record("first")});
-  require_upgrade(all, true);
+  all.require_upgrade(true);
   all.upgrade(kTill, {kCents[0], record("cents")});
   CHECK(is_behind(all, kVan));
   SUBCASE("none") { all.upgrade(kPhone, {kItems[0]}); }

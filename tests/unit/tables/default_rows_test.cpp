@@ -105,7 +105,7 @@ TEST_CASE("default rows: those of concurrent runs are listed if they differ") {
   }
   SUBCASE("one run had more rows") {
     insert = "INSERT INTO plan(name) SELECT 'Free' UNION SELECT name FROM item";
-    listed = "[]";
+    listed = R"([["plan"]])";
   }
   Devices all(kItems);
   all.separate();
@@ -117,13 +117,12 @@ TEST_CASE("default rows: those of concurrent runs are listed if they differ") {
 }
 
 TEST_CASE("default rows: each old parent gets one child") {
-  std::string value = "random()", listed = "[]";
+  std::string value = "random()";
   bool edits = false;
   SUBCASE("with a random value") {}
   SUBCASE("with a copy that a late edit outdates") {
     value = "name";
     edits = true;
-    listed = R"([["child"]])";
   }
   const Script children =
       release(2, {"CREATE TABLE child(id INTEGER PRIMARY KEY, item INT REFERENCES item, value)",
@@ -138,7 +137,7 @@ TEST_CASE("default rows: each old parent gets one child") {
   all.sync();
   all.upgrade(kVan, children);
   CHECK(all.on_both("SELECT item FROM child ORDER BY 1") == "[[1],[3]]");
-  CHECK(all.on_both(kListedTables) == listed);
+  CHECK(all.on_both(kListedTables) == R"([["child"]])");
 }
 
 TEST_CASE("default rows: a late row is copied although no key refers to it") {
@@ -157,7 +156,7 @@ TEST_CASE("default rows: a late row is copied although no key refers to it") {
   all.sync();
   all.upgrade(kVan, release(2, copy));
   CHECK(all.on_both(kPlanNames) == R"([["late"],["old"]])");
-  CHECK(all.on_both(kConflicts) == "[]");
+  CHECK(all.on_both(kListedTables) == R"([["plan"]])");
 }
 
 TEST_CASE("default rows: a copy that a late edit changes or removes is listed") {
@@ -190,9 +189,7 @@ TEST_CASE("default rows: a copy that a late edit changes or removes is listed") 
   all.write(kVan, edit);
   if (syncs) all.sync();
   all.upgrade(kVan, release(2, copy));
-  CHECK(all.on_both("SELECT name FROM plan JOIN ptwop_conflicts ON row_key = id") ==
-        R"([["first"]])");
-  CHECK(all.on_both(kListedTables) == R"([["plan"]])");
+  CHECK(all.on_both("SELECT table_name, row_key FROM ptwop_conflicts") == R"([["plan",null]])");
 }
 
 TEST_CASE("default rows: a copy is listed if the app makes none after a late edit") {

@@ -9,11 +9,18 @@ using Script = std::vector<std::string>;
 struct Devices : sim::TablesReplicas {
   /// Runs `schema` as a migration on the till and the van. The third device has no schema.
   explicit Devices(const Script& schema = {}) : TablesReplicas(3, 1, {}, true, "own_tables") {
+    require_upgrade(false);  // Most tests let an old app write at any time.
     if (schema.empty()) return;
     for (const size_t i : {kTill, kVan}) upgrade(i, schema);
     sync();
   }
 
+  void require_upgrade(bool is_required) {
+    (*this)[kTill]->keep(
+        "c", {}, [](auto set) { sim::must(set); }, is_required);
+    run_ms(10);
+    sync();
+  }
   void upgrade(size_t i, const Script& script) { REQUIRE(refusal_of(i, script) == ""); }
   std::string refusal_of(size_t i, const Script& script) {
     const auto response = migrate(i, script);

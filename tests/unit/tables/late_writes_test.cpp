@@ -108,8 +108,9 @@ TEST_CASE("late writes: only an edit of a used column is late") {
   CHECK(all.on(kTill, kListedCells) == "[]");
   all.write(kVan, "UPDATE item SET price = 5 WHERE id = 1");
   all.write(kVan, "UPDATE item SET name = 'oil' WHERE id = 2");
-  CHECK(all.on(kTill, "SELECT row_key, column_name, lost_value FROM ptwop_conflicts") ==
-        R"([[2,"name","oil"]])");
+  CHECK(
+      all.on(kTill, "SELECT row_key, column_name, lost_value FROM ptwop_conflicts WHERE row_key") ==
+      R"([[2,"name","oil"]])");
 }
 
 TEST_CASE("late writes: a rename or a rebuild makes no row late") {
@@ -163,15 +164,17 @@ TEST_CASE("late writes: a late row of a table that was copied and dropped is lis
   all.upgrade(kTill, move);
   all.write(kVan, "INSERT INTO item VALUES (1, 'jam', 2)");
   CHECK(all.on(kTill, "SELECT table_name, lost_value ->> 'name' FROM ptwop_conflicts") ==
-        R"([["item","jam"]])");
-  CHECK(all.channel(kTill)->conflicts() == 1);
+        R"([["good",null],["item","jam"]])");
+  CHECK(all.channel(kTill)->conflicts() == 2);
+  std::string listed = R"([["good",null,null]])";
   SUBCASE("and accepted") {
     all.write(kTill, "DELETE FROM ptwop_conflicts");
     CHECK(all.on(kTill, kConflicts) == "[]");
+    listed = "[]";
   }
   all.upgrade(kVan, move);
   CHECK(all.on_both("SELECT * FROM good") == R"([["jam",2]])");
-  CHECK(all.on_both(kConflicts) == "[]");
+  CHECK(all.on_both(kListedCells) == listed);
 }
 
 TEST_CASE("late writes: a new device lists the rows that it cannot migrate") {
@@ -197,7 +200,8 @@ TEST_CASE("late writes: the first result stands, and a differing one lists the r
   CHECK(all.on_both(kLabelValues) == R"([["TEA"],["JAM"]])");
   CHECK(all.on_both(kListedCells) == R"([["item",1,"label"]])");
 
-  // A doubtful row passes through later steps like any other.
+  // A doubtful row passes through later steps like any other, and lists the tables that get its
+  // values.
   const Script later =
       release(3, {kNotes[0], "INSERT INTO note SELECT id, label FROM item", kCents[0]});
   for (const size_t i : {kTill, kVan}) {
@@ -206,9 +210,9 @@ TEST_CASE("late writes: the first result stands, and a differing one lists the r
   }
   CHECK(all.on_both("SELECT title, price FROM note JOIN item USING (id)") ==
         R"([["TEA",100],["JAM",200]])");
-  CHECK(all.on_both(kListedCells) == R"([["item",1,"label"]])");
+  CHECK(all.on_both(kListedCells) == R"([["note",null,null],["item",1,"label"]])");
   all.write(kVan, "UPDATE item SET label = 'OIL' WHERE id = 1");
-  CHECK(all.on_both(kListedCells) == "[]");
+  CHECK(all.on_both(kListedCells) == R"([["note",null,null]])");
 }
 
 TEST_CASE("late writes: random results are not listed") {
@@ -235,18 +239,18 @@ TEST_CASE("late writes: a result that lacks a late write to another row is liste
   SUBCASE("of its parent") {
     step = kCopiedPrices;
     late = "UPDATE item SET price = 9 WHERE id = 2";
-    listed = R"([["sale",2,"price"]])";
+    listed = R"([["sale",null,null]])";
   }
   SUBCASE("of its child") {
     step = {"ALTER TABLE item ADD sold",
             "UPDATE item SET sold = (SELECT count(*) FROM sale WHERE item = item.id)"};
     late = "INSERT INTO sale VALUES (3, 2)";
-    listed = R"([["item",2,"sold"]])";
+    listed = R"([["item",null,null]])";
   }
   SUBCASE("that would have deleted it") {
     step = {"DELETE FROM item WHERE id NOT IN (SELECT item FROM sale)"};
     late = "UPDATE sale SET item = 1";
-    listed = R"([["item",2,"id"]])";
+    listed = R"([["item",null,null]])";
   }
   Devices all(kSales);
   all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1), (2, 'jam', 2)");
@@ -267,17 +271,12 @@ TEST_CASE("late writes: a result from another version's value in another table i
   all.separate();
   all.write(kVan, "INSERT INTO sale VALUES (1, 1)");
   all.upgrade(kTill, copy);
-  std::string listed = R"([["sale",1,"price"]])";
   SUBCASE("converted") { all.upgrade(kTill, release(3, {kCents[0]})); }
   SUBCASE("edited") { all.write(kTill, "UPDATE item SET price = 5"); }
   SUBCASE("deleted") { all.upgrade(kTill, release(3, {"DELETE FROM item"})); }
-  SUBCASE("but not an edit of another column") {
-    all.write(kTill, "UPDATE item SET name = 'Tea'");
-    listed = "[]";
-  }
   all.sync();
   all.upgrade(kVan, copy);
-  CHECK(all.on_both(kListedCells + " WHERE kind = 'unconverted'") == listed);
+  CHECK(all.on_both(kListedCells + " WHERE kind = 'unconverted'") == R"([["sale",null,null]])");
 }
 
 TEST_CASE("late writes: a conversion that ends a conflict lists the row") {
@@ -350,9 +349,9 @@ TEST_CASE("late writes: a result in an old column is listed if one of its inputs
   std::string listed = R"([["item",1,"price"]])";
   SUBCASE("its condition") { step = {"UPDATE item SET price = 0 WHERE name = 'tea'"}; }
   SUBCASE("its value") { step = {"UPDATE item SET price = price * length(name)"}; }
-  SUBCASE("but not if the app converts the row again") {
+  SUBCASE("or its table, if the app has computed it") {
     step = {"SELECT * FROM item", "UPDATE item SET price = 200 WHERE id = 1"};
-    listed = "[]";
+    listed = R"([["item",null,null]])";
   }
   Devices all(kItems);
   all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 2)");
@@ -362,6 +361,37 @@ TEST_CASE("late writes: a result in an old column is listed if one of its inputs
   all.sync();
   all.upgrade(kVan, release(2, step));
   CHECK(all.on_both(kListedCells) == listed);
+}
+
+TEST_CASE("late writes: a result is listed if a concurrent run had an edit, and wrote nothing") {
+  Script step;
+  std::string listed = R"([["item",1,"price"]])";
+  SUBCASE("a conversion") { step = {"UPDATE item SET price = 0 WHERE name = 'tea'"}; }
+  SUBCASE("a backfill") {
+    step = {kLabels[0], kLabels[1] + " WHERE name = 'tea'"};
+    listed = R"([["item",1,"label"]])";
+  }
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 2)");
+  all.sync();
+  all.separate();
+  all.write(kVan, "UPDATE item SET name = 'coffee'");
+  for (const size_t i : {kTill, kVan}) all.upgrade(i, release(2, step));
+  CHECK(all.on_both(kListedCells) == listed);
+  all.write(kVan, "DELETE FROM ptwop_conflicts");
+  CHECK(all.on_both(kListedCells) == "[]");
+}
+
+TEST_CASE("late writes: an edit that equals the converted value is listed") {
+  Devices all(kItems);
+  all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 2)");
+  all.sync();
+  all.separate();
+  all.write(kVan, "UPDATE item SET price = 200");
+  all.upgrade(kTill, kCents);
+  CHECK(all.on(kTill, kListedCells) == R"([["item",1,"price"]])");
+  all.upgrade(kVan, kCents);
+  CHECK(all.on_both(kConflicts) == R"([["unconverted",1,200]])");
 }
 
 TEST_CASE("late writes: a default that differs between devices lists no row") {

@@ -76,19 +76,11 @@ TEST_CASE("migration rules: values") {
 }
 
 TEST_CASE("migration rules: differing results") {
-  using tables::Lateness, tables::ResultDoubt;
-  // Near and far lateness: none, unknown, received, certain. Then: a near input is newer.
-  check_table<ResultDoubt>(
-      {4, 4, 2},
-      {{"3..", ResultDoubt::certain},
-       {"2.0", ResultDoubt::unless_random},
-       {".20", ResultDoubt::unless_random},
-       {".30", ResultDoubt::unless_random},
-       {"...", ResultDoubt::none}},
-      [](Facts f) {
-        return tables::judge_differing_result(
-            {static_cast<Lateness>(f[0]), static_cast<Lateness>(f[1]), f[2] == 1});
-      });
+  // Lateness: none, unknown, received, certain. Then: an input is newer; it reads other rows.
+  check_table<bool>({4, 2, 2}, {{"3..", true}, {"200", true}, {"...", false}}, [](Facts f) {
+    return tables::lists_differing_result(
+        {static_cast<tables::Lateness>(f[0]), f[1] == 1, f[2] == 1});
+  });
 }
 
 TEST_CASE("migration rules: deletions") {
@@ -96,43 +88,30 @@ TEST_CASE("migration rules: deletions") {
   // An unconverted value; a write that is ahead; stale; of an unknown version; late.
   check_table<Deletion>(
       {2, 2, 2, 2, 2},
-      {{"00001", Deletion::remove},
-       {"00011", Deletion::refuse},
-       {"000.0", Deletion::spare_as_before},
-       {".....", Deletion::spare}},
+      {{"00001", Deletion::remove}, {"00011", Deletion::refuse}, {".....", Deletion::spare}},
       [](Facts f) {
         return tables::judge_deletion({f[0] == 1, f[1] == 1, f[2] == 1, f[3] == 1, f[4] == 1});
       });
 }
 
 TEST_CASE("migration rules: seeds") {
-  using tables::SeedFacts, tables::SeedVerdict;
-  constexpr SeedVerdict kInsert{true, false}, kInsertAndList{true, true}, kSkip{false, false},
-      kList{false, true};
   // Parent: none, late, newer, read. Is referred to; has inputs. Lateness: none, unknown, received,
-  // certain. Then: has newer inputs; has unrepeated seeds; the counts differ; repeats some.
-  check_table<SeedVerdict>(
-      {4, 2, 2, 4, 2, 2, 2, 2},
-      {{".1...0..", kInsert},
-       {".1...1..", kInsertAndList},
-       {"..0..0..", kInsert},
-       {"..0..1..", kSkip},
-       {"...0....", kSkip},
-       {"2..3....", kList},
-       {"2.......", kSkip},
-       {"1....0..", kInsert},
-       {"....00..", kInsert},
-       {"....10..", kInsertAndList},
-       {"1.....1.", kList},
-       {"......11", kInsertAndList},
-       {"......1.", kList},
-       {"...3....", kList},
-       {"........", kSkip}},
-      [](Facts f) {
-        return tables::judge_seed({static_cast<SeedFacts::Parent>(f[0]), f[1] == 1, f[2] == 1,
-                                   static_cast<tables::Lateness>(f[3]), f[4] == 1, f[5] == 1,
-                                   f[6] == 1, f[7] == 1});
-      });
+  // certain. Then: has unrepeated seeds; the counts differ; repeats some.
+  check_table<bool>({4, 2, 2, 4, 2, 2, 2},
+                    {{".1.....", true},
+                     {"..0.0..", true},
+                     {"..0.1..", false},
+                     {"...0...", false},
+                     {"2......", false},
+                     {"....0..", true},
+                     {"1......", false},
+                     {".....11", true},
+                     {".......", false}},
+                    [](Facts f) {
+                      return tables::inserts_seed(
+                          {static_cast<tables::SeedFacts::Parent>(f[0]), f[1] == 1, f[2] == 1,
+                           static_cast<tables::Lateness>(f[3]), f[4] == 1, f[5] == 1, f[6] == 1});
+                    });
 }
 
 TEST_CASE("migration rules: retries") {

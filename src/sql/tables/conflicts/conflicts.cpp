@@ -1,7 +1,9 @@
 #include "sql/tables/conflicts/conflicts.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "access/identity.h"
 #include "base/limits.h"
 #include "ipld/json_pointer.h"
 #include "sql/tables/schema/own_schema.h"
@@ -17,6 +19,16 @@ constexpr size_t kRowsPerConflictPage = 128;
 const Column* column_at(const Definition& table, BytesView path) {
   const auto column = std::ranges::find(table.columns, member_at(path), &Column::member);
   return column == table.columns.end() ? nullptr : &*column;
+}
+
+/// Returns the open listings of the steps that this device has run.
+std::map<StepTable, LackedWrite> listed_tables(const VersionLog& log, const Schema& schema) {
+  auto tables = log.listed_tables().open();
+  const Version own(schema.own->steps, log.links());
+  std::erase_if(tables, [&](const auto& table) {
+    return !own.has(table.first.first) || !log.dependencies().contains(table.first);
+  });
+  return tables;
 }
 
 }  // namespace
@@ -55,6 +67,8 @@ Result<std::vector<Conflict>> ConflictSearch::next() {
   while (found_.empty() && stage_ != Stage::done) {
     if (stage_ == Stage::schema) {
       if (wants("schema") && filter_.key.empty()) PTWOP_CHECK(find_in_schema());
+      if (wants("unconverted") && filter_.key.empty() && schema_->own)
+        PTWOP_CHECK(find_listed_tables());
       stage_ = Stage::values;
     } else if (stage_ == Stage::constraints) {
       PTWOP_CHECK(find_broken_constraints());
@@ -202,6 +216,34 @@ Result<bool> ConflictSearch::find_former_rows() {
     if (after_) return true;
   }
   return false;
+}
+
+Result<void> ConflictSearch::find_listed_tables() {
+  const auto name_of_table = [this](const std::string& prefix) {
+    const Definition* const table = schema_->table_of(prefix);
+    return table ? table->name() : stored_name(prefix);
+  };
+  PTWOP_TRY(const auto log, versions_of(view_));
+  for (const auto& [table, write] : listed_tables(*log, *schema_)) {
+    const Dependency& dependency = log->dependencies().at(table);
+    std::set<std::string> read;
+    for (const std::string& prefix : dependency.read) read.insert(name_of_table(prefix));
+    const std::string name = name_of_table(table.second);
+    found_.push_back(
+        {.kind = "unconverted",
+         .table = name,
+         .detail = fmt::format(
+             "The step {} computed rows of {} from {}, and lacked a write of an older "
+             "version on the device {}. Any row of {} may be wrong or missing. Once all "
+             "devices have upgraded, check and correct the table, and delete this "
+             "conflict.",
+             dependency.label, name, fmt::join(read, ", "), access::did_from(write.writer), name),
+         .writer = write.writer,
+         .time_ms = write.op.time >> 16,
+         .id = table.second,
+         .whole_table = table});
+  }
+  return {};
 }
 
 Result<bool> ConflictSearch::find_unconverted() {
@@ -417,6 +459,8 @@ Result<size_t> count_derived_conflicts(const View& view) {
   PTWOP_TRY(const uint64_t hidden, view.hidden_count());
   PTWOP_TRY(const Notes unknown, view.notes({&kMemberNote, 1}));
   count += hidden + unknown.size();
+  PTWOP_TRY(const auto log, versions_of(view));
+  count += listed_tables(*log, *schema).size();
   for (const FullText& index : schema->own->full_texts) count += index.warning().empty() ? 0 : 1;
   for (const std::string& prefix : schema->own->history.former_keys)
     if (schema->stored_as(stored_name(prefix)))

@@ -24,6 +24,7 @@ struct Conflict {
   types::Rank rank = {};    ///< Of a lost value: its write.
   /// Of a conflict whose deleted row or parent is to be restored: the client's `new_values`.
   std::optional<std::string> new_values = {};
+  std::optional<StepTable> whole_table = {};  ///< Of a table that is listed (listed_tables.h).
 };
 
 /// Narrows a search. It may still return other conflicts.
@@ -79,7 +80,8 @@ class ConflictSearch {
   Result<bool> find_hidden_rows(const Definition& table);
   /// The same for the rows that have a table's former primary key.
   Result<bool> find_former_rows();
-  /// The same for the unconverted and doubtful rows of all tables...
+  Result<void> find_listed_tables();
+  /// Like find_former_rows(), for the unconverted and doubtful rows of all tables...
   Result<bool> find_unconverted();
   /// ...and for those of one table, from the id `from` on. `listed` is its list of flagged rows.
   Result<void> find_unconverted(Doubts& doubts, const std::string& prefix, FlaggedRows listed,

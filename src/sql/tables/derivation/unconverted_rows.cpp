@@ -2,7 +2,7 @@
 
 #include "ipld/cid.h"
 #include "sql/tables/documents/metadata.h"
-#include "sql/tables/versions/doubts.h"
+#include "sql/tables/versions/table_audit.h"
 
 namespace ptwop::tables {
 namespace {
@@ -33,11 +33,14 @@ Bytes listing_rule(const CellVersions& cells, const Steps& steps, const std::str
   return ipld::sha256(out.out());
 }
 
-RowTest listed_row_test(const types::StateReader& state, const HiddenRows& hidden, Doubts& doubts,
-                        const std::string& prefix, Bytes rule) {
-  const auto count_in = [&doubts, &hidden](const RowWrites& row) -> Result<uint64_t> {
+RowTest listed_row_test(const types::StateReader& state, Notes& notes, const HiddenRows& hidden,
+                        Doubts& doubts, TableAudit& audit, const std::string& prefix, Bytes rule) {
+  const auto count_in = [&](const RowWrites& row) -> Result<uint64_t> {
+    PTWOP_TRY(const auto outdated, doubts.find_outdated_result(row));
+    if (outdated) notes[kOutdatedNote + row.id] = with_doubt({}, Reason::differs, *outdated);
     PTWOP_TRY(const Bytes cause, hidden.note(kHiddenNote + row.id));
     PTWOP_TRY(const auto listings, doubts.listings_of(row, !cause.empty()));
+    for (const Listing& listing : listings) audit.note_listed(listing.origin);
     return uint64_t{listings.size()};
   };
   const auto count = [&state, count_in](const std::string& id) -> Result<uint64_t> {
@@ -57,13 +60,15 @@ RowTest listed_row_test(const types::StateReader& state, const HiddenRows& hidde
 }  // namespace
 
 bool UnconvertedRows::keeps_note(BytesView key) const {
-  return (key.starts_with(kFlaggedNote) || key.starts_with(kTestedNote)) &&
-         key.ends_with(static_cast<char>(Flag::unconverted)) && !schema_.table_of(key.substr(1));
+  const bool is_list = (key.starts_with(kFlaggedNote) || key.starts_with(kTestedNote)) &&
+                       key.ends_with(static_cast<char>(Flag::unconverted));
+  return (is_list || key.starts_with(kAuditNote)) && !schema_.table_of(key.substr(1));
 }
 
 void UnconvertedRows::note_document(const std::string& id) {
   has_new_versions_ |= id.starts_with(metadata_id(Metadata::version));
   changed_[Bytes(prefix_of(id))].insert(id);
+  notes_.erase(kOutdatedNote + id);
 }
 
 void UnconvertedRows::note_row(const Definition& table, BytesView object) {
@@ -84,21 +89,56 @@ Result<void> UnconvertedRows::finish(bool is_last, const HiddenRows& hidden) {
     return keeps_note(note.first) && !prefixes.contains(prefix_of(BytesView(note.first).substr(1)));
   });
 
-  const engine::StateView state = view_.state();
   CellVersions cells(view_, *log, {schema_.own->steps, log->links()});
   Doubts doubts(view_, schema_, cells);
-  for (const std::string& prefix : prefixes) {
-    FlaggedList list(notes_, prefix, Flag::unconverted);
-    const Bytes rule = listing_rule(cells, doubts.steps_using(prefix), prefix,
-                                    notes_.contains(kDoubtNote + prefix));
-    const bool has_changed = has_new_versions_ || changed_.contains(prefix);
-    if (rule.empty())
-      list.clear();
-    else if (!is_last && has_changed)
-      list.invalidate();
-    else if (is_last && (has_changed || !list.follows(rule)))
-      PTWOP_CHECK(list.update(listed_row_test(state, hidden, doubts, prefix, rule),
-                              std::move(changed_[prefix])));
+  for (const std::string& prefix : prefixes)
+    PTWOP_CHECK(update(cells, doubts, hidden, prefix, is_last));
+  return {};
+}
+
+Result<void> UnconvertedRows::update(CellVersions& cells, Doubts& doubts, const HiddenRows& hidden,
+                                     const std::string& prefix, bool is_last) {
+  FlaggedList list(notes_, prefix, Flag::unconverted);
+  const Bytes audit_key = kAuditNote + prefix;
+  const Bytes rule =
+      listing_rule(cells, doubts.steps_using(prefix), prefix, notes_.contains(kDoubtNote + prefix));
+  const bool has_changed = has_new_versions_ || changed_.contains(prefix);
+  if (rule.empty() || !is_last) {
+    if (rule.empty()) list.clear();
+    if (rule.empty() || has_changed) list.invalidate();
+    if (rule.empty() || has_changed) notes_.erase(audit_key);
+    return {};
+  }
+  if (!has_changed && list.follows(rule)) return {};
+
+  TableAudit audit(view_, cells, prefix);
+  Bytes& note = notes_[audit_key];
+  const bool is_audited = note.starts_with(audit.rule());
+  if (!is_audited) PTWOP_CHECK(audit.check_all());
+  for (const std::string& id : changed_[prefix]) PTWOP_CHECK(audit.check(id));
+  const engine::StateView state = view_.state();
+  PTWOP_CHECK(list.update(listed_row_test(state, notes_, hidden, doubts, audit, prefix, rule),
+                          std::move(changed_[prefix])));
+  // Once the operations of an earlier step are written, the rule changes.
+  if (!is_audited || note == audit.rule()) {
+    note = audit.rule();
+    for (const Bytes& op : audit.ops()) note += ipld::CborWriter().bytes(op).take();
+  }
+  if (audit.rule().empty()) notes_.erase(audit_key);
+  return {};
+}
+
+Result<void> add_listing_ops(const View& view, OpBatch& batch) {
+  PTWOP_TRY(const Notes audits, view.notes({&kAuditNote, 1}));
+  for (const auto& [key, note] : audits)
+    for (ipld::CborReader in(BytesView(note).substr(TableAudit::kRuleBytes));
+         in.ok() && !in.at_end();)
+      PTWOP_CHECK(batch.add({Bytes(in.bytes())}));
+  PTWOP_TRY(const Notes outdated, view.notes({&kOutdatedNote, 1}, kFlaggedMax));
+  for (const auto& [key, patch] : outdated) {
+    const std::string id = key.substr(1);
+    PTWOP_TRY(const auto row, types::Document::row(view.state(), id));
+    if (row) PTWOP_CHECK(batch.add({batch.patch_op(id, patch, row->upon())}));
   }
   return {};
 }

@@ -1,7 +1,10 @@
-// Keeps the lists (flagged_rows.h) of the rows that are unconverted or doubtful (doubts.h).
+// Keeps the lists (flagged_rows.h) of the rows that are unconverted or doubtful (doubts.h), and
+// finds the rows and tables that upkeep must list.
 #pragma once
 #include "sql/tables/derivation/hidden_rows.h"
 #include "sql/tables/documents/flagged_rows.h"
+#include "sql/tables/documents/op_batch.h"
+#include "sql/tables/versions/doubts.h"
 
 namespace ptwop::tables {
 
@@ -22,11 +25,17 @@ class UnconvertedRows {
   Result<void> finish(bool is_last, const HiddenRows& hidden);
 
  private:
+  Result<void> update(CellVersions& cells, Doubts& doubts, const HiddenRows& hidden,
+                      const std::string& prefix, bool is_last);
+
   const View& view_;
   const Schema& schema_;
   Notes& notes_;
   bool has_new_versions_ = false;
   std::map<std::string, std::set<std::string>, std::less<>> changed_;  ///< By prefix.
 };
+
+/// Adds the operations that list the rows and tables which derivation has found.
+Result<void> add_listing_ops(const View& view, OpBatch& batch);
 
 }  // namespace ptwop::tables

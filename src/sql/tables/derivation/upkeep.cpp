@@ -5,6 +5,7 @@
 #include "sql/tables/conflicts/duplicates.h"
 #include "sql/tables/conflicts/moved_references.h"
 #include "sql/tables/derivation/starting_schema.h"
+#include "sql/tables/derivation/unconverted_rows.h"
 #include "sql/tables/documents/admission.h"
 #include "sql/tables/documents/flagged_rows.h"
 #include "sql/tables/versions/version_change.h"
@@ -43,6 +44,7 @@ Result<void> add_upkeep_ops(const std::shared_ptr<const View>& view, const Schem
   // A move would end the conflict that a repair relies on.
   if (batch.commit.ops.size() == entries)
     PTWOP_CHECK(merge_duplicates(view, schema, version.cells(), clock, entropy, batch));
+  PTWOP_CHECK(add_listing_ops(*view, batch));
   // Only a device's first entry is worth a write of its own.
   if (batch.commit.ops.size() == entries && log->has_entry(roster->me)) batch.commit.ops.clear();
   return {};

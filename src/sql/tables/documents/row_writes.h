@@ -50,7 +50,7 @@ class Writers {
  public:
   /// `view` must outlive this object.
   explicit Writers(const View& view) : view_(view) {}
-  /// `op` must be in effect for the document `row`.
+  /// `op` must be one of the operations of the document `row`.
   Result<list::PublicKey> of(const types::DocRow& row, const types::OpId& op);
 
  private:

@@ -14,8 +14,8 @@ namespace ptwop::tables {
 using Notes = std::map<Bytes, Bytes>;
 /// a row's id → the id of the row that hides it, or a zero byte and SQLite's error
 inline constexpr char kHiddenNote = 'h';
-inline constexpr char kDuplicateNote =
-    'i';                                 ///< a hash of a row's id, and an id that it hides → "1"
+/// a hash of a row's id, and an id that it hides → "1"
+inline constexpr char kDuplicateNote = 'i';
 inline constexpr char kEqualNote = 'j';  ///< a hidden row's id → "1": see is_equal_duplicate()
 /// A whole key → the number of hidden rows, unless it is 0. A release that does not maintain
 /// kDuplicateNote erases this note in each step, because its key names no table.
@@ -29,6 +29,10 @@ inline constexpr char kMemberNote = 'm';
 inline constexpr char kFlaggedNote = 'f', kTestedNote = 'g';
 /// Definition::prefix → "1": a row of the table has had Mark::doubt
 inline constexpr char kDoubtNote = 'd';
+/// Definition::prefix → TableAudit::rule(), and the operations that upkeep must write
+inline constexpr char kAuditNote = 'a';
+/// a row's id → a patch that upkeep must write: see Doubts::find_outdated_result()
+inline constexpr char kOutdatedNote = 'o';
 inline constexpr char kRepairNote = 'r';    ///< a row's id → "1": see moved_references.h
 inline constexpr char kVersionsNote = 'v';  ///< → a value that changes with the VersionLog
 using engine::kSchemaNote;

@@ -7,6 +7,7 @@
 
 #include "base/mutant.h"
 #include "sql/tables/documents/weak_values.h"
+#include "sql/tables/migration/upgrade_report.h"
 #include "types/doc.h"
 #include "types/tables.h"
 
@@ -62,10 +63,10 @@ Result<Backfill::Change> Backfill::compare(sqlite3* connection, const Table& its
   PTWOP_TRY(const bool is_seed,
             object || change.upon == 0 ? !object : conversions_.may_seed_again(*stored));
   if (is_seed) add_seed(table, row, change);
-  if (object && pass_ == Pass::check && (!its.old || log_.has_seed(change.id)))
-    PTWOP_CHECK(seeds_.note_repeated(table, change.id, *object, row));
+  const bool is_inserted = !its.old || record_.has(RowEvent::seeded, change.id);
+  if (object && pass_ == Pass::check && is_inserted) seeds_.note_repeated(table, change.id);
   if (!object || !(its.old || conversions_.has_revived(table))) return change;
-  change.is_old = its.old && (!log_.has_seed(change.id) || log_.has_deleted(change.id));
+  change.is_old = its.old && (!is_inserted || record_.has(RowEvent::deleted, change.id));
   RowWrites writes{change.id, std::move(*stored), std::move(*object), {}};
   PTWOP_CHECK(compare_cells(connection, its, row, writes, change));
   return change;
@@ -88,20 +89,19 @@ void Backfill::add_seed(const Definition& table, const Cells& row, Change& chang
   change.written = row;
 }
 
-Result<Verdict> Backfill::judge_cell(const Table& its, const ListedRows::Row& row, size_t i,
-                                     const StoredCell& stored, const Change& change) {
-  const Column& column = row.table.columns[i];
+Result<Verdict> Backfill::judge_cell(const Table& its, const RowWrites& row, const Column& column,
+                                     const StoredCell& stored, BytesView value,
+                                     const Change& change) {
   const bool was_shown = change.is_old && has_member(*its.old, column.member);
   PTWOP_TRY(const auto judgement,
-            conversions_.judge({row.table, column, row.stored, stored, was_shown, !change.is_old,
-                                log_.yields(change.id)},
-                               judge_value(column, stored, row.now[i], was_shown, history_)));
+            conversions_.judge({*its.now, column, row, stored, was_shown, !change.is_old,
+                                record_.has(RowEvent::yielding, change.id)},
+                               judge_value(column, stored, value, was_shown, history_)));
   const auto& [verdict, origin, standing] = judgement;
   if (pass_ == Pass::write || !origin) return verdict;
-  if (verdict == Verdict::change)
-    PTWOP_CHECK(listed_.note_overwritten(row.stored, column, *origin));
+  if (verdict == Verdict::change) PTWOP_CHECK(listed_.note_overwritten(row, column, *origin));
   if (verdict == Verdict::keep_stored && change.is_old)
-    PTWOP_CHECK(listed_.note_kept(row, column, *origin, standing, was_shown));
+    PTWOP_CHECK(listed_.note_kept(row, updates_of(*its.now, column), *origin, standing));
   return verdict;
 }
 
@@ -113,27 +113,20 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
   std::vector<Verdict> verdicts(row.size(), Verdict::keep_stored);
   std::set<std::string_view> changed;
   const std::set<const Column*> kept_references = references_to_spared(table, stored);
-  const auto read_patches = [&]() -> Result<void> {
-    if (!stored.patches.empty()) return {};
-    PTWOP_TRY(stored.patches, types::Document::patch_ranks(state_, change.id, stored.stored));
-    return {};
-  };
   for (size_t i = 0; i < row.size(); ++i) {
     const Column& column = table.columns[i];
     const BytesView shown = cells[i].shown(column);
-    if (column.in_key) continue;
-    if (shown == row[i]) {
-      if (cells[i].shows_weak(column)) listed_.note_repeated(column);
-      continue;
-    }
+    if (column.in_key || shown == row[i]) continue;
     // Without an affinity nothing is converted, although 1 = 1.0.
     if (shown != kNullCell && row[i] != kNullCell && column.affinity != Affinity::blob &&
         value_of(shown).kind != value_of(row[i]).kind) {
       PTWOP_TRY(const bool is_equal, holds_converted(connection, table, change.key, column, shown));
       if (is_equal) continue;
     }
-    PTWOP_CHECK(read_patches());
-    PTWOP_TRY(verdicts[i], judge_cell(its, {table, stored, row}, i, cells[i], change));
+    if (stored.patches.empty()) {
+      PTWOP_TRY(stored.patches, types::Document::patch_ranks(state_, change.id, stored.stored));
+    }
+    PTWOP_TRY(verdicts[i], judge_cell(its, stored, column, cells[i], row[i], change));
     if (kept_references.contains(&column)) verdicts[i] = Verdict::keep_stored;
     if (verdicts[i] == Verdict::change) changed.insert(column.member);
     // A weak value stays weak, so that it loses to an edit which has not arrived.
@@ -142,11 +135,6 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
     if (verdicts[i] == Verdict::keep_stored) continue;
     change.written.resize(row.size());
     change.written[i] = row[i];
-  }
-  for (const Column* const column : exposed_) {
-    PTWOP_CHECK(read_patches());
-    const bool is_written = verdicts[table.index_of(*column)] != Verdict::keep_stored;
-    PTWOP_CHECK(listed_.note_exposed({table, stored, row}, *column, is_written));
   }
   const auto cells_with = [&](Verdict verdict) {
     return object_of(table, row, [&](size_t i) { return verdicts[i] == verdict; });
@@ -197,10 +185,9 @@ Bytes Backfill::withdrawing_patch(const RowWrites& row) const {
 
 Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition& table) {
   int64_t deleted = 0;
-  if (!conversions_.affects(table) && !log_.has_deleted_in(table.prefix)) return deleted;
+  if (!conversions_.affects(table) && record_.rows_in(RowEvent::deleted, table.prefix).empty())
+    return deleted;
   examined_.insert(table.prefix);
-  const Definition* const old = schema_.base().table_of(table.prefix);
-  const auto overwrites = old ? listed_.overwrites_in(*old) : std::vector<ListedRows::Overwrite>();
   PTWOP_TRY(const auto find, sql::prepare(connection, fmt::format("SELECT 1 FROM {} WHERE {}",
                                                                   sql::quote_name(table.name()),
                                                                   table.key_condition())));
@@ -209,7 +196,7 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
     if (!key) return true;
     bool is_present = false;
     PTWOP_CHECK(run_with(find.get(), *key, [&](sqlite3_stmt*) { return !(is_present = true); }));
-    const bool was_deleted = !is_present && log_.has_deleted(row.id);
+    const bool was_deleted = !is_present && record_.has(RowEvent::deleted, row.id);
     if (was_deleted) {
       ++deleted;
       PTWOP_TRY(const Deletion deletion, conversions_.judge(table, row));
@@ -218,10 +205,7 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
         return true;
       }
       spared_.insert(row.id);
-      if (deletion == Deletion::spare_as_before) PTWOP_CHECK(listed_.note_spared(row));
     }
-    if (old)
-      PTWOP_CHECK(listed_.note_overwrites(*old, row, overwrites, foreign_.has_updated(row.id)));
     PTWOP_CHECK(conversions_.examine(table, row, is_present, was_deleted));
     return true;
   };
@@ -242,11 +226,7 @@ Result<void> Backfill::check(sqlite3* connection, const Table& table) {
       PTWOP_CHECK(references_.check(connection, table.now->columns[i], change.written[i]));
     return true;
   };
-  if (conversions_.is_upgrade()) {
-    PTWOP_TRY(exposed_, listed_.exposed_columns(*table.now));
-  }
   PTWOP_CHECK(scan(connection, table, {}, visit));
-  exposed_.clear();
   if (table.old || conversions_.has_revived(*table.now)) {
     PTWOP_TRY(const int64_t deleted, check_documents(connection, *table.now));
     missing -= deleted;
@@ -288,16 +268,30 @@ Result<void> Backfill::spare_children() {
 
 Result<void> Backfill::examine_other_tables(const std::set<std::string>& unseen) {
   for (const auto& [prefix, uses] : flows_.uses()) {
-    const Definition* const table = schema_.base().table_of(prefix);
-    if (!table || examined_.contains(prefix)) continue;
-    const auto overwrites = listed_.overwrites_in(*table);
+    if (!schema_.base().table_of(prefix) || examined_.contains(prefix)) continue;
     const auto examine = [&](const RowWrites& row) -> Result<bool> {
-      PTWOP_CHECK(listed_.note_overwrites(*table, row, overwrites, false));
       PTWOP_CHECK(conversions_.examine_reads(row, !unseen.contains(row.id)));
       return true;
     };
     PTWOP_CHECK(each_row_writes(state_, prefix, {}, examine));
   }
+  return {};
+}
+
+Result<void> Backfill::describe_upgrade() {
+  PTWOP_CHECK(conversions_.check_inputs());
+  PTWOP_TRY(upgrade_, conversions_.take_upgrade());
+  if (version_.is_import()) return {};
+  ConversionMap changed = conversions_.found();
+  for (const auto& [id, removal] : deleted_)
+    if (ColumnSteps& steps = changed[std::string(prefix_of(id))][""]; steps.empty())
+      for (const Step step : conversions_.deleting_steps(std::string(prefix_of(id))))
+        steps[step] = false;
+  PTWOP_TRY(upgrade_->report, make_report(view_, version_, flows_, changed));
+  for (const auto& [prefix, columns] : changed)
+    for (const auto& [member, steps] : columns)
+      for (const auto& [step, is_whole_column] : steps)
+        if (upgrade_->report->data_steps.contains(step)) changes_.insert({step, {prefix, member}});
   return {};
 }
 
@@ -307,17 +301,19 @@ Result<void> Backfill::finish(const std::set<std::string>& unseen) {
   PTWOP_TRY(const auto seeded, seeds_.decide());
   for (const Table& table : unchanged_)
     if (seeded.contains(table.now)) pending_.push_back(table);
-  listed_.finish();
   std::ranges::sort(changed_);
   pass_ = Pass::write;
-  return {};
+  return conversions_.is_upgrade() ? describe_upgrade() : Result<void>();
 }
 
+// The version comes first, so that it covers the operations. The upgrade comes last, because an
+// interrupted migration has not written all seeds for the rows that it has examined.
 Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
                                std::vector<std::string>& overwritten) {
   assert(pass_ == Pass::write);
   // Only an upgrade overwrites or deletes, and only in a single part.
   assert(conversions_.is_upgrade() || (!overwrites_ && deleted_.empty()));
+  if (has_ops()) PTWOP_CHECK(version_.begin_migration(batch, changes_));
   const size_t part_bytes = overwrites_ || !deleted_.empty() ? SIZE_MAX : kPartBytes;
   const auto add = [&](Change& change) -> Result<bool> {
     if (change.patches.empty()) return true;
@@ -336,12 +332,14 @@ Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
   }
   for (const auto& [id, deletion] : std::exchange(deleted_, {})) {
     const auto& [patch, upon] = deletion;
-    assert(log_.has_deleted(id) && !spared_.contains(id));
+    assert(record_.has(RowEvent::deleted, id) && !spared_.contains(id));
     PTWOP_CHECK(
         batch.add({patch.empty() ? types::doc_over_op(id) : batch.patch_op(id, patch, upon)}));
     overwritten.push_back(id);
   }
   PTWOP_CHECK(listed_.add_ops(batch));
+  if (upgrade_ && upgrade_->report) upgrade_->report->results = std::move(results_);
+  PTWOP_CHECK(version_.end_migration(batch, changes_, std::move(upgrade_)));
   return false;
 }
 

@@ -7,7 +7,6 @@
 
 #include "sql/tables/documents/op_batch.h"
 #include "sql/tables/migration/conversions.h"
-#include "sql/tables/migration/seed_log.h"
 #include "sql/tables/migration/seed_references.h"
 #include "sql/tables/migration/seeds.h"
 
@@ -15,29 +14,15 @@ namespace ptwop::tables {
 
 class Backfill {
  public:
-  /// The other parts of the migration.
-  struct Parts {
-    const DataFlow& flows;
-    const ForeignValues& foreign;
-    const SeedLog& log;  ///< The values of one of its seeds may differ from its document's.
-    SeedReferences& references;
-    Conversions& conversions;
-    Seeds& seeds;
-    ListedRows& listed;
-  };
-  /// All must outlive this object.
-  Backfill(const View& view, const OwnSchemaChange& schema, const std::string& weak_name,
-           const Parts& parts)
-      : state_(view.state()),
-        schema_(schema),
-        weak_name_(weak_name),
-        flows_(parts.flows),
-        foreign_(parts.foreign),
-        log_(parts.log),
-        references_(parts.references),
-        conversions_(parts.conversions),
-        seeds_(parts.seeds),
-        listed_(parts.listed) {}
+  /// All must outlive this object. The record's last step must have ended.
+  Backfill(const View& view, OwnSchemaChange& schema, VersionChange& version,
+           const MigrationRecord& record, const std::string& weak_name)
+      : view_(view), schema_(schema), version_(version), record_(record), weak_name_(weak_name) {}
+
+  const DataFlow& flows() const { return flows_; }
+  /// Whether the migration converts a column of the table.
+  bool converts(const Definition& table) const { return conversions_.affects(table); }
+  SeedReferences& references() { return references_; }
 
   struct Table {
     const Definition* now;
@@ -50,10 +35,9 @@ class Backfill {
   /// tables have lacked from the start.
   Result<void> finish(const std::set<std::string>& unseen);
   bool has_ops() const { return !pending_.empty() || !deleted_.empty() || !listed_.empty(); }
-  /// Once add_ops() has returned false: see Report::results.
-  const decltype(Report::results)& results() const { return results_; }
-  /// Adds some operations for the tables that have passed, and the ids of the rows that get
-  /// ordinary writes to `overwritten`. Returns false once there are no more.
+  /// Adds some operations for the tables that have passed, between the entries for the version.
+  /// Adds the ids of the rows that get ordinary writes to `overwritten`. Returns false at their
+  /// end.
   Result<bool> add_ops(sqlite3* connection, OpBatch& batch, std::vector<std::string>& overwritten);
 
  private:
@@ -78,8 +62,8 @@ class Backfill {
   bool may_change(const std::string& id) const;
   void add_seed(const Definition& table, const Cells& row, Change& change);
   /// Returns what becomes of a cell that differs from its document's.
-  Result<Verdict> judge_cell(const Table& table, const ListedRows::Row& row, size_t column,
-                             const StoredCell& stored, const Change& change);
+  Result<Verdict> judge_cell(const Table& table, const RowWrites& row, const Column& column,
+                             const StoredCell& stored, BytesView value, const Change& change);
   Result<void> compare_cells(sqlite3* connection, const Table& table, const Cells& row,
                              RowWrites& stored, Change& change);
   /// Returns the columns in which the stored row refers to one in `spared_`.
@@ -92,20 +76,22 @@ class Backfill {
   Result<void> examine_other_tables(const std::set<std::string>& unseen);
   /// A row that stays although the migration has deleted it keeps the rows that refer to it.
   Result<void> spare_children();
+  Result<void> describe_upgrade();
 
-  const engine::StateView state_;
-  const OwnSchemaChange& schema_;
+  const View& view_;
+  const engine::StateView state_ = view_.state();
+  OwnSchemaChange& schema_;
   const MigrationHistory& history_ = schema_.base().own->history;
+  VersionChange& version_;
+  const MigrationRecord& record_;
   const std::string& weak_name_;
-  const DataFlow& flows_;
-  const ForeignValues& foreign_;
-  const SeedLog& log_;
-  SeedReferences& references_;
-  Conversions& conversions_;
-  Seeds& seeds_;
-  ListedRows& listed_;
+  const DataFlow flows_{record_, schema_.base(), version_};
+  SeedReferences references_{view_, record_};
+  LateWrites late_{view_, schema_, version_};
+  Conversions conversions_{view_, schema_, version_, record_, flows_, late_};
+  ListedRows listed_{view_, version_, flows_, late_};
+  Seeds seeds_{view_, schema_, version_, record_, flows_, late_, listed_};
   Pass pass_ = Pass::check;
-  std::vector<const Column*> exposed_;  ///< Of the table that is being checked. See ListedRows.
   struct Removal {
     Bytes patch;  ///< See withdrawing_patch().
     uint64_t upon;
@@ -114,6 +100,8 @@ class Backfill {
   std::set<std::string> spared_;            ///< The other rows that the migration has deleted.
   std::set<std::string> examined_;          ///< The prefixes that check_documents() has visited.
   std::vector<Table> unchanged_;            ///< The tables that have passed without operations.
+  std::optional<Upgrade> upgrade_;          ///< Set by finish(), like `changes_`.
+  StepChanges changes_;
   decltype(Report::results) results_;
   std::vector<size_t> changed_;  ///< Hashes of the ids of the rows that need operations.
   bool overwrites_ = false;

@@ -5,32 +5,9 @@
 #include <cassert>
 
 #include "access/identity.h"
-#include "sql/tables/migration/upgrade_report.h"
 
 namespace ptwop::tables {
 namespace {
-
-/// Whether the statement picks its rows by their key, as an ORM does, or only fills gaps. The
-/// column that it sets is then not known to need a conversion.
-bool is_selective(std::string_view sql, const Definition& table, const Column& assigned) {
-  if (std::string_view verb = sql; !sql::take_verb(verb).is({"update", "with"})) return true;
-  const auto terms = terms_of(sql);
-  std::string_view rest =
-      text_of({std::ranges::find_if(terms, [](const auto& one) { return one.is({"where"}); }),
-               terms.end()});
-  const bool has_subquery = has_token(rest, {"select"});
-  while (const sql::Token token = sql::take_token(rest)) {
-    const Column* const column = table.column_named(name_of(token));
-    std::string_view ahead = rest;
-    const sql::Token next = sql::take_token(ahead);
-    const bool is_key = (column && column->in_key) || table.is_rowid(name_of(token));
-    if (is_key && !has_subquery && next.is({"=", "==", "in"})) return true;
-    if (column == &assigned &&
-        (next.is({"isnull"}) || (next.is({"is"}) && sql::take_token(ahead).is({"null"}))))
-      return true;
-  }
-  return false;
-}
 
 std::string row_text(const RowWrites& row) {
   std::string key;
@@ -41,33 +18,20 @@ std::string row_text(const RowWrites& row) {
 }  // namespace
 
 Conversions::Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
-                         const DataFlow& flows, const ForeignValues& foreign, LateWrites& late)
-    : view_(view),
-      schema_(schema),
-      version_(version),
-      flows_(flows),
-      foreign_(foreign),
-      late_(late) {
-  for (const auto& [prefix, table] : schema.base().tables) {
-    for (const Column& column : table.columns) present_.emplace(prefix, column.member);
+                         const MigrationRecord& record, const DataFlow& flows, LateWrites& late)
+    : view_(view), schema_(schema), version_(version), flows_(flows), late_(late) {
+  for (const auto& [prefix, table] : schema.base().tables)
     for (const std::string& member : table.known_members) known_.emplace(prefix, member);
-  }
   for (const std::string& name : schema.history().dropped) {
     const std::string_view prefix = prefix_of(name);
     dropped_.emplace(prefix, name.substr(prefix.size()));
   }
-}
-
-// A column that the step has added has no older values.
-void Conversions::note_statement(std::string_view sql, const sql::Effects& effects) {
-  for (const auto& [name, assigned] : effects.assigned) {
-    const Definition* const table = schema_.named(lower(name));
-    const Column* const column = table ? table->column_named(assigned) : nullptr;
-    if (!column || column->in_key) continue;
-    ColumnId id{table->prefix, column->member};
-    if (present_.contains(id))
-      (is_selective(sql, *table, *column) ? step_.assigned : step_.converted).insert(std::move(id));
+  ColumnIds columns = record.first_columns();
+  for (const RecordedStep& step : std::span(record.steps()).first(record.steps().size() - 1)) {
+    add_step(step, columns);
+    step.apply_to(columns);
   }
+  find_upgrade(columns);
 }
 
 void Conversions::add_conversion(const ColumnId& column, const Steps& steps, bool has_changed) {
@@ -90,32 +54,33 @@ void Conversions::add_revived(const ColumnId& column, const Steps& steps) {
   }
 }
 
-void Conversions::end_step(const Steps& added) {
-  if (added.empty()) return;
-  last_steps_ = added;
-  all_steps_.insert(added.begin(), added.end());
-  const OpenStep step = std::exchange(step_, {});
-  for (const ColumnId& column : step.converted) {
-    add_conversion(column, added, false);
-    for (const Step one : added) found_[column.first][column.second][one] = true;
-  }
-  for (const ColumnId& column : step.assigned) assigned_[column].insert(added.begin(), added.end());
-  for (const std::string& table : step.rewritten)
-    rewritten_[table].insert(added.begin(), added.end());
-  std::set<ColumnId> before = std::exchange(present_, {});
-  for (const auto& [name, table] : schema_.tables()) {
-    const bool was_dropped = schema_.base().has_dropped(stored_name(table.prefix));
-    for (const Column& column : table.columns) {
-      const ColumnId& id = *present_.emplace(table.prefix, column.member).first;
-      if (before.erase(id) == 0 && (!known_.insert(id).second || was_dropped))
-        add_revived(id, added);
+// Some tools write the journal first, so the statements after the last step belong to it. A column
+// that the step has added has no older values.
+void Conversions::add_step(const RecordedStep& step, const ColumnIds& columns) {
+  if (!step.added.empty()) last_steps_ = step.added;
+  const Steps& steps = last_steps_;
+  if (steps.empty()) return;
+  all_steps_.insert(steps.begin(), steps.end());
+  for (const RecordedStatement& statement : step.statements) {
+    for (const std::string& table : statement.rewritten)
+      rewritten_[table].insert(steps.begin(), steps.end());
+    for (const auto& [column, is_whole] : statement.assigned) {
+      if (column.second.empty() || !columns.contains(column)) continue;
+      assigned_[column].insert(steps.begin(), steps.end());
+      if (!is_whole) continue;
+      add_conversion(column, steps, false);
+      for (const Step one : steps) found_[column.first][column.second][one] = true;
     }
   }
-  dropped_.merge(before);
+  for (const ColumnId& column : step.gained)
+    if (!column.second.empty() &&
+        (!known_.insert(column).second || schema_.base().has_dropped(stored_name(column.first))))
+      add_revived(column, steps);
+  for (const ColumnId& column : step.lost)
+    if (!column.second.empty()) dropped_.insert(column);
 }
 
-void Conversions::finish() {
-  end_step(Steps(last_steps_));  // Some tools write the journal first.
+void Conversions::find_upgrade(const ColumnIds& columns) {
   const Version from = version_.from(), to = version_.to();
   if (!to.includes(from) || from.includes(to)) {
     converted_.clear();
@@ -132,7 +97,7 @@ void Conversions::finish() {
   MigrationHistory::Names& dropped = schema_.history().dropped;
   dropped.clear();
   for (const ColumnId& column : dropped_)
-    if (!present_.contains(column)) dropped.insert(column.first + column.second);
+    if (!columns.contains(column)) dropped.insert(column.first + column.second);
 }
 
 Steps Conversions::converting_steps(const ColumnId& column) const {
@@ -194,9 +159,8 @@ Error Conversions::refusal(std::string_view change, const Provenance* origin) co
       Code::invalid_params,
       "This migration {}, but does not advance the schema's version, so other devices "
       "could apply it a second time. Nothing was written. Raise PRAGMA user_version, or add "
-      "a row with a new name or version to your tool's journal, in the same transaction. Or make "
-      "the change once, as an "
-      "ordinary write. A downgrade may only fill gaps.",
+      "a row with a new name or version to your tool's journal, in the same transaction. A "
+      "downgrade may only fill gaps: to undo a conversion, add a new step that converts back.",
       change);
 }
 
@@ -253,6 +217,28 @@ ValueFacts Conversions::value_facts(const Difference& difference, const Provenan
                                  !origin.has_all(converting_steps(id))};
 }
 
+Result<bool> Conversions::has_foreign_input(const Definition& table, const Column& column,
+                                            const RowWrites& row) const {
+  // The input may be a column that the migration has dropped.
+  const Definition* const old = schema_.base().table_of(table.prefix);
+  const TableConversions* const converted = version_.log().conversions(table.prefix);
+  if (!old || !converted) return false;
+  for (const Flow& flow : flows_.into(updates_of(table, column)))
+    for (const Column& other : old->columns) {
+      const ColumnId input{table.prefix, other.member};
+      if (other.member == column.member || !converted->contains(other.member) ||
+          !flow.inputs.contains(input))
+        continue;
+      const StoredCell cell = stored_cells(*old, row.object)[old->index_of(other)];
+      if (cell.shown(other) == kNullCell) continue;
+      PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, other, cell));
+      if (version_.cells().is_foreign_input(origin, row.id, other.member,
+                                            version_.log().pending_steps(input, *flow.before)))
+        return true;
+    }
+  return false;
+}
+
 Result<Conversions::Judgement> Conversions::judge(const Difference& difference,
                                                   Verdict unversioned) {
   if (!to_ && unversioned == Verdict::refuse) return refusal(difference.text(), nullptr);
@@ -278,7 +264,7 @@ Result<Conversions::Judgement> Conversions::judge(const Difference& difference,
     assert(!out.origin->version || to_->includes(*out.origin->version));
     if (!view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(difference.text()));
   }
-  PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
+  PTWOP_TRY(const bool is_unsure, has_foreign_input(table, column, row));
   if (is_unsure) out.verdict = Verdict::keep_stored;
   return out;
 }
@@ -296,7 +282,7 @@ Result<Deletion> Conversions::judge(const Definition& table, const RowWrites& ro
     const Standing standing = standing_of(origin, row.id, {});
     facts.is_ahead |= standing == Standing::ahead;
     facts.is_stale |= standing == Standing::stale;
-    facts.is_late |= !is_done(origin, cell_name(row.id, {}), deleting_steps(table));
+    facts.is_late |= !is_done(origin, cell_name(row.id, {}), deleting_steps(table.prefix));
     if (standing == Standing::unknown) unknown = origin;
   }
   facts.is_unknown = unknown.has_value();
@@ -309,11 +295,11 @@ Result<Deletion> Conversions::judge(const Definition& table, const RowWrites& ro
 }
 
 // A REPLACE deletes rows without a flow.
-Steps Conversions::deleting_steps(const Definition& table) const {
+Steps Conversions::deleting_steps(const std::string& prefix) const {
   Steps steps;
-  for (const Flow& flow : flows_.into({Target::Action::remove, table.prefix}))
+  for (const Flow& flow : flows_.into({Target::Action::remove, prefix}))
     steps.insert(flow.steps.begin(), flow.steps.end());
-  const bool inserts = !flows_.into({Target::Action::insert, table.prefix}).empty();
+  const bool inserts = !flows_.into({Target::Action::insert, prefix}).empty();
   return steps.empty() || inserts ? all_steps_ : steps;
 }
 
@@ -363,7 +349,7 @@ Result<void> Conversions::examine_conversions(const Definition& table, const Row
     const bool has_value = !cells[i].strong.empty() || !cells[i].weak.empty();
     const bool keeps_dropped_value = has_value && revived_.contains(id) &&
                                      (standing == Standing::unknown || !(was_shown || resets(id)));
-    PTWOP_TRY(const bool is_unsure, foreign_.has_foreign_input(table, column, row));
+    PTWOP_TRY(const bool is_unsure, has_foreign_input(table, column, row));
     if (!is_present || standing == Standing::stale || keeps_dropped_value || is_unsure) {
       coverage_.leave(origin.op, cell_name(row.id, column.member));
     } else {
@@ -394,20 +380,48 @@ Result<void> Conversions::examine(const Definition& table, const RowWrites& row,
   return examine_reads(row, is_present || was_deleted);
 }
 
+// Once a device has run a step, all must be able to.
+Result<void> Conversions::check_inputs() {
+  std::map<std::string, std::map<std::string, const Definition*>> targets;  // By input.
+  for (const auto& [target, flows] : flows_.all())
+    for (const Flow& flow : flows)
+      for (const auto& [prefix, member] : flow.inputs)
+        if (prefix != target.prefix && schema_.table_of(target.prefix) &&
+            !version_.log().steps_of(prefix, member).empty() &&
+            !version_.log().has_run_all(flow.steps.empty() ? all_steps_ : flow.steps))
+          targets[prefix][member] = schema_.table_of(target.prefix);
+  for (const auto& [prefix, by_member] : targets) {
+    const Definition* const source = schema_.base().table_of(prefix);
+    const auto check = [&, &its = by_member](const RowWrites& row) -> Result<bool> {
+      PTWOP_TRY(const auto values, version_.cells().unconverted(*source, row));
+      for (const CellVersions::Unconverted& value : values)
+        if (const Column& column = source->columns[value.column]; its.contains(column.member))
+          return fail(
+              Code::invalid_params,
+              "This migration reads {}.{} and writes to {}, but that column has values which "
+              "have missed an earlier migration. Nothing was written. ptwop_conflicts lists "
+              "them as unconverted. Upgrade the app on the devices that wrote them and sync, "
+              "or end those conflicts. Then migrate again.",
+              source->name(), column.name, its.at(column.member)->name());
+      return true;
+    };
+    if (source) PTWOP_CHECK(each_row_writes(view_.state(), prefix, {}, check));
+  }
+  return {};
+}
+
 // Another device may find later that a step uses a table which this run has not, because an ORM's
 // statements depend on the rows. So the upgrade covers whole lists.
-Result<std::optional<Upgrade>> Conversions::take_upgrade() {
+Result<Upgrade> Conversions::take_upgrade() {
   const auto roster = view_.channel()->roster();
-  if (!to_ || !roster) return std::optional<Upgrade>();
-  if (!schema_.base().own->record.empty())
-    PTWOP_CHECK(
-        coverage_.add_lists(view_, flows_.has_any() ? std::nullopt : std::optional(roster->me)));
+  if (roster && !schema_.base().own->record.empty()) {
+    PTWOP_TRY(const ListPositions lists,
+              list_positions(view_, flows_.has_any() ? std::nullopt : std::optional(roster->me)));
+    for (const auto& [list, number] : lists) coverage_.add({.list = list, .number = number});
+  }
   Upgrade upgrade{version_.from().recorded(), converted_};
   coverage_.move_into(upgrade);
-  if (!version_.is_import()) {
-    PTWOP_TRY(upgrade.report, make_report(view_, version_, flows_, found_));
-  }
-  return std::optional(std::move(upgrade));
+  return upgrade;
 }
 
 }  // namespace ptwop::tables

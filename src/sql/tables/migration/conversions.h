@@ -2,8 +2,8 @@
 // once although every device repeats the migration. README.md has the rules.
 #pragma once
 #include "sql/tables/migration/coverage.h"
-#include "sql/tables/migration/foreign_values.h"
-#include "sql/tables/migration/listed_rows.h"
+#include "sql/tables/migration/late_writes.h"
+#include "sql/tables/migration/rules.h"
 
 namespace ptwop::tables {
 
@@ -11,17 +11,7 @@ class Conversions {
  public:
   /// All must outlive this object.
   Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
-              const DataFlow& flows, const ForeignValues& foreign, LateWrites& late);
-
-  /// Call after each statement that has succeeded, other than CREATE, ALTER and DROP.
-  void note_statement(std::string_view sql, const sql::Effects& effects);
-  /// Call when rows of the table may get other values without an UPDATE: by a copy, or because they
-  /// are deleted and inserted again.
-  void note_rewrite(const Definition& table) { step_.rewritten.insert(table.prefix); }
-  /// Call with the result of VersionChange::observe().
-  void end_step(const Steps& added);
-  /// Call after the last statement, and before the methods below.
-  void finish();
+              const MigrationRecord& record, const DataFlow& flows, LateWrites& late);
 
   /// Whether the migration advances the version.
   bool is_upgrade() const { return to_.has_value(); }
@@ -64,10 +54,22 @@ class Conversions {
   /// The same for a row of a table that it neither converts nor deletes from.
   Result<void> examine_reads(const RowWrites& row, bool was_seen);
 
-  /// Returns nullopt unless the migration advances the version.
-  Result<std::optional<Upgrade>> take_upgrade();
+  /// Fails if a step's first run has carried a value that has missed a conversion into another
+  /// table.
+  Result<void> check_inputs();
+  /// Call last, if is_upgrade(). The result has no Report.
+  Result<Upgrade> take_upgrade();
+  /// The conversions that this migration has found itself. Each is true if it is of a whole column.
+  const ConversionMap& found() const { return found_; }
+  Steps deleting_steps(const std::string& prefix) const;
 
  private:
+  /// `columns` are those at its start.
+  void add_step(const RecordedStep& step, const ColumnIds& columns);
+  void find_upgrade(const ColumnIds& columns);
+  /// Whether the migration may have computed the column from a foreign value of the same row.
+  Result<bool> has_foreign_input(const Definition& table, const Column& column,
+                                 const RowWrites& row) const;
   Standing standing_of(const Provenance& origin, const std::string& id, const std::string& member);
   Result<GapFacts> gap_facts(const Difference& difference);
   ValueFacts value_facts(const Difference& difference, const Provenance& origin,
@@ -79,7 +81,6 @@ class Conversions {
   /// Records that the migration converts the column, if it can tell in which steps.
   void attribute(const Difference& difference);
   Steps converting_steps(const ColumnId& column) const;
-  Steps deleting_steps(const Definition& table) const;
   void add_conversion(const ColumnId& column, const Steps& steps, bool has_changed);
   void add_revived(const ColumnId& column, const Steps& steps);
   /// Whether the old values of a column that was dropped and added again are replaced.
@@ -92,16 +93,9 @@ class Conversions {
   OwnSchemaChange& schema_;
   VersionChange& version_;
   const DataFlow& flows_;
-  const ForeignValues& foreign_;
   LateWrites& late_;
 
-  /// What the statements since the last write to the journal have done.
-  struct OpenStep {
-    std::set<ColumnId> converted, assigned;
-    std::set<std::string> rewritten;
-  } step_;
   Steps last_steps_, all_steps_;
-  std::set<ColumnId> present_;  ///< At the end of the last step.
   std::set<ColumnId> known_;    ///< Those that this device has ever had.
   std::set<ColumnId> dropped_;  ///< By this migration or an earlier upgrade.
   /// The steps that may have converted a column, or any column of a table.
@@ -109,10 +103,9 @@ class Conversions {
   std::map<std::string, Steps> rewritten_;
   std::set<ColumnId> revived_;
   ConversionMap converted_;
-  /// Those of them that this migration has found itself. Each is true if it is of a whole column.
   ConversionMap found_;
 
-  std::optional<Version> to_;  ///< Set by finish(), if the migration advances the version.
+  std::optional<Version> to_;  ///< Set if the migration advances the version.
   Coverage coverage_;
 };
 

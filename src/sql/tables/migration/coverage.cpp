@@ -25,18 +25,6 @@ void Coverage::leave(const types::OpId& op, const std::string& cell) {
   first = std::min(first, op.number);
 }
 
-Result<void> Coverage::add_lists(const View& view, const std::optional<list::PublicKey>& writer) {
-  const Bytes lists = engine::meta_key(engine::Meta::list, view.channel()->number);
-  const auto add_list = [&](BytesView key, BytesView stored) -> Result<void> {
-    PTWOP_TRY(const engine::ListRecord list, engine::decode_list(stored));
-    if ((!writer || list.name.writer == *writer) && !list.name.control &&
-        key.size() == lists.size() + list::ListId::kSize)
-      add({.list = list::ListId::from(key.substr(lists.size())), .number = list.applied.number});
-    return {};
-  };
-  return engine::each_row(*view.documents(), engine::Table::meta, lists, add_list);
-}
-
 void Coverage::move_into(Upgrade& upgrade) {
   for (const auto& [list, first] : first_left_)
     if (const auto last = examined_.find(list); last != examined_.end())

@@ -12,8 +12,6 @@ class Coverage {
   void add(const RowWrites& row);
   /// Excludes one cell_name(), which `op` has written.
   void leave(const types::OpId& op, const std::string& cell);
-  /// Adds all that the view has from the lists of one writer, or of all.
-  Result<void> add_lists(const View& view, const std::optional<list::PublicKey>& writer);
 
   /// Sets Upgrade::examined and Upgrade::skipped.
   void move_into(Upgrade& upgrade);

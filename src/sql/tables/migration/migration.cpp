@@ -59,8 +59,7 @@ Result<void> Migration::begin(sqlite3* connection) {
   for (const auto& [prefix, table] : schema_.base().tables) {
     PTWOP_TRY(rows_[prefix], count_rows(connection, table.name()));
   }
-  written_.clear();
-  plainly_copied_.emplace();
+  record_.truncate(0);
   return schema_.edit(connection);
 }
 
@@ -106,31 +105,29 @@ std::string Migration::rewrite(sqlite3* connection, std::string_view sql) {
   if (has_term(sql, {"pragma"}) && has_term(sql, {"foreign_key_check"}))
     return "SELECT * FROM pragma_foreign_key_check LIMIT 0";
   const Insert insert = parse_insert(terms, find);
+  const auto& copy = statement_.copy = parse_copy(connection, sql, find);
+  const auto drops_target = [&](const auto& one) { return one.dropped == copy->target->prefix; };
+  statement_.is_muted = copy && schema_.names().has_copy(lower(copy->source->name())) &&
+                        record_.any_statement(drops_target);
+  const bool fills_old_table = statement_.fills_old_table =
+      !statement_.is_muted && insert.table && schema_.base().table_of(insert.table->prefix);
   statement_.ignores = insert.ignores;
-  copy_ = parse_copy(connection, sql, find);
-  is_muted_ = copy_ && schema_.names().has_copy(lower(copy_->source->name())) &&
-              dropped_.contains(copy_->target->prefix);
-  replaces_ = !is_muted_ && insert.table && schema_.base().table_of(insert.table->prefix);
-  if (copy_ && !copy_->with_hidden_key.empty() && !replaces_ &&
-      !schema_.names().has_copy(lower(copy_->target->name())))
-    return copy_->with_hidden_key;
+  statement_.replaces = fills_old_table && !insert.ignores &&
+                        (insert.replaces || has_token(insert.table->sql, {"replace"}));
+  if (copy && !copy->with_hidden_key.empty() && !fills_old_table &&
+      !schema_.names().has_copy(lower(copy->target->name())))
+    return copy->with_hidden_key;
   statement_.may_replace =
-      replaces_ && insert.table->has_unique && insert.table->is_keyed_by_rowid &&
-      (insert.into[-1].is({"replace"}) || has_token(insert.table->sql, {"replace"}));
+      statement_.replaces && insert.table->has_unique && insert.table->is_keyed_by_rowid;
   std::string out = with_generated_keys(sql, find, InsertKind::seed);
   // A first attempt that fails could not be repeated. See Retry::replacing.
-  if (replaces_ && has_token(insert.table->sql, {"rollback", "fail"}))
+  if (fills_old_table && has_token(insert.table->sql, {"rollback", "fail"}))
     return or_replace(out).value_or(out);
   return out;
 }
 
-void Migration::begin_statement(std::string_view sql, const json::Value* args) {
-  references_.note_statement(sql, args);
-  statement_ = {log_.size()};
-}
-
 const Definition* Migration::indexed_table(std::string_view sql) const {
-  if (copy_) return copy_->whole_table.empty() ? nullptr : copy_->source;
+  if (const auto& copy = statement_.copy) return copy->whole_table.empty() ? nullptr : copy->source;
   const std::string name = table_of_index(sql);
   return sql::take_verb(sql).is({"create"}) ? schema_.named(lower(name)) : nullptr;
 }
@@ -144,23 +141,30 @@ Result<Retry> Migration::begin_retry(sqlite3* connection, std::string_view sql,
     facts.can_replace |= table && schema_.base().table_of(table->prefix);
     facts.meets_converted |= table && foreign_.is_behind(*table);
   }
-  facts.can_replace &= !is_muted_ && or_replace(rewritten).has_value();
-  if (copy_) facts.meets_converted = foreign_.is_behind(*copy_->source);
+  facts.can_replace &= !statement_.is_muted && or_replace(rewritten).has_value();
+  if (statement_.copy) facts.meets_converted = foreign_.is_behind(*statement_.copy->source);
   if (const Definition* const table = indexed_table(sql)) {
     PTWOP_TRY(facts.adds_unique, has_several_writers(*table));
   }
   const Retry retry = choose_retry(facts);
-  if (retry == Retry::replacing || retry == Retry::unchecked) {
-    log_.truncate(statement_.seeds_before);
-    statement_ = {.seeds_before = log_.size(), .is_repeated = retry == Retry::replacing};
-  }
+  if (retry == Retry::none) return retry;
+  record_.truncate(statement_.record_size);
+  statement_.is_repeated = retry == Retry::replacing;
+  statement_.may_replace = false;
+  statement_.has_displaced_own_row = statement_.has_displaced_other_row = false;
+  statement_.deleted.clear();
+  statement_.rewritten.clear();
   return retry;
 }
 
 Result<void> Migration::note_steps(sqlite3* connection, const Steps& added) {
-  conversions_.end_step(added);
-  if (added.empty()) return {};
-  return foreign_.end_step(connection, flows_.end_step(added));
+  return added.empty() ? Result<void>() : end_recorded_step(connection, added);
+}
+
+Result<void> Migration::end_recorded_step(sqlite3* connection, const Steps& added) {
+  PTWOP_CHECK(foreign_.put_back_rewritten(connection));
+  record_.end_step(added, version_.to());
+  return {};
 }
 
 Result<bool> Migration::has_several_writers(const Definition& table) const {
@@ -182,27 +186,27 @@ Result<void> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
   PTWOP_TRY(const int64_t before, count_rows(connection, table->name()));
   constexpr const char* kSkip = " WHERE 1 ON CONFLICT DO NOTHING";
   int64_t kept = 0;
-  if (copy_) {
+  if (statement_.copy) {
     PTWOP_TRY(const auto copy,
-              sql::prepare(connection, rewrite(connection, copy_->whole_table + kSkip)));
+              sql::prepare(connection, rewrite(connection, statement_.copy->whole_table + kSkip)));
     PTWOP_CHECK(sql::bind(copy.get(), args, true));
     PTWOP_CHECK(run_statement(copy.get()));
     kept = sqlite3_changes64(connection);
   } else {
     const std::string name = sql::quote_name(table->name()), columns = table->column_list();
     Result<void> done;
-    is_muted_ = true;
+    statement_.is_muted = true;
     for (const std::string& step :
          {fmt::format("CREATE TEMP TABLE ptwop_all AS SELECT {} FROM {}", columns, name),
           "DELETE FROM " + name, std::string(sql),
           fmt::format("INSERT INTO {} ({}) SELECT * FROM ptwop_all{}", name, columns, kSkip),
           std::string("DROP TABLE ptwop_all")})
       if (done) done = execute(connection, step);
-    is_muted_ = false;
+    statement_.is_muted = false;
     if (!done) return done.error();
     PTWOP_TRY(kept, count_rows(connection, table->name()));
   }
-  rows_[table->prefix] -= before - kept;
+  record_.add_duplicates(table->prefix, before - kept);
   return {};
 }
 
@@ -210,7 +214,7 @@ Result<void> Migration::skip_duplicates(sqlite3* connection, std::string_view sq
 /// inserted by another device. If the store cannot be read, check() fails.
 bool Migration::is_own_row(const std::string& id) const {
   const Schema& base = schema_.base();
-  if (!base.table_of(id) || log_.has_seed(id)) return true;
+  if (!base.table_of(id) || record_.has(RowEvent::seeded, id)) return true;
   const auto is_own = is_own_seed(view_.state(), *base.own, id);
   if (is_own && *is_own) return true;
   // Another device's seed may stem from rows that this one never had, so it fails no statement.
@@ -219,94 +223,106 @@ bool Migration::is_own_row(const std::string& id) const {
   return is_earlier && *is_earlier;
 }
 
-// A seed gives way to the rows that it displaces, unless they are this device's own seeds. To
-// replace one of those is to change or delete it.
+// A seed gives way to the rows that it displaces. But to replace one of this device's own seeds is
+// to change or delete it, and the same holds if the app has asked to replace a user's row.
+void Migration::note_displaced(const std::string& id) {
+  const bool is_own = is_own_row(id);
+  (is_own ? statement_.has_displaced_own_row : statement_.has_displaced_other_row) = true;
+  bool is_replaced = is_own;
+  if (!is_own && statement_.replaces && !statement_.is_repeated) {
+    const auto row = RowWrites::read(view_.state(), id);
+    is_replaced = row && *row && (types::has_put((*row)->stored) || (*row)->edits().size() > 1);
+    if (is_replaced) statement_.rewritten.emplace(prefix_of(id));
+    if (is_replaced) statement_.updated.insert(id);
+  }
+  record_.add(is_replaced ? RowEvent::deleted : RowEvent::displaced, id);
+}
+
 void Migration::note(sqlite3* connection, int action, const Definition& table, int64_t rowid) {
-  if (!copy_ || !copy_->is_plain || replaces_) plainly_copied_.reset();
+  statement_.has_changed_row = true;
   if (action != SQLITE_INSERT && table.has_full_text)
     schema_.full_text_writes().note_stale_row(schema_.full_texts(), table, rowid);
-  if (action == SQLITE_DELETE && !is_muted_) references_.note_deleted(table, rowid);
-  if (action == SQLITE_INSERT && !is_muted_ && seeds_.needs_inserts(table))
-    if (const auto id = hooked_row_id(connection, table, true, rowid)) seeds_.note_insert(*id);
-  const bool is_old = schema_.base().table_of(table.prefix) != nullptr;
-  if (is_muted_ || (!is_old && !statement_.is_repeated)) return;
-  written_.insert(table.prefix);
-  if (action == SQLITE_UPDATE && !foreign_.is_behind(table)) return;
+  if (statement_.is_muted || (action == SQLITE_UPDATE && !foreign_.is_behind(table))) return;
   const auto id = hooked_row_id(connection, table, action != SQLITE_DELETE, rowid);
   if (!id) return;
-  if (action == SQLITE_UPDATE) return foreign_.note_update(*id);
+  if (action == SQLITE_DELETE && table.is_keyed_by_rowid) record_.add(RowEvent::removed, *id);
+  if (action == SQLITE_INSERT) record_.add_insertion(*id);
+  if (!schema_.base().table_of(table.prefix) && !statement_.is_repeated) return;
+  if (action == SQLITE_UPDATE) return void(statement_.updated.insert(*id));
   const int depth = sqlite3_preupdate_depth(connection);
   std::vector<std::string>& deleted = statement_.deleted[depth];
-  if (action == SQLITE_DELETE && is_own_row(*id)) conversions_.note_rewrite(table);
+  if (action == SQLITE_DELETE && is_own_row(*id)) statement_.rewritten.insert(table.prefix);
   if (action == SQLITE_DELETE) return deleted.push_back(*id);
   for (const std::string& other : std::exchange(deleted, {})) {
     // A trigger can also delete a row with a statement of its own.
     const bool is_displaced = depth == 0 || statement_.is_repeated || other == *id;
-    if (!is_displaced || !other.starts_with(table.prefix)) {
-      log_.add_deleted(other);
-      continue;
-    }
-    const bool is_own = is_own_row(other);
-    (is_own ? statement_.has_displaced_own_row : statement_.has_displaced_other_row) = true;
-    is_own ? log_.add_deleted(other) : log_.add_displaced(other);
+    if (is_displaced && other.starts_with(table.prefix))
+      note_displaced(other);
+    else
+      record_.add(RowEvent::deleted, other);
   }
   if (is_own_row(*id)) return;
-  log_.add_seed(*id);
-  if (statement_.is_repeated) log_.add_yielding(*id);
+  record_.add(RowEvent::seeded, *id);
+  if (statement_.is_repeated) record_.add(RowEvent::yielding, *id);
 }
 
-// A column that is dropped and added again loses its values without a write.
-void Migration::note_dropped_columns() {
+Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql,
+                                       const sql::Effects& effects, const std::string& dropped) {
+  RecordedStatement definition;
+  definition.dropped = dropped;
+  // A column that is dropped and added again loses its values without a write.
   for (const auto& [prefix, old] : schema_.base().tables)
     if (const Definition* const now = schema_.table_of(prefix); now && now->sql != old.sql)
       for (const Column& column : old.columns)
         if (std::ranges::count(now->columns, column.member, &Column::member) == 0)
-          absent_.emplace(prefix, column.member);
-}
-
-Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql,
-                                       const sql::Effects& effects) {
-  note_dropped_columns();
+          definition.lacked.emplace(prefix, column.member);
+  record_.add(std::move(definition));
   const std::string insert = as_insert(sql);
-  copy_ = parse_copy(connection, insert, schema_.finder());
-  sql::Effects filling;  // Of a CREATE TABLE … AS.
-  if (!insert.empty())
-    filling = {
-        .written = {parse_insert(terms_of(insert)).name}, .read = effects.read, .inserts = true};
-  return end_statement(connection, {}, nullptr, &filling);
+  if (insert.empty()) return {};
+  statement_.copy = parse_copy(connection, insert, schema_.finder());
+  const sql::Effects filling{.written = {parse_insert(terms_of(insert)).name},
+                             .read = effects.read,
+                             .inserts = true,
+                             .selects = true};
+  PTWOP_CHECK(end_statement(connection, {}, nullptr, filling, true));
+  return {};
 }
 
-Result<void> Migration::end_statement(sqlite3* connection, std::string_view sql,
-                                      const json::Value* args, const sql::Effects* effects) {
-  replaces_ = false;
-  const bool is_rebuild = std::exchange(is_muted_, false);
-  auto copy = std::exchange(copy_, std::nullopt);
-  if (!effects) {
-    log_.truncate(statement_.seeds_before);
-    return {};
+// With OR FAIL, a statement that fails keeps its changes so far.
+Result<bool> Migration::end_statement(sqlite3* connection, std::string_view sql,
+                                      const json::Value* args, const sql::Effects& effects,
+                                      bool has_succeeded) {
+  const bool has_changes = sqlite3_changes64(connection) > 0;
+  if (!has_succeeded && !(statement_.has_changed_row && has_changes)) {
+    record_.truncate(statement_.record_size);
+    return false;
   }
-  for (const auto& [depth, ids] : std::exchange(statement_.deleted, {}))
-    for (const std::string& id : ids) log_.add_deleted(id);
-  conversions_.note_statement(sql, *effects);
-  if (sqlite3_changes64(connection) == 0)
-    PTWOP_CHECK(references_.check_lookup(connection, sql, args, schema_.finder(), version_.to()));
-  flows_.note_statement({*effects, copy ? &*copy : nullptr, is_rebuild, statement_.ignores});
-  PTWOP_CHECK(foreign_.end_statement(connection));
-  if (schema_.journals().contains_any(effects->written)) return end_step(connection);
-  return track_copies(connection, sql, args, std::move(copy));
+  Statement statement = std::exchange(statement_, {});
+  for (const auto& [depth, ids] : statement.deleted)
+    for (const std::string& id : ids) record_.add(RowEvent::deleted, id);
+  record_integers(sql, args, record_);
+  if (!has_changes)
+    PTWOP_CHECK(SeedReferences(view_, record_)
+                    .check_lookup(connection, sql, args, schema_.finder(), version_.to()));
+  const auto& copy = statement.copy;
+  RecordedStatement recorded = record_.describe(
+      {sql, effects, copy ? &*copy : nullptr, statement.is_muted, statement.ignores});
+  recorded.is_plain_copy &= !statement.fills_old_table;
+  recorded.rewritten.merge(statement.rewritten);
+  record_.add(std::move(recorded));
+  PTWOP_CHECK(foreign_.put_back(connection, statement.updated));
+  PTWOP_CHECK(schema_.journals().contains_any(effects.written)
+                  ? end_step(connection)
+                  : track_copies(connection, sql, args, std::move(statement.copy)));
+  return true;
 }
 
 Result<void> Migration::track_copies(sqlite3* connection, std::string_view sql,
                                      const json::Value* args, std::optional<CopyStatement> copy) {
-  if (copy) {
-    written_.insert(copy->source->prefix);
-    if (!copy->is_plain) conversions_.note_rewrite(*copy->source);
-    if (!copy->is_plain) foreign_.note_rewrite(*copy->source);
-    if (plainly_copied_ && copy->is_plain) plainly_copied_->insert(copy->source->prefix);
+  if (copy)
     return schema_.edit(connection, [&](NameTracker& names) {
       names.note_copy(lower(copy->target->name()), std::move(copy->copy));
     });
-  }
   auto update = parse_column_update(connection, sql, args, schema_.finder());
   if (!update) return {};
   return schema_.edit(connection, [&](NameTracker& names) {
@@ -346,14 +362,75 @@ Result<void> Migration::check_defaults(sqlite3* connection, const Definition& ta
                          fmt::format("SELECT 1 FROM {} WHERE {} = ?", sql::quote_name(table.name()),
                                      sql::quote_name(column.name)),
                          {column.fallback}, [&](sqlite3_stmt*) { return !(is_used = true); }));
-    if (is_used) PTWOP_CHECK(references_.check(connection, column, column.fallback));
+    if (is_used) PTWOP_CHECK(backfill_->references().check(connection, column, column.fallback));
   }
   return {};
 }
 
+// Such a copy belongs to no step, so no device could tell which writes it has lacked. A table that
+// has documents was filled by a release that allowed this, and all devices must be able to follow.
+Result<void> Migration::check_trailing_copies() {
+  if (version_.has_changed()) return {};
+  for (const Target& target : backfill_->flows().trailing_copies()) {
+    const bool is_table_copy = record_.any_statement([&](const RecordedStatement& one) {
+      return !one.copied.empty() && one.written.contains(target);
+    });
+    const bool has_version = !schema_.base().own->steps.empty();
+    PTWOP_TRY(const auto ids, types::scan_keys(view_.state(), types::Space::state,
+                                               types::keys_with(target.prefix), 1));
+    if (schema_.base().table_of(target.prefix)
+            ? has_version && backfill_->has_ops() &&
+                  (is_table_copy || target.action == Target::Action::update)
+            : ids.empty() && (has_version || is_table_copy))
+      return fail(
+          Code::invalid_params,
+          "This migration copies values into {}, but records no step, so the edits of other "
+          "devices would miss the copy. Nothing was written. Run the whole script in one "
+          "transaction, together with its write of the journal or of PRAGMA user_version. "
+          "With goose, remove NO TRANSACTION.",
+          schema_.table_of(target.prefix)->name());
+  }
+  return {};
+}
+
+Result<void> Migration::check_table(sqlite3* connection, const Definition& table,
+                                    const Definition* old) {
+  const std::string& prefix = table.prefix;
+  const auto has_table = [&prefix](const auto& columns) {
+    return std::ranges::any_of(columns, [&](const auto& one) { return one.first.first == prefix; });
+  };
+  const bool is_converted =
+      backfill_->converts(table) || record_.any_statement([&](const RecordedStatement& one) {
+        return std::ranges::any_of(table.columns, [&](const Column& column) {
+          return one.lacked.contains({prefix, column.member});
+        });
+      });
+  const bool is_written = is_converted || record_.any_statement([&](const RecordedStatement& one) {
+    return one.copied == prefix || one.dropped == prefix || has_table(one.assigned) ||
+           std::ranges::count(one.written, prefix, &Target::prefix) > 0;
+  });
+  if (old && !is_written && old->sql == table.sql) return {};
+
+  PTWOP_CHECK(backfill_->references().read_foreign_keys(connection, table, schema_.finder()));
+  if (old) PTWOP_CHECK(check_defaults(connection, table, *old));
+  const int64_t old_rows = old ? rows_[prefix] - record_.count_set_aside(prefix) : 0;
+  const auto writes_otherwise = [](const RecordedStatement& one) {
+    return !one.is_plain_copy &&
+           !(one.written.empty() && one.assigned.empty() && one.copied.empty());
+  };
+  if (old && !is_converted && !record_.any_statement(writes_otherwise) &&
+      record_.any_statement([&](const RecordedStatement& one) { return one.copied == prefix; })) {
+    PTWOP_TRY(const bool is_same, shows_same_values(connection, *old, table));
+    PTWOP_TRY(const int64_t rows, count_rows(connection, table.name()));
+    if (is_same && rows == old_rows) return {};
+  }
+  return !old || is_written ? backfill_->check(connection, {&table, old, old_rows})
+                            : Result<void>();
+}
+
 Result<void> Migration::check(sqlite3* connection) {
-  PTWOP_CHECK(foreign_.end_step(connection, flows_.finish()));
-  conversions_.finish();
+  PTWOP_CHECK(end_recorded_step(connection, {}));
+  backfill_.emplace(view_, schema_, version_, record_, weak_name_);
   for (const auto& [name, table] : schema_.tables()) {
     const Definition* const former = schema_.names().was_dropped(name)
                                          ? nullptr
@@ -361,47 +438,23 @@ Result<void> Migration::check(sqlite3* connection) {
     const Definition* const old = former && former->prefix == table.prefix ? former : nullptr;
     if (former && !old) PTWOP_CHECK(check_key_change(*former));
     schema_.history().former_keys.erase(table.prefix);
-    const bool is_converted =
-        conversions_.affects(table) ||
-        std::ranges::any_of(table.columns, [&, &prefix = table.prefix](const Column& column) {
-          return absent_.contains({prefix, column.member});
-        });
-    const bool is_written =
-        is_converted || written_.contains(table.prefix) || dropped_.contains(table.prefix);
-    if (old && !is_written && old->sql == table.sql) continue;
-
-    PTWOP_CHECK(references_.read_foreign_keys(connection, table, schema_.finder()));
-    if (old) PTWOP_CHECK(check_defaults(connection, table, *old));
-    const int64_t old_rows = old ? rows_[table.prefix] - log_.count_displaced(table.prefix) : 0;
-    if (old && !is_converted && plainly_copied_ && plainly_copied_->contains(table.prefix)) {
-      PTWOP_TRY(const bool is_same, shows_same_values(connection, *old, table));
-      PTWOP_TRY(const int64_t rows, count_rows(connection, table.name()));
-      if (is_same && rows == old_rows) continue;
-    }
-    if (!old || is_written) PTWOP_CHECK(backfill_.check(connection, {&table, old, old_rows}));
+    PTWOP_CHECK(check_table(connection, table, old));
   }
-  PTWOP_CHECK(backfill_.finish(unseen_));
+  PTWOP_CHECK(backfill_->finish(unseen_));
+  PTWOP_CHECK(check_trailing_copies());
   version_.note_withdrawn(schema_.history().withdrawn);
   // `doctor` reports a device that has run a migration, and has no version.
   MigrationHistory::Names& runs = schema_.history().runs;
   const bool is_first_unversioned = runs.empty() && version_.to().recorded().empty();
-  if ((backfill_.has_ops() && view_.channel()->writable) || is_first_unversioned)
+  if ((backfill_->has_ops() && view_.channel()->writable) || is_first_unversioned)
     runs.insert(weak_name_);
   return {};
 }
 
-// The version comes first, so that it covers the operations. The upgrade comes last, because an
-// interrupted migration has not written all seeds for the rows that it has examined.
 Result<bool> Migration::add_ops(sqlite3* connection, OpBatch& batch,
                                 std::vector<std::string>& overwritten) {
   if (!view_.channel()->writable) return false;
-  if (backfill_.has_ops()) PTWOP_CHECK(version_.begin_migration(batch));
-  PTWOP_TRY(const bool has_more, backfill_.add_ops(connection, batch, overwritten));
-  if (has_more) return true;
-  PTWOP_TRY(auto upgrade, conversions_.take_upgrade());
-  if (upgrade && upgrade->report) upgrade->report->results = backfill_.results();
-  PTWOP_CHECK(version_.end_migration(batch, std::move(upgrade)));
-  return false;
+  return backfill_->add_ops(connection, batch, overwritten);
 }
 
 }  // namespace ptwop::tables

@@ -2,8 +2,7 @@
 // then discarded. Only the new schema, and the changes that backfill.h finds, are committed.
 #pragma once
 #include "sql/tables/migration/backfill.h"
-#include "sql/tables/migration/migration_statements.h"
-#include "sql/tables/writes/own_schema_change.h"
+#include "sql/tables/migration/foreign_values.h"
 
 namespace ptwop::tables {
 
@@ -12,30 +11,19 @@ class Migration {
   /// All must outlive this object.
   Migration(const View& view, OwnSchemaChange& schema, VersionChange& version,
             std::string weak_name)
-      : view_(view),
-        schema_(schema),
-        version_(version),
-        weak_name_(std::move(weak_name)),
-        references_(view),
-        flows_(schema, version),
-        foreign_(view, schema, version, flows_),
-        late_(view, schema, version),
-        conversions_(view, schema, version, flows_, foreign_, late_),
-        listed_(view, schema, version, flows_, late_),
-        seeds_(view, schema, version, flows_, late_, listed_),
-        backfill_(view, schema, weak_name_,
-                  {flows_, foreign_, log_, references_, conversions_, seeds_, listed_}) {}
+      : view_(view), schema_(schema), version_(version), weak_name_(std::move(weak_name)) {}
 
   /// Removes the rows that break NOT NULL or CHECK, because a rebuild would fail on them.
   Result<void> begin(sqlite3* connection);
 
   /// Call before each of the app's statements.
-  void begin_statement(std::string_view sql, const json::Value* args);
+  void begin_statement() { statement_ = {record_.size()}; }
   /// Call these before and after each statement other than CREATE, ALTER and DROP. The first
-  /// returns the statement to run instead. `effects` is null if the statement has failed.
+  /// returns the statement to run instead. The second returns false if the statement has failed
+  /// and left no change.
   std::string rewrite(sqlite3* connection, std::string_view sql);
-  Result<void> end_statement(sqlite3* connection, std::string_view sql, const json::Value* args,
-                             const sql::Effects* effects);
+  Result<bool> end_statement(sqlite3* connection, std::string_view sql, const json::Value* args,
+                             const sql::Effects& effects, bool has_succeeded);
   /// Call if the statement has failed as `rewritten`, and then run it again as the result says.
   /// After Retry::replacing, the caller must undo the statement if has_displaced_own_row(), because
   /// SQLite would fail too. After Retry::unchecked, end_statement() puts converted values back.
@@ -57,18 +45,14 @@ class Migration {
   }
   /// Call with the result of VersionChange::observe().
   Result<void> note_steps(sqlite3* connection, const Steps& added);
-  /// Call after CREATE, ALTER and DROP.
+  /// Call after CREATE, ALTER and DROP. `dropped` is the prefix of the table that it has dropped.
   Result<void> end_definition(sqlite3* connection, std::string_view sql,
-                              const sql::Effects& effects);
-  /// Call before a table is dropped.
-  void note_drop(const std::string& name) {
-    if (const Definition* const table = schema_.named(lower(name))) dropped_.insert(table->prefix);
-  }
+                              const sql::Effects& effects, const std::string& dropped);
   /// The body of SQLite's pre-update hook.
   void note(sqlite3* connection, int action, const Definition& table, int64_t rowid);
   /// See sql::Savepoints::apply().
   void on_savepoint(std::string_view action, const std::string& name) {
-    log_.truncate(savepoints_.apply(action, name, log_.size()));
+    record_.on_savepoint(action, name);
   }
 
   /// Fails if the migration has done what other devices could not repeat.
@@ -86,8 +70,12 @@ class Migration {
   /// Calls NameTracker for a statement that copies a table or a column.
   Result<void> track_copies(sqlite3* connection, std::string_view sql, const json::Value* args,
                             std::optional<CopyStatement> copy);
-  void note_dropped_columns();
   bool is_own_row(const std::string& id) const;
+  /// Takes a row that an insertion has displaced.
+  void note_displaced(const std::string& id);
+  Result<void> end_recorded_step(sqlite3* connection, const Steps& added);
+  Result<void> check_trailing_copies();
+  Result<void> check_table(sqlite3* connection, const Definition& table, const Definition* old);
   Result<void> check_key_change(const Definition& old);
   Result<void> check_defaults(sqlite3* connection, const Definition& table, const Definition& old);
 
@@ -95,33 +83,25 @@ class Migration {
   OwnSchemaChange& schema_;
   VersionChange& version_;
   const std::string weak_name_;
-  SeedLog log_;
-  sql::Savepoints savepoints_;
-  SeedReferences references_;
-  DataFlow flows_;
-  ForeignValues foreign_;
-  LateWrites late_;
-  Conversions conversions_;
-  ListedRows listed_;
-  Seeds seeds_;
-  Backfill backfill_;
-  /// By prefix: how many of a table's rows must remain, and whether it may have changed.
-  std::map<std::string, int64_t> rows_;
-  std::set<std::string> written_, dropped_;
+  MigrationRecord record_{schema_, version_.to()};
+  ForeignValues foreign_{view_, schema_, version_.cells(), record_};
+  std::optional<Backfill> backfill_;     ///< Set by check().
+  std::map<std::string, int64_t> rows_;  ///< By prefix: how many rows a table had at the start.
   std::set<std::string> unseen_;  ///< The ids of the rows that are hidden, or break a constraint.
-  std::set<std::pair<std::string, std::string>> absent_;  ///< Old columns that it has lacked.
-  /// The sources of plain copies. Unset once the migration has written rows in another way.
-  std::optional<std::set<std::string>> plainly_copied_{std::in_place};
-  bool is_muted_ = false;              ///< The running statement only moves old rows.
-  std::optional<CopyStatement> copy_;  ///< Of the running statement.
-  bool replaces_ = false;              ///< The running statement inserts into an old table.
+  /// The running one.
   struct Statement {
-    size_t seeds_before = 0;
+    size_t record_size = 0;  ///< Before it.
+    std::optional<CopyStatement> copy = {};
+    bool is_muted = false;  ///< It only moves old rows.
+    bool fills_old_table = false;
+    bool ignores = false, replaces = false;  ///< As the app has written it. See Insert.
+    bool may_replace = false;
     bool is_repeated = false;  ///< With Retry::replacing.
-    bool ignores = false;      ///< See Insert.
-    bool may_replace = false, has_displaced_own_row = false, has_displaced_other_row = false;
+    bool has_changed_row = false, has_displaced_own_row = false, has_displaced_other_row = false;
     /// The rows that it has deleted since it last inserted one, by the depth of triggers.
     std::map<int, std::vector<std::string>> deleted = {};
+    std::set<std::string> updated = {};    ///< For ForeignValues::put_back().
+    std::set<std::string> rewritten = {};  ///< See RecordedStatement.
   } statement_;
 };
 

@@ -12,6 +12,7 @@ struct CopyStatement {
   bool has_key = false;  ///< It sets the target's key.
   /// It copies all rows with their key, and each value as it is, to one column.
   bool is_plain = false;
+  bool is_row_wise = false;  ///< Each row stems from one row of the source, and from no other.
   /// The same statement that also copies kHiddenKey. Empty unless both tables have one, and each
   /// row stems from one row.
   std::string with_hidden_key = {};

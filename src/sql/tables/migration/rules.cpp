@@ -23,33 +23,26 @@ Verdict judge_by_version(const ValueFacts& facts) {
   return changes ? Verdict::change : Verdict::keep_stored;
 }
 
-ResultDoubt judge_differing_result(const ResultFacts& facts) {
-  if (facts.near == Lateness::certain) return ResultDoubt::certain;
-  if (facts.has_newer_input || std::max(facts.near, facts.far) < Lateness::received)
-    return ResultDoubt::none;
-  return ResultDoubt::unless_random;
+bool lists_differing_result(const ResultFacts& facts) {
+  if (facts.lateness == Lateness::certain) return true;
+  return facts.lateness == Lateness::received && !facts.has_newer_input && !facts.reads_other_rows;
 }
 
 Deletion judge_deletion(const DeletionFacts& facts) {
-  if (facts.has_unconverted_value || facts.is_ahead || facts.is_stale) return Deletion::spare;
-  if (!facts.is_late) return Deletion::spare_as_before;
+  if (facts.has_unconverted_value || facts.is_ahead || facts.is_stale || !facts.is_late)
+    return Deletion::spare;
   return facts.is_unknown ? Deletion::refuse : Deletion::remove;
 }
 
-SeedVerdict judge_seed(const SeedFacts& facts) {
+bool inserts_seed(const SeedFacts& facts) {
   using Parent = SeedFacts::Parent;
-  if (facts.is_referred_to) return {.inserts = true, .lists = facts.has_unrepeated};
+  if (facts.is_referred_to) return true;
   // A default row is inserted unless the device may have received it with other values.
-  if (!facts.has_inputs) return {.inserts = !facts.has_unrepeated, .lists = false};
-  if (facts.lateness == Lateness::none) return {.inserts = false, .lists = false};
-
-  const bool is_late = facts.lateness == Lateness::certain;
-  if (facts.parent == Parent::newer) return {.inserts = false, .lists = is_late};
-  if (!facts.has_unrepeated)
-    return {.inserts = true, .lists = facts.parent != Parent::late && facts.has_newer_inputs};
+  if (!facts.has_inputs) return !facts.has_unrepeated;
+  if (facts.lateness == Lateness::none || facts.parent == Parent::newer) return false;
   // If the run repeats some seeds, their values are not random, so this one is new.
-  const bool is_new = facts.parent != Parent::late && facts.repeats_some && facts.counts_differ;
-  return {.inserts = is_new, .lists = is_late || facts.counts_differ};
+  return !facts.has_unrepeated ||
+         (facts.parent != Parent::late && facts.repeats_some && facts.counts_differ);
 }
 
 Retry choose_retry(const FailureFacts& facts) {

@@ -43,17 +43,12 @@ struct ValueFacts {
 Verdict judge_by_version(const ValueFacts& facts);
 
 struct ResultFacts {
-  Lateness near;         ///< Of the inputs in the row and in those that it refers to.
-  Lateness far;          ///< Of the inputs in any row.
-  bool has_newer_input;  ///< In the near rows. It explains another result.
-};
-enum class ResultDoubt : uint8_t {
-  none,
-  unless_random,  ///< The row is listed if the run has repeated some result in that column.
-  certain,
+  Lateness lateness;      ///< Of the inputs in the row.
+  bool has_newer_input;   ///< In the row. It explains another result.
+  bool reads_other_rows;  ///< A late write then lists the table.
 };
 /// Judges a result that differs from that of an earlier run, which stands.
-ResultDoubt judge_differing_result(const ResultFacts& facts);
+bool lists_differing_result(const ResultFacts& facts);
 
 struct DeletionFacts {
   bool has_unconverted_value = false;
@@ -61,12 +56,7 @@ struct DeletionFacts {
   bool is_ahead = false, is_stale = false, is_unknown = false;
   bool is_late = false;  ///< One of them has not been read by a run of these steps.
 };
-enum class Deletion : uint8_t {
-  remove,
-  spare,
-  spare_as_before,  ///< An earlier run has read the row, and kept it.
-  refuse,
-};
+enum class Deletion : uint8_t { remove, spare, refuse };
 Deletion judge_deletion(const DeletionFacts& facts);
 
 /// Of a seed that no device has written, from a step that has completed elsewhere.
@@ -78,17 +68,12 @@ struct SeedFacts {
   bool has_inputs;      ///< The step has read rows before it inserted the seed.
   /// Of its late parents, or else of the inputs in the tables that have none of its parents.
   Lateness lateness;
-  bool has_newer_inputs;  ///< Those tables have writes of a version that has the step.
   /// An earlier run has inserted a row for that parent, and this run has not repeated it.
   bool has_unrepeated;
   bool counts_differ;  ///< The number of those rows is not that of the new seeds.
   bool repeats_some;   ///< This run has repeated some seed of the table.
 };
-struct SeedVerdict {
-  bool inserts, lists;
-  bool operator==(const SeedVerdict&) const = default;
-};
-SeedVerdict judge_seed(const SeedFacts& facts);
+bool inserts_seed(const SeedFacts& facts);
 
 enum class Violation : uint8_t { other, key, unique, check };
 /// Of a statement that has failed. Merged rows can make it fail where one database would not.

@@ -95,13 +95,13 @@ Error assumed_key(std::string_view use, const Definition& table, int64_t key) {
 
 }  // namespace
 
-void SeedReferences::note_statement(std::string_view sql, const json::Value* args) {
+void record_integers(std::string_view sql, const json::Value* args, MigrationRecord& record) {
   if (sql::take_verb(sql).is({"create", "alter", "pragma"})) return;
   while (const sql::Token token = sql::take_token(sql))
-    if (const auto integer = parse_integer<int64_t>(name_of(token))) named_.insert(*integer);
+    if (const auto integer = parse_integer<int64_t>(name_of(token))) record.add_integer(*integer);
   if (!args) return;
-  const auto note = [this](const json::Value& argument) {
-    if (const auto integer = integer_in(&argument)) named_.insert(*integer);
+  const auto note = [&record](const json::Value& argument) {
+    if (const auto integer = integer_in(&argument)) record.add_integer(*integer);
   };
   for (const json::Value& argument : args->items) note(argument);
   for (const json::Member& argument : args->members) note(argument.value);
@@ -135,18 +135,14 @@ Result<bool> SeedReferences::is_assumed(sqlite3* connection, const Definition& t
                                     sql::quote_name(table.name()), kHiddenKey, kKeyJumpMin, key));
 }
 
-void SeedReferences::note_deleted(const Definition& table, int64_t rowid) {
-  if (table.is_keyed_by_rowid) deleted_[table.prefix].insert(rowid);
-}
-
 // Users' rows and later seeds do not count, because the first device to migrate lacked them. Nor
 // does a tombstone, which may be that of a user's row. A withdrawn seed leaves none.
 Result<std::map<int64_t, bool>> SeedReferences::seed_keys(sqlite3* connection,
                                                           const Definition& table,
                                                           const Version& version) const {
   std::map<int64_t, bool> keys;
-  if (const auto deleted = deleted_.find(table.prefix); deleted != deleted_.end())
-    for (const int64_t key : deleted->second) keys[key] = false;
+  for (const std::string_view id : record_.rows_in(RowEvent::removed, table.prefix))
+    keys[value_of(key_in_id(id).front()).integer] = false;
   PTWOP_CHECK(execute(
       connection, fmt::format("SELECT {} FROM {}", kHiddenKey, sql::quote_name(table.name())),
       [&keys](sqlite3_stmt* row) { return keys[sqlite3_column_int64(row, 0)] = true; }));
@@ -191,7 +187,7 @@ Result<void> SeedReferences::check_lookup(sqlite3* connection, std::string_view 
 Result<void> SeedReferences::check(sqlite3* connection, const Column& column, BytesView cell) {
   const auto found = parents_.empty() ? parents_.end() : parents_.find(lower(column.name));
   const auto key = found == parents_.end() ? std::nullopt : integer_in(value_of(cell));
-  if (!key || (!named_.contains(*key) && cell != column.fallback)) return {};
+  if (!key || (!record_.has_integer(*key) && cell != column.fallback)) return {};
   const Definition& parent = *found->second;
   if (!accepted_.insert(row_id(parent, *key)).second) return {};
   PTWOP_TRY(const bool assumes, is_assumed(connection, parent, *key));

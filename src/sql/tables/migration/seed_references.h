@@ -4,20 +4,19 @@
 #pragma once
 #include "base/json.h"
 #include "sql/tables/documents/view.h"
-#include "sql/tables/schema/generated_keys.h"
+#include "sql/tables/migration/migration_record.h"
 
 namespace ptwop::tables {
 
+/// Call for each statement. Only a default, or an integer in a statement, can be an assumed key.
+/// Any other is a copy of a reference that was broken already.
+void record_integers(std::string_view sql, const json::Value* args, MigrationRecord& record);
+
 class SeedReferences {
  public:
-  /// `view` must outlive this object.
-  explicit SeedReferences(const View& view) : view_(view) {}
+  /// Both must outlive this object.
+  SeedReferences(const View& view, const MigrationRecord& record) : view_(view), record_(record) {}
 
-  /// Call for each statement. Only a default, or an integer in such a statement, can be an assumed
-  /// key. Any other is a copy of a reference that was broken already.
-  void note_statement(std::string_view sql, const json::Value* args);
-  /// Call for each row that the migration deletes.
-  void note_deleted(const Definition& table, int64_t rowid);
   /// Call for a statement that has changed no row. Fails if it has looked for a key that SQLite may
   /// have given to a seed. `version` is the one that this device has reached.
   Result<void> check_lookup(sqlite3* connection, std::string_view sql, const json::Value* args,
@@ -38,8 +37,7 @@ class SeedReferences {
                                             const Version& version) const;
 
   const View& view_;
-  std::set<int64_t> named_;
-  std::map<std::string, std::set<int64_t>> deleted_;  ///< Keys, by Definition::prefix.
+  const MigrationRecord& record_;
   std::string table_;
   std::map<std::string, const Definition*> parents_;  ///< By the child's column, in lower case.
   std::set<std::string> accepted_;                    ///< The ids of parent rows.

@@ -17,9 +17,8 @@ Lateness lateness_for(const Flow& flow, const Findings& found) {
 
 const Flow* Seeds::flow_of(const Definition& table, const std::string& id) const {
   const auto flows = flows_into(table);
-  const auto step = step_of_.find(id);
-  const auto flow =
-      step == step_of_.end() ? flows.begin() : std::ranges::find(flows, step->second, &Flow::index);
+  const auto step = record_.step_of_insertion(id);
+  const auto flow = step ? std::ranges::find(flows, *step, &Flow::index) : flows.begin();
   return flow == flows.end() ? nullptr : &*flow;
 }
 
@@ -29,21 +28,29 @@ void Seeds::add_candidate(const Definition& table, const std::string& id, Cells 
   candidates_.try_emplace(id, Candidate{&table, &flow, std::move(row)});
 }
 
-Result<void> Seeds::note_repeated(const Definition& table, const std::string& id, BytesView object,
-                                  const Cells& row) {
-  if (std::ranges::none_of(flows_into(table), &Flow::is_repeat)) return {};
-  repeated_.insert(id);
-  const Flow* const flow = flow_of(table, id);
-  if (!flow || !flow->is_repeat) return {};
-  return listed_.note_repeated_seed(table, id, object, row, *flow);
+void Seeds::note_repeated(const Definition& table, const std::string& id) {
+  if (std::ranges::any_of(flows_into(table), &Flow::is_repeat)) repeated_.insert(id);
+}
+
+const std::vector<Reference>& Seeds::references(const Definition& table) {
+  const auto [known, is_new] = references_.try_emplace(&table);
+  if (is_new) known->second = references_of(table, schema_.finder());
+  return known->second;
+}
+
+std::set<std::string> Seeds::parents_of(const Definition& table, const Cells& row) {
+  std::set<std::string> ids;
+  for (const Reference& reference : references(table))
+    if (schema_.base().table_of(reference.parent->prefix) && reference.is_to_key())
+      ids.insert(reference.parent_id(row));
+  ids.erase("");
+  return ids;
 }
 
 // No other value is likely to equal a generated key.
 void Seeds::note_written(const Definition& table, const Cells& row) {
   if (!flows_.has_repeats() || row.empty()) return;
-  const auto [references, is_new] = references_.try_emplace(&table);
-  if (is_new) references->second = references_of(table, schema_.finder());
-  for (const Reference& reference : references->second)
+  for (const Reference& reference : references(table))
     referred_ids_.insert(reference.parent_id(row));
   for (size_t i = 0; i < row.size(); ++i) {
     const Value value = value_of(row[i]);
@@ -63,35 +70,30 @@ Result<void> Seeds::find_sources(Candidate& candidate) {
   using Parent = SeedFacts::Parent;
   const Flow& flow = *candidate.flow;
   SeedFacts& facts = candidate.facts;
-  Parents parents;
-  late_.add_parents(*candidate.table, candidate.row, parents);
   std::map<Parent, std::set<std::string>> by_kind;
   std::set<std::string> explained;  // The input tables of which only the parents matter.
-  for (const auto& [prefix, ids] : parents)
-    for (const std::string& id : ids) {
-      PTWOP_TRY(const auto parent, RowWrites::read(state_, id));
-      if (!parent || !flow.inputs.contains({prefix, ""})) continue;
-      PTWOP_TRY(const Provenance origin,
-                version_.cells().origin_of(parent->stored, parent->insertion()));
-      PTWOP_TRY(const Findings found, late_.in_row(*parent, flow));
-      const Lateness lateness = lateness_for(flow, found);
-      Parent kind = lateness == Lateness::none ? Parent::read : Parent::late;
-      if (origin.has_all(flow.steps)) kind = Parent::newer;
-      if (kind == Parent::late) facts.lateness = std::max(facts.lateness, lateness);
-      by_kind[kind].insert(id);
-      explained.insert(prefix);
-    }
+  for (const std::string& id : parents_of(*candidate.table, candidate.row)) {
+    const std::string prefix(prefix_of(id));
+    PTWOP_TRY(const auto parent, RowWrites::read(state_, id));
+    if (!parent || !flow.inputs.contains({prefix, ""})) continue;
+    PTWOP_TRY(const Provenance origin,
+              version_.cells().origin_of(parent->stored, parent->insertion()));
+    PTWOP_TRY(const Findings found, late_.in_row(*parent, flow));
+    const Lateness lateness = lateness_for(flow, found);
+    Parent kind = lateness == Lateness::none ? Parent::read : Parent::late;
+    if (origin.has_all(flow.steps)) kind = Parent::newer;
+    if (kind == Parent::late) facts.lateness = std::max(facts.lateness, lateness);
+    by_kind[kind].insert(id);
+    explained.insert(prefix);
+  }
   if (by_kind.empty()) by_kind[Parent::none] = {""};
   // The first kind in the order of the enumeration decides.
   std::tie(facts.parent, candidate.owners) = *by_kind.begin();
   facts.has_inputs = facts.parent != Parent::none;
   if (facts.parent == Parent::late) return {};
-  PTWOP_TRY(const Findings others, late_.in_tables(flow, [&](const std::string& prefix) {
-    return explained.contains(prefix);
-  }));
+  PTWOP_TRY(const Findings others, late_.in_tables(flow, explained));
   facts.has_inputs |= others.has_rows;
   facts.lateness = lateness_for(flow, others);
-  facts.has_newer_inputs = others.has_newer;
   return {};
 }
 
@@ -124,10 +126,9 @@ Result<Seeds::Earlier*> Seeds::earlier_seeds(const Definition& table, const Flow
     other_rows += !is_seed && !is_repeated && origin.version;
     earlier.repeats_some |= is_repeated;
     if (!is_seed || is_repeated) return true;
-    Parents parents{{"", {""}}};
-    late_.add_parents(table, row_from(table, *key, row.object), parents);
-    for (const auto& [prefix, ids] : parents)
-      for (const std::string& id : ids) earlier.unrepeated[id].push_back(row.id);
+    ++earlier.unrepeated[""];
+    for (const std::string& id : parents_of(table, row_from(table, *key, row.object)))
+      ++earlier.unrepeated[id];
     return true;
   };
   PTWOP_CHECK(each_row_writes(state_, table.prefix, {}, visit));
@@ -143,43 +144,14 @@ Result<void> Seeds::compare_with_earlier(Candidate& candidate) {
   facts.repeats_some = earlier->repeats_some;
   facts.has_unrepeated = !facts.has_inputs && earlier->has_others;
   for (const std::string& owner : candidate.owners) {
-    const size_t unrepeated = earlier->unrepeated[owner].size();
+    const size_t unrepeated = earlier->unrepeated[owner];
     facts.has_unrepeated |= unrepeated > 0;
     facts.counts_differ |= unrepeated != earlier->candidates[owner];
   }
   return {};
 }
 
-// Lists the new row, and the earlier ones that may be outdated. If there is neither, it lists the
-// parents, which may lack a row.
-Result<void> Seeds::list(const std::string& id, const Candidate& candidate, SeedVerdict verdict) {
-  if (verdict.inserts) listed_.add(id, Reason::extra_seed);
-  if (candidate.facts.is_referred_to) return {};
-  PTWOP_TRY(Earlier* const earlier, earlier_seeds(*candidate.table, *candidate.flow));
-  for (const std::string& owner : candidate.owners) {
-    for (const std::string& other : std::exchange(earlier->unrepeated[owner], {}))
-      listed_.add(other, Reason::extra_seed);
-    if (!verdict.inserts && !candidate.facts.has_unrepeated && schema_.table_of(owner))
-      listed_.add(owner, Reason::extra_seed);
-  }
-  return {};
-}
-
-Result<void> Seeds::list_outdated(const Definition& table, const Flow& flow) {
-  if (!flow.is_repeat || flow.inputs.empty()) return {};
-  PTWOP_TRY(Earlier* const earlier, earlier_seeds(table, flow));
-  for (const std::string& id : earlier->unrepeated[""]) {
-    PTWOP_TRY(const auto seed, document_at(state_, id, true));
-    PTWOP_TRY(const Findings sources,
-              late_.in_sources(table, id, row_from(table, *key_of(table, id), *seed), flow));
-    if (sources.lateness == Lateness::certain) listed_.add(id, Reason::extra_seed);
-  }
-  return {};
-}
-
 Result<std::set<const Definition*>> Seeds::decide() {
-  for (const auto& [name, table] : schema_.tables())
-    for (const Flow& flow : flows_into(table)) PTWOP_CHECK(list_outdated(table, flow));
   for (auto& [id, candidate] : candidates_) {
     PTWOP_CHECK(find_sources(candidate));
     PTWOP_TRY(Earlier* const earlier, earlier_seeds(*candidate.table, *candidate.flow));
@@ -193,24 +165,15 @@ Result<std::set<const Definition*>> Seeds::decide() {
     for (auto& [id, candidate] : candidates_) {
       if (is_accepted(id)) continue;
       candidate.facts.is_referred_to = is_referred_to(id, candidate);
-      if (!judge_seed(candidate.facts).inserts) continue;
+      if (!inserts_seed(candidate.facts)) continue;
+      if (candidate.facts.is_referred_to && candidate.facts.has_unrepeated)
+        listed_.add(id, Reason::extra_seed);
       accepted_.insert(id);
       tables.insert(candidate.table);
       note_written(*candidate.table, candidate.row);
       has_grown = true;
     }
-
-  for (const auto& [id, candidate] : std::exchange(candidates_, {})) {
-    const SeedVerdict verdict = judge_seed(candidate.facts);
-    assert(verdict.inserts == is_accepted(id));
-    if (verdict.lists) PTWOP_CHECK(list(id, candidate, verdict));
-    if (!verdict.inserts) continue;
-    Parents parents;
-    late_.add_parents(*candidate.table, candidate.row, parents);
-    PTWOP_TRY(const bool is_foreign,
-              late_.has_foreign_source(*candidate.flow, candidate.table->prefix, parents));
-    if (is_foreign) listed_.add(id, Reason::other_version);
-  }
+  candidates_.clear();
   return tables;
 }
 

@@ -57,6 +57,11 @@ Result<Report> make_report(const View& view, VersionChange& version, const DataF
                            const ConversionMap& conversions) {
   Report report{.uses = unpublished_uses(flows.uses(), version.log())};
   PTWOP_TRY(report.data_steps, data_steps_of(view, version.cells(), flows, conversions));
+  report.first_steps = flows.first_steps();
+  const Dependencies& logged = version.log().dependencies();
+  for (const auto& [table, dependency] : flows.dependencies())
+    if (!logged.contains(table) || !std::ranges::includes(logged.at(table).read, dependency.read))
+      report.dependencies.emplace(table, dependency);
   const Version from = version.from();
   for (const Run& run : version.log().runs())
     if (run.upgrade.report && !run.upgrade.report->results.empty() && !from.includes(*run.to))

@@ -4,7 +4,8 @@
 
 namespace ptwop::tables {
 
-/// `conversions` are those that the migration has found itself. Report::results stays empty.
+/// `conversions` are those that the migration has found itself, with an empty member for its
+/// deletions. Report::results stays empty.
 Result<Report> make_report(const View& view, VersionChange& version, const DataFlow& flows,
                            const ConversionMap& conversions);
 

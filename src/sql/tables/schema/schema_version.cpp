@@ -12,6 +12,7 @@ namespace ptwop::tables {
 namespace {
 
 constexpr Step kFirstHash = Step{1} << 63;
+constexpr size_t kLabelBytesMax = 200;
 
 /// Returns the columns that name a migration. The others, such as times, differ between devices.
 std::vector<size_t> naming_columns(const SchemaObject& journal) {
@@ -35,17 +36,21 @@ std::vector<size_t> naming_columns(const SchemaObject& journal) {
 }  // namespace
 
 Steps steps_in(const std::vector<SchemaObject>& objects, const std::vector<std::string>& state,
-               const Journals& journals) {
+               const Journals& journals, StepLabels* labels) {
   constexpr std::string_view kPragma = "PRAGMA user_version = ";
   std::map<std::string, std::vector<size_t>> columns;
   for (const SchemaObject& object : objects)
     if (object.type == "table" && journals.contains(object.name))
       columns[object.name] = naming_columns(object);
   Steps steps;
+  const auto add = [&](Step step, const std::string& label) {
+    steps.insert(step);
+    if (labels) labels->try_emplace(step, label.substr(0, kLabelBytesMax));
+  };
   for (const std::string_view sql : state) {
     if (sql.starts_with(kPragma))
       if (const auto number = parse_integer<uint32_t>(sql.substr(kPragma.size())); number > 0U)
-        steps.insert(*number);
+        add(*number, "user_version " + std::to_string(*number));
     const auto terms = terms_of(sql);
     const auto journal = columns.find(parse_insert(terms).name);
     if (journal == columns.end() || journal->second.empty() || !is_group(terms.back())) continue;
@@ -53,7 +58,7 @@ Steps steps_in(const std::vector<SchemaObject>& objects, const std::vector<std::
     std::string name = lower(journal->first);
     for (const size_t i : journal->second)
       if (i < values.size()) name.append(" ").append(values[i]);
-    steps.insert(read_be64(ipld::sha256(name)) | kFirstHash);
+    add(read_be64(ipld::sha256(name)) | kFirstHash, name);
   }
   return steps;
 }

@@ -1,6 +1,7 @@
 // The version of an app's schema, as its migration tool records it. It is a set of steps, because
 // the migrations of several Django apps have no common order.
 #pragma once
+#include <map>
 #include <set>
 
 #include "sql/tables/schema/journals.h"
@@ -14,9 +15,11 @@ using Steps = std::set<Step>;
 /// has replaced in the journal.
 using StepLinks = std::set<std::pair<Step, Step>>;
 
+using StepLabels = std::map<Step, std::string>;  ///< How people know the steps.
+
 /// Takes the result of read_local_state(), and the objects that include its journals.
 Steps steps_in(const std::vector<SchemaObject>& objects, const std::vector<std::string>& state,
-               const Journals& journals);
+               const Journals& journals, StepLabels* labels = nullptr);
 
 class Version {
  public:

@@ -24,6 +24,22 @@ Result<Provenance> CellVersions::origin_of(const RowWrites& row, const std::stri
   return origin;
 }
 
+Result<std::vector<Provenance>> CellVersions::history_of(std::string_view id,
+                                                         const types::DocRow& row,
+                                                         std::optional<types::DocWord> only) {
+  std::vector<types::Rank> writes;
+  const auto add = [&](const types::Rank& write, types::DocWord word) {
+    if (word == only.value_or(word) && !types::is_tombstone(write)) writes.push_back(write);
+    return true;
+  };
+  PTWOP_CHECK(types::Document::operations_after(state_, id, row, {}, add));
+  std::vector<Provenance> origins;
+  for (const types::Rank& write : writes) {
+    PTWOP_TRY(origins.emplace_back(), origin_of(row, write));
+  }
+  return origins;
+}
+
 // That takes an increment or a REPLACE, after a device has converted the column.
 Result<bool> CellVersions::may_reuse_converted(const RowWrites& row, const std::string& member,
                                                const types::Rank& write) const {

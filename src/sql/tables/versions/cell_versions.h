@@ -51,12 +51,17 @@ class CellVersions {
   Result<Provenance> origin_of(const RowWrites& row, const Column& column, const StoredCell& cell) {
     return origin_of(row, column.member, row.of_cell(column, cell));
   }
+  /// Returns the operations of a document that compaction has left, or those of one kind.
+  Result<std::vector<Provenance>> history_of(std::string_view id, const types::DocRow& row,
+                                             std::optional<types::DocWord> only = {});
 
   /// Whether this device has run all steps that the writer had.
   bool is_known(const Provenance& origin) const;
   /// Whether the row is a seed that only steps of this device's version have inserted, on any
   /// device.
   Result<bool> is_earlier_seed(const std::string& id);
+  /// Like Version::includes(), with a cache.
+  bool includes(const Version& version, const Version& other) const;
   /// Whether `version` has all steps of this device, and more.
   bool is_later(const Version& version) const {
     return includes(version, own_) && !includes(own_, version);
@@ -107,9 +112,7 @@ class CellVersions {
   Writers writers_;
   std::map<std::pair<const Version*, Step>, std::vector<const Run*>> runs_;
   std::map<Step, uint64_t> unreported_ms_;  ///< A cache.
-  /// Caches Version::includes().
   mutable std::map<std::pair<const Version*, const Version*>, bool> includes_;
-  bool includes(const Version& version, const Version& other) const;
 };
 
 }  // namespace ptwop::tables

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "ipld/cid.h"
+#include "types/doc.h"
 
 namespace ptwop::tables {
 namespace {
@@ -26,6 +27,9 @@ std::string_view detail_of(Reason reason) {
     case Reason::other_version:
       return "A migration computed it from another table, in which a later version of the app had "
              "changed or deleted rows. Correct or accept the row.";
+    case Reason::redone:
+      return "A migration ran again after a downgrade, and left this value as it was, although an "
+             "app may have converted it back. Correct or accept the row.";
     case Reason::overwritten:
       return "A migration converted this value while it was in conflict. Correct or accept the "
              "row.";
@@ -45,12 +49,6 @@ Definition table_with(const std::vector<std::string>& members) {
   for (const std::string& member : members) table.columns.push_back({.member = member});
   order_members(table);
   return table;
-}
-
-uint64_t seeds_of(const Run& run, std::string_view prefix, Step step) {
-  const SeedCounts& counts = run.seeds_in(prefix);
-  const auto count = counts.find(step);
-  return count == counts.end() ? 0 : count->second;
 }
 
 bool are_concurrent(const Run& one, const Run& other) {
@@ -102,8 +100,6 @@ Steps Doubts::steps_using(const std::string& prefix) const {
 const Doubts::UsedTable& Doubts::used(std::string_view prefix) {
   if (const auto known = used_.find(prefix); known != used_.end()) return known->second;
   UsedTable& table = used_[std::string(prefix)];
-  if (const Definition* const own = schema_.table_of(prefix))
-    table.parents = references_of(*own, schema_.finder());
   const auto logged = versions_.log().uses().find(prefix);
   if (logged == versions_.log().uses().end()) return table;
   std::vector<std::string> members;
@@ -169,16 +165,70 @@ bool Doubts::is_late(const Provenance& origin, const std::string& id, const std:
   });
 }
 
-Result<std::vector<RowWrites>> Doubts::parents_of(const RowWrites& row) {
-  std::vector<RowWrites> parents;
-  for (const Reference& reference : used(prefix_of(row.id)).parents) {
-    const auto key = key_of(*reference.child, row.id);
-    if (!key) break;
-    const std::string id = reference.parent_id(row_from(*reference.child, *key, row.object));
-    PTWOP_TRY(auto parent, RowWrites::read(state_, id));
-    if (parent) parents.push_back(std::move(*parent));
+Result<Bytes> Doubts::patch_of(const types::OpId& op) const {
+  PTWOP_TRY(const Bytes bytes, source_.operation(op));
+  PTWOP_TRY(const types::Operation operation, types::doc_type().read(bytes));
+  return Bytes(operation.value);
+}
+
+// An edit of the result's own column is a lost value, unless the two are equal. An edit of another
+// input is late until a run reads it. That run then writes its own result, or compares a weak one.
+Result<bool> Doubts::is_outdated(const RunResult& result, std::string_view prefix,
+                                 const std::vector<Provenance>& patches) {
+  const VersionLog& log = versions_.log();
+  const Run& run = *result.origin.run;
+  for (const Provenance& edit : patches) {
+    if (edit.is_migration || edit.has(result.step) || run.has_received(edit.op)) continue;
+    PTWOP_TRY(const Bytes patch, patch_of(edit.op));
+    bool is_equal = false, is_input = false;
+    each_member(patch, [&](std::string_view member, BytesView value) {
+      is_equal |= member == result.member && value == result.value;
+      is_input |= member != result.member && (log.uses_of(prefix, member, result.step) & kRead);
+    });
+    if (is_equal && run.lists_tables()) return true;
+    const auto is_unchecked = [&](const Run* reader) {
+      return reader->has_received(edit.op) && (reader->lists_tables() || run.lists_tables()) &&
+             !(result.is_weak && reader->has_received(result.origin.op));
+    };
+    if (!is_input || std::ranges::none_of(log.runs_of(result.step), is_unchecked)) continue;
+    bool has_other_result = false;
+    for (const Provenance& other : patches) {
+      if (!other.run || !other.run->has_received(edit.op)) continue;
+      PTWOP_TRY(const Bytes its, patch_of(other.op));
+      const StoredCell cell = stored_cells(table_with({result.member}), its)[0];
+      has_other_result |= !cell.strong.empty() || !cell.weak.empty();
+    }
+    if (!has_other_result) return true;
   }
-  return parents;
+  return false;
+}
+
+Result<std::optional<std::string>> Doubts::find_outdated_result(const RowWrites& row) {
+  const std::string prefix(prefix_of(row.id));
+  const UsedTable& table = used(prefix);
+  std::set<std::string_view> marks;
+  each_mark(row.object, Mark::doubt, [&marks](std::string_view mark) { marks.insert(mark); });
+  const std::vector<StoredCell> cells = stored_cells(table.columns, row.object);
+  std::vector<Provenance> patches;
+  for (size_t i = 0; i < cells.size() && !row.patches.empty(); ++i) {
+    const Column& column = table.columns.columns[i];
+    const types::Rank write = row.of_cell(column, cells[i]);
+    PTWOP_TRY(const Provenance origin, versions_.origin_of(row.stored, write));
+    if (!origin.run || marks.contains(static_cast<char>(Reason::differs) + column.member)) continue;
+    for (const auto& [step, how] : table.uses[i]) {
+      if (!(how & kWritten) || !origin.run->includes(step) ||
+          (origin.run->lists_tables() && versions_.log().dependencies().contains({step, prefix})))
+        continue;
+      if (patches.empty()) {
+        PTWOP_TRY(patches, versions_.history_of(row.id, row.stored, types::DocWord::patch));
+      }
+      const RunResult result{column.member, cells[i].shown(column), cells[i].shows_weak(column),
+                             origin, step};
+      PTWOP_TRY(const bool is_found, is_outdated(result, prefix, patches));
+      if (is_found) return std::optional(column.member);
+    }
+  }
+  return std::optional<std::string>();
 }
 
 Result<void> Doubts::add_marks(const RowWrites& row, std::vector<Doubt>& doubts) {
@@ -193,23 +243,22 @@ Result<void> Doubts::add_marks(const RowWrites& row, std::vector<Doubt>& doubts)
   return {};
 }
 
+// A run by 0.7.0 lists no table, so its results are also in doubt if it has read other tables.
 Result<bool> Doubts::has_read_more(const Run& run, const Run& other, const RowWrites& row) {
-  PTWOP_TRY(std::vector<RowWrites> sources, parents_of(row));
-  sources.push_back(row);
-  // A seed may be a copy of the row that has its key in another table.
-  for (const auto& [prefix, uses] : versions_.log().uses()) {
-    if (types::has_put(row.stored)) break;
-    PTWOP_TRY(auto original, RowWrites::read(state_, with_prefix(prefix, row.id)));
-    if (original) sources.push_back(std::move(*original));
-  }
-  for (const RowWrites& source : sources) {
-    PTWOP_TRY(const auto writes, used_writes(source));
-    for (const UsedWrite& write : writes)
-      if (run.includes(write.step) && run.has_received(write.origin.op) &&
-          !other.has_received(write.origin.op))
-        return true;
-  }
-  return false;
+  const auto is_read_alone = [&](const types::OpId& op) {
+    return run.has_received(op) && !other.has_received(op);
+  };
+  PTWOP_TRY(const auto writes, used_writes(row));
+  for (const UsedWrite& write : writes)
+    if (run.includes(write.step) && is_read_alone(write.origin.op)) return true;
+  if (other.lists_tables()) return false;
+  bool uses_other_table = false;
+  for (const auto& [prefix, columns] : versions_.log().uses())
+    for (const Step step : prefix == prefix_of(row.id) ? Steps() : used(prefix).row_steps)
+      uses_other_table |= run.includes(step);
+  return uses_other_table && std::ranges::any_of(run.upgrade.examined, [&](const auto& list) {
+           return is_read_alone({.list = list.first, .number = list.second});
+         });
 }
 
 // Results also differ if they are random. They are in doubt only if the losing run has read more.
@@ -239,21 +288,7 @@ Result<void> Doubts::add_lost_results(const RowWrites& row, std::vector<Doubt>& 
   return {};
 }
 
-// A seed that refers to no old row may stem from any. A run with fewer seeds has lacked some.
-Result<bool> Doubts::had_sources(const Run& other, const Run& maker, const RowWrites& seed,
-                                 Step step) {
-  PTWOP_TRY(const std::vector<RowWrites> parents, parents_of(seed));
-  bool has_old_parent = false;
-  for (const RowWrites& parent : parents) {
-    PTWOP_TRY(const Provenance origin, versions_.origin_of(parent.stored, parent.insertion()));
-    if (origin.has(step)) continue;
-    if (!other.has_received(origin.op)) return false;
-    has_old_parent = true;
-  }
-  const std::string_view prefix = prefix_of(seed.id);
-  return has_old_parent || seeds_of(other, prefix, step) >= seeds_of(maker, prefix, step);
-}
-
+// A late write explains why runs differ, and lists their table instead.
 Result<void> Doubts::add_extra_seed(const RowWrites& row, std::vector<Doubt>& doubts) {
   const std::string_view prefix = prefix_of(row.id);
   const auto runs = versions_.log().runs_writing(prefix);
@@ -270,14 +305,15 @@ Result<void> Doubts::add_extra_seed(const RowWrites& row, std::vector<Doubt>& do
     step = step.value_or(*its_step);
   }
   if (!step || !versions_.own().has(*step)) return {};
+  if (makers.front().run->lists_tables() &&
+      versions_.log().listed_tables().was_listed({*step, std::string(prefix)}))
+    return {};
   for (const Run* const other : runs) {
     const auto is_concurrent = [other](const Provenance& maker) {
       return are_concurrent(*maker.run, *other);
     };
-    if (seeds_of(*other, prefix, *step) == 0 || !std::ranges::all_of(makers, is_concurrent))
+    if (!other->seeds_in(prefix).contains(*step) || !std::ranges::all_of(makers, is_concurrent))
       continue;
-    PTWOP_TRY(const bool is_extra, had_sources(*other, *makers.front().run, row, *step));
-    if (!is_extra) continue;
     doubts.push_back({Reason::extra_seed, {}, makers.front(), *step});
     break;
   }

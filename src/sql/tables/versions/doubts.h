@@ -3,17 +3,17 @@
 //
 // A doubt only lists its row. It changes no value, and no decision of a later migration.
 #pragma once
-#include "sql/tables/schema/constraints.h"
 #include "sql/tables/versions/cell_versions.h"
 
 namespace ptwop::tables {
 
 /// The letters are stored in Mark::doubt.
 enum class Reason : char {
-  late = 'l',        ///< No run of a step has read a write that the step uses.
-  differs = 'd',     ///< A step's first result may lack a late write.
-  extra_seed = 's',  ///< Only some runs of a step have inserted this row, or one that refers to it.
-  other_version = 'o',  ///< A result may stem from another version's value in another table.
+  late = 'l',           ///< No run of a step has read a write that the step uses.
+  differs = 'd',        ///< A step's first result may lack a late write.
+  extra_seed = 's',     ///< Only some runs of a step have inserted this row.
+  other_version = 'o',  ///< Only 0.7.0 has written it: a result may stem from another table.
+  redone = 'b',         ///< It was written between two runs of a step on one device.
   overwritten = 'w',    ///< A migration has replaced a value that was listed.
   imported = 'i',       ///< It comes from a file whose version cannot be related to the channel's.
   restored = 'r',       ///< It was restored, and a step could not read it while it was gone.
@@ -37,7 +37,7 @@ class Doubts {
  public:
   /// All must outlive this object. `versions` must judge by the version of `schema`.
   Doubts(const View& view, const Schema& schema, CellVersions& versions)
-      : state_(view.state()), schema_(schema), versions_(versions) {}
+      : state_(view.state()), source_(source_of(view)), schema_(schema), versions_(versions) {}
 
   /// Returns the steps of this device's version that use or convert the table.
   Steps steps_using(const std::string& prefix) const;
@@ -47,6 +47,10 @@ class Doubts {
   Result<std::vector<Listing>> listings_of(const RowWrites& row, bool is_hidden);
   /// Returns the patch that ends all doubts of the row, or an empty string if it has none.
   Result<Bytes> accepting_patch(const RowWrites& row);
+  /// Returns a member whose value a run has computed without an edit of the same row, if neither a
+  /// mark nor a later run takes care of that. Compaction may erase the edit, so the row needs a
+  /// mark.
+  Result<std::optional<std::string>> find_outdated_result(const RowWrites& row);
   /// Whether a step of this device's version uses the column, and has not read this write of it.
   bool is_late(const Provenance& origin, const std::string& id, const std::string& member);
 
@@ -61,10 +65,9 @@ class Doubts {
   };
   /// How the steps of this device's version use a table.
   struct UsedTable {
-    Definition columns;              ///< The used ones, including those that were dropped.
-    std::vector<ColumnUses> uses;    ///< For each of those.
-    Steps row_steps;                 ///< Those that read or write any.
-    std::vector<Reference> parents;  ///< The table's references.
+    Definition columns;            ///< The used ones, including those that were dropped.
+    std::vector<ColumnUses> uses;  ///< For each of those.
+    Steps row_steps;               ///< Those that read or write any.
   };
   /// A write that is in effect, and a step that uses it and that its writer had not run.
   struct UsedWrite {
@@ -78,7 +81,19 @@ class Doubts {
   /// Returns the column under which a late row is listed: one that the step writes, or else reads.
   std::string column_used_by(Step step, std::string_view prefix);
   bool has_missed_step(const UsedWrite& write, const std::string& id);
-  Result<std::vector<RowWrites>> parents_of(const RowWrites& row);
+
+  /// A run's write that is in effect.
+  struct RunResult {
+    const std::string& member;
+    BytesView value;
+    bool is_weak;
+    Provenance origin;
+    Step step;
+  };
+  /// Returns the patch that the operation has written.
+  Result<Bytes> patch_of(const types::OpId& op) const;
+  Result<bool> is_outdated(const RunResult& result, std::string_view prefix,
+                           const std::vector<Provenance>& patches);
 
   /// Returns those that nobody has accepted.
   Result<std::vector<Doubt>> doubts_of(const RowWrites& row);
@@ -86,12 +101,11 @@ class Doubts {
   /// These two compare the results of runs that did not know of each other.
   Result<void> add_lost_results(const RowWrites& row, std::vector<Doubt>& doubts);
   Result<void> add_extra_seed(const RowWrites& row, std::vector<Doubt>& doubts);
-  /// Whether only the first run has received some write to the row or its sources.
+  /// Whether only the first run may have received some input of the row's results.
   Result<bool> has_read_more(const Run& run, const Run& other, const RowWrites& row);
-  /// Whether `other` had what `maker` may have computed a seed from.
-  Result<bool> had_sources(const Run& other, const Run& maker, const RowWrites& seed, Step step);
 
   const engine::StateView state_;
+  const engine::DecryptingSource source_;
   const Schema& schema_;
   CellVersions& versions_;
   std::map<std::string, UsedTable, std::less<>> used_;  ///< A cache, by prefix.

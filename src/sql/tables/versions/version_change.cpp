@@ -19,10 +19,12 @@ void VersionChange::import_from(const Steps& steps) {
 }
 
 Result<Steps> VersionChange::observe(sqlite3* connection) {
-  if (!tracker_) tracker_.emplace(own_.steps, log_->links());
   PTWOP_TRY(const auto objects, read_objects(connection));
   PTWOP_TRY(const auto state, read_local_state(connection, objects, own_.history.journals));
-  return tracker_->observe(steps_in(objects, state, own_.history.journals));
+  StepTracker tracker = tracker_ ? *tracker_ : StepTracker(own_.steps, log_->links());
+  Steps added = tracker.observe(steps_in(objects, state, own_.history.journals, &labels_));
+  tracker_ = std::make_shared<StepTracker>(std::move(tracker));
+  return added;
 }
 
 void VersionChange::note_withdrawn(Steps& withdrawn) const {
@@ -31,33 +33,36 @@ void VersionChange::note_withdrawn(Steps& withdrawn) const {
   std::erase_if(withdrawn, [now = to()](Step step) { return now.has(step); });
 }
 
-Result<void> VersionChange::add_entry(OpBatch& batch, bool is_migrating,
-                                      std::optional<Upgrade> upgrade) {
+Result<void> VersionChange::add_entry(OpBatch& batch, VersionEntry entry) {
   const auto roster = view_.channel()->roster();
   if (!roster || !view_.channel()->writable) return {};
-  const auto add = [&](const VersionEntry& entry) {
-    return batch.add({log_->entry_op(roster->me, entry, clock_.wall_ms(), published_++)});
+  const auto add = [&](const VersionEntry& one) {
+    return batch.add({log_->entry_op(roster->me, one, clock_.wall_ms(), published_++)});
   };
   // The first entry also covers what this device has written under format 6.
   if (published_ == 0 && !log_->has_entry(roster->me) && !own_.record.empty() &&
       steps() != own_.steps)
     PTWOP_CHECK(add({own_.steps}));
-  return add(
-      {steps(), tracker_ ? tracker_->new_links() : StepLinks(), is_migrating, std::move(upgrade)});
+  entry.steps = steps();
+  if (tracker_) entry.links = tracker_->new_links();
+  return add(entry);
 }
 
 Result<void> VersionChange::publish(OpBatch& batch) {
   const auto roster = view_.channel()->roster();
   if (!roster || log_->is_published(roster->me, steps(), clock_.wall_ms())) return {};
-  return add_entry(batch, false);
+  return add_entry(batch, {});
 }
 
-Result<void> VersionChange::begin_migration(OpBatch& batch) {
-  return published_ > 0 ? Result<void>() : add_entry(batch, true);
+Result<void> VersionChange::begin_migration(OpBatch& batch, const StepChanges& changes) {
+  if (published_ > 0) return {};
+  return add_entry(batch, {.steps = {}, .is_migrating = true, .changes = changes});
 }
 
-Result<void> VersionChange::end_migration(OpBatch& batch, std::optional<Upgrade> upgrade) {
-  return upgrade || published_ > 0 ? add_entry(batch, false, std::move(upgrade)) : publish(batch);
+Result<void> VersionChange::end_migration(OpBatch& batch, const StepChanges& changes,
+                                          std::optional<Upgrade> upgrade) {
+  if (!upgrade && published_ == 0) return publish(batch);
+  return add_entry(batch, {.steps = {}, .upgrade = std::move(upgrade), .changes = changes});
 }
 
 }  // namespace ptwop::tables

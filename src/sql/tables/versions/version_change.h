@@ -1,6 +1,7 @@
 // Follows the schema version through a transaction, and publishes it (version_log.h).
 #pragma once
 #include "base/clock.h"
+#include "sql/sqlite/savepoints.h"
 #include "sql/tables/documents/op_batch.h"
 #include "sql/tables/versions/doubts.h"
 
@@ -33,7 +34,15 @@ class VersionChange {
   /// Call after a write to a journal or `user_version`, and before the commit if there was one.
   /// Returns the steps that it has added.
   Result<Steps> observe(sqlite3* connection);
-  bool was_observed() const { return tracker_.has_value(); }
+  /// See sql::Savepoints::apply().
+  void on_savepoint(std::string_view action, const std::string& name) {
+    savepoints_.apply(action, name, 0);
+    saved_trackers_.resize(savepoints_.depth(), tracker_);
+    if (action == "ROLLBACK") tracker_ = saved_trackers_.back();
+  }
+  /// Takes a step that observe() has returned.
+  const std::string& label_of(Step step) const { return labels_.at(step); }
+  bool was_observed() const { return tracker_ != nullptr; }
   bool has_changed() const { return tracker_ && tracker_->steps() != own_.steps; }
   Version from() const { return {own_.steps, tracker_ ? tracker_->links() : log_->links()}; }
   Version to() const { return tracker_ ? Version(tracker_->steps(), tracker_->links()) : from(); }
@@ -45,8 +54,9 @@ class VersionChange {
   /// a device that may not write.
   Result<void> publish(OpBatch& batch);
   /// Call before each part of a migration's operations, and after the last one.
-  Result<void> begin_migration(OpBatch& batch);
-  Result<void> end_migration(OpBatch& batch, std::optional<Upgrade> upgrade);
+  Result<void> begin_migration(OpBatch& batch, const StepChanges& changes);
+  Result<void> end_migration(OpBatch& batch, const StepChanges& changes,
+                             std::optional<Upgrade> upgrade);
 
  private:
   /// Returns the version of the transaction's writes.
@@ -54,7 +64,8 @@ class VersionChange {
     if (tracker_) return tracker_->steps();
     return file_steps_ ? *file_steps_ : own_.steps;
   }
-  Result<void> add_entry(OpBatch& batch, bool is_migrating, std::optional<Upgrade> upgrade = {});
+  /// Sets the entry's steps and links.
+  Result<void> add_entry(OpBatch& batch, VersionEntry entry);
 
   const View& view_;
   const Schema& schema_;
@@ -63,7 +74,10 @@ class VersionChange {
   const Clock& clock_;
   std::optional<CellVersions> cells_;
   std::optional<Doubts> doubts_;
-  std::optional<StepTracker> tracker_;
+  std::shared_ptr<const StepTracker> tracker_;  ///< Null until observe() is called.
+  std::vector<std::shared_ptr<const StepTracker>> saved_trackers_;  ///< For each open savepoint.
+  sql::Savepoints savepoints_;
+  StepLabels labels_;
   std::optional<Steps> file_steps_;
   std::optional<bool> is_behind_;
   bool is_import_ = false, lists_imported_rows_ = false;

@@ -1,20 +1,7 @@
 #include "sql/tables/versions/version_entry.h"
 
-#include "ipld/dag_cbor.h"
-
 namespace ptwop::tables {
 namespace {
-
-void write_steps(ipld::CborWriter& out, const Steps& steps) {
-  out.array(steps.size());
-  for (const Step step : steps) out.unsigned_integer(step);
-}
-
-Steps read_steps(ipld::CborReader& in) {
-  Steps steps;
-  for (size_t left = in.array(); left > 0; --left) steps.insert(in.unsigned_integer());
-  return steps;
-}
 
 void write_report(ipld::CborWriter& out, const Report& report) {
   out.array(2 * report.uses.size());
@@ -67,9 +54,7 @@ void write_upgrade(ipld::CborWriter& out, const Upgrade& upgrade) {
     for (const auto& [member, steps] : columns)
       for (const auto& [step, has_changed] : steps)
         out.bytes(prefix).bytes(member).unsigned_integer(step).boolean(has_changed);
-  out.array(2 * upgrade.examined.size());
-  for (const auto& [list, number] : upgrade.examined)
-    out.bytes(list.view()).unsigned_integer(number);
+  write_positions(out, upgrade.examined);
   out.array(upgrade.skipped.size());
   for (const std::string& cell : upgrade.skipped) out.bytes(cell);
   if (upgrade.report) write_report(out, *upgrade.report);
@@ -83,17 +68,74 @@ Upgrade read_upgrade(ipld::CborReader& in) {
     const Step step = in.unsigned_integer();
     column[step] = in.boolean();
   }
-  for (size_t left = in.array() / 2; left > 0; --left) {
-    const BytesView list = in.bytes(list::ListId::kSize);
-    const uint64_t number = in.unsigned_integer();
-    if (in.ok()) upgrade.examined[list::ListId::from(list)] = number;
-  }
+  upgrade.examined = read_positions(in);
   for (size_t left = in.array(); left > 0; --left) upgrade.skipped.emplace(in.bytes());
   if (!in.at_end()) upgrade.report = read_report(in);
   return upgrade;
 }
 
+Bytes encode_extension(const StepChanges& changes, const std::optional<Upgrade>& upgrade) {
+  ipld::CborWriter out;
+  out.array(3 * changes.size());
+  for (const auto& [step, column] : changes)
+    out.unsigned_integer(step).bytes(column.first).bytes(column.second);
+  if (!upgrade || !upgrade->report || !upgrade->report->first_steps) return out.take();
+  const Report& report = *upgrade->report;
+  out.array(report.first_steps->size());
+  for (const Step step : *report.first_steps) out.unsigned_integer(step);
+  out.array(4 * report.dependencies.size());
+  for (const auto& [written, dependency] : report.dependencies) {
+    out.unsigned_integer(written.first).bytes(written.second).bytes(dependency.label);
+    out.array(dependency.read.size());
+    for (const std::string& prefix : dependency.read) out.bytes(prefix);
+  }
+  return out.take();
+}
+
+bool read_extension(BytesView bytes, VersionEntry& entry) {
+  ipld::CborReader in(bytes);
+  StepChanges& changes = entry.changes.emplace();
+  for (size_t left = in.array() / 3; left > 0; --left)
+    changes.insert({in.unsigned_integer(), {Bytes(in.bytes()), Bytes(in.bytes())}});
+  if (in.at_end() || !entry.upgrade || !entry.upgrade->report) return in.ok();
+  Report& report = *entry.upgrade->report;
+  std::vector<Step>& steps = report.first_steps.emplace();
+  for (size_t left = in.array(); left > 0; --left) steps.push_back(in.unsigned_integer());
+  for (size_t left = in.array() / 4; left > 0; --left) {
+    Dependency& dependency = report.dependencies[{in.unsigned_integer(), Bytes(in.bytes())}];
+    dependency.label = in.bytes();
+    for (size_t tables = in.array(); tables > 0; --tables) dependency.read.emplace(in.bytes());
+  }
+  return in.ok();
+}
+
 }  // namespace
+
+void write_steps(ipld::CborWriter& out, const Steps& steps) {
+  out.array(steps.size());
+  for (const Step step : steps) out.unsigned_integer(step);
+}
+
+Steps read_steps(ipld::CborReader& in) {
+  Steps steps;
+  for (size_t left = in.array(); left > 0; --left) steps.insert(in.unsigned_integer());
+  return steps;
+}
+
+void write_positions(ipld::CborWriter& out, const ListPositions& positions) {
+  out.array(2 * positions.size());
+  for (const auto& [list, number] : positions) out.bytes(list.view()).unsigned_integer(number);
+}
+
+ListPositions read_positions(ipld::CborReader& in) {
+  ListPositions positions;
+  for (size_t left = in.array() / 2; left > 0; --left) {
+    const BytesView list = in.bytes(list::ListId::kSize);
+    const uint64_t number = in.unsigned_integer();
+    if (in.ok()) positions[list::ListId::from(list)] = number;
+  }
+  return positions;
+}
 
 Bytes entry_document(const VersionEntry& entry) {
   ipld::CborWriter out;
@@ -103,12 +145,15 @@ Bytes entry_document(const VersionEntry& entry) {
     out.unsigned_integer(step).unsigned_integer(earlier);
   out.boolean(entry.is_migrating);
   if (entry.upgrade) write_upgrade(out, *entry.upgrade);
-  return ipld::CborWriter().map(1).key("v").bytes(out.out()).take();
+  ipld::CborWriter document;
+  document.map(entry.changes ? 2 : 1).key("v").bytes(out.out());
+  if (entry.changes) document.key("w").bytes(encode_extension(*entry.changes, entry.upgrade));
+  return document.take();
 }
 
 std::optional<VersionEntry> read_entry(BytesView document) {
   ipld::CborReader outer(document);
-  outer.map();
+  const size_t members = outer.map();
   ipld::CborReader in(outer.expect_key("v").bytes());
   VersionEntry entry{read_steps(in)};
   for (size_t left = in.array() / 2; left > 0; --left) {
@@ -117,6 +162,7 @@ std::optional<VersionEntry> read_entry(BytesView document) {
   }
   entry.is_migrating = in.boolean();
   if (!in.at_end()) entry.upgrade = read_upgrade(in);
+  if (members > 1 && !read_extension(outer.expect_key("w").bytes(), entry)) return std::nullopt;
   return in.ok() ? std::optional(std::move(entry)) : std::nullopt;
 }
 

@@ -6,9 +6,14 @@
 //   [step]…   [step, earlier step]…   whether a migration begins
 //   [step before]…   [prefix, member, step, has changed]…   [list, number]…   [cell]…
 //   [prefix, [member, step, use]…]…   [data step]…   [prefix, [step, seeds]…]…   [known run]…
+// Since 0.7.0, which ignores it, a migration's entries also have the member "w". Again, only an
+// upgrade has the second line:
+//   [step, prefix, member]…
+//   [first step]…   [step, written prefix, label, [read prefix]…]…
 #pragma once
 #include <map>
 
+#include "ipld/dag_cbor.h"
 #include "sql/tables/schema/schema_version.h"
 #include "types/operation.h"
 
@@ -32,6 +37,25 @@ using UseMap = std::map<std::string, TableUses, std::less<>>;  ///< By prefix.
 using RunId = uint64_t;
 using SeedCounts = std::map<Step, uint64_t>;
 
+/// The columns in which steps have changed values. An empty member stands for deleted rows.
+using StepChanges = std::set<std::pair<Step, ColumnId>>;
+
+/// A step, and the prefix of a table that it writes.
+using StepTable = std::pair<Step, std::string>;
+/// The step's result in that table may depend on other rows than the one that it writes.
+struct Dependency {
+  std::string label;           ///< Of the step, for people.
+  std::set<std::string> read;  ///< Prefixes.
+};
+using Dependencies = std::map<StepTable, Dependency>;
+
+/// The number of the last node in each list.
+using ListPositions = std::map<list::ListId, uint64_t>;
+inline bool covers(const ListPositions& positions, const types::OpId& op) {
+  const auto list = positions.find(op.list);
+  return list != positions.end() && op.number <= list->second;
+}
+
 /// What the steps of an upgrade have read and written.
 struct Report {
   UseMap uses;            ///< It may omit those that another entry has.
@@ -39,6 +63,9 @@ struct Report {
   /// The tables in which it has written weak values, each with the number of seeds by step.
   std::map<std::string, SeedCounts, std::less<>> results = {};
   std::set<RunId> known_runs = {};  ///< The later runs with results that its device had received.
+  /// The steps that it knew no completed run of, in their order. Missing for an upgrade by 0.7.0.
+  std::optional<std::vector<Step>> first_steps = {};
+  Dependencies dependencies = {};  ///< It may omit those that another entry has.
 };
 
 /// What a migration that has committed has done to the old values.
@@ -47,7 +74,7 @@ struct Upgrade {
   ConversionMap conversions = {};
   /// It has seen the values that each list has written up to this node, and has left those as they
   /// are that needed no change...
-  std::map<list::ListId, uint64_t> examined = {};
+  ListPositions examined = {};
   std::set<std::string> skipped = {};  ///< ...except for these, by cell_name().
   /// Missing for an upgrade under format 7, and for an import, which does not run its steps.
   std::optional<Report> report = {};
@@ -63,7 +90,14 @@ struct VersionEntry {
   StepLinks links = {};       ///< Those that its writer has found.
   bool is_migrating = false;  ///< The operations up to the writer's next entry are a migration's.
   std::optional<Upgrade> upgrade = {};
+  /// Those of the migration that begins or ends. Missing if 0.7.0 has written the entry.
+  std::optional<StepChanges> changes = {};
 };
+
+void write_steps(ipld::CborWriter& out, const Steps& steps);
+Steps read_steps(ipld::CborReader& in);
+void write_positions(ipld::CborWriter& out, const ListPositions& positions);
+ListPositions read_positions(ipld::CborReader& in);
 
 Bytes entry_document(const VersionEntry& entry);
 /// Returns nullopt if the document is malformed. Ignores what a later release may append.

@@ -36,23 +36,55 @@ const Version* VersionLog::intern(const Steps& steps) {
 }
 
 // Without a report, only conversions are known to change data.
-const Run& VersionLog::add_run(Run run) {
+const Run& VersionLog::add_run(Run run, bool has_changes) {
   std::optional<Report>& report = run.upgrade.report;
   for (const auto& [prefix, columns] : std::exchange(run.upgrade.conversions, {}))
     for (const auto& [member, steps] : columns)
       for (const auto& [step, has_changed] : steps) {
         conversions_[prefix][member][step] |= has_changed;
+        if (!has_changes) changes_.insert({step, {prefix, member}});
         if (!report) data_steps_[step].insert(run.to);
       }
   if (!report) return runs_.emplace_back(std::move(run));
   for (const auto& [prefix, columns] : std::exchange(report->uses, {}))
     for (const auto& [member, steps] : columns)
-      for (const auto& [step, uses] : steps) uses_[prefix][member][step] |= uses;
+      for (const auto& [step, uses] : steps) {
+        uses_[prefix][member][step] |= uses;
+        if (!has_changes && member.empty() && (uses & kWritten))
+          changes_.insert({step, {prefix, member}});
+      }
+  for (auto& [table, dependency] : std::exchange(report->dependencies, {}))
+    dependencies_.try_emplace(table, dependency).first->second.read.merge(dependency.read);
   for (const Step step : report->data_steps) data_steps_[step].insert(run.to);
   const Run& added = runs_.emplace_back(std::move(run));
   for (const auto& [prefix, seeds] : added.upgrade.report->results)
     writing_runs_[prefix].push_back(&added);
   return added;
+}
+
+// A new device that replays a step offline lacks all writes. That does no harm if it has inserted
+// nothing, and another device has run the step without knowing of it.
+void VersionLog::find_first_runs() {
+  for (const Run& run : runs_) {
+    if (!run.lists_tables()) continue;
+    const Report& report = *run.upgrade.report;
+    for (const Step step : *report.first_steps) {
+      const auto has_seeds = [step](const auto& table) { return table.second.contains(step); };
+      const auto is_independent = [&](const Run& other) {
+        return !other.from->recorded().empty() && other.includes(step) &&
+               !other.has_received(run.entry);
+      };
+      if (!run.from->recorded().empty() || std::ranges::any_of(report.results, has_seeds) ||
+          std::ranges::none_of(runs_, is_independent))
+        first_runs_[step].push_back(&run);
+    }
+  }
+}
+
+std::span<const Run* const> VersionLog::first_runs(Step step) const {
+  const auto found = first_runs_.find(step);
+  if (found == first_runs_.end()) return {};
+  return found->second;
 }
 
 void VersionLog::drop_withdrawn_steps() {
@@ -75,6 +107,7 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
   const auto add = [&](BytesView id, const types::DocRow& row, BytesView document) {
     const std::string prefix = metadata_id(Metadata::version, hex(row.shown_writer.view()));
     auto entry = read_entry(document);
+    if (!entry) log->listed_tables_.add(document);
     if (!entry || row.root != row.shown || !id.starts_with(prefix) ||
         id.size() != prefix.size() + kNumberDigits + kTimeDigits)
       return true;
@@ -84,7 +117,8 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
     found.emplace_back(
         row.shown_writer,
         Entry{row.root.id, static_cast<uint32_t>(hex_number(id.substr(0, kNumberDigits))),
-              hex_number(id.substr(kNumberDigits)), entry->is_migrating},
+              hex_number(id.substr(kNumberDigits)), entry->is_migrating,
+              entry->is_migrating && !entry->changes},
         run_id, std::move(*entry));
     return true;
   };
@@ -99,15 +133,21 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
     const Version* const from = log->intern(content.upgrade ? content.upgrade->from : Steps());
     if (is_unreported) log->unreported_.push_back({from, entry.version, entry.wall_ms});
     if (content.upgrade) {
-      const Run& run =
-          log->add_run({{from, entry.version, entry.wall_ms}, run_id, std::move(*content.upgrade)});
+      const Run& run = log->add_run(
+          {{from, entry.version, entry.wall_ms}, run_id, entry.op, std::move(*content.upgrade)},
+          content.changes.has_value());
       if (!earlier.empty() && earlier.back().is_migrating) earlier.back().run = &run;
+    }
+    for (const auto& change : content.changes.value_or(StepChanges())) {
+      log->data_steps_[change.first].insert(entry.version);
+      log->changes_.insert(change);
     }
     if (!earlier.empty() && !entry.version->includes(*earlier.back().version) &&
         earlier.back().version->includes(*entry.version))
       log->downgrades_[earlier.back().version] = entry.version;
     earlier.push_back(entry);
   }
+  log->find_first_runs();
   if (!log->downgrades_.empty()) log->drop_withdrawn_steps();
   PTWOP_TRY(const auto restored,
             view.documents()->get(engine::Table::meta, engine::meta_key(engine::Meta::restored)));
@@ -161,16 +201,29 @@ const Version* VersionLog::downgrade_of(const Version* version) const {
 }
 
 // A new device never runs a step that was squashed away. No run of that step leads to its version.
-bool VersionLog::is_behind(const Steps& steps) const {
-  if (steps.empty()) return false;
+Steps VersionLog::missed_steps(const Steps& steps) const {
+  Steps missed;
   std::optional<Version> own;
   for (const auto& [step, versions] : data_steps_) {
-    if (steps.contains(step)) continue;
+    if (steps.empty() || steps.contains(step)) continue;
     if (!own) own.emplace(steps, links_);
     const auto follows = [&own](const Version* later) { return later->includes(*own); };
-    if (!own->has(step) && std::ranges::any_of(versions, follows)) return true;
+    if (!own->has(step) && std::ranges::any_of(versions, follows)) missed.insert(step);
   }
-  return false;
+  return missed;
+}
+
+std::set<ColumnId> VersionLog::missed_changes(const Steps& steps) const {
+  std::set<ColumnId> columns;
+  const Steps missed = missed_steps(steps);
+  for (const auto& [step, column] : changes_)
+    if (missed.contains(step)) columns.insert(column);
+  for (const auto& [writer, entries] : entries_) {
+    if (steps.empty() || !entries.back().hides_changes) continue;
+    const Version own(steps, links_), &later = *entries.back().version;
+    if (later.includes(own) && !own.includes(later)) columns.emplace();
+  }
+  return columns;
 }
 
 bool VersionLog::has_reports_between(const Version& earlier, const Version& later) const {
@@ -216,6 +269,13 @@ const ColumnSteps& VersionLog::steps_of(std::string_view prefix, std::string_vie
   return column == table->end() ? kNoSteps : column->second;
 }
 
+Steps VersionLog::pending_steps(const ColumnId& column, const Version& version) const {
+  Steps steps;
+  for (const auto& [step, has_changed] : steps_of(column.first, column.second))
+    if (!version.has(step)) steps.insert(step);
+  return steps;
+}
+
 std::vector<const Run*> VersionLog::runs_of(Step step) const {
   std::vector<const Run*> out;
   for (const Run& run : runs_)
@@ -240,6 +300,21 @@ Bytes VersionLog::entry_op(const list::PublicKey& me, const VersionEntry& entry,
       Metadata::version,
       fmt::format("{}{:0{}x}{:0{}x}", hex(me.view()), number, kNumberDigits, wall_ms, kTimeDigits));
   return types::doc_put_op(id, entry_document(entry), {});
+}
+
+Result<ListPositions> list_positions(const View& view,
+                                     const std::optional<list::PublicKey>& writer) {
+  ListPositions positions;
+  const Bytes lists = engine::meta_key(engine::Meta::list, view.channel()->number);
+  const auto add = [&](BytesView key, BytesView stored) -> Result<void> {
+    PTWOP_TRY(const engine::ListRecord list, engine::decode_list(stored));
+    if ((!writer || list.name.writer == *writer) && !list.name.control &&
+        key.size() == lists.size() + list::ListId::kSize)
+      positions[list::ListId::from(key.substr(lists.size()))] = list.applied.number;
+    return {};
+  };
+  PTWOP_CHECK(engine::each_row(*view.documents(), engine::Table::meta, lists, add));
+  return positions;
 }
 
 Result<std::shared_ptr<const VersionLog>> versions_of(const View& view) {

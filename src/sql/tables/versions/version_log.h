@@ -4,7 +4,7 @@
 #include <deque>
 
 #include "sql/tables/documents/view.h"
-#include "sql/tables/versions/version_entry.h"
+#include "sql/tables/versions/listed_tables.h"
 
 namespace ptwop::tables {
 
@@ -19,14 +19,14 @@ struct Advance {
 /// An upgrade that has committed.
 struct Run : Advance {
   RunId id;
-  Upgrade upgrade;  ///< Without its conversions and uses, which the log has.
+  types::OpId entry;
+  Upgrade upgrade;  ///< Without its conversions, uses and dependencies, which the log has.
 
   /// Whether the operation had reached the device before this run. It may be false if the run has
   /// not read the operation's table.
-  bool has_received(const types::OpId& op) const {
-    const auto list = upgrade.examined.find(op.list);
-    return list != upgrade.examined.end() && op.number <= list->second;
-  }
+  bool has_received(const types::OpId& op) const { return covers(upgrade.examined, op); }
+  /// False for a run by 0.7.0 or earlier.
+  bool lists_tables() const { return upgrade.report && upgrade.report->first_steps; }
   /// Returns none without a Report.
   const SeedCounts& seeds_in(std::string_view prefix) const;
   /// Whether it had received a run that has results, and shares a step with it.
@@ -67,7 +67,14 @@ class VersionLog {
   /// Returns the version to which a writer has gone back from this one, or null.
   const Version* downgrade_of(const Version* version) const;
   /// Whether a device with these steps lacks one that has changed data on another device.
-  bool is_behind(const Steps& steps) const;
+  bool is_behind(const Steps& steps) const { return !missed_steps(steps).empty(); }
+  /// Returns the StepChanges of those steps. An empty prefix stands for any table.
+  std::set<ColumnId> missed_changes(const Steps& steps) const;
+
+  const Dependencies& dependencies() const { return dependencies_; }
+  /// Returns the runs that decide whether the step's tables are listed.
+  std::span<const Run* const> first_runs(Step step) const;
+  const ListedTables& listed_tables() const { return listed_tables_; }
 
   const std::deque<Run>& runs() const { return runs_; }
   const UseMap& uses() const { return uses_; }
@@ -75,6 +82,8 @@ class VersionLog {
   /// Returns null if no step is known to convert a column of the table.
   const TableConversions* conversions(std::string_view prefix) const;
   const ColumnSteps& steps_of(std::string_view prefix, std::string_view member) const;
+  /// Returns those of them that `version` lacks.
+  Steps pending_steps(const ColumnId& column, const Version& version) const;
 
   /// Returns the upgrades that have run the step.
   std::vector<const Run*> runs_of(Step step) const;
@@ -102,11 +111,14 @@ class VersionLog {
     uint32_t number;
     uint64_t wall_ms;
     bool is_migrating;
+    bool hides_changes;  ///< A migration by 0.7.0 or earlier begins, which tells them at its end.
     const Version* version = nullptr;
     const Run* run = nullptr;  ///< See Dating.
   };
   const Version* intern(const Steps& steps);
-  const Run& add_run(Run run);
+  const Run& add_run(Run run, bool has_changes);
+  void find_first_runs();
+  Steps missed_steps(const Steps& steps) const;
   /// Forgets the data steps that no writer has any more, unless they have converted values.
   void drop_withdrawn_steps();
 
@@ -122,8 +134,16 @@ class VersionLog {
   UseMap uses_;
   /// The steps that change data, each with the versions on which its runs have ended.
   std::map<Step, std::set<const Version*>> data_steps_;
+  StepChanges changes_;
+  Dependencies dependencies_;
+  std::map<Step, std::vector<const Run*>> first_runs_;
+  ListedTables listed_tables_;
   uint64_t restored_ms_ = 0;  ///< When this replica last came from a backup.
 };
+
+/// Returns what the view has from the data lists of one writer, or of all.
+Result<ListPositions> list_positions(const View& view,
+                                     const std::optional<list::PublicKey>& writer = {});
 
 /// Returns the channel's log, from the cache if the view's pages name it.
 Result<std::shared_ptr<const VersionLog>> versions_of(const View& view);

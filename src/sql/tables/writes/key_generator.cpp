@@ -75,6 +75,7 @@ void KeyGenerator::begin(const View& view, const SchemaChange& schema, const Clo
   if (!std::exchange(repeats_, false)) repeated_.clear();
   seeds_ = {};
   counted_ = {};
+  savepoints_ = {};
 }
 
 void KeyGenerator::note_row(const Definition& table, int64_t rowid) {
@@ -87,9 +88,8 @@ void KeyGenerator::note_sequence_write() {
   for (auto& [prefix, keys] : tables_) keys.largest.reset();
 }
 
-void KeyGenerator::rewind(bool reuses_seeds) {
-  reuses_seeds_ = reuses_seeds;
-  for (const uint64_t hash : std::exchange(counted_, {})) --seeds_[hash];
+void KeyGenerator::uncount(size_t size) {
+  for (; counted_.size() > size; counted_.pop_back()) --seeds_[counted_.back()];
 }
 
 const Definition* KeyGenerator::table_named(sqlite3_value* name) const {

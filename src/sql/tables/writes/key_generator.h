@@ -6,6 +6,7 @@
 #include <unordered_set>
 
 #include "base/clock.h"
+#include "sql/sqlite/savepoints.h"
 #include "sql/tables/documents/view.h"
 #include "sql/tables/versions/cell_versions.h"
 #include "sql/tables/writes/present_time.h"
@@ -40,10 +41,17 @@ class KeyGenerator {
   /// In that attempt, a seed that equals one of an earlier migration gets its key if
   /// `reuses_seeds`.
   void mark() {
-    counted_.clear();
+    marked_ = counted_.size();
     reuses_seeds_ = false;
   }
-  void rewind(bool reuses_seeds);
+  void rewind(bool reuses_seeds) {
+    reuses_seeds_ = reuses_seeds;
+    uncount(marked_);
+  }
+  /// In a migration. See sql::Savepoints::apply().
+  void on_savepoint(std::string_view action, const std::string& name) {
+    uncount(savepoints_.apply(action, name, counted_.size()));
+  }
 
  private:
   /// What the open transaction knows about a table.
@@ -65,6 +73,7 @@ class KeyGenerator {
   Result<int64_t> hashed_key(sqlite3* connection, const Definition& table, Arguments values);
   Result<int64_t> seed_key(const Definition& table, BytesView values);
   int64_t random_key();
+  void uncount(size_t size);
 
   const View* view_ = nullptr;
   const SchemaChange* schema_ = nullptr;
@@ -79,7 +88,9 @@ class KeyGenerator {
   std::map<std::string, TableKeys> tables_, repeated_;
   /// How many equal seeds the migration has counted, by a hash of their table and values.
   std::unordered_map<uint64_t, uint32_t> seeds_;
-  std::vector<uint64_t> counted_;  ///< The hashes since mark().
+  std::vector<uint64_t> counted_;  ///< Those hashes, in their order.
+  size_t marked_ = 0;              ///< In `counted_`.
+  sql::Savepoints savepoints_;
 };
 
 }  // namespace ptwop::tables

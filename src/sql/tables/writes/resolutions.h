@@ -12,7 +12,7 @@ namespace ptwop::tables {
 
 class Resolutions {
  public:
-  /// Takes a duplicate to merge, or an unconverted value or doubtful row to accept as it is.
+  /// Takes a duplicate to merge, or an unconverted value, row or table to accept as it is.
   void add(const Conflict& conflict) { chosen_.push_back(conflict); }
   /// See sql::Savepoints::apply().
   void on_savepoint(std::string_view action, const std::string& name) {
@@ -27,7 +27,9 @@ class Resolutions {
     Merges merges;
     for (const Conflict& conflict : chosen_) {
       if (conflict.kind == "unique") merges[conflict.id] = conflict.rival;
-      if (conflict.kind == "unconverted")
+      if (conflict.whole_table)
+        PTWOP_CHECK(accept(view, version.log(), *conflict.whole_table, batch));
+      else if (conflict.kind == "unconverted")
         PTWOP_CHECK(accept(view, schema, version.doubts(), conflict, batch));
     }
     if (merges.empty()) return {};
@@ -35,6 +37,13 @@ class Resolutions {
   }
 
  private:
+  static Result<void> accept(const View& view, const VersionLog& log, const StepTable& table,
+                             OpBatch& batch) {
+    std::set<RunId> runs;
+    for (const Run* const run : log.runs_of(table.first)) runs.insert(run->id);
+    PTWOP_TRY(ListPositions writes, list_positions(view));
+    return batch.add({log.listed_tables().accepting_op(table, std::move(runs), std::move(writes))});
+  }
   /// A value that has missed a conversion is written again, which gives it this device's version.
   static Result<void> accept(const View& view, const Schema& schema, Doubts& doubts,
                              const Conflict& conflict, OpBatch& batch) {
