@@ -155,6 +155,10 @@ class OwnTablesWorld {
           fmt::format("UPDATE item SET {0} = {1} WHERE id = {2} AND {0} IS NOT {1}", column->second,
                       random_.percent(15) ? "NULL" : value_for(updated), id);
     }
+    // The model does not delete hidden duplicates, so the row first gives up its unique value.
+    if (event.kind != RowEvent::Kind::update)
+      statements.insert(statements.begin(), fmt::format("UPDATE item SET {} = NULL WHERE id = {}",
+                                                        columns.at("code"), id));
     statements.back() += " RETURNING " + columns_of(i);
     const auto outcome = run_once(i, statements, false);
     // The first attempt may have been refused just before the device died.

@@ -1,8 +1,8 @@
 """Four devices write duplicates, settle conflicts and sync in random order. Every value that a user wrote is shown, is listed in
 `ptwop_conflicts`, or was replaced or deleted by a user who could see it. The values of `INSERT OR IGNORE` are exempt.
 
-All devices also end with the same rows and conflicts, a device reads back its `REPLACE`, and a `DELETE` by another column than the key
-leaves no matching row. Keys, references and names repeat, so only the values of the other columns are traced.
+All devices also end with the same rows and conflicts, a device reads back its `REPLACE`, and a `DELETE` leaves no matching row and
+reveals no duplicate. Keys, references and names repeat, so only the values of the other columns are traced.
 
 PTWOP_SEED sets the first of the further seeds, and PTWOP_SEEDS the number of histories. As a script, it prints the histories that fail, and the
 counts of faults by kind. `--help` explains the options, such as `--shorten`:

@@ -83,7 +83,7 @@ class History:
         self.events.append(str(statement))
         self.written |= dict.fromkeys(statement.written(before), statement)
         self.given_up |= statement.given_up(before)
-        if kind := statement.wrong_result(self.view(statement.device)):
+        if kind := statement.wrong_result(before, self.view(statement.device)):
             self.faults.append(Fault(kind, str(statement)))
 
     def _sync_all(self):

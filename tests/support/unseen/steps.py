@@ -40,7 +40,7 @@ class Statement:
     def given_up(self, before):
         return set()
 
-    def wrong_result(self, after):
+    def wrong_result(self, before, after):
         """Returns the kind of fault if the device's next view contradicts the statement."""
         return None
 
@@ -80,7 +80,7 @@ class Replace(Insert):
         rivals = before.matching(self.table, {unique: self.row[unique]}) if unique else []
         return before.values_at(self.table, [self.table.row_key(row) for row in (self.row, *rivals)])
 
-    def wrong_result(self, after):
+    def wrong_result(self, before, after):
         return None if after.matching(self.table, self.row) else "REPLACE is not read back"
 
 
@@ -111,10 +111,14 @@ class Delete(Statement):
     def given_up(self, before):
         return before.values_at(self.table, [self.table.row_key(row) for row in before.matching(self.table, self.where)])
 
-    def wrong_result(self, after):
-        """A deletion by key promises less: it may reveal a duplicate, or make room for a row that moves."""
-        by_key = self.where.keys() <= set(self.table.key)
-        return "DELETE leaves a matching row" if not by_key and after.matching(self.table, self.where) else None
+    def wrong_result(self, before, after):
+        """A deletion by key may make room for a row that moves to that key."""
+        deleted = {self.table.row_key(row) for row in before.matching(self.table, self.where)}
+        duplicates = {one.row_key for one in before.conflicts if one.table_name == self.table.name and one.shown_key in deleted}
+        if any(self.table.row_key(row) in duplicates for row in after.rows[self.table.name]):
+            return "DELETE reveals a duplicate"
+        may_move = self.table.parent in self.table.key and self.where.keys() <= set(self.table.key)
+        return "DELETE leaves a matching row" if not may_move and after.matching(self.table, self.where) else None
 
 
 @dataclasses.dataclass

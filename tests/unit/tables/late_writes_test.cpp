@@ -319,6 +319,7 @@ TEST_CASE(
   all.upgrade(kTill, kLabels);
   CHECK(all.on(kTill, "SELECT kind FROM ptwop_conflicts") == R"([["unique"]])");
   CHECK(all.channel(kTill)->conflicts() == 1);
+  all.write(kTill, "UPDATE item SET name = 'jam' WHERE id = 1");  // This reveals the duplicate.
   all.write(kTill, "DELETE FROM item WHERE id = 1");
   CHECK(all.query(kTill, kListedCells).ok());
   CHECK(all.channel(kTill)->conflicts() == 1);

@@ -97,7 +97,7 @@ TEST_CASE("hidden duplicates: REPLACE and restore remove all that clash, and rev
   CHECK(all.on_both(kKinds) == listed);
 }
 
-TEST_CASE("hidden duplicates: DELETE removes those that equal its row in the columns of WHERE") {
+TEST_CASE("hidden duplicates: DELETE removes those of its row") {
   const Script schema{
       "CREATE TABLE page(id INTEGER PRIMARY KEY, name)",
       "CREATE TABLE access(id INTEGER PRIMARY KEY, person COLLATE NOCASE, "
@@ -107,6 +107,9 @@ TEST_CASE("hidden duplicates: DELETE removes those that equal its row in the col
       "CREATE TABLE fired(id INTEGER PRIMARY KEY, person)",
       "CREATE TRIGGER t AFTER INSERT ON fired BEGIN DELETE FROM access WHERE person = new.person; "
       "END",
+      "CREATE TABLE stop(id INTEGER PRIMARY KEY, action)",
+      "CREATE TRIGGER s AFTER INSERT ON stop BEGIN DELETE FROM access; "
+      "SELECT iif(new.action = 'fail', RAISE(FAIL, 'stop'), RAISE(ABORT, 'stop')); END",
       "INSERT INTO page VALUES (7, 'wages')"};
   const std::string by_person = "DELETE FROM access WHERE person = 'bob'";
   const std::vector<std::pair<Script, bool>> cases{
@@ -119,11 +122,14 @@ TEST_CASE("hidden duplicates: DELETE removes those that equal its row in the col
       {{"SAVEPOINT s", "UPDATE access SET person = 'al'", "ROLLBACK TO s", by_person}, true},
       {{"DELETE FROM page WHERE id = 7"}, true},
       {{"INSERT INTO fired(person) VALUES ('bob')"}, true},
-      {{"DELETE FROM access WHERE id = 1"}, false},
-      {{"DELETE FROM access WHERE rowid = 1"}, false},
-      {{by_person + " AND kind = 'read'"}, false},
+      {{"DELETE FROM access WHERE id = 1"}, true},
+      {{"DELETE FROM access WHERE rowid = 1"}, true},
+      {{by_person + " AND kind = 'read'"}, true},
+      {{"SAVEPOINT s", by_person, "ROLLBACK TO s", "DELETE FROM access WHERE id = 1"}, true},
       {{"UPDATE access SET person = 'al'", "DELETE FROM access WHERE person = 'al'"}, false},
-      {{"SAVEPOINT s", by_person, "ROLLBACK TO s", "DELETE FROM access WHERE id = 1"}, false}};
+      {{"SAVEPOINT s", by_person, "ROLLBACK TO s", "UPDATE access SET person = 'al'",
+        "DELETE FROM access"},
+       false}};
   for (const auto& [statements, is_removed] : cases) {
     INFO(statements.front(), statements.back());
     Devices all(schema);
@@ -132,6 +138,39 @@ TEST_CASE("hidden duplicates: DELETE removes those that equal its row in the col
     CHECK(all.on_both("SELECT id FROM access") == (is_removed ? "[]" : "[[2]]"));
     CHECK(all.on_both(kKinds) == (is_removed ? R"([["value",2]])" : "[]"));
   }
+  for (const std::string action : {"fail", "abort"}) {
+    INFO(action);
+    Devices all(schema);
+    insert_on_both(all, "access", "(1, 'bob', 7, 'read')", "(2, 'Bob', 7, 'write')");
+    const std::string tx = all.begin(kTill);
+    CHECK(!all.exec(kTill, {"INSERT INTO stop VALUES (1, '" + action + "')"}, tx));
+    REQUIRE(all.commit(kTill, tx));
+    CHECK(all.on_both(kKinds) == (action == "fail" ? R"([["value",2]])" : R"([["unique",2]])"));
+  }
+}
+
+TEST_CASE("hidden duplicates: a migration's DELETE spares them, and so does an earlier version's") {
+  Devices all({kRatings, "PRAGMA user_version = 1"});
+  SUBCASE("a migration") {
+    rate_on_both(all);
+    all.upgrade(kTill, {"DELETE FROM rating", "PRAGMA user_version = 2"});
+  }
+  SUBCASE("an earlier version") {
+    all.upgrade(kVan, {kNotes[0], "PRAGMA user_version = 2"});
+    rate_on_both(all);
+    all.write(kTill, "DELETE FROM rating");
+  }
+  CHECK(all.on(kTill, "SELECT id FROM rating") == "[[2]]");
+}
+
+TEST_CASE("hidden duplicates: a row that is shown in the same transaction outlives its rival") {
+  Devices all({kRatings});
+  rate_on_both(all);
+  CHECK(all.error_of(kTill, {"UPDATE ptwop_conflicts SET lost_value = "
+                             "json_set(lost_value, '$.song', 'tango')",
+                             "DELETE FROM rating WHERE id = 1"}) == "");
+  CHECK(all.on_both("SELECT * FROM rating") == R"([[2,"tango",2]])");
+  CHECK(all.on_both(kListed) == "[]");
 }
 
 TEST_CASE(
@@ -150,6 +189,23 @@ TEST_CASE(
   SUBCASE("all values") { all.write(kTill, kRestore); }
   SUBCASE("one value") { all.write(kTill, kRestore + " AND column_name = 'name'"); }
   CHECK(all.on_both("SELECT * FROM t") == R"([[2,"x",null,3]])");
+  CHECK(all.on_both(kListed) == "[]");
+}
+
+TEST_CASE("hidden duplicates: one that is restored with another unique value replaces no row") {
+  Devices all({kRatings});
+  all.separate();
+  all.write(kTill, "INSERT INTO rating VALUES (1, 'waltz', 1)");
+  all.write(kVan, "INSERT INTO rating VALUES (2, 'waltz', 2)");
+  for (const size_t side : {kVan, kTill}) {
+    all[kPhone].set_side(static_cast<int>(side));
+    all.run_ms(30'000);
+  }
+  all.write(kTill, "REPLACE INTO rating VALUES (3, 'waltz', 3)");
+  all.write(kVan, "UPDATE rating SET song = 'tango'");
+  all.sync();
+  all.write(kVan, kRestore + " AND lost_value = 'tango'");
+  CHECK(all.on_both("SELECT * FROM rating ORDER BY id") == R"([[2,"tango",2],[3,"waltz",3]])");
   CHECK(all.on_both(kListed) == "[]");
 }
 

@@ -1,10 +1,9 @@
 #include "sql/tables/writes/hidden_duplicates.h"
 
-#include <fmt/format.h>
 #include <sqlite3.h>
 
+#include "sql/tables/conflicts/duplicates.h"
 #include "sql/tables/derivation/hidden_rows.h"
-#include "sql/tables/schema/constraints.h"
 #include "sql/tables/writes/row_changes.h"
 
 namespace ptwop::tables {
@@ -39,68 +38,23 @@ class Probe {
   Result<void> erase(const std::string& id) const {
     return run_with(handle_.get(), table_->delete_by_key(), key_in_id(id));
   }
-  Result<void> clear() const { return execute(handle_.get(), "DELETE FROM " + name()); }
-
-  /// Whether two rows are equal in these columns, which may be generated. The table must be empty.
-  Result<bool> are_equal(const Cells& row, const Cells& other,
-                         const std::vector<std::string>& columns) const {
-    if (columns.empty()) return true;
-    PTWOP_TRY(const Cells values, select(row, quoted_names(columns), {}));
-    PTWOP_TRY(const Cells equal, select(other, quoted_names(columns, " IS ?", " AND "), values));
-    return value_of(equal.front()) == Value::of_integer(1);
+  Result<void> clear() const {
+    return execute(handle_.get(), "DELETE FROM " + sql::quote_name(table_->name()));
+  }
+  /// Whether two rows are duplicates. The table must be empty.
+  Result<bool> clash(const Cells& row, const Cells& other) const {
+    PTWOP_TRY(const std::string first, insert(row));
+    PTWOP_TRY(const std::string second, insert(other));
+    PTWOP_CHECK(clear());
+    return first == second;
   }
 
  private:
   Probe(sql::Handle handle, const Definition& table) : handle_(std::move(handle)), table_(&table) {}
-  std::string name() const { return sql::quote_name(table_->name()); }
-
-  Result<Cells> select(const Cells& row, const std::string& expressions, const Cells& args) const {
-    Cells out;
-    PTWOP_CHECK(insert(row));
-    PTWOP_CHECK(run_with(handle_.get(), fmt::format("SELECT {} FROM {}", expressions, name()), args,
-                         [&out](sqlite3_stmt* found) { return !(out = cells_of(found)).empty(); }));
-    PTWOP_CHECK(clear());
-    return out;
-  }
 
   sql::Handle handle_;
   const Definition* table_;
 };
-
-/// Returns the query that selects the rows which a DELETE of `table` removes. Returns an empty
-/// string for any other statement, and for a DELETE with LIMIT, which may spare equal rows.
-std::string as_query(std::string_view statement, const Definition& table) {
-  const auto terms = terms_of(statement);
-  const auto verb = std::ranges::find_if(terms, [](auto term) { return term.is({"delete"}); });
-  const auto end = std::find_if(verb, terms.end(), [](auto term) {
-    return term.is({"returning", ";"});
-  });
-  if (end - verb < 3 || has_term(statement, {"limit"})) return {};
-  const bool has_schema = end - verb > 4 && verb[3].is({"."});
-  if (lower(name_of(verb[has_schema ? 4 : 2])) != lower(table.name())) return {};
-  const auto begin = std::ranges::find_if(terms, [](auto term) { return !term.is({";"}); });
-  return fmt::format("{} SELECT 1 {}",
-                     std::string_view(begin->source.begin(), verb->source.begin()),
-                     text_of({verb + 1, end}));
-}
-
-/// Returns the columns of a reference of `row` whose parent is missing, if there is one.
-Result<std::optional<std::vector<std::string>>> find_dangling(sqlite3* connection,
-                                                              const std::vector<Reference>& all,
-                                                              const Cells& row) {
-  for (const Reference& reference : all) {
-    const Cells values = cells_in(*reference.child, row, reference.from);
-    bool is_sound = values.size() != reference.from.size() || std::ranges::count(values, kNullCell);
-    if (!is_sound)
-      PTWOP_CHECK(run_with(
-          connection,
-          fmt::format("SELECT 1 FROM {} WHERE {}", sql::quote_name(reference.parent->name()),
-                      quoted_names(reference.to, " = ?", " AND ")),
-          values, [&is_sound](sqlite3_stmt*) { return !(is_sound = true); }));
-    if (!is_sound) return std::optional(reference.from);
-  }
-  return std::optional<std::vector<std::string>>();
-}
 
 }  // namespace
 
@@ -143,12 +97,14 @@ Result<void> HiddenDuplicates::note_change(sqlite3* connection, int action,
 }
 
 void HiddenDuplicates::on_rollback() {
-  for (auto& [prefix, table] : tables_)
+  for (auto& [prefix, table] : tables_) {
+    table.statement = {};
     for (const auto& [id, cells] : table.changed) {
       table.outdated.insert(id);
       const Ids& hidden = table.hidden_by.at(id);
       table.exposed.insert(hidden.begin(), hidden.end());
     }
+  }
 }
 
 Result<Cells> HiddenDuplicates::stored_row(const Definition& definition,
@@ -157,70 +113,37 @@ Result<Cells> HiddenDuplicates::stored_row(const Definition& definition,
   return row_from(definition, key_in_id(id), object.value_or(""));
 }
 
-Result<std::pair<HiddenDuplicates::Columns, HiddenDuplicates::Columns>>
-HiddenDuplicates::deciding_columns(sql::Connection& connection, std::string_view sql,
-                                   const Definition& definition, const sql::Bounds& bounds) const {
-  const auto read_by = [&](const std::vector<std::string>& queries) -> Result<Columns> {
-    std::set<std::string> columns;
-    for (const std::string& query : queries) {
-      PTWOP_TRY(const auto read, connection.columns_read_by(query, bounds));
-      for (const auto& [table, column] : read)
-        if (table == definition.name() && !column.empty()) columns.insert(column);
-    }
-    // The rowid is no declared column, and no two rows have the same one.
-    const bool are_declared =
-        std::ranges::all_of(columns, std::bind_front(declares_column, std::cref(definition)));
-    if (queries.empty() || !are_declared) return Columns();
-    return Columns(std::in_place, columns.begin(), columns.end());
-  };
-  std::vector<std::string> own, of_triggers;
-  if (std::string query = as_query(sql, definition); !query.empty()) own.push_back(query);
-  for (const SchemaObject& object : schema_.base().objects) {
-    if (object.type != "trigger") continue;
-    const TriggerText trigger = split_trigger(object.sql);
-    const auto is_its_table = [&](const auto& name) { return lower(name) == lower(trigger.table); };
-    if (std::ranges::none_of(connection.last_statement().written, is_its_table)) continue;
-    for (const std::string_view statement : trigger.statements)
-      if (const std::string query = as_query(statement, definition); !query.empty())
-        of_triggers.push_back(fmt::format("SELECT ({0}) FROM {1} AS old, {1} AS new", query,
-                                          sql::quote_name(trigger.table)));
-  }
-  PTWOP_TRY(Columns direct, read_by(own));
-  PTWOP_TRY(Columns indirect, read_by(of_triggers));
-  return std::pair(std::move(direct), std::move(indirect));
-}
-
-// ON DELETE CASCADE selects its rows by their reference.
-Result<HiddenDuplicates::Ids> HiddenDuplicates::find_deleted(sql::Connection& connection,
-                                                             std::string_view sql,
+// SQLite also reports the rows that REPLACE removes as deletions. In a trigger, they cannot be told
+// from those of a DELETE.
+Result<HiddenDuplicates::Ids> HiddenDuplicates::find_deleted(sqlite3* connection, bool is_delete,
+                                                             bool has_succeeded,
                                                              const Definition& definition,
-                                                             Table& table,
-                                                             const sql::Bounds& bounds) {
+                                                             const Table& table) const {
   Ids found;
   if (table.statement.deleted.empty()) return found;
-  PTWOP_TRY(const auto deciding, deciding_columns(connection, sql, definition, bounds));
-  const std::vector<Reference> references = references_of(definition, schema_.finder());
-  PTWOP_CHECK(connection.use(bounds, [&](sqlite3* handle) -> Result<void> {
-    PTWOP_TRY(const Probe probe, Probe::open(handle, definition));
-    for (const auto& [id, is_indirect] : table.statement.deleted) {
-      const auto changed = table.changed.find(id);
-      PTWOP_TRY(const Cells row,
-                changed == table.changed.end() ? stored_row(definition, id) : changed->second);
-      if (row.empty()) continue;
-      Columns columns = is_indirect ? deciding.second : deciding.first;
-      if (is_indirect) {
-        PTWOP_TRY(auto dangling, find_dangling(handle, references, row));
-        if (dangling) columns = std::move(dangling);
-      }
-      if (!columns) continue;
-      for (const std::string& hidden : table.hidden_by.at(id)) {
-        PTWOP_TRY(const Cells other, stored_row(definition, hidden));
-        PTWOP_TRY(const bool is_equal, probe.are_equal(row, other, *columns));
-        if (is_equal) found.insert(hidden);
-      }
+  PTWOP_TRY(const auto log, versions_of(view_));
+  CellVersions versions(view_, *log, {schema_.base().own->steps, log->links()});
+  std::optional<Probe> probe;
+  for (const auto& [id, is_indirect] : table.statement.deleted) {
+    // A failed statement keeps its deletions only under FAIL.
+    PTWOP_TRY(const Cells kept, has_succeeded ? Cells() : shown_row(connection, definition, id));
+    if (!kept.empty() || !(is_delete || is_indirect)) continue;
+    // An earlier statement may have given the row other unique values.
+    const auto changed = table.changed.find(id);
+    const bool is_changed = changed != table.changed.end();
+    if (is_changed && changed->second.empty()) continue;
+    if (is_changed && !probe) {
+      PTWOP_TRY(probe, Probe::open(connection, definition));
     }
-    return {};
-  }));
+    for (const std::string& hidden : table.hidden_by.at(id)) {
+      PTWOP_TRY(const auto row, RowWrites::read(view_.state(), hidden));
+      assert(row);  // The view's pages and notes match its documents.
+      PTWOP_TRY(const bool is_later, has_later_write(*row, versions));
+      const Cells cells = row_from(definition, key_in_id(hidden), row->object);
+      PTWOP_TRY(const bool is_duplicate, is_changed ? probe->clash(changed->second, cells) : true);
+      if (is_duplicate && !is_later) found.insert(hidden);
+    }
+  }
   return found;
 }
 
@@ -266,9 +189,11 @@ Result<std::vector<std::string>> HiddenDuplicates::end_statement(sql::Connection
     const Definition* const definition = schema_.table_of(prefix);
     if (table.hidden_by.empty()) table.statement = {};
     if (!definition || (table.outdated.empty() && table.statement.written.empty())) continue;
-    if (!has_succeeded) table.statement = {};
-    PTWOP_TRY(Ids found, find_deleted(connection, sql, *definition, table, bounds));
+    if (!has_succeeded) table.statement.written.clear();
+    Ids found;
     PTWOP_CHECK(connection.use(bounds, [&, &table = table](sqlite3* handle) -> Result<void> {
+      PTWOP_TRY(found,
+                find_deleted(handle, has_term(sql, {"delete"}), has_succeeded, *definition, table));
       PTWOP_TRY(Ids replaced,
                 find_replaced(handle, parse_insert(terms_of(sql)).replaces, *definition, table));
       found.merge(replaced);

@@ -1,7 +1,7 @@
 // A statement cannot see the hidden duplicates (hidden_rows.h) of the rows that it removes, so they
 // would take the place of those rows. This finds the ones that the statement must remove too:
 // - those that clash with a row that REPLACE has written;
-// - those that equal a deleted row in all columns that the DELETE's WHERE clause reads.
+// - those of a deleted row, unless a later version of the app has written them.
 #pragma once
 #include "sql/sqlite/connection.h"
 #include "sql/tables/documents/view.h"
@@ -27,7 +27,6 @@ class HiddenDuplicates {
 
  private:
   using Ids = std::set<std::string>;
-  using Columns = std::optional<std::vector<std::string>>;  ///< Nullopt if no other row can match.
 
   /// What the running statement has done to a table.
   struct Statement {
@@ -50,14 +49,8 @@ class HiddenDuplicates {
 
   Result<void> note_change(sqlite3* connection, int action, const Definition& definition,
                            int64_t old_rowid, int64_t new_rowid);
-  Result<Ids> find_deleted(sql::Connection& connection, std::string_view sql,
-                           const Definition& definition, Table& table, const sql::Bounds& bounds);
-  /// Returns the columns that decide which rows of the table the statement deletes, and those that
-  /// its triggers read for that.
-  Result<std::pair<Columns, Columns>> deciding_columns(sql::Connection& connection,
-                                                       std::string_view sql,
-                                                       const Definition& definition,
-                                                       const sql::Bounds& bounds) const;
+  Result<Ids> find_deleted(sqlite3* connection, bool is_delete, bool has_succeeded,
+                           const Definition& definition, const Table& table) const;
   Result<Ids> find_replaced(sqlite3* connection, bool is_replace, const Definition& definition,
                             const Table& table) const;
   /// Returns the cells that a row had when the transaction began.
