@@ -110,7 +110,7 @@ OrExit<json::Value> SqlShell::page_of(std::string_view sql, const json::Value* a
   if (const int code = run_pending(); code != kDone) return code;
   if (open_)
     open_->transaction.add({std::string(sql), args ? std::optional(*args) : std::nullopt, 0});
-  const auto answer = open_ ? open_->transaction.run() : session_.query(sql, args);
+  const auto answer = open_ ? open_->transaction.run() : session_.query_even_if_behind(sql, args);
   if (open_ && source_.at_prompt) open_->transaction.remove_last();
   if (!answer || !answer->ok) return failed(answer, {}, "");
   const json::Value& page = open_ ? member(answer->body, "results").items.back() : answer->body;

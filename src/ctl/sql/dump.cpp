@@ -369,7 +369,7 @@ int SqlShell::undo_merge_effects(std::string& sql, const std::string& table,
       depth += tokens[last] == "(" ? 1 : tokens[last] == ")" ? -1 : 0;
     }
     const std::string_view condition(tokens[i].begin(), tokens[last].end());
-    const auto broken = session_.query(
+    const auto broken = session_.query_even_if_behind(
         fmt::format("select 1 from {} where not {} limit 1", sql_quoted_name(table), condition));
     if (!broken || (!broken->ok && !says(broken, Code::invalid_params)))
       return failed(broken, {}, "");
@@ -415,7 +415,7 @@ int SqlShell::dump_table(const DumpedTable& table, DumpProgress& progress) {
   }
   if (const auto content = sql_fts5_content(table.sql); content && progress.is_crdt) {
     // It fails with columnsize=0, which hides what the index holds.
-    const auto partial = session_.query(
+    const auto partial = session_.query_even_if_behind(
         fmt::format("select 1 where (select count(*) from {}) < (select count(*) from {})",
                     sql_quoted_name(table.name + "_docsize"), sql_quoted_name(*content)));
     if (partial && partial->ok && !member(partial->body, "rows").items.empty())
@@ -442,8 +442,10 @@ int SqlShell::each_row(const std::string& select, const std::string& rowid, Dump
       PTWOP_TRY(page, page_of(sql));
     } else {
       const bool continues = page.find("cursor") != nullptr;
-      auto answer = continues ? session_.next_page(page) : session_.query(sql, nullptr, true);
-      if (continues && says(answer, Code::not_found)) answer = session_.query(sql, nullptr, true);
+      auto answer =
+          continues ? session_.next_page(page) : session_.query_even_if_behind(sql, nullptr, true);
+      if (continues && says(answer, Code::not_found))
+        answer = session_.query_even_if_behind(sql, nullptr, true);
       if (!answer || !answer->ok) return failed(answer, {}, "The output is incomplete.");
       page = std::move(answer->body);
     }

@@ -148,6 +148,16 @@ Result<Answer> SqlSession::query(std::string_view sql, const json::Value* args, 
   return answer;
 }
 
+Result<Answer> SqlSession::query_even_if_behind(std::string_view sql, const json::Value* args,
+                                                bool cursor) {
+  auto answer = query(sql, args, cursor);
+  if (!says(answer, Code::app_behind)) return answer;
+  const bool was_stale = std::exchange(options_.stale, true);
+  answer = query(sql, args, cursor);
+  options_.stale = was_stale;
+  return answer;
+}
+
 Result<Answer> SqlSession::next_page(const json::Value& page) {
   if (interrupted) {
     close_cursor(page);

@@ -30,6 +30,10 @@ class SqlSession {
   /// With `cursor`, a result that has more rows includes a cursor.
   Result<Answer> query(std::string_view sql, const json::Value* args = nullptr,
                        bool cursor = false);
+  /// Like query(), but also reads the tables that are refused because the device's app is behind.
+  /// Unlike a stale query, it waits for the first sync.
+  Result<Answer> query_even_if_behind(std::string_view sql, const json::Value* args = nullptr,
+                                      bool cursor = false);
   /// Returns the page after `page`, which must have a cursor.
   Result<Answer> next_page(const json::Value& page);
   /// Closes the cursor of `page`, if it has one.

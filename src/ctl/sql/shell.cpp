@@ -29,6 +29,7 @@ constexpr std::string_view kRowsMissing =
     "with LIMIT and OFFSET.";
 constexpr std::string_view kStaleAdvice =
     "To read this replica's copy, which may be out of date, use --stale or .stale on.";
+constexpr std::string_view kBehindAdvice = "In the shell, that is --stale or .stale on.";
 constexpr std::string_view kSplitAdvice =
     "In the shell, that is .split on, or split=true after the channel's name.";
 constexpr size_t kBatchStatementsMax = 1000, kBatchBytesMax = 128 << 10;
@@ -244,6 +245,7 @@ int SqlShell::run(const SqlPiece& piece) {
 int SqlShell::query(const SqlPiece& piece) {
   const SqlStatement statement{piece.text, {}, piece.line};
   auto answer = session_.query(piece.text, nullptr, true);
+  if (says(answer, Code::app_behind)) return failed(answer, {&statement, 1}, "", kBehindAdvice);
   if (!answer || !answer->ok)
     return failed(answer, {&statement, 1}, "", says(answer, Code::no_majority) ? kStaleAdvice : "");
   for (bool first = true;; first = false) {

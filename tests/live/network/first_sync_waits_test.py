@@ -102,6 +102,15 @@ class Waits(unittest.TestCase):
         self.addCleanup(process.kill)
         return process.stdout
 
+    def test_dumps_of_tables_wait(self):
+        (tables,) = self.join("tables")
+        for command in (["sql", tables, ".dump"], ["dump", tables, "table=t"]):
+            early = self.newcomer.ctl(*command, "--timeout", "0.5")
+            self.assertEqual((early.returncode, early.stdout), (1, ""), early.stderr)
+            self.assertIn("--stale", early.stderr)
+        self.finish(tables)
+        self.assertIn('INSERT INTO "t" VALUES(3);', self.newcomer.ctl("sql", tables, ".dump").stdout)
+
     def test_requests_wait_and_then_see_all_data(self):
         names = kv, doc, count, tables, log = self.join("kv", "doc", "count", "tables", "log")
 
