@@ -147,10 +147,15 @@ func (c *conn) noteViolation(ctx context.Context) {
 }
 
 func (c *conn) query(ctx context.Context, s ptwop.SQLExecStatements) (*rows, error) {
-	reply, err := c.client.SQL.Query(ctx, ptwop.SQLQueryParams{
+	params := ptwop.SQLQueryParams{
 		Channel: c.channel, Partition: c.partition, SQL: s.SQL, Args: s.Args, Session: c.session, Stale: c.stale,
 		Cursor: true, Limit: pageRows, TimeoutMs: timeoutMs(ctx), BusyTimeoutMs: c.busyTimeout.Milliseconds(),
-	})
+	}
+	reply, err := c.client.SQL.Query(ctx, params)
+	if c.migration && errors.Is(err, ptwop.ErrAppBehind) { // The first attempt has waited for the first sync.
+		params.Stale = true
+		reply, err = c.client.SQL.Query(ctx, params)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,14 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 		Channel: c.channel, Partition: c.partition, WaitMs: c.busyTimeout.Milliseconds(),
 		ReadOnly: options.ReadOnly, CancelOnClose: true,
 	}
-	if !options.ReadOnly {
+	if options.ReadOnly && c.migration { // On a device whose app is behind, only a migration may read all tables.
+		info, err := c.client.Channel.Info(ctx, ptwop.ChannelInfoParams{Channel: c.channel})
+		if err != nil {
+			return nil, err
+		}
+		params.ReadOnly = !info.AppBehind
+	}
+	if !params.ReadOnly {
 		params.Immediate, params.Split, params.Migration = true, c.split, c.migration
 	}
 	begun, err := c.client.SQL.Begin(ctx, params)

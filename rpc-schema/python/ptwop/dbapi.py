@@ -50,7 +50,7 @@ from ptwop import errors
 from ptwop.client import Client
 from ptwop.cursor_core import CursorCore
 from ptwop.functions import Registry, Used
-from ptwop.methods import Session, SqlExecStatements
+from ptwop.methods import Session, SqlExecStatements, SqlQueryResult
 from ptwop.migration import NOTHING_WRITTEN, Migration
 from ptwop.placeholder import Placeholder
 from ptwop.pragmas import SESSION_FLAGS, Settings
@@ -725,6 +725,15 @@ class Connection(BaseConnection):
             result["rows"] += page["rows"]
             result["more"], cursor = page["more"], page.get("cursor")
 
+    def _send_query(self, *arguments: Any, **options: Any) -> SqlQueryResult:
+        """A migration also reads on a device whose app is behind. It tries without `stale` first, to wait for the first sync."""
+        try:
+            return self._client.sql.query(*arguments, **options)
+        except errors.AppBehind:
+            if not self._migration:
+                raise
+        return self._client.sql.query(*arguments, **options | {"stale": True})
+
     def _query(self, bound: SqlExecStatements, functions: Used = ()) -> Result:
         """Runs a query outside a transaction. If its cursor is lost, runs it again from the start."""
         attempts = CURSOR_ATTEMPTS
@@ -733,7 +742,7 @@ class Connection(BaseConnection):
                 functions,
                 writes=False,
                 send=lambda declared: self._timeouts.call(
-                    self._client.sql.query,
+                    self._send_query,
                     self._channel,
                     bound["sql"],
                     args=bound.get("args"),

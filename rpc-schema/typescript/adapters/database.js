@@ -71,14 +71,7 @@ export class Connection {
 
   /** Runs one statement as a transaction of its own, and returns all its rows. @param {string} sql @param {readonly unknown[]} args */
   async run(sql, args = []) {
-    if (!isQuery(sql)) return this.#write(sql, args);
-    for (let tries = CURSOR_TRIES; ; tries--) {
-      try {
-        return await joinPages(await this.#query(sql, args, ROWS_MAX));
-      } catch (error) {
-        if (kindOf(error) !== "not_found" || tries <= 1) throw error;  // Otherwise the daemon has closed the cursor.
-      }
-    }
+    return isQuery(sql) ? this.#read(sql, args) : this.#write(sql, args);
   }
 
   /**
@@ -94,7 +87,8 @@ export class Connection {
   begin(migration = false) {
     const settings = { ...this.#options, state: this.#state, ...(migration && { migration, timeoutMs: MIGRATION_MS }) };
     const transaction = new Transaction(this.#client, this.#channel, settings);
-    return migration && this.#state.hasForeignKeys ? new Migration(transaction, this) : transaction;
+    const outside = { run: this.#readEvenIfBehind.bind(this) };
+    return migration && this.#state.hasForeignKeys ? new Migration(transaction, outside) : transaction;
   }
 
   /**
@@ -119,11 +113,30 @@ export class Connection {
     return this.#state.session;
   }
 
-  /** Starts a query, and returns its pages. @param {string} sql @param {readonly unknown[]} args @param {number} rows */
-  async #query(sql, args, rows) {
+  /** Returns all rows of a query. @param {string} sql @param {readonly unknown[]} args @param {true} [stale] */
+  async #read(sql, args, stale) {
+    for (let tries = CURSOR_TRIES; ; tries--) {
+      try {
+        return await joinPages(await this.#query(sql, args, ROWS_MAX, stale));
+      } catch (error) {
+        if (kindOf(error) !== "not_found" || tries <= 1) throw error;  // Otherwise the daemon has closed the cursor.
+      }
+    }
+  }
+
+  /** Also reads the tables that are refused because the device's app is behind. @param {string} sql @param {readonly unknown[]} args */
+  #readEvenIfBehind(sql, args = []) {
+    return this.#read(sql, args).catch((error) => (kindOf(error) === "app_behind" ? this.#read(sql, args, true) : Promise.reject(error)));
+  }
+
+  /**
+   * Starts a query, and returns its pages.
+   * @param {string} sql @param {readonly unknown[]} args @param {number} rows @param {true} [stale]
+   */
+  async #query(sql, args, rows, stale) {
     const { partition, timeoutMs } = this.#options, paging = { limit: Math.min(rows, ROWS_MAX), timeout_ms: timeoutMs };
     const state = this.#sessionFor(sql), session = Object.keys(state).length ? state : undefined;  // The partition "*" takes none.
-    const params = { channel: this.#channel, partition, sql, args, session, cursor: true, ...paging };
+    const params = { channel: this.#channel, partition, sql, args, session, stale, cursor: true, ...paging };
     // With `busy_timeout_ms`, a query waits for a free cursor instead of displacing another.
     const first = await this.#call("sql.query", { ...params, busy_timeout_ms: timeoutMs });
     return pagesFrom(this.#call, first, paging);

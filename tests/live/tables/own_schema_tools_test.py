@@ -4,6 +4,7 @@ Needs PyPI.
 Run it when you change `sql/tables`, `rpc-schema/python/ptwop/migration.py`, `rpc-schema/python/ptwop/django/migrate.py`.
 """
 
+import functools
 import re
 import shutil
 import socket
@@ -22,6 +23,8 @@ from own_schema_case import DevicesCase
 TOOLS = REPO / "tests/support/own_schema"
 BACKFILL = "UPDATE shop_item SET label = upper(title)"
 NEW_KEYS = "UPDATE shop_item SET id = -id, cents = cents + 1"  # The commit refuses it.
+PARTS = "CREATE TABLE part(id INTEGER PRIMARY KEY, item INTEGER REFERENCES shop_item(id))"
+PRICES, CONVERT = "SELECT cents FROM shop_item", "UPDATE shop_item SET cents = cents * 100"
 
 
 def batch(*calls: str) -> str:
@@ -79,13 +82,29 @@ class LifeCycle:
         self.upgrade(till, 3)
         self.assertEqual(till.call("channel.clock", channel="shop"), clock)
 
+    def fall_behind(self, install, upgrade) -> Daemon:
+        """Returns a device that has an orphan in `part`, and has received CONVERT without running it."""
+        van = self.device("van")
+        for device in (self.till, van):
+            install(device)
+        self.write(self.till, "INSERT INTO shop_item(id, name, cents) VALUES (7, 'tea', 4)")
+        self.sync(van)
+        self.write(self.till, "DELETE FROM shop_item WHERE id = 7")
+        self.write(van, "INSERT INTO part VALUES (1, 7)")
+        upgrade(self.till)
+        self.sync(van)
+        self.assertIn("app_behind", van.ctl("sql", "shop", PRICES).stderr)
+        self.assertEqual(len(self.rows(van, "PRAGMA foreign_key_check")), 1)
+        return van
+
     def contents(self, daemon: Daemon) -> dict:
         names = self.rows(daemon, "SELECT name FROM sqlite_schema WHERE type = 'table'")
         return {name: self.rows(daemon, f"SELECT * FROM {name} ORDER BY 1") for (name,) in names}
 
 
 class Steps(LifeCycle):
-    """A tool whose migrations are the Python texts in VERSIONS. OPERATIONS maps a name to a step, and a query that is true after it."""
+    """A tool whose migrations are the Python texts in VERSIONS. OPERATIONS maps a name to a step, and a query that is true after it.
+    REBUILD names one that rebuilds the table."""
 
     def upgrade(self, daemon: Daemon, version: int) -> None:
         self.migrate(daemon, *self.VERSIONS[:version])
@@ -106,6 +125,14 @@ class Steps(LifeCycle):
                 self.assertEqual(self.rows(self.till, f"SELECT ({check})"), [[1]])
                 if "table" not in name:
                     self.assertEqual(self.rows(self.till, "SELECT cents FROM shop_item WHERE cents > 10"), [[400]])
+
+    def test_a_device_that_is_behind_upgrades(self) -> None:
+        first = (self.VERSIONS[0], self.sql(PARTS))
+        second = (*first, f"{self.sql(PRICES)}\n{self.sql(CONVERT)}\n{self.OPERATIONS[self.REBUILD][0]}")
+        van = self.fall_behind(lambda device: self.migrate(device, *first), lambda device: self.migrate(device, *second))
+        self.migrate(van, *first)
+        self.migrate(van, *second)
+        self.assertEqual(self.rows(van, PRICES), [[1000]])
 
     def test_a_failed_run_leaves_nothing(self) -> None:
         self.upgrade(self.till, 1)
@@ -136,6 +163,7 @@ def lacks(query: str) -> str:
 
 
 class Alembic(Steps, DevicesCase):
+    REBUILD = "batch server_default"
     VERSIONS = (
         """t = op.create_table('shop_item', Column('id', Integer, primary_key=True), Column('name', String, nullable=False),
     Column('cents', Integer), Column('legacy', String))
@@ -198,6 +226,7 @@ op.bulk_insert(t, [{'name': 'bag', 'cents': 10}])""",
 
 
 class Peewee(Steps, DevicesCase):
+    REBUILD = "alter_column_type"
     VERSIONS = (
         """class Item(Model):
     name, cents, legacy = TextField(), IntegerField(), TextField(null=True)
@@ -339,6 +368,34 @@ finally:
             )
             self.assertRegex(self.manage(self.till, 2, "shell", "-c", script, fails=True), message)
             self.assertEqual(self.contents(self.till), before | {"afterwards": []})
+
+    def test_a_device_that_is_behind_upgrades(self) -> None:
+        def release(name: str, previous: str, operations: str, device: Daemon) -> None:
+            self.command(1)
+            (self.folder / f"v1/shop/migrations/{name}.py").write_text(
+                "from django.db import migrations\nclass Migration(migrations.Migration):\n"
+                f"    dependencies, atomic, operations = [('shop', {previous!r})], False, [{operations}]"
+            )
+            self.upgrade(device, 1)
+
+        convert = f"migrations.RunSQL({PRICES!r}), migrations.RunSQL({CONVERT!r})"
+        van = self.fall_behind(
+            functools.partial(release, "0002_parts", "0001_initial", f"migrations.RunSQL({PARTS!r})"),
+            functools.partial(release, "0003_cents", "0002_parts", convert),
+        )
+        read = "from shop.models import Item; Item.objects.count()"
+        self.assertRegex(self.manage(van, 1, "shell", "-c", read, fails=True), "django.db.utils.OperationalError: .*app_behind")
+        self.assertIn("[ ] 0003_cents", self.manage(van, 1, "showmigrations"))
+        self.assertIn("0003_cents", self.manage(van, 1, "migrate", "--plan"))
+        self.manage(van, 1, "check", "--database=default")
+        self.upgrade(van, 1)
+        self.assertEqual(self.rows(van, PRICES), [[1000]])
+
+        self.write(self.till, "DELETE FROM part")  # As on SQLite, `sqlmigrate` refuses a database with an orphan.
+        release("0004_again", "0003_cents", convert, self.till)
+        self.sync(van)
+        self.assertIn("app_behind", van.ctl("sql", "shop", PRICES).stderr)
+        self.assertIn(CONVERT, self.manage(van, 1, "sqlmigrate", "shop", "0004"))
 
     def test_migrating_backwards(self) -> None:
         self.upgrade(self.till, 3)

@@ -7,7 +7,7 @@ import { eq, isNotNull, relations, sql, TransactionRollbackError } from "drizzle
 import { blob, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { drizzle, migrate } from "ptwop/drizzle";
 
-import { a, b, create, folder, KINDS, MANY, numbers, rowsOf, share, sync } from "./support.mjs";
+import { a, b, create, fallBehind, folder, KINDS, MANY, numbers, rowsOf, share, sync } from "./support.mjs";
 
 const item = sqliteTable("item", {
   id: integer().primaryKey(), name: text().notNull(), unitCents: integer(), data: blob({ mode: "buffer" }),
@@ -215,6 +215,16 @@ test("old orphans do not change what a late device's migration inserts", async (
   await sync(channel);
   await upgrade(van, FIRST, defaults("van"));
   assert.deepEqual([await rowsOf(b, channel, "select name from tag order by 1"), await van.$count(part)], [[["till"], ["van"]], 1]);
+});
+
+test("a device that is behind and has an orphan upgrades", async () => {
+  const channel = await share("tables", { schema: "own" }), [till, van] = [open(channel), open(channel, b)];
+  const convert = ["UPDATE item SET name = name || '!'", "UPDATE part SET item = 8 WHERE item = 9"];
+  for (const db of [till, van]) await upgrade(db, FIRST);
+  await fallBehind(channel, "part", () => upgrade(till, FIRST, convert));
+  await assert.rejects(names(van), (error) => (error.cause ?? error).kind === "app_behind");
+  await upgrade(van, FIRST, convert, REBUILD);
+  assert.deepEqual([await names(van), await rowsOf(b, channel, "select item from part order by id")], [["tea!"], [[1], [8]]]);
 });
 
 test("devices that share a schema may both migrate offline", async () => {

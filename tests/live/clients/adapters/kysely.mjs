@@ -5,7 +5,7 @@ import { CompiledQuery, Kysely, sql, SqliteQueryCompiler } from "kysely";
 import { Client } from "ptwop";
 import { PtwopDialect } from "ptwop/kysely";
 
-import { a, b, carry, create, KINDS, MANY, numbers, rowsOf, share, sockets, sync, token, url } from "./support.mjs";
+import { a, b, carry, create, fallBehind, KINDS, MANY, numbers, rowsOf, share, sockets, sync, token, url } from "./support.mjs";
 
 const { Migrator } = await import("kysely/migration").catch(() => import("kysely"));  // It moved in 0.29.
 const open = (channel, client = a, options = {}) => new Kysely({ dialect: new PtwopDialect(client, channel, options) });
@@ -294,6 +294,19 @@ test("old orphans stay old through rebuilds, renames and new keys", async () => 
   }
   await sql`pragma foreign_keys = off`.execute(db);
   await upgrade(db, [...steps, step("delete from thing")]);
+});
+
+test("a device that is behind and has an orphan upgrades", async () => {
+  const channel = await share("tables", { schema: "own" }), [till, van] = [open(channel), open(channel, b)];
+  const first = [step(ITEM, CHILD)];
+  const second = [...first, step("select * from item", "update item set name = name || '!'", "update child set item = 8 where item = 9")];
+  for (const db of [till, van]) await upgrade(db, first);
+  await fallBehind(channel, "child", () => upgrade(till, second));
+  await assert.rejects(names(van), { kind: "app_behind" });
+  await assert.rejects(van.transaction().execute(names), { kind: "app_behind" });
+  assert.deepEqual((await migrator(van, second).getMigrations()).map(({ executedAt }) => Boolean(executedAt)), [true, false]);
+  await upgrade(van, second);
+  assert.deepEqual([await names(van), await rowsOf(b, channel, "select item from child order by id")], [["tea!"], [[1], [8]]]);
 });
 
 test("a connection has its own counters and flags", async () => {

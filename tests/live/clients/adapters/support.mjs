@@ -40,3 +40,15 @@ export const KINDS = { "sql": ["sql"], "tables": ["tables"], "own schema": ["tab
 /** More rows than a response holds. */
 export const MANY = 100_501;
 export const numbers = (count) => `with recursive n(i) as (select 1 union all select i + 1 from n where i < ${count}) select i from n`;
+
+/**
+ * Leaves `b` behind, with an orphan in `child`. The tables are `item(id, name, …)` and `child(id, item)`.
+ * `convert` runs a migration on `a` that changes the values of both.
+ */
+export async function fallBehind(channel, child, convert) {
+  const statements = [{ sql: "insert into item(id, name) values (1, 'tea')" }, { sql: `insert into ${child} values (1, 1), (2, 9)` }];
+  await a.call("sql.exec", { channel, statements, session: { foreign_keys: false } });
+  await sync(channel);
+  await convert();
+  await sync(channel);
+}

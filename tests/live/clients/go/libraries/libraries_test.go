@@ -2,6 +2,8 @@
 package libraries
 
 import (
+	"context"
+	"database/sql"
 	"errors"
 	"testing"
 	"testing/fstest"
@@ -19,6 +21,7 @@ import (
 	_ "github.com/lib/pq"
 
 	"ptwopdb/ptwop"
+	"ptwopdb/ptwop/ptwoptest"
 	. "ptwopdb/tests/live/clients/go/rig"
 )
 
@@ -167,4 +170,63 @@ func TestGoose(t *testing.T) {
 		Must(provider.DownTo(ctx, 0))
 		Equal(t, Must(provider.GetDBVersion(ctx)), 0)
 	}, "sql", "own")
+}
+
+// behind returns the data source name of a device that has an orphan, and has received a migration
+// that multiplies the prices. upgrade takes a name for migrations, and a version, 1 or 2.
+func behind(t *testing.T, upgrade func(name string, version int64)) string {
+	pair := ptwoptest.StartPair(t, ptwop.ChannelCreateParams{Name: "own", Type: "tables", Schema: "own"})
+	till, van := "own?socket="+pair.A.Socket, "own?socket="+pair.B.Socket
+	upgrade(till+"&migration=true", 1)
+	upgrade(van+"&migration=true", 1)
+	Must(Open(t, till).Exec("INSERT INTO customers(id) VALUES (1), (2); INSERT INTO orders(id, customer_id, cents) VALUES (1, 1, 4)"))
+	pair.Sync(t)
+	Must(Open(t, till).Exec("DELETE FROM customers WHERE id = 2"))
+	Must(Open(t, van).Exec("INSERT INTO orders(id, customer_id, cents) VALUES (2, 2, 5)"))
+	pair.Sync(t)
+	upgrade(till+"&migration=true", 2)
+	pair.Sync(t)
+	Is(t, Err(total(Open(t, van))), ptwop.ErrAppBehind)
+	return van
+}
+
+const convert = "UPDATE orders SET cents = cents * 100"
+
+func total(db interface{ QueryRow(string, ...any) *sql.Row }) (cents int, err error) {
+	err = db.QueryRow("SELECT sum(cents) FROM orders").Scan(&cents)
+	return cents, err
+}
+
+func TestGooseOnADeviceThatIsBehind(t *testing.T) {
+	files := fstest.MapFS{
+		"1_tables.sql": {Data: []byte(`-- +goose Up
+CREATE TABLE customers(id INTEGER PRIMARY KEY);
+CREATE TABLE orders(id INTEGER PRIMARY KEY, customer_id INTEGER REFERENCES customers, cents INTEGER);
+`)},
+		"3_cents.sql": {Data: []byte("-- +goose Up\n" + convert + ";\n")},
+	}
+	inspect := &goose.GoFunc{RunDB: func(ctx context.Context, db *sql.DB) error {
+		tx := Must(db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true}))
+		return errors.Join(Err(total(tx)), tx.Commit(), Err(total(db)))
+	}}
+	upgrade := func(name string, version int64) {
+		provider := Must(goose.NewProvider(goose.DialectSQLite3, Open(t, name), files, goose.WithGoMigrations(goose.NewGoMigration(2, inspect, nil))))
+		Must(provider.UpTo(Context(t), 2*version-1))
+	}
+	van := behind(t, upgrade)
+	upgrade(van+"&migration=true", 2)
+	Equal(t, Must(total(Open(t, van))), 900)
+}
+
+// AutoMigrate reads a row of each table to learn its columns.
+func TestGORMOnADeviceThatIsBehind(t *testing.T) {
+	upgrade := func(name string, version int64) {
+		db := openGORM(t, name)
+		Check(db.AutoMigrate(&Customer{}, &Order{}))
+		Check(db.Exec([]string{"PRAGMA user_version = 1", convert + "; PRAGMA user_version = 2"}[version-1]).Error)
+	}
+	van := behind(t, upgrade)
+	Is(t, openGORM(t, van).First(&Order{}).Error, ptwop.ErrAppBehind)
+	upgrade(van+"&migration=true", 2)
+	Equal(t, Must(total(Open(t, van))), 900)
 }
