@@ -41,8 +41,10 @@ def query(daemon, name, sql, **more):
 
 
 def tables_of(daemon, name, tables):
-    """Returns the names of each table's columns, and then its rows."""
-    results = {table: query(daemon, name, f"SELECT * FROM {table} ORDER BY 1, 2") for table in tables}
+    """Returns the names of each table's columns, and then its rows, also on a device whose app is behind."""
+    query(daemon, name, "SELECT 1")  # A stale query does not wait for the tables.
+    stale = {"stale": True} if daemon.call("channel.info", channel=name).get("app_behind") else {}
+    results = {table: query(daemon, name, f"SELECT * FROM {table} ORDER BY 1, 2", **stale) for table in tables}
     return {table: [result["columns"], *result["rows"]] for table, result in results.items()}
 
 

@@ -146,12 +146,15 @@ class AppNotes(DevicesCase):
         self.carry(self.till, van)
         wait_until(lambda: all(self.reports(van)))
         self.assertEqual(self.reports(self.till), [False] * 4)
+        self.assertIn("refused", advice.note(van, "app is behind")["advice"])
+
+        self.till.call("channel.set", channel="shop", require_upgrade=False)
+        self.carry(self.till, van)
         self.assertIn("misread", advice.note(van, "app is behind")["advice"])
         self.write(van, insert)
 
         self.till.call("channel.set", channel="shop", require_upgrade=True)
         self.carry(self.till, van)
-        self.assertIn("refused", advice.note(van, "app is behind")["advice"])
         refusal = van.refusal("sql.exec", channel="shop", statements=[{"sql": insert}])
         self.assertEqual((refusal.data["kind"], refusal.data["retryable"]), ("app_behind", False))
         connection = dbapi.connect("shop", socket=str(van.socket_path))

@@ -52,7 +52,7 @@ class Format6(ConversionsCase):
 
     def upgrade_the_daemon(self):
         self.van = self.stack.enter_context(Daemon(self.recorded / "van"))
-        self.rows(self.van, PRICES)  # It publishes its version before it answers.
+        self.rows(self.van, "SELECT 1")  # It publishes its version before it answers.
 
     def refuse_to_convert_a_row_of_the_van(self):
         self.receive_from_the_van("0.5.0-late-row")

@@ -224,6 +224,8 @@ class Settings(DevicesCase):
         self.till.call("channel.create", name="shop", type="tables", schema="own", **more)
 
     def test_they_replicate_and_only_an_admin_changes_require_upgrade(self) -> None:
+        self.assertEqual(settings(self.till), (True, None))
+        self.recreate(require_upgrade=False)
         self.assertEqual(settings(self.till), (False, None))
         for public in (False, True):
             self.recreate(require_upgrade=True, journal="Applied Ä", public=public)
@@ -260,8 +262,8 @@ class Settings(DevicesCase):
         for name in ("", "ä" * 101, "a\nb", "PTWOP_conflicts", "sqlite_schema"):
             refusal = self.till.refusal("channel.create", name="other", type="tables", schema="own", journal=name)
             self.assertEqual(refusal.data["kind"], "invalid_params")
-        self.assertIn("Only channel.create", self.till.ctl("channel", "set", "shop", "journal=a", "require_upgrade=true").stderr)
-        self.assertEqual(settings(self.till), (False, None))
+        self.assertIn("Only channel.create", self.till.ctl("channel", "set", "shop", "journal=a", "require_upgrade=false").stderr)
+        self.assertEqual(settings(self.till), (True, None))
 
     def test_a_dump_has_the_journal_in_its_migration(self) -> None:
         self.recreate(journal="applied")
