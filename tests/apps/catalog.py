@@ -3,12 +3,22 @@
 import dataclasses
 
 DJANGO, SQLALCHEMY, ALEMBIC = "django==5.2.20", "sqlalchemy==2.1.10", "alembic==1.20.1"
-RECIPES = ("unique-field", "non-atomic", "combine-names", "through-model", "move-data", "unmanaged", "squash", "delete-rows", "add-again")
+RECIPES = {
+    "unique-field": {"whole_tables": ("shop_person",)},
+    "non-atomic": {"whole_tables": ("shop_person",)},
+    "combine-names": {"whole_tables": ("shop_person",)},
+    "through-model": {},
+    "move-data": {"whole_tables": ("crm_client",)},
+    "unmanaged": {},
+    "squash": {"stops_when_behind": True},
+    "delete-rows": {"whole_tables": ("shop_line", "shop_order"), "stops_when_behind": True},
+    "add-again": {},
+}
 
 
 @dataclasses.dataclass
 class App:
-    """A conflict is written as `kind table`, or `kind table.column` if it has a column."""
+    """A conflict is written as `kind table`, or `kind table.column` if it has a column, or `kind table.*` for a whole table."""
 
     driver: str  # A module in drivers/.
     releases: list  # pip's arguments for each release, oldest first. The first argument is the app.
@@ -18,6 +28,8 @@ class App:
     collision: tuple = ()  # After `collide` on both devices.
     unconverted: tuple = ()  # Tables whose rows are listed as `unconverted` until the second device upgrades.
     hidden_in_upgrade: tuple = ()  # Those that stay, because their row was a hidden duplicate when its device upgraded.
+    whole_tables: tuple = ()  # Listed because a migration that queries them lacked the old release's writes.
+    stops_when_behind: bool = False  # The old release fails with `app_behind` once it has received the new one's migration.
     refusal: str = ""  # The daemon's error, if it refuses the upgrade.
 
 
@@ -86,6 +98,7 @@ APPS = {
         # Both create one study. It is merged, but its direction has a column outside UNIQUE.
         conflicts=("unique study_directions",),
         unconverted=("trial_params", "trial_values"),
+        whole_tables=("trial_values",),
     ),
     "mlflow": App(
         "mlflow_runs",
@@ -93,5 +106,5 @@ APPS = {
         collision=("value model_versions.source",),
         refusal="cannot change the primary key of model_versions while it has rows",
     ),
-    **{f"recipe-{name}": App("recipes", [(DJANGO,)] * 3, {"INSTALLED_APPS": []}) for name in RECIPES},
+    **{f"recipe-{name}": App("recipes", [(DJANGO,)] * 3, {"INSTALLED_APPS": []}, **more) for name, more in RECIPES.items()},
 }

@@ -52,6 +52,23 @@ class Devices(DevicesCase):
         self.steps.append((self.releases[device], step, device, count))
         self._run(*self.steps[-1])
 
+    def check_refused(self, device, step):
+        """The step must fail because the device is behind. It does not count as taken."""
+        with self.assertRaisesRegex(AssertionError, "app_behind"):
+            self.use(device, step)
+        self.steps.pop()
+
+    def accept_tables(self, tables):
+        """Exactly these tables must be listed as a whole. Deletes those conflicts, as a user does who finds the tables right."""
+
+        def listed():
+            return {conflict for conflict in self._conflicts(DESK) if conflict.endswith(".*")}
+
+        expected = {f"unconverted {table}.*" for table in tables}
+        self._settle(lambda: listed() == expected)
+        assert listed() == expected, f"The desk must list the tables {sorted(expected)}, but lists {sorted(listed())}."
+        self.write(self.till, "DELETE FROM ptwop_conflicts WHERE row_key IS NULL")
+
     def import_file(self, step):
         """Installs the app on a SQLite file, takes the step there, and imports the file on the desk."""
         file, self.releases[DESK] = self.folder / "app.db", self.newest
@@ -87,7 +104,9 @@ class Devices(DevicesCase):
         assert desk == laptop, "\n".join(difflib.unified_diff(desk, laptop, DESK, LAPTOP, lineterm=""))
 
     def _conflicts(self, device):
-        sql = "SELECT kind || ' ' || table_name || iif(kind IN ('value', 'unconverted'), '.' || column_name, '') FROM ptwop_conflicts"
+        sql = """SELECT kind || ' ' || table_name || CASE
+                   WHEN row_key IS NULL THEN '.*' WHEN kind IN ('value', 'unconverted') THEN '.' || column_name ELSE '' END
+                 FROM ptwop_conflicts"""
         return {conflict for (conflict,) in self.rows(self.daemons[device], sql)}
 
     def _settle(self, is_done):
@@ -108,7 +127,7 @@ class Devices(DevicesCase):
     def _plain(self):
         """One file has one schema at a time, so it takes all steps of a release before those of the next."""
         steps = []
-        for release in sorted({step[0] for step in self.steps}):
+        for release in sorted({self.releases[DESK], *(step[0] for step in self.steps)}):
             steps += [(release, "migrate", DESK), *(step for step in self.steps if step[0] == release)]
         return self._on_file((*steps, (self.releases[DESK], "show", DESK)))[1]
 

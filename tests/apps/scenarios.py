@@ -57,12 +57,22 @@ def collision(app, devices):
     devices.check_agreed()
 
 
+def upgrade_in_order(app, devices):
+    install(devices, 0)
+    devices.use(LAPTOP, "work")
+    for device in (DESK, LAPTOP):
+        devices.sync()
+        devices.migrate(device)
+    devices.check(())
+
+
 def upgrade_after_sync(app, devices):
     install(devices, 0)
     devices.migrate(DESK)
     work_apart(devices)
     devices.check_listed([f"unconverted {table}" for table in app.unconverted])
     devices.migrate(LAPTOP)
+    devices.accept_tables(app.whole_tables)
     finish(app, devices, app.hidden_in_upgrade)
 
 
@@ -71,6 +81,7 @@ def upgrade_before_sync(app, devices):
     devices.migrate(DESK)
     work_apart(devices)
     devices.migrate(LAPTOP)
+    devices.accept_tables(app.whole_tables)
     finish(app, devices)
 
 
@@ -85,10 +96,14 @@ def upgrade_refused(app, devices):
 def take_releases(app, devices, upgrades):
     install(devices, 0)
     for device, release in upgrades:
+        if app.stops_when_behind and (devices.releases[DESK], devices.releases[LAPTOP]) == (2, 0):  # It has received release 1.
+            devices.check_refused(LAPTOP, "work")
+            devices.migrate(LAPTOP)
         work_apart(devices)
         devices.sync()
         devices.migrate(device, release)
     work_apart(devices)
+    devices.accept_tables(app.whole_tables)
     devices.check(app.conflicts)
 
 
@@ -103,10 +118,10 @@ def skipping_first(app, devices):
 def of(app):
     """Returns the app's scenarios by name."""
     if app.driver == "recipes":
-        chosen = [each_release_first, skipping_first]
+        chosen = [upgrade_in_order, each_release_first, skipping_first]
     else:
         chosen = [migrate_then_sync, sync_then_migrate, import_file]
         chosen += [collision] if app.collision else []
         if len(app.releases) > 1:
-            chosen += [upgrade_refused] if app.refusal else [upgrade_after_sync, upgrade_before_sync]
+            chosen += [upgrade_refused] if app.refusal else [upgrade_in_order, upgrade_after_sync, upgrade_before_sync]
     return {scenario.__name__.replace("_", "-"): scenario for scenario in chosen}
