@@ -49,6 +49,40 @@ class Unconverted(ConflictsCase):
         self.assertEqual(self.select("SELECT euro FROM item WHERE id = 2"), [[12.5]])
 
 
+class UnconvertedTable(ConflictsCase):
+    def test_each_step_has_a_card_that_is_accepted_alone(self) -> None:
+        self.create_own(
+            "CREATE TABLE customer(id INTEGER PRIMARY KEY)",
+            "CREATE TABLE sale(id INTEGER PRIMARY KEY, customer REFERENCES customer, cents)",
+        )
+        self.write(self.till, "INSERT INTO customer VALUES (1)", "INSERT INTO sale VALUES (1, 1, 100)")
+        self.carry(self.till, self.van)
+        self.write(self.van, "INSERT INTO sale VALUES (2, 1, 50)")
+        for daemon in (self.till, self.van):
+            for version, column, function in ((2, "total", "sum"), (3, "least", "min")):
+                fill = f"UPDATE customer SET {column} = (SELECT {function}(cents) FROM sale WHERE customer = customer.id)"
+                self.write(daemon, f"ALTER TABLE customer ADD {column}", fill, f"PRAGMA user_version = {version}", migration=True)
+        listed = "SELECT detail FROM ptwop_conflicts WHERE kind = 'unconverted' AND row_key IS NULL"
+        self.carry(self.van, self.till)
+        first, second = self.select(listed)
+        self.open_conflicts()
+        self.page.wait(f"{self.cards('customer')}.length === 2")
+        self.check_layout("table")
+        self.choose("customer", "Accept the table")
+        self.has("Accept customer as it is?")
+        self.close()
+        self.assertEqual(self.select(listed), [first, second])
+        self.choose("customer", "Accept the table")
+        self.confirm()
+        self.assertRegex(self.card("customer"), "^customer Table not converted .*sale.* van .*Any row of this table may be wrong")
+        self.assertNotIn("did:key", self.card("customer"))
+        self.assertEqual(self.select(listed), [second])
+        self.choose("customer", "Accept the table")
+        self.confirm()
+        self.gone("customer")
+        self.assertEqual(self.select(listed), [])
+
+
 class Behind(ConflictsCase):
     def test_a_device_that_is_behind_shows_and_exports_converted_tables(self) -> None:
         self.create_own("CREATE TABLE item(id INTEGER PRIMARY KEY, name TEXT, price INT)")
