@@ -336,11 +336,6 @@ Result<Effects> Connection::effects_of(std::string_view sql, const Bounds& bound
   return effects;
 }
 
-Result<Effects::Columns> Connection::columns_read_by(std::string_view sql, const Bounds& bounds) {
-  PTWOP_TRY(Effects effects, effects_of(sql, bounds));
-  return std::move(effects.read);
-}
-
 Result<void> Connection::use(const Bounds& bounds,
                              const std::function<Result<void>(sqlite3*)>& work) {
   return guarded(bounds, [&] {

@@ -80,7 +80,6 @@ class Connection {
   Result<void> check(std::string_view sql, const Bounds& bounds);
   /// Like check(), but returns all Effects, and leaves last_statement() as it is.
   Result<Effects> effects_of(std::string_view sql, const Bounds& bounds);
-  Result<Effects::Columns> columns_read_by(std::string_view sql, const Bounds& bounds);
   /// Calls `work` with the SQLite connection, for the daemon's own statements. They have no
   /// authorizer, so they must not evaluate untrusted expressions. Errors are handled as in run().
   Result<void> use(const Bounds& bounds, const std::function<Result<void>(sqlite3*)>& work);

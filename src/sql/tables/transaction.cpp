@@ -63,13 +63,11 @@ void Transaction::note_row(sqlite3* handle, int action, const char* name, int64_
   if (action == SQLITE_UPDATE) keys_.note_row(*table, new_rowid);
   if (open_->migration) return open_->migration->note(handle, action, *table, new_rowid);
   open_->rows.note(handle, action, *table, old_rowid, new_rowid);
-  open_->duplicates.note(handle, action, *table, old_rowid, new_rowid);
 }
 
 void Transaction::on_savepoint(std::string_view action, const std::string& name) {
   open_->rows.on_savepoint(action, name);
   open_->resolutions.on_savepoint(action, name);
-  if (action == "ROLLBACK") open_->duplicates.on_rollback();
   if (open_->version) open_->version->on_savepoint(action, name);
   if (!open_->migration) return;
   open_->migration->on_savepoint(action, name);
@@ -211,16 +209,6 @@ Result<void> Transaction::resolve(const sql::Bounds& bounds) {
 
 Result<void> Transaction::manipulate(std::string_view sql, const json::Value* args,
                                      const sql::Bounds& bounds, std::string& out) {
-  Result<void> done = run_on_rows(sql, args, bounds, out);
-  if (!connection_.in_transaction()) return done;
-  const auto hidden = open_->duplicates.end_statement(connection_, sql, done.ok(), bounds);
-  const Result<void> removed = hidden ? open_->rows.remove_hidden(*hidden) : hidden.error();
-  if (!removed) connection_.rollback();
-  return removed ? done : removed;
-}
-
-Result<void> Transaction::run_on_rows(std::string_view sql, const json::Value* args,
-                                      const sql::Bounds& bounds, std::string& out) {
   Open& open = *open_;
   if (sql != open.last_sql || sql.empty()) {
     PTWOP_CHECK(open.refused.check(connection_, sql, bounds));

@@ -4,7 +4,6 @@
 #include "sql/tables/conflicts/conflicts_table.h"
 #include "sql/tables/migration/migration.h"
 #include "sql/tables/versions/app_behind.h"
-#include "sql/tables/writes/hidden_duplicates.h"
 #include "sql/tables/writes/key_generator.h"
 #include "sql/tables/writes/resolutions.h"
 #include "sql/tables/writes/row_changes.h"
@@ -62,7 +61,6 @@ class Transaction {
     const std::string weak_name;
     OpBatch batch;
     RowChanges rows;  ///< Unused in a migration.
-    HiddenDuplicates duplicates{*view, *schema};
     Resolutions resolutions;
     std::optional<Migration> migration;
     ChangedTables refused;                         ///< None in a migration.
@@ -79,9 +77,6 @@ class Transaction {
   /// Undoes `work` if it fails.
   Result<void> atomically(const sql::Bounds& bounds, const std::function<Result<void>()>& work);
   Result<void> resolve(const sql::Bounds& bounds);
-  /// Does the work of manipulate(), except for the removal of hidden duplicates.
-  Result<void> run_on_rows(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
-                           std::string& out);
   Result<void> define(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,
                       std::string& out);
   Result<void> manipulate(std::string_view sql, const json::Value* args, const sql::Bounds& bounds,

@@ -12,7 +12,7 @@ from .steps import Sync
 from .users import Users
 
 FINAL_ROUNDS_MAX = 10
-REFUSALS = ("constraint failed", "has concurrent values in the column", "A value of the hidden row")
+REFUSALS = ("constraint failed", "has concurrent values in the column", "A value of the hidden row", "also remove its hidden duplicate")
 
 
 class Fault(typing.NamedTuple):

@@ -94,26 +94,6 @@ TEST_CASE("migration rules: deletions") {
       });
 }
 
-TEST_CASE("migration rules: seeds") {
-  // Parent: none, late, newer, read. Is referred to; has inputs. Lateness: none, unknown, received,
-  // certain. Then: has unrepeated seeds; the counts differ; repeats some.
-  check_table<bool>({4, 2, 2, 4, 2, 2, 2},
-                    {{".1.....", true},
-                     {"..0.0..", true},
-                     {"..0.1..", false},
-                     {"...0...", false},
-                     {"2......", false},
-                     {"....0..", true},
-                     {"1......", false},
-                     {".....11", true},
-                     {".......", false}},
-                    [](Facts f) {
-                      return tables::inserts_seed(
-                          {static_cast<tables::SeedFacts::Parent>(f[0]), f[1] == 1, f[2] == 1,
-                           static_cast<tables::Lateness>(f[3]), f[4] == 1, f[5] == 1, f[6] == 1});
-                    });
-}
-
 TEST_CASE("migration rules: retries") {
   using tables::Retry;
   // Violation: other, key, unique, check. Then: can replace; meets converted values; adds UNIQUE.

@@ -72,7 +72,7 @@ TEST_CASE("hidden duplicates: REPLACE with a hidden row's key lists the values t
   CHECK(all.on_both(kListed) == R"([[2,"stars",2,"overwritten","duplicate"]])");
 }
 
-TEST_CASE("hidden duplicates: REPLACE and restore remove all that clash, and reveal the others") {
+TEST_CASE("hidden duplicates: REPLACE and restore remove those of the rows that they remove") {
   const Script schema{"CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE, b UNIQUE, note)"};
   Devices all(schema);
   all.upgrade(kPhone, schema);
@@ -85,9 +85,9 @@ TEST_CASE("hidden duplicates: REPLACE and restore remove all that clash, and rev
     all.write(kTill, "REPLACE INTO t VALUES (9, 'a', 9, 0)");
     CHECK(mentions(all.error_of(kTill, {kRestore}), "Select one of them"));
   }
-  SUBCASE("neither clashes") {
-    all.write(kTill, "REPLACE INTO t VALUES (9, 'other', 0, 0)");
-    std::tie(shown, listed) = std::pair("[[1],[9]]", R"([["unique",2]])");
+  SUBCASE("the shown row gets other unique values") {
+    all.write(kTill, "REPLACE INTO t VALUES (0, 'other', 0, 0)");
+    std::tie(shown, listed) = std::pair("[[0],[1]]", R"([["unique",2]])");
   }
   SUBCASE("the youngest is restored") {
     all.write(kTill, "UPDATE ptwop_conflicts SET restore = 1 WHERE row_key = 2");
@@ -126,16 +126,15 @@ TEST_CASE("hidden duplicates: DELETE removes those of its row") {
       {{"DELETE FROM access WHERE rowid = 1"}, true},
       {{by_person + " AND kind = 'read'"}, true},
       {{"SAVEPOINT s", by_person, "ROLLBACK TO s", "DELETE FROM access WHERE id = 1"}, true},
-      {{"UPDATE access SET person = 'al'", "DELETE FROM access WHERE person = 'al'"}, false},
-      {{"SAVEPOINT s", by_person, "ROLLBACK TO s", "UPDATE access SET person = 'al'",
-        "DELETE FROM access"},
+      {{"UPDATE access SET person = 'al'", "DELETE FROM access"}, true},
+      {{"SAVEPOINT s", by_person, "ROLLBACK TO s", "UPDATE access SET person = 'al', id = 3"},
        false}};
   for (const auto& [statements, is_removed] : cases) {
     INFO(statements.front(), statements.back());
     Devices all(schema);
     insert_on_both(all, "access", "(1, 'bob', 7, 'read')", "(2, 'Bob', 7, 'write')");
     CHECK(all.error_of(kTill, statements) == "");
-    CHECK(all.on_both("SELECT id FROM access") == (is_removed ? "[]" : "[[2]]"));
+    CHECK(all.on_both("SELECT id FROM access ORDER BY 1") == (is_removed ? "[]" : "[[2],[3]]"));
     CHECK(all.on_both(kKinds) == (is_removed ? R"([["value",2]])" : "[]"));
   }
   for (const std::string action : {"fail", "abort"}) {
@@ -301,51 +300,38 @@ TEST_CASE("merged duplicates: the values of a row that moves to another key are 
   CHECK(all.on_both(kConflicts) == listed);
 }
 
-TEST_CASE("an old app's deletion of a converted row is listed") {
-  Devices all({"CREATE TABLE song(id INTEGER PRIMARY KEY, path, old)", "PRAGMA user_version = 1"});
-  const Script relative{"UPDATE song SET path = substr(path, 2) WHERE path LIKE '/%'",
-                        "ALTER TABLE song DROP old", "ALTER TABLE song ADD stars",
-                        "PRAGMA user_version = 2"};
-  all.write(kTill, "INSERT INTO song VALUES (1, '/a', 'x'), (2, 'plain', 'y'), (3, '/c', 'z')");
-  all.upgrade(kTill, relative);
-  all.write(kTill, "UPDATE song SET stars = 5");
-  all.sync();
-  all.write(kVan, "UPDATE song SET id = 4 WHERE id = 3");
-  all.write(kVan, "DELETE FROM song WHERE id < 3");
-  CHECK(all.on_both("SELECT DISTINCT row_key, cause FROM ptwop_conflicts WHERE kind = 'value'") ==
-        R"([[1,"app_behind"]])");
-  size_t restorer = kTill;
-  std::string listed = "[]";
-  SUBCASE("a new app restores it") {}
-  SUBCASE("the old app restores it") {
-    restorer = kVan;
-    listed = R"([["unconverted"]])";
-  }
-  all.write(restorer, kRestore);
-  all.sync();
-  all.upgrade(kVan, relative);
-  CHECK(all.on_both("SELECT * FROM song WHERE id = 1") == R"([[1,"a",5]])");
-  CHECK(all.on_both("SELECT kind FROM ptwop_conflicts WHERE row_key = 1") == listed);
-  all.write(kVan, "DELETE FROM song");
-  CHECK(all.on_both(kListed) == "[]");
+TEST_CASE("hidden duplicates: one that has a lost value is not removed unseen") {
+  const Script schema{kRatings};
+  Devices all(schema);
+  all.upgrade(kPhone, schema);
+  all.separate();
+  all.write(kTill, "INSERT INTO rating VALUES (1, 'waltz', 1)");
+  all.write(kVan, "INSERT INTO rating VALUES (2, 'waltz', 2)");
+  all[kPhone].set_side(static_cast<int>(kVan));
+  all.run_ms(30'000);
+  all[kPhone].set_side(static_cast<int>(kPhone));
+  all.write(kPhone, "UPDATE rating SET stars = 3");
+  all.write(kVan, "UPDATE rating SET stars = 4");
+  REQUIRE(all.on_both(kKinds) == R"([["unique",2],["value",2]])");
+  CHECK(mentions(all.error_of(kTill, {"DELETE FROM rating"}), "First settle"));
+  all.write(kTill, "DELETE FROM ptwop_conflicts WHERE kind = 'value'");
+  all.write(kTill, "DELETE FROM rating");
+  CHECK(all.on_both("SELECT * FROM rating") == "[]");
 }
 
-TEST_CASE("an old app's deletion also lists the rows that went with a converted one") {
-  Devices all({"CREATE TABLE song(id INTEGER PRIMARY KEY, path)",
-               "CREATE TABLE entry(id INTEGER PRIMARY KEY, song REFERENCES song ON DELETE CASCADE)",
-               "CREATE TABLE a_note(id INTEGER PRIMARY KEY, entry REFERENCES entry)",
-               "PRAGMA user_version = 1"});
-  all.write(kTill, "INSERT INTO song VALUES (1, '/a'), (2, 'plain')");
-  all.write(kTill, "INSERT INTO entry VALUES (10, 1), (20, 2)");
-  all.write(kTill, "INSERT INTO a_note VALUES (100, 10)");
-  all.upgrade(kTill, {"UPDATE song SET path = ltrim(path, '/')", "PRAGMA user_version = 2"});
+TEST_CASE("a deleted row is restored with the lost edits of all devices") {
+  const Script schema{"CREATE TABLE t(id INTEGER PRIMARY KEY, a, b)"};
+  Devices all(schema);
+  all.upgrade(kPhone, schema);
+  all.write(kTill, "INSERT INTO t VALUES (1, 0, 0)");
   all.sync();
-  CHECK(all.error_of(kVan, {"DELETE FROM a_note", "DELETE FROM song"}) == "");
-  CHECK(all.on_both(kKinds) == R"([["value",1],["value",10],["value",100]])");
-  CHECK(mentions(all.error_of(kTill, {kRestore + " AND row_key = 10"}), "FOREIGN KEY"));
-  all.write(kTill, kRestore);
-  CHECK(all.on_both("SELECT * FROM song, entry, a_note") == R"([[1,"a",10,1,100,10]])");
-  CHECK(all.on_both(kKinds) == "[]");
+  all.separate();
+  all.write(kPhone, "UPDATE t SET a = 'phone'");
+  all.write(kVan, "UPDATE t SET b = 'van'");
+  all.write(kTill, "DELETE FROM t");
+  all.sync();
+  all.write(kTill, kRestore + " AND column_name = 'b'");
+  CHECK(all.on_both("SELECT * FROM t") == R"([[1,"phone","van"]])");
 }
 
 TEST_CASE("deleted parents may refer to each other, and a row in the way is named") {

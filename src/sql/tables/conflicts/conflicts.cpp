@@ -16,11 +16,6 @@ namespace {
 
 constexpr size_t kRowsPerConflictPage = 128;
 
-const Column* column_at(const Definition& table, BytesView path) {
-  const auto column = std::ranges::find(table.columns, member_at(path), &Column::member);
-  return column == table.columns.end() ? nullptr : &*column;
-}
-
 /// Returns the open listings of the steps that this device has run.
 std::map<StepTable, LackedWrite> listed_tables(const VersionLog& log, const Schema& schema) {
   auto tables = log.listed_tables().open();
@@ -55,7 +50,7 @@ std::string members_json(BytesView object, const Definition* table) {
 
 bool is_moot(const Definition& table, const std::optional<Bytes>& object,
              const types::DocConflict& lost) {
-  const Column* const column = column_at(table, lost.path);
+  const Column* const column = table.column_stored_as(member_at(lost.path));
   if (!column) return false;
   // If the winner did not know the column, the row has its default.
   return (column->in_key && object) || !decode_cell(lost.value) ||
@@ -155,7 +150,7 @@ Result<void> ConflictSearch::add_lost_values(const std::string& id,
   const auto key = table ? key_of(*table, id) : key_in_id(id);
   if (!key) return {};
   for (const types::DocConflict& lost : conflicts.lost) {
-    const Column* const column = table ? column_at(*table, lost.path) : nullptr;
+    const Column* const column = table ? table->column_stored_as(member_at(lost.path)) : nullptr;
     std::optional<Bytes> object;
     if (filter_.wants_detail || !column || column->in_key || lost.value == column->fallback) {
       PTWOP_TRY(object, document_at(state_, id, schema_->own.has_value()));
@@ -307,8 +302,7 @@ Result<void> ConflictSearch::add_unconverted(Doubts& doubts, const RowWrites& ro
     } else if (listing.member.empty()) {
       conflict.column = table->columns[table->key.front()].name;
       conflict.value = conflict.key.front();
-    } else if (const Column* const column =
-                   column_at(*table, types::member_path({}, listing.member))) {
+    } else if (const Column* const column = table->column_stored_as(listing.member)) {
       conflict.column = column->name;
     }
     found_.push_back(std::move(conflict));
@@ -391,9 +385,8 @@ Result<void> ConflictSearch::add_broken_rows(const Definition& table,
                     .column = constraint.column,
                     .detail = constraint.detail};
   const auto key = key_in(table);
-  const std::string select = fmt::format("SELECT {} FROM {} WHERE {} AND {}", table.key_list(),
-                                         sql::quote_name(table.name()),
-                                         key ? table.key_condition() : "1", constraint.is_broken);
+  const std::string select = table.select(
+      table.key_list(), (key ? table.key_condition() + " AND " : "") + constraint.is_broken);
   auto found = run_with(connection_, select, key.value_or(Cells()), [&](sqlite3_stmt* row) {
     conflict.key = cells_of(row);
     bytes_ += sizeof conflict + conflict.detail.size();

@@ -96,13 +96,10 @@ Result<std::string> parent_id(sqlite3* connection, const Reference& reference, c
         values.push_back(as_parent_value(reference.from[i], parent.columns[index].affinity));
   if (values.size() != parent.key.size() || values.size() != reference.to.size())
     return std::string();
-  Cells found;
-  PTWOP_CHECK(run_with(connection,
-                       fmt::format("SELECT {} FROM {} WHERE {}", fmt::join(values, ", "),
-                                   sql::quote_name(child.name()), child.key_condition()),
-                       key,
-                       [&found](sqlite3_stmt* row) { return (found = cells_of(row)).empty(); }));
-  auto id = row_id(parent, found);
+  PTWOP_TRY(
+      const auto found,
+      first_row(connection, child.select_by_key(fmt::format("{}", fmt::join(values, ", "))), key));
+  auto id = row_id(parent, found.value_or(Cells()));
   return id ? std::move(*id) : std::string();
 }
 
@@ -125,10 +122,11 @@ std::optional<Unseen> cause_in(BytesView copy) {
   return cause;
 }
 
-Result<Bytes> listing_op(const Definition& table, const RowWrites& row, Unseen cause,
-                         CellVersions& versions, OpBatch& batch) {
+Result<Bytes> listing_op(const Definition& table, const RowWrites& row, CellVersions& versions,
+                         OpBatch& batch) {
   PTWOP_TRY(const Bytes copy, dated_copy(table, row, versions, std::nullopt));
-  return batch.patch_op(row.id, with_mark(copy, Mark::copy, Bytes(1, static_cast<char>(cause))), 0);
+  return batch.patch_op(
+      row.id, with_mark(copy, Mark::copy, Bytes(1, static_cast<char>(Unseen::duplicate))), 0);
 }
 
 Misdating misdating_of(const Definition& table, BytesView copy, const CellVersions& versions) {
@@ -152,19 +150,10 @@ const types::NodeSource& DeletedRows::source() {
 // A conflict can outlast its operation by a little. Its value then counts as an app's.
 Result<Bytes> DeletedRows::copy_of(const Conflict& conflict) {
   if (!schema_.own || conflict.kind != "value") return Bytes();
-  PTWOP_TRY(const auto row, types::Document::row(state_, conflict.id));
-  bool is_stored = false;
-  if (row)
-    PTWOP_CHECK(types::Document::operations_after(state_, conflict.id, *row,
-                                                  {conflict.rank.stamp, {}},
-                                                  [&](const types::Rank& rank, types::DocWord) {
-                                                    is_stored = rank == conflict.rank;
-                                                    return rank < conflict.rank;
-                                                  }));
-  if (!is_stored) return Bytes();
-  PTWOP_TRY(const Bytes bytes, source().operation(conflict.rank.id));
-  PTWOP_TRY(const types::Operation op, types::doc_type().read(bytes));
-  return cause_in(op.value) ? Bytes(op.value) : Bytes();
+  PTWOP_TRY(const History history, history_of(state_, conflict.id));
+  PTWOP_TRY(Bytes value,
+            history.contains(conflict.rank) ? value_written(source(), conflict.rank.id) : Bytes());
+  return cause_in(value) ? value : Bytes();
 }
 
 Result<DeletedRows::LostValues> DeletedRows::lost_values(const std::string& id) {
@@ -175,8 +164,8 @@ Result<DeletedRows::LostValues> DeletedRows::lost_values(const std::string& id) 
   if (object) return values;
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state_, id));
   for (const types::DocConflict& lost : conflicts.lost) {
-    const auto column = std::ranges::find(table->columns, member_at(lost.path), &Column::member);
-    if (column == table->columns.end() || !decode_cell(lost.value)) continue;
+    const Column* const column = table->column_stored_as(member_at(lost.path));
+    if (!column || !decode_cell(lost.value)) continue;
     Conflict value{"value", table->name(), key_in_id(id),  column->name, lost.value,
                    {},      lost.writer,   lost.time_ms(), id,           lost.marker()};
     value.rank = lost.rank;
@@ -192,26 +181,19 @@ Result<bool> DeletedRows::is_contested(const Conflict& edit, const LostValues& l
   for (const auto* values : {&lost.copied, &lost.edits})
     for (const auto& [one, cause] : *values)
       if (one.column == edit.column && one.value != edit.value) others.insert(one.value);
-  PTWOP_TRY(const auto row, types::Document::row(state_, edit.id));
-  if (others.empty() || !row) return false;
-  std::vector<types::OpId> history;
-  PTWOP_CHECK(types::Document::operations(state_, edit.id, *row, {}, [&history](auto rank, auto) {
-    history.push_back(rank.id);
-    return true;
-  }));
-  if (std::ranges::count(history, edit.rank.id) == 0) return false;  // It was compacted.
+  PTWOP_TRY(const History history, others.empty() ? History() : history_of(state_, edit.id));
+  if (!history.contains(edit.rank)) return false;  // Compaction may have erased it.
   PTWOP_TRY(const types::SourceNode edit_node, source().node(edit.rank.id));
   const std::string& member = schema_.table_of(edit.id)->column_named(edit.column)->member;
-  for (const types::OpId& id : history) {
-    PTWOP_TRY(const types::SourceNode node, source().node(id));
-    if (types::had_seen({}, edit_node, edit.rank, id, node.writer)) continue;
-    PTWOP_TRY(const Bytes bytes, source().operation(id));
-    PTWOP_TRY(const types::Operation op, types::doc_type().read(bytes));
+  for (const auto& [rank, word] : history) {
+    PTWOP_TRY(const types::SourceNode node, source().node(rank.id));
+    if (types::had_seen({}, edit_node, edit.rank, rank.id, node.writer)) continue;
+    PTWOP_TRY(const Bytes value, value_written(source(), rank.id));
     bool writes_other = false;
-    each_member(op.value, [&](std::string_view name, BytesView cell) {
+    each_member(value, [&](std::string_view name, BytesView cell) {
       writes_other |= name == member && others.contains(cell);
     });
-    if (writes_other && !cause_in(op.value)) return true;
+    if (writes_other && !cause_in(value)) return true;
   }
   return false;
 }
@@ -225,7 +207,7 @@ Result<std::vector<DeletedRows::Listed>> DeletedRows::whole_rows(std::vector<Con
   std::vector<Listed> all;
   for (Conflict& conflict : chosen) {
     PTWOP_TRY(const Bytes copy, copy_of(conflict));
-    if (schema_.own && conflict.kind == "value") {
+    if (conflict.kind == "value") {
       rows[conflict.id].columns.insert(conflict.column);
       rows[conflict.id].has_copy |= !copy.empty();
     }
@@ -233,8 +215,7 @@ Result<std::vector<DeletedRows::Listed>> DeletedRows::whole_rows(std::vector<Con
   }
   for (const auto& [id, choice] : rows) {
     PTWOP_TRY(const LostValues lost, lost_values(id));
-    if (!choice.has_copy && lost.copied.empty()) continue;
-    if (!choice.has_copy) all.push_back(lost.copied.front());
+    if (!choice.has_copy && !lost.copied.empty()) all.push_back(lost.copied.front());
     for (const auto& [edit, cause] : lost.edits) {
       PTWOP_TRY(const bool is_ambiguous, is_contested(edit, lost));
       if (!is_ambiguous)
@@ -279,17 +260,11 @@ Result<std::optional<RowWrites>> DeletedRows::replay(const std::string& id,
 // erased any of the operations below a deletion that has left the window.
 Result<std::optional<DeletedRows::Row>> DeletedRows::find(const Definition& table,
                                                           const std::string& id) {
-  PTWOP_TRY(const auto stored, types::Document::row(state_, id));
   PTWOP_TRY(const auto object, document_at(state_, id, table.is_own));
   PTWOP_TRY(const std::string survivor, redirect_of(state_, id));
-  if (!stored || object || !survivor.empty() || !key_of(table, id)) return std::optional<Row>();
-  std::vector<std::pair<types::Rank, types::DocWord>> history;  // The newest first.
-  PTWOP_CHECK(
-      types::Document::operations(state_, id, *stored, {}, [&history](auto rank, auto word) {
-        history.emplace_back(rank, word);
-        return true;
-      }));
-  history.emplace_back(types::Rank{}, types::DocWord::over);  // The document's beginning.
+  if (object || !survivor.empty() || !key_of(table, id)) return std::optional<Row>();
+  PTWOP_TRY(History history, history_of(state_, id));
+  history[{}] = types::DocWord::over;  // The document's beginning.
   std::vector<types::Rank> changes;
   std::optional<types::Rank> deletion;
   for (const auto& [rank, word] : history) {

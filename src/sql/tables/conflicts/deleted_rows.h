@@ -14,14 +14,14 @@ namespace ptwop::tables {
 /// Why a deletion is listed. The letters are stored in Mark::copy.
 enum class Unseen : char {
   duplicate = 'd',  ///< The row was a hidden duplicate.
-  behind = 'b',     ///< It had a value that the app's version would misread.
+  behind = 'b',     ///< Only 0.7.0 has written it: an app that was behind has deleted the row.
 };
 /// Returns nullopt unless `copy` is from listing_op().
 std::optional<Unseen> cause_in(BytesView copy);
 
 /// Returns the void patch that lists the values of `row`. It must follow an `over` of that row.
-Result<Bytes> listing_op(const Definition& table, const RowWrites& row, Unseen cause,
-                         CellVersions& versions, OpBatch& batch);
+Result<Bytes> listing_op(const Definition& table, const RowWrites& row, CellVersions& versions,
+                         OpBatch& batch);
 
 /// What is uncertain about a copy that a device restores under its own version.
 struct Misdating {
@@ -43,9 +43,9 @@ class DeletedRows {
     Conflict conflict;
     std::optional<Unseen> cause = {};  ///< Set if a copy holds the value.
   };
-  /// A row that has a copy is restored whole, because inserting it ends all of its conflicts.
-  /// Returns `chosen`, followed by the rest of such rows: a copy, and the edits that have lost to
-  /// the deletion. Fails if a column has concurrent values, and none of them is chosen.
+  /// A deleted row is restored whole, because inserting it ends all of its conflicts. Returns
+  /// `chosen`, followed by the rest of such rows: a copy, and the edits that have lost to the
+  /// deletion. Fails if a column has concurrent values, and none of them is chosen.
   Result<std::vector<Listed>> whole_rows(std::vector<Conflict> chosen);
 
   struct Row {

@@ -147,11 +147,6 @@ class ReferenceMover {
     return id;
   }
 
-  static std::string select(const Definition& table, std::string_view condition) {
-    return fmt::format("SELECT {} FROM {} WHERE {}", table.column_list(),
-                       sql::quote_name(table.name()), condition);
-  }
-
   /// Returns the values that the reference must have instead of `values`, or none.
   Result<Cells> target_of(const Reference& reference, const std::map<Cells, std::string>& merged,
                           const Cells& values) const {
@@ -168,10 +163,13 @@ class ReferenceMover {
   Result<void> each_dangling_row(const Reference& reference, const sql::VisitRow& visit) const {
     const Definition& child = *reference.child;
     PTWOP_TRY(const auto listed, read_all_flagged(view_, child, Flag::broken));
-    if (!listed) return execute(connection_, select(child, reference.is_dangling()), visit);
+    if (!listed)
+      return execute(connection_, child.select(child.column_list(), reference.is_dangling()),
+                     visit);
     PTWOP_TRY(const auto by_key,
-              sql::prepare(connection_, select(child, child.key_condition() + " AND " +
-                                                          reference.is_dangling())));
+              sql::prepare(connection_,
+                           child.select(child.column_list(), child.key_condition() + " AND " +
+                                                                 reference.is_dangling())));
     for (const auto& [id, count] : *listed)
       if (const auto key = key_of(child, id)) PTWOP_CHECK(run_with(by_key.get(), *key, visit));
     return {};

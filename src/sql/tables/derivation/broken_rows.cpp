@@ -18,15 +18,11 @@ class BrokenRowQueries {
     const auto key = key_of(table_, id);
     if (!key) return uint64_t{0};
     if (!select_) {
-      PTWOP_TRY(select_, sql::prepare(connection_, select(sum_, table_.key_condition())));
+      PTWOP_TRY(select_, sql::prepare(connection_, table_.select_by_key(sum_)));
     }
-    uint64_t broken = 0;
-    const auto done = run_with(select_.get(), *key, [&broken](sqlite3_stmt* row) {
-      broken = static_cast<uint64_t>(sqlite3_column_int(row, 0));
-      return false;
-    });
-    if (done) return broken;
-    return is_refusal(connection_, done.error()) ? Result<uint64_t>(1) : done.error();
+    const auto row = first_row(select_.get(), *key);
+    if (row) return *row ? static_cast<uint64_t>(value_of((*row)->front()).integer) : 0;
+    return is_refusal(connection_, row.error()) ? Result<uint64_t>(1) : row.error();
   }
 
   Result<void> scan(FlaggedRows& rows) {
@@ -35,19 +31,15 @@ class BrokenRowQueries {
   }
 
  private:
-  std::string select(std::string_view columns, std::string_view condition) const {
-    return fmt::format("SELECT {} FROM {} WHERE {}", columns, sql::quote_name(table_.name()),
-                       condition);
-  }
-
   Result<void> scan_where(std::string_view condition, FlaggedRows& rows) {
     Result<uint64_t> broken = 0;
-    PTWOP_CHECK(execute(connection_, select(table_.key_list(), condition), [&](sqlite3_stmt* row) {
-      const auto id = row_id(table_, cells_of(row));
-      broken = id ? count(*id) : id.error();
-      if (broken && *broken > 0) rows[*id] = *broken;
-      return broken && rows.size() < kFlaggedMax;
-    }));
+    PTWOP_CHECK(
+        execute(connection_, table_.select(table_.key_list(), condition), [&](sqlite3_stmt* row) {
+          const auto id = row_id(table_, cells_of(row));
+          broken = id ? count(*id) : id.error();
+          if (broken && *broken > 0) rows[*id] = *broken;
+          return broken && rows.size() < kFlaggedMax;
+        }));
     return broken ? Result<void>() : broken.error();
   }
 
@@ -104,16 +96,12 @@ Result<void> BrokenRows::note_row(const Definition& table, const std::string& id
       continue;
     }
     if (!incoming.read_values) {
-      PTWOP_TRY(incoming.read_values,
-                sql::prepare(
-                    connection_,
-                    fmt::format("SELECT {} FROM {} WHERE {}", quoted_names(incoming.reference.to),
-                                sql::quote_name(table.name()), table.key_condition())));
+      PTWOP_TRY(
+          incoming.read_values,
+          sql::prepare(connection_, table.select_by_key(quoted_names(incoming.reference.to))));
     }
-    PTWOP_CHECK(run_with(incoming.read_values.get(), key, [&](sqlite3_stmt* row) {
-      incoming.gone.push_back(cells_of(row));
-      return false;
-    }));
+    PTWOP_TRY(auto values, first_row(incoming.read_values.get(), key));
+    if (values) incoming.gone.push_back(std::move(*values));
   }
   return {};
 }
@@ -130,21 +118,16 @@ Result<bool> BrokenRows::find_orphans(const Incoming& incoming, std::set<std::st
   const Reference& reference = incoming.reference;
   if (incoming.gone.empty()) return true;
   const Definition& child = *reference.child;
+  const auto equal = [](const auto& names) { return quoted_names(names, " = ?", " AND "); };
   PTWOP_TRY(const auto find_parent,
-            sql::prepare(connection_, fmt::format("SELECT 1 FROM {} WHERE {}",
-                                                  sql::quote_name(reference.parent->name()),
-                                                  quoted_names(reference.to, " = ?", " AND "))));
+            sql::prepare(connection_, reference.parent->select("1", equal(reference.to))));
   PTWOP_TRY(const auto find_children,
-            sql::prepare(connection_, fmt::format("SELECT {} FROM {} WHERE {}", child.key_list(),
-                                                  sql::quote_name(child.name()),
-                                                  quoted_names(reference.from, " = ?", " AND "))));
+            sql::prepare(connection_, child.select(child.key_list(), equal(reference.from))));
   const bool is_exact = compares_alike(reference);
   size_t found = 0;
   for (const Cells& values : incoming.gone) {
-    bool has_parent = false;
-    PTWOP_CHECK(
-        run_with(find_parent.get(), values, [&](sqlite3_stmt*) { return !(has_parent = true); }));
-    if (has_parent) continue;
+    PTWOP_TRY(const auto parent, first_row(find_parent.get(), values));
+    if (parent) continue;
     if (!is_exact || found > kFlaggedMax ||
         sqlite3_stmt_status(find_children.get(), SQLITE_STMTSTATUS_FULLSCAN_STEP, 0) > 0)
       return false;

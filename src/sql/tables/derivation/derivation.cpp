@@ -177,9 +177,8 @@ class Derivation {
                   [this](const auto& item) { return !schema_.tables.contains(item.first); });
     std::erase_if(progress_.relaxed, [this](const auto& item) {
       const Definition* const table = schema_.table_of(item.first);
-      return !table || std::ranges::none_of(table->columns, [&](const Column& column) {
-        return column.member == item.second && column.not_null;
-      });
+      const Column* const column = table ? table->column_stored_as(item.second) : nullptr;
+      return !column || !column->not_null;
     });
     std::map<std::string, const Definition*> missing;  // By SQL text. Null for other objects.
     for (const auto& [prefix, table] : schema_.tables) missing[sql_of(table)] = &table;
@@ -379,13 +378,11 @@ class Derivation {
   Result<void> tighten() {
     for (auto column = progress_.relaxed.begin(); column != progress_.relaxed.end();) {
       const Definition& table = *schema_.table_of(column->first);
-      const auto& name = std::ranges::find(table.columns, column->second, &Column::member)->name;
+      const auto& name = table.column_stored_as(column->second)->name;
       // A hidden row with NULL would relax the column again.
       PTWOP_TRY(const Notes hidden,
                 hidden_ ? hidden_->notes(kHiddenNote + table.prefix, 1) : Notes());
-      const std::string find_null =
-          fmt::format("SELECT 1 FROM {} WHERE {} IS NULL", sql::quote_name(table.name()),
-                      sql::quote_name(name));
+      const std::string find_null = table.select("1", sql::quote_name(name) + " IS NULL");
       PTWOP_TRY(const bool may_have_null,
                 hidden.empty() ? sql::finds_row(connection_, find_null) : true);
       column = may_have_null ? std::next(column) : progress_.relaxed.erase(column);

@@ -82,14 +82,11 @@ Result<void> HiddenRows::place(sqlite3* connection, const Definition& table, con
   const std::string insert = table.insert_or_find();
   PTWOP_TRY(const Age age, age_of(id));
   for (;;) {
-    Cells key;
-    const auto inserted = run_with(connection, insert, row, [&](sqlite3_stmt* found) {
-      key = cells_of(found);
-      return true;
-    });
+    const auto inserted = first_row(connection, insert, row);
     if (!inserted)
       return is_refusal(connection, inserted.error()) ? hide('\0' + inserted.error().message)
-                                                      : inserted;
+                                                      : inserted.error();
+    const Cells key = inserted->value_or(Cells());
     PTWOP_TRY(const std::string rival, row_id(table, key));
     if (rival == id) return {};
     PTWOP_TRY(Age its_age, age_of(rival));

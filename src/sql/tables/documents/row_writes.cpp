@@ -2,6 +2,7 @@
 
 #include "engine/common/roster.h"
 #include "ipld/json_pointer.h"
+#include "types/doc.h"
 
 namespace ptwop::tables {
 namespace {
@@ -62,8 +63,7 @@ types::Rank RowWrites::of_cell(const Column& column, const StoredCell& cell) con
 }
 
 types::Rank RowWrites::of_member(const Definition& table, std::string_view member) const {
-  const auto column = std::ranges::find(table.columns, member, &Column::member);
-  if (column != table.columns.end())
+  if (const Column* const column = table.column_stored_as(member))
     return of_cell(*column, stored_cells(table, object)[table.index_of(*column)]);
   const auto patch = patches.find(types::member_path({}, member));
   return patch == patches.end() ? insertion() : patch->second;
@@ -144,6 +144,20 @@ Result<void> each_row_writes(const types::StateReader& state, std::string_view p
     if (bytes < kRowBatchBytes) return {};
     next = rows.back().first + '\0';
   }
+}
+
+Result<History> history_of(const types::StateReader& state, std::string_view id) {
+  History history;
+  PTWOP_TRY(const auto row, types::Document::row(state, id));
+  const auto add = [&history](auto rank, auto word) { return history.emplace(rank, word).second; };
+  if (row) PTWOP_CHECK(types::Document::operations_after(state, id, *row, {}, add));
+  return history;
+}
+
+Result<Bytes> value_written(const types::NodeSource& source, const types::OpId& op) {
+  PTWOP_TRY(const Bytes bytes, source.operation(op));
+  PTWOP_TRY(const types::Operation operation, types::doc_type().read(bytes));
+  return Bytes(operation.value);
 }
 
 engine::DecryptingSource source_of(const View& view) {

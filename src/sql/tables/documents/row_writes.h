@@ -42,6 +42,11 @@ Result<void> each_row_writes(const types::StateReader& state, std::string_view p
                              std::string_view from,
                              const std::function<Result<bool>(const RowWrites&)>& visit);
 
+/// The operations of a document that compaction has left, the newest first.
+using History = std::map<types::Rank, types::DocWord, std::greater<>>;
+Result<History> history_of(const types::StateReader& state, std::string_view id);
+/// Returns the document or the patch that an operation has written.
+Result<Bytes> value_written(const types::NodeSource& source, const types::OpId& op);
 /// Returns a reader of the nodes in the view.
 engine::DecryptingSource source_of(const View& view);
 

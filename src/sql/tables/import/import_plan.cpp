@@ -119,8 +119,8 @@ class ImportPlanner {
       const Column* const same = target.column_named(column.name);
       if (!same)
         return does_not_fit(fmt::format("The channel's table has no column {}", column.name));
-      const auto first = std::ranges::find(target.columns, lower(column.name), &Column::member);
-      if (is_other_version_ && first != target.columns.end() && !source.column_named(first->name))
+      const Column* const first = target.column_stored_as(lower(column.name));
+      if (is_other_version_ && first && !source.column_named(first->name))
         return does_not_fit(
             fmt::format("This device has renamed the column {} to {}", column.name, first->name));
     }

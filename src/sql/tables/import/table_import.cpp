@@ -46,13 +46,11 @@ std::string TableImport::insert(std::string_view values) const {
 
 Result<void> TableImport::each_row(sqlite3* file,
                                    const std::function<bool(const Cells&)>& visit) const {
-  return execute(file,
-                 fmt::format("SELECT {} FROM {}", source_.column_list(), sql::quote_name(name())),
-                 [&](sqlite3_stmt* row) {
-                   Cells cells = cells_of(row);
-                   cells.insert(cells.end(), constants_.begin(), constants_.end());
-                   return visit(cells);
-                 });
+  return execute(file, source_.select(source_.column_list()), [&](sqlite3_stmt* row) {
+    Cells cells = cells_of(row);
+    cells.insert(cells.end(), constants_.begin(), constants_.end());
+    return visit(cells);
+  });
 }
 
 Result<uint64_t> TableImport::count_existing(sqlite3* file, sqlite3* pages) const {

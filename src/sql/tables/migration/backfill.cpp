@@ -31,21 +31,14 @@ Verdict judge_value(const Column& column, const StoredCell& stored, BytesView va
   return !was_shown || is_null || repeats_backfill ? Verdict::keep_stored : Verdict::refuse;
 }
 
-bool has_member(const Definition& table, const std::string& member) {
-  return std::ranges::count(table.columns, member, &Column::member) > 0;
-}
-
 /// Whether the row's column holds `cell`, once its affinity has converted that.
 Result<bool> holds_converted(sqlite3* connection, const Definition& table, Cells key,
                              const Column& column, BytesView cell) {
-  bool is_equal = false;
   key.emplace_back(cell);
-  PTWOP_CHECK(run_with(connection,
-                       fmt::format("SELECT 1 FROM {} WHERE {} AND {} = ? COLLATE BINARY",
-                                   sql::quote_name(table.name()), table.key_condition(),
-                                   sql::quote_name(column.name)),
-                       key, [&](sqlite3_stmt*) { return is_equal = true; }));
-  return is_equal;
+  const std::string equals = sql::quote_name(column.name) + " = ? COLLATE BINARY";
+  PTWOP_TRY(const auto row,
+            first_row(connection, table.select_by_key("1") + " AND " + equals, key));
+  return row.has_value();
 }
 
 }  // namespace
@@ -92,7 +85,7 @@ void Backfill::add_seed(const Definition& table, const Cells& row, Change& chang
 Result<Verdict> Backfill::judge_cell(const Table& its, const RowWrites& row, const Column& column,
                                      const StoredCell& stored, BytesView value,
                                      const Change& change) {
-  const bool was_shown = change.is_old && has_member(*its.old, column.member);
+  const bool was_shown = change.is_old && its.old->column_stored_as(column.member);
   PTWOP_TRY(const auto judgement,
             conversions_.judge({*its.now, column, row, stored, was_shown, !change.is_old,
                                 record_.has(RowEvent::yielding, change.id)},
@@ -158,15 +151,13 @@ Result<void> Backfill::scan(sqlite3* connection, const Table& table, const Cells
           ? "1"
           : fmt::format("({}) > ({})", key, fmt::join(std::string(after.size(), '?'), ", "));
   Result<bool> more = true;
-  PTWOP_CHECK(
-      run_with(connection,
-               fmt::format("SELECT {} FROM {} WHERE {} ORDER BY {}", table.now->column_list(),
-                           sql::quote_name(table.now->name()), condition, key),
-               after, [&](sqlite3_stmt* row) {
-                 auto change = compare(connection, table, cells_of(row));
-                 more = change ? visit(*change) : change.error();
-                 return more && *more;
-               }));
+  PTWOP_CHECK(run_with(connection,
+                       table.now->select(table.now->column_list(), condition) + " ORDER BY " + key,
+                       after, [&](sqlite3_stmt* row) {
+                         auto change = compare(connection, table, cells_of(row));
+                         more = change ? visit(*change) : change.error();
+                         return more && *more;
+                       }));
   return more ? Result<void>() : more.error();
 }
 
@@ -188,14 +179,12 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
   if (!conversions_.affects(table) && record_.rows_in(RowEvent::deleted, table.prefix).empty())
     return deleted;
   examined_.insert(table.prefix);
-  PTWOP_TRY(const auto find, sql::prepare(connection, fmt::format("SELECT 1 FROM {} WHERE {}",
-                                                                  sql::quote_name(table.name()),
-                                                                  table.key_condition())));
+  PTWOP_TRY(const auto find, sql::prepare(connection, table.select_by_key("1")));
   const auto visit = [&](const RowWrites& row) -> Result<bool> {
     const auto key = key_of(table, row.id);
     if (!key) return true;
-    bool is_present = false;
-    PTWOP_CHECK(run_with(find.get(), *key, [&](sqlite3_stmt*) { return !(is_present = true); }));
+    PTWOP_TRY(const auto shown, first_row(find.get(), *key));
+    const bool is_present = shown.has_value();
     const bool was_deleted = !is_present && record_.has(RowEvent::deleted, row.id);
     if (was_deleted) {
       ++deleted;

@@ -345,7 +345,7 @@ Result<void> Conversions::examine_conversions(const Definition& table, const Row
     const Standing standing = standing_of(origin, row.id, column.member);
     if (standing == Standing::ahead || standing == Standing::done) continue;
     const ColumnId id{table.prefix, column.member};
-    const bool was_shown = old && std::ranges::count(old->columns, id.second, &Column::member) > 0;
+    const bool was_shown = old && old->column_stored_as(column.member);
     const bool has_value = !cells[i].strong.empty() || !cells[i].weak.empty();
     const bool keeps_dropped_value = has_value && revived_.contains(id) &&
                                      (standing == Standing::unknown || !(was_shown || resets(id)));

@@ -41,26 +41,6 @@ void DataFlow::add_statement(const RecordedStatement& statement) {
   }
 }
 
-void DataFlow::add_logged_writes(const Steps& steps, const ColumnIds& columns) {
-  if (selected_.empty()) return;
-  const auto is_written = [&steps](const auto& use) {
-    return steps.contains(use.first) && (use.second & kWritten);
-  };
-  for (const auto& [prefix, members] : version_.log().uses())
-    for (const auto& [member, uses] : members)
-      if (!member.empty() && std::ranges::any_of(uses, is_written))
-        writes_.try_emplace({Action::update, prefix, member}, Write{selected_, true});
-  for (const auto& [prefix, member] : columns) {
-    const auto has_seeded = [&, &prefix = prefix](const Run* run) {
-      return std::ranges::any_of(run->seeds_in(prefix),
-                                 [&](const auto& seeds) { return steps.contains(seeds.first); });
-    };
-    if (member.empty() && std::ranges::any_of(version_.log().runs_writing(prefix), has_seeded))
-      writes_.try_emplace({Action::insert, prefix},
-                          Write{selected_, true, selected_.contains({prefix, ""})});
-  }
-}
-
 // No write from before the step can be in a table or a column that the step has added.
 void DataFlow::add_uses(const Steps& steps, const ColumnIds& columns) {
   const auto add = [&](const ColumnId& column, Uses how) {
@@ -139,7 +119,6 @@ void DataFlow::add_step(size_t index, const RecordedStep& step, const Steps& ste
   std::erase_if(writes_, [&columns](const auto& write) {  // Temporary tables and columns.
     return !columns.contains({write.first.prefix, write.first.member});
   });
-  if (!is_trailing) add_logged_writes(steps, columns);
   const auto is_default_row = [this](const auto& write) {
     return write.first.action == Action::insert &&
            std::ranges::includes(selected_, write.second.inputs);

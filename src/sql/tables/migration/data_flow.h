@@ -49,9 +49,6 @@ class DataFlow {
   };
 
   void add_statement(const RecordedStatement& statement);
-  /// Adds the writes that other runs of the steps have made. An ORM makes none if no row needs
-  /// one.
-  void add_logged_writes(const Steps& steps, const ColumnIds& columns);
   void add_uses(const Steps& steps, const ColumnIds& columns);
   void add_moved_tables(const Steps& steps);
   void add_dependencies(Step step);

@@ -16,21 +16,18 @@ namespace {
 
 /// Whether a plain copy of rows from `old` has the values that `now` derives from their documents.
 Result<bool> shows_same_values(sqlite3* connection, const Definition& old, const Definition& now) {
-  bool is_same = true;
-  for (auto column = now.columns.begin(); is_same && column != now.columns.end(); ++column) {
-    const auto before = std::ranges::find(old.columns, column->member, &Column::member);
-    if (before != old.columns.end()) {
-      is_same = before->affinity == column->affinity && before->fallback == column->fallback;
+  for (const Column& column : now.columns) {
+    if (const Column* const before = old.column_stored_as(column.member)) {
+      if (before->affinity != column.affinity || before->fallback != column.fallback) return false;
       continue;
     }
     // A new column may have had another default, or one that is not constant.
-    PTWOP_CHECK(run_with(connection,
-                         fmt::format("SELECT 1 FROM {0} WHERE {1} IS NOT ?1 COLLATE BINARY OR "
-                                     "typeof({1}) != typeof(?1)",
-                                     sql::quote_name(now.name()), sql::quote_name(column->name)),
-                         {column->fallback}, [&](sqlite3_stmt*) { return is_same = false; }));
+    const std::string differs = fmt::format(
+        "{0} IS NOT ?1 COLLATE BINARY OR typeof({0}) != typeof(?1)", sql::quote_name(column.name));
+    PTWOP_TRY(const auto row, first_row(connection, now.select("1", differs), {column.fallback}));
+    if (row) return false;
   }
-  return is_same;
+  return true;
 }
 
 Violation last_violation(sqlite3* connection) {
@@ -274,8 +271,7 @@ Result<void> Migration::end_definition(sqlite3* connection, std::string_view sql
   for (const auto& [prefix, old] : schema_.base().tables)
     if (const Definition* const now = schema_.table_of(prefix); now && now->sql != old.sql)
       for (const Column& column : old.columns)
-        if (std::ranges::count(now->columns, column.member, &Column::member) == 0)
-          definition.lacked.emplace(prefix, column.member);
+        if (!now->column_stored_as(column.member)) definition.lacked.emplace(prefix, column.member);
   record_.add(std::move(definition));
   const std::string insert = as_insert(sql);
   if (insert.empty()) return {};
@@ -354,14 +350,9 @@ Result<void> Migration::check_key_change(const Definition& old) {
 Result<void> Migration::check_defaults(sqlite3* connection, const Definition& table,
                                        const Definition& old) {
   for (const Column& column : table.columns) {
-    if (column.fallback == kNullCell ||
-        std::ranges::count(old.columns, column.member, &Column::member))
-      continue;
-    bool is_used = false;
-    PTWOP_CHECK(run_with(connection,
-                         fmt::format("SELECT 1 FROM {} WHERE {} = ?", sql::quote_name(table.name()),
-                                     sql::quote_name(column.name)),
-                         {column.fallback}, [&](sqlite3_stmt*) { return !(is_used = true); }));
+    if (column.fallback == kNullCell || old.column_stored_as(column.member)) continue;
+    const std::string query = table.select("1", sql::quote_name(column.name) + " = ?");
+    PTWOP_TRY(const auto is_used, first_row(connection, query, {column.fallback}));
     if (is_used) PTWOP_CHECK(backfill_->references().check(connection, column, column.fallback));
   }
   return {};

@@ -34,17 +34,6 @@ Deletion judge_deletion(const DeletionFacts& facts) {
   return facts.is_unknown ? Deletion::refuse : Deletion::remove;
 }
 
-bool inserts_seed(const SeedFacts& facts) {
-  using Parent = SeedFacts::Parent;
-  if (facts.is_referred_to) return true;
-  // A default row is inserted unless the device may have received it with other values.
-  if (!facts.has_inputs) return !facts.has_unrepeated;
-  if (facts.lateness == Lateness::none || facts.parent == Parent::newer) return false;
-  // If the run repeats some seeds, their values are not random, so this one is new.
-  return !facts.has_unrepeated ||
-         (facts.parent != Parent::late && facts.repeats_some && facts.counts_differ);
-}
-
 Retry choose_retry(const FailureFacts& facts) {
   if (facts.violation == Violation::other) return Retry::none;
   if (facts.violation == Violation::check)

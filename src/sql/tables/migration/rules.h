@@ -59,22 +59,6 @@ struct DeletionFacts {
 enum class Deletion : uint8_t { remove, spare, refuse };
 Deletion judge_deletion(const DeletionFacts& facts);
 
-/// Of a seed that no device has written, from a step that has completed elsewhere.
-struct SeedFacts {
-  /// The rows from before the migration that it refers to: none, one that the step has not read,
-  /// or else one whose writer had run the step, or else only others.
-  enum class Parent : uint8_t { none, late, newer, read } parent;
-  bool is_referred_to;  ///< By a value that this migration writes.
-  bool has_inputs;      ///< The step has read rows before it inserted the seed.
-  /// Of its late parents, or else of the inputs in the tables that have none of its parents.
-  Lateness lateness;
-  /// An earlier run has inserted a row for that parent, and this run has not repeated it.
-  bool has_unrepeated;
-  bool counts_differ;  ///< The number of those rows is not that of the new seeds.
-  bool repeats_some;   ///< This run has repeated some seed of the table.
-};
-bool inserts_seed(const SeedFacts& facts);
-
 enum class Violation : uint8_t { other, key, unique, check };
 /// Of a statement that has failed. Merged rows can make it fail where one database would not.
 struct FailureFacts {

@@ -8,9 +8,9 @@ namespace ptwop::tables {
 namespace {
 
 /// An earlier run has read the rows, but perhaps not for this flow.
-Lateness lateness_for(const Flow& flow, const Findings& found) {
-  const bool may_be_unread = flow.is_amended && found.has_rows && !found.has_newer;
-  return may_be_unread ? std::max(found.lateness, Lateness::unknown) : found.lateness;
+bool is_late_for(const Flow& flow, const Findings& found) {
+  return found.lateness != Lateness::none ||
+         (flow.is_amended && found.has_rows && !found.has_newer);
 }
 
 }  // namespace
@@ -33,8 +33,8 @@ void Seeds::note_repeated(const Definition& table, const std::string& id) {
 }
 
 const std::vector<Reference>& Seeds::references(const Definition& table) {
-  const auto [known, is_new] = references_.try_emplace(&table);
-  if (is_new) known->second = references_of(table, schema_.finder());
+  const auto [known, is_first] = references_.try_emplace(&table);
+  if (is_first) known->second = references_of(table, schema_.finder());
   return known->second;
 }
 
@@ -66,35 +66,25 @@ bool Seeds::is_referred_to(const std::string& id, const Candidate& candidate) co
           referred_keys_.contains(value_of(candidate.row[table.key[0]]).integer));
 }
 
-Result<void> Seeds::find_sources(Candidate& candidate) {
-  using Parent = SeedFacts::Parent;
+// An earlier seed that this run has not repeated may be the same row with other random values.
+Result<bool> Seeds::is_new(const Candidate& candidate, const Earlier& earlier) {
   const Flow& flow = *candidate.flow;
-  SeedFacts& facts = candidate.facts;
-  std::map<Parent, std::set<std::string>> by_kind;
   std::set<std::string> explained;  // The input tables of which only the parents matter.
+  bool is_excluded = false;
   for (const std::string& id : parents_of(*candidate.table, candidate.row)) {
-    const std::string prefix(prefix_of(id));
     PTWOP_TRY(const auto parent, RowWrites::read(state_, id));
-    if (!parent || !flow.inputs.contains({prefix, ""})) continue;
+    if (!parent || !flow.inputs.contains({std::string(prefix_of(id)), ""})) continue;
     PTWOP_TRY(const Provenance origin,
               version_.cells().origin_of(parent->stored, parent->insertion()));
     PTWOP_TRY(const Findings found, late_.in_row(*parent, flow));
-    const Lateness lateness = lateness_for(flow, found);
-    Parent kind = lateness == Lateness::none ? Parent::read : Parent::late;
-    if (origin.has_all(flow.steps)) kind = Parent::newer;
-    if (kind == Parent::late) facts.lateness = std::max(facts.lateness, lateness);
-    by_kind[kind].insert(id);
-    explained.insert(prefix);
+    const bool is_open = !origin.has_all(flow.steps) && !earlier.unrepeated.contains(id);
+    if (is_open && is_late_for(flow, found)) return true;
+    is_excluded |= !is_open;
+    explained.emplace(prefix_of(id));
   }
-  if (by_kind.empty()) by_kind[Parent::none] = {""};
-  // The first kind in the order of the enumeration decides.
-  std::tie(facts.parent, candidate.owners) = *by_kind.begin();
-  facts.has_inputs = facts.parent != Parent::none;
-  if (facts.parent == Parent::late) return {};
+  if (explained.empty() ? !earlier.unrepeated.empty() : is_excluded) return false;
   PTWOP_TRY(const Findings others, late_.in_tables(flow, explained));
-  facts.has_inputs |= others.has_rows;
-  facts.lateness = lateness_for(flow, others);
-  return {};
+  return explained.empty() && !others.has_rows ? !earlier.has_others : is_late_for(flow, others);
 }
 
 std::optional<uint64_t> Seeds::reported_seeds(const Definition& table, const Flow& flow) const {
@@ -110,10 +100,10 @@ std::optional<uint64_t> Seeds::reported_seeds(const Definition& table, const Flo
 }
 
 Result<Seeds::Earlier*> Seeds::earlier_seeds(const Definition& table, const Flow& flow) {
-  const auto [known, is_new] = earlier_.try_emplace(&flow);
+  const auto [known, is_first] = earlier_.try_emplace(&flow);
   Earlier& earlier = known->second;
   // The step has seen those seeds, so it has inserted only others.
-  if (!is_new || (flow.skips_existing && schema_.base().table_of(table.prefix))) return &earlier;
+  if (!is_first || (flow.skips_existing && schema_.base().table_of(table.prefix))) return &earlier;
   uint64_t seeds = 0, other_rows = 0;
   const auto visit = [&](const RowWrites& row) -> Result<bool> {
     const auto key = key_of(table, row.id);
@@ -124,11 +114,9 @@ Result<Seeds::Earlier*> Seeds::earlier_seeds(const Definition& table, const Flow
     const bool is_repeated = repeated_.contains(row.id);
     seeds += is_seed;
     other_rows += !is_seed && !is_repeated && origin.version;
-    earlier.repeats_some |= is_repeated;
     if (!is_seed || is_repeated) return true;
-    ++earlier.unrepeated[""];
-    for (const std::string& id : parents_of(table, row_from(table, *key, row.object)))
-      ++earlier.unrepeated[id];
+    earlier.unrepeated.merge(parents_of(table, row_from(table, *key, row.object)));
+    earlier.unrepeated.emplace();
     return true;
   };
   PTWOP_CHECK(each_row_writes(state_, table.prefix, {}, visit));
@@ -138,36 +126,16 @@ Result<Seeds::Earlier*> Seeds::earlier_seeds(const Definition& table, const Flow
   return &earlier;
 }
 
-Result<void> Seeds::compare_with_earlier(Candidate& candidate) {
-  SeedFacts& facts = candidate.facts;
-  PTWOP_TRY(Earlier* const earlier, earlier_seeds(*candidate.table, *candidate.flow));
-  facts.repeats_some = earlier->repeats_some;
-  facts.has_unrepeated = !facts.has_inputs && earlier->has_others;
-  for (const std::string& owner : candidate.owners) {
-    const size_t unrepeated = earlier->unrepeated[owner];
-    facts.has_unrepeated |= unrepeated > 0;
-    facts.counts_differ |= unrepeated != earlier->candidates[owner];
-  }
-  return {};
-}
-
+// An accepted seed may refer to other candidates.
 Result<std::set<const Definition*>> Seeds::decide() {
-  for (auto& [id, candidate] : candidates_) {
-    PTWOP_CHECK(find_sources(candidate));
-    PTWOP_TRY(Earlier* const earlier, earlier_seeds(*candidate.table, *candidate.flow));
-    for (const std::string& owner : candidate.owners) ++earlier->candidates[owner];
-  }
-  for (auto& [id, candidate] : candidates_) PTWOP_CHECK(compare_with_earlier(candidate));
-
-  // An accepted seed may refer to other candidates.
   std::set<const Definition*> tables;
   for (bool has_grown = true; std::exchange(has_grown, false);)
-    for (auto& [id, candidate] : candidates_) {
+    for (const auto& [id, candidate] : candidates_) {
       if (is_accepted(id)) continue;
-      candidate.facts.is_referred_to = is_referred_to(id, candidate);
-      if (!inserts_seed(candidate.facts)) continue;
-      if (candidate.facts.is_referred_to && candidate.facts.has_unrepeated)
-        listed_.add(id, Reason::extra_seed);
+      PTWOP_TRY(const Earlier* const earlier, earlier_seeds(*candidate.table, *candidate.flow));
+      PTWOP_TRY(const bool is_due, is_new(candidate, *earlier));
+      if (!is_due && !is_referred_to(id, candidate)) continue;
+      if (!is_due && !earlier->unrepeated.empty()) listed_.add(id, Reason::extra_seed);
       accepted_.insert(id);
       tables.insert(candidate.table);
       note_written(*candidate.table, candidate.row);

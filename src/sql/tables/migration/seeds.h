@@ -1,6 +1,6 @@
 // Decides which of a migration's new rows become seeds. A step's first run writes all. A later run
 // finds the same rows with other dates or random values, and rows that stem from newer versions. So
-// its seeds wait until the tables have been compared, and then pass inserts_seed().
+// its seeds wait until the tables have been compared.
 #pragma once
 #include <unordered_set>
 
@@ -40,15 +40,11 @@ class Seeds {
     const Definition* table;
     const Flow* flow;
     Cells row;
-    SeedFacts facts = {};
-    /// The parents that it is for. Without any, it is for the whole table, as an empty id.
-    std::set<std::string> owners = {};
   };
   /// What the earlier runs of a step have inserted into a table.
   struct Earlier {
-    /// By owner: the number of those that this run has not repeated, and of its candidates.
-    std::map<std::string, size_t> unrepeated, candidates;
-    bool repeats_some = false;
+    /// The parents of those that this run has not repeated, and an empty id if there are any.
+    std::set<std::string> unrepeated;
     bool has_others = false;  ///< Some rows may be such seeds, or have replaced them.
   };
 
@@ -58,11 +54,11 @@ class Seeds {
   const std::vector<Reference>& references(const Definition& table);
   /// Returns the ids of the rows from before the migration that a row refers to.
   std::set<std::string> parents_of(const Definition& table, const Cells& row);
-  Result<void> find_sources(Candidate& candidate);
+  /// Whether no earlier run can have inserted the row.
+  Result<bool> is_new(const Candidate& candidate, const Earlier& earlier);
   Result<Earlier*> earlier_seeds(const Definition& table, const Flow& flow);
   /// Returns the most seeds that a run of the step has reported, or nullopt if none has a Report.
   std::optional<uint64_t> reported_seeds(const Definition& table, const Flow& flow) const;
-  Result<void> compare_with_earlier(Candidate& candidate);
   bool is_referred_to(const std::string& id, const Candidate& candidate) const;
 
   const engine::StateView state_;

@@ -38,7 +38,6 @@ Result<void> check_length(std::string_view sql) {
 Result<Bytes> constant_of(const std::string& expression, Affinity affinity) {
   constexpr std::array kTypes = {"BLOB", "TEXT", "NUMERIC", "INTEGER", "REAL"};
   PTWOP_TRY(const sql::Handle scratch, open_scratch({"CREATE TABLE t AS SELECT 1 AS old"}));
-  Bytes cell(kNullCell);
   // A bare name must not be in parentheses, and most other expressions must.
   for (const std::string& text : {expression, "(" + expression + "\n)"}) {
     const auto added =
@@ -46,13 +45,10 @@ Result<Bytes> constant_of(const std::string& expression, Affinity affinity) {
                                            kTypes[static_cast<size_t>(affinity)], text));
     if (!added && added.error().code != Code::invalid_params) return added.error();
     if (!added) continue;
-    PTWOP_CHECK(execute(scratch.get(), "SELECT new FROM t", [&](sqlite3_stmt* row) {
-      cell = cells_of(row).front();
-      return false;
-    }));
-    break;
+    PTWOP_TRY(const auto row, first_row(scratch.get(), "SELECT new FROM t"));
+    return row->front();
   }
-  return cell;
+  return Bytes(kNullCell);
 }
 
 Result<void> read_columns(sqlite3* scratch, Definition& table) {
@@ -211,6 +207,11 @@ const Column* Definition::column_named(std::string_view wanted) const {
   return found == columns.end() ? nullptr : &*found;
 }
 
+const Column* Definition::column_stored_as(std::string_view member) const {
+  const auto found = std::ranges::find(columns, member, &Column::member);
+  return found == columns.end() ? nullptr : &*found;
+}
+
 bool Definition::is_rowid(std::string_view wanted) const {
   if (const Column* const column = column_named(wanted)) return column->in_key && is_keyed_by_rowid;
   return sql::Token{.source = wanted}.is({"rowid", "oid", "_rowid_"});
@@ -245,6 +246,10 @@ std::string Definition::into_values() const {
 std::string Definition::insert_or_find() const {
   return fmt::format("INSERT OR ABORT {0} ON CONFLICT DO UPDATE SET {1} = {1} RETURNING {2}",
                      into_values(), sql::quote_name(columns[key[0]].name), key_list());
+}
+
+std::string Definition::select(std::string_view what, std::string_view condition) const {
+  return fmt::format("SELECT {} FROM {} WHERE {}", what, sql::quote_name(name()), condition);
 }
 
 std::string Definition::delete_by_key() const {

@@ -56,8 +56,9 @@ struct Definition {
   std::vector<std::string> strict_indexes = {};
   std::set<std::string, std::less<>> known_members = {};  ///< Including those of dropped columns.
 
-  /// Returns null if there is no such column.
+  /// These return null if there is no such column.
   const Column* column_named(std::string_view name) const;
+  const Column* column_stored_as(std::string_view member) const;
   size_t index_of(const Column& column) const {
     return static_cast<size_t>(&column - columns.data());
   }
@@ -75,6 +76,8 @@ struct Definition {
   std::string key_condition() const;
   /// Returns `INTO "name" AS t ("a", "b") VALUES (?, ?)`.
   std::string into_values() const;
+  std::string select(std::string_view what, std::string_view condition = "1") const;
+  std::string select_by_key(std::string_view what) const { return select(what, key_condition()); }
   std::string delete_by_key() const;
   /// Returns an INSERT whose result is the key of the new row, or of a row that is in its way.
   std::string insert_or_find() const;

@@ -140,11 +140,11 @@ Result<void> add_temp_trigger(sqlite3* connection, const FullText& index, std::s
 Result<bool> finds_any(sqlite3* connection, std::string_view query,
                        const std::set<int64_t>& rowids) {
   PTWOP_TRY(const sql::Statement statement, sql::prepare(connection, query));
-  bool found = false;
-  for (auto rowid = rowids.begin(); rowid != rowids.end() && !found; ++rowid)
-    PTWOP_CHECK(run_with(statement.get(), {encode_cell(Value::of_integer(*rowid))},
-                         [&found](sqlite3_stmt*) { return !(found = true); }));
-  return found;
+  for (const int64_t rowid : rowids) {
+    PTWOP_TRY(const auto row, first_row(statement.get(), {encode_cell(Value::of_integer(rowid))}));
+    if (row) return true;
+  }
+  return false;
 }
 
 /// Returns a query that has a row if the index differs from its source at the rowid ?1, or
@@ -176,20 +176,12 @@ Result<bool> differs_from_replay(sqlite3* connection, const FullText& index,
                                                  sql::quote_name(index.row_table()))));
   for (const int64_t rowid : rowids) {
     const Cells key{encode_cell(Value::of_integer(rowid))};
-    Cells row, stored;
-    for (const auto& [query, to] : {std::pair{source.get(), &row}, {indexed.get(), &stored}})
-      PTWOP_CHECK(run_with(query, key, [cells = to](sqlite3_stmt* found) {
-        *cells = cells_of(found);
-        return false;
-      }));
-    if (stored.empty() ? may_lack_rows : !index.has_content) continue;
-    std::vector<Cells> entries;
-    if (!row.empty()) {
-      PTWOP_TRY(entries, replay.entries_for(row));
-    }
-    if (stored.empty() != entries.empty()) return true;
-    if (!stored.empty() && !std::ranges::equal(std::span(stored).subspan(1), entries[0]))
-      return true;
+    PTWOP_TRY(const auto stored, first_row(indexed.get(), key));
+    if (stored ? !index.has_content : may_lack_rows) continue;
+    PTWOP_TRY(const auto row, first_row(source.get(), key));
+    PTWOP_TRY(const auto entries, row ? replay.entries_for(*row) : std::vector<Cells>());
+    if (!stored != entries.empty()) return true;
+    if (stored && !std::ranges::equal(std::span(*stored).subspan(1), entries[0])) return true;
   }
   return false;
 }

@@ -151,14 +151,10 @@ std::string describe_row(std::string_view id) {
 }
 
 Result<Cells> shown_row(sqlite3* connection, const Definition& table, std::string_view id) {
-  Cells row;
-  if (const auto key = key_of(table, id))
-    PTWOP_CHECK(run_with(connection,
-                         fmt::format("SELECT {} FROM {} WHERE {}", table.column_list(),
-                                     sql::quote_name(table.name()), table.key_condition()),
-                         *key,
-                         [&row](sqlite3_stmt* found) { return (row = cells_of(found)).empty(); }));
-  return row;
+  const auto key = key_of(table, id);
+  if (!key) return Cells();
+  PTWOP_TRY(auto row, first_row(connection, table.select_by_key(table.column_list()), *key));
+  return std::move(row).value_or(Cells());
 }
 
 Bytes object_of(const Definition& table, const Cells& row,

@@ -22,10 +22,6 @@ std::string_view prefix_of(std::string_view id);
 inline std::string stored_name(std::string_view id) {
   return std::string(id.substr(0, id.find(kSeparator)));
 }
-/// Returns the id of the row that has the same key in the table with this prefix.
-inline std::string with_prefix(std::string_view prefix, std::string_view id) {
-  return std::string(prefix).append(id.substr(prefix_of(id).size()));
-}
 /// Returns nullopt unless SQLite could have stored a row with this id in `table`.
 std::optional<Cells> key_of(const Definition& table, std::string_view id);
 

@@ -53,6 +53,17 @@ Result<void> run_with(sqlite3* connection, std::string_view sql, const Cells& ce
   return run_with(statement.get(), cells, visit);
 }
 
+FirstRow first_row(sqlite3_stmt* query, const Cells& cells) {
+  std::optional<Cells> row;
+  PTWOP_CHECK(run_with(query, cells, [&row](sqlite3_stmt* its) { return !(row = cells_of(its)); }));
+  return row;
+}
+
+FirstRow first_row(sqlite3* connection, std::string_view sql, const Cells& cells) {
+  PTWOP_TRY(const sql::Statement query, sql::prepare(connection, sql));
+  return first_row(query.get(), cells);
+}
+
 void append_key_json(std::string& out, const Cells& key) {
   if (key.size() == 1) return value_of(key.front()).append_json(out);
   for (const Bytes& cell : key) value_of(cell).append_json(out += &cell == key.data() ? '[' : ',');

@@ -29,6 +29,10 @@ Result<void> run_with(sqlite3_stmt* statement, const Cells& cells,
 /// The same, but prepares the statement.
 Result<void> run_with(sqlite3* connection, std::string_view sql, const Cells& cells,
                       const sql::VisitRow& visit = nullptr);
+/// Like run_with(), and returns the query's first row, if it has one.
+using FirstRow = Result<std::optional<Cells>>;
+FirstRow first_row(sqlite3_stmt* query, const Cells& cells);
+FirstRow first_row(sqlite3* connection, std::string_view sql, const Cells& cells = {});
 /// Appends one cell, or an array of several, as in the keys of the change feed.
 void append_key_json(std::string& out, const Cells& key);
 

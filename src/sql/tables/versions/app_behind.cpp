@@ -18,8 +18,7 @@ Result<ChangedTables> ChangedTables::find(const View& view, const Schema& schema
   for (const auto& [prefix, member] : log->missed_changes(schema.own->steps))
     for (const auto& [its_prefix, table] : schema.tables)
       if (prefix.empty() ||
-          (prefix == its_prefix &&
-           (member.empty() || std::ranges::count(table.columns, member, &Column::member) > 0)))
+          (prefix == its_prefix && (member.empty() || table.column_stored_as(member))))
         out.names_.insert(lower(table.name()));
   for (const FullText& index : schema.own->full_texts)
     if (out.names_.contains(lower(index.source))) out.names_.insert(lower(index.object.name));

@@ -24,17 +24,12 @@ Result<Provenance> CellVersions::origin_of(const RowWrites& row, const std::stri
   return origin;
 }
 
-Result<std::vector<Provenance>> CellVersions::history_of(std::string_view id,
-                                                         const types::DocRow& row,
-                                                         std::optional<types::DocWord> only) {
-  std::vector<types::Rank> writes;
-  const auto add = [&](const types::Rank& write, types::DocWord word) {
-    if (word == only.value_or(word) && !types::is_tombstone(write)) writes.push_back(write);
-    return true;
-  };
-  PTWOP_CHECK(types::Document::operations_after(state_, id, row, {}, add));
+Result<std::vector<Provenance>> CellVersions::origins_of(std::string_view id,
+                                                         const types::DocRow& row) {
+  PTWOP_TRY(const History history, history_of(state_, id));
   std::vector<Provenance> origins;
-  for (const types::Rank& write : writes) {
+  for (const auto& [write, word] : history) {
+    if (types::is_tombstone(write)) continue;
     PTWOP_TRY(origins.emplace_back(), origin_of(row, write));
   }
   return origins;
@@ -52,12 +47,9 @@ Result<bool> CellVersions::may_reuse_converted(const RowWrites& row, const std::
     const auto adds = row.patches.find(types::member_path({}, types::kAddsMember));
     return adds != row.patches.end() && adds->second >= write;
   }
-  bool has_replaced = false;
-  PTWOP_CHECK(types::Document::operations(state_, row.id, row.stored, write,
-                                          [&](const types::Rank&, types::DocWord word) {
-                                            return !(has_replaced = word != types::DocWord::over);
-                                          }));
-  return has_replaced;
+  PTWOP_TRY(const History history, history_of(state_, row.id));
+  return std::any_of(history.upper_bound(write), history.end(),
+                     [](const auto& earlier) { return earlier.second != types::DocWord::over; });
 }
 
 bool CellVersions::includes(const Version& version, const Version& other) const {
@@ -168,10 +160,10 @@ Result<std::set<std::string>> CellVersions::foreign_members(const Definition& ta
   if (!converted) return members;
   const std::vector<StoredCell> cells = stored_cells(table, row.object);
   for (const auto& [member, steps] : *converted) {
-    const auto column = std::ranges::find(table.columns, member, &Column::member);
+    const Column* const column = table.column_stored_as(member);
     // For a column that this version lacks, any write of the row may be the one.
     std::set<types::Rank> ranks{row.stored.shown};
-    if (column == table.columns.end())
+    if (!column)
       ranks.merge(row.edits());
     else
       ranks = {row.of_cell(*column, cells[table.index_of(*column)])};
@@ -181,17 +173,6 @@ Result<std::set<std::string>> CellVersions::foreign_members(const Definition& ta
     }
   }
   return members;
-}
-
-Result<bool> CellVersions::has_later_value(const Definition& table, const RowWrites& row) {
-  const TableConversions* const converted = log_.conversions(table.prefix);
-  if (!converted) return false;
-  for (const auto& [member, steps] : *converted) {
-    PTWOP_TRY(const Provenance origin, origin_of(row.stored, row.of_member(table, member)));
-    for (const auto& [step, has_changed] : steps)
-      if (origin.has(step) && !own_.has(step)) return true;
-  }
-  return false;
 }
 
 }  // namespace ptwop::tables

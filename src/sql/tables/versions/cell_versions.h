@@ -51,9 +51,8 @@ class CellVersions {
   Result<Provenance> origin_of(const RowWrites& row, const Column& column, const StoredCell& cell) {
     return origin_of(row, column.member, row.of_cell(column, cell));
   }
-  /// Returns the operations of a document that compaction has left, or those of one kind.
-  Result<std::vector<Provenance>> history_of(std::string_view id, const types::DocRow& row,
-                                             std::optional<types::DocWord> only = {});
+  /// Returns the origins of history_of(), without the tombstones.
+  Result<std::vector<Provenance>> origins_of(std::string_view id, const types::DocRow& row);
 
   /// Whether this device has run all steps that the writer had.
   bool is_known(const Provenance& origin) const;
@@ -94,8 +93,6 @@ class CellVersions {
   /// Returns the members of a row whose values a write of this device would misdate: each has
   /// missed a conversion, or has had one that this device's version lacks.
   Result<std::set<std::string>> foreign_members(const Definition& table, const RowWrites& row);
-  /// Whether a value of the row has had a conversion that this device's version lacks.
-  Result<bool> has_later_value(const Definition& table, const RowWrites& row);
 
  private:
   bool is_foreign(const Provenance& origin, const std::string& id, const std::string& member);

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "ipld/cid.h"
-#include "types/doc.h"
 
 namespace ptwop::tables {
 namespace {
@@ -158,28 +157,22 @@ bool Doubts::has_missed_step(const UsedWrite& write, const std::string& id) {
 
 bool Doubts::is_late(const Provenance& origin, const std::string& id, const std::string& member) {
   const UsedTable& table = used(prefix_of(id));
-  const auto column = std::ranges::find(table.columns.columns, member, &Column::member);
-  if (column == table.columns.columns.end()) return false;
+  const Column* const column = table.columns.column_stored_as(member);
+  if (!column) return false;
   return std::ranges::any_of(table.uses[table.columns.index_of(*column)], [&](const auto& use) {
     return has_missed_step({origin, member, use.first}, id);
   });
 }
 
-Result<Bytes> Doubts::patch_of(const types::OpId& op) const {
-  PTWOP_TRY(const Bytes bytes, source_.operation(op));
-  PTWOP_TRY(const types::Operation operation, types::doc_type().read(bytes));
-  return Bytes(operation.value);
-}
-
 // An edit of the result's own column is a lost value, unless the two are equal. An edit of another
 // input is late until a run reads it. That run then writes its own result, or compares a weak one.
 Result<bool> Doubts::is_outdated(const RunResult& result, std::string_view prefix,
-                                 const std::vector<Provenance>& patches) {
+                                 const std::vector<Provenance>& history) {
   const VersionLog& log = versions_.log();
   const Run& run = *result.origin.run;
-  for (const Provenance& edit : patches) {
+  for (const Provenance& edit : history) {
     if (edit.is_migration || edit.has(result.step) || run.has_received(edit.op)) continue;
-    PTWOP_TRY(const Bytes patch, patch_of(edit.op));
+    PTWOP_TRY(const Bytes patch, value_written(source_, edit.op));
     bool is_equal = false, is_input = false;
     each_member(patch, [&](std::string_view member, BytesView value) {
       is_equal |= member == result.member && value == result.value;
@@ -192,9 +185,9 @@ Result<bool> Doubts::is_outdated(const RunResult& result, std::string_view prefi
     };
     if (!is_input || std::ranges::none_of(log.runs_of(result.step), is_unchecked)) continue;
     bool has_other_result = false;
-    for (const Provenance& other : patches) {
+    for (const Provenance& other : history) {
       if (!other.run || !other.run->has_received(edit.op)) continue;
-      PTWOP_TRY(const Bytes its, patch_of(other.op));
+      PTWOP_TRY(const Bytes its, value_written(source_, other.op));
       const StoredCell cell = stored_cells(table_with({result.member}), its)[0];
       has_other_result |= !cell.strong.empty() || !cell.weak.empty();
     }
@@ -209,7 +202,7 @@ Result<std::optional<std::string>> Doubts::find_outdated_result(const RowWrites&
   std::set<std::string_view> marks;
   each_mark(row.object, Mark::doubt, [&marks](std::string_view mark) { marks.insert(mark); });
   const std::vector<StoredCell> cells = stored_cells(table.columns, row.object);
-  std::vector<Provenance> patches;
+  std::vector<Provenance> history;
   for (size_t i = 0; i < cells.size() && !row.patches.empty(); ++i) {
     const Column& column = table.columns.columns[i];
     const types::Rank write = row.of_cell(column, cells[i]);
@@ -219,12 +212,12 @@ Result<std::optional<std::string>> Doubts::find_outdated_result(const RowWrites&
       if (!(how & kWritten) || !origin.run->includes(step) ||
           (origin.run->lists_tables() && versions_.log().dependencies().contains({step, prefix})))
         continue;
-      if (patches.empty()) {
-        PTWOP_TRY(patches, versions_.history_of(row.id, row.stored, types::DocWord::patch));
+      if (history.empty()) {
+        PTWOP_TRY(history, versions_.origins_of(row.id, row.stored));
       }
       const RunResult result{column.member, cells[i].shown(column), cells[i].shows_weak(column),
                              origin, step};
-      PTWOP_TRY(const bool is_found, is_outdated(result, prefix, patches));
+      PTWOP_TRY(const bool is_found, is_outdated(result, prefix, history));
       if (is_found) return std::optional(column.member);
     }
   }

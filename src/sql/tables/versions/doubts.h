@@ -90,10 +90,8 @@ class Doubts {
     Provenance origin;
     Step step;
   };
-  /// Returns the patch that the operation has written.
-  Result<Bytes> patch_of(const types::OpId& op) const;
   Result<bool> is_outdated(const RunResult& result, std::string_view prefix,
-                           const std::vector<Provenance>& patches);
+                           const std::vector<Provenance>& history);
 
   /// Returns those that nobody has accepted.
   Result<std::vector<Doubt>> doubts_of(const RowWrites& row);

@@ -65,7 +65,7 @@ void TableAudit::note_listed(const Provenance& origin) {
 // step has written stems from the writes of apps, which count in its place.
 Result<void> TableAudit::check(std::string_view id, BytesView stored) {
   PTWOP_TRY(const types::DocRow row, types::doc_row_from(stored));
-  PTWOP_TRY(const auto history, versions_.history_of(id, row));
+  PTWOP_TRY(const auto history, versions_.origins_of(id, row));
   const std::string cells = cell_name(id, {});
   for (const Provenance& origin : history)
     list(origin.op, origin.writer, [&](const Reader& reader) {

@@ -15,10 +15,6 @@ class VersionChange {
       : view_(view), schema_(schema), log_(std::move(log)), clock_(clock) {}
 
   const VersionLog& log() const { return *log_; }
-  /// See VersionLog::is_behind().
-  bool is_behind() {
-    return is_behind_ ? *is_behind_ : is_behind_.emplace(log_->is_behind(own_.steps));
-  }
   /// Judges values by the version on which the transaction began.
   CellVersions& cells();
   Doubts& doubts() { return doubts_ ? *doubts_ : doubts_.emplace(view_, schema_, cells()); }
@@ -79,7 +75,6 @@ class VersionChange {
   sql::Savepoints savepoints_;
   StepLabels labels_;
   std::optional<Steps> file_steps_;
-  std::optional<bool> is_behind_;
   bool is_import_ = false, lists_imported_rows_ = false;
   uint32_t published_ = 0;
 };

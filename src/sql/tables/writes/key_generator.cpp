@@ -171,8 +171,7 @@ Result<int64_t> KeyGenerator::hashed_key(sqlite3* connection, const Definition& 
     // The row with that key may have other values by now.
     PTWOP_TRY(
         const bool is_shown,
-        sql::finds_row(connection, fmt::format("SELECT 1 FROM {} WHERE {} = {}",
-                                               sql::quote_name(table.name()), kHiddenKey, key)));
+        sql::finds_row(connection, table.select("1", fmt::format("{} = {}", kHiddenKey, key))));
     if (is_shown || tables_[table.prefix].issued.contains(key)) break;
     if (!table.is_autoincrement) return key;
     PTWOP_TRY(const auto stored, view_->state().get(types::Space::state, row_id(table, key)));

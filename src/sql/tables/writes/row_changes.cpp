@@ -4,10 +4,10 @@
 #include <sqlite3.h>
 
 #include "base/mutant.h"
+#include "sql/tables/conflicts/duplicates.h"
 #include "sql/tables/derivation/broken_rows.h"
 #include "sql/tables/derivation/hidden_rows.h"
 #include "sql/tables/documents/weak_values.h"
-#include "sql/tables/writes/misread_rows.h"
 #include "types/doc.h"
 
 namespace ptwop::tables {
@@ -101,11 +101,6 @@ Result<void> RowChanges::end_statement(const Assigned* assigned) {
   return {};
 }
 
-Result<void> RowChanges::remove_hidden(const std::vector<std::string>& ids) {
-  for (const std::string& id : ids) touches_.push_back({.id = id, .is_hidden = true});
-  return end_choice({});
-}
-
 Result<std::set<std::string>> RowChanges::foreign_members(const std::string& id) {
   const bool is_converted = version_ && version_->log().conversions(prefix_of(id));
   PTWOP_TRY(const auto row,
@@ -142,13 +137,12 @@ bool RowChanges::repeats_winner(const Row& row, size_t column,
 
 void RowChanges::keep_repeated_winners(const Row& row, const Cells& before,
                                        const types::DocConflicts& conflicts) {
-  const std::vector<Column>& columns = row.table->columns;
-  std::vector<bool> in_conflict(columns.size());
+  std::vector<bool> in_conflict(before.size());
   std::vector<std::pair<size_t, const types::DocConflict*>> unchanged;
   for (const types::DocConflict& lost : conflicts.lost) {
-    const auto column = std::ranges::find(columns, member_at(lost.path), &Column::member);
-    if (column == columns.end()) continue;
-    const auto i = static_cast<size_t>(column - columns.begin());
+    const Column* const column = row.table->column_stored_as(member_at(lost.path));
+    if (!column) continue;
+    const size_t i = row.table->index_of(*column);
     in_conflict[i] = true;
     if (before[i] == (*row.now)[i]) unchanged.emplace_back(i, &lost);
   }
@@ -259,28 +253,52 @@ RowChanges::Ops RowChanges::seed_ops(const Row& row) {
   return ops;
 }
 
-Result<RowChanges::Ops> RowChanges::listed_ops(Row& row, Unseen cause) {
+Result<RowChanges::Ops> RowChanges::listed_ops(Row& row) {
   assert(version_ && row.table && row.object);
   is_exact_ = false;
   PTWOP_TRY(Ops ops, row.now ? insert_ops(row) : Ops{types::doc_over_op(row.id)});
   PTWOP_TRY(const auto writes, RowWrites::read(view_.state(), row.id));
-  PTWOP_TRY(Bytes listing, listing_op(*row.table, *writes, cause, version_->cells(), batch_));
+  PTWOP_TRY(Bytes listing, listing_op(*row.table, *writes, version_->cells(), batch_));
   ops.push_back(std::move(listing));
   return ops;
 }
 
-Result<void> RowChanges::note_misread_rows(sqlite3* connection) {
-  if (!version_ || !version_->is_behind()) return {};
-  std::set<std::string> touched;
-  for (const Touch& touch : touches_)
-    if (touch.deletes) touched.insert(touch.id);
-  std::vector<std::string> deleted;
-  for (const std::string& id : touched) {
-    const Definition* const table = schema_.table_of(id);
-    PTWOP_TRY(const Cells row, table ? shown_row(connection, *table, id) : Cells());
-    if (table && row.empty()) deleted.push_back(id);
+// A REPLACE that gives the row other unique values counts as an update.
+Result<bool> RowChanges::is_removed(sqlite3* connection, const Touch& deletion) const {
+  const Definition& table = *schema_.table_of(deletion.id);
+  PTWOP_TRY(const Cells now, shown_row(connection, table, deletion.id));
+  if (now.empty() || !deletion.assigned) return now.empty();
+  PTWOP_TRY(const auto object, document_at(view_.state(), deletion.id, true));
+  const Cells before = row_from(table, key_in_id(deletion.id), object.value_or(""));
+  const std::vector<std::string> unique(table.unique_names.begin(), table.unique_names.end());
+  return !deletion.assigned->replaces ||
+         cells_in(table, before, unique) == cells_in(table, now, unique);
+}
+
+Result<void> RowChanges::remove_duplicates(sqlite3* connection) {
+  std::set<std::string> removed;
+  for (const Touch& touch : touches_) {
+    if (!touch.deletes) continue;
+    PTWOP_TRY(const auto ids, duplicates_of(view_, touch.id));
+    PTWOP_TRY(const bool follow, ids.empty() ? false : is_removed(connection, touch));
+    for (const std::string& id : ids) {
+      if (!follow || std::ranges::binary_search(touches_, id, {}, &Touch::id)) continue;
+      PTWOP_TRY(const auto row, RowWrites::read(view_.state(), id));
+      assert(row);  // The view's notes match its documents.
+      PTWOP_TRY(const bool is_later, has_later_write(*row, version_->cells()));
+      if (is_later) continue;
+      PTWOP_TRY(const auto conflicts, types::doc_conflicts(view_.state(), id));
+      if (!conflicts.lost.empty())
+        return fail(Code::invalid_params,
+                    "Removing the row {} would also remove its hidden duplicate {}, and the lost "
+                    "values of that row. Nothing was written. First settle that row's conflicts in "
+                    "ptwop_conflicts.",
+                    describe_row(touch.id), describe_row(id));
+      removed.insert(id);
+    }
   }
-  PTWOP_TRY(misread_, find_misread_rows(view_, schema_.base(), version_->cells(), deleted));
+  for (const std::string& id : removed) touches_.push_back({.id = id, .is_hidden = true});
+  if (!removed.empty()) std::ranges::stable_sort(touches_, {}, &Touch::id);
   return {};
 }
 
@@ -300,7 +318,7 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
     PTWOP_TRY(row.stored, types::doc_row_from(*stored));
   }
   if (row.now && is_inserted && is_seed) return seed_ops(row);
-  if (row.object && row.is_replaced_unseen()) return listed_ops(row, Unseen::duplicate);
+  if (row.object && row.is_replaced_unseen()) return listed_ops(row);
   if (is_own_ && row.object && row.touches.front().inserts)
     return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
   if (row.now && (is_inserted || !row.object)) {
@@ -313,7 +331,6 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
     PTWOP_TRY(const auto foreign, foreign_members(row.id));
     return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);
   }
-  if (row.object && misread_.contains(row.id)) return listed_ops(row, Unseen::behind);
   if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
   if (row.now) return update_ops(row, conflicts);
@@ -350,11 +367,11 @@ Result<void> RowChanges::add_keeping_ops() {
 }
 
 Result<void> RowChanges::add_row_ops(sqlite3* connection) {
-  PTWOP_CHECK(note_misread_rows(connection));
   const Definition* prepared_for = nullptr;
   sql::Statement select;
   bool has_doubts = false;
   PTWOP_TRY(const uint64_t hidden_count, is_own_ ? view_.hidden_count() : uint64_t{0});
+  if (hidden_count > 0) PTWOP_CHECK(remove_duplicates(connection));
   for (auto from = touches_.begin(), until = from; from != touches_.end(); from = until) {
     until =
         std::find_if(from, touches_.end(), [&](const Touch& one) { return one.id != from->id; });
@@ -364,10 +381,7 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
       return fail(Code::internal,
                   "A changed row has a key that cannot be replicated. Nothing was written.");
     if (table && table != std::exchange(prepared_for, table)) {
-      PTWOP_TRY(select,
-                sql::prepare(connection,
-                             fmt::format("SELECT {} FROM {} WHERE {}", table->column_list(),
-                                         sql::quote_name(table->name()), table->key_condition())));
+      PTWOP_TRY(select, sql::prepare(connection, table->select_by_key(table->column_list())));
       is_exact_ &= !table->has_full_text;  // The app's triggers may not maintain its index.
       const bool may_accept = version_ && !version_->imports_other_version();
       PTWOP_TRY(const Bytes listed,
@@ -376,10 +390,7 @@ Result<void> RowChanges::add_row_ops(sqlite3* connection) {
     }
     Row row{from->id, table, {from, until}, std::move(*key)};
     if (table) {
-      PTWOP_CHECK(run_with(select.get(), row.key, [&](sqlite3_stmt* found) {
-        row.now = cells_of(found);
-        return false;
-      }));
+      PTWOP_TRY(row.now, first_row(select.get(), row.key));
     }
     PTWOP_TRY(Ops ops, row_ops(row));
     if (is_exact_ && hidden_count > 0 && row.object) {

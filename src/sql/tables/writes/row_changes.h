@@ -48,8 +48,6 @@ class RowChanges {
   /// Call after each statement. `assigned` is null if it has failed. An error means that a changed
   /// row cannot be replicated, so the transaction must be rolled back.
   Result<void> end_statement(const Assigned* assigned);
-  /// Deletes hidden duplicates on behalf of a statement (hidden_duplicates.h), and lists them.
-  Result<void> remove_hidden(const std::vector<std::string>& ids);
 
   // The choices in ptwop_conflicts are defined in row_changes_choices.cpp.
   /// Ends a conflict in favour of the winner.
@@ -84,7 +82,7 @@ class RowChanges {
     bool by_trigger = false;
     bool changes_value = false;  ///< Set for an update, in a channel that has conflicts.
     bool deletes = false;        ///< Unlike a change of its key, this ends the row.
-    bool is_hidden = false;      ///< It is from remove_hidden().
+    bool is_hidden = false;      ///< It is from remove_duplicates().
     /// The columns that its statement sets. Null if that statement has failed.
     std::shared_ptr<const Assigned> assigned = nullptr;
 
@@ -131,12 +129,14 @@ class RowChanges {
   Result<Ops> row_ops(Row& row);
   Result<Ops> insert_ops(Row& row);
   /// Deletes or replaces a row, and lists its former values.
-  Result<Ops> listed_ops(Row& row, Unseen cause);
+  Result<Ops> listed_ops(Row& row);
   Ops replacing_update_ops(const Row& row);
   Ops seed_ops(const Row& row);
   Result<Ops> update_ops(const Row& row, const types::DocConflicts& conflicts);
-  /// Fills `misread_`.
-  Result<void> note_misread_rows(sqlite3* connection);
+  /// Whether a statement has removed the row, although another may have inserted it again.
+  Result<bool> is_removed(sqlite3* connection, const Touch& deletion) const;
+  /// Touches the hidden duplicates of the removed rows, which would otherwise take their place.
+  Result<void> remove_duplicates(sqlite3* connection);
   /// Returns the members whose stored values belong to another version of the app
   /// (cell_versions.h), and those for which that holds of the values that a conflict restores.
   Result<std::set<std::string>> foreign_members(const std::string& id);
@@ -164,8 +164,7 @@ class RowChanges {
   std::vector<std::pair<std::string, std::string>> kept_;  ///< Rows' ids and conflicts' markers.
   /// The former ids of the rows whose key has changed, in tables that have conversions.
   std::map<std::string, std::string> former_ids_;
-  std::set<std::string> misread_;  ///< See misread_rows.h.
-  size_t statement_start_ = 0;     ///< In `touches_`.
+  size_t statement_start_ = 0;  ///< In `touches_`.
   size_t id_bytes_ = 0;
   sql::Savepoints savepoints_;
   std::optional<Error> failed_;
