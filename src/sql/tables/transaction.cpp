@@ -272,7 +272,8 @@ Result<void> Transaction::end_statement(std::string_view sql, const sql::Bounds&
 
 Result<void> Transaction::observe_version(sqlite3* handle) {
   PTWOP_TRY(const Steps added, open_->version->observe(handle));
-  return open_->migration ? open_->migration->note_steps(handle, added) : Result<void>();
+  if (added.empty() || !open_->migration) return {};
+  return open_->migration->end_recorded_step(handle, added);
 }
 
 /// Returns nothing if the pages must be derived from the operations instead.

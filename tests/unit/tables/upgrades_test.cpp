@@ -230,7 +230,7 @@ TEST_CASE("upgrades: nothing is computed from a value that has missed its conver
   all.upgrade(kTill, kCents);
   all.write(kVan, "INSERT INTO item VALUES (2, 'b', 2)");
   all.sync();
-  std::string select = "SELECT total FROM item ORDER BY id";
+  const std::string select = "SELECT total FROM item ORDER BY id";
   SUBCASE("in SQL") {
     all.upgrade(kTill, release(3, totals));
     CHECK(all.on(kTill, select) == "[[101],[null]]");
@@ -240,16 +240,24 @@ TEST_CASE("upgrades: nothing is computed from a value that has missed its conver
                                    "UPDATE item SET total = 101 WHERE id = 1",
                                    "UPDATE item SET total = 3 WHERE id = 2"}));
   }
-  SUBCASE("into another table") {
-    for (const std::string value : {"price", "price + 1"}) {
-      totals = {"CREATE TABLE offer(id INTEGER PRIMARY KEY, total)",
-                "INSERT INTO offer SELECT id, " + value + " FROM item"};
-      CHECK(mentions(all.refusal_of(kTill, release(3, totals)), "unconverted"));
-    }
-    select = "SELECT total FROM offer ORDER BY id";
-  }
   all.upgrade(kVan, kCents + release(3, totals));
   CHECK(all.on(kVan, select) == "[[101],[201]]");
+}
+
+TEST_CASE("upgrades: a table that is filled from a value which has missed its conversion is listed") {
+  for (const std::string value : {"price", "price + 1"}) {
+    const Script offers = release(3, {"CREATE TABLE offer(id INTEGER PRIMARY KEY, total)",
+                                      "INSERT INTO offer SELECT id, " + value + " FROM item"});
+    Devices all(kItems);
+    all.write(kTill, "INSERT INTO item VALUES (1, 'a', 1)");
+    all.upgrade(kTill, kCents);
+    all.write(kVan, "INSERT INTO item VALUES (2, 'b', 2)");
+    all.sync();
+    all.upgrade(kTill, offers);
+    all.sync();
+    all.upgrade(kVan, kCents + offers);
+    CHECK(all.on_both("SELECT table_name FROM ptwop_conflicts WHERE row_key IS NULL") == R"([["offer"]])");
+  }
 }
 
 TEST_CASE("upgrades: a value is not computed from one that has had the same step") {

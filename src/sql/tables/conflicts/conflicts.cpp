@@ -60,39 +60,38 @@ bool is_moot(const Definition& table, const std::optional<Bytes>& object,
 
 Result<std::vector<Conflict>> ConflictSearch::next() {
   while (found_.empty() && stage_ != Stage::done) {
-    if (stage_ == Stage::schema) {
-      if (wants("schema") && filter_.key.empty()) PTWOP_CHECK(find_in_schema());
-      if (wants("unconverted") && filter_.key.empty() && schema_->own)
-        PTWOP_CHECK(find_listed_tables());
-      stage_ = Stage::values;
-    } else if (stage_ == Stage::constraints) {
-      PTWOP_CHECK(find_broken_constraints());
-      stage_ = Stage::done;
-    } else if (stage_ == Stage::orphans) {
-      PTWOP_TRY(const auto orphans, wants("value") ? next_orphans() : std::string());
-      PTWOP_TRY(const bool more, orphans.empty() ? false : find_lost_values(orphans));
-      if (!more) orphans_ = orphans;
-      if (orphans.empty()) stage_ = schema_->own ? Stage::hidden : Stage::constraints;
-    } else if (stage_ == Stage::former) {
-      PTWOP_TRY(const bool more, wants("rejected") ? find_former_rows() : false);
-      if (!more) stage_ = Stage::unconverted;
-    } else if (stage_ == Stage::unconverted) {
-      PTWOP_TRY(const bool more, wants("unconverted") ? find_unconverted() : false);
-      if (!more) stage_ = Stage::constraints;
-    } else if (table_ == schema_->tables.end()) {
-      stage_ = stage_ == Stage::values ? Stage::orphans : Stage::former;
-      table_ = schema_->tables.begin();
-    } else {
-      PTWOP_TRY(const bool more, wants(table_->second) ? find_in_table(table_->second) : false);
-      if (!more) ++table_;
-    }
+    PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
+    PTWOP_TRY(const bool more, advance());
+    if (more) continue;
+    stage_ = static_cast<Stage>(static_cast<int>(stage_) + 1);
+    table_ = schema_->tables.begin();
   }
   return std::exchange(found_, {});
 }
 
-Result<bool> ConflictSearch::find_in_table(const Definition& table) {
-  if (stage_ == Stage::values) return wants("value") ? find_lost_values(table) : false;
-  return wants("unique") || wants("rejected") ? find_hidden_rows(table) : false;
+Result<bool> ConflictSearch::advance() {
+  const bool is_own = schema_->own.has_value();
+  if (stage_ == Stage::schema && filter_.key.empty()) {
+    if (wants("schema")) PTWOP_CHECK(find_in_schema());
+    if (wants("unconverted") && is_own) PTWOP_CHECK(find_listed_tables());
+  }
+  if (stage_ == Stage::values && wants("value"))
+    return in_tables(&ConflictSearch::find_lost_values);
+  if (stage_ == Stage::orphans && wants("value")) return find_orphans();
+  if (stage_ == Stage::hidden && is_own && (wants("unique") || wants("rejected")))
+    return in_tables(&ConflictSearch::find_hidden_rows);
+  if (stage_ == Stage::former && is_own && wants("rejected")) return find_former_rows();
+  if (stage_ == Stage::unconverted && is_own && wants("unconverted")) return find_unconverted();
+  if (stage_ == Stage::constraints) PTWOP_CHECK(find_broken_constraints());
+  return false;
+}
+
+Result<bool> ConflictSearch::in_tables(Result<bool> (ConflictSearch::*find)(const Definition&)) {
+  for (; table_ != schema_->tables.end() && found_.empty(); ++table_) {
+    PTWOP_TRY(const bool more, wants(table_->second) ? (this->*find)(table_->second) : false);
+    if (more) break;
+  }
+  return table_ != schema_->tables.end();
 }
 
 std::optional<Cells> ConflictSearch::key_in(const Definition& table) const {
@@ -126,7 +125,6 @@ Result<bool> ConflictSearch::find_lost_values(const Definition& table) {
 }
 
 Result<bool> ConflictSearch::find_lost_values(std::string_view prefix) {
-  PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
   PTWOP_TRY(const auto page, types::conflicted_docs(state_, prefix, std::exchange(after_, {}),
                                                     kRowsPerConflictPage));
   for (const auto& [id, conflicts] : page) PTWOP_CHECK(add_lost_values(id, conflicts));
@@ -134,13 +132,14 @@ Result<bool> ConflictSearch::find_lost_values(std::string_view prefix) {
   return !page.empty();
 }
 
-Result<std::string> ConflictSearch::next_orphans() const {
-  for (std::string prefix = orphans_;;) {
-    PTWOP_TRY(const auto page, types::conflicted_docs(state_, {}, prefix + '\xff', 1));
-    if (page.empty()) return std::string();
-    prefix = prefix_of(page.front().first);
-    if (!schema_->table_of(prefix) && prefix.find(kSeparator) != prefix.npos) return prefix;
-  }
+Result<bool> ConflictSearch::find_orphans() {
+  PTWOP_TRY(const auto page, types::conflicted_docs(state_, {}, orphans_ + '\xff', 1));
+  if (page.empty()) return false;
+  const std::string prefix(prefix_of(page.front().first));
+  const bool is_orphan = !schema_->table_of(prefix) && prefix.find(kSeparator) != prefix.npos;
+  PTWOP_TRY(const bool more, is_orphan ? find_lost_values(prefix) : false);
+  if (!more) orphans_ = prefix;
+  return true;
 }
 
 // The schema may lack the table or the column, which are then named as in storage.
@@ -168,7 +167,6 @@ Result<void> ConflictSearch::add_lost_values(const std::string& id,
 }
 
 Result<bool> ConflictSearch::find_hidden_rows(const Definition& table) {
-  PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
   if (hidden_.empty()) {
     const auto key = key_in(table);
     const auto only = key ? row_id(table, *key) : table.prefix;
@@ -183,8 +181,8 @@ Result<bool> ConflictSearch::find_hidden_rows(const Definition& table) {
     const auto key = key_of(table, id), rival = key_of(table, note.mapped());
     if (!object || !key) continue;
     const bool is_duplicate = note.mapped().starts_with(table.prefix) && rival;
-    std::string values, detail = is_duplicate ? "duplicate of the row " : note.mapped().substr(1);
-    if (is_duplicate) append_key_json(detail, *rival);
+    std::string values, detail = is_duplicate ? "duplicate of the row " + key_json(*rival)
+                                              : note.mapped().substr(1);
     append_row_json(values, table, row_from(table, *key, *object));
     found_.push_back({is_duplicate ? "unique" : "rejected", table.name(), *key, "",
                       encode_cell(Value::of_text(values)), std::move(detail), row->shown_writer,
@@ -194,20 +192,20 @@ Result<bool> ConflictSearch::find_hidden_rows(const Definition& table) {
 }
 
 Result<bool> ConflictSearch::find_former_rows() {
-  PTWOP_CHECK(execute(connection_, "SELECT 1"));  // It fails once the query is interrupted.
   const std::string from = after_ ? *std::exchange(after_, {}) + '\0' : "";
   for (const std::string& prefix : schema_->own->history.former_keys) {
     const Definition* const table = schema_->stored_as(stored_name(prefix));
     if (!table) continue;
-    const auto add = [&](BytesView id, const types::DocRow& row, BytesView object) {
+    const auto add = [&](const RowWrites& writes) {
+      const auto& [id, row, object, patches] = writes;
       found_.push_back({"rejected", table->name(), key_in_id(id), "",
                         encode_cell(Value::of_text(members_json(object))),
                         "An older version wrote it, with the table's former primary key.",
-                        row.shown_writer, row.shown.id.time >> 16, std::string(id)});
+                        row.shown_writer, row.shown.id.time >> 16, id});
       if (found_.size() >= kRowsPerConflictPage) after_ = id;
       return !after_;
     };
-    PTWOP_CHECK(each_stored_row(state_, prefix, from, add));
+    PTWOP_CHECK(each_row_writes(state_, prefix, from, add));
     if (after_) return true;
   }
   return false;
@@ -458,7 +456,7 @@ Result<size_t> count_derived_conflicts(const View& view) {
   for (const std::string& prefix : schema->own->history.former_keys)
     if (schema->stored_as(stored_name(prefix)))
       PTWOP_CHECK(
-          each_stored_row(view.state(), prefix, {}, [&count](auto&&...) { return ++count > 0; }));
+          each_row_writes(view.state(), prefix, {}, [&count](auto&&...) { return ++count > 0; }));
   return count;
 }
 

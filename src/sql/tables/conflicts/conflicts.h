@@ -52,16 +52,10 @@ class ConflictSearch {
   Result<std::vector<Conflict>> next();
 
  private:
-  enum class Stage : uint8_t {
-    schema,
-    values,
-    orphans,
-    hidden,
-    former,
-    unconverted,
-    constraints,
-    done
-  };
+  enum class Stage { schema, values, orphans, hidden, former, unconverted, constraints, done };
+  /// Searches a part of the present stage. Returns false at its end.
+  Result<bool> advance();
+  Result<bool> in_tables(Result<bool> (ConflictSearch::*find)(const Definition&));
   bool wants(std::string_view kind) const { return !filter_.kind || kind == *filter_.kind; }
   bool wants(const Definition& table) const {
     return !filter_.table || table.name() == *filter_.table;
@@ -73,8 +67,8 @@ class ConflictSearch {
   Result<bool> find_lost_values(std::string_view prefix);
   /// The same for a table, or for the one row that can pass the filter.
   Result<bool> find_lost_values(const Definition& table);
-  /// Returns the next prefix after `orphans_` that has conflicts and no table, or "".
-  Result<std::string> next_orphans() const;
+  /// The same for the tables that the schema lacks.
+  Result<bool> find_orphans();
   Result<void> add_lost_values(const std::string& id, const types::DocConflicts& conflicts);
   /// The same for hidden rows.
   Result<bool> find_hidden_rows(const Definition& table);
@@ -87,8 +81,6 @@ class ConflictSearch {
   Result<void> find_unconverted(Doubts& doubts, const std::string& prefix, FlaggedRows listed,
                                 const std::string& from);
   Result<void> add_unconverted(Doubts& doubts, const RowWrites& row);
-  /// Calls the one of these that belongs to the present stage.
-  Result<bool> find_in_table(const Definition& table);
   Result<void> find_broken_constraints();
   Result<void> add_broken_rows(const Definition& table, const Constraint& constraint);
   bool is_full() const { return bytes_ >= 16 << 20; }
@@ -102,7 +94,7 @@ class ConflictSearch {
   decltype(Schema::tables)::const_iterator table_ = schema_->tables.begin();
   std::optional<std::string> after_;  ///< The last row of `table_` that was read.
   Notes hidden_;                      ///< Those of `table_` that remain to be read.
-  std::string orphans_{kSchemaId};
+  std::string orphans_{kSchemaId};    ///< The last prefix that find_orphans() has finished.
   std::vector<Conflict> found_;
   size_t bytes_ = 0;  ///< Of the broken constraints.
 };

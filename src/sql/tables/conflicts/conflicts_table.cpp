@@ -99,8 +99,7 @@ struct ConflictsTable : sqlite3_vtab {
     if (restores && conflict.kind != "value" && conflict.kind != "unique")
       return refuse(
           "A definition, a rejected row or an unconverted value cannot be restored: write it "
-          "again. "
-          "Select the lost values with WHERE kind = 'value'.");
+          "again. Select the lost values with WHERE kind = 'value'.");
     if (corrects)
       choices->corrected.emplace_back(conflict, Value::of(values[2 + kValueColumn]).bytes);
     else
@@ -145,10 +144,8 @@ class ConflictsCursor : public sqlite3_vtab_cursor {
       if (!value.empty()) Value::of_text(value).set_result(to);
     };
     const auto key = [&](const Cells& cells) {
-      std::string json;
-      if (cells.size() == 1) return value_of(cells.front()).set_result(to);
-      if (!cells.empty()) append_key_json(json, cells);
-      text(json);
+      if (cells.size() == 1) value_of(cells.front()).set_result(to);
+      if (cells.size() > 1) text(key_json(cells));
     };
     if (column == 0) text(row.kind);
     if (column == 1) text(row.table);

@@ -11,20 +11,6 @@
 namespace ptwop::tables {
 namespace {
 
-/// Calls `visit` with each member and step that uses or converts it, and whether it converts it.
-/// The empty member stands for the row.
-template <class Visit>
-void each_use(const VersionLog& log, const Definition& table, Visit visit) {
-  const auto visit_all = [&visit](const auto& members, bool converts) {
-    for (const auto& [member, steps] : members)
-      for (const auto& [step, how] : steps) visit(member, step, converts);
-  };
-  if (const auto uses = log.uses().find(table.prefix); uses != log.uses().end())
-    visit_all(uses->second, false);
-  if (const TableConversions* const conversions = log.conversions(table.prefix))
-    visit_all(*conversions, true);
-}
-
 /// Returns the suffix of a Mark::dated, for all members that the step uses, or for one.
 std::string dating(Step step) { return fmt::format("{:016x}", step); }
 std::string dating(Step step, std::string_view member) {
@@ -55,8 +41,8 @@ Result<Bytes> dated_copy(const Definition& table, const RowWrites& row, CellVers
                          const std::optional<types::OpId>& deletion) {
   std::map<Step, std::set<std::string>> used;
   std::map<std::string, Provenance> origins;
-  each_use(versions.log(), table,
-           [&used](const std::string& member, Step step, bool) { used[step].insert(member); });
+  versions.log().each_use(table.prefix,
+                          [&used](auto& member, Step step, auto...) { used[step].insert(member); });
   Bytes copy = values_of(table, row);
   for (const auto& [step, members] : used) {
     std::vector<std::string> marks;
@@ -114,12 +100,10 @@ Error contested(const Conflict& edit) {
 }  // namespace
 
 std::optional<Unseen> cause_in(BytesView copy) {
-  std::optional<Unseen> cause;
-  each_mark(copy, Mark::copy, [&cause](std::string_view letter) {
-    cause = letter.starts_with(static_cast<char>(Unseen::duplicate)) ? Unseen::duplicate
-                                                                     : Unseen::behind;
-  });
-  return cause;
+  const auto letters = marks_in(copy, Mark::copy);
+  if (letters.empty()) return std::nullopt;
+  return letters.rbegin()->starts_with(static_cast<char>(Unseen::duplicate)) ? Unseen::duplicate
+                                                                             : Unseen::behind;
 }
 
 Result<Bytes> listing_op(const Definition& table, const RowWrites& row, CellVersions& versions,
@@ -131,10 +115,9 @@ Result<Bytes> listing_op(const Definition& table, const RowWrites& row, CellVers
 
 Misdating misdating_of(const Definition& table, BytesView copy, const CellVersions& versions) {
   Misdating out;
-  std::set<std::string_view> dated;
-  each_mark(copy, Mark::dated, [&dated](std::string_view suffix) { dated.insert(suffix); });
-  each_mark(copy, Mark::mixed, [&out](std::string_view member) { out.members.emplace(member); });
-  each_use(versions.log(), table, [&](const std::string& member, Step step, bool converts) {
+  const auto dated = marks_in(copy, Mark::dated);
+  for (const std::string_view member : marks_in(copy, Mark::mixed)) out.members.emplace(member);
+  versions.log().each_use(table.prefix, [&](auto& member, Step step, bool converts, Uses) {
     const bool had_step = dated.contains(dating(step)) || dated.contains(dating(step, member));
     const bool has_step = versions.own().has(step);
     if (converts && had_step != has_step) out.members.insert(member);
@@ -189,11 +172,7 @@ Result<bool> DeletedRows::is_contested(const Conflict& edit, const LostValues& l
     PTWOP_TRY(const types::SourceNode node, source().node(rank.id));
     if (types::had_seen({}, edit_node, edit.rank, rank.id, node.writer)) continue;
     PTWOP_TRY(const Bytes value, value_written(source(), rank.id));
-    bool writes_other = false;
-    each_member(value, [&](std::string_view name, BytesView cell) {
-      writes_other |= name == member && others.contains(cell);
-    });
-    if (writes_other && !cause_in(value)) return true;
+    if (others.contains(member_in(value, member)) && !cause_in(value)) return true;
   }
   return false;
 }

@@ -69,12 +69,6 @@ Result<std::optional<Cells>> comparable_values(const types::StateReader& state,
   return is_comparable && !is_later ? std::optional(std::move(values)) : std::nullopt;
 }
 
-/// A write ends the conflicts of its row, which only a user may decide.
-Result<bool> has_lost_values(const types::StateReader& state, std::string_view id) {
-  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, id));
-  return !conflicts.lost.empty();
-}
-
 /// Returns the patch that creates a row under its new key. The seed lets the row give way to
 /// another's insert or deletion. The values are ordinary ones, so they are listed if they lose.
 Bytes moving_patch(const Definition& table, const Cells& row, const RowWrites& former,
@@ -247,6 +241,11 @@ class ReferenceMover {
 };
 
 }  // namespace
+
+Result<bool> has_lost_values(const types::StateReader& state, std::string_view id) {
+  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, id));
+  return !conflicts.lost.empty();
+}
 
 Result<bool> has_later_write(const RowWrites& row, CellVersions& versions) {
   for (const types::Rank& write : row.edits()) {

@@ -16,6 +16,8 @@ bool may_have_equal_duplicates(const Definition& table);
 Result<bool> is_equal_duplicate(const types::StateReader& state, CellVersions& versions,
                                 const Definition& table, const std::string& id,
                                 const std::string& rival);
+/// A write ends the conflicts of its row, which only a user may decide.
+Result<bool> has_lost_values(const types::StateReader& state, std::string_view id);
 /// Whether a later version of the app has written the row. That version may allow duplicates.
 Result<bool> has_later_write(const RowWrites& row, CellVersions& versions);
 /// Returns some of the equal duplicates that derivation has noted. Of each pair, the smaller id

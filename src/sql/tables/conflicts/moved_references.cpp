@@ -9,14 +9,9 @@ namespace {
 /// Whether a move has written this value into the document of a row that is now deleted.
 bool was_moved(BytesView deleted, const types::DocConflict& lost) {
   bool is_found = false;
-  const auto check_mark = [&](std::string_view name, BytesView cell) {
-    if (!name.starts_with(mark_name(Mark::moved))) return;
-    each_member(value_of(cell).bytes, [&](std::string_view member, BytesView value) {
-      is_found |= member == member_at(lost.path) && value == lost.value;
-    });
-  };
-  each_member(deleted, [&](std::string_view name, BytesView marks) {
-    if (name == kMarksMember) each_member(marks, check_mark);
+  each_member(member_in(deleted, kMarksMember), [&](std::string_view name, BytesView cell) {
+    is_found |= name.starts_with(mark_name(Mark::moved)) &&
+                member_in(value_of(cell).bytes, member_at(lost.path)) == lost.value;
   });
   return is_found;
 }

@@ -61,8 +61,7 @@ bool compares_alike(const Reference& reference) {
   return reference.is_to_key() || !has_token(reference.parent->sql, {"collate"});
 }
 
-}  // namespace
-
+/// Returns a test without a `rule`. `table` must outlive it.
 RowTest broken_row_test(sqlite3* connection, const Definition& table,
                         const std::vector<Constraint>& constraints) {
   std::string sum = "0";
@@ -71,6 +70,8 @@ RowTest broken_row_test(sqlite3* connection, const Definition& table,
   return {.count = [queries](const std::string& id) { return queries->count(id); },
           .scan = [queries](FlaggedRows& rows) { return queries->scan(rows); }};
 }
+
+}  // namespace
 
 BrokenRows::Changes& BrokenRows::changes_of(const Definition& table) {
   const auto [changes, is_new] = changes_.try_emplace(&table);

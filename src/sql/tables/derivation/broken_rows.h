@@ -6,11 +6,6 @@
 
 namespace ptwop::tables {
 
-/// Returns the test for the table's rows in `connection`, without a `rule`. `table` must outlive
-/// it.
-RowTest broken_row_test(sqlite3* connection, const Definition& table,
-                        const std::vector<Constraint>& constraints);
-
 /// Lives for one step of derivation.
 class BrokenRows {
  public:

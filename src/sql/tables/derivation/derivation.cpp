@@ -218,9 +218,7 @@ class Derivation {
   }
 
   bool is_outdated(const Definition& table) const {
-    if (!table.is_own) return false;
-    const auto note = notes_.find(kTableNote + table.prefix);
-    return note == notes_.end() || note->second != signature_of(table);
+    return table.is_own && value_at(notes_, kTableNote + table.prefix) != signature_of(table);
   }
 
   Result<void> drop(const SchemaObject& object) {
@@ -394,9 +392,7 @@ class Derivation {
   /// version of any device can change the result for all.
   Result<void> note_equal_duplicates(const Notes& stored_notes) {
     const auto has_changed = [&](char kind) {
-      const auto before = stored_notes.find({kind});
-      const auto now = notes_.find({kind});
-      return now != notes_.end() && (before == stored_notes.end() || *before != *now);
+      return value_at(notes_, {kind}) != value_at(stored_notes, {kind});
     };
     const bool tests_all = has_changed(kSchemaNote) || has_changed(kVersionsNote);
     if (!tests_all && hidden_->changes().empty()) return {};

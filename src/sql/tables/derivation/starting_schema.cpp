@@ -4,8 +4,8 @@
 #include "engine/common/roster.h"
 #include "sql/sqlite/newer_definition.h"
 #include "sql/tables/documents/metadata.h"
+#include "sql/tables/documents/row_writes.h"
 #include "sql/tables/schema/own_schema.h"
-#include "sql/tables/schema/row.h"
 #include "types/doc.h"
 
 namespace ptwop::tables {
@@ -41,8 +41,9 @@ Result<Bytes> find_starting_schema(const View& view) {
     uint32_t sqlite_version;  ///< 0 if it was published under format 7.
   };
   std::map<types::Rank, Shared, std::greater<>> records;
-  const auto add = [&](BytesView, const types::DocRow& row, BytesView document) {
-    ipld::CborReader in(document);
+  const auto add = [&](const RowWrites& document) {
+    const types::DocRow& row = document.stored;
+    ipld::CborReader in(document.object);
     in.map();
     const BytesView record = in.expect_key("record").bytes();
     if (!in.ok() || row.root != row.shown || !roster || !roster->admins.contains(row.shown_writer))
@@ -51,7 +52,7 @@ Result<Bytes> find_starting_schema(const View& view) {
     records[row.root] = {Bytes(record), in.ok() ? static_cast<uint32_t>(version) : 0};
     return true;
   };
-  PTWOP_CHECK(each_stored_row(view.state(), metadata_id(Metadata::starting_schema), {}, add));
+  PTWOP_CHECK(each_row_writes(view.state(), metadata_id(Metadata::starting_schema), {}, add));
   for (auto& [rank, shared] : records)
     if (check_foreign_record(shared.record)) return std::move(shared.record);
   for (const auto& [rank, shared] : records)
@@ -65,13 +66,7 @@ Result<bool> has_rows_without_schema(const View& view) {
   PTWOP_TRY(const Bytes own, view.own_record());
   if (!own.empty()) return false;
   PTWOP_TRY(const Bytes shared, find_starting_schema(view));
-  if (!shared.empty()) return false;
-  bool has_rows = false;
-  PTWOP_CHECK(each_stored_row(view.state(), {}, Bytes(1, kSchemaId + 1), [&](auto&&...) {
-    has_rows = true;
-    return false;
-  }));
-  return has_rows;
+  return shared.empty() ? has_stored_rows(view.state(), {}) : false;
 }
 
 }  // namespace ptwop::tables

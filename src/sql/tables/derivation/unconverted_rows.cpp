@@ -9,24 +9,22 @@ namespace {
 
 /// Returns a hash of all that can list a row without a write to it. Other new entries can only end
 /// a listing. It is empty if no row of the table can be listed.
-Bytes listing_rule(const CellVersions& cells, const Steps& steps, const std::string& prefix,
-                   bool has_marks) {
+Bytes listing_rule(const CellVersions& cells, const std::string& prefix, bool has_marks) {
   const VersionLog& log = cells.log();
+  Steps steps;
+  ipld::CborWriter out;
+  log.each_use(prefix, [&](const std::string& member, Step step, bool, Uses how) {
+    if (!cells.own().has(step)) return;
+    steps.insert(step);
+    out.bytes(member).unsigned_integer(step).unsigned_integer(how);
+  });
   const size_t writing_runs = log.runs_writing(prefix).size();
   if (steps.empty() && !has_marks && writing_runs < 2) return {};
-  ipld::CborWriter out;
   // Marks and the results of concurrent runs are listed once this device has their version.
   if (has_marks || writing_runs >= 2) {
     out.unsigned_integer(writing_runs);
     for (const Step step : cells.own().recorded()) out.unsigned_integer(step);
   }
-  const auto add = [&](const auto& columns) {
-    for (const auto& [member, its_steps] : columns)
-      for (const auto& [step, how] : its_steps)
-        if (steps.contains(step)) out.bytes(member).unsigned_integer(step).unsigned_integer(how);
-  };
-  if (const TableConversions* const conversions = log.conversions(prefix)) add(*conversions);
-  if (const auto uses = log.uses().find(prefix); uses != log.uses().end()) add(uses->second);
   for (const auto& [writer, version] : log.first_versions())
     if (!std::ranges::all_of(steps, std::bind_front(&Version::has, version)))
       out.bytes(writer.view());
@@ -72,7 +70,7 @@ void UnconvertedRows::note_document(const std::string& id) {
 }
 
 void UnconvertedRows::note_row(const Definition& table, BytesView object) {
-  if (has_doubt_mark(object)) notes_[kDoubtNote + table.prefix] = "1";
+  if (!marks_in(object, Mark::doubt).empty()) notes_[kDoubtNote + table.prefix] = "1";
 }
 
 Result<void> UnconvertedRows::finish(bool is_last, const HiddenRows& hidden) {
@@ -100,8 +98,7 @@ Result<void> UnconvertedRows::update(CellVersions& cells, Doubts& doubts, const 
                                      const std::string& prefix, bool is_last) {
   FlaggedList list(notes_, prefix, Flag::unconverted);
   const Bytes audit_key = kAuditNote + prefix;
-  const Bytes rule =
-      listing_rule(cells, doubts.steps_using(prefix), prefix, notes_.contains(kDoubtNote + prefix));
+  const Bytes rule = listing_rule(cells, prefix, notes_.contains(kDoubtNote + prefix));
   const bool has_changed = has_new_versions_ || changed_.contains(prefix);
   if (rule.empty() || !is_last) {
     if (rule.empty()) list.clear();
@@ -135,12 +132,9 @@ Result<void> add_listing_ops(const View& view, OpBatch& batch) {
          in.ok() && !in.at_end();)
       PTWOP_CHECK(batch.add({Bytes(in.bytes())}));
   PTWOP_TRY(const Notes outdated, view.notes({&kOutdatedNote, 1}, kFlaggedMax));
-  for (const auto& [key, patch] : outdated) {
-    const std::string id = key.substr(1);
-    PTWOP_TRY(const auto row, types::Document::row(view.state(), id));
-    if (row) PTWOP_CHECK(batch.add({batch.patch_op(id, patch, row->upon())}));
-  }
-  return {};
+  DoubtMarks marks;
+  for (const auto& [key, patch] : outdated) marks[key.substr(1)] = patch;
+  return add_marks(view.state(), marks, batch);
 }
 
 }  // namespace ptwop::tables

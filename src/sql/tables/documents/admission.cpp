@@ -20,23 +20,27 @@ Result<bool> has_news(const View& view, Now now) {
   return end != view.journal_end();
 }
 
-Result<bool> has_changed(const View& view, Now now, std::string_view id) {
-  PTWOP_TRY(const uint64_t before, version_in(view.state(), id));
-  PTWOP_TRY(const uint64_t after, version_in(now, id));
-  return before != after;
-}
-
 Error row_has_changed() {
   return fail(Code::other_version,
               "Another member's change to one of the transaction's rows has just arrived, so "
               "nothing was written. Begin the transaction again.");
 }
 
+Result<void> check_row(const View& view, Now now, std::string_view id, Error (*error)()) {
+  PTWOP_TRY(const uint64_t before, version_in(view.state(), id));
+  PTWOP_TRY(const uint64_t after, version_in(now, id));
+  return before == after ? Result<void>() : error();
+}
+
+Error converted_row_has_changed() {
+  return fail(Code::other_version,
+              "Another member has just changed a row that this migration converts, so the schema was not changed. Run the migration again. It skips the values that it has converted already.");
+}
+
 Result<void> check_rows(const View& view, Now now, const std::vector<Bytes>& ops) {
   for (const Bytes& bytes : ops) {
     PTWOP_TRY(const types::Operation op, types::tables_type().read(bytes));
-    PTWOP_TRY(const bool differs, has_changed(view, now, op.key));
-    if (differs) return row_has_changed();
+    PTWOP_CHECK(check_row(view, now, op.key, row_has_changed));
   }
   return {};
 }
@@ -63,21 +67,12 @@ engine::Admit admit_if_unchanged(const std::shared_ptr<const View>& view) {
 
 engine::Admit admit_if_unchanged(const std::shared_ptr<const View>& view,
                                  std::vector<std::string> ids) {
-  return admit_with(
-      view,
-      [ids = std::move(ids)](const View& kept, Now now, const auto&,
-                             bool is_behind) -> Result<void> {
-        for (auto id = ids.begin(); is_behind && id != ids.end(); ++id) {
-          PTWOP_TRY(const bool differs, has_changed(kept, now, *id));
-          if (differs)
-            return fail(
-                Code::other_version,
-                "Another member has just changed a row that this migration converts, so the "
-                "schema was not changed. Run the migration again. It skips the values that it "
-                "has converted already.");
-        }
-        return {};
-      });
+  return admit_with(view, [ids = std::move(ids)](const View& kept, Now now, auto&, bool is_behind) {
+    Result<void> done;
+    for (auto id = ids.begin(); done && is_behind && id != ids.end(); ++id)
+      done = check_row(kept, now, *id, converted_row_has_changed);
+    return done;
+  });
 }
 
 engine::Admit admit_if_nothing_arrived(const std::shared_ptr<const View>& view) {

@@ -11,7 +11,7 @@ std::string members_of(const Definition& table, const Cells& key,
                        const std::optional<types::VisibleValue>& shown) {
   std::string out = R"(,"table":)";
   json::append_string(out, table.name());
-  append_key_json(out += R"(,"key":)", key);
+  out += R"(,"key":)" + key_json(key);
   if (!shown || shown->value.size() > kMergedRowBytesMax) return out += R"(,"deleted":true)";
   append_row_json(out += R"(,"value":)", table, row_from(table, key, shown->value));
   return out;

@@ -20,10 +20,7 @@ Result<std::optional<FlaggedRows>> read_all_flagged(const View& view, const Defi
   return rule.empty() || rows.size() >= kFlaggedMax ? std::nullopt : std::optional(std::move(rows));
 }
 
-bool FlaggedList::follows(BytesView rule) const {
-  const auto tested = notes_.find(rule_key_);
-  return tested != notes_.end() && tested->second == rule;
-}
+bool FlaggedList::follows(BytesView rule) const { return value_at(notes_, rule_key_) == rule; }
 
 void FlaggedList::clear() {
   notes_.erase(key_);
@@ -34,8 +31,7 @@ Result<void> FlaggedList::update(const RowTest& test, std::set<std::string> chan
   FlaggedRows rows;
   bool is_incomplete = !follows(test.rule);
   if (!is_incomplete) {
-    const auto note = notes_.find(key_);
-    const FlaggedRows listed = decode_flagged(note == notes_.end() ? "" : note->second);
+    const FlaggedRows listed = decode_flagged(value_at(notes_, key_));
     for (const auto& [id, count] : listed) changed.insert(id);
     for (auto id = changed.begin(); id != changed.end() && rows.size() < kFlaggedMax; ++id) {
       PTWOP_TRY(const uint64_t count, test.count(*id));

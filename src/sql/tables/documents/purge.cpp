@@ -59,15 +59,11 @@ std::set<std::string_view> dropped_members(const Schema& schema, const Definitio
 
 /// Returns the patch that removes the strong values of those members, or an empty string.
 Bytes removing_patch(BytesView object, const std::set<std::string_view>& members) {
-  std::vector<std::string_view> present;
+  std::vector<types::PatchedPlace> removed;
   each_member(object, [&](std::string_view member, BytesView) {
-    if (members.contains(member)) present.push_back(member);
+    if (members.contains(member)) removed.push_back({types::member_path({}, member), "\xf6"});
   });
-  if (present.empty()) return {};
-  ipld::CborWriter patch;
-  patch.map(present.size());
-  for (const std::string_view member : present) patch.key(member).null();
-  return patch.take();
+  return removed.empty() ? Bytes() : types::apply_paths({}, removed);
 }
 
 }  // namespace

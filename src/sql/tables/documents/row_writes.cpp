@@ -89,11 +89,7 @@ std::set<types::Rank> RowWrites::equal_moves() const {
   std::set<BytesView> origins;
   each_member(object, [&](std::string_view name, BytesView values) {
     if (!patches.contains(path_of(name, types::kWeakPrefix))) return;
-    BytesView origin;
-    each_member(values, [&origin](std::string_view member, BytesView value) {
-      if (member == kOriginMember) origin = value;
-    });
-    origins.insert(origin);
+    origins.insert(member_in(values, kOriginMember));
     moves.insert(of_weak(name, types::kWeakPrefix));
   });
   if (origins.size() != 1 || origins.begin()->empty() || stored.over != types::Rank{})
@@ -144,6 +140,13 @@ Result<void> each_row_writes(const types::StateReader& state, std::string_view p
     if (bytes < kRowBatchBytes) return {};
     next = rows.back().first + '\0';
   }
+}
+
+Result<bool> has_stored_rows(const types::StateReader& state, std::string_view prefix) {
+  bool is_found = false;
+  const auto stop = [&is_found](const RowWrites&) { return !(is_found = true); };
+  PTWOP_CHECK(each_row_writes(state, prefix, Bytes(1, kSchemaId + 1), stop));
+  return is_found;
 }
 
 Result<History> history_of(const types::StateReader& state, std::string_view id) {

@@ -41,6 +41,8 @@ struct RowWrites {
 Result<void> each_row_writes(const types::StateReader& state, std::string_view prefix,
                              std::string_view from,
                              const std::function<Result<bool>(const RowWrites&)>& visit);
+/// Whether it would visit any row of a table.
+Result<bool> has_stored_rows(const types::StateReader& state, std::string_view prefix);
 
 /// The operations of a document that compaction has left, the newest first.
 using History = std::map<types::Rank, types::DocWord, std::greater<>>;

@@ -81,16 +81,14 @@ inline Bytes with_mark(BytesView patch, Mark mark, std::string_view suffix) {
       patch, {{path, mark == Mark::moved ? encode_cell(Value::of_blob(patch)) : "\xf5"}});
 }
 
-/// Calls `visit` with the suffix of each such mark in a document.
-template <class Visit>
-void each_mark(BytesView object, Mark mark, Visit visit) {
-  each_member(object, [&](std::string_view member, BytesView marks) {
-    if (member != kMarksMember) return;
-    const std::string start = mark_name(mark);
-    each_member(marks, [&](std::string_view name, BytesView) {
-      if (name.starts_with(start)) visit(name.substr(start.size()));
-    });
+/// Returns the suffix of each such mark in a document.
+inline std::set<std::string_view> marks_in(BytesView object, Mark mark) {
+  std::set<std::string_view> suffixes;
+  const std::string start = mark_name(mark);
+  each_member(member_in(object, kMarksMember), [&](std::string_view name, BytesView) {
+    if (name.starts_with(start)) suffixes.insert(name.substr(start.size()));
   });
+  return suffixes;
 }
 
 /// An update replaces a column's weak values with this checksum of one byte, so that a purge can

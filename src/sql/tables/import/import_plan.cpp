@@ -23,10 +23,8 @@ class ImportPlanner {
  public:
   ImportPlanner(sqlite3* file, const Schema& schema, std::vector<SchemaObject> objects)
       : file_(file), schema_(schema), objects_(std::move(objects)) {
-    for (const auto& [prefix, table] : schema.tables) {
-      tables_[lower(table.name())] = &table;
+    for (const auto& [prefix, table] : schema.tables)
       present_[{false, lower(table.name())}] = table.sql;
-    }
     for (const SchemaObject& object : schema.objects) present_[name_key(object)] = object.sql;
   }
 
@@ -134,8 +132,7 @@ class ImportPlanner {
   Result<void> add_table(const SchemaObject& object) {
     PTWOP_TRY(Definition source, describe_table(object.sql, schema_.kind()));
     PTWOP_TRY(const uint64_t rows, count_rows(file_, object.name));
-    const auto found = tables_.find(lower(object.name));
-    const Definition* const target = found == tables_.end() ? nullptr : found->second;
+    const Definition* const target = schema_.finder()(lower(object.name));
     if (schema_.own) sources_[lower(object.name)] = source;
     if (rows == 0) return {};
     if (target)
@@ -165,10 +162,9 @@ class ImportPlanner {
 
   sqlite3* const file_;
   const Schema& schema_;
-  std::vector<SchemaObject> objects_;                ///< The file's.
-  std::map<NameKey, std::string> present_;           ///< The channel's definitions.
-  std::map<std::string, const Definition*> tables_;  ///< The channel's, by name in lower case.
-  NamedTables sources_;                              ///< The file's, with `schema=own`.
+  std::vector<SchemaObject> objects_;       ///< The file's.
+  std::map<NameKey, std::string> present_;  ///< The channel's definitions.
+  NamedTables sources_;                     ///< The file's, with `schema=own`.
   bool creates_ = true;         ///< The channel gets the file's objects that it lacks...
   bool takes_version_ = false;  ///< ...and its journals, `user_version` and `application_id`.
   bool is_other_version_ = false;

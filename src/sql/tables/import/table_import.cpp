@@ -59,13 +59,11 @@ Result<uint64_t> TableImport::count_existing(sqlite3* file, sqlite3* pages) cons
   const std::string table = sql::quote_name(name());
   PTWOP_TRY(const auto find,
             sql::prepare(pages, fmt::format("SELECT 1 FROM {} WHERE {}", table, key_condition_)));
-  Result<void> found;
+  FirstRow found = std::optional<Cells>();
   PTWOP_CHECK(
       execute(file, fmt::format("SELECT {} FROM {}", key_list_, table), [&](sqlite3_stmt* key) {
-        found = run_with(find.get(), cells_of(key), [&](sqlite3_stmt*) {
-          ++existing;
-          return false;
-        });
+        found = first_row(find.get(), cells_of(key));
+        existing += found && *found;
         return found.ok();
       }));
   if (!found) return found.error();

@@ -82,22 +82,6 @@ void Backfill::add_seed(const Definition& table, const Cells& row, Change& chang
   change.written = row;
 }
 
-Result<Verdict> Backfill::judge_cell(const Table& its, const RowWrites& row, const Column& column,
-                                     const StoredCell& stored, BytesView value,
-                                     const Change& change) {
-  const bool was_shown = change.is_old && its.old->column_stored_as(column.member);
-  PTWOP_TRY(const auto judgement,
-            conversions_.judge({*its.now, column, row, stored, was_shown, !change.is_old,
-                                record_.has(RowEvent::yielding, change.id)},
-                               judge_value(column, stored, value, was_shown, history_)));
-  const auto& [verdict, origin, standing] = judgement;
-  if (pass_ == Pass::write || !origin) return verdict;
-  if (verdict == Verdict::change) PTWOP_CHECK(listed_.note_overwritten(row, column, *origin));
-  if (verdict == Verdict::keep_stored && change.is_old)
-    PTWOP_CHECK(listed_.note_kept(row, updates_of(*its.now, column), *origin, standing));
-  return verdict;
-}
-
 /// Reads the patches of `stored` only if they are needed.
 Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, const Cells& row,
                                      RowWrites& stored, Change& change) {
@@ -119,7 +103,10 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
     if (stored.patches.empty()) {
       PTWOP_TRY(stored.patches, types::Document::patch_ranks(state_, change.id, stored.stored));
     }
-    PTWOP_TRY(verdicts[i], judge_cell(its, stored, column, cells[i], row[i], change));
+    const bool was_shown = change.is_old && its.old->column_stored_as(column.member);
+    const bool yields = record_.has(RowEvent::yielding, change.id);
+    PTWOP_TRY(verdicts[i], conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old, yields},
+                                 judge_value(column, cells[i], row[i], was_shown, history_), pass_ == Pass::check));
     if (kept_references.contains(&column)) verdicts[i] = Verdict::keep_stored;
     if (verdicts[i] == Verdict::change) changed.insert(column.member);
     // A weak value stays weak, so that it loses to an edit which has not arrived.
@@ -268,7 +255,6 @@ Result<void> Backfill::examine_other_tables(const std::set<std::string>& unseen)
 }
 
 Result<void> Backfill::describe_upgrade() {
-  PTWOP_CHECK(conversions_.check_inputs());
   PTWOP_TRY(upgrade_, conversions_.take_upgrade());
   if (version_.is_import()) return {};
   ConversionMap changed = conversions_.found();
@@ -326,7 +312,7 @@ Result<bool> Backfill::add_ops(sqlite3* connection, OpBatch& batch,
         batch.add({patch.empty() ? types::doc_over_op(id) : batch.patch_op(id, patch, upon)}));
     overwritten.push_back(id);
   }
-  PTWOP_CHECK(listed_.add_ops(batch));
+  PTWOP_CHECK(add_marks(state_, std::exchange(marks_, {}), batch));
   if (upgrade_ && upgrade_->report) upgrade_->report->results = std::move(results_);
   PTWOP_CHECK(version_.end_migration(batch, changes_, std::move(upgrade_)));
   return false;

@@ -34,7 +34,7 @@ class Backfill {
   /// Call after all tables have passed. `unseen` are the ids of the rows that the migration's
   /// tables have lacked from the start.
   Result<void> finish(const std::set<std::string>& unseen);
-  bool has_ops() const { return !pending_.empty() || !deleted_.empty() || !listed_.empty(); }
+  bool has_ops() const { return !pending_.empty() || !deleted_.empty() || !marks_.empty(); }
   /// Adds some operations for the tables that have passed, between the entries for the version.
   /// Adds the ids of the rows that get ordinary writes to `overwritten`. Returns false at their
   /// end.
@@ -61,9 +61,6 @@ class Backfill {
   /// False if the first pass has found that the row needs no operation.
   bool may_change(const std::string& id) const;
   void add_seed(const Definition& table, const Cells& row, Change& change);
-  /// Returns what becomes of a cell that differs from its document's.
-  Result<Verdict> judge_cell(const Table& table, const RowWrites& row, const Column& column,
-                             const StoredCell& stored, BytesView value, const Change& change);
   Result<void> compare_cells(sqlite3* connection, const Table& table, const Cells& row,
                              RowWrites& stored, Change& change);
   /// Returns the columns in which the stored row refers to one in `spared_`.
@@ -88,9 +85,9 @@ class Backfill {
   const DataFlow flows_{record_, schema_.base(), version_};
   SeedReferences references_{view_, record_};
   LateWrites late_{view_, schema_, version_};
-  Conversions conversions_{view_, schema_, version_, record_, flows_, late_};
-  ListedRows listed_{view_, version_, flows_, late_};
-  Seeds seeds_{view_, schema_, version_, record_, flows_, late_, listed_};
+  DoubtMarks marks_;
+  Conversions conversions_{view_, schema_, version_, record_, flows_, late_, marks_};
+  Seeds seeds_{view_, schema_, version_, record_, flows_, late_, marks_};
   Pass pass_ = Pass::check;
   struct Removal {
     Bytes patch;  ///< See withdrawing_patch().

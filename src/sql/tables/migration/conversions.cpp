@@ -3,23 +3,16 @@
 #include <fmt/format.h>
 
 #include <cassert>
+#include <ranges>
 
 #include "access/identity.h"
+#include "types/doc_conflicts.h"
 
 namespace ptwop::tables {
-namespace {
-
-std::string row_text(const RowWrites& row) {
-  std::string key;
-  append_key_json(key, key_in_id(row.id));
-  return key;
-}
-
-}  // namespace
 
 Conversions::Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
-                         const MigrationRecord& record, const DataFlow& flows, LateWrites& late)
-    : view_(view), schema_(schema), version_(version), flows_(flows), late_(late) {
+                         const MigrationRecord& record, const DataFlow& flows, LateWrites& late, DoubtMarks& marks)
+    : view_(view), schema_(schema), version_(version), flows_(flows), late_(late), marks_(marks) {
   for (const auto& [prefix, table] : schema.base().tables)
     for (const std::string& member : table.known_members) known_.emplace(prefix, member);
   for (const std::string& name : schema.history().dropped) {
@@ -90,10 +83,9 @@ void Conversions::find_upgrade(const ColumnIds& columns) {
   to_ = to;
   const auto is_new = [&](Step step) { return to.has(step) && !from.has(step); };
   for (const auto& [name, table] : schema_.tables())
-    if (const TableConversions* const logged = version_.log().conversions(table.prefix))
-      for (const auto& [member, steps] : *logged)
-        for (const auto& [step, has_changed] : steps)
-          if (is_new(step)) add_conversion({table.prefix, member}, {step}, false);
+    for (const auto& [member, steps] : version_.log().conversions(table.prefix))
+      for (const auto& [step, has_changed] : steps)
+        if (is_new(step)) add_conversion({table.prefix, member}, {step}, false);
   MigrationHistory::Names& dropped = schema_.history().dropped;
   dropped.clear();
   for (const ColumnId& column : dropped_)
@@ -101,11 +93,8 @@ void Conversions::find_upgrade(const ColumnIds& columns) {
 }
 
 Steps Conversions::converting_steps(const ColumnId& column) const {
-  Steps steps;
-  const auto table = converted_.find(column.first);
-  if (table != converted_.end() && table->second.contains(column.second))
-    for (const auto& [step, has_changed] : table->second.at(column.second)) steps.insert(step);
-  return steps;
+  const auto steps = std::views::keys(value_at(value_at(converted_, column.first), column.second));
+  return {steps.begin(), steps.end()};
 }
 
 bool Conversions::is_done(const Provenance& origin, const std::string& cell, const Steps& steps) {
@@ -133,11 +122,9 @@ void Conversions::attribute(const Difference& difference) {
   const ColumnId id{table.prefix, column.member};
   if (was_shown && stored.shown(column) == kNullCell) return;
   Steps steps = converting_steps(id);
-  if (const auto assigned = assigned_.find(id); assigned != assigned_.end())
-    steps.insert(assigned->second.begin(), assigned->second.end());
-  const auto rewritten = rewritten_.find(id.first);
-  if (rewritten != rewritten_.end() && (was_shown || (is_seed && stored.shows_weak(column))))
-    steps.insert(rewritten->second.begin(), rewritten->second.end());
+  steps.merge(Steps(value_at(assigned_, id)));
+  if (was_shown || (is_seed && stored.shows_weak(column)))
+    steps.merge(Steps(value_at(rewritten_, id.first)));
   add_conversion(id, steps.empty() && was_shown ? last_steps_ : steps, was_shown);
 }
 
@@ -174,7 +161,8 @@ Result<void> Conversions::check_left_to_writers(std::string_view change) const {
 }
 
 std::string Conversions::Difference::text() const {
-  return fmt::format("changes {}.{} in the row {}", table.name(), column.name, row_text(row));
+  return fmt::format("changes {}.{} in the row {}", table.name(), column.name,
+                     key_json(key_in_id(row.id)));
 }
 
 // Without a flow, any step may have caused the difference.
@@ -221,57 +209,90 @@ Result<bool> Conversions::has_foreign_input(const Definition& table, const Colum
                                             const RowWrites& row) const {
   // The input may be a column that the migration has dropped.
   const Definition* const old = schema_.base().table_of(table.prefix);
-  const TableConversions* const converted = version_.log().conversions(table.prefix);
-  if (!old || !converted) return false;
+  const TableConversions& converted = version_.log().conversions(table.prefix);
+  if (!old || converted.empty()) return false;
   for (const Flow& flow : flows_.into(updates_of(table, column)))
     for (const Column& other : old->columns) {
-      const ColumnId input{table.prefix, other.member};
-      if (other.member == column.member || !converted->contains(other.member) ||
-          !flow.inputs.contains(input))
+      if (other.member == column.member || !converted.contains(other.member) ||
+          !flow.inputs.contains({table.prefix, other.member}))
         continue;
       const StoredCell cell = stored_cells(*old, row.object)[old->index_of(other)];
       if (cell.shown(other) == kNullCell) continue;
       PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, other, cell));
-      if (version_.cells().is_foreign_input(origin, row.id, other.member,
-                                            version_.log().pending_steps(input, *flow.before)))
-        return true;
+      if (version_.cells().is_foreign(origin, row.id, other.member, *flow.before)) return true;
     }
   return false;
 }
 
-Result<Conversions::Judgement> Conversions::judge(const Difference& difference,
-                                                  Verdict unversioned) {
+Result<void> Conversions::note_kept(const RowWrites& row, const Target& column,
+                                   const Provenance& origin, Standing standing) {
+  const auto flows = flows_.into(column);
+  const auto has_had = [&origin](const Flow& flow) { return origin.has_all(flow.steps); };
+  const bool is_earlier_result = origin.is_migration && std::ranges::all_of(flows, has_had);
+  for (const Flow& flow : flows) {
+    if (flow.inputs.empty()) continue;  // A constant, such as the time of the run.
+    // After a downgrade, only the user knows whether an ordinary write has converted it back.
+    if (flow.is_redo && !origin.is_migration && has_had(flow))
+      marks_.try_emplace(row.id, with_doubt({}, Reason::redone, column.member));
+    if (!is_earlier_result && standing != Standing::done) continue;
+    PTWOP_TRY(const Findings own, late_.in_row(row, flow));
+    if (lists_differing_result({own.lateness, own.has_newer, flow.reads_other_rows}))
+      marks_.try_emplace(row.id, with_doubt({}, Reason::differs, column.member));
+  }
+  return {};
+}
+
+// The write would end the value's listing. An earlier run's result that has lost is no loss.
+Result<void> Conversions::note_overwritten(const RowWrites& row, const Column& column,
+                                          const Provenance& origin) {
+  bool is_listed =
+      origin.op != row.insertion().id && version_.doubts().is_late(origin, row.id, column.member);
+  if (view_.channel()->lost_values > 0) {
+    PTWOP_TRY(const types::DocConflicts conflicts, types::doc_conflicts(view_.state(), row.id));
+    for (const types::DocConflict& lost : conflicts.lost)
+      is_listed |= member_at(lost.path) == column.member &&
+                   !version_.cells().origin_of(lost.writer, lost.rank.id).is_migration;
+  }
+  if (is_listed) marks_.try_emplace(row.id, with_doubt({}, Reason::overwritten, column.member));
+  return {};
+}
+
+Result<Verdict> Conversions::judge(const Difference& difference, Verdict unversioned, bool lists) {
   if (!to_ && unversioned == Verdict::refuse) return refusal(difference.text(), nullptr);
-  if (!to_) return Judgement{unversioned};
+  if (!to_) return unversioned;
   attribute(difference);
   const auto& [table, column, row, stored, was_shown, is_seed, yields] = difference;
-  Judgement out{unversioned};
+  Verdict verdict = unversioned;
+  std::optional<Provenance> origin;  // Unless the stored value is a gap.
+  Standing standing = Standing::due;
   if (unversioned != Verdict::fill || (was_shown && stored.shown(column) != kNullCell)) {
-    PTWOP_TRY(out.origin, version_.cells().origin_of(row, column, stored));
-    const ValueFacts facts = value_facts(difference, *out.origin, unversioned);
-    out.standing = facts.standing;
-    out.verdict = judge_by_version(facts);
+    PTWOP_TRY(origin, version_.cells().origin_of(row, column, stored));
+    const ValueFacts facts = value_facts(difference, *origin, unversioned);
+    standing = facts.standing;
+    verdict = judge_by_version(facts);
   }
-  if (out.verdict == Verdict::refuse) return refusal(difference.text(), &*out.origin);
-  if (out.verdict == Verdict::fill) {
+  if (verdict == Verdict::refuse) return refusal(difference.text(), &*origin);
+  if (verdict == Verdict::fill) {
     PTWOP_TRY(const GapFacts facts, gap_facts(difference));
-    if (!fills_gap(facts)) out.verdict = Verdict::keep_stored;
+    if (!fills_gap(facts)) verdict = Verdict::keep_stored;
   }
-  if (out.verdict == Verdict::keep_stored) return out;
-  if (out.verdict == Verdict::change) {
+  if (verdict == Verdict::change) {
     // A user's value is overwritten only if it is old, and has missed no conversion.
-    assert(stored.shows_weak(column) || (out.standing == Standing::due && !out.origin->is_mixed));
-    assert(!out.origin->version || to_->includes(*out.origin->version));
+    assert(stored.shows_weak(column) || (standing == Standing::due && !origin->is_mixed));
+    assert(!origin->version || to_->includes(*origin->version));
     if (!view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(difference.text()));
   }
-  PTWOP_TRY(const bool is_unsure, has_foreign_input(table, column, row));
-  if (is_unsure) out.verdict = Verdict::keep_stored;
-  return out;
+  PTWOP_TRY(const bool is_kept, verdict == Verdict::keep_stored ? true : has_foreign_input(table, column, row));
+  if (lists && origin && is_kept && !is_seed)
+    PTWOP_CHECK(note_kept(row, updates_of(table, column), *origin, standing));
+  if (is_kept) return Verdict::keep_stored;
+  if (lists && verdict == Verdict::change) PTWOP_CHECK(note_overwritten(row, column, *origin));
+  return verdict;
 }
 
 Result<Deletion> Conversions::judge(const Definition& table, const RowWrites& row) {
   const auto change = [&] {
-    return fmt::format("deletes the row {} of {}", row_text(row), table.name());
+    return fmt::format("deletes the row {} of {}", key_json(key_in_id(row.id)), table.name());
   };
   if (!to_) return refusal(change(), nullptr);
   PTWOP_TRY(const auto unconverted, version_.cells().unconverted(table, row));
@@ -316,12 +337,12 @@ bool Conversions::is_alone() const {
 
 // Once a device has run the step, all must be able to. The old rows are then listed.
 Result<void> Conversions::check_dropped_row(const Definition& table, const RowWrites& row) {
-  const Steps steps = converting_steps({table.prefix, table.columns[table.key[0]].member});
-  if (std::ranges::any_of(steps, std::bind_front(&VersionLog::has_run, &version_.log()))) return {};
-  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, row.insertion()));
-  if (!version_.cells().is_known(origin) ||
-      !resets({table.prefix, table.columns[table.key[0]].member}))
+  const ColumnId key{table.prefix, table.columns[table.key[0]].member};
+  if (std::ranges::any_of(converting_steps(key),
+                          std::bind_front(&VersionLog::has_run, &version_.log())))
     return {};
+  PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, row.insertion()));
+  if (!version_.cells().is_known(origin) || !resets(key)) return {};
   return fail(
       Code::invalid_params,
       "This migration creates the table {0}, but the rows of a dropped table with that name "
@@ -330,17 +351,16 @@ Result<void> Conversions::check_dropped_row(const Definition& table, const RowWr
       table.name());
 }
 
-Result<void> Conversions::examine_conversions(const Definition& table, const RowWrites& row,
-                                              bool is_present) {
-  const auto conversions = converted_.find(table.prefix);
-  if (conversions == converted_.end()) return {};
+Result<void> Conversions::examine(const Definition& table, const RowWrites& row, bool is_present,
+                                  bool was_deleted) {
+  const TableConversions& conversions = value_at(converted_, table.prefix);
   if (!is_present && has_revived(table)) PTWOP_CHECK(check_dropped_row(table, row));
   const Definition* const old =
       has_revived(table) ? nullptr : schema_.base().table_of(table.prefix);
   const std::vector<StoredCell> cells = stored_cells(table, row.object);
   for (size_t i = 0; i < cells.size(); ++i) {
     const Column& column = table.columns[i];
-    if (column.in_key || !conversions->second.contains(column.member)) continue;
+    if (column.in_key || !conversions.contains(column.member)) continue;
     PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, cells[i]));
     const Standing standing = standing_of(origin, row.id, column.member);
     if (standing == Standing::ahead || standing == Standing::done) continue;
@@ -350,13 +370,12 @@ Result<void> Conversions::examine_conversions(const Definition& table, const Row
     const bool keeps_dropped_value = has_value && revived_.contains(id) &&
                                      (standing == Standing::unknown || !(was_shown || resets(id)));
     PTWOP_TRY(const bool is_unsure, has_foreign_input(table, column, row));
-    if (!is_present || standing == Standing::stale || keeps_dropped_value || is_unsure) {
+    if (!is_present || standing == Standing::stale || keeps_dropped_value || is_unsure)
       coverage_.leave(origin.op, cell_name(row.id, column.member));
-    } else {
+    else
       coverage_.add(origin.op);
-    }
   }
-  return {};
+  return examine_reads(row, is_present || was_deleted);
 }
 
 // The step has computed nothing from a value that has missed a conversion, so a later run must.
@@ -371,42 +390,6 @@ Result<void> Conversions::examine_reads(const RowWrites& row, bool was_seen) {
   PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, row.insertion()));
   if (!origin.version || version_.cells().is_known(origin))
     coverage_.leave(origin.op, cell_name(row.id, {}));
-  return {};
-}
-
-Result<void> Conversions::examine(const Definition& table, const RowWrites& row, bool is_present,
-                                  bool was_deleted) {
-  PTWOP_CHECK(examine_conversions(table, row, is_present));
-  return examine_reads(row, is_present || was_deleted);
-}
-
-// Once a device has run a step, all must be able to.
-Result<void> Conversions::check_inputs() {
-  std::map<std::string, std::map<std::string, const Definition*>> targets;  // By input.
-  for (const auto& [target, flows] : flows_.all())
-    for (const Flow& flow : flows)
-      for (const auto& [prefix, member] : flow.inputs)
-        if (prefix != target.prefix && schema_.table_of(target.prefix) &&
-            !version_.log().steps_of(prefix, member).empty() &&
-            !version_.log().has_run_all(flow.steps.empty() ? all_steps_ : flow.steps))
-          targets[prefix][member] = schema_.table_of(target.prefix);
-  for (const auto& [prefix, by_member] : targets) {
-    const Definition* const source = schema_.base().table_of(prefix);
-    const auto check = [&, &its = by_member](const RowWrites& row) -> Result<bool> {
-      PTWOP_TRY(const auto values, version_.cells().unconverted(*source, row));
-      for (const CellVersions::Unconverted& value : values)
-        if (const Column& column = source->columns[value.column]; its.contains(column.member))
-          return fail(
-              Code::invalid_params,
-              "This migration reads {}.{} and writes to {}, but that column has values which "
-              "have missed an earlier migration. Nothing was written. ptwop_conflicts lists "
-              "them as unconverted. Upgrade the app on the devices that wrote them and sync, "
-              "or end those conflicts. Then migrate again.",
-              source->name(), column.name, its.at(column.member)->name());
-      return true;
-    };
-    if (source) PTWOP_CHECK(each_row_writes(view_.state(), prefix, {}, check));
-  }
   return {};
 }
 

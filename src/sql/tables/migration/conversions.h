@@ -11,7 +11,7 @@ class Conversions {
  public:
   /// All must outlive this object.
   Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
-              const MigrationRecord& record, const DataFlow& flows, LateWrites& late);
+              const MigrationRecord& record, const DataFlow& flows, LateWrites& late, DoubtMarks& marks);
 
   /// Whether the migration advances the version.
   bool is_upgrade() const { return to_.has_value(); }
@@ -32,14 +32,9 @@ class Conversions {
     bool yields;     ///< ...by an INSERT that was not meant to replace it.
     std::string text() const;
   };
-  struct Judgement {
-    Verdict verdict;
-    /// These two are set if the stored value is no gap, and the migration is an upgrade.
-    std::optional<Provenance> origin = {};
-    Standing standing = Standing::due;
-  };
   /// `unversioned` is the verdict that needs no versions. Fails instead of returning `refuse`.
-  Result<Judgement> judge(const Difference& difference, Verdict unversioned);
+  /// With `lists`, it also marks the row if the verdict leaves it in doubt.
+  Result<Verdict> judge(const Difference& difference, Verdict unversioned, bool lists);
   /// Takes a row that the migration has deleted. Fails instead of returning `refuse`.
   Result<Deletion> judge(const Definition& table, const RowWrites& row);
   /// Whether the row may become a seed, because an earlier migration has deleted it, and no user.
@@ -54,9 +49,6 @@ class Conversions {
   /// The same for a row of a table that it neither converts nor deletes from.
   Result<void> examine_reads(const RowWrites& row, bool was_seen);
 
-  /// Fails if a step's first run has carried a value that has missed a conversion into another
-  /// table.
-  Result<void> check_inputs();
   /// Call last, if is_upgrade(). The result has no Report.
   Result<Upgrade> take_upgrade();
   /// The conversions that this migration has found itself. Each is true if it is of a whole column.
@@ -74,7 +66,9 @@ class Conversions {
   Result<GapFacts> gap_facts(const Difference& difference);
   ValueFacts value_facts(const Difference& difference, const Provenance& origin,
                          Verdict unversioned);
-  Result<void> examine_conversions(const Definition& table, const RowWrites& row, bool is_present);
+  Result<void> note_kept(const RowWrites& row, const Target& column, const Provenance& origin,
+                         Standing standing);
+  Result<void> note_overwritten(const RowWrites& row, const Column& column, const Provenance& origin);
   /// Takes a change that is due on a device that may not write.
   Result<void> check_left_to_writers(std::string_view change) const;
   bool is_done(const Provenance& origin, const std::string& cell, const Steps& steps);
@@ -94,6 +88,7 @@ class Conversions {
   VersionChange& version_;
   const DataFlow& flows_;
   LateWrites& late_;
+  DoubtMarks& marks_;
 
   Steps last_steps_, all_steps_;
   std::set<ColumnId> known_;    ///< Those that this device has ever had.

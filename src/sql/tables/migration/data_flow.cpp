@@ -154,10 +154,4 @@ void DataFlow::add_step(size_t index, const RecordedStep& step, const Steps& ste
   columns_ = std::move(columns);
 }
 
-std::span<const Flow> DataFlow::into(const Target& target) const {
-  const auto found = flows_.find(target);
-  if (found == flows_.end()) return {};
-  return found->second;
-}
-
 }  // namespace ptwop::tables

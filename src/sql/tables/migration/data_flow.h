@@ -28,8 +28,7 @@ class DataFlow {
   DataFlow(const MigrationRecord& record, const Schema& base, const VersionChange& version);
 
   /// Returns the flows in the order of their steps.
-  std::span<const Flow> into(const Target& target) const;
-  const std::map<Target, std::vector<Flow>>& all() const { return flows_; }
+  std::span<const Flow> into(const Target& target) const { return value_at(flows_, target); }
   bool has_any() const { return !flows_.empty() || !uses_.empty(); }
   bool has_repeats() const { return has_repeats_; }
   const UseMap& uses() const { return uses_; }

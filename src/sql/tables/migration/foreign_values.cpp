@@ -7,11 +7,10 @@
 namespace ptwop::tables {
 
 bool ForeignValues::is_behind(const Definition& table) const {
-  const TableConversions* const conversions = versions_.log().conversions(table.prefix);
-  return conversions && std::ranges::any_of(*conversions, [&](const auto& column) {
-           return !std::ranges::all_of(column.second | std::views::keys,
-                                       std::bind_front(&Version::has, &reached()));
-         });
+  return std::ranges::any_of(versions_.log().conversions(table.prefix), [&](const auto& column) {
+    return !std::ranges::all_of(column.second | std::views::keys,
+                                std::bind_front(&Version::has, &reached()));
+  });
 }
 
 Result<void> ForeignValues::put_back(sqlite3* connection, const Definition& table,

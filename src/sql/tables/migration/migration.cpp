@@ -154,10 +154,6 @@ Result<Retry> Migration::begin_retry(sqlite3* connection, std::string_view sql,
   return retry;
 }
 
-Result<void> Migration::note_steps(sqlite3* connection, const Steps& added) {
-  return added.empty() ? Result<void>() : end_recorded_step(connection, added);
-}
-
 Result<void> Migration::end_recorded_step(sqlite3* connection, const Steps& added) {
   PTWOP_CHECK(foreign_.put_back_rewritten(connection));
   record_.end_step(added, version_.to());
@@ -330,10 +326,7 @@ Result<void> Migration::track_copies(sqlite3* connection, std::string_view sql,
 
 // Rows that an older version writes later are listed as conflicts.
 Result<void> Migration::check_key_change(const Definition& old) {
-  bool has_rows = false;
-  PTWOP_CHECK(each_stored_row(
-      view_.state(), old.prefix, {},
-      [&](BytesView, const types::DocRow&, BytesView) { return !(has_rows = true); }));
+  PTWOP_TRY(const bool has_rows, has_stored_rows(view_.state(), old.prefix));
   if (has_rows)
     return fail(
         Code::invalid_params,
@@ -402,7 +395,7 @@ Result<void> Migration::check_table(sqlite3* connection, const Definition& table
   });
   if (old && !is_written && old->sql == table.sql) return {};
 
-  PTWOP_CHECK(backfill_->references().read_foreign_keys(connection, table, schema_.finder()));
+  backfill_->references().begin_table(table, schema_.finder());
   if (old) PTWOP_CHECK(check_defaults(connection, table, *old));
   const int64_t old_rows = old ? rows_[prefix] - record_.count_set_aside(prefix) : 0;
   const auto writes_otherwise = [](const RecordedStatement& one) {

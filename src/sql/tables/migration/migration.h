@@ -43,8 +43,8 @@ class Migration {
   Result<void> end_step(sqlite3* connection) {
     return schema_.edit(connection, &NameTracker::end_step);
   }
-  /// Call with the result of VersionChange::observe().
-  Result<void> note_steps(sqlite3* connection, const Steps& added);
+  /// Call if VersionChange::observe() has returned any steps.
+  Result<void> end_recorded_step(sqlite3* connection, const Steps& added);
   /// Call after CREATE, ALTER and DROP. `dropped` is the prefix of the table that it has dropped.
   Result<void> end_definition(sqlite3* connection, std::string_view sql,
                               const sql::Effects& effects, const std::string& dropped);
@@ -73,7 +73,6 @@ class Migration {
   bool is_own_row(const std::string& id) const;
   /// Takes a row that an insertion has displaced.
   void note_displaced(const std::string& id);
-  Result<void> end_recorded_step(sqlite3* connection, const Steps& added);
   Result<void> check_trailing_copies();
   Result<void> check_table(sqlite3* connection, const Definition& table, const Definition* old);
   Result<void> check_key_change(const Definition& old);

@@ -21,9 +21,7 @@ ColumnIds columns_of(const auto& tables) {
 bool is_selective(std::string_view sql, const Definition& table, const Column& assigned) {
   if (std::string_view verb = sql; !sql::take_verb(verb).is({"update", "with"})) return true;
   const auto terms = terms_of(sql);
-  std::string_view rest =
-      text_of({std::ranges::find_if(terms, [](const auto& one) { return one.is({"where"}); }),
-               terms.end()});
+  std::string_view rest = text_of(from_word(terms, {"where"}));
   const bool has_subquery = has_token(rest, {"select"});
   while (const sql::Token token = sql::take_token(rest)) {
     const Column* const column = table.column_named(name_of(token));
@@ -215,9 +213,7 @@ std::optional<size_t> MigrationRecord::step_of_insertion(const std::string& id) 
 }
 
 int64_t MigrationRecord::count_set_aside(const std::string& prefix) const {
-  const auto hidden = duplicates_.find(prefix);
-  return std::ssize(rows_in(RowEvent::displaced, prefix)) +
-         (hidden == duplicates_.end() ? 0 : hidden->second);
+  return std::ssize(rows_in(RowEvent::displaced, prefix)) + value_at(duplicates_, prefix);
 }
 
 }  // namespace ptwop::tables

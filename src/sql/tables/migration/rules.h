@@ -1,8 +1,6 @@
 // The decisions of a migration, as pure functions. Other files find the facts, and act on the
 // verdicts. README.md gives the reasons for each rule.
 #pragma once
-#include <cstdint>
-
 #include "sql/tables/versions/cell_versions.h"
 
 namespace ptwop::tables {
@@ -26,7 +24,10 @@ struct GapFacts {
   bool has_newer_input;      ///< A version that has the step has changed one of the row's inputs.
 };
 /// Whether a step fills a gap: a NULL that was inserted, or a column that the row lacks.
-bool fills_gap(const GapFacts& facts);
+inline bool fills_gap(const GapFacts& facts) {
+  if (facts.writer_has_run_step) return false;
+  return facts.is_row_late || (facts.has_other_cause && !facts.has_newer_input);
+}
 
 struct ValueFacts {
   Standing standing;
@@ -40,7 +41,21 @@ struct ValueFacts {
   bool precedes_conversion;
 };
 /// Judges a value that is no gap, or is a default which the migration has read.
-Verdict judge_by_version(const ValueFacts& facts);
+inline Verdict judge_by_version(const ValueFacts& facts) {
+  if (facts.standing == Standing::stale || facts.standing == Standing::done)
+    return Verdict::keep_stored;
+  if (facts.unversioned == Verdict::fill) return Verdict::fill;
+  if (facts.standing == Standing::unknown) {
+    const bool would_overwrite = facts.unversioned == Verdict::refuse && !facts.is_revived;
+    return would_overwrite ? Verdict::refuse : Verdict::keep_stored;
+  }
+  // A seed or backfill that this migration has computed afresh replaces that of an earlier step.
+  const bool is_recomputed = facts.is_weak && !facts.was_shown;
+  if (facts.standing == Standing::ahead)
+    return is_recomputed && facts.precedes_conversion ? Verdict::change : Verdict::keep_stored;
+  const bool changes = facts.was_shown || facts.resets || (is_recomputed && facts.replaces_seed);
+  return changes ? Verdict::change : Verdict::keep_stored;
+}
 
 struct ResultFacts {
   Lateness lateness;      ///< Of the inputs in the row.
@@ -48,7 +63,10 @@ struct ResultFacts {
   bool reads_other_rows;  ///< A late write then lists the table.
 };
 /// Judges a result that differs from that of an earlier run, which stands.
-bool lists_differing_result(const ResultFacts& facts);
+inline bool lists_differing_result(const ResultFacts& facts) {
+  if (facts.lateness == Lateness::certain) return true;
+  return facts.lateness == Lateness::received && !facts.has_newer_input && !facts.reads_other_rows;
+}
 
 struct DeletionFacts {
   bool has_unconverted_value = false;
@@ -57,15 +75,18 @@ struct DeletionFacts {
   bool is_late = false;  ///< One of them has not been read by a run of these steps.
 };
 enum class Deletion : uint8_t { remove, spare, refuse };
-Deletion judge_deletion(const DeletionFacts& facts);
+inline Deletion judge_deletion(const DeletionFacts& facts) {
+  if (facts.has_unconverted_value || facts.is_ahead || facts.is_stale || !facts.is_late)
+    return Deletion::spare;
+  return facts.is_unknown ? Deletion::refuse : Deletion::remove;
+}
 
 enum class Violation : uint8_t { other, key, unique, check };
 /// Of a statement that has failed. Merged rows can make it fail where one database would not.
 struct FailureFacts {
   Violation violation;
   bool can_replace;  ///< It is a plain INSERT into a table from before the migration.
-  bool
-      meets_converted;  ///< It writes or copies a table that a device which is ahead has converted.
+  bool meets_converted;  ///< It writes or copies a table that another device has converted.
   bool adds_unique;     ///< It indexes or copies a whole table that several devices have written.
 };
 enum class Retry : uint8_t {
@@ -74,6 +95,13 @@ enum class Retry : uint8_t {
   unchecked,  ///< Without CHECK, because it may have converted a value a second time.
   without_duplicates,
 };
-Retry choose_retry(const FailureFacts& facts);
+inline Retry choose_retry(const FailureFacts& facts) {
+  if (facts.violation == Violation::other) return Retry::none;
+  if (facts.violation == Violation::check)
+    return facts.meets_converted ? Retry::unchecked : Retry::none;
+  if (facts.can_replace) return Retry::replacing;
+  return facts.violation == Violation::unique && facts.adds_unique ? Retry::without_duplicates
+                                                                   : Retry::none;
+}
 
 }  // namespace ptwop::tables

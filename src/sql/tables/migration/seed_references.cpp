@@ -5,6 +5,7 @@
 
 #include "base/parsing.h"
 #include "sql/tables/documents/weak_values.h"
+#include "sql/tables/schema/constraints.h"
 #include "sql/tables/writes/key_generator.h"
 #include "types/document.h"
 #include "types/keys.h"
@@ -107,20 +108,12 @@ void record_integers(std::string_view sql, const json::Value* args, MigrationRec
   for (const json::Member& argument : args->members) note(argument.value);
 }
 
-Result<void> SeedReferences::read_foreign_keys(sqlite3* connection, const Definition& table,
-                                               const FindTable& find) {
-  constexpr const char* kSingleColumns =
-      R"(SELECT "from", "table", "to" FROM pragma_foreign_key_list(?) GROUP BY id)"
-      " HAVING count(*) = 1";
-  PTWOP_TRY(const auto rows, read_rows(connection, kSingleColumns, table.name()));
+void SeedReferences::begin_table(const Definition& table, const FindTable& find) {
   table_ = table.name();
   parents_.clear();
-  for (const TextRow& row : rows) {
-    const Definition* const parent = find(lower(row[1]));
-    if (parent && parent->is_keyed_by_rowid && (row[2].empty() || parent->is_rowid(row[2])))
-      parents_[lower(row[0])] = parent;
-  }
-  return {};
+  for (const Reference& reference : references_of(table, find))
+    if (reference.parent->is_keyed_by_rowid && reference.is_to_key())
+      parents_[lower(reference.from.front())] = reference.parent;
 }
 
 // A row that a user has deleted leaves a tombstone, and must not block an upgrade.
@@ -185,10 +178,11 @@ Result<void> SeedReferences::check_lookup(sqlite3* connection, std::string_view 
 }
 
 Result<void> SeedReferences::check(sqlite3* connection, const Column& column, BytesView cell) {
-  const auto found = parents_.empty() ? parents_.end() : parents_.find(lower(column.name));
-  const auto key = found == parents_.end() ? std::nullopt : integer_in(value_of(cell));
+  const Definition* const found =
+      parents_.empty() ? nullptr : value_at(parents_, lower(column.name));
+  const auto key = found ? integer_in(value_of(cell)) : std::nullopt;
   if (!key || (!record_.has_integer(*key) && cell != column.fallback)) return {};
-  const Definition& parent = *found->second;
+  const Definition& parent = *found;
   if (!accepted_.insert(row_id(parent, *key)).second) return {};
   PTWOP_TRY(const bool assumes, is_assumed(connection, parent, *key));
   if (!assumes) return {};

@@ -22,8 +22,7 @@ class SeedReferences {
   Result<void> check_lookup(sqlite3* connection, std::string_view sql, const json::Value* args,
                             const FindTable& find, const Version& version) const;
   /// Call before check(), for each table.
-  Result<void> read_foreign_keys(sqlite3* connection, const Definition& table,
-                                 const FindTable& find);
+  void begin_table(const Definition& table, const FindTable& find);
   /// Fails if `cell`, which the migration gives to a column of that table, is such a reference.
   Result<void> check(sqlite3* connection, const Column& column, BytesView cell);
 

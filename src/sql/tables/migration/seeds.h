@@ -4,7 +4,7 @@
 #pragma once
 #include <unordered_set>
 
-#include "sql/tables/migration/listed_rows.h"
+#include "sql/tables/migration/late_writes.h"
 #include "sql/tables/schema/constraints.h"
 
 namespace ptwop::tables {
@@ -13,14 +13,14 @@ class Seeds {
  public:
   /// All must outlive this object.
   Seeds(const View& view, const OwnSchemaChange& schema, VersionChange& version,
-        const MigrationRecord& record, const DataFlow& flows, LateWrites& late, ListedRows& listed)
+        const MigrationRecord& record, const DataFlow& flows, LateWrites& late, DoubtMarks& marks)
       : state_(view.state()),
         schema_(schema),
         version_(version),
         record_(record),
         flows_(flows),
         late_(late),
-        listed_(listed) {}
+        marks_(marks) {}
 
   /// Returns the flow that has inserted the row, or null.
   const Flow* flow_of(const Definition& table, const std::string& id) const;
@@ -67,7 +67,7 @@ class Seeds {
   const MigrationRecord& record_;
   const DataFlow& flows_;
   LateWrites& late_;
-  ListedRows& listed_;
+  DoubtMarks& marks_;
   std::map<std::string, Candidate> candidates_;  ///< By id.
   std::unordered_set<std::string> repeated_, accepted_, referred_ids_;
   std::unordered_set<int64_t> referred_keys_;  ///< For references that are not declared.

@@ -329,8 +329,7 @@ Result<SchemaObject> describe_object(std::string_view sql) {
   SchemaObject object{is_view ? "view" : "index", name_of(terms[is_unique ? 3 : 2]),
                       std::string(text_of(terms))};
   PTWOP_CHECK(check_name(object.name));
-  const auto where = std::ranges::find_if(terms, [](const auto& one) { return one.is({"where"}); });
-  if (!is_view && has_calls(text_of({where, terms.end()})))
+  if (!is_view && has_calls(text_of(from_word(terms, {"where"}))))
     return refusal("functions, LIKE or || in the condition of an index",
                    "they can fail on a merged row. Use comparisons, or index all rows");
   return object;

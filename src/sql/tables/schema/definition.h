@@ -5,6 +5,7 @@
 #include "sql/tables/schema/storage_names.h"
 #include "sql/tables/text/cell.h"
 #include "sql/tables/text/ddl.h"
+#include "sql/tables/text/lookup.h"
 #include "sql/tables/text/sqlite.h"
 
 namespace ptwop::tables {

@@ -39,9 +39,7 @@ std::optional<std::string> source_with_key(Terms source, size_t key, size_t coun
       if (i != key) call.arguments += ", " + names[i];
     // As a subquery, a compound would convert all values to the affinities of its first arm
     // that has any. BLOB converts nothing.
-    const auto arm = std::ranges::find_if(source, [](auto& one) {
-      return one.is({"select", "values"});
-    });
+    const auto arm = from_word(source, {"select", "values"}).begin();
     const std::string neutral =
         has_term(text_of(source), {"union"})
             ? fmt::format("SELECT {} WHERE 0 UNION ALL",

@@ -10,7 +10,6 @@
 #include "base/parsing.h"
 #include "ipld/dag_cbor.h"
 #include "types/document.h"
-#include "types/keys.h"
 
 namespace ptwop::tables {
 namespace {
@@ -145,9 +144,7 @@ Cells key_in_id(std::string_view id) {
 }
 
 std::string describe_row(std::string_view id) {
-  std::string out = stored_name(id) + ' ';
-  append_key_json(out, key_in_id(id));
-  return out;
+  return stored_name(id) + ' ' + key_json(key_in_id(id));
 }
 
 Result<Cells> shown_row(sqlite3* connection, const Definition& table, std::string_view id) {
@@ -242,18 +239,6 @@ Result<std::optional<Bytes>> document_at(const types::StateReader& state, std::s
                                          bool has_seeds) {
   PTWOP_TRY(const auto stored, state.get(types::Space::state, id));
   return document_of(state, id, stored, has_seeds);
-}
-
-Result<void> each_stored_row(
-    const types::StateReader& state, std::string_view prefix, std::string_view from,
-    const std::function<bool(BytesView, const types::DocRow&, BytesView)>& visit) {
-  const auto step = [&](BytesView id, BytesView stored) -> Result<bool> {
-    PTWOP_TRY(const types::DocRow row, types::doc_row_from(stored));
-    PTWOP_TRY(const auto object, types::row_object(state, id, row, true));
-    return !object || visit(id, row, *object);
-  };
-  return types::try_scan(state, types::Space::state,
-                         {Bytes(std::max(prefix, from)), types::after_prefix(prefix)}, false, step);
 }
 
 }  // namespace ptwop::tables

@@ -51,6 +51,14 @@ void each_member(BytesView object, Visit visit) {
   }
 }
 
+/// Returns the value of one member, or an empty string.
+inline BytesView member_in(BytesView object, std::string_view wanted) {
+  ipld::CborReader in(object);
+  for (size_t left = in.map(); left > 0 && in.ok(); --left, in.item())
+    if (in.key() == wanted) return in.item();
+  return {};
+}
+
 /// Like each_member(), and also passes the index of the member's column, if it has one.
 template <class Visit>
 void each_cell(const Definition& table, BytesView object, Visit visit) {
@@ -103,10 +111,5 @@ Result<std::optional<Bytes>> document_of(const types::StateReader& state, std::s
 /// The same, but reads that row.
 Result<std::optional<Bytes>> document_at(const types::StateReader& state, std::string_view id,
                                          bool has_seeds);
-/// With `schema=own`, visits the rows whose id begins with `prefix` and is not below `from`, until
-/// `visit` returns false. It takes the id, the stored row and its document.
-Result<void> each_stored_row(
-    const types::StateReader& state, std::string_view prefix, std::string_view from,
-    const std::function<bool(BytesView, const types::DocRow&, BytesView)>& visit);
 
 }  // namespace ptwop::tables

@@ -64,10 +64,10 @@ FirstRow first_row(sqlite3* connection, std::string_view sql, const Cells& cells
   return first_row(query.get(), cells);
 }
 
-void append_key_json(std::string& out, const Cells& key) {
-  if (key.size() == 1) return value_of(key.front()).append_json(out);
-  for (const Bytes& cell : key) value_of(cell).append_json(out += &cell == key.data() ? '[' : ',');
-  out += ']';
+std::string key_json(const Cells& key) {
+  std::string out;
+  for (const Bytes& cell : key) value_of(cell).append_json(out += out.empty() ? "" : ",");
+  return key.size() == 1 ? out : '[' + out + ']';
 }
 
 }  // namespace ptwop::tables

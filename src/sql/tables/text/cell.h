@@ -33,7 +33,7 @@ Result<void> run_with(sqlite3* connection, std::string_view sql, const Cells& ce
 using FirstRow = Result<std::optional<Cells>>;
 FirstRow first_row(sqlite3_stmt* query, const Cells& cells);
 FirstRow first_row(sqlite3* connection, std::string_view sql, const Cells& cells = {});
-/// Appends one cell, or an array of several, as in the keys of the change feed.
-void append_key_json(std::string& out, const Cells& key);
+/// Returns one cell, or an array of several, as in the keys of the change feed.
+std::string key_json(const Cells& key);
 
 }  // namespace ptwop::tables

@@ -45,8 +45,12 @@ std::vector<std::string> names_in(const sql::Token& group) {
   return names;
 }
 
+Terms from_word(Terms terms, std::initializer_list<std::string_view> words) {
+  return {std::ranges::find_if(terms, [&](auto& term) { return term.is(words); }), terms.end()};
+}
+
 bool has_term(std::string_view text, std::initializer_list<std::string_view> words) {
-  return std::ranges::any_of(terms_of(text), [&](const auto& term) { return term.is(words); });
+  return !from_word(terms_of(text), words).empty();
 }
 
 bool has_token(std::string_view text, std::initializer_list<std::string_view> words) {
@@ -89,9 +93,9 @@ std::set<std::string> incremented_columns(std::string_view sql) {
   const auto terms = terms_of(sql);
   for (auto at = terms.begin(); at != terms.end(); ++at)
     for (bool more = at->is({"set"}); more; more = at->is({","})) {
-      const auto end = std::find_if(at + 1, terms.end(), [](const sql::Token& term) {
-        return term.is({",", "from", "where", "on", "returning", ";"});
-      });
+      const auto end =
+          terms.end() - std::ssize(from_word({at + 1, terms.end()},
+                                             {",", "from", "where", "on", "returning", ";"}));
       check({at + 1, end});
       if (end == terms.end()) return out;
       at = end;

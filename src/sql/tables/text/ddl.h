@@ -24,7 +24,9 @@ std::string_view text_of(Terms terms);
 std::vector<std::string_view> items_of(const sql::Token& group);
 /// Returns the name that begins each of them, in lower case.
 std::vector<std::string> names_in(const sql::Token& group);
-/// Whether one of the terms of `text` is one of these lower-case keywords.
+/// Returns the terms from the first that is one of these lower-case keywords, or none.
+Terms from_word(Terms terms, std::initializer_list<std::string_view> words);
+/// Whether one of the terms of `text` is one of them.
 bool has_term(std::string_view text, std::initializer_list<std::string_view> words);
 /// The same for its tokens, which include those in parentheses.
 bool has_token(std::string_view text, std::initializer_list<std::string_view> words);

@@ -28,13 +28,13 @@ Result<ChangedTables> ChangedTables::find(const View& view, const Schema& schema
 Result<void> ChangedTables::check(const std::string& table) const {
   if (!names_.contains(lower(table))) return {};
   if (const auto roster = channel_->roster(); roster && !roster->requires_upgrade) return {};
-  return fail(Code::app_behind,
-              "This device's app is behind (app_behind): a migration on another device has changed "
-              "values in "
-              "the table {}, and this app would misread them. The statement was not run. Upgrade "
-              "the app on this device, and run its migrations. To read the table anyway, pass "
-              "stale=true.",
-              table);
+  return fail(
+      Code::app_behind,
+      "This device's app is behind (app_behind): a migration on another device has changed values "
+      "in the table {}, and this app would misread them. The statement was not run. Upgrade "
+      "the app on this device, and run its migrations. To read the table anyway, pass "
+      "stale=true.",
+      table);
 }
 
 Result<void> ChangedTables::check(sql::Connection& connection, std::string_view sql,

@@ -132,34 +132,24 @@ bool CellVersions::has_missed(const Provenance& origin, const std::string& id,
 Result<std::vector<CellVersions::Unconverted>> CellVersions::unconverted(const Definition& table,
                                                                          const RowWrites& row) {
   std::vector<Unconverted> out;
-  const TableConversions* const conversions = log_.conversions(table.prefix);
-  if (!conversions) return out;
+  const TableConversions& conversions = log_.conversions(table.prefix);
+  if (conversions.empty()) return out;
   const std::vector<StoredCell> cells = stored_cells(table, row.object);
   for (size_t i = 0; i < cells.size(); ++i) {
     const Column& column = table.columns[i];
     const BytesView value = cells[i].shown(column);
-    if (column.in_key || value == kNullCell || !conversions->contains(column.member)) continue;
+    if (column.in_key || value == kNullCell || !conversions.contains(column.member)) continue;
     PTWOP_TRY(const Provenance origin, origin_of(row, column, cells[i]));
     if (has_missed(origin, row.id, column.member)) out.push_back({i, origin, Bytes(value)});
   }
   return out;
 }
 
-bool CellVersions::is_foreign(const Provenance& origin, const std::string& id,
-                              const std::string& member) {
-  return origin.is_mixed || has_missed(origin, id, member) ||
-         std::ranges::any_of(log_.steps_of(prefix_of(id), member), [&](const auto& one) {
-           return origin.has(one.first) && !own_.has(one.first);
-         });
-}
-
 Result<std::set<std::string>> CellVersions::foreign_members(const Definition& table,
                                                             const RowWrites& row) {
   std::set<std::string> members;
-  const TableConversions* const converted = log_.conversions(table.prefix);
-  if (!converted) return members;
   const std::vector<StoredCell> cells = stored_cells(table, row.object);
-  for (const auto& [member, steps] : *converted) {
+  for (const auto& [member, steps] : log_.conversions(table.prefix)) {
     const Column* const column = table.column_stored_as(member);
     // For a column that this version lacks, any write of the row may be the one.
     std::set<types::Rank> ranks{row.stored.shown};
@@ -169,7 +159,7 @@ Result<std::set<std::string>> CellVersions::foreign_members(const Definition& ta
       ranks = {row.of_cell(*column, cells[table.index_of(*column)])};
     for (const types::Rank& rank : ranks) {
       PTWOP_TRY(const Provenance origin, origin_of(row, member, rank));
-      if (is_foreign(origin, row.id, member)) members.insert(member);
+      if (is_foreign(origin, row.id, member, own_)) members.insert(member);
     }
   }
   return members;

@@ -76,11 +76,11 @@ class CellVersions {
   /// Whether the value lacks a conversion that this device's version has.
   bool has_missed(const Provenance& origin, const std::string& id, const std::string& member);
 
-  /// Whether a step that reads the value finds it in another form than its own version has.
-  /// `pending` are the conversions of the column that have not run by then.
-  bool is_foreign_input(const Provenance& origin, const std::string& id, const std::string& member,
-                        const Steps& pending) {
-    return origin.is_mixed || origin.has_any(pending) || has_missed(origin, id, member);
+  /// Whether the value has another form than an app or a step on `version` expects.
+  bool is_foreign(const Provenance& origin, const std::string& id, const std::string& member,
+                  const Version& version) {
+    return origin.is_mixed || has_missed(origin, id, member) ||
+           origin.has_any(log_.pending_steps({Bytes(prefix_of(id)), member}, version));
   }
 
   struct Unconverted {
@@ -95,7 +95,6 @@ class CellVersions {
   Result<std::set<std::string>> foreign_members(const Definition& table, const RowWrites& row);
 
  private:
-  bool is_foreign(const Provenance& origin, const std::string& id, const std::string& member);
   /// Returns the upgrades that have run the step, and to whose result `version` leads.
   const std::vector<const Run*>& runs_after(const Version* version, Step step);
 

@@ -69,10 +69,12 @@ Bytes with_doubt(BytesView patch, Reason reason, std::string_view member) {
   return with_mark(patch, Mark::doubt, static_cast<char>(reason) + std::string(member));
 }
 
-bool has_doubt_mark(BytesView object) {
-  bool is_found = false;
-  each_mark(object, Mark::doubt, [&is_found](std::string_view) { is_found = true; });
-  return is_found;
+Result<void> add_marks(const types::StateReader& state, const DoubtMarks& marks, OpBatch& batch) {
+  for (const auto& [id, patch] : marks) {
+    PTWOP_TRY(const auto row, types::Document::row(state, id));
+    PTWOP_CHECK(batch.add({batch.patch_op(id, patch, row ? row->upon() : 0)}));
+  }
+  return {};
 }
 
 std::string Doubts::Doubt::name() const {
@@ -83,26 +85,11 @@ std::string Doubts::Doubt::name() const {
   return hex(BytesView(hash).substr(0, kHashBytes));
 }
 
-Steps Doubts::steps_using(const std::string& prefix) const {
-  Steps steps;
-  const auto add = [&](const auto& columns) {
-    for (const auto& [member, its_steps] : columns)
-      for (const auto& [step, how] : its_steps)
-        if (versions_.own().has(step)) steps.insert(step);
-  };
-  const VersionLog& log = versions_.log();
-  if (const auto uses = log.uses().find(prefix); uses != log.uses().end()) add(uses->second);
-  if (const TableConversions* const conversions = log.conversions(prefix)) add(*conversions);
-  return steps;
-}
-
 const Doubts::UsedTable& Doubts::used(std::string_view prefix) {
   if (const auto known = used_.find(prefix); known != used_.end()) return known->second;
   UsedTable& table = used_[std::string(prefix)];
-  const auto logged = versions_.log().uses().find(prefix);
-  if (logged == versions_.log().uses().end()) return table;
   std::vector<std::string> members;
-  for (auto [member, uses] : logged->second) {
+  for (auto [member, uses] : value_at(versions_.log().uses(), prefix)) {
     std::erase_if(uses, [this](const auto& use) { return !versions_.own().has(use.first); });
     for (const auto& [step, how] : uses)
       if (how != kDropped) table.row_steps.insert(step);
@@ -141,11 +128,8 @@ Result<std::vector<Doubts::UsedWrite>> Doubts::used_writes(const RowWrites& row)
 std::string Doubts::column_used_by(Step step, std::string_view prefix) {
   const UsedTable& table = used(prefix);
   for (const Uses wanted : {kWritten, kRead})
-    for (size_t i = 0; i < table.uses.size(); ++i) {
-      const auto use = table.uses[i].find(step);
-      if (use != table.uses[i].end() && (use->second & wanted))
-        return table.columns.columns[i].member;
-    }
+    for (size_t i = 0; i < table.uses.size(); ++i)
+      if (value_at(table.uses[i], step) & wanted) return table.columns.columns[i].member;
   return {};
 }
 
@@ -173,12 +157,11 @@ Result<bool> Doubts::is_outdated(const RunResult& result, std::string_view prefi
   for (const Provenance& edit : history) {
     if (edit.is_migration || edit.has(result.step) || run.has_received(edit.op)) continue;
     PTWOP_TRY(const Bytes patch, value_written(source_, edit.op));
-    bool is_equal = false, is_input = false;
-    each_member(patch, [&](std::string_view member, BytesView value) {
-      is_equal |= member == result.member && value == result.value;
+    if (member_in(patch, result.member) == result.value && run.lists_tables()) return true;
+    bool is_input = false;
+    each_member(patch, [&](std::string_view member, BytesView) {
       is_input |= member != result.member && (log.uses_of(prefix, member, result.step) & kRead);
     });
-    if (is_equal && run.lists_tables()) return true;
     const auto is_unchecked = [&](const Run* reader) {
       return reader->has_received(edit.op) && (reader->lists_tables() || run.lists_tables()) &&
              !(result.is_weak && reader->has_received(result.origin.op));
@@ -199,8 +182,7 @@ Result<bool> Doubts::is_outdated(const RunResult& result, std::string_view prefi
 Result<std::optional<std::string>> Doubts::find_outdated_result(const RowWrites& row) {
   const std::string prefix(prefix_of(row.id));
   const UsedTable& table = used(prefix);
-  std::set<std::string_view> marks;
-  each_mark(row.object, Mark::doubt, [&marks](std::string_view mark) { marks.insert(mark); });
+  const auto marks = marks_in(row.object, Mark::doubt);
   const std::vector<StoredCell> cells = stored_cells(table.columns, row.object);
   std::vector<Provenance> history;
   for (size_t i = 0; i < cells.size() && !row.patches.empty(); ++i) {
@@ -224,10 +206,8 @@ Result<std::optional<std::string>> Doubts::find_outdated_result(const RowWrites&
   return std::optional<std::string>();
 }
 
-Result<void> Doubts::add_marks(const RowWrites& row, std::vector<Doubt>& doubts) {
-  std::vector<std::string_view> marks;
-  each_mark(row.object, Mark::doubt, [&marks](std::string_view mark) { marks.push_back(mark); });
-  for (const std::string_view mark : marks) {
+Result<void> Doubts::add_marked(const RowWrites& row, std::vector<Doubt>& doubts) {
+  for (const std::string_view mark : marks_in(row.object, Mark::doubt)) {
     const types::Rank write = row.of_weak(kMarksMember, mark_name(Mark::doubt).append(mark));
     PTWOP_TRY(const Provenance origin, versions_.origin_of(row.stored, write));
     if (!mark.empty() && origin.version && !versions_.is_later(*origin.version))
@@ -315,7 +295,7 @@ Result<void> Doubts::add_extra_seed(const RowWrites& row, std::vector<Doubt>& do
 
 Result<std::vector<Doubts::Doubt>> Doubts::doubts_of(const RowWrites& row) {
   std::vector<Doubt> doubts;
-  PTWOP_CHECK(add_marks(row, doubts));
+  PTWOP_CHECK(add_marked(row, doubts));
   PTWOP_CHECK(add_lost_results(row, doubts));
   PTWOP_CHECK(add_extra_seed(row, doubts));
   PTWOP_TRY(const auto writes, used_writes(row));
@@ -323,9 +303,8 @@ Result<std::vector<Doubts::Doubt>> Doubts::doubts_of(const RowWrites& row) {
     if (has_missed_step(write, row.id))
       doubts.push_back({Reason::late, std::string(write.member), write.origin, write.step});
   if (doubts.empty()) return doubts;
-  each_mark(row.object, Mark::accepted, [&doubts](std::string_view name) {
-    std::erase_if(doubts, [name](const Doubt& doubt) { return doubt.name() == name; });
-  });
+  const auto accepted = marks_in(row.object, Mark::accepted);
+  std::erase_if(doubts, [&](const Doubt& doubt) { return accepted.contains(doubt.name()); });
   return doubts;
 }
 

@@ -3,6 +3,7 @@
 //
 // A doubt only lists its row. It changes no value, and no decision of a later migration.
 #pragma once
+#include "sql/tables/documents/op_batch.h"
 #include "sql/tables/versions/cell_versions.h"
 
 namespace ptwop::tables {
@@ -21,7 +22,8 @@ enum class Reason : char {
 
 /// Returns `patch` with the mark that lists its row. `member` may be empty.
 Bytes with_doubt(BytesView patch, Reason reason, std::string_view member = {});
-bool has_doubt_mark(BytesView object);
+using DoubtMarks = std::map<std::string, Bytes>;  ///< Such patches, by the id of their row.
+Result<void> add_marks(const types::StateReader& state, const DoubtMarks& marks, OpBatch& batch);
 
 /// A row of ptwop_conflicts.
 struct Listing {
@@ -39,8 +41,6 @@ class Doubts {
   Doubts(const View& view, const Schema& schema, CellVersions& versions)
       : state_(view.state()), source_(source_of(view)), schema_(schema), versions_(versions) {}
 
-  /// Returns the steps of this device's version that use or convert the table.
-  Steps steps_using(const std::string& prefix) const;
   /// Returns the row's values that have missed a conversion, or else its first doubt. A hidden row
   /// is listed anyway, so its doubts wait until it is shown. This device may have dropped the
   /// table.
@@ -95,7 +95,7 @@ class Doubts {
 
   /// Returns those that nobody has accepted.
   Result<std::vector<Doubt>> doubts_of(const RowWrites& row);
-  Result<void> add_marks(const RowWrites& row, std::vector<Doubt>& doubts);
+  Result<void> add_marked(const RowWrites& row, std::vector<Doubt>& doubts);
   /// These two compare the results of runs that did not know of each other.
   Result<void> add_lost_results(const RowWrites& row, std::vector<Doubt>& doubts);
   Result<void> add_extra_seed(const RowWrites& row, std::vector<Doubt>& doubts);

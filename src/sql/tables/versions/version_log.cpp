@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "ipld/cid.h"
 #include "sql/tables/documents/metadata.h"
-#include "sql/tables/schema/row.h"
+#include "sql/tables/documents/row_writes.h"
 #include "types/doc.h"
 
 namespace ptwop::tables {
@@ -23,13 +23,6 @@ uint64_t hex_number(std::string_view digits) {
 }
 
 }  // namespace
-
-const SeedCounts& Run::seeds_in(std::string_view prefix) const {
-  static const SeedCounts kNoSeeds;
-  if (!upgrade.report) return kNoSeeds;
-  const auto table = upgrade.report->results.find(prefix);
-  return table == upgrade.report->results.end() ? kNoSeeds : table->second;
-}
 
 const Version* VersionLog::intern(const Steps& steps) {
   return &versions_.try_emplace(steps, steps, links_).first->second;
@@ -81,12 +74,6 @@ void VersionLog::find_first_runs() {
   }
 }
 
-std::span<const Run* const> VersionLog::first_runs(Step step) const {
-  const auto found = first_runs_.find(step);
-  if (found == first_runs_.end()) return {};
-  return found->second;
-}
-
 void VersionLog::drop_withdrawn_steps() {
   Steps converting;
   for (const auto& [prefix, columns] : conversions_)
@@ -104,7 +91,9 @@ void VersionLog::drop_withdrawn_steps() {
 Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
   const auto log = std::make_shared<VersionLog>();
   std::vector<std::tuple<list::PublicKey, Entry, RunId, VersionEntry>> found;
-  const auto add = [&](BytesView id, const types::DocRow& row, BytesView document) {
+  const auto add = [&](const RowWrites& writes) {
+    const auto& [full_id, row, document, patches] = writes;
+    BytesView id = full_id;
     const std::string prefix = metadata_id(Metadata::version, hex(row.shown_writer.view()));
     auto entry = read_entry(document);
     if (!entry) log->listed_tables_.add(document);
@@ -122,7 +111,7 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
         run_id, std::move(*entry));
     return true;
   };
-  PTWOP_CHECK(each_stored_row(view.state(), metadata_id(Metadata::version), {}, add));
+  PTWOP_CHECK(each_row_writes(view.state(), metadata_id(Metadata::version), {}, add));
   for (auto& [writer, entry, run_id, content] : found) {
     entry.version = log->intern(content.steps);
     std::vector<Entry>& earlier = log->entries_[writer];
@@ -195,11 +184,6 @@ uint64_t VersionLog::unreported_ms(Step step) const {
   return last_ms;
 }
 
-const Version* VersionLog::downgrade_of(const Version* version) const {
-  const auto found = downgrades_.find(version);
-  return found == downgrades_.end() ? nullptr : found->second;
-}
-
 // A new device never runs a step that was squashed away. No run of that step leads to its version.
 Steps VersionLog::missed_steps(const Steps& steps) const {
   Steps missed;
@@ -239,34 +223,6 @@ bool VersionLog::has_reports_between(const Version& earlier, const Version& late
   };
   return std::ranges::any_of(reported, leaves_earlier) &&
          std::ranges::all_of(later.recorded(), is_known);
-}
-
-std::span<const Run* const> VersionLog::runs_writing(std::string_view prefix) const {
-  const auto found = writing_runs_.find(prefix);
-  if (found == writing_runs_.end()) return {};
-  return found->second;
-}
-
-Uses VersionLog::uses_of(std::string_view prefix, std::string_view member, Step step) const {
-  const auto table = uses_.find(prefix);
-  if (table == uses_.end()) return 0;
-  const auto column = table->second.find(member);
-  if (column == table->second.end()) return 0;
-  const auto use = column->second.find(step);
-  return use == column->second.end() ? 0 : use->second;
-}
-
-const TableConversions* VersionLog::conversions(std::string_view prefix) const {
-  const auto found = conversions_.find(prefix);
-  return found == conversions_.end() ? nullptr : &found->second;
-}
-
-const ColumnSteps& VersionLog::steps_of(std::string_view prefix, std::string_view member) const {
-  static const ColumnSteps kNoSteps;
-  const TableConversions* const table = conversions(prefix);
-  if (!table) return kNoSteps;
-  const auto column = table->find(member);
-  return column == table->end() ? kNoSteps : column->second;
 }
 
 Steps VersionLog::pending_steps(const ColumnId& column, const Version& version) const {

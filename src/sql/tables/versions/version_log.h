@@ -28,7 +28,9 @@ struct Run : Advance {
   /// False for a run by 0.7.0 or earlier.
   bool lists_tables() const { return upgrade.report && upgrade.report->first_steps; }
   /// Returns none without a Report.
-  const SeedCounts& seeds_in(std::string_view prefix) const;
+  SeedCounts seeds_in(std::string_view prefix) const {
+    return upgrade.report ? value_at(upgrade.report->results, prefix) : SeedCounts();
+  }
   /// Whether it had received a run that has results, and shares a step with it.
   bool knows(const Run& other) const {
     return upgrade.report && upgrade.report->known_runs.contains(other.id);
@@ -65,7 +67,9 @@ class VersionLog {
   /// Whether each step from one version to the other has a Report.
   bool has_reports_between(const Version& earlier, const Version& later) const;
   /// Returns the version to which a writer has gone back from this one, or null.
-  const Version* downgrade_of(const Version* version) const;
+  const Version* downgrade_of(const Version* version) const {
+    return value_at(downgrades_, version);
+  }
   /// Whether a device with these steps lacks one that has changed data on another device.
   bool is_behind(const Steps& steps) const { return !missed_steps(steps).empty(); }
   /// Returns the StepChanges of those steps. An empty prefix stands for any table.
@@ -73,22 +77,38 @@ class VersionLog {
 
   const Dependencies& dependencies() const { return dependencies_; }
   /// Returns the runs that decide whether the step's tables are listed.
-  std::span<const Run* const> first_runs(Step step) const;
+  std::span<const Run* const> first_runs(Step step) const { return value_at(first_runs_, step); }
   const ListedTables& listed_tables() const { return listed_tables_; }
 
   const std::deque<Run>& runs() const { return runs_; }
   const UseMap& uses() const { return uses_; }
-  Uses uses_of(std::string_view prefix, std::string_view member, Step step) const;
-  /// Returns null if no step is known to convert a column of the table.
-  const TableConversions* conversions(std::string_view prefix) const;
-  const ColumnSteps& steps_of(std::string_view prefix, std::string_view member) const;
+  Uses uses_of(std::string_view prefix, std::string_view member, Step step) const {
+    return value_at(value_at(value_at(uses_, prefix), member), step);
+  }
+  const TableConversions& conversions(std::string_view prefix) const {
+    return value_at(conversions_, prefix);
+  }
+  /// Calls `visit` with each member and step that converts or uses it, whether it is a conversion,
+  /// and its value in ColumnSteps or ColumnUses. The empty member stands for the rows.
+  template <class Visit>
+  void each_use(std::string_view prefix, Visit visit) const {
+    for (const auto& [member, steps] : conversions(prefix))
+      for (const auto& [step, has_changed] : steps) visit(member, step, true, has_changed);
+    for (const auto& [member, steps] : value_at(uses_, prefix))
+      for (const auto& [step, how] : steps) visit(member, step, false, how);
+  }
+  const ColumnSteps& steps_of(std::string_view prefix, std::string_view member) const {
+    return value_at(conversions(prefix), member);
+  }
   /// Returns those of them that `version` lacks.
   Steps pending_steps(const ColumnId& column, const Version& version) const;
 
   /// Returns the upgrades that have run the step.
   std::vector<const Run*> runs_of(Step step) const;
   /// Returns the upgrades whose Report has results in the table.
-  std::span<const Run* const> runs_writing(std::string_view prefix) const;
+  std::span<const Run* const> runs_writing(std::string_view prefix) const {
+    return value_at(writing_runs_, prefix);
+  }
 
   bool has_entry(const list::PublicKey& writer) const { return entries_.contains(writer); }
   bool has_other_writer(const list::PublicKey& me) const {

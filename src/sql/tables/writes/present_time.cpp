@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "base/parsing.h"
-#include "sql/tables/schema/row.h"
+#include "sql/tables/documents/row_writes.h"
 
 namespace ptwop::tables {
 namespace {
@@ -79,14 +79,14 @@ Result<bool> PresentTime::is_present(const Value& value) {
   if (!stored_) {
     stored_.emplace();
     PTWOP_TRY(const auto schema, view_.schema());
-    const auto add = [&](BytesView, const types::DocRow&, BytesView object) {
-      each_member(object, [&](std::string_view, BytesView cell) {
+    const auto add = [&](const RowWrites& row) {
+      each_member(row.object, [&](std::string_view, BytesView cell) {
         if (is_since(value_of(cell), from_ms)) stored_->emplace(cell);
       });
       return true;
     };
     for (const auto& [prefix, table] : schema->tables)
-      PTWOP_CHECK(each_stored_row(view_.state(), prefix, {}, add));
+      PTWOP_CHECK(each_row_writes(view_.state(), prefix, {}, add));
   }
   return !stored_->contains(encode_cell(value));
 }

@@ -83,7 +83,7 @@ void RowChanges::note(sqlite3* connection, int action, const Definition& table, 
     touches_.back().changes_value = changes_value(connection);
   if (action != SQLITE_DELETE && !failed_) add(true, new_rowid);
   if (action == SQLITE_UPDATE && !failed_ && touches_.back().inserts && version_ &&
-      version_->log().conversions(table.prefix)) {
+      !version_->log().conversions(table.prefix).empty()) {
     const std::string& former = touches_.end()[-2].id;
     former_ids_[touches_.back().id] = former_ids_.contains(former) ? former_ids_[former] : former;
   }
@@ -102,7 +102,7 @@ Result<void> RowChanges::end_statement(const Assigned* assigned) {
 }
 
 Result<std::set<std::string>> RowChanges::foreign_members(const std::string& id) {
-  const bool is_converted = version_ && version_->log().conversions(prefix_of(id));
+  const bool is_converted = version_ && !version_->log().conversions(prefix_of(id)).empty();
   PTWOP_TRY(const auto row,
             is_converted ? RowWrites::read(view_.state(), id) : std::optional<RowWrites>());
   if (!row) return std::set<std::string>();
@@ -287,8 +287,8 @@ Result<void> RowChanges::remove_duplicates(sqlite3* connection) {
       assert(row);  // The view's notes match its documents.
       PTWOP_TRY(const bool is_later, has_later_write(*row, version_->cells()));
       if (is_later) continue;
-      PTWOP_TRY(const auto conflicts, types::doc_conflicts(view_.state(), id));
-      if (!conflicts.lost.empty())
+      PTWOP_TRY(const bool is_disputed, has_lost_values(view_.state(), id));
+      if (is_disputed)
         return fail(Code::invalid_params,
                     "Removing the row {} would also remove its hidden duplicate {}, and the lost "
                     "values of that row. Nothing was written. First settle that row's conflicts in "
@@ -322,11 +322,8 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
   if (is_own_ && row.object && row.touches.front().inserts)
     return row.now ? Result<Ops>(is_not_shown(row.id)) : Ops();
   if (row.now && (is_inserted || !row.object)) {
-    if (row.is_unhidden()) {
-      // An insert would end the conflicts of its values.
-      PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
-      if (!conflicts.lost.empty()) return replacing_update_ops(row);
-    }
+    PTWOP_TRY(const bool is_disputed, row.is_unhidden() ? has_lost_values(state, row.id) : false);
+    if (is_disputed) return replacing_update_ops(row);  // An insert would end those conflicts.
     // An insert would date all values that it repeats with this device's version.
     PTWOP_TRY(const auto foreign, foreign_members(row.id));
     return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);

@@ -193,15 +193,12 @@ Result<void> RowChanges::restore(sqlite3* connection, const Conflict& conflict,
 
 Result<void> RowChanges::restore_parent(sqlite3* connection, const Conflict& conflict) {
   PTWOP_TRY(auto parent, deleted_.parent_of(connection, conflict));
-  if (!parent) {
-    std::string key;
-    append_key_json(key, conflict.key);
+  if (!parent)
     return fail(Code::invalid_params,
                 "The parent of {} {} cannot be restored, so the statement has changed nothing. "
                 "That needs a reference to a primary key, and a deletion within the history "
                 "window. Select such conflicts with WHERE parent_json IS NOT NULL.",
-                conflict.table, key);
-  }
+                conflict.table, key_json(conflict.key));
   const auto changed = changed_cells(*parent->table, conflict.new_values.value_or("{}"));
   if (!changed) return bad_new_values(parent->writes.id);
   PTWOP_TRY(const auto rows, deleted_.with_ancestors(std::move(*parent)));
@@ -243,9 +240,7 @@ Result<void> RowChanges::correct(sqlite3* connection, const Conflict& conflict,
 Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& conflict,
                                                           bool is_deleted) {
   std::set<std::string> members;
-  const TableConversions* const converted =
-      version_ ? version_->log().conversions(prefix_of(conflict.id)) : nullptr;
-  if (!converted) return members;
+  if (!version_) return members;
   PTWOP_TRY(const auto conflicts, types::doc_conflicts(view_.state(), conflict.id));
   const auto lost = std::ranges::find(conflicts.lost, conflict.marker, &types::DocConflict::marker);
   if (lost == conflicts.lost.end()) return members;
@@ -256,7 +251,7 @@ Result<std::set<std::string>> RowChanges::foreign_members(const Conflict& confli
     const bool had_step = origin.has(one.first);
     return cells.own().has(one.first) ? !had_step : had_step || is_deleted;
   };
-  for (const auto& [member, steps] : *converted)
+  for (const auto& [member, steps] : cells.log().conversions(prefix_of(conflict.id)))
     if (std::ranges::any_of(steps, differs)) members.insert(member);
   return members;
 }

@@ -33,8 +33,7 @@ class SchemaChange {
   bool has_changed() const { return !changed_.empty(); }
   /// These return null if there is no such table.
   const Definition* named(const std::string& lower_case_name) const {
-    const auto found = by_name_.find(lower_case_name);
-    return found == by_name_.end() ? nullptr : found->second;
+    return value_at(by_name_, lower_case_name);
   }
   const Definition* table_of(std::string_view id) const {
     const auto found = changed_.find(prefix_of(id));
