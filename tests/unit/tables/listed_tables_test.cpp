@@ -101,11 +101,24 @@ TEST_CASE("listed tables: an upgrade without late writes lists nothing") {
   Trade all;
   all.upgrade(kTill, kTotals);
   all.write(kTill, kLateSale);
-  SUBCASE("concurrently, and offline on a new device") {}
-  SUBCASE("after a sync") { all.sync(); }
+  SUBCASE("concurrently") {}
+  SUBCASE("after a sync") {
+    all.sync();
+    all.upgrade(kPhone, kTrade + kTotals);
+  }
   all.upgrade(kVan, kTotals);
-  all.upgrade(kPhone, kTrade + kTotals);
   CHECK(all.on_both(kConflicts) == "[]");
+}
+
+TEST_CASE("listed tables: a new device that replays a step before its first sync lists nothing") {
+  Devices all(kTrade);
+  all.separate();
+  all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1)");
+  all.write(kTill, kLateSale);
+  all.upgrade(kTill, kTotals);
+  all.upgrade(kPhone, kTrade + kTotals);
+  CHECK(all.on(kPhone, kConflicts) == "[]");
+  CHECK(all.on(kTill, kConflicts) == "[]");
 }
 
 TEST_CASE("listed tables: a new device that leads has lacked all writes") {

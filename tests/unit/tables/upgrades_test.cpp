@@ -244,7 +244,8 @@ TEST_CASE("upgrades: nothing is computed from a value that has missed its conver
   CHECK(all.on(kVan, select) == "[[101],[201]]");
 }
 
-TEST_CASE("upgrades: a table that is filled from a value which has missed its conversion is listed") {
+TEST_CASE(
+    "upgrades: a table that is filled from a value which has missed its conversion is listed") {
   for (const std::string value : {"price", "price + 1"}) {
     const Script offers = release(3, {"CREATE TABLE offer(id INTEGER PRIMARY KEY, total)",
                                       "INSERT INTO offer SELECT id, " + value + " FROM item"});
@@ -256,7 +257,8 @@ TEST_CASE("upgrades: a table that is filled from a value which has missed its co
     all.upgrade(kTill, offers);
     all.sync();
     all.upgrade(kVan, kCents + offers);
-    CHECK(all.on_both("SELECT table_name FROM ptwop_conflicts WHERE row_key IS NULL") == R"([["offer"]])");
+    CHECK(all.on_both("SELECT table_name FROM ptwop_conflicts WHERE row_key IS NULL") ==
+          R"([["offer"]])");
   }
 }
 

@@ -33,8 +33,10 @@ Result<void> check_row(const View& view, Now now, std::string_view id, Error (*e
 }
 
 Error converted_row_has_changed() {
-  return fail(Code::other_version,
-              "Another member has just changed a row that this migration converts, so the schema was not changed. Run the migration again. It skips the values that it has converted already.");
+  return fail(
+      Code::other_version,
+      "Another member has just changed a row that this migration converts, so the schema was not "
+      "changed. Run the migration again. It skips the values that it has converted already.");
 }
 
 Result<void> check_rows(const View& view, Now now, const std::vector<Bytes>& ops) {

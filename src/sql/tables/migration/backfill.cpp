@@ -105,8 +105,10 @@ Result<void> Backfill::compare_cells(sqlite3* connection, const Table& its, cons
     }
     const bool was_shown = change.is_old && its.old->column_stored_as(column.member);
     const bool yields = record_.has(RowEvent::yielding, change.id);
-    PTWOP_TRY(verdicts[i], conversions_.judge({table, column, stored, cells[i], was_shown, !change.is_old, yields},
-                                 judge_value(column, cells[i], row[i], was_shown, history_), pass_ == Pass::check));
+    PTWOP_TRY(verdicts[i], conversions_.judge(
+                               {table, column, stored, cells[i], was_shown, !change.is_old, yields},
+                               judge_value(column, cells[i], row[i], was_shown, history_),
+                               pass_ == Pass::check));
     if (kept_references.contains(&column)) verdicts[i] = Verdict::keep_stored;
     if (verdicts[i] == Verdict::change) changed.insert(column.member);
     // A weak value stays weak, so that it loses to an edit which has not arrived.

@@ -11,7 +11,8 @@
 namespace ptwop::tables {
 
 Conversions::Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
-                         const MigrationRecord& record, const DataFlow& flows, LateWrites& late, DoubtMarks& marks)
+                         const MigrationRecord& record, const DataFlow& flows, LateWrites& late,
+                         DoubtMarks& marks)
     : view_(view), schema_(schema), version_(version), flows_(flows), late_(late), marks_(marks) {
   for (const auto& [prefix, table] : schema.base().tables)
     for (const std::string& member : table.known_members) known_.emplace(prefix, member);
@@ -225,16 +226,13 @@ Result<bool> Conversions::has_foreign_input(const Definition& table, const Colum
 }
 
 Result<void> Conversions::note_kept(const RowWrites& row, const Target& column,
-                                   const Provenance& origin, Standing standing) {
+                                    const Provenance& origin, Standing standing) {
   const auto flows = flows_.into(column);
   const auto has_had = [&origin](const Flow& flow) { return origin.has_all(flow.steps); };
   const bool is_earlier_result = origin.is_migration && std::ranges::all_of(flows, has_had);
+  if (!is_earlier_result && standing != Standing::done) return {};
   for (const Flow& flow : flows) {
     if (flow.inputs.empty()) continue;  // A constant, such as the time of the run.
-    // After a downgrade, only the user knows whether an ordinary write has converted it back.
-    if (flow.is_redo && !origin.is_migration && has_had(flow))
-      marks_.try_emplace(row.id, with_doubt({}, Reason::redone, column.member));
-    if (!is_earlier_result && standing != Standing::done) continue;
     PTWOP_TRY(const Findings own, late_.in_row(row, flow));
     if (lists_differing_result({own.lateness, own.has_newer, flow.reads_other_rows}))
       marks_.try_emplace(row.id, with_doubt({}, Reason::differs, column.member));
@@ -244,7 +242,7 @@ Result<void> Conversions::note_kept(const RowWrites& row, const Target& column,
 
 // The write would end the value's listing. An earlier run's result that has lost is no loss.
 Result<void> Conversions::note_overwritten(const RowWrites& row, const Column& column,
-                                          const Provenance& origin) {
+                                           const Provenance& origin) {
   bool is_listed =
       origin.op != row.insertion().id && version_.doubts().is_late(origin, row.id, column.member);
   if (view_.channel()->lost_values > 0) {
@@ -282,7 +280,8 @@ Result<Verdict> Conversions::judge(const Difference& difference, Verdict unversi
     assert(!origin->version || to_->includes(*origin->version));
     if (!view_.channel()->writable) PTWOP_CHECK(check_left_to_writers(difference.text()));
   }
-  PTWOP_TRY(const bool is_kept, verdict == Verdict::keep_stored ? true : has_foreign_input(table, column, row));
+  PTWOP_TRY(const bool is_kept,
+            verdict == Verdict::keep_stored ? true : has_foreign_input(table, column, row));
   if (lists && origin && is_kept && !is_seed)
     PTWOP_CHECK(note_kept(row, updates_of(table, column), *origin, standing));
   if (is_kept) return Verdict::keep_stored;
@@ -363,6 +362,11 @@ Result<void> Conversions::examine(const Definition& table, const RowWrites& row,
     if (column.in_key || !conversions.contains(column.member)) continue;
     PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row, column, cells[i]));
     const Standing standing = standing_of(origin, row.id, column.member);
+    // After a downgrade, only the user knows whether an ordinary write has converted it back.
+    for (const Flow& flow : flows_.into(updates_of(table, column)))
+      if (flow.is_redo && !flow.inputs.empty() && !origin.is_migration &&
+          origin.has_all(flow.steps) && cells[i].shown(column) != kNullCell)
+        marks_.try_emplace(row.id, with_doubt({}, Reason::redone, column.member));
     if (standing == Standing::ahead || standing == Standing::done) continue;
     const ColumnId id{table.prefix, column.member};
     const bool was_shown = old && old->column_stored_as(column.member);

@@ -11,7 +11,8 @@ class Conversions {
  public:
   /// All must outlive this object.
   Conversions(const View& view, OwnSchemaChange& schema, VersionChange& version,
-              const MigrationRecord& record, const DataFlow& flows, LateWrites& late, DoubtMarks& marks);
+              const MigrationRecord& record, const DataFlow& flows, LateWrites& late,
+              DoubtMarks& marks);
 
   /// Whether the migration advances the version.
   bool is_upgrade() const { return to_.has_value(); }
@@ -68,7 +69,8 @@ class Conversions {
                          Verdict unversioned);
   Result<void> note_kept(const RowWrites& row, const Target& column, const Provenance& origin,
                          Standing standing);
-  Result<void> note_overwritten(const RowWrites& row, const Column& column, const Provenance& origin);
+  Result<void> note_overwritten(const RowWrites& row, const Column& column,
+                                const Provenance& origin);
   /// Takes a change that is due on a device that may not write.
   Result<void> check_left_to_writers(std::string_view change) const;
   bool is_done(const Provenance& origin, const std::string& cell, const Steps& steps);

@@ -362,10 +362,11 @@ Result<void> Migration::check_trailing_copies() {
     const bool has_version = !schema_.base().own->steps.empty();
     PTWOP_TRY(const auto ids, types::scan_keys(view_.state(), types::Space::state,
                                                types::keys_with(target.prefix), 1));
-    if (schema_.base().table_of(target.prefix)
-            ? has_version && backfill_->has_ops() &&
-                  (is_table_copy || target.action == Target::Action::update)
-            : ids.empty() && (has_version || is_table_copy))
+    const bool moves_values = is_table_copy
+                                  ? ids.empty() || backfill_->has_ops()
+                                  : target.action == Target::Action::update && backfill_->has_ops();
+    if (schema_.base().table_of(target.prefix) ? has_version && moves_values
+                                               : ids.empty() && (has_version || is_table_copy))
       return fail(
           Code::invalid_params,
           "This migration copies values into {}, but records no step, so the edits of other "

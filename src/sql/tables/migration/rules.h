@@ -85,9 +85,9 @@ enum class Violation : uint8_t { other, key, unique, check };
 /// Of a statement that has failed. Merged rows can make it fail where one database would not.
 struct FailureFacts {
   Violation violation;
-  bool can_replace;  ///< It is a plain INSERT into a table from before the migration.
+  bool can_replace;      ///< It is a plain INSERT into a table from before the migration.
   bool meets_converted;  ///< It writes or copies a table that another device has converted.
-  bool adds_unique;     ///< It indexes or copies a whole table that several devices have written.
+  bool adds_unique;      ///< It indexes or copies a whole table that several devices have written.
 };
 enum class Retry : uint8_t {
   none,

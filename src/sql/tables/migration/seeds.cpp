@@ -135,7 +135,8 @@ Result<std::set<const Definition*>> Seeds::decide() {
       PTWOP_TRY(const Earlier* const earlier, earlier_seeds(*candidate.table, *candidate.flow));
       PTWOP_TRY(const bool is_due, is_new(candidate, *earlier));
       if (!is_due && !is_referred_to(id, candidate)) continue;
-      if (!is_due && !earlier->unrepeated.empty()) marks_.try_emplace(id, with_doubt({}, Reason::extra_seed));
+      if (!is_due && !earlier->unrepeated.empty())
+        marks_.try_emplace(id, with_doubt({}, Reason::extra_seed));
       accepted_.insert(id);
       tables.insert(candidate.table);
       note_written(*candidate.table, candidate.row);
