@@ -77,6 +77,7 @@ APPS = {
         # Both revoke one token, at different times.
         conflicts=("value oauth2_provider_refreshtoken.revoked", "value oauth2_provider_refreshtoken.updated"),
         collision=("unique oauth2_provider_accesstoken", "foreign_key oauth2_provider_refreshtoken"),
+        whole_tables=("oauth2_provider_accesstoken", "oauth2_provider_refreshtoken"),
     ),
     "celery-beat": App(
         "celery_beat_tasks",
