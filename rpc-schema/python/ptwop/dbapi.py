@@ -432,6 +432,9 @@ class Connection(BaseConnection):
             self._session_at_begin, self._unsent_session = self._session, {**self._with_types(self._session), "foreign_keys": False}
         migration.open()
         try:
+            early_queries, migration.early_queries = migration.early_queries, {}
+            for query, used in early_queries.values():
+                self._attempt([query], used)
             results = self._attempt(statements, functions)
         except BaseException:
             migration.abort()
@@ -444,6 +447,8 @@ class Connection(BaseConnection):
 
     def _end_migration(self) -> None:
         """Drops a transaction that the program has left open, and ends the migration. The next write begins another."""
+        if self._migration:
+            self._migration.early_queries.clear()
         if not self._closed and self._migration and self._migration.tx:
             self._guarded(self._finish_migration)
 
@@ -641,6 +646,8 @@ class Connection(BaseConnection):
             if outermost:  # A SAVEPOINT that fails begins no transaction.
                 self._rollback()
             raise
+        if self._migration and not self._migration.tx and verb != "pragma":
+            self._migration.early_queries[statement.text] = bound, used
         if step.results[0].get("more"):  # Outside a transaction, sql.exec has no cursor.
             raise DataError("The statement was executed, but its result exceeds the response limit (4 MiB)")
         if outermost or (self._savepoints and verb in ("savepoint", "release", "rollback")):
@@ -732,7 +739,8 @@ class Connection(BaseConnection):
         except errors.AppBehind:
             if not self._migration:
                 raise
-        return self._client.sql.query(*arguments, **options | {"stale": True})
+        options["stale"] = True
+        return self._client.sql.query(*arguments, **options)
 
     def _query(self, bound: SqlExecStatements, functions: Used = ()) -> Result:
         """Runs a query outside a transaction. If its cursor is lost, runs it again from the start."""

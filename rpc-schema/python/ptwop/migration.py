@@ -6,6 +6,8 @@ from sqlite3 import OperationalError
 
 from ptwop import errors
 from ptwop.exchange import Disconnected
+from ptwop.functions import Used
+from ptwop.methods import SqlExecStatements
 from ptwop.sqlite_errors import locked
 from ptwop.transactions import Transactions, UnknownOutcome
 
@@ -19,6 +21,8 @@ class Migration:
         self._transactions = transactions
         self.tx = ""
         """Empty until the migration has begun, and after `end`."""
+        self.early_queries: dict[str, tuple[SqlExecStatements, Used]] = {}
+        """The queries before the first write, by their text. The daemon must see them too, because writes may depend on them."""
         self._is_aborted = False
         self._earlier_exception: BaseException | None = None
 

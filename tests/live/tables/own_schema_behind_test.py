@@ -1,4 +1,4 @@
-"""What still reads on a device whose app is behind: migrations of the DB-API and the shell, and exports.
+"""The reads of migrations and exports: they pass on a device whose app is behind, and the daemon sees those of a migration.
 
 Run it when you change `sql/tables/versions`, `ctl/sql`, `rpc-schema/python/ptwop/dbapi.py`.
 """
@@ -9,7 +9,7 @@ import sqlite3
 import sys
 import unittest
 
-from daemon import REPO
+from daemon import REPO, wait_until
 from own_schema_case import DevicesCase
 
 sys.path.insert(0, str(REPO / "rpc-schema/python"))
@@ -84,6 +84,22 @@ class Behind(DevicesCase):
         self.assertIn("CHECK (price > 0)", self.output("sql", "shop", ".schema item"))
         for command in ("status", "doctor"):
             self.assertIn("behind", self.output(command))
+
+
+class EarlyQueries(DevicesCase):
+    def test_a_query_before_the_first_write_is_part_of_the_migration(self):
+        van = self.device("van")
+        for daemon in (self.till, van):
+            daemon.ctl("sql", "shop", "--migration", f"CREATE TABLE total(id INTEGER PRIMARY KEY, n); {INSTALL}").check_returncode()
+        self.write(self.till, "INSERT INTO item VALUES (1, 'tea', 4)", "INSERT INTO total VALUES (1, 0)")
+        self.sync(van)
+        self.write(van, "INSERT INTO item VALUES (2, 'gin', 5)")
+        for daemon in (self.till, van):
+            with contextlib.closing(dbapi.connect("shop", socket=str(daemon.socket_path), migration=True, isolation_level=None)) as tool:
+                tool.execute("UPDATE total SET n = ?", tool.execute("SELECT sum(price) FROM item").fetchone())
+                tool.execute("PRAGMA user_version = 2")
+            self.sync(van)
+        wait_until(lambda: self.rows(van, "SELECT table_name FROM ptwop_conflicts WHERE row_key IS NULL") == [["total"]])
 
 
 if __name__ == "__main__":
