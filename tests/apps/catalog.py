@@ -99,7 +99,7 @@ APPS = {
         # Both create one study. It is merged, but its direction has a column outside UNIQUE.
         conflicts=("unique study_directions",),
         unconverted=("trial_params", "trial_values"),
-        whole_tables=("trial_values",),
+        whole_tables=("trial_params", "trial_values"),
     ),
     "mlflow": App(
         "mlflow_runs",
