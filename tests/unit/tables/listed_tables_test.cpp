@@ -58,6 +58,14 @@ TEST_CASE("listed tables: a step lists one only if it may depend on other rows")
       {rebuild("sale", columns, " SELECT id, item, name, sum(qty) OVER (ORDER BY id)"),
        R"([["sale"]])"},
       {{"DELETE FROM item WHERE id NOT IN (SELECT item FROM sale)"}, kItemListed},
+      {{"DELETE FROM item WHERE id NOT IN (SELECT id FROM sale)"}, kItemListed},
+      {{"CREATE TABLE k(id INTEGER PRIMARY KEY)", "INSERT INTO k SELECT item FROM sale",
+        "DELETE FROM item WHERE id NOT IN k", "DROP TABLE k"},
+       kItemListed},
+      {{"UPDATE OR IGNORE sale SET qty = 1"}, R"([["sale"]])"},
+      {{"UPDATE sale SET qty = 1", "UPDATE item SET price = changes()"}, kItemListed},
+      {{"UPDATE sale SET qty = 1", "UPDATE item SET price = 2"}, "[]"},
+      {{"DELETE FROM sale RETURNING qty", "UPDATE item SET price = 3"}, kItemListed},
       {{"UPDATE item SET price = qty FROM sale WHERE item = item.id"}, kItemListed},
       {{"UPDATE item SET price = (SELECT count(*) FROM item JOIN sale USING (name))"}, kItemListed},
       {{"CREATE TABLE old(" + columns + ")", "INSERT INTO old SELECT * FROM sale"}, R"([["old"]])"},
@@ -116,9 +124,22 @@ TEST_CASE("listed tables: a new device that replays a step before its first sync
   all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1)");
   all.write(kTill, kLateSale);
   all.upgrade(kTill, kTotals);
-  all.upgrade(kPhone, kTrade + kTotals);
+  SUBCASE("in one migration") { all.upgrade(kPhone, kTrade + kTotals); }
+  SUBCASE("in two") {
+    for (const Script& step : {kTrade, kTotals}) all.upgrade(kPhone, step);
+  }
   CHECK(all.on(kPhone, kConflicts) == "[]");
   CHECK(all.on(kTill, kConflicts) == "[]");
+}
+
+TEST_CASE("listed tables: a write that only a later run makes counts") {
+  const std::string count = "SELECT count(*) FROM sale WHERE qty = 5";
+  Trade all;
+  all.upgrade(kTill, release(2, {count}));
+  all.write(kVan, kLateSale);
+  all.sync();
+  all.upgrade(kVan, release(2, {count, "UPDATE item SET price = price * 10"}));
+  CHECK(all.on_both(kWholeTables) == kItemListed);
 }
 
 TEST_CASE("listed tables: a new device that leads has lacked all writes") {

@@ -112,6 +112,21 @@ TEST_CASE("migration record: REPLACE deletes a user's row that is in its way") {
   CHECK(all.on_both(kConflicts) == "[]");
 }
 
+TEST_CASE("migration record: a step inserts a row that an older version has deleted") {
+  for (const std::string verb : {"INSERT", "REPLACE"}) {
+    const Script add = release(2, {verb + " INTO item VALUES (1, 'new', 50)"});
+    Devices all(kItems);
+    all.write(kTill, "INSERT INTO item VALUES (1, 'tea', 1)");
+    all.write(kTill, "DELETE FROM item");
+    all.upgrade(kTill, add);
+    CHECK(all.on_both(kPrices) == "[[50]]");
+    all.write(kTill, "DELETE FROM item");
+    all.sync();
+    all.upgrade(kVan, add);
+    CHECK(all.on_both(kPrices) == "[]");
+  }
+}
+
 TEST_CASE("migration record: a copy outside a step is refused") {
   Script script = rebuild("item", "id INTEGER PRIMARY KEY, name NOT NULL, price", " SELECT *");
   Devices all(kItems);

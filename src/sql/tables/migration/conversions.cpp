@@ -326,7 +326,7 @@ Steps Conversions::deleting_steps(const std::string& prefix) const {
 Result<bool> Conversions::may_seed_again(const types::DocRow& deleted) {
   if (!to_ || deleted.over <= deleted.root) return false;
   PTWOP_TRY(const Provenance origin, version_.cells().origin_of(deleted, deleted.over));
-  return origin.is_migration && version_.cells().is_known(origin);
+  return version_.cells().is_known(origin);
 }
 
 bool Conversions::is_alone() const {

@@ -38,7 +38,7 @@ class Conversions {
   Result<Verdict> judge(const Difference& difference, Verdict unversioned, bool lists);
   /// Takes a row that the migration has deleted. Fails instead of returning `refuse`.
   Result<Deletion> judge(const Definition& table, const RowWrites& row);
-  /// Whether the row may become a seed, because an earlier migration has deleted it, and no user.
+  /// Whether the row may become a seed, because a version before this migration has deleted it.
   Result<bool> may_seed_again(const types::DocRow& deleted);
   /// Whether no other writer's version has reached this device, as before its first sync.
   bool is_alone() const;

@@ -297,8 +297,9 @@ Result<bool> Migration::end_statement(sqlite3* connection, std::string_view sql,
     PTWOP_CHECK(SeedReferences(view_, record_)
                     .check_lookup(connection, sql, args, schema_.finder(), version_.to()));
   const auto& copy = statement.copy;
-  RecordedStatement recorded = record_.describe(
-      {sql, effects, copy ? &*copy : nullptr, statement.is_muted, statement.ignores});
+  RecordedStatement recorded =
+      record_.describe({sql, effects, copy ? &*copy : nullptr, statement.is_muted,
+                        statement.ignores, args && args->items.size() + args->members.size() > 0});
   recorded.is_plain_copy &= !statement.fills_old_table;
   recorded.rewritten.merge(statement.rewritten);
   record_.add(std::move(recorded));

@@ -22,13 +22,13 @@ bool is_selective(std::string_view sql, const Definition& table, const Column& a
   if (std::string_view verb = sql; !sql::take_verb(verb).is({"update", "with"})) return true;
   const auto terms = terms_of(sql);
   std::string_view rest = text_of(from_word(terms, {"where"}));
-  const bool has_subquery = has_token(rest, {"select"});
+  const bool is_plain = !has_subquery(rest);
   while (const sql::Token token = sql::take_token(rest)) {
     const Column* const column = table.column_named(name_of(token));
     std::string_view ahead = rest;
     const sql::Token next = sql::take_token(ahead);
     const bool is_key = (column && column->in_key) || table.is_rowid(name_of(token));
-    if (is_key && !has_subquery && next.is({"=", "==", "in"})) return true;
+    if (is_key && is_plain && next.is({"=", "==", "in"})) return true;
     if (column == &assigned &&
         (next.is({"isnull"}) || (next.is({"is"}) && sql::take_token(ahead).is({"null"}))))
       return true;
@@ -121,13 +121,28 @@ RecordedStatement MigrationRecord::describe(const Executed& statement) const {
     describe_copy(statement, out);
     return out;
   }
-  out.reads_other_rows = effects.selects || effects.is_indirect;
-  out.follows_query = std::ranges::any_of(steps_.back().statements, [](const auto& earlier) {
-    return earlier.is_query && !earlier.read.empty();
-  });
-  // The rows that an UPDATE or DELETE finds decide how often its triggers fire.
+  std::string_view verb = statement.sql;
+  const bool may_clash = sql::take_verb(verb).is({"update"}) && sql::take_token(verb).is({"or"});
+  out.reads_other_rows =
+      effects.selects || effects.is_indirect || may_clash || has_subquery(statement.sql);
+  const bool may_be_count = has_token(statement.sql, {"changes", "total_changes"}) ||
+                            (statement.has_arguments &&
+                             std::ranges::all_of(out.read, &std::string::empty, &ColumnId::second));
+  for (const RecordedStatement& earlier : steps_.back().statements) {
+    out.follows_query |= earlier.is_query && !earlier.read.empty();
+    // The app also learns how many rows a statement has changed.
+    for (const Target& target : earlier.written)
+      if (may_be_count && target.action != Target::Action::insert &&
+          !out.written.contains(target)) {
+        out.read.emplace(target.prefix, "");
+        out.reads_other_rows = true;
+      }
+  }
+  out.is_query = has_term(statement.sql, {"returning"}) && !effects.inserts;
+  // The rows that an UPDATE or DELETE finds decide its triggers, its clashes and its result.
   for (const Target& target : out.written)
-    if (effects.is_indirect && target.action != Target::Action::insert)
+    if ((effects.is_indirect || may_clash || out.is_query) &&
+        target.action != Target::Action::insert)
       out.read.emplace(target.prefix, "");
   return out;
 }

@@ -32,9 +32,9 @@ struct RecordedStatement {
   std::map<ColumnId, bool> assigned;
   /// The tables whose rows may get other values without an UPDATE, by a copy or by REPLACE.
   std::set<std::string> rewritten;
-  ColumnIds lacked;             ///< After a change of the schema: the old columns that are gone.
-  std::string copied, dropped;  ///< Prefixes.
-  bool is_query = false;
+  ColumnIds lacked;               ///< After a change of the schema: the old columns that are gone.
+  std::string copied, dropped;    ///< Prefixes.
+  bool is_query = false;          ///< It returns old rows to the app.
   bool follows_query = false;     ///< The app may have computed it from the step's queries.
   bool reads_other_rows = false;  ///< Than the one that it writes.
   bool skips_existing = false;    ///< It may insert only the rows that its table lacks.
@@ -87,6 +87,7 @@ class MigrationRecord {
     const CopyStatement* copy = nullptr;
     bool is_rebuild = false;  ///< The copy brings a table's rows back from a temporary one.
     bool ignores = false;     ///< See Insert.
+    bool has_arguments = false;
   };
   /// Call before the statement's copy changes any name.
   RecordedStatement describe(const Executed& statement) const;

@@ -120,9 +120,9 @@ std::optional<CopyStatement> parse_copy(sqlite3* connection, std::string_view sq
   CopyStatement out{insert.table, source, {lower(source->name())}};
   if (name + 1 == end) out.whole_table = text_of({terms.data(), &*name + 1});
   out.is_plain = !out.whole_table.empty();
-  out.is_row_wise =
-      !has_token(text_of({insert.source.begin() + 1, end}), {"select", "over", "join", "group"}) &&
-      !has_term(text_of({name, end}), {","});
+  const std::string_view query = text_of(insert.source.subspan(1));
+  out.is_row_wise = !has_subquery(query) && !has_token(query, {"over", "join", "group"}) &&
+                    !has_term(text_of({name, end}), {","});
   for (size_t i = 0; i < std::min(targets.size(), items.size()); ++i) {
     std::string_view text = targets[i];
     const Column* const target = insert.table->column_named(name_of(sql::take_token(text)));

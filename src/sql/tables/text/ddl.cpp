@@ -59,6 +59,12 @@ bool has_token(std::string_view text, std::initializer_list<std::string_view> wo
   return false;
 }
 
+bool has_subquery(std::string_view text) {
+  for (sql::Token before; const sql::Token token = sql::take_token(text); before = token)
+    if (token.is({"select"}) || (before.is({"in"}) && !token.is({"("}))) return true;
+  return false;
+}
+
 std::string normalized(std::string_view text) {
   std::string out;
   for (; const sql::Token token = sql::take_token(text); out += ' ')

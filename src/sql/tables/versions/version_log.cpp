@@ -56,18 +56,23 @@ const Run& VersionLog::add_run(Run run, bool has_changes) {
 }
 
 // A new device that replays a step offline lacks all writes. That does no harm if it has inserted
-// nothing, and another device has run the step without knowing of it.
+// nothing, and a device with more of the channel has run the step without knowing of it.
 void VersionLog::find_first_runs() {
+  const auto weight = [](const Run& run) {
+    return run.from->recorded().empty()                     ? 0
+           : run.has_ops || run.upgrade.examined.size() > 1 ? 2
+                                                            : 1;
+  };
   for (const Run& run : runs_) {
     if (!run.lists_tables()) continue;
     const Report& report = *run.upgrade.report;
     for (const Step step : *report.first_steps) {
       const auto has_seeds = [step](const auto& table) { return table.second.contains(step); };
       const auto is_independent = [&](const Run& other) {
-        return !other.from->recorded().empty() && other.includes(step) &&
+        return weight(other) > weight(run) && other.includes(step) &&
                !other.has_received(run.entry);
       };
-      if (!run.from->recorded().empty() || std::ranges::any_of(report.results, has_seeds) ||
+      if (std::ranges::any_of(report.results, has_seeds) ||
           std::ranges::none_of(runs_, is_independent))
         first_runs_[step].push_back(&run);
     }
@@ -122,10 +127,14 @@ Result<std::shared_ptr<const VersionLog>> VersionLog::load(const View& view) {
     const Version* const from = log->intern(content.upgrade ? content.upgrade->from : Steps());
     if (is_unreported) log->unreported_.push_back({from, entry.version, entry.wall_ms});
     if (content.upgrade) {
-      const Run& run = log->add_run(
-          {{from, entry.version, entry.wall_ms}, run_id, entry.op, std::move(*content.upgrade)},
-          content.changes.has_value());
-      if (!earlier.empty() && earlier.back().is_migrating) earlier.back().run = &run;
+      const bool has_ops = !earlier.empty() && earlier.back().is_migrating;
+      const Run& run = log->add_run({{from, entry.version, entry.wall_ms},
+                                     run_id,
+                                     entry.op,
+                                     has_ops,
+                                     std::move(*content.upgrade)},
+                                    content.changes.has_value());
+      if (has_ops) earlier.back().run = &run;
     }
     for (const auto& change : content.changes.value_or(StepChanges())) {
       log->data_steps_[change.first].insert(entry.version);

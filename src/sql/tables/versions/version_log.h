@@ -20,6 +20,7 @@ struct Advance {
 struct Run : Advance {
   RunId id;
   types::OpId entry;
+  bool has_ops;
   Upgrade upgrade;  ///< Without its conversions, uses and dependencies, which the log has.
 
   /// Whether the operation had reached the device before this run. It may be false if the run has
