@@ -89,7 +89,8 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
   Impl& e = *impl_;
   World& world = e.world;
   if (!valid_name(name)) return e.refuse(done, bad_name());
-  if (!types::find_type(type))
+  const types::Type* const known_type = types::find_type(type);
+  if (!known_type)
     return e.refuse(done, fail(Code::invalid_params,
                                "'{}' is not a channel type that this version supports", type));
   if (e.channels.find(name)) return e.refuse(done, name_taken(name));
@@ -122,7 +123,7 @@ void Engine::create(std::string name, std::string type, bool is_public, Done<Cha
     channel.govern({access::encode(op)});
   if (kept.tombstone_ms) channel.govern({access::encode(access::TombstonesOp{*kept.tombstone_ms})});
   // The default is stored too, because 0.7.0 has the other one.
-  if (channel.view()->has(types::Feature::own_schema))
+  if (known_type->has(types::Feature::own_schema))
     channel.govern({access::encode(access::UpgradeOp{upgrades.is_required})});
   world.turn.reply(std::move(done), channel.view());
 }

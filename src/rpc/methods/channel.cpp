@@ -196,7 +196,8 @@ Result<void> check_own_schema(std::string_view parameter, const types::Type& typ
 
 Result<engine::UpgradeSettings> upgrades_of(const ChannelCreateParams& params,
                                             const types::Type& type) {
-  if (params.require_upgrade) PTWOP_CHECK(check_own_schema("require_upgrade", type));
+  if (params.require_upgrade.value_or(false))
+    PTWOP_CHECK(check_own_schema("require_upgrade", type));
   if (params.journal) PTWOP_CHECK(check_own_schema("journal", type));
   if (params.journal && !access::is_journal_name(*params.journal))
     return fail(Code::invalid_params,

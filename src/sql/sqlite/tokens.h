@@ -49,4 +49,11 @@ inline std::string name_of(const Token& token) {
   return token.is_quoted() ? token.unquoted() : std::string(token.source);
 }
 
+/// Whether one of the tokens of `text` is one of these lower-case keywords.
+inline bool has_token(std::string_view text, std::initializer_list<std::string_view> words) {
+  while (const Token token = take_token(text))
+    if (token.is(words)) return true;
+  return false;
+}
+
 }  // namespace ptwop::sql

@@ -7,18 +7,9 @@
 #include "sql/sqlite/tokens.h"
 
 namespace ptwop::sql {
-namespace {
-
-bool contains_word(std::string_view sql, std::initializer_list<std::string_view> words) {
-  while (const Token token = take_token(sql))
-    if (token.is(words)) return true;
-  return false;
-}
-
-}  // namespace
 
 Result<void> add_unreported_reads(sqlite3* connection, std::string_view sql, Effects& effects) {
-  if (!effects.selects && !(effects.inserts && contains_word(sql, {"select"}))) return {};
+  if (!effects.selects && !(effects.inserts && has_token(sql, {"select"}))) return {};
   std::string_view rest = sql;
   const std::string_view statement(take_verb(rest).source.begin(), sql.end());
   constexpr int kOpcode = 1, kRootPage = 3, kDatabase = 4;  // https://sqlite.org/opcode.html
@@ -31,7 +22,7 @@ Result<void> add_unreported_reads(sqlite3* connection, std::string_view sql, Eff
     return true;
   }));
 
-  bool joins_by_name = contains_word(sql, {"using", "natural"});
+  bool joins_by_name = has_token(sql, {"using", "natural"});
   std::set<std::string> opened;
   PTWOP_CHECK(execute(connection, "SELECT rootpage, tbl_name, type, sql FROM main.sqlite_schema",
                       [&](sqlite3_stmt* row) {
@@ -39,7 +30,7 @@ Result<void> add_unreported_reads(sqlite3* connection, std::string_view sql, Eff
                           opened.insert(text_at(row, 1));
                         const std::string type = text_at(row, 2);
                         if (effects.is_indirect && (type == "view" || type == "trigger"))
-                          joins_by_name |= contains_word(text_at(row, 3), {"using", "natural"});
+                          joins_by_name |= has_token(text_at(row, 3), {"using", "natural"});
                         return true;
                       }));
   for (const std::string& table : opened) {

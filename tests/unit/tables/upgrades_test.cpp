@@ -468,10 +468,14 @@ TEST_CASE("upgrades: a condition on a key or on NULL does not hide a conversion"
   std::string condition = "id > 0";
   SUBCASE("a range") {}
   SUBCASE("another column") { condition = "name IS NULL"; }
-  SUBCASE("a subquery") { condition = "id IN (SELECT id FROM item)"; }
+  std::string listed = R"([["unconverted",1,1]])";
+  SUBCASE("a subquery") {
+    condition = "id IN (SELECT id FROM item)";
+    listed = R"([["unconverted",null,null],["unconverted",1,1]])";
+  }
   all.upgrade(kTill, release(2, {kCents[0] + " WHERE " + condition}));
   all.write(kVan, "INSERT INTO item VALUES (1, NULL, 1)");
-  CHECK(all.on(kTill, kConflicts) == R"([["unconverted",1,1]])");
+  CHECK(all.on(kTill, kConflicts) == listed);
 }
 
 TEST_CASE("upgrades: an equal seed of a later release leaves a converted one as it is") {

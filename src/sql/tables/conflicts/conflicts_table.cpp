@@ -4,9 +4,7 @@
 
 #include "access/identity.h"
 #include "sql/sqlite/virtual_table.h"
-#include "sql/tables/conflicts/conflict_context.h"
 #include "sql/tables/conflicts/deleted_rows.h"
-#include "sql/tables/schema/row.h"
 
 namespace ptwop::tables {
 namespace {
@@ -23,6 +21,46 @@ constexpr int kFilteredColumns = 3, kValueColumn = 4, kDetailColumn = 5, kRestor
               kCauseColumn = 16, kOtherColumn = 17, kNewValuesColumn = 18;
 /// A join reads the table many times, so a cursor keeps up to this many rows.
 constexpr size_t kCachedConflictsMax = 10'000;
+
+/// What a person needs in order to decide a conflict.
+struct ConflictContext {
+  /// The row as a JSON object, even if it is hidden or deleted. Empty if there is none.
+  std::string row;
+  /// For an unconverted row, its values in the columns that this device lacks, as a JSON object.
+  std::string other;
+  /// Of the value that has won, the deletion, or the row that hides this one. For other conflicts,
+  /// of the row's last change.
+  std::optional<list::PublicKey> writer;
+  uint64_t time_ms = 0;
+};
+
+Result<ConflictContext> context_of(const View& view, const Schema& schema,
+                                   const Conflict& conflict) {
+  ConflictContext out;
+  const Definition* const table = schema.finder()(lower(conflict.table));
+  if (!table || conflict.key.size() != table->key.size()) return out;
+  const auto id = conflict.id.empty() ? row_id(*table, conflict.key) : conflict.id;
+  if (!id || !id->starts_with(table->prefix)) return out;
+  const engine::StateView state = view.state();
+  PTWOP_TRY(const auto row, RowWrites::read(state, *id, table->is_own));
+  PTWOP_TRY(const auto lost, row ? types::DocConflicts() : types::doc_conflicts(state, *id));
+  append_row_json(out.row, *table,
+                  row_from(*table, conflict.key, row ? row->object : lost.deleted));
+  if (row && conflict.kind == "unconverted") out.other = members_json(row->object, table);
+
+  PTWOP_TRY(const auto stored,
+            types::Document::row(state, conflict.rival.empty() ? *id : conflict.rival));
+  if (!stored) return out;
+  types::Rank write = row ? stored->shown : stored->over;
+  if (const Column* const column = table->column_named(conflict.column);
+      row && column && conflict.kind == "value")
+    write = row->of_cell(*column, stored_cells(*table, row->object)[table->index_of(*column)]);
+  if (write == types::Rank{}) return out;
+  out.time_ms = types::written_ms(write);
+  if (types::is_tombstone(write)) return out;  // An admin has written it.
+  PTWOP_TRY(out.writer, Writers(view).of(*stored, write.id));
+  return out;
+}
 
 struct ConflictsTable : sqlite3_vtab {
   sqlite3* handle;

@@ -153,7 +153,8 @@ Result<void> Backfill::scan(sqlite3* connection, const Table& table, const Cells
 // A new device replays old migrations. Their deletion would also hit the row that a user of another
 // device has since written with that key.
 Bytes Backfill::withdrawing_patch(const RowWrites& row) const {
-  if (!conversions_.is_alone()) return {};
+  const auto roster = view_.channel()->roster();
+  if (!roster || version_.log().has_other_writer(roster->me)) return {};
   std::vector<types::PatchedPlace> removed;
   bool is_own_seed = !types::has_put(row.stored);
   each_member(row.object, [&](std::string_view name, BytesView) {

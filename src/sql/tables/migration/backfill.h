@@ -36,8 +36,7 @@ class Backfill {
   Result<void> finish(const std::set<std::string>& unseen);
   bool has_ops() const { return !pending_.empty() || !deleted_.empty() || !marks_.empty(); }
   /// Adds some operations for the tables that have passed, between the entries for the version.
-  /// Adds the ids of the rows that get ordinary writes to `overwritten`. Returns false at their
-  /// end.
+  /// Adds the ids of the rows that get ordinary writes to `overwritten`. Returns false when done.
   Result<bool> add_ops(sqlite3* connection, OpBatch& batch, std::vector<std::string>& overwritten);
 
  private:

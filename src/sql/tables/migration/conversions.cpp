@@ -129,11 +129,6 @@ void Conversions::attribute(const Difference& difference) {
   add_conversion(id, steps.empty() && was_shown ? last_steps_ : steps, was_shown);
 }
 
-// A drop under format 6 may have been a downgrade.
-bool Conversions::resets(const ColumnId& column) const {
-  return revived_.contains(column) && dropped_.contains(column);
-}
-
 Error Conversions::refusal(std::string_view change, const Provenance* origin) const {
   if (origin)
     return fail(
@@ -327,11 +322,6 @@ Result<bool> Conversions::may_seed_again(const types::DocRow& deleted) {
   if (!to_ || deleted.over <= deleted.root) return false;
   PTWOP_TRY(const Provenance origin, version_.cells().origin_of(deleted, deleted.over));
   return version_.cells().is_known(origin);
-}
-
-bool Conversions::is_alone() const {
-  const auto roster = view_.channel()->roster();
-  return roster && !version_.log().has_other_writer(roster->me);
 }
 
 // Once a device has run the step, all must be able to. The old rows are then listed.

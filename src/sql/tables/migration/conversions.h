@@ -40,8 +40,6 @@ class Conversions {
   Result<Deletion> judge(const Definition& table, const RowWrites& row);
   /// Whether the row may become a seed, because a version before this migration has deleted it.
   Result<bool> may_seed_again(const types::DocRow& deleted);
-  /// Whether no other writer's version has reached this device, as before its first sync.
-  bool is_alone() const;
   /// Records which of the row's values the migration has covered. Call it for each row of the
   /// tables that it converts or deletes from. `is_present` is false if the migration has not seen
   /// the row, or `was_deleted`.
@@ -79,8 +77,9 @@ class Conversions {
   Steps converting_steps(const ColumnId& column) const;
   void add_conversion(const ColumnId& column, const Steps& steps, bool has_changed);
   void add_revived(const ColumnId& column, const Steps& steps);
-  /// Whether the old values of a column that was dropped and added again are replaced.
-  bool resets(const ColumnId& column) const;
+  /// Whether the old values of a column that was dropped and added again are replaced. A drop under
+  /// format 6 may have been a downgrade.
+  bool resets(const ColumnId& id) const { return revived_.contains(id) && dropped_.contains(id); }
   /// Takes a row from before a table was dropped and created again.
   Result<void> check_dropped_row(const Definition& table, const RowWrites& row);
   Error refusal(std::string_view change, const Provenance* origin) const;

@@ -2,33 +2,24 @@
 
 namespace ptwop::tables {
 
-void Findings::add(const Findings& more) {
-  has_rows |= more.has_rows;
-  lateness = std::max(lateness, more.lateness);
-  has_newer |= more.has_newer;
-}
-
-Findings LateWrites::in_write(const Provenance& origin, const std::string& cell, const Flow& flow) {
-  Findings found{.has_rows = true, .has_newer = origin.has_any(flow.steps)};
-  for (const Step step : flow.steps)
-    found.lateness = std::max(found.lateness, version_.cells().lateness_of(origin, cell, step));
-  return found;
-}
-
 Result<Findings> LateWrites::in_row(const RowWrites& row, const Flow& flow) {
-  CellVersions& versions = version_.cells();
-  const types::Rank insertion = row.insertion();
-  PTWOP_TRY(const Provenance inserted, versions.origin_of(row.stored, insertion));
-  Findings found = in_write(inserted, cell_name(row.id, {}), flow);
+  Findings found;
+  const auto add = [&](const types::Rank& write, const std::string& member) -> Result<void> {
+    PTWOP_TRY(const Provenance origin, version_.cells().origin_of(row.stored, write));
+    found.add({.has_rows = true, .has_newer = origin.has_any(flow.steps)});
+    for (const Step step : flow.steps)
+      found.add(
+          {.lateness = version_.cells().lateness_of(origin, cell_name(row.id, member), step)});
+    return {};
+  };
+  PTWOP_CHECK(add(row.insertion(), {}));
   const Definition* const table = schema_.base().table_of(row.id);
   if (!table) return found;
   const std::vector<StoredCell> cells = stored_cells(*table, row.object);
   for (size_t i = 0; i < cells.size(); ++i) {
     const Column& column = table->columns[i];
-    if (!flow.inputs.contains({table->prefix, column.member})) continue;
-    PTWOP_TRY(const Provenance origin,
-              versions.origin_of(row.stored, row.of_cell(column, cells[i])));
-    found.add(in_write(origin, cell_name(row.id, column.member), flow));
+    if (flow.inputs.contains({table->prefix, column.member}))
+      PTWOP_CHECK(add(row.of_cell(column, cells[i]), column.member));
   }
   return found;
 }

@@ -11,7 +11,11 @@ struct Findings {
   Lateness lateness = Lateness::none;
   bool has_newer = false;  ///< A writer had run the flow's step.
 
-  void add(const Findings& more);
+  void add(const Findings& more) {
+    has_rows |= more.has_rows;
+    lateness = std::max(lateness, more.lateness);
+    has_newer |= more.has_newer;
+  }
 };
 
 class LateWrites {
@@ -25,8 +29,6 @@ class LateWrites {
   Result<Findings> in_tables(const Flow& flow, const std::set<std::string>& skipped = {});
 
  private:
-  Findings in_write(const Provenance& origin, const std::string& cell, const Flow& flow);
-
   const engine::StateView state_;
   const OwnSchemaChange& schema_;
   VersionChange& version_;

@@ -437,10 +437,4 @@ Result<void> Migration::check(sqlite3* connection) {
   return {};
 }
 
-Result<bool> Migration::add_ops(sqlite3* connection, OpBatch& batch,
-                                std::vector<std::string>& overwritten) {
-  if (!view_.channel()->writable) return false;
-  return backfill_->add_ops(connection, batch, overwritten);
-}
-
 }  // namespace ptwop::tables

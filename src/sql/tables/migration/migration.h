@@ -59,7 +59,9 @@ class Migration {
   Result<void> check(sqlite3* connection);
   /// After check(), adds some operations, as Backfill::add_ops() does. A reader adds none, and gets
   /// them from the first writer that upgrades.
-  Result<bool> add_ops(sqlite3* connection, OpBatch& batch, std::vector<std::string>& overwritten);
+  Result<bool> add_ops(sqlite3* connection, OpBatch& batch, std::vector<std::string>& overwritten) {
+    return view_.channel()->writable ? backfill_->add_ops(connection, batch, overwritten) : false;
+  }
 
  private:
   Result<void> remove_violations(sqlite3* connection);

@@ -1,6 +1,5 @@
 // What each statement of a migration has read and written. The record follows savepoints, so a
-// statement that has failed or was rolled back leaves no trace. The commit computes its plan from
-// it.
+// statement that has failed or was rolled back leaves no trace. The commit plans from it.
 #pragma once
 #include "sql/sqlite/rights.h"
 #include "sql/sqlite/savepoints.h"

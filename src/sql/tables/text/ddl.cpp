@@ -53,12 +53,6 @@ bool has_term(std::string_view text, std::initializer_list<std::string_view> wor
   return !from_word(terms_of(text), words).empty();
 }
 
-bool has_token(std::string_view text, std::initializer_list<std::string_view> words) {
-  while (const sql::Token token = sql::take_token(text))
-    if (token.is(words)) return true;
-  return false;
-}
-
 bool has_subquery(std::string_view text) {
   for (sql::Token before; const sql::Token token = sql::take_token(text); before = token)
     if (token.is({"select"}) || (before.is({"in"}) && !token.is({"("}))) return true;

@@ -28,8 +28,7 @@ std::vector<std::string> names_in(const sql::Token& group);
 Terms from_word(Terms terms, std::initializer_list<std::string_view> words);
 /// Whether one of the terms of `text` is one of them.
 bool has_term(std::string_view text, std::initializer_list<std::string_view> words);
-/// The same for its tokens, which include those in parentheses.
-bool has_token(std::string_view text, std::initializer_list<std::string_view> words);
+using sql::has_token;
 /// Whether it has a SELECT, or `IN table`. SQLite's authorizer does not report all of those.
 bool has_subquery(std::string_view text);
 /// Returns a form of `text` that ignores whitespace, comments, the quoting of names, and case.

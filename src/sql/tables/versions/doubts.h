@@ -48,8 +48,7 @@ class Doubts {
   /// Returns the patch that ends all doubts of the row, or an empty string if it has none.
   Result<Bytes> accepting_patch(const RowWrites& row);
   /// Returns a member whose value a run has computed without an edit of the same row, if neither a
-  /// mark nor a later run takes care of that. Compaction may erase the edit, so the row needs a
-  /// mark.
+  /// mark nor a later run takes care of that. It needs a mark, as compaction erases edits.
   Result<std::optional<std::string>> find_outdated_result(const RowWrites& row);
   /// Whether a step of this device's version uses the column, and has not read this write of it.
   bool is_late(const Provenance& origin, const std::string& id, const std::string& member);

@@ -1,8 +1,8 @@
 // The tables that ptwop_conflicts lists as a whole. A *listing* is a document that names a write
 // which a run has lacked (table_audit.h). It is open until an *acceptance* covers that run and that
 // write. Both have ids that 0.7.0 takes for malformed version entries, and one member:
-//   "l": step, prefix, run, list, number, time, writer     "a": step, prefix, [run]…, [list,
-//   number]…
+//   "l": step, prefix, run, list, number, time, writer
+//   "a": step, prefix, [run]…, [list, number]…
 #pragma once
 #include "sql/tables/versions/version_entry.h"
 

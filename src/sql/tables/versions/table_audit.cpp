@@ -5,8 +5,7 @@
 namespace ptwop::tables {
 namespace {
 
-/// Whether the run's device had run the step `earlier` when it began `later`, one of its first
-/// steps.
+/// Whether the run's device had run `earlier` when it began `later`, one of its first steps.
 bool has_run_before(const Run& run, Step earlier, Step later) {
   const std::vector<Step>& steps = *run.upgrade.report->first_steps;
   return run.to->has(earlier) &&

@@ -55,13 +55,12 @@ const Run& VersionLog::add_run(Run run, bool has_changes) {
   return added;
 }
 
-// A new device that replays a step offline lacks all writes. That does no harm if it has inserted
-// nothing, and a device with more of the channel has run the step without knowing of it.
+// A new device that replays a step offline lacks all writes. That does no harm if it has written
+// no result, and a device with more of the channel has also been the first to run the step.
 void VersionLog::find_first_runs() {
   const auto weight = [](const Run& run) {
-    return run.from->recorded().empty()                     ? 0
-           : run.has_ops || run.upgrade.examined.size() > 1 ? 2
-                                                            : 1;
+    if (run.from->recorded().empty()) return size_t{0};
+    return run.has_ops ? SIZE_MAX : 1 + run.upgrade.examined.size();
   };
   for (const Run& run : runs_) {
     if (!run.lists_tables()) continue;
@@ -70,7 +69,9 @@ void VersionLog::find_first_runs() {
       const auto has_seeds = [step](const auto& table) { return table.second.contains(step); };
       const auto is_independent = [&](const Run& other) {
         return weight(other) > weight(run) && other.includes(step) &&
-               !other.has_received(run.entry);
+               !other.has_received(run.entry) &&
+               (!other.lists_tables() ||
+                std::ranges::count(*other.upgrade.report->first_steps, step) > 0);
       };
       if (std::ranges::any_of(report.results, has_seeds) ||
           std::ranges::none_of(runs_, is_independent))
