@@ -6,7 +6,7 @@ Run it when you change `sql/tables/migration`, `sql/tables/versions`, `sql/table
 import unittest
 
 import released
-from daemon import Daemon, RpcError
+from daemon import Daemon, RpcError, wait_until
 from own_schema_case import DevicesCase
 
 ITEMS = (
@@ -37,6 +37,36 @@ class Reader(ConversionsCase):
         self.carry(self.till, reader)
         self.migrate(reader, CENTS)
         self.assertEqual(self.rows(reader, PRICES), [[100], [200]])
+
+
+class Arguments(ConversionsCase):
+    """What a statement's arguments may stem from."""
+
+    def migrate_with(self, before, sql, args):
+        statements = [*({"sql": one} for one in before), {"sql": sql, "args": args}, {"sql": CENTS[1]}]
+        self.till.call("sql.exec", channel="shop", statements=statements, migration=True)
+
+    def check_that_tags_are_listed(self, before):
+        van = self.device("late")
+        for device in (self.till, van):
+            self.migrate(device, ITEMS)
+        self.write(self.till, "INSERT INTO tag VALUES (1, 'count')")
+        self.write(van, "INSERT INTO item VALUES (1, 1, NULL)")
+        self.migrate_with(before, "UPDATE tag SET name = ?", [0])
+        self.carry(van, self.till)
+        wait_until(lambda: self.rows(self.till, "SELECT table_name FROM ptwop_conflicts WHERE row_key IS NULL") == [["tag"]])
+
+    def test_a_count_of_changed_rows(self):
+        self.check_that_tags_are_listed(["DELETE FROM item WHERE price < 2"])
+
+    def test_a_query_that_was_rolled_back(self):
+        self.check_that_tags_are_listed(["SAVEPOINT s", "SELECT sum(price) FROM item", "ROLLBACK TO s", "RELEASE s"])
+
+    def test_an_assumed_key(self):
+        self.migrate(self.till, ITEMS)
+        for sql, args in (("UPDATE tag SET name = 'b' WHERE id = ?", [1]), ("INSERT INTO item(tag) VALUES (:tag)", {"tag": 1})):
+            with self.subTest(sql), self.assertRaisesRegex(RpcError, "generated keys are not 1, 2, 3"):
+                self.migrate_with(["INSERT INTO tag(name) VALUES ('a')"], sql, args)
 
 
 class Format6(ConversionsCase):

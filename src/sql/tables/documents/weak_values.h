@@ -113,8 +113,7 @@ Bytes erase_weak(BytesView object, Chooses chooses) {
   return erased.empty() ? Bytes() : types::apply_paths({}, erased);
 }
 
-/// Returns the patch that erases the weak values of those members, or an empty string if they have
-/// none.
+/// Returns the patch that erases the weak values of those members, or an empty string.
 inline Bytes erasing_patch(BytesView object, const std::set<std::string_view>& members) {
   return erase_weak(object, [&](auto member, BytesView) { return members.contains(member); });
 }

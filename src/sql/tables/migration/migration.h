@@ -31,8 +31,7 @@ class Migration {
                             const sql::Effects& effects);
   /// Whether the rewritten statement can replace a row of an old table by way of UNIQUE.
   bool may_replace_own_seed() const { return statement_.may_replace; }
-  /// False for a repeated statement that has met other rows too, because it has succeeded
-  /// elsewhere.
+  /// False for a repeated statement that has met other rows too: it has succeeded elsewhere.
   bool has_displaced_own_row() const {
     return statement_.has_displaced_own_row &&
            !(statement_.is_repeated && statement_.has_displaced_other_row);

@@ -125,6 +125,7 @@ RecordedStatement MigrationRecord::describe(const Executed& statement) const {
   const bool may_clash = sql::take_verb(verb).is({"update"}) && sql::take_token(verb).is({"or"});
   out.reads_other_rows =
       effects.selects || effects.is_indirect || may_clash || has_subquery(statement.sql);
+  std::set<std::string> known = statement.has_arguments ? queried_ : std::set<std::string>();
   const bool may_be_count = has_token(statement.sql, {"changes", "total_changes"}) ||
                             (statement.has_arguments &&
                              std::ranges::all_of(out.read, &std::string::empty, &ColumnId::second));
@@ -132,12 +133,11 @@ RecordedStatement MigrationRecord::describe(const Executed& statement) const {
     out.follows_query |= earlier.is_query && !earlier.read.empty();
     // The app also learns how many rows a statement has changed.
     for (const Target& target : earlier.written)
-      if (may_be_count && target.action != Target::Action::insert &&
-          !out.written.contains(target)) {
-        out.read.emplace(target.prefix, "");
-        out.reads_other_rows = true;
-      }
+      if (may_be_count && target.action != Target::Action::insert && !out.written.contains(target))
+        known.insert(target.prefix);
   }
+  for (const std::string& prefix : known) out.read.emplace(prefix, "");
+  out.reads_other_rows |= !known.empty();
   out.is_query = has_term(statement.sql, {"returning"}) && !effects.inserts;
   // The rows that an UPDATE or DELETE finds decide its triggers, its clashes and its result.
   for (const Target& target : out.written)
@@ -150,6 +150,8 @@ RecordedStatement MigrationRecord::describe(const Executed& statement) const {
 void MigrationRecord::add(RecordedStatement statement) {
   std::vector<RecordedStatement>& statements = steps_.back().statements;
   if (std::ranges::count(statements, statement) > 0) return;
+  for (const ColumnId& column : statement.read)
+    if (statement.is_query) queried_.insert(column.first);
   statements.push_back(std::move(statement));
   undo_.emplace_back([this] { steps_.back().statements.pop_back(); });
 }
@@ -199,7 +201,10 @@ void MigrationRecord::end_step(const Steps& added, Version reached) {
     for (const Target& target : statement.written)
       if (target.action == Target::Action::insert) insert(filled_, target.prefix);
   steps_.push_back({std::make_shared<Version>(std::move(reached))});
-  undo_.emplace_back([this] { steps_.pop_back(); });
+  undo_.emplace_back([this, queried = std::exchange(queried_, {})] {
+    steps_.pop_back();
+    queried_.insert(queried.begin(), queried.end());
+  });
 }
 
 void MigrationRecord::truncate(size_t size) {

@@ -139,7 +139,8 @@ class MigrationRecord {
   std::vector<RecordedStep> steps_;
   std::set<std::pair<RowEvent, std::string>> rows_;
   std::set<int64_t> integers_;
-  std::set<std::string> filled_;  ///< The tables into which the steps that have ended insert.
+  std::set<std::string> queried_;  ///< By the open step. A rollback does not make the app forget.
+  std::set<std::string> filled_;   ///< The tables into which the steps that have ended insert.
   std::set<std::pair<std::string, size_t>> insertions_;
   std::map<std::string, int64_t> duplicates_;
   std::vector<std::function<void()>> undo_;  ///< One for each addition.

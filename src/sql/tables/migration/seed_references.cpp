@@ -41,7 +41,7 @@ std::vector<int64_t> keys_in_condition(std::string_view sql, const json::Value* 
     if (token.is({"select"})) return {};
     is_condition |= token.is({"where"});
     std::optional<int64_t> key = parse_integer<int64_t>(name_of(token));
-    if (token.type == sql::Token::Type::parameter && args)
+    if (token.type == sql::Token::Type::parameter)
       key = integer_in(position < args->items.size() ? &args->items[position++]
                                                      : args->find(token.source.substr(1)));
     if (key && follows_key && is_condition) keys.push_back(*key);
@@ -100,7 +100,6 @@ void record_integers(std::string_view sql, const json::Value* args, MigrationRec
   if (sql::take_verb(sql).is({"create", "alter", "pragma"})) return;
   while (const sql::Token token = sql::take_token(sql))
     if (const auto integer = parse_integer<int64_t>(name_of(token))) record.add_integer(*integer);
-  if (!args) return;
   const auto note = [&record](const json::Value& argument) {
     if (const auto integer = integer_in(&argument)) record.add_integer(*integer);
   };

@@ -1,6 +1,5 @@
 // A migration may assume that a table's first row has the key 1, as it does in SQLite. Generated
-// keys differ here, so a reference would have no parent, and an update no row. This class finds
-// both.
+// keys differ here, so a reference would have no parent, and an update no row. This finds both.
 #pragma once
 #include "base/json.h"
 #include "sql/tables/documents/view.h"
@@ -9,7 +8,7 @@
 namespace ptwop::tables {
 
 /// Call for each statement. Only a default, or an integer in a statement, can be an assumed key.
-/// Any other is a copy of a reference that was broken already.
+/// Any other is a copy of a reference that was broken already. `args` must be fully parsed.
 void record_integers(std::string_view sql, const json::Value* args, MigrationRecord& record);
 
 class SeedReferences {
@@ -27,11 +26,9 @@ class SeedReferences {
   Result<void> check(sqlite3* connection, const Column& column, BytesView cell);
 
  private:
-  /// Whether the table has never had a row with this key, but has one that SQLite could have given
-  /// it.
+  /// Whether no row has ever had this key, but SQLite could have given it to one.
   Result<bool> is_assumed(sqlite3* connection, const Definition& table, int64_t key) const;
-  /// Returns the keys of the seeds that the table has had up to `version`, and whether each is
-  /// shown.
+  /// Returns the keys of the table's seeds up to `version`, and whether each is shown.
   Result<std::map<int64_t, bool>> seed_keys(sqlite3* connection, const Definition& table,
                                             const Version& version) const;
 

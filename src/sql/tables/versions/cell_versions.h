@@ -56,8 +56,7 @@ class CellVersions {
 
   /// Whether this device has run all steps that the writer had.
   bool is_known(const Provenance& origin) const;
-  /// Whether the row is a seed that only steps of this device's version have inserted, on any
-  /// device.
+  /// Whether the row is a seed that only steps of this device's version have inserted, anywhere.
   Result<bool> is_earlier_seed(const std::string& id);
   /// Like Version::includes(), with a cache.
   bool includes(const Version& version, const Version& other) const;
