@@ -13,6 +13,7 @@ from upgrades.recorded import Recording
 from upgrades.shapes import SHAPES
 
 TIME_LIMIT_S = 3600  # The release may have to be built.
+IGNORED_BY_PREVIOUS = "convert by REPLACE"  # 0.7.0 runs it without changing a row, and the first result stays.
 
 
 class BesideThePreviousRelease(HistoriesCase):
@@ -23,7 +24,7 @@ class BesideThePreviousRelease(HistoriesCase):
         self.play_all(Scenario(shape, seed) for seed, shape in enumerate(SHAPES))
 
     def test_orderly_upgrades(self):
-        self.play_all(Scenario(shape, seed, orderly=True) for seed, shape in enumerate(SHAPES))
+        self.play_all(Scenario(shape, seed, orderly=True) for seed, shape in enumerate(SHAPES) if shape.name != IGNORED_BY_PREVIOUS)
 
 
 class Recorded(HistoriesCase):
