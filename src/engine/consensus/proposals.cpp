@@ -195,7 +195,7 @@ void Proposals::send_to_leader(raft::Core& core, uint64_t group_ms, Outgoing& ou
   for (Barrier& barrier : barriers_) {
     if (barrier.index || (barrier.number && now < barrier.sent_ms + kResendMs)) continue;
     if (number == 0) number = ++last_read_id_;
-    barrier.number = number;
+    if (barrier.number == 0) barrier.number = number;
     barrier.sent_ms = now;
   }
   if (number) core.read(number);
@@ -275,9 +275,12 @@ void Proposals::repropose(uint64_t time) {
       if (pending.done) unbatched_.push_back(std::move(pending));
 }
 
+// Any request that was sent after a barrier began will do. A round trip can outlast kResendMs.
 void Proposals::on_read_index(const raft::ReadIndex& read) {
   for (Barrier& barrier : barriers_)
-    if (barrier.number == read.number) barrier.index = read.index;
+    if (!barrier.index && barrier.number && barrier.number <= read.number &&
+        read.number <= last_read_id_)
+      barrier.index = read.index;
 }
 
 void Proposals::complete_reads(const list::At& applied) {

@@ -109,7 +109,7 @@ class Proposals : GroupPart {
     uint64_t sent_term = 0, sent_ms = 0;
   };
   struct Barrier {
-    uint64_t number = 0;  ///< Id of the read index request; 0 if not sent yet.
+    uint64_t number = 0;  ///< Id of its first read index request; 0 if not sent yet.
     std::optional<uint64_t> index;
     uint64_t since_ms = 0, sent_ms = 0, until_ms = 0;
     Done<std::string> done;

@@ -26,6 +26,7 @@ def outgrow_the_log(daemon, channel):
 
 
 def raft_keys(daemon, channel):
+    daemon.call("channel.sync", channel=channel, timeout_ms=60_000)  # Over a hub's topic, the first one can outlast a query's wait.
     return daemon.call("query.run", sql=f"SELECT count(*) FROM {channel}")["rows"][0][0]
 
 
