@@ -134,7 +134,11 @@ class OwnTablesWorld {
     const auto value_for = [&](const std::string& first) {
       return first == "code" ? std::to_string(random_.below(5)) : fresh();
     };
-    std::vector<std::string> statements{fmt::format("DELETE FROM item WHERE id = {}", id)};
+    // The model does not delete hidden duplicates. `live conflict_histories` covers that.
+    std::vector<std::string> statements{
+        fmt::format("DELETE FROM item WHERE id = {} AND id NOT IN (SELECT shown_key FROM "
+                    "ptwop_conflicts WHERE kind = 'unique')",
+                    id)};
     RowEvent event{RowEvent::Kind::erase, "item", std::to_string(id)};
     std::string updated;
     if (dice < 35) {
@@ -155,10 +159,6 @@ class OwnTablesWorld {
           fmt::format("UPDATE item SET {0} = {1} WHERE id = {2} AND {0} IS NOT {1}", column->second,
                       random_.percent(15) ? "NULL" : value_for(updated), id);
     }
-    // The model does not delete hidden duplicates, so the row first gives up its unique value.
-    if (event.kind != RowEvent::Kind::update)
-      statements.insert(statements.begin(), fmt::format("UPDATE item SET {} = NULL WHERE id = {}",
-                                                        columns.at("code"), id));
     statements.back() += " RETURNING " + columns_of(i);
     const auto outcome = run_once(i, statements, false);
     // The first attempt may have been refused just before the device died.

@@ -145,6 +145,7 @@ class UpgradesWorld {
     note_write(id, i);
     const std::string column = dice < 90 && dice % 2 == 0 ? "a" : "b", edit = value();
     writes_[std::to_string(id)].last_edits[column] = edit.substr(1, edit.size() - 2);
+    if (versions_[i] < 3) writes_[std::to_string(id)].early_edits.insert(column);
     must(
         run_once(i,
                  {dice < 90 ? fmt::format("UPDATE item SET {} = {} WHERE id = {}", column, edit, id)
@@ -173,9 +174,11 @@ class UpgradesWorld {
     const Writes& writes = writes_.at(id);
     if (detail.find("was in conflict") != std::string::npos)
       return writes.devices.size() > 1 || lacks_last_edit(i, id, column);
-    // A single database would have deleted the row.
+    // A single database would have deleted the row, or a run of step 3 may have lacked an edit of
+    // the other column that it reads.
     if (detail.find("computed this row") != std::string::npos)
-      return doomed_.contains(id) && !must_stay_.contains(id);
+      return (doomed_.contains(id) && !must_stay_.contains(id)) ||
+             writes.early_edits.contains(column == "a" ? "b" : "a");
     return detail.find("has not read it") != std::string::npos &&
            writes.oldest_version < versions_[i] && !is_final;
   }
@@ -247,6 +250,7 @@ class UpgradesWorld {
     std::set<size_t> devices;
     int oldest_version = kLastStep;
     std::map<std::string, std::string> last_edits;  ///< By column.
+    std::set<std::string> early_edits;              ///< The columns that were edited before step 3.
   };
   std::map<std::string, Writes> writes_;  ///< By the row's key.
   std::set<std::string> must_stay_, doomed_;

@@ -1557,6 +1557,8 @@ TEST_CASE("the last require_upgrade of an admin applies") {
   World w;
   w.grant('c', 'a', Role::admin);
   w.grant('c', 'w', Role::write);
+  CHECK(w.of('c').requires_upgrade());
+  w.say('c', {access::encode(access::UpgradeOp{false})});
   CHECK_FALSE(w.of('c').requires_upgrade());
   w.say('c', {access::encode(access::UpgradeOp{true})});
   w.hear_all();
