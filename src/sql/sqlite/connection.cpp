@@ -312,7 +312,7 @@ Result<Statement> Connection::prepare_to_run(std::string_view sql, const Bounds&
     rights_.trust();
     const Result<void> added = add_unreported_reads(handle_.get(), sql, prepared_);
     rights_.distrust();
-    PTWOP_CHECK(added);
+    if (!added) return added.error();
   }
   return statement;
 }

@@ -27,7 +27,11 @@ def start_fleet(stack, daemons):
 
 def replay_command(scenario, daemons=ALL_CURRENT):
     options = ["--shape", scenario.shape.name, "--seed", scenario.seed, "--seeds", 1, "--events"]
-    options += ["--ungated"] * (not scenario.gated) + ["--orderly"] * scenario.orderly + ([] if daemons == ALL_CURRENT else ["--daemons", *daemons])
+    options += (
+        ["--ungated"] * (not scenario.gated)
+        + ["--orderly"] * scenario.orderly
+        + ([] if daemons == ALL_CURRENT else ["--daemons", *daemons])
+    )
     return f"{COMMAND} {shlex.join(map(str, options))}"
 
 

@@ -392,7 +392,13 @@ DEPENDENT_SHAPES = [
         ],
         [items("sold, (SELECT group_concat(secret) FROM profile WHERE item = item.id)")],
     ),
-    Shape("convert by REPLACE", [["REPLACE INTO item SELECT id, name, price * 100, colour FROM item"]], [items("price")], after(1, in_cents), harmless_step=ADD_SALE_NOTE),
+    Shape(
+        "convert by REPLACE",
+        [["REPLACE INTO item SELECT id, name, price * 100, colour FROM item"]],
+        [items("price")],
+        after(1, in_cents),
+        harmless_step=ADD_SALE_NOTE,
+    ),
     Shape("update by condition", [["UPDATE item SET colour = 'gold' WHERE price > 50"]], [items("price, colour")]),
     Shape("backfill by condition", [["ALTER TABLE item ADD dear", "UPDATE item SET dear = 1 WHERE price > 50"]], [items("price, dear")]),
 ]
