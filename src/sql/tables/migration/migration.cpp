@@ -6,7 +6,6 @@
 #include <cassert>
 
 #include "base/json_lazy.h"
-#include "base/json_value.h"
 #include "sql/tables/documents/weak_values.h"
 #include "sql/tables/schema/own_schema.h"
 #include "sql/tables/schema/triggers.h"
@@ -292,8 +291,6 @@ Result<bool> Migration::end_statement(sqlite3* connection, std::string_view sql,
     return false;
   }
   Statement statement = std::exchange(statement_, {});
-  const auto unfolded = json::parse(args ? json::to_json(*args) : "[]");
-  args = unfolded ? &*unfolded : args;
   for (const auto& [depth, ids] : statement.deleted)
     for (const std::string& id : ids) record_.add(RowEvent::deleted, id);
   record_integers(sql, args, record_);
@@ -303,7 +300,7 @@ Result<bool> Migration::end_statement(sqlite3* connection, std::string_view sql,
   const auto& copy = statement.copy;
   RecordedStatement recorded =
       record_.describe({sql, effects, copy ? &*copy : nullptr, statement.is_muted,
-                        statement.ignores, json::count(*args) > 0});
+                        statement.ignores, args && json::count(*args) > 0});
   recorded.is_plain_copy &= !statement.fills_old_table;
   recorded.rewritten.merge(statement.rewritten);
   record_.add(std::move(recorded));

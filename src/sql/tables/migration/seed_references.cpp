@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include "base/json_lazy.h"
 #include "base/parsing.h"
 #include "sql/tables/documents/weak_values.h"
 #include "sql/tables/schema/constraints.h"
@@ -25,9 +26,16 @@ bool is_plain_key(const Definition& table, int64_t key) {
   return follows(0) || follows(table.start());
 }
 
-std::optional<int64_t> integer_in(const json::Value* argument) {
-  const auto value = argument ? Value::from_json(*argument) : std::nullopt;
-  return value ? integer_in(*value) : std::nullopt;
+/// Returns the integer in each argument, by its position or its name.
+std::map<std::string, std::optional<int64_t>> integers_in(const json::Value* args) {
+  std::map<std::string, std::optional<int64_t>> integers;
+  if (!args) return integers;
+  const auto add = [&integers](const std::string& name, const json::Value& argument) {
+    integers[name] = integer_in(Value::from_json(argument).value_or(Value()));
+  };
+  for (const json::Value& item : json::Items(*args)) add(std::to_string(integers.size()), item);
+  for (const auto& [name, argument] : json::Members(*args)) add(name, argument);
+  return integers;
 }
 
 /// Returns the integers that a statement compares with the rowid of `table`, by = or IN, after the
@@ -35,6 +43,8 @@ std::optional<int64_t> integer_in(const json::Value* argument) {
 std::vector<int64_t> keys_in_condition(std::string_view sql, const json::Value* args,
                                        const Definition& table) {
   std::vector<int64_t> keys;
+  const auto arguments = integers_in(args);
+  const bool is_list = args && args->is(json::Kind::array);
   size_t position = 0;
   bool is_condition = false, follows_key = false;
   while (const sql::Token token = sql::take_token(sql)) {
@@ -42,8 +52,8 @@ std::vector<int64_t> keys_in_condition(std::string_view sql, const json::Value* 
     is_condition |= token.is({"where"});
     std::optional<int64_t> key = parse_integer<int64_t>(name_of(token));
     if (token.type == sql::Token::Type::parameter)
-      key = integer_in(position < args->items.size() ? &args->items[position++]
-                                                     : args->find(token.source.substr(1)));
+      key = value_at(arguments,
+                     is_list ? std::to_string(position++) : std::string(token.source.substr(1)));
     if (key && follows_key && is_condition) keys.push_back(*key);
     follows_key = table.is_rowid(name_of(token)) ||
                   (follows_key && (key || token.is({"=", "==", "in", "(", ","})));
@@ -100,11 +110,8 @@ void record_integers(std::string_view sql, const json::Value* args, MigrationRec
   if (sql::take_verb(sql).is({"create", "alter", "pragma"})) return;
   while (const sql::Token token = sql::take_token(sql))
     if (const auto integer = parse_integer<int64_t>(name_of(token))) record.add_integer(*integer);
-  const auto note = [&record](const json::Value& argument) {
-    if (const auto integer = integer_in(&argument)) record.add_integer(*integer);
-  };
-  for (const json::Value& argument : args->items) note(argument);
-  for (const json::Member& argument : args->members) note(argument.value);
+  for (const auto& [name, integer] : integers_in(args))
+    if (integer) record.add_integer(*integer);
 }
 
 void SeedReferences::begin_table(const Definition& table, const FindTable& find) {

@@ -8,7 +8,7 @@
 namespace ptwop::tables {
 
 /// Call for each statement. Only a default, or an integer in a statement, can be an assumed key.
-/// Any other is a copy of a reference that was broken already. `args` must be fully parsed.
+/// Any other is a copy of a reference that was broken already.
 void record_integers(std::string_view sql, const json::Value* args, MigrationRecord& record);
 
 class SeedReferences {
