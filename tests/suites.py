@@ -81,7 +81,7 @@ AREAS = {
     "network": named(
         live="hostile_peer kubo members offline routing streams sync topics verify",
         unit="engine kubo lane list net sync",
-        sim="fixed long more short status",
+        sim="fixed fleet long more short status",
         crash="bad_kubo",
         kubo="conformance-fake conformance-real",
     ),

@@ -23,6 +23,7 @@
 #include "app/sql_threads.h"
 #include "app/system.h"
 #include "app/worker.h"
+#include "base/files.h"
 #include "engine/common/records.h"
 #include "engine/consensus/verify_groups.h"
 #include "engine/engine.h"
@@ -403,7 +404,8 @@ class Daemon {
                         [this](const engine::IncomingRequest& call) { sql_.serve(call); },
                         SystemClock::id(), config_.trust_clock_after_ms,
                         config_.no_connect ? nullptr : &adapter_, &adapter_, std::ref(verifiers_),
-                        config_.kubo != "none"},
+                        config_.kubo != "none", engine::ShareSize(),
+                        [this] { return files::free_bytes(folder_.path()).value_or(UINT64_MAX); }},
           std::move(*identity_), files_.topics(config_.topics));
       const engine::Origin origin = store::find_origin(folder_);
       PTWOP_TRY(const bool kept, engine->open(origin));

@@ -57,6 +57,12 @@ bool is_private(const posix_acl_xattr_entry& entry) {
 
 }  // namespace
 
+std::optional<uint64_t> free_bytes(const std::string& path) {
+  std::error_code unknown;
+  const auto space = std::filesystem::space(path, unknown);
+  return unknown ? std::nullopt : std::optional<uint64_t>(space.available);
+}
+
 bool is_private(int fd) {
   struct stat info {};
   if (::fstat(fd, &info) != 0 || (info.st_mode & S_IRWXO)) return false;

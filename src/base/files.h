@@ -1,6 +1,7 @@
 // Files as values with errors: what several rooms do with POSIX's calls.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -33,6 +34,9 @@ class Fd {
 
 /// Whether a path, of what is there or not yet, is neither the folder nor in it, links followed.
 bool is_outside(const std::string& path, const std::string& folder);
+
+/// Returns the space that this user may still fill on the file system of `path`, if that is known.
+std::optional<uint64_t> free_bytes(const std::string& path);
 
 /// Whether an open file is for its owner, ourselves and root alone: by its mode and, where it has
 /// one, its access control list, as systemd gives a service its credentials.

@@ -44,7 +44,7 @@ class CatchUp {
     const auto found = peers.find(member);
     if (found == peers.end()) return false;
     const sync::Peer& peer = found->second;
-    if (peer.has_own_lists_only) return true;  // It holds no data of others, and may not listen.
+    if (peer.is_sensor) return true;  // It holds no data of others, and may not listen.
     if (!std::ranges::all_of(peer.clock, [&](const auto& entry) { return has(entry.second.at); }))
       return false;
     const auto response = query_->responses.find(member);

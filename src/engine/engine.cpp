@@ -177,7 +177,7 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
     e.world.turn.txn.put(Table::meta, meta_key(Meta::first_sync, channel.view()->number), {});
     e.begin_first_sync(channel);
   } else {
-    channel.keep_own_lists_only();
+    channel.become_sensor();
   }
   channel.contacts().add(invited, via);
   e.fetch_manifest(channel);

@@ -50,6 +50,11 @@ void Engine::Impl::deliver_message(Channel& channel, std::string from,
   deliver(channel, std::move(handle), message.size() + kTaskBytes);
 }
 
+void Engine::Impl::notify_sensors() {
+  for (const auto& [number, channel] : channels)
+    if (!channel->carries()) deliver(*channel, [](Channel&) {});
+}
+
 void Engine::when_ready_for_messages(std::function<void()> then) {
   impl_->scheduler.when_has_room(std::move(then));
 }
@@ -62,12 +67,14 @@ void Engine::on_message(const ipld::Cid& cid, std::string_view from, BytesView m
 
 void Engine::on_streams(bool on, const std::string& peer_id) {
   impl_->talks.lane().on_streams(on, peer_id);
+  impl_->notify_sensors();
 }
 
 void Engine::on_peer(const list::PublicKey& peer, bool up, BytesView binding,
                      uint64_t round_trip_ms) {
   impl_->talks.lane().on_peer(peer, up, binding, round_trip_ms);
   impl_->talks.blocks().on_peer(peer);
+  impl_->notify_sensors();
   if (up) return;
   for (const auto& [number, channel] : impl_->channels) disconnect(impl_->channels, *channel, peer);
 }
@@ -112,6 +119,7 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
       if (!channel->is_noted_as_left(peer) && has_had_channel(*channel, peer))
         e.deliver(*channel, [peer](Channel& its) { its.note_left(peer); });
     }
+  if (!heard.met.empty() || !heard.absent.empty()) e.notify_sensors();
   if (heard.met.empty()) return;
   // A hello names no release, and a refused member may have been upgraded.
   const auto release = e.talks.reach().releases.of(peer);
@@ -126,6 +134,7 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
       raft->partitions().each_awake([&](Group& its) { its.on_connected(peer); });
     }
     channel->talk().on_stream_opened(peer);
+    channel->contacts().on_stream_opened(peer);
     e.talks.wake(*channel);
   }
 }
@@ -189,6 +198,7 @@ void Engine::on_kubo(KuboState state) {
   e.in_kubo.on_state(last.connected);
   if (state.connected && !last.connected) e.manifest_at_ms = 0;
   e.talks.on_kubo(last);
+  e.notify_sensors();
 }
 
 void Engine::tick() {

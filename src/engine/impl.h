@@ -101,7 +101,9 @@ struct Engine::Impl {
   Channel* find(const ChannelRef& ref) const { return channels.at(ref->number); }
   /// Calls `handle` now for a Raft channel, and otherwise in a job. See Scheduler::add_event.
   void deliver(Channel& channel, std::function<void(Channel&)> handle, size_t bytes = 0);
-  /// The same for a peer's message, which is dropped if the channel's inbox is full.
+  /// Starts a job in each channel in which this daemon is a sensor. See Sensor::advance.
+  void notify_sensors();
+  /// Like `deliver`, for a peer's message, which is dropped if the channel's inbox is full.
   void deliver_message(Channel& channel, std::string from, std::optional<list::PublicKey> peer,
                        BytesView message, const std::function<void()>& on_accepted);
   template <class T>

@@ -135,7 +135,7 @@ void Engine::Impl::show_channels(bool fresh) {
         continue;
       }
       directory.add(view);
-      talks.add(channel->cid(), fresh);
+      talks.add(*channel, fresh);
     }
     for (const auto& [cid, view] : gone) {
       directory.remove(view);

@@ -19,6 +19,10 @@ struct Held {
   uint64_t compacted = 0;         ///< Up to here its nodes went: no fork can be proved there.
   bool control = false;
 };
+/// True if compaction has erased all nodes of the list.
+inline bool is_erased(const Held& held) {
+  return held.compacted == held.position.number && !held.cut;
+}
 using Holdings = std::map<list::ListId, Held>;
 /// How many nodes of a list.
 inline uint64_t number_held(const Holdings& holdings, const list::ListId& list) {
@@ -32,7 +36,7 @@ inline constexpr size_t kDigestParts = 64;
 using Digest = std::array<uint64_t, kDigestParts>;
 
 /// Sent in place of a digest by a replica that carries no data of others. Its clock names all its
-/// lists.
+/// control lists, and the data lists that it offers.
 inline constexpr Digest kOwnListsOnly = [] {
   Digest all{};
   all.fill(UINT64_MAX);

@@ -52,6 +52,8 @@ struct ClockMessage {
   std::vector<Bytes> roots;
   /// The sender's first sync has not ended. This is sent as a last, empty root.
   bool is_partial = false;
+
+  bool is_from_sensor() const { return digest == kOwnListsOnly; }
 };
 
 struct Range {

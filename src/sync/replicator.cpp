@@ -345,7 +345,8 @@ const list::PublicKey* Replicator::choose(const list::ListId& list, const Wanted
   const auto mine = holdings_.find(list);
   const uint64_t cut_here = mine == holdings_.end() ? 0 : mine->second.cut;
   for (const auto& [key, peer] : peers_) {
-    if (now_ms - peer.last_seen_ms > kPeerFreshMs) continue;
+    if (now_ms - peer.last_seen_ms > kPeerFreshMs || !(hears_topic_ || reaches(list, key)))
+      continue;
     const auto known = peer.clock.find(list);
     // Who is where we are has nothing that we lack, nor another branch.
     const bool same = known != peer.clock.end() && mine != holdings_.end() &&
@@ -429,6 +430,10 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
         peers_.size() > kSmallGroup && now_ms < answered_ms_ + kPeerFreshMs / 2;
     out.ask |= backs_off() && now_ms >= clock_sent_ms_ + kAskPauseMs &&
                stalled_ms(now_ms) >= kPeerFreshMs / 2 && !has_overheard;
+    // A carrier that already has a sensor's lists responds only on request.
+    const auto has_reported = [](const auto& peer) { return peer.second.has_reported(); };
+    out.ask |= !carries_ && std::ranges::none_of(peers_, has_reported);
+    if (out.ask) asked_ms_ = now_ms;
     clock_sent_ms_ = now_ms;
     suppressed_ = confirmations_due_ = 0;
     change_scheduled_ = false;

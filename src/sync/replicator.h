@@ -56,7 +56,9 @@ struct Peer {
     same_parts = {};
     reported_parts = report_valid_until_ms = 0;
   }
-  bool has_own_lists_only = false;  ///< It was joined with carry=false, so it never reports.
+  bool is_sensor = false;  ///< It was joined with carry=false, so it never reports.
+  /// True if its clocks have shown that it stores all lists, and it has not left.
+  bool is_carrier() const { return clock_boot && !is_sensor && !left_ms; }
   uint64_t served_ms = 0;           ///< When such a sensor last got a clock of its own.
   uint64_t told_version = 0;        ///< What we held when its clock was last answered with ours…
   uint64_t told_ms = 0;             ///< …and when that was.
@@ -137,6 +139,13 @@ class Replicator {
     if (carries) ignored_.clear();
   }
   bool carries() const { return carries_; }
+  /// Sets the data lists that a sensor names in its clocks. It still serves the others.
+  void set_offered(std::set<list::ListId> lists) { offered_ = std::move(lists); }
+  const std::set<list::ListId>& offered() const { return offered_; }
+  /// With false, a sensor expects responses only from the peers that have a stream to it.
+  void set_hears_topic(bool hears);
+  /// When this replica last asked its peers for their clocks.
+  uint64_t asked_ms() const { return asked_ms_; }
   /// Never asks for this list again, unless `set_carries(true)` is called.
   void ignore(const list::ListId& list);
   /// This list grew here, or is known to be forked.
@@ -182,6 +191,11 @@ class Replicator {
   /// Lists that are asked for.
   size_t wanted() const { return wanted_.size(); }
   const std::map<list::PublicKey, Peer>& peers() const { return peers_; }
+  /// Null if the peer has not been heard.
+  const Peer* find_peer(const list::PublicKey& key) const {
+    const auto found = peers_.find(key);
+    return found == peers_.end() ? nullptr : &found->second;
+  }
   /// True if the list is wanted, and its requests have not failed many times in a row.
   bool is_fetching(const list::ListId& list) const;
   /// A peer says that it has this. (Of a fork that it knows nothing of it may have the other
@@ -190,6 +204,8 @@ class Replicator {
 
  private:
   static constexpr size_t kSmallGroup = 8;
+  static constexpr uint64_t kTellAgainMs = 5'000;
+  static constexpr uint64_t kClockGapMs = 200;  ///< Between two clocks, unless one is asked for.
 
   static constexpr size_t kStrangerClockMax = 256;
   static constexpr uint64_t kWantDelayMs = 40;  ///< What a clock names may still be on its way.
@@ -241,19 +257,7 @@ class Replicator {
   const list::PublicKey* choose(const list::ListId& list, const Wanted& wanted, uint64_t now_ms,
                                 const Reaches& reaches);
   void clock_within(uint64_t now_ms, uint64_t delay_ms, bool apart = true);
-  /// Adds the lists that the sender of `clock` should have, and has not named.
-  void add_unnamed(const ClockMessage& clock, const std::set<list::ListId>& named,
-                   std::set<list::ListId>& lacking) const;
   Digest digest() const { return summary_ ? summary_->digest() : digest_of(holdings_); }
-  /// Forgets the peer's positions that are beyond ours, unless `clock` names them or may hide them.
-  void forget_withdrawn(Peer& peer, const ClockMessage& clock, const std::set<list::ListId>& named,
-                        const std::set<size_t>& lacking, const Digest& same_before) const;
-  /// Forgets the peer's positions that `clock` leaves in doubt, because the peer may have lost
-  /// data. `has_restarted`: it may have come back from a backup, or joined again.
-  void forget_lost(Peer& peer, const ClockMessage& clock, const std::set<list::ListId>& named,
-                   bool has_restarted, uint64_t now_ms);
-  /// See Peer::reported_parts.
-  uint64_t parts_reported_by(const ClockMessage& clock) const;
   bool room_for_peer(bool member);
   static ClockEntry entry_of(const Holdings::value_type& item) {
     const auto& [list, held] = item;
@@ -262,12 +266,37 @@ class Replicator {
   std::vector<list::ListId> control_lists() const {
     return summary_ ? summary_->controls() : HoldingsSummary(holdings_).controls();
   }
+  /// The lists that a clock names if it names all: on a sensor, not those that it merely keeps.
+  std::vector<list::ListId> announced_lists() const;
   /// True if some peer has said that it holds the list.
   bool is_offered(const list::ListId& list) const;
   /// Postpones a sensor's clock, once a carrier has shown that it has the same.
   void rest();
 
+  // These are in received_clocks.cpp.
+  struct Received;
+  static void note_sender(Received& in, const Message& message, uint64_t wall_ms);
+  void note_entry(Received& in, const ClockEntry& theirs);
+  /// Returns false if the position is not remembered. `mine` is null for an unknown list.
+  bool note_position(Received& in, const ClockEntry& theirs, const Held* mine);
+  void note_unnamed(Received& in);
+  bool compare(const Digest& theirs, bool member, Peer& peer, std::set<size_t>& differing);
+  /// Forgets the peer's positions that are beyond ours, unless the clock names or may hide them.
+  void forget_withdrawn(const Received& in) const;
+  /// Forgets the positions that the clock leaves in doubt, because the peer may have lost data.
+  void forget_lost(const Received& in);
+  void note_report(const Received& in);
+  /// See Peer::reported_parts.
+  uint64_t parts_reported_by(const ClockMessage& clock) const;
+  void respond(Received& in, ClockOrigin origin);
+  static void note_stuck(const Received& in);
+  void tell_lacking(Received& in);
+  void respond_to_request(Received& in);
+  void respond_to_lack(Received& in);
+
   // These are in sensors.cpp.
+  /// On a sensor: forgets that `peer` holds lists that are unknown here, except the `named` ones.
+  void forget_unknown_lists(Peer& peer, const std::set<list::ListId>& named);
   void on_sensor_clock(const list::PublicKey& key, bool is_awaited, bool lacks_something,
                        uint64_t now_ms);
   void notify_sensors(const list::ListId& list, uint64_t now_ms);
@@ -275,7 +304,6 @@ class Replicator {
   std::vector<SensorClock> take_sensor_clocks(uint64_t now_ms, bool asks);
 
   uint64_t held(const list::ListId& list) const { return number_held(holdings_, list); }
-  bool compare(const Digest& theirs, bool member, Peer& peer, std::set<size_t>& differing);
   /// A replica that is alone keeps the short interval between its clocks. That costs nothing, and
   /// finds a peer that the operator connects by hand.
   bool backs_off() const { return !peers_.empty(); }
@@ -326,7 +354,9 @@ class Replicator {
   uint64_t busy_ms_ = 0;  ///< When another writer's node or an outdated clock last arrived.
   std::optional<list::ListId> written_;  ///< The list of our last write.
   bool carries_ = true;
-  std::set<list::ListId> ignored_;
+  std::set<list::ListId> ignored_, offered_;
+  bool hears_topic_ = true;
+  uint64_t asked_ms_ = 0;
   bool asks_ = true;
   bool ask_ = false;
   bool newcomer_ = false;  ///< Who asked for our clock has nothing.

@@ -1,7 +1,8 @@
-// The part of Replicator that serves sensors: the peers that carry only their own lists. See
+// The part of Replicator that is particular to sensors, and to the carriers that serve them. See
 // README.md.
 #include <algorithm>
 #include <cassert>
+#include <utility>
 
 #include "sync/replicator.h"
 
@@ -15,6 +16,24 @@ constexpr uint64_t kSensorGapMs = 1'000;
 constexpr uint64_t kSensorQuietMs = 300'000;
 
 }  // namespace
+
+// The topic names the lists of all sensors, and no response to a request comes from there any more.
+// A carrier's individual clock names the control lists again.
+void Replicator::set_hears_topic(bool hears) {
+  if (!std::exchange(hears_topic_, hears) || hears) return;
+  for (auto& [key, peer] : peers_) forget_unknown_lists(peer, {});
+  for (auto& [list, wanted] : wanted_) wanted.ask_at_ms = 0;
+}
+
+void Replicator::forget_unknown_lists(Peer& peer, const std::set<list::ListId>& named) {
+  std::erase_if(peer.clock, [&](const auto& entry) {
+    return !holdings_.contains(entry.first) && !named.contains(entry.first);
+  });
+  for (auto next = wanted_.begin(); next != wanted_.end();) {
+    const auto it = next++;
+    if (!holdings_.contains(it->first) && !it->second.claimed && !is_offered(it->first)) forget(it);
+  }
+}
 
 void Replicator::schedule_sensor(const list::PublicKey& key, uint64_t now_ms, bool is_awaited) {
   const uint64_t gap_ms = is_awaited ? 0 : kSensorGapMs;
@@ -37,14 +56,14 @@ void Replicator::notify_sensors(const list::ListId& list, uint64_t now_ms) {
   const auto held = holdings_.find(list);
   const bool is_control = held != holdings_.end() && held->second.control;
   for (const auto& [key, peer] : peers_)
-    if (peer.has_own_lists_only && (is_control || peer.clock.contains(list)))
+    if (peer.is_sensor && (is_control || peer.clock.contains(list)))
       schedule_sensor(key, now_ms, false);
 }
 
 std::vector<Replicator::SensorClock> Replicator::take_sensor_clocks(uint64_t now_ms, bool asks) {
   std::vector<SensorClock> clocks;
   for (auto peer = peers_.begin(); asks && carries_ && peer != peers_.end(); ++peer)
-    if (peer->second.has_own_lists_only && now_ms >= peer->second.last_seen_ms + kSensorQuietMs) {
+    if (peer->second.is_sensor && now_ms >= peer->second.last_seen_ms + kSensorQuietMs) {
       sensors_due_.erase(peer->first);
       clocks.push_back({peer->first, true});
     }

@@ -13,6 +13,7 @@ owned_sim = executable('owned_sim', 'owned.cpp', 'owned_authors.cpp', 'owned_mod
 tables_sim = executable('tables_sim', 'tables.cpp', 'tables_model.cpp', 'tables_replicas.cpp', 'own_tables.cpp', 'own_tables_model.cpp',
   dependencies: [seeds_main_dep, sqldb_dep])
 status_sim = executable('status_sim', 'status.cpp', dependencies: [seeds_main_dep])
+fleet_sim = executable('fleet_sim', 'fleet.cpp', dependencies: [seeds_main_dep])
 rollback_sim = executable('rollback_sim', 'rollbacks.cpp', dependencies: [seeds_main_dep, sqldb_dep])
 upgrades_sim = executable('upgrades_sim', 'upgrades.cpp', 'tables_replicas.cpp', dependencies: [seeds_main_dep, sqldb_dep])
 
@@ -21,7 +22,7 @@ raft_mutants_dep = declare_dependency(compile_args: '-DPTWOP_MUTANTS', dependenc
   link_with: static_library('raft_mutants', raft_sources, cpp_args: '-DPTWOP_MUTANTS', dependencies: [list_dep]))
 group_sim = executable('group_sim', 'groups.cpp', dependencies: [raft_mutants_dep])
 beside = executable('beside', 'beside.cpp', dependencies: [raft_mutants_dep])
-alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, upgrades_sim, status_sim, rollback_sim, group_sim, beside)
+alias_target('simulators', sim, sql_sim, owned_sim, tables_sim, upgrades_sim, status_sim, fleet_sim, rollback_sim, group_sim, beside)
 
 if get_option('mutants')
   # `sim` catches a dozen of the injected bugs in mutants.txt.
@@ -57,6 +58,9 @@ test('sim upgrades', upgrades_sim, suite: ['quick', 'deep'])
 # Members of a `kv` or `raft` channel leave, lose their role, rotate their key and come back from backups. After each quiet period,
 # `only_here` and `sync` agree with the disks.
 test('sim status', status_sim, suite: ['quick', 'deep'])
+# Sensors and an office behind NAT, with hubs that fail, hang, are restored, join again, and are added and revoked. Sensors restart,
+# lose their link and are readmitted. They fail over within 30 s, and every reading reaches the office once.
+test('sim fleet', fleet_sim, suite: ['quick', 'deep'])
 
 # `sql` channels on five replicas, with crashes, full disks, network failures, partitions that move, end and restart, and a voter
 # that is removed, rejoins, is wiped, is restored or starts from an old image. Acknowledged writes apply once, replicas hold the

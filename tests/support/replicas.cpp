@@ -31,6 +31,7 @@ Replica::~Replica() = default;
 void Replica::open(engine::Origin origin) {
   ++generation_;
   topics_.clear();
+  wanted.clear();
   engine::Ports ports{*used_, *this, *this, *this, *this};
   if (network_.with_streams_) ports.streams = this;
   if (network_.with_streams_) ports.local_blocks = this;
@@ -38,6 +39,7 @@ void Replica::open(engine::Origin origin) {
   ports.clock_id = std::to_string(index_) + '/' + std::to_string(boots_);
   ports.trust_clock_after_ms = trust_clock_after_ms;
   ports.share.steps = share_steps;
+  ports.free_bytes = [this] { return free_bytes; };
   ports.called = [this](const engine::IncomingRequest& call) {
     if (called) called(call);  // else it says nothing
   };
@@ -45,7 +47,7 @@ void Replica::open(engine::Origin origin) {
                                              topics_max_);
   if (const auto opened = engine_->open(origin); !opened)
     throw std::runtime_error(opened.error().message);
-  const std::string peer = "peer" + std::to_string(index_);
+  const std::string peer = "kubo" + std::to_string(index_);
   if (!ip_.empty()) engine_->on_contact({peer, {"/ip4/" + ip_ + "/tcp/4001/p2p/" + peer}});
   if (online_) set_online(true);
   engine_->turn();
@@ -118,11 +120,12 @@ void Replica::publish(const ipld::Cid& channel, Bytes message) {
     for (size_t i = 0; i < network_.size(); ++i) {
       if (unheard_by.contains(i) || (i != index_ && network_.chance(network_.faults.loss)))
         continue;
+      if (network_.routes && !network_.routes->has_path(index_, i)) continue;
       for (int copies = network_.chance(network_.faults.duplicate) ? 2 : 1; copies > 0; --copies)
         network_.later(i, network_.delay(),
                        [this, &peer = network_[i], channel, message](engine::Engine& e) {
                          if (reaches(peer) && peer.topics_.contains(channel))
-                           e.on_message(channel, "peer" + std::to_string(index_), message);
+                           e.on_message(channel, "kubo" + std::to_string(index_), message);
                        });
     }
   }
@@ -143,6 +146,7 @@ void Replica::get(const ipld::Cid& cid) {
   if (online_ && has_bitswap)
     for (size_t i = 0; i < network_.size(); ++i) {
       const Replica& peer = network_[i];
+      if (network_.routes && !network_.routes->is_connected(index_, i)) continue;
       if (const auto it = peer.blocks_.find(cid); reaches(peer) && it != peer.blocks_.end())
         found = it->second;
     }
@@ -237,7 +241,9 @@ void Network::look_at_streams() {
   for (size_t a = 0; a < size(); ++a)
     for (size_t b = a + 1; b < size(); ++b) {
       const Replica &one = *replicas_[a], &other = *replicas_[b];
-      const Stream now{one.online_ && one.reaches(other), {one.generation_, other.generation_}};
+      const bool is_open =
+          one.online_ && one.reaches(other) && (!routes || routes->has_stream(a, b));
+      const Stream now{is_open, {one.generation_, other.generation_}};
       const Stream before = std::exchange(streams_[{a, b}], now);
       if (now == before) continue;
       const Bytes binding = replicas_[a]->bytes(32);
@@ -252,6 +258,7 @@ void Network::look_at_streams() {
 
 void Network::run_ms(uint64_t ms) {
   for (const uint64_t end = now_ms + ms; now_ms < end;) {
+    if (routes) routes->update();
     if (with_streams_) look_at_streams();
     std::set<size_t> touched;
     while (!events_.empty() && events_.begin()->first <= now_ms) {

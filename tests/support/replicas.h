@@ -91,6 +91,8 @@ class Replica : engine::Gossip,
   /// Gives its Kubo this host address, and lets it exchange addresses. Starts it again.
   void move_to(const std::string& ip);
   std::vector<engine::Contact> contacts;  ///< What Kubo was last told to connect to.
+  std::vector<engine::PeerAddress> wanted;  ///< The daemons that it would open streams to.
+  uint64_t free_bytes = UINT64_MAX;         ///< On its disk.
   std::vector<ipld::Cid> sought;          ///< The channels whose members it looks for by routing.
   bool has_bitswap = true;
   std::set<size_t> unheard_by;  ///< What it says does not reach these.
@@ -129,8 +131,7 @@ class Replica : engine::Gossip,
   void pin(const ipld::Cid& last, const ipld::Cid& next) override;
   void unpin(const ipld::Cid& cid) override { pins_.unpin(cid); }
   void remove(std::vector<ipld::Cid> cids) override;
-  // Whoever can be reached has a stream to us.
-  void want(std::vector<engine::PeerAddress>) override {}
+  void want(std::vector<engine::PeerAddress> peers) override { wanted = std::move(peers); }
   void meet(std::vector<ipld::Cid>, std::vector<ipld::Cid> channels) override {
     sought = std::move(channels);
   }
@@ -154,6 +155,18 @@ class Replica : engine::Gossip,
   bool online_ = true;
   int side_ = 0;
   uint64_t due_ms_ = 0;
+};
+
+/// Limits who reaches whom among the replicas that are online and on the same side.
+class Routes {
+ public:
+  virtual ~Routes() = default;
+  /// Called before each step of the network.
+  virtual void update() = 0;
+  virtual bool is_connected(size_t a, size_t b) const = 0;
+  virtual bool has_stream(size_t a, size_t b) const = 0;
+  /// True if pubsub brings the messages of `from` to `to`, provided that `to` subscribes.
+  virtual bool has_path(size_t from, size_t to) const = 0;
 };
 
 class Network {
@@ -181,6 +194,7 @@ class Network {
   uint64_t now_ms = 1'000;
   std::mt19937_64 random;
   Faults faults;
+  Routes* routes = nullptr;  ///< Null: each replica is connected to all, and has streams to all.
 
  private:
   friend class Replica;

@@ -50,12 +50,10 @@ void Arrivals::on_message(std::string_view from, const list::PublicKey* peer, By
   const list::PublicKey& sender = message.sender;
   const bool by_stream = peer != nullptr;
   const auto* clock = std::get_if<sync::ClockMessage>(&message.body);
-  if (core_.is_member(sender)) {
-    // On a stream, only a clock names the sender's Kubo.
-    if (!by_stream) contacts_.on_heard(sender, from);
-    if (by_stream && clock) contacts_.on_heard(sender, clock->peer);
-  }
-  if (clock) return on_clock(message, by_stream);
+  if (clock) on_clock(message, by_stream);
+  // On a stream, only a clock names the sender's Kubo.
+  if (core_.is_member(sender) && (clock || !by_stream))
+    contacts_.on_heard(sender, by_stream ? clock->peer : from);
   if (auto* nodes = std::get_if<sync::Nodes>(&message.body)) return on_nodes(*nodes, sender, from);
   if (const auto* want = std::get_if<sync::Want>(&message.body))
     return on_want(*want, sender, by_stream);
@@ -102,12 +100,13 @@ void Arrivals::on_clock(sync::Message& message, bool by_stream) {
   const bool from_member = core_.is_member(sender);
   if (from_member) writer_.note_own(clock);
   note_time(clock, sender);
-  note_address(clock, sender, by_stream);
   const bool from_admin = membership_ && membership_->is_admin(sender);
   const bool from_listener = core_.reach.lane.is_listener(sender, record_.cid);
   sync::Replicator& replicator = talk_.replicator();
   replicator.on_clock(message, from_member, now, world_.wall_ms(),
                       {by_stream, from_admin, from_listener});
+  note_address(clock, sender, by_stream);
+  clock_(sender);
   if (!from_member) return;
   for (const sync::ClockEntry& entry : clock.entries)
     if (may_fork_earlier(lists_, entry))
@@ -129,13 +128,13 @@ void Arrivals::note_time(const sync::ClockMessage& clock, const list::PublicKey&
 
 void Arrivals::note_address(const sync::ClockMessage& clock, const list::PublicKey& sender,
                             bool by_stream) {
-  const bool from_carrier = clock.digest != sync::kOwnListsOnly;
-  if (!from_carrier && !core_.carries()) return;  // Two sensors have nothing for each other.
+  const bool from_sensor = core_.is_sensor(sender);
+  if (from_sensor && !core_.carries()) return;  // Two sensors have nothing for each other.
   // Non-members of a private channel use aliases on the topic, and an alias cannot be dialled.
   const bool from_member = core_.is_member(sender);
   const bool is_private = membership_ && !membership_->manifest().is_public;
   if (is_private && !from_member && !by_stream) return;
-  core_.reach.lane.learn(sender, record_.cid, clock.peer, from_member, from_carrier);
+  core_.reach.lane.learn(sender, record_.cid, clock.peer, from_member, !from_sensor);
 }
 
 void Arrivals::on_want(const sync::Want& want, const list::PublicKey& sender, bool by_stream) {

@@ -14,8 +14,11 @@ class Arrivals : ChannelPart {
  public:
   /// Callback for a message that a member addressed to this daemon only.
   using OnDirect = std::function<void(const list::PublicKey& from, BytesView bytes)>;
+  /// Callback for a clock that the replicator has handled.
+  using OnClock = std::function<void(const list::PublicKey& from)>;
   Arrivals(ChannelCore& core, Roles& roles, Writer& writer, ForkRecovery& fork_recovery,
-           Invitations& invitations, Contacts& contacts, HeadQueries& head_queries, OnDirect direct)
+           Invitations& invitations, Contacts& contacts, HeadQueries& head_queries, OnDirect direct,
+           OnClock clock)
       : ChannelPart(core),
         roles_(roles),
         writer_(writer),
@@ -23,7 +26,8 @@ class Arrivals : ChannelPart {
         invitations_(invitations),
         contacts_(contacts),
         head_queries_(head_queries),
-        direct_(std::move(direct)) {}
+        direct_(std::move(direct)),
+        clock_(std::move(clock)) {}
 
   /// Handles a message. `peer` is the daemon whose stream carried it. If `peer` is null, the
   /// message came from the pubsub topic and `from` is the Kubo peer that published it.
@@ -57,6 +61,7 @@ class Arrivals : ChannelPart {
   Contacts& contacts_;
   HeadQueries& head_queries_;
   const OnDirect direct_;
+  const OnClock clock_;
   /// Cache of the large nodes stored in Kubo since the daemon started.
   std::unordered_set<ipld::Cid> in_kubo_;
 };

@@ -7,7 +7,6 @@
 #include "engine/channel/contacts.h"
 #include "engine/channel/core.h"
 #include "engine/channel/history.h"
-#include "engine/channel/own_lists_only.h"
 #include "engine/channel/write.h"
 #include "engine/common/origin.h"
 
@@ -111,8 +110,9 @@ class Channel {
   Contacts& contacts() { return contacts_; }
   bool carries() const { return core_.carries(); }
   /// True while this replica is a sensor that can do without the channel's topic.
-  virtual bool spares_topic() = 0;
-  void keep_own_lists_only() { own_lists_only_.begin(); }
+  virtual bool spares_topic() const = 0;
+  /// Call when joining with carry=false.
+  virtual void become_sensor() = 0;
   void set_quarantine(std::optional<Error> why) { core_.quarantine = std::move(why); }
   /// While a job is open, this object is ahead of the store. Nothing that it holds may then be
   /// published or promised, and only the job may change its lists and state.
@@ -156,13 +156,16 @@ class Channel {
       : core_(shared, number, std::move(record)) {}
   /// Fills `only_here` and the facts for common/sync_state.h, except `queued` and `job_open`.
   virtual void add_sync_facts(ChannelInfo& to) const;
+  /// True if a sensor remembers that a carrier has confirmed all valid nodes of the list.
+  virtual bool is_confirmed_earlier(const list::ListId& id) const = 0;
+  /// True if some cut-off node of the list is undecided, and no admin has confirmed a copy.
+  virtual bool has_undelivered_nodes(const list::ListId& id) const = 0;
   Result<void> load_left_members();
   /// Undoes `note_left` for the members that have joined again.
   void forget_returned_members();
 
   ChannelCore core_;
   Contacts contacts_{core_};
-  OwnListsOnly own_lists_only_{core_};
 
  private:
   void add_lists(ChannelInfo& out, ShownLists shown) const;

@@ -46,11 +46,18 @@ Contact Contacts::Entry::merged() const {
   return {contact.peer, joined_addresses(confirmed, contact.addresses, kPeerAddressesMax)};
 }
 
+bool Contacts::is_hub(const Entry& entry) const {
+  if (entry.member && core_.is_sensor(*entry.member)) return false;
+  return !entry.confirmed.empty() || (entry.member && core_.is_carrier(*entry.member));
+}
+
 // A message may have 17 records, so it repeats only the hubs that invitations name.
-void Contacts::write_entries(ipld::CborWriter& out, bool with_own) const {
+void Contacts::write_entries(ipld::CborWriter& out, Form form) const {
+  const bool with_own = form != Form::stored;
   std::vector<std::pair<Contact, uint64_t>> all;
   if (with_own) all.emplace_back(world_.own_contact, world_.wall_ms());
   for (size_t rank = 0; const Entry& entry : entries_) {
+    if (form == Form::message_to_sensor && !is_hub(entry)) continue;
     all.emplace_back(entry.merged(), entry.seen_ms);
     if (!entry.confirmed.empty() && (!with_own || rank++ < kInvitedHubsMax))
       all.emplace_back(Contact{entry.contact.peer, entry.confirmed}, 0);
@@ -90,8 +97,7 @@ Result<void> Contacts::load() {
     entries_ = read(in);
     if (!in.finish("contacts")) entries_.clear();  // They are only hints.
   }
-  // A sensor starts by relying on streams (OwnListsOnly::relies_on_streams).
-  if (world_.ports.connections) connect(!core_.carries());
+  if (world_.ports.connections) connect();
   return {};
 }
 
@@ -102,9 +108,9 @@ void Contacts::save() {
                       entry.seen_ms / kContactDayMs);
   });
   ipld::CborWriter out;
-  write_entries(out, false);
+  write_entries(out, Form::stored);
   turn_.txn.put(Table::meta, meta_key(Meta::contacts, core_.number), out.take());
-  changed_ = true;
+  changed_ = has_news_ = true;
 }
 
 Contacts::Entry* Contacts::find(std::string_view peer) {
@@ -113,7 +119,7 @@ Contacts::Entry* Contacts::find(std::string_view peer) {
   return found == entries_.end() ? nullptr : &*found;
 }
 
-Contacts::Entry* Contacts::admit(Entry entry) {
+Contacts::Entry* Contacts::admit(Entry entry, bool is_of_hub) {
   if (entry.contact.peer == world_.own_contact.peer) return nullptr;
   if (Entry* known = find(entry.contact.peer)) return known;
   if (entries_.size() < kContactsPerChannelMax) return &entries_.emplace_back(std::move(entry));
@@ -121,6 +127,13 @@ Contacts::Entry* Contacts::admit(Entry entry) {
     return std::pair(!one.confirmed.empty(), one.seen_ms);
   });
   if (oldest.seen_ms + 2 * kContactDayMs < entry.seen_ms) return &(oldest = std::move(entry));
+  // A sensor needs only hubs. Other replicas keep the carriers that they have not heard yet.
+  const auto is_dispensable = [this](const Entry& one) {
+    return core_.carries() ? one.member && core_.is_sensor(*one.member) : !is_hub(one);
+  };
+  Entry& spare = *std::ranges::min_element(
+      entries_, {}, [&](const Entry& one) { return std::pair(!is_dispensable(one), one.seen_ms); });
+  if (is_of_hub && is_dispensable(spare)) return &(spare = std::move(entry));
   if (entries_.back().confirmed.empty() &&
       (!entry.confirmed.empty() ||
        (has_global_address(entry.contact) && !has_global_address(entries_.back().contact))))
@@ -155,6 +168,7 @@ void Contacts::add(const std::vector<std::string>& invited, const std::vector<st
   }
   for (const Entry& entry : entries_)
     if (entry.member && !given.empty()) requesters_.insert(*entry.member);
+  has_given_ |= !given.empty();
   if (!all.empty()) save();
 }
 
@@ -182,11 +196,16 @@ std::vector<std::string> Contacts::for_invitation() const {
 
 void Contacts::on_heard(const list::PublicKey& member, std::string_view peer) {
   if (!world_.ports.connections || member == world_.me.key() || !is_peer_id(peer)) return;
+  const bool is_carrier = core_.is_carrier(member);
+  if (!core_.carries() && !is_carrier) return;
+  if ((core_.is_sensor(member) || (has_given_ && core_.carries())) && core_.reaches(member))
+    has_news_ |= followers_.try_emplace(member, false).second;
   const uint64_t wall_ms = world_.wall_ms();
   const bool is_new = !find(peer);
-  Entry* const entry = admit({{std::string(peer), {}}, wall_ms});
+  Entry* const entry = admit({{std::string(peer), {}}, wall_ms}, is_carrier);
   if (!entry) return;
   entry->member = member;
+  has_news_ |= is_carrier && !hubs_.contains(entry->contact.peer);
   if (!is_new && wall_ms < entry->seen_ms + kContactDayMs) return;
   entry->seen_ms = wall_ms;
   save();
@@ -215,13 +234,14 @@ void Contacts::on_message(const list::PublicKey& from, BytesView message) {
       return one.seen_ms > told.seen_ms && !one.confirmed.empty() &&
              replaces(one.confirmed.front(), told.contact);
     };
-    if (&told != &theirs.front() && std::ranges::any_of(entries_, is_successor)) continue;
-    Entry* const entry = admit(told);
+    const bool is_senders = &told == &theirs.front();
+    if (!is_senders && std::ranges::any_of(entries_, is_successor)) continue;
+    // A carrier sends a sensor only the contacts of hubs.
+    Entry* const entry = admit(told, core_.is_carrier(from) && (is_senders || !core_.carries()));
     if (!entry) continue;
     if (!told.confirmed.empty()) confirm_address(entry->confirmed, told.confirmed.front());
     entry->confirmed = joined_addresses(entry->confirmed, told.confirmed, kConfirmedAddressesMax);
     // A member's report of its own Kubo takes precedence over other members' reports.
-    const bool is_senders = &told == &theirs.front();
     if (is_senders || (!entry->has_spoken && !told.contact.addresses.empty() &&
                        (entry->contact.addresses.empty() || told.seen_ms > entry->seen_ms))) {
       entry->contact = told.contact;
@@ -243,18 +263,36 @@ void Contacts::publish() {
   if (!world_.ports.connections) return;
   if (!world_.own_contact.peer.empty()) {
     for (const list::PublicKey& requester : std::exchange(requesters_, {})) send(requester, false);
+    tell_followers();
     ask();
   }
-  connect(core_.reach.topics.is_spared(record_.cid));
+  connect();
 }
 
-void Contacts::connect(bool is_served) {
-  changed_ |= std::exchange(was_served_, is_served) || is_served;  // Its streams may have changed.
-  if (!std::exchange(changed_, false)) return;
-  std::vector<Contact> contacts = is_served ? carriers() : select([](auto&) { return true; });
+// A sensor does not hear the topic, on which other members learn of a new hub. And no member can
+// learn an address there that only the operator knows.
+void Contacts::tell_followers() {
+  if (followers_.empty() || !std::exchange(has_news_, false)) return;
+  std::set<std::string> hubs;
+  for (const Entry& entry : entries_) {
+    const std::vector<std::string> addresses = entry.merged().addresses;
+    if (!is_hub(entry) || addresses.empty()) continue;
+    hubs.insert(entry.contact.peer);
+    hubs.insert(entry.confirmed.begin(), entry.confirmed.end());
+    std::ranges::copy_if(addresses, std::inserter(hubs, hubs.end()), is_global);
+  }
+  const bool has_grown = !std::ranges::includes(hubs_, hubs);
+  hubs_ = std::move(hubs);
+  std::erase_if(followers_, [this](const auto& item) { return !core_.reaches(item.first); });
+  for (const auto& [member, is_told] : followers_)
+    if (!hubs_.empty() && (has_grown || !is_told)) send(member, false);
+}
+
+void Contacts::connect() {
+  if (!std::exchange(changed_, false) && core_.carries()) return;  // A sensor's link may change.
   const bool has_others = !membership_ || membership_->manifest().is_public ||
                           membership_->members().size() > 1 || !membership_->invites().empty();
-  world_.ports.connections->keep(record_.cid, std::move(contacts), has_others);
+  world_.ports.connections->keep(record_.cid, to_dial(), has_others);
 }
 
 std::vector<Contact> Contacts::select(const std::function<bool(const Entry&)>& is_wanted) const {
@@ -264,18 +302,16 @@ std::vector<Contact> Contacts::select(const std::function<bool(const Entry&)>& i
   return contacts;
 }
 
-// A sensor pays for every failed dial, such as to an admin behind NAT. So it leaves out unproven
-// addresses while it has better ones. Without a stream for ten seconds, it dials all members.
-std::vector<Contact> Contacts::carriers() const {
-  const auto is_carrier = [this](const Entry& entry) {
-    return core_.reach.lane.knows_member_at(entry.contact.peer);
-  };
-  std::vector<Contact> proven = select([&](const Entry& entry) {
-    const bool has_stream = entry.member && core_.reaches(*entry.member);
-    return !entry.confirmed.empty() || (has_stream && is_carrier(entry));
-  });
-  if (proven.empty()) return select(is_carrier);
-  return proven;
+// A sensor pays for every connection, and for every failed dial, such as to an admin behind NAT.
+std::vector<Contact> Contacts::to_dial() const {
+  std::vector<Contact> contacts;
+  if (core_.hub_link == HubLink::served)
+    contacts = select([this](const Entry& entry) {
+      return entry.member && core_.is_carrier(*entry.member) && core_.reaches(*entry.member);
+    });
+  if (contacts.empty() && core_.hub_link != HubLink::searching)
+    contacts = select([](const Entry& entry) { return !entry.confirmed.empty(); });
+  return contacts.empty() ? select([](const Entry&) { return true; }) : contacts;
 }
 
 // Asks after a start or a move, and members whose addresses are unknown. An absent member never
@@ -299,7 +335,9 @@ void Contacts::ask() {
 void Contacts::send(const list::PublicKey& to, bool is_request) {
   ipld::CborWriter out;
   out.array(2).boolean(is_request);
-  write_entries(out, true);
+  write_entries(out, core_.is_sensor(to) ? Form::message_to_sensor : Form::message);
+  if (const auto follower = followers_.find(to); follower != followers_.end())
+    follower->second = true;
   if (const auto sealed = access::seal(to, out.out())) talk_.send_signed(to, 'A' + *sealed);
 }
 

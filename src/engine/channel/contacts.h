@@ -4,6 +4,7 @@
 // A message is 'A' and a box that is sealed to its recipient. The box holds strict DAG-CBOR:
 //   [is_request, [[peer id, last seen (wall-clock ms), [address…]]…]]
 // The first contact is the sender's own. A request is answered with such a message.
+// A carrier also sends one unasked to its sensors, when it has learned of a hub.
 // A contact that is repeated with the time 0 lists its confirmed addresses.
 #pragma once
 #include <functional>
@@ -31,6 +32,8 @@ class Contacts : ChannelPart {
   /// Call for a message from a member, with the ID of its Kubo if that is known.
   void on_heard(const list::PublicKey& member, std::string_view peer);
   void on_members_changed();
+  /// A message on the peer's last stream may have been lost.
+  void on_stream_opened(const list::PublicKey& peer) { followers_.erase(peer); }
   static bool is_for(BytesView message) { return message.starts_with('A'); }
   void on_message(const list::PublicKey& from, BytesView message);
   /// Call after the commit. Sends messages, and tells Kubo whom to connect to.
@@ -50,18 +53,23 @@ class Contacts : ChannelPart {
     /// Returns the contact, with the confirmed addresses first.
     Contact merged() const;
   };
-  void write_entries(ipld::CborWriter& out, bool with_own) const;
+  enum class Form : uint8_t { stored, message, message_to_sensor };
+  void write_entries(ipld::CborWriter& out, Form form) const;
+  /// True if the entry is a carrier's, or has a confirmed address and is not known to be a
+  /// sensor's.
+  bool is_hub(const Entry& entry) const;
   std::vector<Entry> read(ipld::CborReader& in) const;
   Entry* find(std::string_view peer);
   /// Adds `entry` if it is new and there is room. Returns the entry of its peer, or null.
-  Entry* admit(Entry entry);
+  /// A hub's entry displaces one that serves no sensor.
+  Entry* admit(Entry entry, bool is_of_hub);
   Entry& move_to_front(std::string_view peer);
   void save();
-  /// Tells Kubo whom to connect to. `is_served`: this is a sensor that relies on streams.
-  void connect(bool is_served);
+  /// Tells Kubo whom to connect to.
+  void connect();
   std::vector<Contact> select(const std::function<bool(const Entry&)>& is_wanted) const;
-  /// The members that a sensor connects to while it relies on streams.
-  std::vector<Contact> carriers() const;
+  std::vector<Contact> to_dial() const;
+  void tell_followers();
   void ask();
   void send(const list::PublicKey& to, bool is_request);
 
@@ -69,7 +77,12 @@ class Contacts : ChannelPart {
   Contact shared_;              ///< This Kubo's contact when a member last responded to it.
   std::set<list::PublicKey> requesters_;
   uint64_t ask_at_ms_ = 0;
-  bool was_served_ = false;  ///< At the last `publish`, this was a sensor that spared the topic.
+  /// The members on streams that get `hubs_` unasked, each with whether it has them. These are the
+  /// sensors, and all members once the operator has given an address here.
+  std::map<list::PublicKey, bool> followers_;
+  bool has_given_ = false;
+  std::set<std::string> hubs_;  ///< The hubs' peer IDs, and their addresses that work anywhere.
+  bool has_news_ = false;       ///< The hubs may have changed, or a follower lacks them.
   bool changed_ = true;      ///< `entries_` has not been passed to the port yet.
 };
 

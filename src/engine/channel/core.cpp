@@ -47,10 +47,19 @@ bool ChannelCore::may_reappend(const list::Node& node) const {
          membership->is_admin(world.me.key());
 }
 
+bool ChannelCore::is_carrier(const list::PublicKey& key) const {
+  const sync::Peer* peer = talk.replicator().find_peer(key);
+  return peer && peer->is_carrier() && key != world.me.key() && is_member(key);
+}
+
+bool ChannelCore::is_sensor(const list::PublicKey& key) const {
+  const sync::Peer* peer = talk.replicator().find_peer(key);
+  return peer && peer->is_sensor;
+}
+
 bool ChannelCore::has_left(const list::PublicKey& key) const {
-  const auto& peers = talk.replicator().peers();
-  const auto peer = peers.find(key);
-  return peer == peers.end() ? left_members.contains(key) : peer->second.left_ms.has_value();
+  const sync::Peer* peer = talk.replicator().find_peer(key);
+  return peer ? peer->left_ms.has_value() : left_members.contains(key);
 }
 
 bool ChannelCore::keeps_copy(const list::PublicKey& key) const {

@@ -32,6 +32,14 @@ struct Shared {
   EphemeralOwners& owners;  ///< Specific to this channel.
 };
 
+/// How a sensor reaches the carriers (sensor/README.md). Other replicas are always `searching`.
+enum class HubLink : uint8_t {
+  offline,    ///< Its Kubo is away.
+  awaited,    ///< It expects a stream to a carrier soon.
+  served,     ///< It has a stream to a carrier that responds.
+  searching,  ///< It listens on the topic, and dials all members.
+};
+
 struct ChannelCore {
   ChannelCore(const Shared& shared, uint32_t number, ChannelRecord record);
   ChannelCore(const ChannelCore&) = delete;
@@ -57,9 +65,14 @@ struct ChannelCore {
   Bulk bulk;
   mutable FeedState feed;
   std::set<list::PublicKey> left_members;  ///< As stored. Use `has_left` (departures.cpp).
+  HubLink hub_link = HubLink::searching;   ///< Sensor keeps it up to date.
 
-  /// False if it stores no data of others (own_lists_only.h).
+  /// False for a sensor, which stores no data of others.
   bool carries() const { return talk.replicator().carries(); }
+  /// True for another member that has shown that it stores all lists, and has not left.
+  bool is_carrier(const list::PublicKey& key) const;
+  /// True for a peer that has shown that it is a sensor.
+  bool is_sensor(const list::PublicKey& key) const;
   /// Reads the channel's one row of this kind, as committed.
   Result<std::optional<Bytes>> load_row(Meta kind) const {
     return world.ports.store.get(Table::meta, meta_key(kind, number));

@@ -45,7 +45,7 @@ bool has_peer_report(const ChannelCore& core) {
     const auto& [key, peer] = item;
     if (peer.left_ms) return false;
     const bool is_member = key != me && peer.reported_as_member && core.is_member(key);
-    if (peer.has_own_lists_only) return is_member && has_only_senders;
+    if (peer.is_sensor) return is_member && has_only_senders;
     return (is_member || is_mirrored) &&
            (peer.has_reported() || core.world.now_ms() < peer.report_valid_until_ms);
   });
@@ -71,13 +71,15 @@ uint64_t Channel::only_here_of(const list::ListId& id, const ListRecord& list,
   if (list.name.control) return 0;
   uint64_t here = list.held.number;
   // No member reports what a revocation has cut off. Those nodes are listed as `cut_off` instead.
-  if (list.name.writer != core_.world.me.key()) here = std::min(here, list.limit);
+  if (here > list.limit && (list.name.writer != core_.world.me.key() || !has_undelivered_nodes(id)))
+    here = list.limit;
   // Once a forked branch is re-appended, the nodes that carry it are counted instead.
   if (list.cut && here >= list.cut)
     if (const auto is_carried = core_.again.has({id, list.held}); is_carried && *is_carried)
       here = list.cut - 1;
   // Compacted nodes are represented by their copies, except in lists of sums.
   uint64_t there = core_.rules().keeps_copies ? list.compacted.number : 0;
+  if (is_confirmed_earlier(id)) there = list.countable();
   if (const auto reported = of_peers.find(id); reported != of_peers.end())
     there = std::max(there, reported->second.number);
   return here - std::min(here, there);

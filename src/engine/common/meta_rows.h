@@ -9,7 +9,7 @@ namespace ptwop::engine {
 /// group are named by their number (4, big-endian).
 enum class Meta : char {
   channel = 'c',         ///< channel → ChannelRecord
-  own_lists_only = 'O',  ///< channel → nothing: it was joined with carry=false
+  own_lists_only = 'O',  ///< channel → its confirmations: it was joined with carry=false
   first_sync = 'F',      ///< channel → nothing: its first sync has not ended
   contacts = 'h',        ///< channel → its members' addresses (channel/contacts.h)
   left_members = 'W',    ///< channel → the keys of the members that have left it

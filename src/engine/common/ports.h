@@ -238,6 +238,8 @@ struct Ports {
   ForEach for_each = for_each_in_order;
   bool has_kubo = true;  ///< False if Kubo is disabled, so that no member can ever respond.
   ShareSize share = {};
+  /// Returns the free space on the store's disk.
+  std::function<uint64_t()> free_bytes = [] { return UINT64_MAX; };
 };
 
 }  // namespace ptwop::engine

@@ -92,6 +92,7 @@ void Lists::forget(const list::ListId& id, bool copied) {
   dirty_.erase(id);
   events_.cut.erase(id);
   events_.grown.erase(id);
+  events_.extended.erase(id);
   to_pack_.try_emplace(id, UINT64_MAX);
 }
 

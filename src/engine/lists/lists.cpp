@@ -75,6 +75,7 @@ void Lists::hold(ListState& state, Arrived arrived) {
   to_pack_.try_emplace(node.id, UINT64_MAX);
   unapplied_.insert(node.id);
   events_.grown.insert(node.id);
+  if (node.number <= state.record.countable()) events_.extended.insert(node.id);
   fresh_.insert_or_assign({node.id, node.number}, std::move(arrived.node));
 }
 
@@ -176,6 +177,7 @@ Result<void> Lists::set_limit(const list::ListId& id, const access::Limit& limit
   state.record.limit = limit.number;
   state.revoked = limit.revoked;
   const uint64_t now = state.record.countable();
+  if (now > before) events_.extended.insert(id);
   if (now > before && !PTWOP_MUTANT(cut_grant_never_again)) unapplied_.insert(id);
   if (state.record.applied.number > now && !PTWOP_MUTANT(revoked_stays_applied))
     events_.cut.insert(id);

@@ -109,6 +109,7 @@ class Lists {
   /// What happened since the last call: for the replicator and for applying.
   struct Events {
     std::set<list::ListId> grown;
+    std::set<list::ListId> extended;  ///< Those that have more valid nodes than before.
     std::set<list::ListId> came;   ///< Those that grew by nodes from outside.
     std::vector<list::At> claims;  ///< Positions that must exist somewhere and are not here.
     std::vector<list::At>

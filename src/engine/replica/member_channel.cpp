@@ -42,7 +42,7 @@ Result<void> MemberChannel::load() {
   PTWOP_CHECK(roles_.evaluate());
   if (core_.membership) PTWOP_CHECK(roles_.set_limits());
   PTWOP_TRY(const auto state_version, stamps_.load());
-  PTWOP_CHECK(own_lists_only_.load());
+  PTWOP_CHECK(sensor_.load());
   PTWOP_CHECK(contacts_.load());
   PTWOP_CHECK(load_left_members());
   PTWOP_CHECK(recovery_.load());
@@ -89,20 +89,21 @@ void MemberChannel::settle_state() {
 }
 
 void MemberChannel::maintain() {
-  const bool changed = std::exchange(members_changed_, false);
-  const bool carried = core_.carries();
-  own_lists_only_.advance(changed);
-  if (changed) contacts_.on_members_changed();
+  const bool has_ended = sensor_.end_if_readable();
+  const bool changed = std::exchange(members_changed_, false) || has_ended;
   forget_returned_members();
-  if (core_.carries() && (changed || !carried)) {
-    eraser_.look();
+  if (changed) {
+    contacts_.on_members_changed();
+    sensor_.on_members_changed();
+    if (core_.carries()) eraser_.look();
     on_validity_changed();
     adoption_.look_again();
   }
   fork_recovery_.repeat(false);
   if (const auto ops = roles_.repair_keys(); !ops.empty()) writer_.write_control(ops);
   invitations_.grant();
-  if (core_.carries()) compact();
+  compact();
+  sensor_.advance();
   recovery_.advance();
 }
 
@@ -110,12 +111,14 @@ void MemberChannel::compact() {
   World& world = core_.world;
   const uint64_t began_ms = world.now_ms();
   core_.break_if_failed(cut_off_.collect());
-  if (!cut_off_.is_collecting()) eraser_.advance();
-  fork_recovery_.skip_erased();
+  if (core_.carries()) {
+    if (!cut_off_.is_collecting()) eraser_.advance();
+    fork_recovery_.skip_erased();
+  }
   if (!world.rebuilding) {
     core_.break_if_failed(adoption_.advance());
     rescue_.advance();
-    compact_lists();
+    if (core_.carries()) compact_lists();
   }
   world.stats.compaction_ms_max =
       std::max(world.stats.compaction_ms_max, world.now_ms() - began_ms);
@@ -172,6 +175,7 @@ void MemberChannel::follow_events() {
     fork_recovery_.take(std::move(stray));
   }
   writer_.note_came(events.came);
+  for (const list::ListId& id : events.extended) sensor_.on_extended(id);
   if (!events.grown.empty()) core_.reach.topics.use(core_.record.cid, now);
   for (const list::ListId& id : events.grown) {
     const ListState* state = core_.lists.find(id);
@@ -240,8 +244,8 @@ uint64_t MemberChannel::due_ms() const {
   const uint64_t repair_due_ms =
       roles_.repair_due_ms() <= now ? now + kWaitingTickMs : roles_.repair_due_ms();
   const uint64_t compaction_due_ms =
-      core_.carries() ? std::min({eraser_.due_ms(), rescue_.due_ms(), adoption_.due_ms()})
-                      : own_lists_only_.due_ms();
+      std::min({core_.carries() ? eraser_.due_ms() : sensor_.due_ms(), rescue_.due_ms(),
+                adoption_.due_ms()});
   const uint64_t soon = std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms,
                                   repair_due_ms, invitations_.due_ms(), compaction_due_ms});
   if (!core_.talk.online()) return soon;
@@ -308,8 +312,7 @@ Imported MemberChannel::import_blocks(std::vector<Bytes> blocks) {
   eraser_.note_imported();
   if (!kept.empty()) apply_ready();
   for (const Bytes& block : kept) out.refused += !rescue_.on_imported(*unwrap_orphan(block));
-  out.behind =
-      applier_.behind() || (core_.carries() && !core_.quarantine && cut_off_.is_collecting());
+  out.behind = applier_.behind() || (!core_.quarantine && cut_off_.is_collecting());
   return out;
 }
 

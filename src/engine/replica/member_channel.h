@@ -7,6 +7,7 @@
 #include "engine/repair/recovery.h"
 #include "engine/rescue/adoption.h"
 #include "engine/rescue/rescue.h"
+#include "engine/sensor/sensor.h"
 
 namespace ptwop::engine {
 
@@ -37,11 +38,12 @@ class MemberChannel : public Channel {
   void show() override;
   void publish() override;
 
-  bool spares_topic() override {
-    // A hub forwards no request from a stream, and a holder must hear that it was declared dead.
-    return !core_.carries() && !invitations_.asks() && writer_.ephemeral_owners().empty() &&
-           own_lists_only_.relies_on_streams();
+  bool spares_topic() const override { return sensor_.spares_topic(); }
+  void become_sensor() override { sensor_.begin(); }
+  bool peer_has(std::string_view peer, const list::At& at) const override {
+    return Channel::peer_has(peer, at) || sensor_.kept().has_confirmed(peer, at);
   }
+  void pursue(std::string_view peer, const list::At& at) override { sensor_.pursue(peer, at); }
 
   void take_manifest(BytesView block) override { roles_.take_manifest(block); }
   list::At govern(const std::vector<Bytes>& ops) override { return writer_.write_control(ops); }
@@ -78,6 +80,12 @@ class MemberChannel : public Channel {
   void add_sync_facts(ChannelInfo& to) const override {
     Channel::add_sync_facts(to);
     if (recovery_.problem()) to.checked = to.alone = false;  // A repair has lost some data.
+  }
+  bool is_confirmed_earlier(const list::ListId& id) const override {
+    return sensor_.kept().has_confirmed("any", {id, {1, 0}});
+  }
+  bool has_undelivered_nodes(const list::ListId& id) const override {
+    return cut_off_.has_undecided(id) && !rescue_.delivery().is_complete();
   }
   /// Handles a message that a member addressed to this daemon only.
   virtual void on_direct(const list::PublicKey& from, BytesView bytes) {
@@ -124,13 +132,18 @@ class MemberChannel : public Channel {
   Rescue rescue_{core_, stamps_, applier_, writer_, eraser_, cut_off_};
   Recovery recovery_{core_, stamps_, applier_, writer_};
   Invitations invitations_{core_, roles_, writer_};
+  Sensor sensor_{core_, writer_, invitations_, cut_off_, rescue_.delivery()};
   HeadQueries head_queries_{core_, roles_};
   FeedJournal feed_journal_{core_};
-  Arrivals arrivals_{
-      core_,         roles_,
-      writer_,       fork_recovery_,
-      invitations_,  contacts_,
-      head_queries_, [this](const auto& from, BytesView bytes) { on_direct(from, bytes); }};
+  Arrivals arrivals_{core_,
+                     roles_,
+                     writer_,
+                     fork_recovery_,
+                     invitations_,
+                     contacts_,
+                     head_queries_,
+                     [this](const auto& from, BytesView bytes) { on_direct(from, bytes); },
+                     [this](const auto& from) { sensor_.on_clock(from); }};
   uint64_t retry_at_ms_ = 0;
   bool members_changed_ = false;  ///< Since the last `maintain`.
 };

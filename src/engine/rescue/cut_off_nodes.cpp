@@ -38,6 +38,7 @@ Result<void> CutOffNodes::collect() {
 
 Result<void> CutOffNodes::collect(const ListState& list, const list::Node& node) {
   if (node.list.control) {
+    if (!core_.carries()) return {};  // The carrier that sent it to this sensor delivers it.
     // Other replicas may hold another branch of this list, or of the list with its grant. They
     // accept no node above the ceiling.
     if (list.record.cut || list.record.limit == 0 || node.number > list.ceiling())
@@ -146,6 +147,21 @@ Result<std::vector<Bytes>> CutOffNodes::read(Bytes& cursor, size_t bytes_max) co
                                return cursor.empty();
                              }));
   return items;
+}
+
+bool CutOffNodes::has_undecided(const list::ListId& id) const {
+  const ListRecord& list = lists_.record_or_empty(id);
+  if (list.held.number <= list.limit) return false;
+  // Without a role nothing is collected, but a replica that can read the copies sees them.
+  if (to_collect_.contains(id)) {
+    const auto is_copied = again_.has({id, list.held});
+    return !is_copied || !*is_copied;
+  }
+  bool found = false;
+  const auto scanned =
+      scan_prefix(turn_.txn, Table::meta, meta_key(Meta::cut_off, core_.number, id.view()),
+                  [&found](BytesView, BytesView) { return !(found = true); });
+  return found || !scanned;
 }
 
 bool CutOffNodes::is_beyond_revocation(const list::Node& node) const {

@@ -44,6 +44,8 @@ class CutOffNodes : ChannelPart {
     return reviewed_.first == version_ ? std::optional(reviewed_.second) : std::nullopt;
   }
 
+  /// True unless all nodes of the list beyond a revocation were adopted, superseded or discarded.
+  bool has_undecided(const list::ListId& id) const;
   /// True if a revocation has cut the node off, and no remaining admin has compacted it.
   bool is_beyond_revocation(const list::Node& node) const;
   /// True if the list is known only from nodes that a revocation has cut off.

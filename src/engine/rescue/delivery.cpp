@@ -37,6 +37,8 @@ Result<void> Delivery::advance(const Send& send) {
     if (key == world_.me.key() || now > peer.last_seen_ms + kHeardWithinMs ||
         !membership_->is_admin(key) || !core_.is_member(world_.me.key()))
       continue;
+    if (core_.reach.topics.is_spared(record_.cid) && !core_.reaches(key))
+      continue;  // The receipt would not arrive.
     Progress& admin = admins_[key];
     if (has_rejoined(talk_.replicator(), peer.boot, admin.retry_ms - admin.interval_ms))
       admin.digest = kForgotten;
@@ -73,12 +75,18 @@ Result<void> Delivery::on_receipt(const list::PublicKey& from, uint64_t id,
   }
   admin = {admin.boot, admin.digest, admin.next_cursor};
   admin.done = admin.cursor.empty();
-  admin.retry_ms = world_.now_ms();
+  admin.retry_ms = receipt_ms_ = world_.now_ms();
   due_ms_ = 0;
   return {};
 }
 
+bool Delivery::is_due() const {
+  return nodes_.digest().value_or(0) && core_.is_member(world_.me.key()) &&
+         (!is_complete() || world_.now_ms() >= receipt_ms_ + kResendMsMax);
+}
+
 bool Delivery::is_complete() const {
+  if (nodes_.is_collecting() || !core_.is_member(world_.me.key())) return false;
   return std::ranges::any_of(admins_, [this](const auto& admin) {
     return admin.second.done && admin.second.digest == nodes_.digest();
   });

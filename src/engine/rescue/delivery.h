@@ -17,6 +17,10 @@ class Delivery : ChannelReader {
                           const std::vector<uint64_t>& discarded);
   /// True if some admin has received all nodes.
   bool is_complete() const;
+  /// True if there are nodes to offer, and no admin has received them all within the last day.
+  bool is_due() const;
+  /// The monotonic time of the last receipt, or 0.
+  uint64_t receipt_ms() const { return receipt_ms_; }
 
  private:
   struct Progress {
@@ -29,7 +33,7 @@ class Delivery : ChannelReader {
 
   CutOffNodes& nodes_;
   std::map<list::PublicKey, Progress> admins_;
-  uint64_t due_ms_ = UINT64_MAX;
+  uint64_t due_ms_ = UINT64_MAX, receipt_ms_ = 0;
 };
 
 }  // namespace ptwop::engine

@@ -58,8 +58,7 @@ void Rescue::advance() {
   });
   core_.break_if_failed(delivery_.advance(std::bind_front(&Rescue::send_offer, this)));
   // Other members relay nodes, but not offers.
-  const bool delivers =
-      cut_off_.digest().value_or(0) && core_.is_member(world_.me.key()) && !delivery_.is_complete();
+  const bool delivers = delivery_.is_due() && !delivery_.is_complete();
   core_.reach.lane.seek(record_.cid, (has_work() || delivers) &&
                                          !membership_->is_admin(world_.me.key()) &&
                                          receivers(nullptr).empty());

@@ -27,6 +27,7 @@ class Rescue : WritingPart {
   bool on_imported(BytesView block);
   void advance();
   uint64_t due_ms() const;  ///< Monotonic time.
+  const Delivery& delivery() const { return delivery_; }
   /// Call once the turn is durable. Sends the queued messages.
   void publish();
 

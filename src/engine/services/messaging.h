@@ -20,8 +20,9 @@ class Messaging {
   BlockExchange& blocks() { return transports_.blocks; }
 
   /// Registers a committed channel. `fresh` is true if it was just created or joined.
-  void add(const ipld::Cid& channel, bool fresh) {
-    transports_.topics.add(channel, fresh, world_.now_ms());
+  void add(const Channel& channel, bool fresh) {
+    transports_.topics.add(channel.cid(), fresh, world_.now_ms());
+    transports_.topics.spare(channel.cid(), channel.spares_topic());
   }
 
   void remove(const ipld::Cid& channel) {
@@ -33,7 +34,6 @@ class Messaging {
   /// Subscribes to and unsubscribes from pubsub topics as they become due.
   void update_topics() {
     const uint64_t now = world_.now_ms();
-    if (now >= spare_at_ms_ || now >= topics_due_ms()) spare_topics();
     if (now < topics_due_ms()) return;
     if (transports_.topics.scarce())
       for (const auto& [number, channel] : channels_)
@@ -48,8 +48,6 @@ class Messaging {
       Channel* channel = channels_.find(cid);
       if (!channel) continue;
       if (again) channel->talk().on_opened();
-      // The carriers must hear of a sensor's state once they serve it by stream.
-      if (!open && transports_.topics.is_spared(cid)) channel->talk().replicator().ask(now);
       wake(*channel);  // This also reschedules its next tick.
     }
   }
@@ -85,7 +83,6 @@ class Messaging {
 
   void on_kubo(const KuboState& last) {
     const KuboState& now = world_.kubo;
-    spare_at_ms_ = 0;  // A sensor without streams must not wait for its topic.
     if (!now.connected || now.pubsub == (last.connected && last.pubsub)) return;
     for (const auto& [number, channel] : channels_) {
       if (!channel->talk().online()) continue;
@@ -122,14 +119,6 @@ class Messaging {
   }
 
  private:
-  /// Turns run at least once a second, so this needs no deadline of its own.
-  void spare_topics() {
-    constexpr uint64_t kSpareEveryMs = 500;
-    spare_at_ms_ = world_.now_ms() + kSpareEveryMs;
-    for (const auto& [number, channel] : channels_)
-      transports_.topics.spare(channel->cid(), channel->spares_topic());
-  }
-
   uint64_t topics_due_ms() const {
     // Without pubsub there is no need to rotate subscriptions, but other changes must still take
     // effect.
@@ -140,7 +129,6 @@ class Messaging {
   Transports transports_;
   World& world_;
   Channels& channels_;
-  uint64_t spare_at_ms_ = 0;
   std::set<uint32_t> awake_;
   std::map<ipld::Cid, uint64_t> asked_ms_;  ///< When silent peers were first asked.
 };

@@ -363,11 +363,6 @@ bool Lane::may_open_streams() const {
   });
 }
 
-bool Lane::knows_member_at(std::string_view id) const {
-  return std::ranges::any_of(
-      known_, [id](const auto& known) { return known.second.member && known.second.id == id; });
-}
-
 std::vector<list::PublicKey> Lane::block_sources(const ipld::Cid& channel) const {
   std::vector<list::PublicKey> out;
   for (const auto& [key, peer] : peers_)

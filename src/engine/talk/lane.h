@@ -84,8 +84,6 @@ class Lane {
   bool is_listener(const list::PublicKey& peer, const ipld::Cid& channel) const;
   /// True if this Kubo takes streams, and some member is known whose Kubo does too.
   bool may_open_streams() const;
-  /// True if a member that takes streams is known to use the Kubo with this peer ID.
-  bool knows_member_at(std::string_view id) const;
   /// The peers with this channel that serve blocks over their streams.
   std::vector<list::PublicKey> block_sources(const ipld::Cid& channel) const;
   bool has_listeners(const ipld::Cid& channel) const;

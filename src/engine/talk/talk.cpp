@@ -211,17 +211,15 @@ void Talk::flush_clock(bool has_manifest, const sync::Replicator::RootOf& root_o
 }
 
 bool Talk::serves_apart(const list::PublicKey& key) const {
-  const auto peer = replicator_.peers().find(key);
-  return replicator_.carries() && peer != replicator_.peers().end() &&
-         peer->second.has_own_lists_only && reach_.lane.is_listener(key, channel_);
+  const sync::Peer* peer = replicator_.find_peer(key);
+  return replicator_.carries() && peer && peer->is_sensor && reach_.lane.is_listener(key, channel_);
 }
 
 // An admin writes control nodes, and must know of every member.
 bool Talk::is_fellow_sensor(const list::PublicKey& key) const {
-  const auto peer = replicator_.peers().find(key);
-  return reach_.topics.is_spared(channel_) && peer != replicator_.peers().end() &&
-         peer->second.has_own_lists_only && membership_ && !membership_->is_admin(key) &&
-         !membership_->is_admin(world_.me.key());
+  const sync::Peer* peer = replicator_.find_peer(key);
+  return reach_.topics.is_spared(channel_) && peer && peer->is_sensor && membership_ &&
+         !membership_->is_admin(key) && !membership_->is_admin(world_.me.key());
 }
 
 void Talk::on_stream_opened(const list::PublicKey& peer) {
@@ -246,6 +244,9 @@ void Talk::flush_sensor_clocks(bool has_manifest) {
     if (!serves_apart(sensor)) return true;
     if (!reach_.lane.room(sensor, channel_)) return false;
     sync::ClockMessage clock = new_clock(has_manifest, asks);
+    // A sensor has no first sync. To it, the mark says that this daemon has joined the channel
+    // since its last clock, and may lack what it had confirmed.
+    clock.is_partial = was_partial_ && replicator_.find_peer(sensor)->served_ms == 0;
     replicator_.fill_for_sensor(clock, sensor, world_.now_ms());
     tell(sensor, std::move(clock), true);
     return true;
@@ -426,6 +427,7 @@ void Talk::tick(bool has_manifest, bool is_admin, const sync::Replicator::Fetch&
   if (!online()) return;
   replicator_.set_channels(reach_.channels);
   replicator_.set_asks(topic());
+  replicator_.set_hears_topic(!reach_.topics.is_spared(channel_));
   replicator_.set_duties(
       {.is_admin = is_admin, .relays = !reach_.lane.listeners(channel_).empty()});
   auto out = replicator_.tick(world_.now_ms(), !has_manifest, fetch, reaches);

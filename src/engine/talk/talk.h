@@ -88,7 +88,11 @@ class Talk {
   /// To whoever hears it.
   void redeem(std::vector<sync::Redeem> claims) { claims_ = std::move(claims); }
 
-  void set_partial(bool is_partial) { is_partial_ = is_partial; }  ///< See sync::ClockMessage.
+  /// See sync::ClockMessage.
+  void set_partial(bool is_partial) {
+    is_partial_ = is_partial;
+    was_partial_ |= is_partial;
+  }
   /// Sends what may be sent now.
   void flush(bool has_manifest, const sync::Replicator::RootOf& root_of);
   /// Time passed: queues clocks and wants that are due.
@@ -165,7 +169,7 @@ class Talk {
   const std::optional<access::Membership>& membership_;
   Aliases aliases_;
   sync::Replicator replicator_;
-  bool is_partial_ = false;
+  bool is_partial_ = false, was_partial_ = false;
   std::optional<Newcomer> last_newcomer_;
   std::map<list::PublicKey, uint64_t> raft_heard_ms_;
   std::deque<Bytes> fresh_;

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <span>
 
+#include "base/files.h"
 #include "base/phrases.h"
 #include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
@@ -258,9 +259,7 @@ class Examination : public std::enable_shared_from_this<Examination> {
     facts_.backed_up = backend_.disk.is_backed_up();
     facts_.backups = backend_.backup_folders.all();
     if (!facts_.kubo.connected) facts_.own_kubo_command = own_kubo_command(facts_.data_folder);
-    std::error_code unknown;
-    const auto space = std::filesystem::space(facts_.data_folder, unknown);
-    if (!unknown) facts_.free_bytes = space.available;
+    facts_.free_bytes = files::free_bytes(facts_.data_folder);
     later_.respond([this](json::Writer& w) { write_health(w, facts_, writes_only_); });
   }
 

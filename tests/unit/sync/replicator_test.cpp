@@ -554,8 +554,12 @@ TEST_CASE_FIXTURE(Stage, "who has nothing and asks gets the roots along with the
 TEST_CASE_FIXTURE(Stage, "a clock of own lists has no more roots than a receiver accepts") {
   const Bytes root = "root";
   r.set_carries(false);
-  for (uint8_t list = 1; list <= sync::kRootsMax + 1; ++list)
+  std::set<list::ListId> offered;
+  for (uint8_t list = 1; list <= sync::kRootsMax + 1; ++list) {
     holdings[id(list)] = {{9, 90}, 0, 9, ipld::Cid::of(root)};
+    offered.insert(id(list));
+  }
+  r.set_offered(offered);
   sync::ClockMessage body, answer;
   body.ask = true;
   const Message m = message(2, body);
