@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/ip/network_v4.hpp>
 #include <boost/asio/ip/network_v6.hpp>
 #include <charconv>
@@ -15,10 +16,16 @@ namespace {
 
 namespace ip = boost::asio::ip;
 
-/// Kubo's default, and the limits in go-libp2p's conn_limiter.go, which cannot be configured.
 constexpr int64_t kDefaultHighWater = 96;
-constexpr size_t kConnectionsPerNetwork = 8;
-constexpr unsigned kIp4NetworkBits = 32, kIp6NetworkBits = 56;
+
+struct NetworkLimit {
+  bool is_v4;
+  unsigned bits;
+  size_t connections;
+};
+/// From go-libp2p's conn_limiter.go for IPv4, and Kubo's rcmgr.go for IPv6. None can be configured.
+constexpr auto kNetworkLimits =
+    std::to_array<NetworkLimit>({{true, 32, 8}, {false, 56, 16}, {false, 48, 128}});
 
 unsigned bits_of(const ip::address& address) { return address.is_v4() ? 32 : 128; }
 
@@ -76,17 +83,19 @@ bool ConnectionLimits::is_allowed(const ip::address& address) const {
 std::vector<std::string> ConnectionLimits::full_networks(
     const std::vector<SwarmPeer>& peers) const {
   if (!limits_addresses_) return {};
-  std::map<std::string, size_t> counts;
-  for (const SwarmPeer& peer : peers) {
-    const auto address = ip_of(peer.address);
-    if (!address || peer.is_relayed || is_allowed(*address)) continue;
-    const unsigned bits = address->is_v4() ? kIp4NetworkBits : kIp6NetworkBits;
-    ++counts[fmt::format("/ip{}/{}/ipcidr/{}", address->is_v4() ? 4 : 6,
-                         masked(*address, bits).to_string(), bits)];
-  }
   std::vector<std::string> full;
-  for (const auto& [network, count] : counts)
-    if (count >= kConnectionsPerNetwork) full.push_back(network);
+  for (const NetworkLimit& limit : kNetworkLimits) {
+    std::map<ip::address, size_t> counts;
+    for (const SwarmPeer& peer : peers) {
+      const auto address = ip_of(peer.address);
+      if (address && address->is_v4() == limit.is_v4 && !peer.is_relayed && !is_allowed(*address))
+        ++counts[masked(*address, limit.bits)];
+    }
+    for (const auto& [network, count] : counts)
+      if (count >= limit.connections)
+        full.push_back(fmt::format("/ip{}/{}/ipcidr/{}", limit.is_v4 ? 4 : 6, network.to_string(),
+                                   limit.bits));
+  }
   return full;
 }
 

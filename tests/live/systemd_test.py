@@ -7,7 +7,9 @@ import contextlib
 import os
 import pathlib
 import re
+import shlex
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -83,6 +85,13 @@ class Units(unittest.TestCase):
         wrong.mkdir()
         (wrong / "ptwopd.service").write_text("[Service]\nType=sometimes\nExecStart=ptwopd\n")
         self.assertNotEqual(self.verify(wrong), [])
+
+    def test_a_reload_needs_only_the_shell(self):
+        for unit in (UNITS / "ptwopd.service", UNITS / "user/ptwopd.service"):
+            with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as service:
+                command = re.search("^ExecReload=(.*)", unit.read_text(), re.MULTILINE)[1].replace("${MAINPID}", str(service.pid))
+                subprocess.run(shlex.split(command), env={"PATH": "/nonexistent"}, check=True)
+            self.assertEqual(service.returncode, -signal.SIGHUP)
 
     def test_kubo_and_the_socket_stay_reachable(self):
         lines = (UNITS / "ptwopd.service").read_text().splitlines()

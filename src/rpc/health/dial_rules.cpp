@@ -8,8 +8,9 @@ namespace ptwop::rpc::health {
 namespace {
 
 constexpr std::string_view kAddressLimit =
-    "By default, Kubo accepts only eight connections per IP address, and the devices behind one "
-    "router share an address. On that machine, add this network's public address to "
+    "By default, Kubo accepts only eight connections per IP address (16 with IPv6), and the "
+    "devices "
+    "behind one router share an address. On that machine, add this network's public address to "
     "Swarm.ResourceMgr.Allowlist, then restart Kubo (manual/networks.md, \"A hub for many "
     "devices\").";
 
@@ -59,8 +60,12 @@ void check_dials(const Facts& facts, const engine::ChannelView& channel, const R
         break;
       case Cause::no_transport:
         report.problem(kind, fmt::format("this Kubo has no transport for {}", location),
-                       "Enable TCP on both Kubo nodes (Swarm.Transports.Network and "
-                       "Addresses.Swarm), then restart them.");
+                       scope_of(address) == AddressScope::relayed
+                           ? "That member is behind a relay, which carries no data, and which a "
+                             "private Kubo does not use. Set up a hub (manual/networks.md, "
+                             "\"Hubs\"), or let that member connect to this machine."
+                           : "Enable TCP on both Kubo nodes (Swarm.Transports.Network and "
+                             "Addresses.Swarm), then restart them.");
         break;
       case Cause::unreachable:
         if (is_alone && address == failures->second.front().address)

@@ -39,8 +39,8 @@ void check_hub(const Facts& facts, const Report& report) {
                             "--json Swarm.ConnMgr.HighWater {}. {}",
                             2 * members, 3 * members, kThenRestart));
   if (!kubo.full_networks.empty())
-    report.note(fmt::format("this hub's Kubo accepts only eight connections per IP address, so it "
-                            "refuses further devices at {}",
+    report.note(fmt::format("this hub's Kubo has reached its limit of connections per address, "
+                            "so it refuses further devices at {}",
                             fmt::join(kubo.full_networks, ", ")),
                 fmt::format("If members are there, add that to Swarm.ResourceMgr.Allowlist. {}",
                             kThenRestart));

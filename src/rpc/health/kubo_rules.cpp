@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/parsing.h"
 #include "base/phrases.h"
 #include "rpc/health/rules.h"
 
@@ -14,6 +15,9 @@ namespace {
 constexpr uint64_t kOutboxSlowMs = 1'000, kOutboxStuckMs = 15'000;
 constexpr unsigned kFixedKuboMinor = 43;
 constexpr uint64_t kManyLists = 35'000;
+constexpr std::string_view kIfDamaged =
+    "If Kubo reports a damaged file, kubo-init --repair keeps its peer ID: see "
+    "manual/troubleshoot.md, \"Repair Kubo\".";
 /// Cover all calls in kubo/, as prefixes. Kubo allows `version` for every secret.
 constexpr auto kNeededPaths = std::to_array<std::string_view>(
     {"id", "block", "dag/stat", "files/stat", "p2p", "pin", "provide/once", "pubsub", "refs",
@@ -37,6 +41,16 @@ void check_connection(const Facts& facts, const Report& report) {
   if (!facts.kubo.is_used)
     return report.note("Kubo is disabled (--kubo none), so nothing is replicated",
                        std::string(kubo_advice(facts.kubo)));
+  if (!facts.own_kubo_failure.empty()) {
+    std::string_view remedy = facts.own_kubo_failure;
+    const std::string_view cause = take_until(remedy, '\n');
+    return report.problem(
+        Kind::kubo_unreachable,
+        fmt::format("{} Replication is paused. Local writes are kept ({} queued) and are sent once "
+                    "Kubo runs",
+                    cause, counted(facts.stats.outbox, "batch")),
+        remedy.empty() ? std::string(kIfDamaged) : std::string(remedy));
+  }
   if (!facts.own_kubo_command.empty() && !forbids(facts.kubo, "id"))
     return report.problem(
         Kind::kubo_unreachable,
@@ -68,7 +82,8 @@ void check_connection(const Facts& facts, const Report& report) {
         "Start Kubo (systemctl start ipfs, systemctl --user start ipfs, or ipfs daemon). If it is "
         "running, give ptwopd its address with --kubo or "
         "PTWOP_KUBO (see ipfs config Addresses.API). If API.Authorizations is set, pass the "
-        "secret with --kubo-auth-file.");
+        "secret with --kubo-auth-file. " +
+            std::string(kIfDamaged));
   report.ok("connected to Kubo " + facts.kubo.version);
   if (is_vulnerable(facts.kubo.version))
     report.note(
@@ -148,7 +163,8 @@ void check_outbox(const Facts& facts, const Report& report) {
   report.problem(
       Kind::outbox_stuck, queued + ", which has stored nothing for " + rough_duration(stalled_ms),
       "Check ptwopd's log for Kubo's error, and ipfs repo stat for a full disk or an exceeded "
-      "StorageMax.");
+      "StorageMax. " +
+          std::string(kIfDamaged));
 }
 
 }  // namespace

@@ -26,6 +26,7 @@ using engine::HealthProblem;
 constexpr size_t kPartitionsListedMax = 100, kPartitionsNamedMax = 3;
 /// Other requests get their turn after this many channels or databases were inspected.
 constexpr size_t kChannelsPerTurn = 32;
+constexpr size_t kKuboFailureBytesMax = 8 << 10;
 
 /// The command that starts a daemon with the Kubo in its data folder. Empty if there is none, or
 /// if ~/.ipfs links to it, because the user's ipfs.service then starts it.
@@ -45,6 +46,21 @@ std::string own_kubo_command(const std::string& data_folder) {
   if (!fs::exists(launcher, ignored)) launcher = "scripts/run";
   return fmt::format("{} --with-kubo --data {}", shell_quoted(launcher.string()),
                      shell_quoted(data.string()));
+}
+
+/// What ptwop-start has recorded about its Kubo (scripts/own-kubo.sh). Empty unless that has
+/// failed.
+std::string own_kubo_failure(const std::string& data_folder) {
+  std::string text(kKuboFailureBytesMax, '\0');
+  auto file = files::Input::open(data_folder + "/kubo/failure");
+  const auto size = file ? file->read(text.data(), text.size()) : file.error();
+  text.resize(size ? *size : 0);
+  if (text.ends_with('\n')) text.pop_back();
+  // Kubo's error can quote a damaged file.
+  if (!valid_utf8(text))
+    std::ranges::replace_if(
+        text, [](unsigned char c) { return c > 0x7f; }, '?');
+  return text;
 }
 
 std::span<const std::string> first_partitions(const HealthProblem& problem, size_t count) {
@@ -258,7 +274,10 @@ class Examination : public std::enable_shared_from_this<Examination> {
     facts_.set_aside = backend_.disk.set_aside();
     facts_.backed_up = backend_.disk.is_backed_up();
     facts_.backups = backend_.backup_folders.all();
-    if (!facts_.kubo.connected) facts_.own_kubo_command = own_kubo_command(facts_.data_folder);
+    if (!facts_.kubo.connected) {
+      facts_.own_kubo_command = own_kubo_command(facts_.data_folder);
+      facts_.own_kubo_failure = own_kubo_failure(facts_.data_folder);
+    }
     facts_.free_bytes = files::free_bytes(facts_.data_folder);
     later_.respond([this](json::Writer& w) { write_health(w, facts_, writes_only_); });
   }

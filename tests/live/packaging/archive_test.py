@@ -92,7 +92,7 @@ class MinimalSystems(archives.Case):
         self.assertEqual(two.interrupt(), 0)
         one.output("bin/ptwopctl kv put demo greeting again")
         two.working_folder = two.output('mv "$PWD" ~/moved && echo ~/moved')
-        two.start("exec bin/ptwop-start --with-kubo=private")
+        two.start("exec bin/ptwop-start")
         self.take(console.Step("two", "bin/ptwopctl --raw kv get demo greeting  # repeat until it has caught up", ["again"]), two)
 
     def check_the_loaded_libraries(self, user):

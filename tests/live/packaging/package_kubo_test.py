@@ -1,5 +1,5 @@
 """Kubo's package has its licences, serves our system and user units, and keeps its repository through upgrades and removal.
-Its services continue with the Kubo of a trial, and can be private.
+Its services continue with the Kubo of a trial, and are private by default.
 
 Run it when you change `scripts/package`, `scripts/debian/kubo`, `scripts/kubo-init` or the pinned Kubo.
 """
@@ -110,7 +110,7 @@ class KuboPackage(fixtures.FolderCase):
         self.assertEqual(self.known_as("/var/lib/ipfs"), before)
         self.assertEqual(run("ptwopctl --raw kv get notes a").stdout.strip(), "kept")
 
-    def test_the_services_can_be_private(self):
+    def test_the_services_are_private_unless_chosen_otherwise(self):
         run = self.boot()
         line, file = re.search(r"the line `(.*?)` in `(.*?)`", INSTALL).groups()
         users_file = re.search(r"that line in `(.*?)`", INSTALL)[1]
@@ -119,12 +119,27 @@ class KuboPackage(fixtures.FolderCase):
             ("root", file, "systemctl", "/var/lib/ipfs"),
             ("ann", users_file, "XDG_RUNTIME_DIR=/run/user/1234 systemctl --user", "/home/ann/.ipfs"),
         ):
-            run(f"{systemctl} start ipfs && {systemctl} stop ipfs", user)
-            self.assertNotIn('"Type": "none"', run(f"cat {repository}/config").stdout)
-            run(f"mkdir -p {os.path.dirname(path)} && cat >{path}", user, stdin=line)
-            self.assertNotEqual(run(f"{systemctl} start ipfs", user, check=False).returncode, 0)
-            run(f"{systemctl} stop ipfs && rm -r {repository} && {systemctl} start ipfs", user)
+            start_and_stop = f"{systemctl} reset-failed && {systemctl} start ipfs && {systemctl} stop ipfs"
+            run(start_and_stop, user)
             self.assertIn('"Type": "none"', run(f"cat {repository}/config").stdout)
+            run(f"mkdir -p {os.path.dirname(path)} && cat >{path}", user, stdin=line)
+            run(start_and_stop, user)
+            self.assertIn('"Type": "none"', run(f"cat {repository}/config").stdout)
+            run(f"rm -r {repository} && {start_and_stop} && rm {path} && {start_and_stop}", user)
+            self.assertNotIn('"Type": "none"', run(f"cat {repository}/config").stdout)
+            run(f"cat >{path}", user, stdin="KUBO_INIT_OPTIONS=--private")
+            self.assertNotEqual(run(f"{systemctl} start ipfs", user, check=False).returncode, 0)
+
+    def test_the_manuals_repair_keeps_the_peer_id(self):
+        run = self.boot()
+        run("dpkg -i /kubo.deb && systemd-sysusers && systemd-tmpfiles --create && systemctl enable --now ptwopd")
+        peer_id = self.peer_id()
+        steps = re.search(r"```sh\n([^`]*--repair[^`]*)```", (REPO / "src/manual/troubleshoot.md").read_text())[1]
+        run("systemctl stop ipfs && truncate --size 0 /var/lib/ipfs/config && ! systemctl restart ipfs")
+        run("systemctl restart ptwopd && ptwopctl --wait channel create notes kv")
+        self.assertIn("--repair", run("ptwopctl doctor", check=False).stdout)
+        run("bash -e", stdin=steps)
+        self.assertEqual(self.peer_id(), peer_id)
 
     def test_every_module_has_its_licence(self):
         output_of("dpkg-deb", "--extract", self.deb, self.folder)

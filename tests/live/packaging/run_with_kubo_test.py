@@ -1,7 +1,8 @@
 """`scripts/run --with-kubo` gets two machines to the README's shared write, leaves other Kubos alone, and leaves no process behind.
-`--with-kubo=private` contacts only the members. `doctor` tells a missing Kubo from a stopped one, and names the command that starts it.
+A new Kubo contacts only the members, and the daemon outlasts a Kubo that fails. `doctor` tells a missing Kubo from a stopped or
+damaged one, and names the command that starts or repairs it.
 
-These Kubos look for the public IPFS network, so they run in network namespaces that have no way out.
+Some of these Kubos look for the public IPFS network, so they run in network namespaces that have no way out.
 
 Run it when you change `scripts/run`, `scripts/ptwop-start`, `scripts/own-kubo.sh` or `scripts/kubo-init`.
 """
@@ -22,7 +23,7 @@ from daemon import PATIENCE_S, PTWOPCTL, PTWOPD, REPO, wait_until
 
 USAGE, IN_USE, WRONG_SETTINGS = 64, 73, 78
 CTL = "build/src/ctl/ptwopctl"
-PRIVATE = "scripts/run --with-kubo=private"
+PRIVATE, PUBLIC = "scripts/run --with-kubo=private", "scripts/run --with-kubo=public"
 # Counts what a host sends, except to loopback and to the members. DNS counts wherever it goes. The kernel's own ICMPv6 does not.
 WATCH = """table inet watch {
   counter dns {}
@@ -66,7 +67,12 @@ class Started:
 
     def ready(self):
         self.says("Press Ctrl-C to stop")
-        self.pids = {pathlib.Path(f"/proc/{pid}/comm").read_text()[:4]: pid for pid in processes.children(self.process.pid)}
+        self.pids = {}
+        for pid in processes.children(self.process.pid):
+            with contextlib.suppress(OSError):
+                name = pathlib.Path(f"/proc/{pid}/comm").read_text()[:4]
+                if pathlib.Path(f"/proc/{pid}/exe").readlink().name not in ("bash", "sleep"):  # the launcher's timer
+                    self.pids[name] = pid
         return self
 
     def interrupt(self):
@@ -217,7 +223,7 @@ class WithKubo(Case):
         self.assertFalse(socket.parent.exists())
 
     def test_no_process_outlasts_another(self):
-        for victim, code in (("ipfs", 1), ("ptwo", 128 + signal.SIGKILL), ("script", -signal.SIGKILL)):
+        for victim, code in (("ptwo", 128 + signal.SIGKILL), ("script", -signal.SIGKILL)):
             with self.subTest(victim):
                 started = self.user.start()
                 self.assertEqual(set(started.pids), {"ipfs", "ptwo"})
@@ -225,7 +231,7 @@ class WithKubo(Case):
                 self.stack.callback(shutil.rmtree, pathlib.Path(api).parent, ignore_errors=True)
                 os.kill(started.pids.get(victim, started.process.pid), signal.SIGKILL)
                 self.assertEqual(started.process.wait(PATIENCE_S), code)
-                self.assertEqual("Kubo has exited" in started.log.read_text(), victim == "ipfs")
+                self.assertNotIn("Kubo has exited", started.log.read_text())
                 wait_until(lambda: not any(map(runs, started.pids.values())))
 
     def test_a_restore_keeps_kubos_repository(self):
@@ -235,6 +241,13 @@ class WithKubo(Case):
         started.interrupt()
         self.user.output("build/src/app/ptwopd --restore ./backup")
         self.assertEqual(self.user.kubo(self.user.start())["peer_id"], peer_id)
+
+    def test_the_passphrase_comes_from_standard_input(self):
+        started = self.user.start()
+        started.interrupt()
+        (self.folder / "secret").write_text("correct horse\n")
+        self.user.output("build/src/app/ptwopd --set-passphrase --new-passphrase-fd 0 <secret")
+        self.assertEqual(self.user.start("--passphrase-fd 0 <secret").interrupt(), 0)
 
     def test_it_excludes_another_kubo(self):
         for argument in ("--kubo none", "--kubo=none"):
@@ -281,6 +294,7 @@ class WithKubo(Case):
         kubo = Started(self.user, start)
         kubo.says("Daemon is ready")
         self.assertEqual(self.user.output("$PTWOP_IPFS id -f '<id>'"), peer_id)
+        self.assertEqual(self.user.run(f"{prepare} --repair")[0], IN_USE)
 
         # The trial's command leaves the service alone.
         self.assertEqual(self.user.run("scripts/run --with-kubo")[0], IN_USE)
@@ -309,8 +323,8 @@ class Private(Case):
         one, two, public = self.user, User(self, "two"), User(self, "public")
         for user in (one, two, public):
             user.watch(one, two)
-        first, second = one.start(command=PRIVATE), two.start(command=PRIVATE)
-        public.start().says("Its Kubo is not private")
+        first, second = one.start(), two.start(command=PRIVATE)
+        public.start(command=PUBLIC).says("Its Kubo is not private")
         one.output(f"{CTL} channel create demo kv")
         invitation = json.loads(one.output(f"{CTL} channel invite demo write"))["invitation"]
         two.output(f"{CTL} channel join {invitation} --sync")
@@ -333,11 +347,14 @@ class Private(Case):
         self.assertEqual([one.sent(), two.sent()], [{"members"}] * 2)
 
     def test_a_public_repository_is_refused_until_it_is_converted(self):
-        started = self.user.start()
+        started = self.user.start(command=PUBLIC)
         peer_id = self.user.kubo(started)["peer_id"]
         started.interrupt()
         config = self.repository / "config"
         before = config.read_text()
+        started = self.user.start()
+        started.says("Its Kubo is not private")
+        started.interrupt()
         code, _, errors = self.user.run(PRIVATE)
         self.assertEqual((code, config.read_text()), (WRONG_SETTINGS, before))
         for command in re.findall("^  (IPFS_PATH=.*)", errors, re.MULTILINE):
@@ -349,6 +366,92 @@ class Private(Case):
         self.assertEqual(self.user.kubo(started)["peer_id"], peer_id)
         started.interrupt()
         self.assertEqual(self.user.sent(), set())
+
+    def test_a_private_repository_stays_so_until_it_is_converted(self):
+        self.user.start().interrupt()
+        started = self.user.start(command=PUBLIC)
+        started.says("Its Kubo is private")
+        started.interrupt()
+        for command in re.findall("^  (IPFS_PATH=.* config .*)", started.log.read_text(), re.MULTILINE):
+            self.user.output(command)
+        self.user.watch(self.user)
+        self.user.start().says("Its Kubo is not private")
+        wait_until(lambda: self.user.sent() >= {"dns", "others"}, interval_s=0.1)
+        self.assertIn("/libp2p/circuit/relay", self.user.output(f"IPFS_PATH={self.repository} $PTWOP_IPFS id"))
+
+    def test_an_existing_repository_neither_uses_nor_offers_relays(self):
+        self.user.output(f"IPFS_PATH={self.repository} scripts/kubo-init $PTWOP_IPFS --private")
+        file = self.repository / "config"
+        config = json.loads(file.read_text())
+        config["Swarm"]["Transports"]["Network"].pop("Relay", None)
+        config["Swarm"] |= {"RelayClient": {"Enabled": True}, "RelayService": {"Enabled": True}, "EnableHolePunching": True}
+        config |= {"AutoNAT": {}, "Internal": {"Libp2pForceReachability": "public"}}
+        file.write_text(json.dumps(config))
+        relay = self.world.infrastructure()
+        self.user.start()
+        ipfs = f"IPFS_PATH={self.repository} $PTWOP_IPFS"
+        self.assertNotEqual(self.user.run(f"{ipfs} swarm connect {relay.address}/p2p-circuit/p2p/{self.world.public('far').peer_id}")[0], 0)
+        self.assertEqual(relay.connections(), {})
+        own = json.loads(self.user.output(f"{ipfs} id"))
+        self.assertEqual(own["ID"], config["Identity"]["PeerID"])
+        self.assertEqual([name for name in own["Protocols"] if re.search("relay|autonat|dcutr", name)], [])
+
+
+class Failing(Case):
+    def connected(self):
+        return json.loads(self.user.output(f"{CTL} system info"))["kubo"]["state"] == "connected"
+
+    def test_kubo_is_restarted_when_it_exits_or_loses_its_socket(self):
+        started = self.user.start()
+        socket = pathlib.Path((self.repository / "api").read_text().removeprefix("/unix"))
+        daemon = started.pids["ptwo"]
+        for fault in (lambda: os.kill(started.pids["ipfs"], signal.SIGKILL), socket.unlink, lambda: shutil.rmtree(socket.parent)):
+            old = started.pids["ipfs"]
+            fault()
+            wait_until(lambda old=old: not runs(old) and socket.is_socket() and self.connected(), interval_s=0.2)
+            self.assertEqual(started.ready().pids["ptwo"], daemon)
+            self.assertEqual(socket.parent.stat().st_mode & 0o777, 0o700)
+        self.assertEqual(started.interrupt(), 0)
+        self.assertFalse(any(map(runs, started.pids.values())))
+
+    def test_the_daemon_runs_beside_a_damaged_repository_and_doctor_gives_the_remedy(self):
+        started = self.user.start()
+        peer_id = self.user.kubo(started)["peer_id"]
+        self.user.output(f"{CTL} channel create notes kv && {CTL} kv put notes first kept")
+        self.assertEqual(self.user.run(f"IPFS_PATH={self.repository} scripts/kubo-init $PTWOP_IPFS --repair")[0], IN_USE)
+        started.interrupt()
+        self.user.start().interrupt()  # LevelDB turns its journal into a table.
+        for pattern, cause in (("datastore/*.ldb", "Kubo has exited"), ("config", "config is empty"), ("datastore_spec", "datastore_spec")):
+            with self.subTest(pattern):
+                for file in self.repository.glob(pattern):
+                    os.truncate(file, 0 if pattern == "config" else file.stat().st_size - 20)
+                started = Started(self.user, PRIVATE).ready()
+                self.assertNotIn("not private", started.log.read_text())
+                self.user.output(f"{CTL} kv put notes last '{pattern}'")
+                code, output, _ = self.user.run(f"{CTL} doctor")
+                self.assertEqual(code, 1)
+                self.assertIn(cause, output)
+                remedy = re.search("IPFS_PATH=.*", self.user.advice())[0]
+                self.assertEqual(started.interrupt(), 0)
+                self.user.output(remedy)
+                started = self.user.start(command=PRIVATE)
+                self.assertEqual(self.user.kubo(started)["peer_id"], peer_id)
+                self.user.run(f"{CTL} channel verify notes --repair")
+                wait_until(lambda: self.user.run(f"{CTL} channel verify notes")[0] == 0, interval_s=0.2)
+                self.assertEqual(self.user.output(f"{CTL} --raw kv get notes first"), "kept")
+                started.interrupt()
+
+    def test_a_damaged_configuration_never_replaces_the_spare_copy_or_the_peer_id(self):
+        init = f"IPFS_PATH={self.repository} scripts/kubo-init $PTWOP_IPFS"
+        self.user.output(init)
+        config = self.repository / "config"
+        intact = config.read_text()
+        wrong_key = intact.replace(json.loads(intact)["Identity"]["PrivKey"], "AAAA")
+        for damage in (config.unlink, lambda: config.write_text(intact[:999]), lambda: config.write_text(wrong_key)):
+            damage()
+            self.user.run(init)
+            self.user.output(f"{init} --repair")
+            self.assertEqual(config.read_text(), intact)
 
 
 class Unpacked(Case):

@@ -27,12 +27,15 @@ TEST_CASE("connection limits: the high water mark has a default, unless nothing 
   CHECK_FALSE(ConnectionLimits::parse("Forbidden").high_water());
 }
 
-TEST_CASE("connection limits: eight connections fill an address, or an IPv6 network") {
+TEST_CASE("connection limits: 8 connections fill an IPv4 address, 16 an IPv6 /56, and 128 a /48") {
   const ConnectionLimits limits = limits_of("{}");
   CHECK(full_with(limits, 7, "/ip4/203.0.113.7").empty());
   CHECK(full_with(limits, 8, "/ip4/203.0.113.7") == "/ip4/203.0.113.7/ipcidr/32");
   CHECK(full_with(limits, 8, "/ip4/203.0.113.{}").empty());
-  CHECK(full_with(limits, 8, "/ip6/2001:db8:0:10{}::1") == "/ip6/2001:db8:0:100::/ipcidr/56");
+  CHECK(full_with(limits, 15, "/ip6/2001:db8:0:10{:x}::1").empty());
+  CHECK(full_with(limits, 16, "/ip6/2001:db8:0:10{:x}::1") == "/ip6/2001:db8:0:100::/ipcidr/56");
+  CHECK(full_with(limits, 127, "/ip6/2001:db8:0:{:x}00::1").empty());
+  CHECK(full_with(limits, 128, "/ip6/2001:db8:0:{:x}00::1") == "/ip6/2001:db8::/ipcidr/48");
   CHECK(full_with(limits, 8, "/ip4/127.0.0.1").empty());
   CHECK(full_with(limits, 8, "/ip4/nonsense").empty());
 }

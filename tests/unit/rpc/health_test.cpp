@@ -86,6 +86,15 @@ TEST_CASE_FIXTURE(Healthy, "health: the Kubo in the data folder comes before any
   CHECK_FALSE(says("ptwop-start"));
 }
 
+TEST_CASE_FIXTURE(Healthy, "health: a Kubo that has failed is not advised to be started again") {
+  facts.kubo = {};
+  facts.own_kubo_command = "ptwop-start --with-kubo";
+  facts.own_kubo_failure = "Kubo has exited.\nRun the repair.";
+  CHECK(found() == "kubo/kubo_unreachable pubsub/note streams/note");
+  CHECK(says("Run the repair."));
+  CHECK_FALSE(says("ptwop-start --with-kubo"));
+}
+
 TEST_CASE_FIXTURE(Healthy, "health: a sensor without a role is not advised to become a reader") {
   channel.members.erase(channel.members.begin());
   view.readable = view.writable = false;
@@ -253,6 +262,14 @@ TEST_CASE_FIXTURE(Healthy, "health: a Kubo that turns connections away") {
   CHECK(found() == "network/note");
   CHECK(says("eight connections per IP address"));
   CHECK_FALSE(says("swarm.key"));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: a private Kubo needs a hub to reach a member behind a relay") {
+  facts.kubo.connectivity.failures[view.cid] = {
+      {engine::DialFailure::Cause::no_transport,
+       "/ip4/203.0.113.7/tcp/4001/p2p/R/p2p-circuit/p2p/A"}};
+  CHECK(found() == "network/no_peers");
+  CHECK(says("Set up a hub"));
 }
 
 TEST_CASE_FIXTURE(Healthy, "health: a pin that is nearly full, or full, is a note") {
