@@ -2,7 +2,7 @@
 # The Kubo of `ptwop-start --with-kubo`, which sources this file. It needs `say`, `$ipfs`, `$helpers`, `$launcher` and `$stopping`.
 #
 # The daemon runs whether or not Kubo does. While Kubo is down, the file `failure` in its repository has the cause in its first line
-# and the remedy in the others. `ptwopctl doctor` shows both.
+# and the remedy in the second. `ptwopctl doctor` shows both.
 # shellcheck disable=SC2154
 
 kubo_pid='' kubo_folder='' kubo_options=() kubo_network='' kubo_port=''
@@ -14,6 +14,7 @@ tied=(setpriv --pdeathsig TERM)
 lock_kubo() {
   local lock
   export IPFS_PATH=$1/kubo
+  [[ $IPFS_PATH == /* ]] || IPFS_PATH=$PWD/$IPFS_PATH
   kubo_options=("${@:2}")
   mkdir -p "${1%/*}/"
   (umask 077 && mkdir -p "$IPFS_PATH")
@@ -85,9 +86,9 @@ report_kubo_failure() {
     mv -f "$IPFS_PATH/log" "$IPFS_PATH/log.failed" || true
     kubo_failure="Kubo has exited (${cause:0:500}).
 See $IPFS_PATH/log.failed. If one of Kubo's files is damaged, stop $launcher and run this command, which keeps the peer ID:
-  IPFS_PATH=$(printf '%q %q %q' "$IPFS_PATH" "$helpers/kubo-init" "$ipfs") --repair"
+  $(printf '%q %q --repair=%q' "$helpers/kubo-init" "$ipfs" "$IPFS_PATH")"
   fi
-  printf '%s\n' "$kubo_failure" >"$IPFS_PATH/failure" || true
+  { head -n 1 <<<"$kubo_failure" && sed '1d; s/^ *//' <<<"$kubo_failure" | paste -s -d ' '; } >"$IPFS_PATH/failure" || true
   ((SECONDS < kubo_started + 300)) || kubo_pause=0
   kubo_pause=$((kubo_pause >= 150 ? 300 : 2 * kubo_pause + 1))
   kubo_due=$((SECONDS + kubo_pause))

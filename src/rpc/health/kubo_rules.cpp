@@ -42,8 +42,8 @@ void check_connection(const Facts& facts, const Report& report) {
     return report.note("Kubo is disabled (--kubo none), so nothing is replicated",
                        std::string(kubo_advice(facts.kubo)));
   if (!facts.own_kubo_failure.empty()) {
-    std::string_view remedy = facts.own_kubo_failure;
-    const std::string_view cause = take_until(remedy, '\n');
+    std::string_view lines = facts.own_kubo_failure;
+    const std::string_view cause = take_until(lines, '\n'), remedy = take_until(lines, '\n');
     return report.problem(
         Kind::kubo_unreachable,
         fmt::format("{} Replication is paused. Local writes are kept ({} queued) and are sent once "

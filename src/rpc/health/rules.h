@@ -17,7 +17,7 @@ struct Facts {
   KuboSnapshot kubo;
   /// If Kubo is unreachable and the data folder has a Kubo of its own: the command that runs both.
   std::string own_kubo_command = {};
-  /// If that command is running but its Kubo has failed: a line with the cause, then the remedy.
+  /// If that command is running but its Kubo has failed: a line each for cause and remedy.
   std::string own_kubo_failure = {};
   DiskStatus disk;
   std::optional<uint64_t> free_bytes;

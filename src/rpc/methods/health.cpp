@@ -55,7 +55,6 @@ std::string own_kubo_failure(const std::string& data_folder) {
   auto file = files::Input::open(data_folder + "/kubo/failure");
   const auto size = file ? file->read(text.data(), text.size()) : file.error();
   text.resize(size ? *size : 0);
-  if (text.ends_with('\n')) text.pop_back();
   // Kubo's error can quote a damaged file.
   if (!valid_utf8(text))
     std::ranges::replace_if(

@@ -294,7 +294,7 @@ class WithKubo(Case):
         kubo = Started(self.user, start)
         kubo.says("Daemon is ready")
         self.assertEqual(self.user.output("$PTWOP_IPFS id -f '<id>'"), peer_id)
-        self.assertEqual(self.user.run(f"{prepare} --repair")[0], IN_USE)
+        self.assertEqual(self.user.run(f"{prepare} --repair=$HOME/.ipfs")[0], IN_USE)
 
         # The trial's command leaves the service alone.
         self.assertEqual(self.user.run("scripts/run --with-kubo")[0], IN_USE)
@@ -404,11 +404,11 @@ class Failing(Case):
     def test_kubo_is_restarted_when_it_exits_or_loses_its_socket(self):
         started = self.user.start()
         socket = pathlib.Path((self.repository / "api").read_text().removeprefix("/unix"))
-        daemon = started.pids["ptwo"]
+        daemon, online = started.pids["ptwo"], f"IPFS_PATH={self.repository} $PTWOP_IPFS --api /unix{socket} swarm peers"
         for fault in (lambda: os.kill(started.pids["ipfs"], signal.SIGKILL), socket.unlink, lambda: shutil.rmtree(socket.parent)):
             old = started.pids["ipfs"]
             fault()
-            wait_until(lambda old=old: not runs(old) and socket.is_socket() and self.connected(), interval_s=0.2)
+            wait_until(lambda old=old: not runs(old) and self.user.run(online)[0] == 0 and self.connected(), interval_s=0.2)
             self.assertEqual(started.ready().pids["ptwo"], daemon)
             self.assertEqual(socket.parent.stat().st_mode & 0o777, 0o700)
         self.assertEqual(started.interrupt(), 0)
@@ -418,7 +418,7 @@ class Failing(Case):
         started = self.user.start()
         peer_id = self.user.kubo(started)["peer_id"]
         self.user.output(f"{CTL} channel create notes kv && {CTL} kv put notes first kept")
-        self.assertEqual(self.user.run(f"IPFS_PATH={self.repository} scripts/kubo-init $PTWOP_IPFS --repair")[0], IN_USE)
+        self.assertEqual(self.user.run(f"scripts/kubo-init $PTWOP_IPFS --repair={self.repository}")[0], IN_USE)
         started.interrupt()
         self.user.start().interrupt()  # LevelDB turns its journal into a table.
         for pattern, cause in (("datastore/*.ldb", "Kubo has exited"), ("config", "config is empty"), ("datastore_spec", "datastore_spec")):
@@ -430,8 +430,8 @@ class Failing(Case):
                 self.user.output(f"{CTL} kv put notes last '{pattern}'")
                 code, output, _ = self.user.run(f"{CTL} doctor")
                 self.assertEqual(code, 1)
-                self.assertIn(cause, output)
-                remedy = re.search("IPFS_PATH=.*", self.user.advice())[0]
+                self.assertIn(cause, " ".join(output.split()))
+                remedy = re.search(r"\S*/kubo-init .*", self.user.advice())[0]
                 self.assertEqual(started.interrupt(), 0)
                 self.user.output(remedy)
                 started = self.user.start(command=PRIVATE)
@@ -450,7 +450,7 @@ class Failing(Case):
         for damage in (config.unlink, lambda: config.write_text(intact[:999]), lambda: config.write_text(wrong_key)):
             damage()
             self.user.run(init)
-            self.user.output(f"{init} --repair")
+            self.user.output(f"{init} --repair={self.repository}")
             self.assertEqual(config.read_text(), intact)
 
 
