@@ -62,8 +62,8 @@ void check_dials(const Facts& facts, const engine::ChannelView& channel, const R
         report.problem(kind, fmt::format("this Kubo has no transport for {}", location),
                        scope_of(address) == AddressScope::relayed
                            ? "That member is behind a relay, which carries no data, and which a "
-                             "private Kubo does not use. Set up a hub (manual/networks.md, "
-                             "\"Hubs\"), or let that member connect to this machine."
+                             "private Kubo does not use. Let that member connect to this machine. "
+                             "Or set up a hub (manual/networks.md, \"Hubs\")."
                            : "Enable TCP on both Kubo nodes (Swarm.Transports.Network and "
                              "Addresses.Swarm), then restart them.");
         break;

@@ -269,7 +269,7 @@ TEST_CASE_FIXTURE(Healthy, "health: a private Kubo needs a hub to reach a member
       {engine::DialFailure::Cause::no_transport,
        "/ip4/203.0.113.7/tcp/4001/p2p/R/p2p-circuit/p2p/A"}};
   CHECK(found() == "network/no_peers");
-  CHECK(says("Set up a hub"));
+  CHECK(says("set up a hub"));
 }
 
 TEST_CASE_FIXTURE(Healthy, "health: a pin that is nearly full, or full, is a note") {
