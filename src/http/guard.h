@@ -24,7 +24,7 @@ struct Guard {
 
   /// Returns the error response if the request's Host is not allowed.
   std::optional<Response> refuses_host(const Message& message) const {
-    const std::string_view host = message[Field::host];
+    const std::string_view host = message.host();
     if (!hosts.empty() && std::ranges::find(hosts, host_name(host)) == hosts.end())
       return problem(
           fail(Code::invalid_request,
@@ -35,7 +35,7 @@ struct Guard {
 
   /// The same for its Origin.
   std::optional<Response> refuses_origin(const Message& message) const {
-    const std::string_view host = message[Field::host], origin = message[Field::origin];
+    const std::string_view host = message.host(), origin = message[Field::origin];
     if (origin.empty() || is_allowed_origin(origin)) return std::nullopt;
     const bool own = origin == fmt::format("http://{}", host) ||
                      origin == fmt::format("https://{}", host);  // Behind a TLS proxy.

@@ -39,6 +39,20 @@ std::optional<std::string> decoded(std::string_view text, bool form) {
   return out;
 }
 
+/// Removes "http://HOST[:PORT]" from the start of a target, and returns HOST[:PORT]. Leaves any
+/// other target unchanged. RFC 9110 has a server without TLS refuse "https" (section 7.4), and
+/// makes an empty host or a user name an error (sections 4.2.1 and 4.2.4).
+std::string_view take_authority(std::string_view& target) {
+  constexpr std::string_view kScheme = "http://";
+  if (!equals_ignore_case(target.substr(0, kScheme.size()), kScheme)) return {};
+  const std::string_view rest = target.substr(kScheme.size());
+  const std::string_view authority = rest.substr(0, rest.find_first_of("/?"));
+  if (authority.empty() || authority[0] == ':' || authority.find_first_of("@#\\") != rest.npos)
+    return {};
+  target = rest.substr(authority.size());
+  return authority;
+}
+
 std::string_view reason_of(int status) {
   return boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(status));
 }
@@ -58,8 +72,12 @@ const std::string& common_lines() {
 void Message::begin(std::string_view method_text, std::string_view target) {
   head_.reserve(kHeadBytesUsual);
   lines_.reserve(kFieldsUsual);
-  head_.append(method_text).append(target);
+  const std::string_view authority = take_authority(target);
+  head_.append(method_text).append(authority);
   method_end_ = static_cast<uint32_t>(method_text.size());
+  authority_end_ = static_cast<uint32_t>(head_.size());
+  if (!authority.empty() && !target.starts_with('/')) head_ += '/';
+  head_.append(target);
   target_end_ = static_cast<uint32_t>(head_.size());
 }
 

@@ -30,7 +30,13 @@ class Message {
   std::string body;
 
   std::string_view method_text() const { return part(0, method_end_); }
-  std::string_view target() const { return part(method_end_, target_end_); }
+  /// Returns the path and query, also if the request has them in the absolute form.
+  std::string_view target() const { return part(authority_end_, target_end_); }
+  /// Returns the host and port of a target in the absolute form, which replace the Host header
+  /// (RFC 9112, section 3.2.2). For any other target, returns that header.
+  std::string_view host() const {
+    return authority_end_ > method_end_ ? part(method_end_, authority_end_) : (*this)[Field::host];
+  }
   /// Returns the value of the first header with this name, or "" if there is none. A name is a
   /// Field or a string.
   std::string_view operator[](const auto& name) const {
@@ -68,7 +74,7 @@ class Message {
   }
 
   std::string head_;  ///< The method, the target, and all header names and values, concatenated.
-  uint32_t method_end_ = 0, target_end_ = 0;
+  uint32_t method_end_ = 0, authority_end_ = 0, target_end_ = 0;
   std::vector<Line> lines_;
 };
 

@@ -186,7 +186,9 @@ Begun begin(Peer& peer, ServerState& server, Sender& sender) {
   if (auto refused = server.guard.refuses_origin(message)) return std::move(*refused);
   if (message.method == Verb::options) return server.guard.preflight();
   if (!target)
-    return problem(fail(Code::invalid_params, "Malformed request path. Write a literal % as %25."));
+    return problem(fail(Code::invalid_params,
+                        "Malformed request path. Begin it with / or http://HOST/, and write a "
+                        "literal % as %25."));
   const auto files = assets();
   const auto asset =
       target->channel ? files.end() : std::ranges::find(files, target->noun, &Asset::name);

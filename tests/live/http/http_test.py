@@ -214,6 +214,24 @@ class Http(HttpCase):
         self.assertEqual(self.ask("POST", "/rpc", {"jsonrpc": "2.0", "method": "system.ready"})[0], 204)
         self.refused(415, -32600, "POST", "/rpc", b"{}", Content_Type="text/plain")
 
+    def test_the_absolute_form(self):
+        """The target's authority replaces the Host header (RFC 9112, section 3.2.2)."""
+        for target, host, status in (
+            ("http://localhost/readyz", "localhost", 200),
+            ("HTTP://DB.test:80/healthz?x=/", "evil.test", 200),
+            ("http://[::1]:1", "evil.test", 200),
+            ("http://localhost?x", "evil.test", 200),
+            ("http://evil.test/healthz", "localhost", 421),
+            ("http://localhost:1@evil.test/healthz", "localhost", 400),
+            ("http:///healthz", "localhost", 400),
+            ("http://:80/healthz", "localhost", 400),
+            ("https://localhost/healthz", "localhost", 400),
+        ):
+            self.assertEqual(self.ask("GET", target, token="", Host=host)[0], status, target)
+        for origin, status in (("http://db.test", 200), ("http://evil.test", 403)):
+            self.assertEqual(self.ask("GET", "http://db.test/kv/kv", Host="evil.test", Origin=origin)[0], status, origin)
+        self.assertIn(b" 400 ", self.raw(b"GET http://localhost/healthz HTTP/1.1\r\n\r\n"))  # Host is still required.
+
     def test_other_pages(self):
         """DNS rebinding, and pages that ask across sites."""
         for host, status in (("evil.test", 421), ("localhost:1", 200), ("[::1]:80", 200), ("DB.test", 200), ("127.0.0.1.evil.test", 421)):
