@@ -11,6 +11,7 @@
 #include "rpc/health/rules.h"
 #include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
+#include "rpc/methods/invitation.h"
 #include "rpc/methods/retention.h"
 #include "rpc/reply.h"
 #include "types/tables.h"
@@ -34,22 +35,6 @@ void render_summary(json::Writer& w, const ChannelView& channel, uint64_t nodes)
 void render_set(json::Writer& w, const engine::RetentionResult& set) {
   w.key("at").string(set.at);
   render_unready(w, set.unready);
-}
-
-/// Returns why a newcomer may fail to reach this daemon with an invitation, or an empty string.
-std::string invitation_warning(const KuboSnapshot& kubo, bool has_addresses) {
-  if (kubo.connected)
-    return has_addresses ? ""
-                         : "The invitation has no address, because Kubo reports none or ptwopd "
-                           "runs with --no-connect. If the newcomer does not find this machine, "
-                           "connect the two Kubo nodes with ipfs swarm connect.";
-  return fmt::format(
-      "{}, so {}, and this daemon cannot admit a newcomer yet. {}, then create a new invitation{}.",
-      kubo.is_used ? "Kubo is unreachable" : "This daemon runs with --kubo none",
-      has_addresses ? "the invitation has only previously known addresses"
-                    : "the invitation has no address",
-      kubo.is_used ? "Run ptwopctl doctor to get Kubo running" : "Restart it with Kubo",
-      has_addresses ? " if this one does not connect" : "");
 }
 
 /// Returns a warning if the channel's ticket has expired and its role is missing, or an empty
@@ -421,8 +406,9 @@ Result<void> channel_invite(Request& request, const ChannelInviteParams& params)
     return fail(Code::invalid_params, "\"ttl_ms\" must be from 1 ms to ten years.");
   const auto render = [kubo = request.backend.kubo()](json::Writer& w,
                                                       const engine::Invited& made) {
-    w.members("ticket", made.ticket, "id", made.id, "at", made.at, "invitation", made.invitation);
-    const std::string warning = invitation_warning(kubo, made.invitation != made.ticket);
+    const std::string invitation = with_machine_addresses(made.invitation, kubo);
+    w.members("ticket", made.ticket, "id", made.id, "at", made.at, "invitation", invitation);
+    const std::string warning = invitation_warning(invitation, kubo);
     if (!warning.empty()) w.members("warning", warning);
   };
   return with_channel(request, [=, once = params.once](Engine& engine, const ChannelCall& call) {

@@ -11,6 +11,7 @@ import sys
 import unittest
 
 import fixtures
+import networks
 from daemon import PATIENCE_S, PTWOPCTL, Daemon, wait_until
 from kubo_nodes import KuboNode, free_port
 from slow import slow
@@ -139,6 +140,21 @@ class Invitations(fixtures.FolderCase):
         self.assertRegex(raw.stdout, rf"\Aptwop-ticket:\w+@{member}\n\Z")
         self.assertEqual(raw.stderr, warning)
 
+    def test_a_network_that_has_just_come_up(self):
+        world = networks.World(self.stack, self.folder)
+        for name, listens in (("wildcard", "0.0.0.0"), ("loopback", "127.0.0.1")):
+            host = networks.Host(world, name, "none", world.TCP)
+            host.kubo.config("Addresses.Swarm", [f"/ip4/{listens}/tcp/4001"])
+            daemon = host.daemon()
+            daemon.call("channel.create", name="c", type="kv")
+            loopback = self.invite(daemon)
+            self.assertEqual(loopback[0], f"/ip4/127.0.0.1/tcp/4001/p2p/{host.peer_id}")
+            self.assertIn("no other machine can connect", loopback[1])
+            world.link(name, host, "192.168.7.2/24")
+            wait_until(lambda host=host: "state UP" in host.run("ip link show eth0"))
+            reachable = (f"/ip4/192.168.7.2/tcp/4001/p2p/{host.peer_id}", "")
+            self.assertEqual(self.invite(daemon), reachable if name == "wildcard" else loopback)
+
     @slow
     def test_the_addresses_of_a_kubo_that_has_stopped_are_used(self):
         node = KuboNode(fixtures.needs_kubo(), self.folder / "kubo")
@@ -147,7 +163,8 @@ class Invitations(fixtures.FolderCase):
         daemon = self.daemon("d", node)
         daemon.call("channel.create", name="c", type="kv")
         addresses, warning = self.invite(daemon)
-        self.assertEqual((daemon.call("system.info")["kubo"]["peer_id"] in addresses, warning), (True, ""))
+        self.assertIn(daemon.call("system.info")["kubo"]["peer_id"], addresses)
+        self.assertIn("only loopback addresses", warning)
         node.kill()
         wait_until(lambda: not fixtures.connected(daemon))
         later, warning = self.invite(daemon)
