@@ -34,6 +34,7 @@ def live(names):
 
 # The Python suites of the quick check, besides those in tests/unit that are not in SLOW_UNITS.
 QUICK = live("""
+    backup_kubo
     backup_monitor backup_quick changes changes_compaction changes_fleet changes_replicas client_disconnect client_outages clients
     conflict_histories connection_scenarios copied_folder ctl ctl_child_processes ctl_csv ctl_keep ctl_lock ctl_stop_and_invite cut_off
     ctl_whole_results data dbapi dbapi_subclasses doctor_advice doctor_findings documents expired_invitation first_sync first_sync_waits

@@ -2448,7 +2448,8 @@ type ChannelInviteResult struct {
 	Invitation string `json:"invitation,omitzero"`
 	ID         string `json:"id"`
 	At         string `json:"at"`
-	// Present if the invitation has no address, or if Kubo is unreachable. Says what to do.
+	// Present if the invitation has no address or only loopback addresses, or if Kubo is unreachable.
+	// Says what to do.
 	Warning string `json:"warning,omitzero"`
 }
 
@@ -3434,8 +3435,9 @@ type SystemBackupResult struct {
 	Keep int64 `json:"keep,omitzero"`
 	// The older generations, oldest first. Present with `keep`.
 	Older []SystemBackupResultOlder `json:"older,omitzero"`
-	// Present if the folder's earlier backup has vanished or was set aside, or if the backup does not
-	// cover some partitions.
+	// Present if the folder's earlier backup has vanished or was set aside, if the backup does not
+	// cover some partitions, if the data folder's Kubo is damaged, or if this daemon is a hub whose
+	// Kubo is not in the backup.
 	Warning string `json:"warning,omitzero"`
 	// The generations that were set aside, if there are any. Each stays until you delete this file.
 	Aside []string `json:"aside,omitzero"`

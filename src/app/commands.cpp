@@ -64,6 +64,28 @@ void give_to_owner(const std::string& folder) {
                  entry.path().string(), folder, std::strerror(errno));
 }
 
+/// Prints what a restore has done with the backup's Kubo.
+void report_kubo(const store::RestoreDone& done, const std::string& data) {
+  if (done.omits_kubo)
+    fmt::print(stderr,
+               "ptwopd: warning: Kubo's identity and settings were not restored, because only the "
+               "private key decrypts them. Members may not find this machine without them. Before "
+               "you start Kubo, restore them with {} (manual/recover.md, \"Restore only "
+               "Kubo\").\n",
+               done.has_key ? "the passphrase" : "the credential ptwop-identity");
+  if (!done.kubo) return;
+  const store::KuboRestored& kubo = *done.kubo;
+  fmt::print("{}/{} {}, with the peer ID {}.\n", data, store::kKubo,
+             kubo.was_present ? "is unchanged, because it is the backup's Kubo"
+                              : "has the identity and settings of the backup's Kubo",
+             kubo.peer_id);
+  if (!kubo.moved_to.empty())
+    fmt::print("The folder's previous Kubo repository was moved to {}.\n", kubo.moved_to);
+  fmt::print(
+      "Start with --with-kubo to use it, but never while the original Kubo runs: members cannot "
+      "tell the two apart.\nTo read this copy while the original runs, start with --kubo none.\n");
+}
+
 int restore(const Config& config) {
   if (sodium_init() < 0) return told(fail(Code::internal, "libsodium cannot start"));
   AccessChoice choice;
@@ -71,7 +93,10 @@ int restore(const Config& config) {
     PTWOP_TRY(choice, choose_access(access, config.access));
     return choice.keeps;
   };
-  const auto done = store::restore(config.restore, config.data, is_unused, keeps_access);
+  const auto unlock = [&config](const std::optional<Bytes>& key_file) {
+    return unlock_backup_identity(key_file, ask_passphrase(config.passphrase_fd));
+  };
+  const auto done = store::restore(config.restore, config.data, is_unused, keeps_access, unlock);
   give_to_owner(config.data);
   if (!done) return told(done.error());
   fmt::print(
@@ -92,6 +117,7 @@ int restore(const Config& config) {
                 "The folder's previous identity, which had no channels, was moved to {}/{}.\n",
                 config.data, store::kReplaced)
           : "");
+  report_kubo(*done, config.data);
   for (const std::string& list : done->aside)
     fmt::print(
         stderr,

@@ -200,7 +200,8 @@ class Daemon {
     store::BackupOptions options{.keep = wanted.keep,
                                  .check_source = backend_.disk.check,
                                  .force = wanted.force,
-                                 .backup_folders = wanted.backup_folders};
+                                 .backup_folders = wanted.backup_folders,
+                                 .store_key = store_key_};
     PTWOP_TRY(options.awaits_lost_writes, engine::has_loss_records(*store_));
     PTWOP_TRY(options.accepted_loss_ms, engine::last_accepted_loss_ms(*store_));
     const auto channels = backend_.directory->all();
@@ -388,14 +389,14 @@ class Daemon {
       if (is_repair_requested(folder_))
         return fail(Code::internal,
                     "a repair is unfinished: check the disk, and start ptwopd again");
-      PTWOP_TRY(const access::Secret key, store::load_store_key(folder_, *identity_, entropy_));
+      PTWOP_TRY(store_key_, store::load_store_key(folder_, *identity_, entropy_));
       has_key = true;
       disk_.check_small_files();  // A new key needs its spare copy before any data depends on it.
       const auto note_damage = [this](const std::string& cause) {
         disk_.set_store_damage(cause);
         on_damage();
       };
-      PTWOP_TRY(store_, store::open_store(folder_, {.key = key,
+      PTWOP_TRY(store_, store::open_store(folder_, {.key = store_key_,
                                                     .open_files_max = files_.database(),
                                                     .on_damage = note_damage}));
       auto engine = std::make_unique<engine::Engine>(
@@ -582,6 +583,7 @@ class Daemon {
   kubo::Client kubo_;
   kubo::Adapter adapter_{loop_, kubo_};
   std::optional<access::Identity> identity_;  ///< Until the engine takes it.
+  access::Secret store_key_;
   std::unique_ptr<store::RocksStore> store_;
   std::jthread scrubber_;
   std::unique_ptr<engine::Engine> engine_;  ///< Used by the engine's thread only.

@@ -125,6 +125,17 @@ Result<std::optional<Secret>> read_key(const std::string& path) {
   return std::optional<Secret>(std::move(bytes));
 }
 
+Result<std::optional<access::Identity>> unlock_backup_identity(const std::optional<Bytes>& key_file,
+                                                               const AskPassphrase& ask) {
+  PTWOP_TRY(const auto passed, credential());
+  if (!key_file && !passed) return std::optional<access::Identity>();
+  auto identity = key_file ? open_key(*key_file, "the backup's private key", ask)
+                           : open_key(*passed, fmt::format("the credential {}", kCredential), ask);
+  if (identity) return std::optional(std::move(*identity));
+  if (identity.error().code == Code::invalid_params) return std::optional<access::Identity>();
+  return identity.error();
+}
+
 Result<access::Identity> load_identity(const store::DataFolder& folder, Entropy& entropy,
                                        const AskPassphrase& ask) {
   PTWOP_TRY(const auto next, read_key(folder.in(kNext)));

@@ -16,6 +16,11 @@ namespace ptwop::app {
 Result<access::Identity> load_identity(const store::DataFolder& folder, Entropy& entropy,
                                        const AskPassphrase& ask);
 
+/// Opens a backup's key file, or else the credential. Returns nothing if there is neither, or if
+/// `ask` finds no passphrase. Errors: corrupt, not_permitted (wrong passphrase).
+Result<std::optional<access::Identity>> unlock_backup_identity(const std::optional<Bytes>& key_file,
+                                                               const AskPassphrase& ask);
+
 /// Puts the folder's key under another passphrase, or (`fresh` unset) into clear. The file is
 /// replaced whole. Errors: not_found (the folder has no key), and those of load_identity.
 Result<void> change_passphrase(const store::DataFolder& folder, Entropy& entropy,

@@ -15,7 +15,9 @@ struct BackupDone {
   std::vector<std::string> damaged;             ///< Those of `older` that cannot be restored.
   std::vector<std::string> aside;               ///< The lists that are kept beyond `keep`.
   uint64_t previous_ms = 0;  ///< When the folder's previous generation was made; 0 if it had none.
-  std::string warning;       ///< Set if this backup has set that generation aside.
+  std::string kubo_peer_id;  ///< Of the Kubo whose files were read; empty if there is none.
+  /// Sentences on a generation that was set aside, and on what the backup lacks.
+  std::vector<std::string> warnings;
 };
 
 }  // namespace ptwop

@@ -182,7 +182,8 @@ constexpr std::array kExtras = {
           "overdue. If the earlier backup is the better copy, the command refuses; force=true\n"
           "then sets that backup aside.\n\n"
           "The backup contains the private key, unless that is stored outside the data folder.\n"
-          "Protect the backup as you protect the key. See manual/backup.md."},
+          "It also has the identity and settings of the Kubo in the data folder. Protect the\n"
+          "backup as you protect the key. See manual/backup.md."},
     Extra{
         "restore", run_restore, Operands::paths, "restore FROM [DIR] [--access keep|drop]",
         "Restore a data folder from a backup",
@@ -192,6 +193,8 @@ constexpr std::array kExtras = {
         "FROM is a backup folder, or one of its BACKUP-* files for an older generation.\n\n"
         "If the backup has HTTP access tokens or open channels, restore lists them and asks\n"
         "whether to keep or drop them. Without a terminal, it needs --access.\n\n"
+        "If the backup has a Kubo, its identity and settings are restored into DIR/kubo. That\n"
+        "needs the private key's passphrase, if it has one.\n\n"
         "Every file is verified against its hash. If one is corrupt, it is named and nothing is\n"
         "restored.\n\n"
         "The restored daemon starts a new log in each channel, so its writes cannot conflict with\n"

@@ -91,6 +91,30 @@ class Backup {
     return {};
   }
 
+  /// Returns the file with the identity and settings of the data folder's Kubo, if there is one.
+  /// A damaged Kubo does not fail the backup, and the previous generation's copy stays in use.
+  Result<std::optional<Source>> kubo_source(BytesView store_key) {
+    const auto kubo = read_kubo(folder_);
+    if (kubo && !*kubo) return std::optional<Source>();
+    if (kubo) {
+      const std::string path = fmt::format("{}/{}", folder_.in(kSnapshot), kKubo);
+      const Bytes encrypted = encrypt_kubo(**kubo, store_key);
+      PTWOP_CHECK(files::write_unsynced(path, encrypted));
+      done_.kubo_peer_id = (*kubo)->peer_id;
+      return std::optional(Source{kKubo, path, encrypted.size()});
+    }
+    PTWOP_TRY(const bool has_earlier,
+              earlier_kubo_ ? has_copy(*earlier_kubo_) : Result<bool>(false));
+    done_.warnings.push_back(fmt::format(
+        "The data was backed up, but Kubo's identity and settings cannot be read: {}. {} Repair "
+        "Kubo (manual/recover.md, \"Restore only Kubo\"), and back up again.",
+        kubo.error().message,
+        has_earlier ? "This backup has those of the previous one."
+                    : "This backup lacks them, so a restore from it gets a new peer ID."));
+    if (!has_earlier) return std::optional<Source>();
+    return std::optional(Source{kKubo, in("files/" + earlier_kubo_->hash), earlier_kubo_->size});
+  }
+
   /// Verifies the older generations that stay. Their damage is reported, and is not an error.
   Result<void> check_older() {
     for (const auto& [number, old] : old_) {
@@ -200,6 +224,7 @@ class Backup {
           "{} contains the backup of another data folder (identity {}): choose another folder", to_,
           old.list->identity);
     done_.previous_ms = old.list->made_ms;
+    if (const BackupFile* kubo = old.list->find(kKubo); kubo && own_key) earlier_kubo_ = *kubo;
     const Origin origin =
         own_key && !was_passed_over_by_restore(*old.list) ? Origin::own : Origin::other_history;
     const auto loss = loss_by_backup(to_, *old.list, origin, options, list_.keep);
@@ -209,10 +234,10 @@ class Backup {
     aside_.insert_or_assign(new_aside_, old.list);
     expired_.push_back(old.name);
     old_.erase(number);
-    done_.warning = fmt::format(
+    done_.warnings.push_back(fmt::format(
         "The earlier backup may hold data that this daemon lacks. It is kept as {} until you "
         "delete that file.",
-        in(new_aside_));
+        in(new_aside_)));
     return {};
   }
 
@@ -351,10 +376,11 @@ class Backup {
   std::map<uint64_t, OldGeneration> old_;            ///< The generations that stay, by number.
   uint64_t previous_ = 0;                            ///< The generation in `kNewestList`, if any.
   std::map<std::string, Result<BackupList>> aside_;  ///< By name.
-  std::string new_aside_;               ///< The one of `aside_` that `commit` writes, if any.
-  std::vector<std::string> expired_;    ///< Names of the lists that `finish` removes.
-  std::vector<std::string> created_;    ///< Paths that `abandon` removes.
-  std::map<std::string, bool> intact_;  ///< By hash.
+  std::string new_aside_;                   ///< The one of `aside_` that `commit` writes, if any.
+  std::vector<std::string> expired_;        ///< Names of the lists that `finish` removes.
+  std::vector<std::string> created_;        ///< Paths that `abandon` removes.
+  std::map<std::string, bool> intact_;      ///< By hash.
+  std::optional<BackupFile> earlier_kubo_;  ///< In the previous generation.
   BackupList list_;
   BackupDone done_;
   uint64_t finished_bytes_ = 0;
@@ -407,7 +433,11 @@ Result<BackupDone> back_up(const DataFolder& folder, RocksStore& store, const st
   const auto write = [&]() -> Result<void> {
     const std::string backup_folders =
         options.backup_folders ? options.backup_folders(backup.previous_ms()) : "";
-    PTWOP_TRY(const auto sources, sources_of(folder, store, backup_folders));
+    PTWOP_TRY(auto sources, sources_of(folder, store, backup_folders));
+    if (!options.store_key.empty()) {
+      PTWOP_TRY(const auto kubo, backup.kubo_source(options.store_key));
+      if (kubo) sources.push_back(*kubo);
+    }
     PTWOP_CHECK(backup.copy_all(sources));
     if (options.check_source) PTWOP_CHECK(options.check_source());
     PTWOP_CHECK(backup.check_older());

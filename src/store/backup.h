@@ -12,8 +12,10 @@
 #include <functional>
 #include <map>
 
+#include "access/identity.h"
 #include "base/backup_done.h"
 #include "store/data_folder.h"
+#include "store/kubo_repository.h"
 #include "store/rocks_store.h"
 
 namespace ptwop::store {
@@ -45,6 +47,8 @@ struct BackupOptions {
   /// Returns what the backup has in place of the file kBackupFolders, which records a backup only
   /// once it has ended. Receives BackupDone::previous_ms. May be empty.
   std::function<std::string(uint64_t previous_ms)> backup_folders = {};
+  /// Encrypts the files of the data folder's Kubo. If it is empty, they are left out.
+  BytesView store_key = {};
 };
 
 /// Told how far it has come; false: give up.
@@ -71,6 +75,8 @@ struct RestoreDone {
   bool replaced = false;            ///< What was in the folder is in `kReplaced` now.
   bool has_backup_folders = false;  ///< Backups up to format 6 lack that file.
   std::vector<std::string> aside;   ///< The backup's lists that were set aside, except `from`.
+  std::optional<KuboRestored> kubo = {};
+  bool omits_kubo = false;  ///< The backup has a Kubo, but there was no key to decrypt it.
 };
 
 /// Whether what is in a data folder may make room.
@@ -84,12 +90,19 @@ struct BackupAccess {
 /// restore.
 using KeepsAccess = std::function<Result<bool>(const BackupAccess& access)>;
 
+/// Returns the backup's identity, or nothing if its private key is not available. Receives the
+/// backup's file `identity`, if it has one. Called only for a backup with a Kubo, before anything
+/// is written; its error ends the restore.
+using UnlockIdentity =
+    std::function<Result<std::optional<access::Identity>>(const std::optional<Bytes>& key_file)>;
+
 /// Makes the data folder `data`, which is missing, empty or unused, from a backup. `from` is the
 /// backup's folder for its newest generation, or the list of any generation. Every file is verified
 /// against its hash; if anything is wrong it is named, and the folder is as it was. Errors:
 /// not_found (no backup there), corrupt, outdated (it needs a later release), exists (not empty, or
 /// in use), disk_full, internal.
 Result<RestoreDone> restore(const std::string& from, const std::string& data,
-                            const IsUnused& is_unused = {}, const KeepsAccess& keeps_access = {});
+                            const IsUnused& is_unused = {}, const KeepsAccess& keeps_access = {},
+                            const UnlockIdentity& unlock = {});
 
 }  // namespace ptwop::store

@@ -24,6 +24,7 @@ constexpr size_t kListBytesMax = 64 << 20;
 std::string_view list_word(std::string_view name) {
   if (name == kOpenChannels) return "gateway";
   if (name == kMemberNames) return "names";
+  if (name == kKubo) return "kubo";
   return name == kHttpTokens ? "extra" : "file";
 }
 
@@ -41,7 +42,7 @@ bool is_did(std::string_view text) {
 /// True if a backup may contain a file with this name, and so a restore may write it.
 bool is_name(std::string_view name) {
   for (const StoredFile& file : kStoredFiles)
-    if (file.name == name) return file.is_in_backup();
+    if (file.name == name) return file.is_in_backup() || file.backup == StoredFile::Backup::packed;
   if (!name.starts_with("rocksdb/")) return false;
   name.remove_prefix(8);
   return !name.empty() && name.size() <= 64 && name[0] != '.' &&
@@ -159,7 +160,8 @@ Result<BackupList> read_backup_list(const std::string& path) {
   while (!rest.empty()) {
     std::string_view line = take_until(rest, '\n');
     const std::string_view word = take_until(line, ' ');
-    if (word != "file" && word != "extra" && word != "gateway" && word != "names") {
+    if (word != "file" && word != "extra" && word != "gateway" && word != "names" &&
+        word != "kubo") {
       // A restore that skipped a later release's line could silently leave out a file.
       if (!read_field(word, line, list) && is_later)
         return unknown(fmt::format("its field {}", word));

@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -10,6 +11,7 @@
 
 #include "ipld/cid.h"
 #include "store/backup_list.h"
+#include "store/store_key.h"
 
 namespace ptwop::store {
 namespace {
@@ -17,11 +19,11 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr size_t kNamedMax = 10;
+constexpr uint64_t kSmallFileBytesMax = 64 << 20;
 
-/// False for the names that a restore leaves where they are. `kubo` is the repository of
-/// `scripts/run --with-kubo`, which holds the machine's peer ID.
+/// False for the names that do not make a folder used. `restore_kubo` decides on `kKubo`.
 bool is_content(std::string_view name) {
-  return name != "LOCK" && name != "kubo" && name != kReplaced && !is_system_file(name);
+  return name != "LOCK" && name != kKubo && name != kReplaced && !is_system_file(name);
 }
 
 /// Removes every file that a restore has created in an empty folder.
@@ -131,6 +133,8 @@ Result<std::optional<Bytes>> content_of(const std::string& from, const BackupLis
                                         std::string_view name) {
   const BackupFile* const file = list.find(name);
   if (!file) return std::optional<Bytes>();
+  if (file->size > kSmallFileBytesMax)
+    return damaged_backup(from, {describe_defect(from, *file, "larger than 64 MiB")});
   Bytes content;
   const auto append = [&content](BytesView piece) {
     content += piece;
@@ -155,19 +159,40 @@ Result<void> apply_access_choice(const std::string& from, const KeepsAccess& kee
   return {};
 }
 
+/// Returns the backup's Kubo, or nothing if it has none or the private key is not available.
+Result<std::optional<KuboFiles>> open_kubo(const std::string& from, const BackupList& list,
+                                           const UnlockIdentity& unlock) {
+  PTWOP_TRY(const auto encrypted, content_of(from, list, kKubo));
+  if (!encrypted || !unlock) return std::optional<KuboFiles>();
+  PTWOP_TRY(const auto key_file, content_of(from, list, "identity"));
+  PTWOP_TRY(const auto sealed_key, content_of(from, list, "store.key"));
+  PTWOP_TRY(const auto identity, unlock(key_file));
+  if (!identity) return std::optional<KuboFiles>();
+  const auto store_key = unseal_key(sealed_key.value_or(""), *identity);
+  if (!store_key)
+    return fail(Code::corrupt,
+                "the key of {} does not open the backup in {}: use the key of {}; nothing was "
+                "restored",
+                identity->did(), from, list.identity);
+  auto kubo = decrypt_kubo(*encrypted, *store_key);
+  if (!kubo) return damaged_backup(from, {kubo.error().message});
+  return std::optional(std::move(*kubo));
+}
+
 Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& from,
-                                 const BackupList& list) {
+                                 const BackupList& list, const std::optional<KuboFiles>& kubo) {
   PTWOP_CHECK(folder.write(kRestoring, ""));
   if (::mkdir(folder.in("rocksdb").c_str(), 0700) != 0)
     return files::system_error("make", folder.in("rocksdb"));
   std::vector<std::string> wrong;
   RestoreDone done{.files = list.files.size(), .made_ms = list.made_ms, .identity = list.identity};
   for (const BackupFile& file : list.files) {
+    done.bytes += file.size;
+    if (file.name == kKubo) continue;  // `open_kubo` has verified it.
     // `FORMAT` marks a valid data folder, so it gets its name last.
     const std::string to = folder.path() + '/' + file.name + (file.name == "FORMAT" ? ".new" : "");
     PTWOP_TRY(const std::string why, restore_file(from, file, to));
     if (!why.empty()) wrong.push_back(describe_defect(from, file, why));
-    done.bytes += file.size;
     done.has_key |= file.name == "identity";
     done.has_backup_folders |= file.name == kBackupFolders;
   }
@@ -177,6 +202,10 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
   const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::chrono::system_clock::now().time_since_epoch());
   PTWOP_CHECK(folder.write(kRestoredFrom, fmt::format("{} {}\n", list.made_ms, now.count())));
+  if (kubo) {
+    PTWOP_TRY(done.kubo, restore_kubo(folder, *kubo));
+  }
+  done.omits_kubo = !kubo && list.find(kKubo);
   const std::string format = folder.in("FORMAT");
   if (::rename((format + ".new").c_str(), format.c_str()) != 0)
     return files::system_error("rename", format + ".new");
@@ -187,7 +216,8 @@ Result<RestoreDone> restore_into(const DataFolder& folder, const std::string& fr
 }  // namespace
 
 Result<RestoreDone> restore(const std::string& from, const std::string& data,
-                            const IsUnused& is_unused, const KeepsAccess& keeps_access) {
+                            const IsUnused& is_unused, const KeepsAccess& keeps_access,
+                            const UnlockIdentity& unlock) {
   std::error_code ignored;
   const bool is_list = fs::is_regular_file(from, ignored);
   const std::string backup = is_list ? fs::absolute(from, ignored).parent_path().string() : from;
@@ -206,12 +236,13 @@ Result<RestoreDone> restore(const std::string& from, const std::string& data,
     return fail(Code::corrupt, "the backup in {} is missing {}; nothing was changed", from, name);
   PTWOP_TRY(const files::Fd lock, lock_backup(backup, LOCK_SH));
   if (keeps_access) PTWOP_CHECK(apply_access_choice(backup, keeps_access, *list));
+  PTWOP_TRY(const auto kubo, open_kubo(backup, *list, unlock));
   PTWOP_TRY(const DataFolder folder, DataFolder::lock(data));
   PTWOP_TRY(const bool replaced, make_empty(folder, is_unused));
-  auto done = restore_into(folder, backup, *list);
+  auto done = restore_into(folder, backup, *list, kubo);
   if (!done) {
     take_back(folder);
-    if (replaced && move_all(folder, true)) fs::remove(folder.in(kReplaced), ignored);
+    if (!replaced || move_all(folder, true)) ::rmdir(folder.in(kReplaced).c_str());
     return done;
   }
   done->replaced = replaced;

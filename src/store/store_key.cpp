@@ -13,6 +13,8 @@ namespace {
 constexpr const char* kKeyFile = "store.key";
 constexpr size_t kBoxBytes = kStoreKeyBytes + crypto_box_SEALBYTES;
 
+}  // namespace
+
 std::optional<access::Secret> unseal_key(BytesView sealed, const access::Identity& identity) {
   for (size_t at = 0; at < sealed.size(); at += kBoxBytes)
     if (auto key = identity.open(sealed.substr(at, kBoxBytes));
@@ -20,8 +22,6 @@ std::optional<access::Secret> unseal_key(BytesView sealed, const access::Identit
       return key;
   return std::nullopt;
 }
-
-}  // namespace
 
 Result<bool> restore_store_key(const DataFolder& folder, const access::Identity& identity) {
   const auto spare = files::spare_if_damaged(folder.in(kKeyFile));

@@ -8,6 +8,9 @@ namespace ptwop::store {
 
 inline constexpr size_t kStoreKeyBytes = 32;
 
+/// Returns the key in the content of a `store.key`, or nothing if `identity` does not open it.
+std::optional<access::Secret> unseal_key(BytesView sealed, const access::Identity& identity);
+
 /// Replaces a damaged `store.key` with its spare copy, if that opens with `identity`.
 /// Returns true if it did.
 Result<bool> restore_store_key(const DataFolder& folder, const access::Identity& identity);

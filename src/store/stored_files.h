@@ -17,11 +17,13 @@ inline constexpr const char* kOpenChannels = "open-channels";
 inline constexpr const char* kMemberNames = "member-names";
 /// The interval and the last outcome of the backups into each folder.
 inline constexpr const char* kBackupFolders = "backup-folders";
+/// The repository of the Kubo that `ptwop-start` runs (kubo_repository.h).
+inline constexpr const char* kKubo = "kubo";
 /// A folder with links to the database's files, while a backup is made.
 inline constexpr const char* kSnapshot = "snapshot";
 /// There while a restore is under way, or was when it ended.
 inline constexpr const char* kRestoring = "RESTORING";
-/// What a restore found in the folder: an identity without channels.
+/// What a restore found in the folder: an identity without channels, or another Kubo.
 inline constexpr const char* kReplaced = "before-restore";
 /// The folder was made from a backup: at its first start every list of its own must begin anew.
 inline constexpr const char* kRestored = "RESTORED";
@@ -41,12 +43,13 @@ struct StoredFile {
     memory,   ///< It exists only here. A daemon that runs still has it, and no other starts.
     salvage,  ///< The database.
     derived,  ///< The daemon makes it again, or needs it only until some work has ended.
-    none,     ///< It is kept for the operator, and no daemon reads it.
+    none,     ///< It belongs to the operator or to Kubo.
   };
   enum class Backup : uint8_t {
     copied,    ///< It does not change while the daemon serves.
     linked,    ///< It may be missing, and the daemon may replace it during the backup.
     snapshot,  ///< The database.
+    packed,    ///< A folder, of which a backup has some files in one encrypted file.
     omitted,
     by_restore,  ///< A restore writes it.
   };
@@ -77,6 +80,7 @@ inline constexpr auto kStoredFiles = [] {
       {kOpenChannels, json, linked},
       {kMemberNames, json, linked},
       {kBackupFolders, json, linked},
+      {kKubo, none, packed},
       {kRestoredFrom, spare, by_restore},
       {kBackedUp, derived, by_restore},   // Without it, `doctor` asks for a backup.
       {kRestored, derived, by_restore},   // Only its presence matters.

@@ -17,8 +17,7 @@ constexpr std::string_view kThenRestart =
 size_t count_served_members(const Facts& facts) {
   std::set<std::string_view> served;
   for (const engine::ChannelFacts& channel : facts.channels) {
-    const auto me = std::ranges::find(channel.members, facts.identity, &engine::Member::id);
-    if (me == channel.members.end() || me->role != "send" || !channel.info.carries) continue;
+    if (!is_hub(facts.identity, channel)) continue;
     for (const engine::Member& member : channel.members) served.insert(member.id);
   }
   served.erase(facts.identity);
@@ -26,6 +25,11 @@ size_t count_served_members(const Facts& facts) {
 }
 
 }  // namespace
+
+bool is_hub(std::string_view identity, const engine::ChannelFacts& channel) {
+  const auto me = std::ranges::find(channel.members, identity, &engine::Member::id);
+  return me != channel.members.end() && me->role == "send" && channel.info.carries;
+}
 
 void check_hub(const Facts& facts, const Report& report) {
   const size_t members = count_served_members(facts);

@@ -51,6 +51,9 @@ bool has_expired_ticket(const engine::ChannelInfo& info, uint64_t now_ms);
 /// True if this daemon has the role admin in the channel.
 bool is_admin(const Facts& facts, const engine::ChannelFacts& channel);
 
+/// True if the daemon with this identity stores the channel for others, with the role send.
+bool is_hub(std::string_view identity, const engine::ChannelFacts& channel);
+
 /// What to do while this daemon has no Kubo. It replaces advice that blames other members.
 std::string_view kubo_advice(const KuboSnapshot& kubo);
 

@@ -7,6 +7,7 @@
 #include "access/identity.h"
 #include "base/log.h"
 #include "base/phrases.h"
+#include "rpc/health/rules.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/work.h"
 #include "sql/common/pages.h"
@@ -18,7 +19,8 @@ namespace {
 void render_backup(json::Writer& w, const BackupDone& done) {
   w.members("files", done.files, "bytes", done.bytes, "copied_files", done.copied_files);
   w.members("copied_bytes", done.copied_bytes, "private_key", done.identity);
-  if (!done.warning.empty()) w.key("warning").string(done.warning);
+  if (!done.warnings.empty())
+    w.key("warning").string(fmt::to_string(fmt::join(done.warnings, " ")));
   if (!done.aside.empty()) w.members("aside", done.aside);
   if (done.keep == 1) return;
   w.key("keep").number(done.keep).key("older").array();
@@ -42,7 +44,7 @@ Result<std::vector<std::string>> partitions_of_others(const engine::StoreReader&
 }
 
 /// Adds a warning if a backup of this daemon does not cover all partitions of its channels.
-void warn_of_omitted_partitions(const Backend& backend, std::string& warning) {
+void warn_of_omitted_partitions(const Backend& backend, BackupDone& done) {
   const auto me = access::parse_did(backend.identity);
   if (!me) return;
   std::vector<std::string> omitted;
@@ -54,10 +56,31 @@ void warn_of_omitted_partitions(const Backend& backend, std::string& warning) {
       omitted.push_back(fmt::format("{} in the channel {}", first_names(*names), name));
   }
   if (omitted.empty()) return;
-  warning += fmt::format(
-      "{}This backup does not cover the partitions that only other daemons replicate: {}. Back up "
+  done.warnings.push_back(fmt::format(
+      "This backup does not cover the partitions that only other daemons replicate: {}. Back up "
       "a voter of each too. ptwopctl sql partitions CHANNEL lists the voters.",
-      warning.empty() ? "" : " ", fmt::join(omitted, "; "));
+      fmt::join(omitted, "; ")));
+}
+
+/// Adds a warning if this daemon is a hub, and the backup lacks the Kubo that it uses.
+void warn_of_omitted_kubo(const Backend& backend, const KuboSnapshot& kubo, BackupDone& done) {
+  const bool is_covered =
+      !done.kubo_peer_id.empty() && (!kubo.connected || kubo.peer_id == done.kubo_peer_id);
+  if (!kubo.is_used || is_covered) return;
+  const auto find_hub = [&backend](engine::Engine& engine, const engine::Done<bool>& found) {
+    found(std::ranges::any_of(backend.directory->all(), [&](const auto& entry) {
+      const auto& [name, channel] = entry;
+      if (!channel->writable || (channel->readable && !channel->is_public)) return false;
+      const auto facts = engine.inspect(name, engine::ShownLists::cut_off);
+      return facts && health::is_hub(backend.identity, *facts);
+    }));
+  };
+  if (const auto is_hub = ask_engine<bool>(backend, find_hub); !is_hub || !*is_hub) return;
+  done.warnings.emplace_back(
+      "This daemon is a hub, which members find by its Kubo's peer ID and port. The backup can "
+      "include those only from an intact Kubo in the data folder. Also save the files config, "
+      "version, datastore_spec and any swarm.key from Kubo's repository, which is /var/lib/ipfs "
+      "for the system service and otherwise usually ~/.ipfs. Keep them secret.");
 }
 
 Result<BackupDone> back_up_and_record(Backend& backend, BackupRequest wanted,
@@ -73,13 +96,15 @@ Result<BackupDone> back_up_and_record(Backend& backend, BackupRequest wanted,
   attempt.previous_ms = done ? done->previous_ms : backend.files.last_backup_ms(wanted.to);
   if (!done) attempt.error = done.error().message;
   if (backend.backup_folders.record(attempt))
-    done->warning = fmt::format(
+    done->warnings.push_back(fmt::format(
         "The earlier backup in {} is gone. If its disk is not mounted, the new backup{} is on "
         "another disk: delete it, mount the disk, and back up again.",
-        wanted.to, done->identity ? ", with the private key," : "");
+        wanted.to, done->identity ? ", with the private key," : ""));
   if (!done) log::error("app", "a backup failed", {{"to", wanted.to}, {"why", *attempt.error}});
-  if (done && !done->warning.empty()) log::warn("app", done->warning);
-  if (done) warn_of_omitted_partitions(backend, done->warning);
+  if (!done) return done;
+  for (const std::string& warning : done->warnings) log::warn("app", warning);
+  warn_of_omitted_partitions(backend, *done);
+  warn_of_omitted_kubo(backend, backend.kubo(), *done);
   return done;
 }
 

@@ -240,7 +240,14 @@ class WithKubo(Case):
         self.user.output("build/src/ctl/ptwopctl backup ./backup")
         started.interrupt()
         self.user.output("build/src/app/ptwopd --restore ./backup")
-        self.assertEqual(self.user.kubo(self.user.start())["peer_id"], peer_id)
+        started = self.user.start()
+        self.assertEqual(self.user.kubo(started)["peer_id"], peer_id)
+
+        # A restored copy has the same Kubo, which starts only once the original has stopped.
+        self.user.output("build/src/ctl/ptwopctl restore ./backup ./copy")
+        self.assertEqual(self.user.run("scripts/run --with-kubo --data ./copy")[0], IN_USE)
+        started.interrupt()
+        self.assertEqual(self.user.kubo(self.user.start("--data ./copy"))["peer_id"], peer_id)
 
     def test_the_passphrase_comes_from_standard_input(self):
         started = self.user.start()
