@@ -47,7 +47,8 @@ spawn_kubo() {
   # Kubo sets SO_REUSEPORT, so two of them would share a port in silence, and each would get some of the other's connections.
   if grep -Eqs ":$(printf %04X "${kubo_port:-0}") 0+:0000 0A " /proc/net/tcp{,6}; then
     kubo_failure="Kubo's port $kubo_port is in use, so Kubo was not started.
-Stop the program that uses it, such as your ipfs.service, or change Addresses.Swarm in $IPFS_PATH/config."
+Stop the program that uses it, such as your ipfs.service, or change Addresses.Swarm in $IPFS_PATH/config.
+If this folder is a restored copy and the original is running, start it with --kubo none instead."
     return 73
   fi
   rm -f "$IPFS_PATH/api" "$kubo_folder/api"  # left by a Kubo that was killed
