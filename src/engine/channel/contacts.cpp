@@ -199,7 +199,7 @@ void Contacts::on_heard(const list::PublicKey& member, std::string_view peer) {
   const bool is_carrier = core_.is_carrier(member);
   if (!core_.carries() && !is_carrier) return;
   if ((core_.is_sensor(member) || (has_given_ && core_.carries())) && core_.reaches(member))
-    has_news_ |= followers_.try_emplace(member, false).second;
+    has_news_ |= followers_.try_emplace(member).first->second.is_due;
   const uint64_t wall_ms = world_.wall_ms();
   const bool is_new = !find(peer);
   Entry* const entry = admit({{std::string(peer), {}}, wall_ms}, is_carrier);
@@ -211,9 +211,16 @@ void Contacts::on_heard(const list::PublicKey& member, std::string_view peer) {
   save();
 }
 
+void Contacts::on_stream_opened(const list::PublicKey& peer) {
+  const auto found = followers_.find(peer);
+  if (found == followers_.end() || found->second.is_due || found->second.repeats == 0) return;
+  found->second = {.repeats = found->second.repeats - 1};
+}
+
 void Contacts::on_members_changed() {
   if (!world_.ports.connections) return;
   changed_ = true;
+  std::erase_if(followers_, [this](const auto& item) { return !core_.is_member(item.first); });
   const auto has_left = [this](const Entry& entry) {
     return entry.member && !core_.is_member(*entry.member);
   };
@@ -283,9 +290,12 @@ void Contacts::tell_followers() {
   }
   const bool has_grown = !std::ranges::includes(hubs_, hubs);
   hubs_ = std::move(hubs);
-  std::erase_if(followers_, [this](const auto& item) { return !core_.reaches(item.first); });
-  for (const auto& [member, is_told] : followers_)
-    if (!hubs_.empty() && (has_grown || !is_told)) send(member, false);
+  for (auto& [member, follower] : followers_) {
+    if (has_grown) follower = {};
+    if (!follower.is_due || !core_.reaches(member)) continue;
+    follower.is_due = false;
+    if (!hubs_.empty()) send(member, false);
+  }
 }
 
 void Contacts::connect() {
@@ -337,7 +347,7 @@ void Contacts::send(const list::PublicKey& to, bool is_request) {
   out.array(2).boolean(is_request);
   write_entries(out, core_.is_sensor(to) ? Form::message_to_sensor : Form::message);
   if (const auto follower = followers_.find(to); follower != followers_.end())
-    follower->second = true;
+    follower->second.is_due = false;
   if (const auto sealed = access::seal(to, out.out())) talk_.send_signed(to, 'A' + *sealed);
 }
 

@@ -32,8 +32,7 @@ class Contacts : ChannelPart {
   /// Call for a message from a member, with the ID of its Kubo if that is known.
   void on_heard(const list::PublicKey& member, std::string_view peer);
   void on_members_changed();
-  /// A message on the peer's last stream may have been lost.
-  void on_stream_opened(const list::PublicKey& peer) { followers_.erase(peer); }
+  void on_stream_opened(const list::PublicKey& peer);
   static bool is_for(BytesView message) { return message.starts_with('A'); }
   void on_message(const list::PublicKey& from, BytesView message);
   /// Call after the commit. Sends messages, and tells Kubo whom to connect to.
@@ -77,9 +76,14 @@ class Contacts : ChannelPart {
   Contact shared_;              ///< This Kubo's contact when a member last responded to it.
   std::set<list::PublicKey> requesters_;
   uint64_t ask_at_ms_ = 0;
-  /// The members on streams that get `hubs_` unasked, each with whether it has them. These are the
-  /// sensors, and all members once the operator has given an address here.
-  std::map<list::PublicKey, bool> followers_;
+  /// A member that gets the hubs' contacts unasked, over its stream.
+  struct Follower {
+    bool is_due = true;
+    /// No response confirms the message, and a stream can break. So it is repeated on later ones.
+    unsigned repeats = 2;
+  };
+  /// The sensors, and all members once the operator has given an address here.
+  std::map<list::PublicKey, Follower> followers_;
   bool has_given_ = false;
   std::set<std::string> hubs_;  ///< The hubs' peer IDs, and their addresses that work anywhere.
   bool has_news_ = false;       ///< The hubs may have changed, or a follower lacks them.

@@ -94,9 +94,10 @@ bool KeptLists::holds(const list::PublicKey& carrier, const list::ListId& id) co
   const auto mark = marks_.find(carrier);
   if (list.countable() == 0 || (mark != marks_.end() && list.time <= mark->second.time))
     return true;
-  const list::Position end =
-      list.cut ? list::Position{list.countable(), 0} : lists_.holdings().at(id).position;
-  return talk_.replicator().peer_has(carrier, {id, end});
+  // A tag is known only for the last node. Any other end follows from a fork or a revocation.
+  const bool is_whole = list.countable() == list.held.number;
+  return talk_.replicator().peer_has(
+      carrier, {id, is_whole ? list.held : list::Position{list.countable(), 0}});
 }
 
 bool KeptLists::is_confirmed(const Carriers& carriers, const list::ListId& id) const {
