@@ -41,15 +41,15 @@ std::string missing_role_advice(const Facts& facts, const ChannelInfo& info) {
 
 void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& report) {
   std::string advice = missing_role_advice(facts, info);
-  const auto cut = std::ranges::find_if(info.lists, [&](const engine::ListInfo& list) {
+  const bool has_lists = std::ranges::any_of(info.lists, [&](const engine::ListInfo& list) {
     return list.writer == facts.identity && list.cut == "revoked";
   });
-  if (cut != info.lists.end())
+  if (has_lists)
     advice += fmt::format(
         " Local writes made after the revocation can still be exported: "
-        "ptwopctl channel export {} FILE list={}.",
-        shell_quoted(report.channel), cut->list);
-  if (cut != info.lists.end() || info.channel->revoked)
+        "ptwopctl channel export {} FILE.",
+        shell_quoted(report.channel));
+  if (has_lists || info.channel->revoked)
     return report.problem(
         Kind::revoked, "this daemon's role was revoked",
         fmt::format("If identity rotate has replaced this key, it must not get a role again: use "

@@ -127,19 +127,22 @@ void check_late(const engine::ChannelInfo& info, uint64_t now_ms, const Report& 
 }
 
 void check_cut_off(const engine::ChannelInfo& info, bool is_admin, const Report& report) {
-  const std::string delivery =
+  const bool can_read = info.channel->readable;
+  std::string delivery =
       is_admin ? ""
                : fmt::format(
                      "An admin gets them from this replica only while both are online at the same "
                      "time, or by importing its export. {} ",
                      kNotByTurns);
+  if (!is_admin && !can_read)
+    delivery += "If an admin has decided on them already, this replica learns that within a day. ";
   for (const auto& [key, cut] : info.cut_off) {
     const std::string writer = access::did_from(key);
     if (cut.writes > 0)
       report.problem(
           cut.needed ? std::optional(Kind::cut_off) : std::nullopt,
           fmt::format("a revocation, key rotation or fork has cut off {} of {}{}",
-                      counted(cut.writes, "write"), writer,
+                      counted(cut.writes, can_read ? "write" : "batch"), writer,
                       cut.needed
                           ? fmt::format("; {} replaced a value that is now erased", cut.needed)
                           : ""),

@@ -224,7 +224,7 @@ TEST_CASE_FIXTURE(Healthy, "health: why a replica has no access") {
   view.revoked = false;
   info.lists = {{.list = "17", .writer = "did:key:me", .cut = "revoked"}};
   CHECK(found() == "channel/revoked");
-  CHECK(says("channel export 'my notes' FILE list=17"));
+  CHECK(says("channel export 'my notes' FILE."));
   view.type = nullptr;
   CHECK(found() == "channel/note channel/no_manifest");  // The note names the expired ticket.
   info.ticket_expires_ms = 0;
