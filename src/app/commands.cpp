@@ -82,9 +82,9 @@ void report_kubo(const store::RestoreDone& done, const std::string& data) {
   if (!kubo.moved_to.empty())
     fmt::print("The folder's previous Kubo repository was moved to {}.\n", kubo.moved_to);
   fmt::print(
-      "ptwop-start and scripts/run --with-kubo use it. Never start it while the original Kubo "
-      "runs: members cannot tell the two apart.\nTo read this copy while the original runs, start "
-      "with --kubo none.\n");
+      "Use it with ptwop-start or scripts/run --with-kubo, but never while the original Kubo runs: "
+      "members cannot tell the two apart.\nTo read this copy while the original runs, start with "
+      "--kubo none.\n");
 }
 
 int restore(const Config& config) {

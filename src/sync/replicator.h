@@ -59,12 +59,12 @@ struct Peer {
   bool is_sensor = false;  ///< It was joined with carry=false, so it never reports.
   /// True if its clocks have shown that it stores all lists, and it has not left.
   bool is_carrier() const { return clock_boot && !is_sensor && !left_ms; }
-  uint64_t served_ms = 0;           ///< When such a sensor last got a clock of its own.
-  uint64_t told_version = 0;        ///< What we held when its clock was last answered with ours…
-  uint64_t told_ms = 0;             ///< …and when that was.
-  Digest same_parts{};              ///< The parts of its last digest that equalled ours, or 0.
-  uint64_t stuck_ms = 0;            ///< Since when it takes nothing of what it lacks; 0: it does…
-  uint64_t deaf_until_ms = 0;       ///< …and so long it does not seem to hear our topic.
+  uint64_t served_ms = 0;      ///< When such a sensor last got a clock of its own.
+  uint64_t told_version = 0;   ///< What we held when its clock was last answered with ours…
+  uint64_t told_ms = 0;        ///< …and when that was.
+  Digest same_parts{};         ///< The parts of its last digest that equalled ours, or 0.
+  uint64_t stuck_ms = 0;       ///< Since when it takes nothing of what it lacks; 0: it does…
+  uint64_t deaf_until_ms = 0;  ///< …and so long it does not seem to hear our topic.
 };
 
 /// How a clock has reached this replica.

@@ -90,10 +90,10 @@ class Replica : engine::Gossip,
   uint64_t share_steps = engine::ShareSize().steps;  ///< Applies from the next start.
   /// Gives its Kubo this host address, and lets it exchange addresses. Starts it again.
   void move_to(const std::string& ip);
-  std::vector<engine::Contact> contacts;  ///< What Kubo was last told to connect to.
+  std::vector<engine::Contact> contacts;    ///< What Kubo was last told to connect to.
   std::vector<engine::PeerAddress> wanted;  ///< The daemons that it would open streams to.
   uint64_t free_bytes = UINT64_MAX;         ///< On its disk.
-  std::vector<ipld::Cid> sought;          ///< The channels whose members it looks for by routing.
+  std::vector<ipld::Cid> sought;            ///< The channels whose members it looks for by routing.
   bool has_bitswap = true;
   std::set<size_t> unheard_by;  ///< What it says does not reach these.
   /// Answers what other replicas ask of this one.

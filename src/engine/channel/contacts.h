@@ -87,7 +87,7 @@ class Contacts : ChannelPart {
   bool has_given_ = false;
   std::set<std::string> hubs_;  ///< The hubs' peer IDs, and their addresses that work anywhere.
   bool has_news_ = false;       ///< The hubs may have changed, or a follower lacks them.
-  bool changed_ = true;      ///< `entries_` has not been passed to the port yet.
+  bool changed_ = true;         ///< `entries_` has not been passed to the port yet.
 };
 
 }  // namespace ptwop::engine

@@ -32,7 +32,8 @@ struct Shared {
   EphemeralOwners& owners;  ///< Specific to this channel.
 };
 
-/// How a sensor reaches the carriers (sensor/README.md). Other replicas are always `searching`.
+/// How a sensor reaches the carriers (engine/sensor/README.md). Other replicas are always
+/// `searching`.
 enum class HubLink : uint8_t {
   offline,    ///< Its Kubo is away.
   awaited,    ///< It expects a stream to a carrier soon.

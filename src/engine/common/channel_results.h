@@ -46,7 +46,7 @@ struct JoinOptions {
   /// Addresses of members' Kubo nodes, valid for `peer_of` (base/multiaddr.h). They may also be
   /// given for a channel that is already joined.
   std::vector<std::string> via;
-  bool carry = true;  ///< See sensor/README.md.
+  bool carry = true;  ///< See engine/sensor/README.md.
 };
 
 struct Invited {

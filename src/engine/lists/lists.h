@@ -110,8 +110,8 @@ class Lists {
   struct Events {
     std::set<list::ListId> grown;
     std::set<list::ListId> extended;  ///< Those that have more valid nodes than before.
-    std::set<list::ListId> came;   ///< Those that grew by nodes from outside.
-    std::vector<list::At> claims;  ///< Positions that must exist somewhere and are not here.
+    std::set<list::ListId> came;      ///< Those that grew by nodes from outside.
+    std::vector<list::At> claims;     ///< Positions that must exist somewhere and are not here.
     std::vector<list::At>
         branches;  ///< A fork at or below this number: the other branch is wanted.
     std::set<list::ListId>
