@@ -422,9 +422,11 @@ class WithKubo(fixtures.FolderCase):
         admin.call("channel.grant", channel="notes", id=identity(sensor), role="send")
         sensor.call("channel.join", address=address, name="notes", carry=False)
         wait_until(lambda: sensor.call("channel.info", channel="notes")["writable"])
-        fixtures.wait_for(admin, "notes", put(sensor, "before", 1))
+        fixtures.wait_for(admin, "notes", put(sensor, "old"))
         (ended,) = fixtures.lists_of(sensor, "notes", sensor)
         fixtures.wait_for(admin, "notes", put(sensor.restart(), "before", 2))
+        admin.call("kv.del", channel="notes", key="old")
+        admin.call("channel.purge", channel="notes")  # The sensor deletes the list that this erases.
         wait_until(lambda: ended not in fixtures.lists_of(sensor, "notes", sensor), interval_s=0.1)
         sensor.call("identity.rotate")
         sensor.process.wait()
