@@ -125,9 +125,11 @@ void KeptLists::advance(const Carriers& hubs) {
   if (std::erase_if(marks_, [this](const auto& item) { return !core_.keeps_copy(item.first); }))
     save();
   const Carriers carriers = witnesses(hubs);
-  raise_marks(data_lists());
-  delete_lists(data_lists(), carriers);
-  choose_offers(data_lists(), carriers);
+  std::vector<list::ListId> lists = data_lists();
+  raise_marks(lists);
+  delete_lists(lists, carriers);
+  std::erase_if(lists, [this](const list::ListId& id) { return !lists_.find(id); });
+  choose_offers(lists, carriers);
   ask_if_due();
 }
 

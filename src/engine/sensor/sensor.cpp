@@ -20,7 +20,7 @@ Result<void> Sensor::load() {
   if (row && membership_) {
     core_.hub_link = HubLink::offline;
     on_members_changed();
-    set_link(next_link({}));
+    set_link(next_link());
     spares_topic_ = !needs_topic();
   }
   core_.reach.topics.spare(record_.cid, spares_topic_);
@@ -75,8 +75,8 @@ void Sensor::advance() {
   }
   kept_.set_pursued(pursuit_ ? std::optional(pursuit_->list) : std::nullopt);
   kept_.advance(hubs_);
-  watch_responses(hubs_);
-  set_link(next_link(hubs_));
+  watch_responses();
+  set_link(next_link());
   plan_delivery();
   set_spares_topic(!needs_topic());
 }
@@ -99,24 +99,24 @@ Sensor::Hubs Sensor::find_hubs() const {
 }
 
 // A carrier responds to each request for its clock.
-void Sensor::watch_responses(const Hubs& hubs) {
+void Sensor::watch_responses() {
   const sync::Replicator& replicator = talk_.replicator();
   if (replicator.asked_ms() != asked_ms_ && !unanswered_ms_) unanswered_ms_ = replicator.asked_ms();
   asked_ms_ = replicator.asked_ms();
   const auto has_responded = [&](const list::PublicKey& hub) {
     return replicator.find_peer(hub)->last_seen_ms >= unanswered_ms_;
   };
-  if (hubs.empty() || std::ranges::any_of(hubs, has_responded)) unanswered_ms_.reset();
+  if (hubs_.empty() || std::ranges::any_of(hubs_, has_responded)) unanswered_ms_.reset();
 }
 
-HubLink Sensor::next_link(const Hubs& hubs) const {
+HubLink Sensor::next_link() const {
   using enum HubLink;
   const uint64_t now = world_.now_ms();
   // Raft needs the topic, and a replica without a role has to hear its grant.
   if (!core_.is_member(world_.me.key()) || !core_.type() || !core_.type()->is_crdt())
     return searching;
   if (!world_.kubo.connected) return offline;
-  if (!hubs.empty())
+  if (!hubs_.empty())
     return unanswered_ms_ && now >= *unanswered_ms_ + kHubResponseMs ? searching : served;
   const HubLink last = core_.hub_link;
   const bool has_waited = last == searching || (last == awaited && now >= awaited_until_ms_);

@@ -50,8 +50,8 @@ class Sensor : ChannelPart {
 
   /// The carriers that have a stream to this sensor.
   Hubs find_hubs() const;
-  void watch_responses(const Hubs& hubs);
-  HubLink next_link(const Hubs& hubs) const;
+  void watch_responses();
+  HubLink next_link() const;
   void set_link(HubLink link);
   void plan_delivery();
   bool needs_topic() const;
