@@ -1,5 +1,5 @@
 project('ptwopdb', 'cpp',
-  version: '0.7.0',
+  version: '0.8.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['cpp_std=c++20', 'warning_level=3', 'buildtype=release', 'b_ndebug=false',

@@ -119,6 +119,7 @@ var readMethods = []string{
 	"kv.list",
 	"log.get",
 	"log.list",
+	"member.list",
 	"member.names",
 	"owned.blocked",
 	"owned.count",
@@ -524,14 +525,34 @@ func (m LogMethods) List(ctx context.Context, params LogListParams) (LogListResu
 	return call[LogListResult](ctx, m.client, "log.list", params)
 }
 
-// Name calls member.name: Give a member a local name.
+// Connect calls member.connect: Connect to an invited machine that cannot reach this one.
+func (m MemberMethods) Connect(ctx context.Context, params MemberConnectParams) (MemberConnectResult, error) {
+	return call[MemberConnectResult](ctx, m.client, "member.connect", params)
+}
+
+// Invite calls member.invite: Invite one machine to several channels, and name it.
+func (m MemberMethods) Invite(ctx context.Context, params MemberInviteParams) (MemberInviteResult, error) {
+	return call[MemberInviteResult](ctx, m.client, "member.invite", params)
+}
+
+// List calls member.list: List the machines of all channels.
+func (m MemberMethods) List(ctx context.Context, params MemberListParams) (MemberListResult, error) {
+	return call[MemberListResult](ctx, m.client, "member.list", params)
+}
+
+// Name calls member.name: Name a member.
 func (m MemberMethods) Name(ctx context.Context, params MemberNameParams) (MemberNameResult, error) {
 	return call[MemberNameResult](ctx, m.client, "member.name", params)
 }
 
-// Names calls member.names: List the local names of members.
+// Names calls member.names: List the names of members.
 func (m MemberMethods) Names(ctx context.Context, params MemberNamesParams) (MemberNamesResult, error) {
 	return call[MemberNamesResult](ctx, m.client, "member.names", params)
+}
+
+// Revoke calls member.revoke: Revoke a machine in all channels.
+func (m MemberMethods) Revoke(ctx context.Context, params MemberRevokeParams) (MemberRevokeResult, error) {
+	return call[MemberRevokeResult](ctx, m.client, "member.revoke", params)
 }
 
 // Block calls owned.block: Hide all records of an author.
@@ -871,7 +892,7 @@ type ChannelGrantParams struct {
 	Channel string `json:"channel"`
 	// Identity to grant the role to (a did:key).
 	ID string `json:"id"`
-	// read, write, send or admin.
+	// read, write, send, relay or admin.
 	Role string `json:"role"`
 	// Also accept writes that the member made under a revoked role.
 	Adopt bool `json:"adopt,omitzero"`
@@ -899,7 +920,7 @@ type ChannelInfoParams struct {
 type ChannelInviteParams struct {
 	// Local name or address of the channel.
 	Channel string `json:"channel"`
-	// read, write, send or admin.
+	// read, write, send, relay or admin.
 	Role string `json:"role"`
 	// How long the ticket is valid, in milliseconds.
 	TTLMs int64 `json:"ttl_ms,omitzero"`
@@ -914,7 +935,8 @@ type ChannelJoinParams struct {
 	Name string `json:"name,omitzero"`
 	// Up to 16 comma-separated addresses of members' Kubo nodes, as `ipfs id` shows them.
 	Via string `json:"via,omitzero"`
-	// With false, a member with the role send stores no data of other members, and cannot vote.
+	// With false, a member with the role send stores no data of other members, and cannot vote. The
+	// default is true, except with an invitation from member.invite.
 	Carry *bool `json:"carry,omitzero"`
 }
 
@@ -1530,14 +1552,46 @@ type LogListParams struct {
 	Stale bool `json:"stale,omitzero"`
 }
 
+type MemberConnectParams struct {
+	// What channel.join has returned on that machine.
+	ReachableAt string `json:"reachable_at"`
+	// A DNS name or public IP address that replaces the machine's own addresses. The ports stay.
+	Host string `json:"host,omitzero"`
+}
+
+type MemberInviteParams struct {
+	// The machine's name, which must not start with did:.
+	Name string `json:"name"`
+	// Each channel with the machine's role in it, as CHANNEL:ROLE.
+	Roles []string `json:"roles"`
+	// How long the invitation is valid, in milliseconds.
+	TTLMs int64 `json:"ttl_ms,omitzero"`
+}
+
+type MemberListParams struct{}
+
 type MemberNameParams struct {
 	// The member's identity (a did:key).
 	DID string `json:"did"`
 	// A name of your choice, which must not start with did:.
 	Name string `json:"name,omitzero"`
+	// Show the name to all readers of the member's channels.
+	Share bool `json:"share,omitzero"`
 }
 
-type MemberNamesParams struct{}
+type MemberNamesParams struct {
+	// List only the machine with this name, and fail if several have it.
+	Name string `json:"name,omitzero"`
+}
+
+type MemberRevokeParams struct {
+	// The name or did:key of a machine or an invitation.
+	Member string `json:"member"`
+	// Do not try to catch up with the other members first.
+	Now bool `json:"now,omitzero"`
+	// Fail with `not_reached` if this daemon could not catch up.
+	OnlyIfSafe bool `json:"only_if_safe,omitzero"`
+}
 
 type OwnedBlockParams struct {
 	// Local name or address of the channel.
@@ -2207,8 +2261,19 @@ type ChannelOpened struct {
 	Name    string  `json:"name"`
 	Address string  `json:"address"`
 	Type    *string `json:"type"`
-	// Only from `channel.join`: present if the invitation has expired, and this daemon lacks its role.
-	Warning string `json:"warning,omitzero"`
+	// Only from `channel.join`: present if the invitation has expired and this daemon lacks its role,
+	// or if `reachable_at` is missing.
+	Warning     string `json:"warning,omitzero"`
+	ReachableAt string `json:"reachable_at,omitzero"`
+	// Only for an invitation from `member.invite`: all its channels. `name`, `address` and `type` are
+	// those of the first.
+	Channels []ChannelOpenedChannels `json:"channels,omitzero"`
+}
+
+type ChannelOpenedChannels struct {
+	Name    string  `json:"name"`
+	Address string  `json:"address"`
+	Type    *string `json:"type"`
 }
 
 type ChannelExportResult struct {
@@ -2999,7 +3064,61 @@ type LogListResult struct {
 	Next    *string    `json:"next"`
 }
 
-type MemberNameResult struct{}
+type MemberConnectResult struct {
+	Channels  []string `json:"channels"`
+	Addresses []string `json:"addresses"`
+	// Present if none of the addresses is public.
+	Warning string `json:"warning,omitzero"`
+}
+
+type MemberInviteResult struct {
+	ID         string `json:"id"`
+	ExpiresMs  int64  `json:"expires_ms"`
+	Invitation string `json:"invitation"`
+	// Present if the invitation has no address that another machine can use, if a member already has
+	// the name, or if all channels are public.
+	Warning string `json:"warning,omitzero"`
+}
+
+type MemberListResult struct {
+	Members []MemberListResultMembers `json:"members"`
+	// The invitations that can still be redeemed, with the roles that they still offer.
+	Invitations []MemberListResultInvitations `json:"invitations"`
+}
+
+type MemberListResultMembers struct {
+	ID   string `json:"id"`
+	Name string `json:"name,omitzero"`
+	// Present for this daemon.
+	Self  bool           `json:"self,omitzero"`
+	Roles []ChannelRoles `json:"roles"`
+	// The time of its newest write of data that has arrived here, by its own clock. Absent if there is
+	// none.
+	WroteMs *int64 `json:"wrote_ms,omitzero"`
+	// The latest `active_ms` of `channel.members`. Absent for this daemon.
+	HeardMs *int64 `json:"heard_ms,omitzero"`
+	// The version of its daemon. Absent if it has sent no message since this daemon started.
+	Version string `json:"version,omitzero"`
+	// Present if its app lacks a migration that has changed data, in a channel with `schema=own`.
+	AppBehind bool `json:"app_behind,omitzero"`
+}
+
+type ChannelRoles struct {
+	Channel string `json:"channel"`
+	Role    string `json:"role"`
+}
+
+type MemberListResultInvitations struct {
+	ID        string         `json:"id"`
+	Name      string         `json:"name,omitzero"`
+	Roles     []ChannelRoles `json:"roles"`
+	ExpiresMs int64          `json:"expires_ms"`
+}
+
+type MemberNameResult struct {
+	// With `share`: the channels that carry the name.
+	Channels []string `json:"channels,omitzero"`
+}
 
 type MemberNamesResult struct {
 	Names []MemberNamesResultNames `json:"names"`
@@ -3008,6 +3127,20 @@ type MemberNamesResult struct {
 type MemberNamesResultNames struct {
 	Name string `json:"name"`
 	DID  string `json:"did"`
+	// Present if the name comes from a channel.
+	Shared bool `json:"shared,omitzero"`
+}
+
+type MemberRevokeResult struct {
+	// The channels in which the machine has lost its role.
+	Revoked []string `json:"revoked"`
+	// The channels in which it keeps a role or an invitation, because this daemon may not revoke it
+	// there.
+	Remaining []string `json:"remaining"`
+	// The ids of the invitations that were cancelled; absent if there are none.
+	CancelledTickets []string `json:"cancelled_tickets,omitzero"`
+	// Present if channels remain or could not be checked, or if writes may be cut off.
+	Warning string `json:"warning,omitzero"`
 }
 
 type OwnedBlockResult struct {

@@ -47,6 +47,14 @@ export interface ChannelOpened {
   address: string;
   type: string | null;
   warning?: string;
+  reachable_at?: string;
+  channels?: Array<ChannelOpenedChannels>;
+}
+
+export interface ChannelOpenedChannels {
+  name: string;
+  address: string;
+  type: string | null;
 }
 
 export interface ChannelExportResult {
@@ -703,8 +711,49 @@ export interface LogListResult<V = Value> {
   next: string | null;
 }
 
-export interface MemberNameResult {
+export interface MemberConnectResult {
+  channels: Array<string>;
+  addresses: Array<string>;
+  warning?: string;
+}
 
+export interface MemberInviteResult {
+  id: string;
+  expires_ms: number;
+  invitation: string;
+  warning?: string;
+}
+
+export interface MemberListResult {
+  members: Array<MemberListResultMembers>;
+  invitations: Array<MemberListResultInvitations>;
+}
+
+export interface MemberListResultMembers {
+  id: string;
+  name?: string;
+  self?: boolean;
+  roles: Array<ChannelRoles>;
+  wrote_ms?: number;
+  heard_ms?: number;
+  version?: string;
+  app_behind?: boolean;
+}
+
+export interface ChannelRoles {
+  channel: string;
+  role: string;
+}
+
+export interface MemberListResultInvitations {
+  id: string;
+  name?: string;
+  roles: Array<ChannelRoles>;
+  expires_ms: number;
+}
+
+export interface MemberNameResult {
+  channels?: Array<string>;
 }
 
 export interface MemberNamesResult {
@@ -714,6 +763,14 @@ export interface MemberNamesResult {
 export interface MemberNamesResultNames {
   name: string;
   did: string;
+  shared?: boolean;
+}
+
+export interface MemberRevokeResult {
+  revoked: Array<string>;
+  remaining: Array<string>;
+  cancelled_tickets?: Array<string>;
+  warning?: string;
 }
 
 export interface OwnedBlockResult {
@@ -1422,10 +1479,18 @@ export interface Methods<Long = bigint> {
     list(channel: string, more?: { after?: string; limit?: number; reverse?: boolean; since?: number; until?: number; stale?: boolean }): Promise<LogListResult<ResultValue<Long>>>;
   };
   member: {
-    /** Give a member a local name. */
-    name(did: string, more?: { name?: string }): Promise<MemberNameResult>;
-    /** List the local names of members. */
-    names(): Promise<MemberNamesResult>;
+    /** Connect to an invited machine that cannot reach this one. */
+    connect(reachable_at: string, more?: { host?: string }): Promise<MemberConnectResult>;
+    /** Invite one machine to several channels, and name it. */
+    invite(name: string, roles: Array<string>, more?: { ttl_ms?: number }): Promise<MemberInviteResult>;
+    /** List the machines of all channels. */
+    list(): Promise<MemberListResult>;
+    /** Name a member. */
+    name(did: string, more?: { name?: string; share?: boolean }): Promise<MemberNameResult>;
+    /** List the names of members. */
+    names(more?: { name?: string }): Promise<MemberNamesResult>;
+    /** Revoke a machine in all channels. */
+    revoke(member: string, more?: { now?: boolean; only_if_safe?: boolean }): Promise<MemberRevokeResult>;
   };
   owned: {
     /** Hide all records of an author. */

@@ -14,7 +14,8 @@ namespace {
 constexpr size_t kMacBytes = crypto_aead_xchacha20poly1305_ietf_ABYTES;
 
 /// Indexed by Role.
-constexpr std::array<std::string_view, 5> kRoles = {"none", "read", "send", "write", "admin"};
+constexpr std::array<std::string_view, 6> kRoles = {"none", "relay", "read",
+                                                    "send", "write", "admin"};
 
 Secret derived_key(std::string_view context, BytesView secret) {
   return Secret::derived(crypto_aead_xchacha20poly1305_ietf_KEYBYTES, context, secret);
@@ -37,6 +38,10 @@ std::optional<Secret> decrypt(BytesView sealed, BytesView nonce, BytesView key) 
                                                  u8(key)) != 0)
     return std::nullopt;
   return out;
+}
+
+bool is_printable(std::string_view name, size_t bytes_max) {
+  return !name.empty() && name.size() <= bytes_max && valid_utf8(name) && !has_control(name);
 }
 
 using Pairs = std::vector<std::pair<Bytes, Bytes>>;
@@ -148,6 +153,12 @@ struct Encoder {
   void operator()(const JournalOp& op) {
     w.map(3).key("op").text("journal").key("nonce").bytes(op.nonce).key("table").text(op.table);
   }
+  // The padding hides the name's length from members that lack the key.
+  void operator()(const NameOp& op) {
+    Bytes padded = op.name;
+    padded.resize(limits::kNameBytesMax, '\0');
+    w.map(3).key("id").bytes(op.id.view()).key("op").text("name").key("name").bytes(padded);
+  }
 };
 
 Role read_role(ipld::CborReader& r) {
@@ -156,9 +167,18 @@ Role read_role(ipld::CborReader& r) {
   return role.value_or(Role::none);
 }
 
+NameOp read_name(ipld::CborReader& r, const PublicKey& id) {
+  const BytesView padded = r.expect_key("name").bytes(limits::kNameBytesMax);
+  NameOp op{id, std::string(padded.substr(0, padded.find('\0')))};
+  if (!op.name.empty() && !is_member_name(op.name)) r.fail();
+  return op;
+}
+
 ControlOp read_about(ipld::CborReader& r) {
   const auto id = list::read_octets<PublicKey>(r);
-  if (const std::string_view kind = r.expect_key("op").text(); kind != "grant") {
+  const std::string_view kind = r.expect_key("op").text();
+  if (kind == "name") return read_name(r, id);
+  if (kind != "grant") {
     list::ClockMap last;
     for (const list::At& at : r.expect_key("last").array_of(kNamesMax, list::read_at))
       last[at.list] = at.position;
@@ -270,16 +290,14 @@ Bytes JournalOp::salt() const { return commitment_of(encode(*this)).substr(0, 16
 
 bool is_journal_name(std::string_view name) {
   constexpr size_t kBytesMax = 200;
-  if (name.empty() || name.size() > kBytesMax || !valid_utf8(name)) return false;
-  uint8_t previous = 0;
-  for (const char c : name) {
-    const auto byte = static_cast<uint8_t>(c);
-    const bool is_c1 = previous == 0xc2 && byte < 0xa0;  // U+0080 to U+009F
-    if (byte < 0x20 || byte == 0x7f || is_c1) return false;
-    previous = byte;
-  }
+  if (!is_printable(name, kBytesMax)) return false;
   const std::string folded = lower(std::string(name));
   return !folded.starts_with("ptwop_") && !folded.starts_with("sqlite_");
+}
+
+bool is_member_name(std::string_view name) {
+  return is_printable(name, limits::kNameBytesMax) && !name.starts_with('/') &&
+         !name.starts_with("did:");
 }
 
 Bytes encode(const ControlOp& op) {
@@ -320,7 +338,8 @@ Result<ControlOp> open_control(const SealedOp& sealed, BytesView secret) {
   PTWOP_TRY(ControlOp op, read_control(*plain));
   const auto* grant = std::get_if<GrantOp>(&op);
   if (!std::holds_alternative<RevokeOp>(op) && !std::holds_alternative<InviteOp>(op) &&
-      !std::holds_alternative<SumsOp>(op) && !(grant && grant->role == Role::read))
+      !std::holds_alternative<SumsOp>(op) && !std::holds_alternative<NameOp>(op) &&
+      !(grant && grant->role == Role::read))
     return fail(Code::invalid_params, "this control operation must not be encrypted");
   return op;
 }

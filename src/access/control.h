@@ -5,6 +5,7 @@
 //                                           adopt only if not empty, ticket only of a one-use one
 //   {"id": key, "op": "revoke", "last": [[list, number, tag]…]}
 //   {"id": key, "op": "succeed", "last": as in `revoke`}
+//   {"id": key, "op": "name", "name": UTF-8, padded with zeros to 64 bytes}   only when sealed
 //   {"op": "epoch", "eph": X25519 key, "key": X25519 public key, "prev": [[epoch's key, sealed
 //    secret]…], "boxes": bytes, "commit": BLAKE2b-256 of the secret}
 //   {"op": "invite", "key": ticket's key, "once": bool, "role": text, "expires": ms}
@@ -21,12 +22,14 @@
 //   {"op": "quote", "node": block of a control node}
 //   {"op": "upgrade", "require": bool}
 //   {"op": "journal", "nonce": 16 bytes, "table": text in lower case}
-// A node with an unknown operation is void, so each of the latter eight has a node of its
-// own. Boxes: boxes.h. A predecessor's secret is XChaCha20-Poly1305 under a key derived from the
-// new one, its nonce the first 24 bytes of the predecessor's public key. A sealed operation is a
-// grant of `read`, the revocation of a reader, an invitation, or sums, under a key derived from the
-// epoch's secret: who reads is known to those who read. Inside the node that opens an epoch that
-// epoch is named by its public key: a node cannot contain its own CID.
+// A node with an unknown operation or role is void. So each of the latter eight operations has a
+// node of its own, and so have `name`, and a grant or invitation of `relay`.
+//
+// Boxes: boxes.h. A predecessor's secret is XChaCha20-Poly1305 under a key derived from the new
+// one, its nonce the first 24 bytes of the predecessor's public key. A sealed operation is a grant
+// of `read`, the revocation of a reader, an invitation, a name, or sums, under a key derived from
+// the epoch's secret: who reads is known to those who read. Inside the node that opens an epoch
+// that epoch is named by its public key: a node cannot contain its own CID.
 #pragma once
 #include <algorithm>
 #include <optional>
@@ -41,13 +44,16 @@ namespace ptwop::access {
 /// One operation names at most this many lists, positions or epochs.
 inline constexpr size_t kNamesMax = 4096;
 
-enum class Role : uint8_t { none, read, send, write, admin };
+enum class Role : uint8_t { none, relay, read, send, write, admin };
 std::string_view role_name(Role role);
 std::optional<Role> role_from(std::string_view name);
 /// Whether this role gives the channel's keys.
 constexpr bool reads(Role role) {
   return role == Role::read || role == Role::write || role == Role::admin;
 }
+
+/// Whether this role may write data.
+constexpr bool writes(Role role) { return role >= Role::send; }
 
 /// What two roles come to: who may send and read writes.
 constexpr Role both(Role a, Role b) {
@@ -150,9 +156,18 @@ struct JournalOp {
 /// `sqlite_` in any case.
 bool is_journal_name(std::string_view name);
 
+/// Names an identity, or the identity that redeems a single-use ticket. It affects no role.
+struct NameOp {
+  PublicKey id;
+  std::string name;  ///< Valid by is_member_name(), or empty to remove the name.
+};
+/// True for 1 to 64 bytes of UTF-8 without control characters, unless they begin with `/` or
+/// `did:`.
+bool is_member_name(std::string_view name);
+
 using ControlOp =
     std::variant<GrantOp, RevokeOp, SucceedOp, EpochOp, ShareOp, SealedOp, InviteOp, KeepOp,
-                 CompactOp, SumsOp, PurgeOp, TombstonesOp, QuoteOp, UpgradeOp, JournalOp>;
+                 CompactOp, SumsOp, PurgeOp, TombstonesOp, QuoteOp, UpgradeOp, JournalOp, NameOp>;
 
 Bytes encode(const ControlOp& op);
 Result<ControlOp> read_control(BytesView op);

@@ -42,6 +42,12 @@ std::vector<const Invite*> Membership::invites() const {
   return out;
 }
 
+std::map<PublicKey, PublicKey> Membership::redeemed_tickets() const {
+  std::map<PublicKey, PublicKey> holders;
+  for (const auto& [ticket, grant] : used_) holders.try_emplace(ticket.first, grants_[grant].id);
+  return holders;
+}
+
 bool Membership::predates(const ControlPlace& what, const ControlPlace& later) const {
   if (what.at.list == later.at.list) return what.at.position.number < later.at.position.number;
   const auto past = pasts_.find(later.at);
@@ -87,6 +93,8 @@ uint64_t Membership::last_before(const std::vector<Bytes>& ops) const {
     if (!op) continue;
     open(*op);
     if (const auto* grant = std::get_if<GrantOp>(&*op)) revoked(grant->id);
+    if (std::holds_alternative<NameOp>(*op))
+      for (const auto& [id, name] : names_) last = std::max(last, name.place.time);
     if (std::holds_alternative<ShareOp>(*op))
       for (const Grant& grant : grants_) last = std::max(last, grant.place.time);
     if (!std::holds_alternative<EpochOp>(*op)) continue;
@@ -172,10 +180,8 @@ std::vector<MemberEvent> Membership::history() const {
   };
   for (const Grant& grant : grants_) add(grant.place, grant.id, grant.by, grant.role);
   for (const Revocation& r : revocations_) add(r.place, r.op.id, r.by, Role::none);
-  std::sort(events.begin(), events.end(), [](const auto& a, const auto& b) {
-    return std::tie(a.first.time, a.first.at, a.first.index) <
-           std::tie(b.first.time, b.first.at, b.first.index);
-  });
+  std::sort(events.begin(), events.end(),
+            [](const auto& a, const auto& b) { return a.first.order() < b.first.order(); });
   std::vector<MemberEvent> out{
       {manifest_.created_ms, manifest_.creator, manifest_.creator, Role::admin}};
   for (const auto& [place, event] : events) out.push_back(event);

@@ -276,6 +276,7 @@ void Membership::take_seats() {
   kept_.reset();
   tombstones_.reset();
   upgrade_.reset();
+  names_.clear();
   journal_.clear();
   purges_.clear();
   compactions_.clear();
@@ -348,7 +349,6 @@ ControlPlace Membership::place_of(const Control& control, size_t index) {
 }
 
 void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats) {
-  const auto order = [](const ControlPlace& its) { return std::tie(its.time, its.at, its.index); };
   for (size_t i = 0; i < control.ops.size(); ++i) {
     const ControlPlace place = place_of(control, i);
     ControlOp& op = control.ops[i];
@@ -381,12 +381,16 @@ void Membership::take(Control& control, size_t rank, std::vector<size_t>& seats)
     } else if (const auto* invite = std::get_if<InviteOp>(&op)) {
       invites_.try_emplace(invite->key, Invite{*invite, control.writer, place});
     } else if (const auto* keep = std::get_if<KeepOp>(&op)) {
-      if (!kept_ || order(kept_->place) < order(place)) kept_ = {place, *keep};
+      if (!kept_ || kept_->place.order() < place.order()) kept_ = {place, *keep};
     } else if (const auto* tombstones = std::get_if<TombstonesOp>(&op)) {
-      if (!tombstones_ || order(tombstones_->place) < order(place))
+      if (!tombstones_ || tombstones_->place.order() < place.order())
         tombstones_ = {place, *tombstones};
     } else if (const auto* upgrade = std::get_if<UpgradeOp>(&op)) {
-      if (!upgrade_ || order(upgrade_->place) < order(place)) upgrade_ = {place, *upgrade};
+      if (!upgrade_ || upgrade_->place.order() < place.order()) upgrade_ = {place, *upgrade};
+    } else if (const auto* name = std::get_if<NameOp>(&op)) {
+      if (control.sealed[i].empty()) continue;
+      const auto [latest, fresh] = names_.try_emplace(name->id, Setting<NameOp>{place, *name});
+      if (latest->second.place.order() < place.order()) latest->second = {place, *name};
     } else if (const auto* journal = std::get_if<JournalOp>(&op)) {
       if (journal->salt() == manifest_.salt) journal_ = journal->table;
     } else if (const auto* quote = std::get_if<QuoteOp>(&op)) {

@@ -33,6 +33,7 @@
 
 #include "access/control.h"
 #include "access/identity.h"
+#include "access/known_members.h"
 #include "access/manifest.h"
 #include "list/node.h"
 
@@ -46,6 +47,9 @@ struct ControlPlace {
   /// Where a node that a fork cut off is written again, that place: whoever has seen it has seen
   /// this one.
   std::optional<list::At> again{};
+
+  /// Of several operations that set the same thing, the greatest in this order wins.
+  auto order() const { return std::tie(time, at, index); }
 };
 
 struct Grant {
@@ -185,6 +189,14 @@ class Membership {
   bool has_had_other_members() const {
     return std::ranges::any_of(grants_, [](const Grant& grant) { return !grant.creators; });
   }
+
+  /// The single-use tickets that were redeemed, each with the identity that keeps its role.
+  std::map<PublicKey, PublicKey> redeemed_tickets() const;
+
+  // Names (names.cpp).
+  KnownMembers known_members() const;
+  /// The name that the holder of this ticket gets, or an empty string.
+  std::string name_of_ticket(const PublicKey& ticket) const;
 
   /// How long what is there stays.
   KeepOp kept() const { return kept_ ? kept_->op : KeepOp(); }
@@ -374,6 +386,7 @@ class Membership {
   std::optional<Setting<KeepOp>> kept_;
   std::optional<Setting<TombstonesOp>> tombstones_;
   std::optional<Setting<UpgradeOp>> upgrade_;
+  std::map<PublicKey, Setting<NameOp>> names_;  ///< By identity or ticket.
   std::string journal_;
   std::map<uint64_t, PublicKey> purges_;
   std::multimap<list::ListId, Compacted> compactions_;
@@ -413,6 +426,8 @@ Result<std::vector<Bytes>> make_succession(const Membership& membership, const P
 /// granted is `read`. A new epoch goes along if they read.
 Result<std::vector<Bytes>> make_revocation(const Membership& membership, const PublicKey& id,
                                            list::ClockMap last, Entropy& entropy);
+/// Returns the sealed operation. Errors: no_read_key, because a name is never written in the clear.
+Result<Bytes> make_name(const Membership& membership, const NameOp& name, Entropy& entropy);
 /// Makes a ticket invalid.
 Bytes make_cancellation(const Membership& membership, const PublicKey& ticket, Entropy& entropy);
 /// The newest epochs' keys for more readers.

@@ -75,6 +75,12 @@ Bytes make_invite(const Membership& membership, const InviteOp& invite, Entropy&
   return sealed(membership, invite, entropy);
 }
 
+Result<Bytes> make_name(const Membership& membership, const NameOp& name, Entropy& entropy) {
+  if (!membership.current_epoch() || !membership.readable())
+    return fail(Code::no_read_key, "the channel's key has not arrived yet: try again");
+  return sealed(membership, name, entropy);
+}
+
 Bytes make_cancellation(const Membership& membership, const PublicKey& ticket, Entropy& entropy) {
   return sealed(membership, RevokeOp{ticket, {}}, entropy);
 }

@@ -2,6 +2,7 @@
 
 #include <sodium.h>
 
+#include <ranges>
 #include <utility>
 
 #include "base/multiaddr.h"
@@ -11,7 +12,6 @@
 namespace ptwop::access {
 namespace {
 
-constexpr size_t kSeedBytes = 32;
 constexpr std::string_view kKind = "ticket", kClaimKind = "claim";
 
 Bytes statement(const ipld::Cid& channel, const PublicKey& about, BytesView written = {}) {
@@ -42,7 +42,7 @@ Result<Ticket> ticket_from(std::string_view text) {
   ticket.name = std::string(r.expect_key("name").text());
   ticket.once = r.expect_key("once").boolean();
   const auto role = role_from(r.expect_key("role").text());
-  ticket.seed = Secret::copy_of(r.expect_key("seed").bytes(kSeedBytes));
+  ticket.seed = Secret::copy_of(r.expect_key("seed").bytes(kTicketSeedBytes));
   ticket.channel = list::read_cid(r.expect_key("channel"));
   ticket.expires_ms = r.expect_key("expires").unsigned_integer();
   if (r.expect_key("version").unsigned_integer() != 1) r.fail();
@@ -52,24 +52,33 @@ Result<Ticket> ticket_from(std::string_view text) {
   return ticket;
 }
 
-std::string invitation_text(const Ticket& ticket, const std::vector<std::string>& addresses) {
-  std::string text = text_of(ticket);
+std::string with_addresses(std::string text, const std::vector<std::string>& addresses,
+                           size_t size_max) {
   char separator = '@';
-  for (const std::string& address : addresses)
-    if (text.size() + 1 + address.size() <= kInvitationTextMax)
+  for (const std::string& address : addresses | std::views::take(kListedAddressesMax))
+    if (text.size() + 1 + address.size() <= size_max)
       text += std::exchange(separator, ',') + address;
   return text;
 }
 
-Result<Invitation> invitation_from(std::string_view text) {
+Result<std::vector<std::string>> addresses_in(std::string_view text, size_t size_max) {
   const size_t at = text.find('@');
-  PTWOP_TRY(Ticket ticket, ticket_from(text.substr(0, at)));
-  if (at == std::string_view::npos) return Invitation{std::move(ticket), {}};
+  if (at == std::string_view::npos) return std::vector<std::string>();
   auto addresses = split_addresses(text.substr(at + 1));
-  if (!addresses || text.size() > kInvitationTextMax)
+  if (!addresses || text.size() > size_max)
     return fail(Code::invalid_params,
-                "invalid addresses after the ticket's @: check that it was copied completely");
-  return Invitation{std::move(ticket), std::move(*addresses)};
+                "invalid addresses after the @: check that the text was copied completely");
+  return addresses;
+}
+
+std::string invitation_text(const Ticket& ticket, const std::vector<std::string>& addresses) {
+  return with_addresses(text_of(ticket), addresses, kInvitationTextMax);
+}
+
+Result<Invitation> invitation_from(std::string_view text) {
+  PTWOP_TRY(Ticket ticket, ticket_from(text.substr(0, text.find('@'))));
+  PTWOP_TRY(auto addresses, addresses_in(text, kInvitationTextMax));
+  return Invitation{std::move(ticket), std::move(addresses)};
 }
 
 Bytes make_claim(const Ticket& ticket, const Identity& newcomer, BytesView written) {

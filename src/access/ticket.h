@@ -34,7 +34,7 @@ struct Ticket {
 };
 
 inline constexpr std::string_view kTicketPrefix = "ptwop-ticket:";
-inline constexpr size_t kTicketTextMax = 512;
+inline constexpr size_t kTicketTextMax = 512, kTicketSeedBytes = 32;
 
 std::string text_of(const Ticket& ticket);
 /// Only the canonical form. Error: invalid_params; it says nothing of what the text was.
@@ -50,6 +50,12 @@ inline constexpr size_t kInvitationTextMax = 2048;
 /// Leaves out the addresses that do not fit.
 std::string invitation_text(const Ticket& ticket, const std::vector<std::string>& addresses);
 Result<Invitation> invitation_from(std::string_view text);
+
+/// Appends '@' and those of the addresses that fit into `size_max`, separated by commas.
+std::string with_addresses(std::string text, const std::vector<std::string>& addresses,
+                           size_t size_max);
+/// Returns the addresses that `with_addresses` has appended. Error: invalid_params.
+Result<std::vector<std::string>> addresses_in(std::string_view text, size_t size_max);
 
 struct Claim {
   PublicKey newcomer, ticket;

@@ -140,6 +140,16 @@ std::string lower(std::string text) {
   return text;
 }
 
+bool has_control(std::string_view text) {
+  for (size_t i = 0; i < text.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(text[i]);
+    if (byte < 0x20 || byte == 0x7f) return true;
+    if (byte == 0xc2 && i + 1 < text.size() && static_cast<unsigned char>(text[i + 1]) < 0xa0)
+      return true;
+  }
+  return false;
+}
+
 bool valid_utf8(std::string_view text) {
   constexpr size_t kShort = 32;  // as most keys are, of which we read very many
   const auto is_ascii = [](char c) { return (c & 0x80) == 0; };

@@ -50,5 +50,7 @@ std::string lower(std::string text);
 
 /// True for well-formed UTF-8 (no overlong forms, no surrogates).
 bool valid_utf8(std::string_view text);
+/// True if this UTF-8 text has one of U+0000 to U+001F and U+007F to U+009F.
+bool has_control(std::string_view text);
 
 }  // namespace ptwop

@@ -1,6 +1,7 @@
 #include "base/multiaddr.h"
 
 #include <arpa/inet.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
@@ -11,7 +12,7 @@
 namespace ptwop {
 namespace {
 
-constexpr size_t kPeerIdBytesMax = 128, kAddressBytesMax = 512, kListedAddressesMax = 16;
+constexpr size_t kPeerIdBytesMax = 128, kAddressBytesMax = 512;
 constexpr size_t kPerScopeMax = kPeerAddressesMax / 2;
 constexpr std::string_view kPeerPart = "/p2p/";
 
@@ -30,6 +31,19 @@ std::string_view part_at(std::string_view address, size_t index) {
 
 bool has_part(std::string_view address, std::string_view name) {
   return address.find("/" + std::string(name) + "/") != std::string_view::npos;
+}
+
+/// Returns "ip4", "ip6" or "dns", or an empty string if `host` is none of these.
+std::string_view protocol_of_host(const std::string& host) {
+  constexpr size_t kDnsNameBytesMax = 253;
+  std::array<uint8_t, 16> ip{};
+  if (::inet_pton(AF_INET, host.c_str(), ip.data()) == 1) return "ip4";
+  if (::inet_pton(AF_INET6, host.c_str(), ip.data()) == 1) return "ip6";
+  // A mistyped IPv4 address must not pass for a name.
+  const bool is_name = host.size() <= kDnsNameBytesMax && consists_of(host, ".-_") &&
+                       host.find_first_not_of("0123456789.") != std::string::npos &&
+                       !host.starts_with('.') && host.find("..") == std::string::npos;
+  return is_name ? "dns" : "";
 }
 
 }  // namespace
@@ -103,6 +117,22 @@ std::vector<std::string> best_addresses(std::vector<std::string> addresses) {
       best.push_back(std::move(address));
   }
   return best;
+}
+
+Result<std::vector<std::string>> at_host(const std::vector<std::string>& addresses,
+                                         std::string_view host) {
+  const std::string_view protocol = protocol_of_host(std::string(host));
+  if (protocol.empty())
+    return fail(Code::invalid_params,
+                "\"host\" must be a DNS name or an IP address, without a port, such as "
+                "hub.example.org or 203.0.113.7. Nothing was changed.");
+  std::vector<std::string> moved;
+  for (std::string_view rest : addresses) {
+    if (scope_of(rest) == AddressScope::relayed) continue;
+    for (int slashes = 0; slashes < 3; ++slashes) take_until(rest, '/');
+    moved.push_back(fmt::format("/{}/{}/{}", protocol, host, rest));
+  }
+  return best_addresses(std::move(moved));
 }
 
 Result<std::vector<std::string>> split_addresses(std::string_view text) {

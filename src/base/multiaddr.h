@@ -29,6 +29,12 @@ inline constexpr size_t kPeerAddressesMax = 6;
 /// Selects the addresses of one peer that are worth passing on, best first.
 std::vector<std::string> best_addresses(std::vector<std::string> addresses);
 
+/// Returns the direct addresses among `addresses`, with `host` in place of their own hosts. `host`
+/// is an IP address or a DNS name. Fails with invalid_params if it is neither.
+Result<std::vector<std::string>> at_host(const std::vector<std::string>& addresses,
+                                         std::string_view host);
+
+inline constexpr size_t kListedAddressesMax = 16;
 /// Splits a comma-separated list of at most 16 addresses. Fails with invalid_params.
 Result<std::vector<std::string>> split_addresses(std::string_view text);
 

@@ -182,6 +182,11 @@ Error unexpected_word(const Method& method, const Word& word) {
       clean(cut(word.text, 60)), usage_of(method));
 }
 
+/// Whether a list may be typed as one word per item, instead of as JSON.
+bool takes_words(const Method& method, const Param& param) {
+  return method.name == "member.invite" && param.name == "roles";
+}
+
 Error unknown_noun(std::string_view word) {
   std::vector<std::string_view> nouns;
   for (const Extra& extra : extras()) nouns.push_back(extra.name);
@@ -239,8 +244,19 @@ Result<json::Value> read_arguments(const Method& method, std::span<const Word> w
     PTWOP_TRY(slot, argument(*param, word.text.substr(param->name.size() + 1), false, as, input));
   }
   size_t at = 0;
+  const Param* listing = nullptr;  // It takes the remaining words, and is at the index `at`.
   for (const Word* word : positional) {
-    while (at < given.size() && given[at]) ++at;
+    while (!listing && at < given.size() && given[at]) ++at;
+    if (!listing && at < given.size() && takes_words(method, method.params[at]) &&
+        (word->literal || !(begins_like_json(word->text) || is_source(word->text)))) {
+      listing = &method.params[at];
+      given[at] = json::Value{.kind = json::Kind::array};
+    }
+    if (listing) {
+      if (!valid_utf8(word->text)) return wrong("{} is not valid UTF-8.", listing->name);
+      given[at]->items.push_back(text_value(word->text));
+      continue;
+    }
     if (at == given.size() || needs_name(method, method.params[at]))
       return unexpected_word(method, *word);
     auto value = argument(method.params[at], word->text, word->literal, as, input);
@@ -325,8 +341,9 @@ std::string_view type_name(ParamType type) {
 std::string usage_of(const Method& method) {
   std::string out = "ptwopctl " + words_of(method);
   for (const Param& param : method.params)
-    out += param.required ? " " + upper(param.name)
-                          : fmt::format(" [{}={}]", param.name, type_name(argument_type(param)));
+    out += takes_words(method, param) ? " CHANNEL:ROLE…"
+           : param.required           ? " " + upper(param.name)
+                            : fmt::format(" [{}={}]", param.name, type_name(argument_type(param)));
   return out;
 }
 
@@ -335,6 +352,10 @@ std::string command_line(const Method& method, const json::Value& params) {
   for (const Param& param : method.params) {
     const json::Value* value = params.find(param.name);
     if (!value) continue;
+    if (takes_words(method, param)) {
+      for (const json::Value& item : value->items) out += ' ' + shell_quoted(item.text);
+      continue;
+    }
     const bool source = reads_sources(param.type) && is_source(value->text);
     const bool bare = value->is(json::Kind::string) && !source &&
                       (param.type != ParamType::value || stays_text(value->text));

@@ -64,7 +64,8 @@ Consent ask_to_leave(Connection& connection, const json::Value& params) {
 }
 
 bool ends_membership(std::string_view method) {
-  return method == "channel.leave" || method == "channel.revoke" || method == "identity.rotate";
+  return method == "channel.leave" || method == "channel.revoke" || method == "member.revoke" ||
+         method == "identity.rotate";
 }
 
 std::optional<Result<Answer>> end_membership(Connection& connection, const std::string& method,

@@ -1,4 +1,4 @@
-// The local names of members: shown next to identities, and accepted in their place.
+// The names of members: shown next to identities, and accepted in their place.
 #pragma once
 #include <fmt/format.h>
 
@@ -47,15 +47,19 @@ class NameBook {
   }
 
   /// Replaces a name with its identity in each parameter that takes one. An unknown name is left
-  /// for the daemon to refuse.
-  void resolve(Call& call) {
+  /// for the daemon to refuse. Returns the daemon's refusal of a name that machines share.
+  std::optional<Answer> resolve(Call& call) {
     for (json::Member& param : call.params.members) {
       std::string& text = param.value.text;
       if (text.starts_with(kDidStart) || !Schemas::get().is_identity(call.method, param.name))
         continue;
-      for (const auto& [did, name] : names())
-        if (name == text) text = did;
+      auto answer = connection_.call("member.names", object_value({{"name", text_value(text)}}));
+      if (says(answer, Code::invalid_params)) return std::move(*answer);
+      if (answer && answer->ok)
+        for (const json::Value& entry : member(answer->body, "names").items)
+          text = member_text(entry, "did");
     }
+    return std::nullopt;
   }
 
  private:
@@ -63,11 +67,11 @@ class NameBook {
 
   /// Whether a member of a result of `method` holds what a user stored, or a command to copy.
   static bool is_verbatim(std::string_view method, std::string_view name) {
-    constexpr std::array<std::string_view, 11> kNames = {"value",    "put",    "patch", "key",
-                                                         "keys",     "rows",   "name",  "did",
-                                                         "prefixes", "advice", "path"};
+    constexpr std::array<std::string_view, 13> kNames = {
+        "value", "put",      "patch",  "key",  "keys",         "rows",      "name",
+        "did",   "prefixes", "advice", "path", "reachable_at", "invitation"};
     return std::ranges::find(kNames, name) != kNames.end() ||
-           (name == "id" && method.starts_with("doc."));
+           (name == "id" && (method.starts_with("doc.") || method == "member.list"));
   }
 
   using Names = std::map<std::string, std::string, std::less<>>;  ///< By identity.

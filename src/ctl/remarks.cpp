@@ -219,7 +219,12 @@ std::string remark(const Call& call, const json::Value& result, Connection& conn
   if (call.method == "gateway.open") return about_opening(result);
   if (call.method == "system.backup") return about_backup(result);
   if (call.method == "channel.purge") return about_purge(result);
-  if (const json::Value* tickets = result.find("cancelled_tickets")) return about_tickets(*tickets);
+  if (call.method == "member.connect")
+    return "The daemon now connects to that machine. ptwopctl member list shows when it has "
+           "joined, and ptwopctl doctor explains a connection that fails.";
+  if (const json::Value* tickets = result.find("cancelled_tickets");
+      tickets && call.method == "channel.revoke")
+    return about_tickets(*tickets);
   if (call.method == "channel.export") return about_export(call, connection);
   if (call.method == "doc.put" && member_true(call.params, "held"))
     return "The document is ephemeral, and is deleted now that this connection closes. Use "

@@ -212,9 +212,9 @@ std::string render_human(const json::Value& result, size_t columns, std::string_
 }
 
 const json::Value& bare_part(const json::Value& result) {
-  constexpr std::array<std::string_view, 10> kNames = {"value",   "invitation", "token", "id",
-                                                       "address", "at",         "ready", "reached",
-                                                       "left",    "stopping"};
+  constexpr std::array<std::string_view, 11> kNames = {
+      "value", "invitation", "reachable_at", "token", "id",      "address",
+      "at",    "ready",      "reached",      "left",  "stopping"};
   if (!result.is(Kind::object) || rows_of_query(result)) return result;
   if (const json::Value* list = only_list(result)) return *list;
   // raft.renew is shown whole: its `at` must not hide its `left_ms`.

@@ -1,5 +1,6 @@
 // One request and what is shown of its answer.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -23,12 +24,21 @@
 namespace ptwop::ctl {
 namespace {
 
-/// People should pass on the invitation, which is the ticket with addresses. A warning about it
-/// goes to standard error.
-json::Value without_plain_ticket(json::Value result) {
-  if (result.find("invitation"))
+/// Whether the result's `warning` goes to standard error.
+bool warns_aside(std::string_view method) {
+  return method == "channel.invite" || method.starts_with("member.");
+}
+
+/// Removes what people need not see in a result.
+json::Value for_people(std::string_view method, json::Value result) {
+  // They should pass on the invitation, which is the ticket with addresses.
+  if (warns_aside(method))
     std::erase_if(result.members,
                   [](const auto& one) { return one.name == "ticket" || one.name == "warning"; });
+  if (method == "channel.join" && result.find("channels"))
+    std::erase_if(result.members, [](const auto& one) {
+      return one.name == "name" || one.name == "address" || one.name == "type";
+    });
   return result;
 }
 
@@ -124,18 +134,35 @@ class Request {
       show(joined);
       return kDone;
     }
-    const std::string name(member_text(joined, "name"));
-    const int code = wait_for_members(options_, connection_, name);
-    if (code != kUnreachable) {
-      const auto info =
-          connection_.call("channel.info", object_value({{"channel", text_value(name)}}));
-      if (info && info->ok) set(joined, "type", member(info->body, "type"));
+    const bool is_machine = joined.find("channels") != nullptr;
+    json::Value channels = is_machine ? member(joined, "channels")
+                                      : json::Value{.kind = json::Kind::array, .items = {joined}};
+    std::vector<std::string> names;
+    int code = kDone;
+    for (json::Value& channel : channels.items) {
+      names.push_back(clean(member_text(channel, "name")));
+      if (code == kDone) code = sync_joined(channel);
     }
+    set(joined, "type", member(channels.items.front(), "type"));
+    if (is_machine) set(joined, "channels", std::move(channels));
     show(joined);
     if (code != kDone)
-      note("The channel is joined. To wait again, use ptwopctl channel sync.");
+      note(is_machine ? "The channels are joined. To wait again, repeat this command."
+                      : "The channel is joined. To wait again, use ptwopctl channel sync.");
     else if (!options_.json && !options_.raw && !call_.direct)
-      note(fmt::format("Joined {}, and caught up with its reachable members.", clean(name)));
+      note(fmt::format("Joined {}, and caught up with {} reachable members.",
+                       fmt::join(names, ", "), names.size() == 1 ? "its" : "their"));
+    return code;
+  }
+
+  /// Waits for the first sync of a channel, and updates its type.
+  int sync_joined(json::Value& channel) {
+    const std::string name(member_text(channel, "name"));
+    const int code = wait_for_members(options_, connection_, name);
+    if (code == kUnreachable) return code;
+    const auto info =
+        connection_.call("channel.info", object_value({{"channel", text_value(name)}}));
+    if (info && info->ok) set(channel, "type", member(info->body, "type"));
     return code;
   }
 
@@ -158,14 +185,15 @@ class Request {
     if (options_.raw) {
       write_raw(result, out_);
     } else if (table) {
-      json::Value shown = without_plain_ticket(result);
+      json::Value shown = for_people(call_.method, result);
       if (!member_true(result, "stopping")) NameBook(connection_).label_result(call_.method, shown);
       out_.write(render_human(shown, out_.columns(), call_.method));
     } else {
       out_.line(clean_json(to_json(result)));
     }
     out_.flush();  // what is said about it stands below it
-    if (result.find("invitation") && result.find("warning")) warn(member_text(result, "warning"));
+    if (warns_aside(call_.method) && result.find("warning"))
+      warn(clean(member_text(result, "warning")));
     if (!table && !options_.raw) return;  // JSON shows `next` and `cursor` itself.
     if (const std::string_view cursor = member_text(result, "cursor"); table && !cursor.empty())
       note(fmt::format("There are more rows: use ptwopctl query next {}", cursor));
@@ -214,7 +242,9 @@ int run_request(const Options& options, Output& out) {
   if (const std::string why = misfit(options, *call); !why.empty()) return wrong_usage(why);
   auto connection = Connection::open(options);
   if (!connection) return report_open_failure(connection.error());
-  if (!call->direct) NameBook(*connection).resolve(*call);
+  if (!call->direct)
+    if (const auto refusal = NameBook(*connection).resolve(*call))
+      return report_request_failure(options, *call, *refusal);
   return Request(options, *call, *connection, out).run();
 }
 

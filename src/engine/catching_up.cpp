@@ -83,8 +83,8 @@ std::optional<std::string> Engine::catch_up(const std::string& name, const list:
   for (const auto& [number, channel] : e.channels) {
     const types::Type* type = channel->view()->type;
     if (!type || !type->is_crdt() || !channel->membership()->may_write(writer) ||
-        (!name.empty() &&
-         (&*channel != e.channels.find(name) || !channel->membership()->may_revoke(me, writer))))
+        (!name.empty() && &*channel != e.channels.find(name)) ||
+        ((!name.empty() || writer != me) && !channel->membership()->may_revoke(me, writer)))
       continue;
     CatchUp caught_up(*channel, me, writer);
     const bool has_members = caught_up.has_members(*channel);

@@ -145,10 +145,11 @@ void Engine::join(std::string address, std::string name, Done<ChannelRef> done,
     invited = std::move(read->addresses);
     address = std::string(kAddressPrefix) + ticket->channel.text();
     if (name.empty()) name = ticket->name;
-    if (!options.carry && access::reads(ticket->role))
-      return e.refuse(done, fail(Code::invalid_params,
-                                 "carry=false needs a ticket for the role send, because a member "
-                                 "that reads holds all data; the channel was not joined"));
+    if (!options.carry && ticket->role != access::Role::send)
+      return e.refuse(done,
+                      fail(Code::invalid_params,
+                           "carry=false needs a ticket for the role send, because a member "
+                           "that reads or relays holds all data; the channel was not joined"));
   }
   Channel* const here = e.channels.find(address);
   if (here && here->carries() && !options.carry)

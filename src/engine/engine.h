@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "access/identity.h"
+#include "access/machine_invitation.h"
 #include "base/limits.h"
 #include "base/loss.h"
 #include "engine/common/channel_results.h"
@@ -105,6 +106,20 @@ class Engine {
   /// A ticket for `role`, good for `ttl_ms`, for as many as hear of it or for `once`.
   void invite(const std::string& channel, const std::string& role, uint64_t ttl_ms, bool once,
               Done<Invited> done);
+  /// Checks that this daemon may invite to all of `roles`, and returns an invitation. It writes
+  /// nothing: each ticket becomes valid with `open_ticket`.
+  Result<access::MachineInvitation> draft_invitation(const std::vector<ChannelRole>& roles,
+                                                     uint64_t ttl_ms);
+  /// Makes the ticket valid. Its holder gets `name`, unless that is empty or the channel is public.
+  void open_ticket(const std::string& channel, const access::Ticket& ticket,
+                   const std::string& name, Done<std::string> done);
+  /// Gives a member a name that all readers of the channel see. An empty name removes it.
+  /// Errors: not_admin, no_read_key.
+  void name_member(const std::string& channel, const list::PublicKey& id, const std::string& name,
+                   Done<std::string> done);
+  /// The addresses of this daemon's Kubo, best first. Empty if they are unknown, and with
+  /// --no-connect.
+  std::vector<std::string> own_addresses() const;
   /// Of a list of another writer that is forked the branch that is here counts, up to number
   /// `upto`.
   void settle(const std::string& channel, const std::string& list, uint64_t upto,

@@ -1,5 +1,4 @@
 // Who is in a channel: the use cases of its admins.
-#include "access/ticket.h"
 #include "engine/engine.h"
 #include "engine/impl.h"
 #include "engine/replica/raft_channel.h"
@@ -8,10 +7,6 @@ namespace ptwop::engine {
 namespace {
 
 constexpr size_t kCancellationsPerNode = 256;
-
-Error no_role() {
-  return fail(Code::invalid_params, "the role must be one of read, write, send, admin");
-}
 
 Error no_key_yet() {
   return fail(Code::no_read_key, "the channel's key has not arrived yet: try again");
@@ -26,6 +21,26 @@ Result<Channel*> Engine::Impl::governed(const std::string& name) {
     return fail(Code::not_admin,
                 "only an admin of the channel may change its members, keys or settings");
   return channel;
+}
+
+Result<access::Role> Engine::Impl::role_to_offer(const Channel& channel,
+                                                 std::string_view text) const {
+  const auto role = access::role_from(text);
+  if (!role)
+    return fail(Code::invalid_params, "the role must be one of read, write, send, relay, admin");
+  if (*role != access::Role::relay) return *role;
+  if (as_raft(&channel))
+    return fail(Code::wrong_type,
+                "raft and sql channels have no role relay, because a hub votes there, and a voter "
+                "that leads can write. Nothing was changed. Give the hub the role send");
+  for (const access::Member& member : channel.membership()->members())
+    if (const auto release = talks.reach().releases.of(member.id);
+        release && *release < sync::kFirstWithRelays)
+      return fail(Code::outdated,
+                  "the member {} runs ptwopd {}, which does not know the role relay, and would not "
+                  "sync with such a hub. Nothing was changed. Upgrade that member first",
+                  access::did_from(member.id), release->text());
+  return *role;
 }
 
 // `ops` become a node of our control list there.
@@ -43,14 +58,14 @@ void Engine::grant(const std::string& name, const std::string& id, const std::st
   if (impl_->queues(&Engine::grant, name, id, role_text, adopt, done)) return;
   Impl& e = *impl_;
   const auto key = access::key_from_did(id);
-  const auto role = access::role_from(role_text);
   if (!key) return e.refuse(done, key.error());
-  if (!role) return e.refuse(done, no_role());
   const auto channel = e.governed(name);
   if (!channel) return e.refuse(done, channel.error());
+  const auto role = e.role_to_offer(**channel, role_text);
+  if (!role) return e.refuse(done, role.error());
   const access::Membership& membership = *(*channel)->membership();
   std::vector<list::ListId> adopted;
-  if (adopt && *role != access::Role::read)
+  if (adopt && access::writes(*role))
     adopted = (*channel)->limited_of(*key, *role == access::Role::admin);
   if (const access::Grant* same = membership.find_grant(*key, *role); same && adopted.empty())
     return e.world.turn.reply(std::move(done), same->place.at.token());
@@ -97,31 +112,6 @@ void Engine::revoke(const std::string& name, const std::string& id, Done<std::st
   }
   ops.insert(ops.end(), revocation->begin(), revocation->end());
   e.govern(**channel, ops, done);
-}
-
-void Engine::invite(const std::string& name, const std::string& role_text, uint64_t ttl_ms,
-                    bool once, Done<Invited> done) {
-  if (impl_->queues(&Engine::invite, name, role_text, ttl_ms, once, done)) return;
-  Impl& e = *impl_;
-  const auto role = access::role_from(role_text);
-  if (!role) return e.refuse(done, no_role());
-  const auto channel = e.governed(name);
-  if (!channel) return e.refuse(done, channel.error());
-  const access::Membership& membership = *(*channel)->membership();
-  access::Ticket ticket{(*channel)->cid(),
-                        (*channel)->record().name,
-                        *role,
-                        e.world.wall_ms() + ttl_ms,
-                        once,
-                        access::Secret::drawn(32, e.world.ports.entropy)};
-  const access::InviteOp op{ticket.key(), once, *role, ticket.expires_ms};
-  const Invited made{access::text_of(ticket),
-                     access::invitation_text(ticket, (*channel)->contacts().for_invitation()),
-                     access::did_from(op.key), ""};
-  e.govern(**channel, std::vector{access::make_invite(membership, op, e.world.ports.entropy)},
-           [made, done](Result<std::string> at) {
-             done(at ? Result<Invited>({made.ticket, made.invitation, made.id, *at}) : at.error());
-           });
 }
 
 void Engine::settle(const std::string& name, const std::string& list, uint64_t upto,
@@ -214,7 +204,10 @@ void Engine::members(const std::string& name, Done<Members> done) {
         !(invite->op.once && channel->membership()->used(invite->op.key)))
       out.invitations.push_back({access::did_from(invite->op.key), access::did_from(invite->by),
                                  std::string(access::role_name(invite->op.role)),
-                                 invite->op.expires_ms, invite->op.once});
+                                 invite->op.expires_ms, invite->op.once,
+                                 channel->membership()->name_of_ticket(invite->op.key)});
+  for (const auto& [ticket, holder] : channel->membership()->redeemed_tickets())
+    out.redeemed.emplace(access::did_from(ticket), access::did_from(holder));
   for (const access::MemberEvent& m : channel->membership()->history())
     out.history.push_back(
         {m.time_ms, access::did_from(m.by), access::did_from(m.id),

@@ -124,6 +124,8 @@ struct Engine::Impl {
   /// A channel that may be written to, or whose members may be changed, here, now.
   Result<Channel*> writable(const std::string& name, const types::Type& type);
   Result<Channel*> governed(const std::string& name);
+  /// Returns the role if an admin may grant it in this channel now, or invite to it.
+  Result<access::Role> role_to_offer(const Channel& channel, std::string_view role) const;
   /// One that has one order, here, now; of this type, unless it is null.
   Result<RaftChannel*> raft_channel(const std::string& name, const types::Type* type = nullptr);
   /// The same for one that this daemon may write to.

@@ -1,6 +1,6 @@
 engine_lib = static_library('engine',
   'best_copy.cpp', 'catching_up.cpp', 'consensus_requests.cpp', 'deriving.cpp', 'engine.cpp', 'events.cpp', 'governing.cpp',
-  'indexing.cpp', 'purging.cpp', 'rebuilding.cpp', 'startup.cpp', 'stop_voting.cpp', 'syncing.cpp', 'turn.cpp',
+  'indexing.cpp', 'inviting.cpp', 'purging.cpp', 'rebuilding.cpp', 'startup.cpp', 'stop_voting.cpp', 'syncing.cpp', 'turn.cpp',
   'blocks/archive.cpp', 'blocks/bulk.cpp', 'blocks/garbage_collector.cpp', 'blocks/outbox.cpp', 'blocks/pack_items.cpp',
   'blocks/pins.cpp', 'blocks/verify.cpp',
   'channel/applier.cpp', 'channel/applier_feed.cpp', 'channel/applier_forks.cpp', 'channel/arrivals.cpp',

@@ -45,6 +45,8 @@ class Release {
 inline constexpr Release kThisRelease{PTWOP_VERSION};
 /// The oldest release that this one syncs with.
 inline constexpr Release kOldestPeer{"0.7.0"};
+/// The first release that knows the role `relay`.
+inline constexpr Release kFirstWithRelays{"0.8.0"};
 
 inline Release Release::of(uint64_t count) {
   if (count < uint64_t{1} << 49) return Release("0.1.0");

@@ -37,6 +37,8 @@ struct OpContext {
   list::PublicKey writer;
   /// Null if compaction or a read applies or undoes it. No merge result depends on it.
   const Causality* causality = nullptr;
+  /// Its node is sealed as a sender's (access/body.h).
+  bool is_senders = false;
 };
 
 /// The kinds of argument that can follow an operation's name.

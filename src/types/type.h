@@ -28,7 +28,8 @@ enum class StateVersion : uint8_t {
   expiry_index,
   conflict_hints,
   conflicts,
-  current = conflicts
+  senders_deletions,
+  current = senders_deletions
 };
 
 /// Gets (key, value) in key order; returns false to stop.

@@ -9,7 +9,7 @@ from ptwop.values import Value
 Call = Callable[[str, dict[str, Any]], Any]
 AsyncCall = Callable[[str, dict[str, Any]], Awaitable[Any]]
 
-READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.sync", "channel.wait", "count.get", "count.list", "doc.conflicts", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.names", "owned.blocked", "owned.count", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
+READS = frozenset(["channel.changes", "channel.clock", "channel.info", "channel.list", "channel.members", "channel.sync", "channel.wait", "count.get", "count.list", "doc.conflicts", "doc.get", "doc.history", "doc.list", "gateway.describe", "identity.show", "kv.get", "kv.get_many", "kv.history", "kv.list", "log.get", "log.list", "member.list", "member.names", "owned.blocked", "owned.count", "query.close", "query.next", "query.resume", "query.run", "raft.aside", "raft.get", "raft.list", "raft.locks", "raft.status", "raft.ttl", "rpc.discover", "sql.partitions", "sql.query", "system.health", "system.info", "system.ready", "system.stats"])
 ONCE = frozenset(["channel.revert", "count.add", "count.batch", "doc.batch", "doc.patch", "doc.put", "doc.resolve", "kv.batch", "kv.put", "log.add", "log.batch", "raft.del", "raft.lock", "raft.put", "raft.txn", "sql.exec"])  # These take an idempotency key (`request`).
 
 
@@ -59,6 +59,14 @@ class ChannelOpened(TypedDict):
     address: str
     type: str | None
     warning: NotRequired[str]
+    reachable_at: NotRequired[str]
+    channels: NotRequired[List[ChannelOpenedChannels]]
+
+
+class ChannelOpenedChannels(TypedDict):
+    name: str
+    address: str
+    type: str | None
 
 
 class ChannelExportResult(TypedDict):
@@ -710,8 +718,49 @@ class LogListResult(TypedDict):
     next: str | None
 
 
+class MemberConnectResult(TypedDict):
+    channels: List[str]
+    addresses: List[str]
+    warning: NotRequired[str]
+
+
+class MemberInviteResult(TypedDict):
+    id: str
+    expires_ms: int
+    invitation: str
+    warning: NotRequired[str]
+
+
+class MemberListResult(TypedDict):
+    members: List[MemberListResultMembers]
+    invitations: List[MemberListResultInvitations]
+
+
+class MemberListResultMembers(TypedDict):
+    id: str
+    name: NotRequired[str]
+    self: NotRequired[bool]
+    roles: List[ChannelRoles]
+    wrote_ms: NotRequired[int]
+    heard_ms: NotRequired[int]
+    version: NotRequired[str]
+    app_behind: NotRequired[bool]
+
+
+class ChannelRoles(TypedDict):
+    channel: str
+    role: str
+
+
+class MemberListResultInvitations(TypedDict):
+    id: str
+    name: NotRequired[str]
+    roles: List[ChannelRoles]
+    expires_ms: int
+
+
 class MemberNameResult(TypedDict):
-    pass
+    channels: NotRequired[List[str]]
 
 
 class MemberNamesResult(TypedDict):
@@ -721,6 +770,14 @@ class MemberNamesResult(TypedDict):
 class MemberNamesResultNames(TypedDict):
     name: str
     did: str
+    shared: NotRequired[bool]
+
+
+class MemberRevokeResult(TypedDict):
+    revoked: List[str]
+    remaining: List[str]
+    cancelled_tickets: NotRequired[List[str]]
+    warning: NotRequired[str]
 
 
 class OwnedBlockResult(TypedDict):
@@ -1569,13 +1626,29 @@ class Members:
     def __init__(self, call: Call) -> None:
         self._call = call
 
-    def name(self, did: str, *, name: str | None = None) -> MemberNameResult:
-        """Give a member a local name."""
-        return cast("MemberNameResult", self._call("member.name", {"did": did, "name": name}))
+    def connect(self, reachable_at: str, *, host: str | None = None) -> MemberConnectResult:
+        """Connect to an invited machine that cannot reach this one."""
+        return cast("MemberConnectResult", self._call("member.connect", {"reachable_at": reachable_at, "host": host}))
 
-    def names(self) -> MemberNamesResult:
-        """List the local names of members."""
-        return cast("MemberNamesResult", self._call("member.names", {}))
+    def invite(self, name: str, roles: List[str], *, ttl_ms: int | None = None) -> MemberInviteResult:
+        """Invite one machine to several channels, and name it."""
+        return cast("MemberInviteResult", self._call("member.invite", {"name": name, "roles": roles, "ttl_ms": ttl_ms}))
+
+    def list(self) -> MemberListResult:
+        """List the machines of all channels."""
+        return cast("MemberListResult", self._call("member.list", {}))
+
+    def name(self, did: str, *, name: str | None = None, share: bool | None = None) -> MemberNameResult:
+        """Name a member."""
+        return cast("MemberNameResult", self._call("member.name", {"did": did, "name": name, "share": share}))
+
+    def names(self, *, name: str | None = None) -> MemberNamesResult:
+        """List the names of members."""
+        return cast("MemberNamesResult", self._call("member.names", {"name": name}))
+
+    def revoke(self, member: str, *, now: bool | None = None, only_if_safe: bool | None = None) -> MemberRevokeResult:
+        """Revoke a machine in all channels."""
+        return cast("MemberRevokeResult", self._call("member.revoke", {"member": member, "now": now, "only_if_safe": only_if_safe}))
 
 
 class Owned:
@@ -2111,13 +2184,29 @@ class AsyncMembers:
     def __init__(self, call: AsyncCall) -> None:
         self._call = call
 
-    async def name(self, did: str, *, name: str | None = None) -> MemberNameResult:
-        """Give a member a local name."""
-        return cast("MemberNameResult", await self._call("member.name", {"did": did, "name": name}))
+    async def connect(self, reachable_at: str, *, host: str | None = None) -> MemberConnectResult:
+        """Connect to an invited machine that cannot reach this one."""
+        return cast("MemberConnectResult", await self._call("member.connect", {"reachable_at": reachable_at, "host": host}))
 
-    async def names(self) -> MemberNamesResult:
-        """List the local names of members."""
-        return cast("MemberNamesResult", await self._call("member.names", {}))
+    async def invite(self, name: str, roles: List[str], *, ttl_ms: int | None = None) -> MemberInviteResult:
+        """Invite one machine to several channels, and name it."""
+        return cast("MemberInviteResult", await self._call("member.invite", {"name": name, "roles": roles, "ttl_ms": ttl_ms}))
+
+    async def list(self) -> MemberListResult:
+        """List the machines of all channels."""
+        return cast("MemberListResult", await self._call("member.list", {}))
+
+    async def name(self, did: str, *, name: str | None = None, share: bool | None = None) -> MemberNameResult:
+        """Name a member."""
+        return cast("MemberNameResult", await self._call("member.name", {"did": did, "name": name, "share": share}))
+
+    async def names(self, *, name: str | None = None) -> MemberNamesResult:
+        """List the names of members."""
+        return cast("MemberNamesResult", await self._call("member.names", {"name": name}))
+
+    async def revoke(self, member: str, *, now: bool | None = None, only_if_safe: bool | None = None) -> MemberRevokeResult:
+        """Revoke a machine in all channels."""
+        return cast("MemberRevokeResult", await self._call("member.revoke", {"member": member, "now": now, "only_if_safe": only_if_safe}))
 
 
 class AsyncOwned:

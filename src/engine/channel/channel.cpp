@@ -152,10 +152,12 @@ std::vector<Member> Channel::members() const {
   std::vector<Member> out;
   if (!core_.membership) return out;
   const auto activity = member_activity(core_);
+  const auto behind = core_.view->members_behind();
   for (const access::Member& member : core_.membership->members()) {
     const MemberActivity& its = activity.at(member.id);
     out.push_back({access::did_from(member.id), std::string(access::role_name(member.role)),
-                   member.since_ms, "", its.active_ms, its.is_silent});
+                   member.since_ms, "", its.active_ms, its.is_silent, its.wrote_ms,
+                   behind.contains(member.id)});
     if (member.id == core_.world.me.key())
       out.back().version = sync::kThisRelease.text();
     else if (const auto release = core_.reach.releases.of(member.id))

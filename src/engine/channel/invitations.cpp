@@ -226,8 +226,13 @@ void Invitations::give(const list::PublicKey& newcomer, const list::PublicKey& t
                                       offer.once ? std::optional(ticket) : std::nullopt);
   if (!ops) return refuse(ops.error());
   writer_.write_control(*ops);
-  if (offer.moved)
+  if (offer.moved) {
     if (const auto revocation = roles_.revocation_of(ticket)) writer_.write_control(*revocation);
+    const access::NameOp name{newcomer, membership_->known_members().by_key[ticket].name};
+    if (!name.name.empty())
+      if (const auto op = access::make_name(*membership_, name, world_.ports.entropy))
+        writer_.write_control({*op});
+  }
   log::info("engine",
             offer.moved ? "moved a member's role to its new key" : "a ticket was redeemed",
             {{"channel", core_.view->address}});

@@ -177,8 +177,11 @@ bool Roles::refresh() {
   return true;
 }
 
-std::shared_ptr<const Roster> Roles::take_roster() {
-  if (!membership_ || !std::exchange(has_new_roster_, false)) return nullptr;
+void Roles::show_members() {
+  if (!membership_ || !std::exchange(has_new_roster_, false)) return;
+  core_.view->set_known_members(
+      std::make_shared<const access::KnownMembers>(membership_->known_members()));
+  if (!core_.view->is_derived()) return;
   Roster roster{.me = world_.me.key(), .epochs = membership_->epochs()};
   if (core_.view->has(types::Feature::own_schema)) {
     roster.requires_upgrade = membership_->requires_upgrade();
@@ -194,7 +197,7 @@ std::shared_ptr<const Roster> Roles::take_roster() {
   add_former(membership_->manifest().creator);
   for (const access::MemberEvent& event : membership_->history())
     if (event.role == access::Role::admin) add_former(event.id);
-  return std::make_shared<const Roster>(std::move(roster));
+  core_.view->set_roster(std::make_shared<const Roster>(std::move(roster)));
 }
 
 // Returns the partly revoked members that this daemon is allowed to revoke.

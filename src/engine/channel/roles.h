@@ -31,8 +31,8 @@ class Roles : ChannelPart {
   bool refresh();
   /// Returns whether a control node was applied since the last call.
   bool changed() { return std::exchange(changed_, false); }
-  /// Returns null if the membership is the same as at the last call.
-  std::shared_ptr<const Roster> take_roster();
+  /// Passes the members to the channel's view, if they may have changed since the last call.
+  void show_members();
 
   /// Concurrent changes by admins can leave the channel with a key that a revoked member holds or
   /// that a reader lacks. Returns the control operations that repair this, or none if no repair is

@@ -18,8 +18,11 @@ struct Member {
   std::string role;
   uint64_t since_ms = 0;
   std::string version = {};  ///< The member's daemon version; empty if unknown.
-  uint64_t active_ms = 0;    ///< See channel/member_activity.h for both.
+  // See channel/member_activity.h.
+  uint64_t active_ms = 0;
   bool is_silent = false;
+  uint64_t wrote_ms = 0;
+  bool is_app_behind = false;  ///< See ChannelView::members_behind.
 };
 
 /// A grant or revocation by an admin.
@@ -35,6 +38,7 @@ struct Invitation {
   std::string role;
   uint64_t expires_ms = 0;
   bool once = false;
+  std::string name = {};  ///< The name that its holder gets; empty if there is none.
 };
 
 struct Settled {
@@ -51,15 +55,21 @@ struct JoinOptions {
 
 struct Invited {
   std::string ticket;
-  std::string invitation;  ///< The ticket with addresses.
-  std::string id;          ///< The ticket's ID, by which it can be revoked.
-  std::string at;          ///< The position token of the invitation.
+  std::vector<std::string> addresses;  ///< Where the newcomer can reach members.
+  std::string id;                      ///< The ticket's ID, by which it can be revoked.
+  std::string at;                      ///< The position token of the invitation.
+};
+
+struct ChannelRole {
+  std::string channel, role;
 };
 
 struct Members {
   std::vector<Member> now;
   std::vector<Invitation> invitations;
   std::vector<MemberEvent> history;  ///< All valid grants and revocations, oldest first.
+  /// The identity that has redeemed each single-use ticket, by the ticket's ID.
+  std::map<std::string, std::string> redeemed = {};
 };
 
 /// See access::KeepOp. An unset field keeps its current value; a new channel retains everything.

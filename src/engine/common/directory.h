@@ -3,12 +3,17 @@
 #include <atomic>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "base/mutex.h"
 #include "engine/common/ports.h"
 #include "ipld/cid.h"
 #include "types/type.h"
+
+namespace ptwop::access {
+struct KnownMembers;
+}
 
 namespace ptwop::engine {
 
@@ -60,10 +65,30 @@ struct ChannelView {
     const MutexLock lock(mutex_);
     roster_ = std::move(roster);
   }
+  /// Null until the manifest is here.
+  std::shared_ptr<const access::KnownMembers> known_members() const {
+    const MutexLock lock(mutex_);
+    return known_members_;
+  }
+  void set_known_members(std::shared_ptr<const access::KnownMembers> members) {
+    const MutexLock lock(mutex_);
+    known_members_ = std::move(members);
+  }
+  /// The members whose app is behind, like this device's in `app_behind`. Derivation sets them.
+  std::set<list::PublicKey> members_behind() const {
+    const MutexLock lock(mutex_);
+    return members_behind_;
+  }
+  void set_members_behind(std::set<list::PublicKey> members) {
+    const MutexLock lock(mutex_);
+    members_behind_ = std::move(members);
+  }
 
  private:
   mutable Mutex mutex_;
   std::shared_ptr<const Roster> roster_ PTWOP_GUARDED_BY(mutex_);
+  std::shared_ptr<const access::KnownMembers> known_members_ PTWOP_GUARDED_BY(mutex_);
+  std::set<list::PublicKey> members_behind_ PTWOP_GUARDED_BY(mutex_);
 };
 using ChannelRef = std::shared_ptr<ChannelView>;
 

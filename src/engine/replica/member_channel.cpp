@@ -216,8 +216,7 @@ void MemberChannel::show() {
     const std::string& type = core_.membership->manifest().type;
     const types::Type* known = types::find_type(type);
     core_.view->type = known ? known : types::unknown_type(type);
-    if (core_.view->is_derived())
-      if (auto roster = roles_.take_roster()) core_.view->set_roster(std::move(roster));
+    roles_.show_members();
   }
 }
 

@@ -16,6 +16,7 @@ class Messaging {
       : transports_(world, topics_max), world_(world), channels_(channels) {}
 
   Transports& reach() { return transports_; }
+  const Transports& reach() const { return transports_; }
   Lane& lane() { return transports_.lane; }
   BlockExchange& blocks() { return transports_.blocks; }
 

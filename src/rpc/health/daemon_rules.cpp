@@ -150,6 +150,7 @@ Findings examine(const Facts& facts) {
       out.push_back({problem.channel.empty() ? "identity" : "channel", Verdict::problem, problem});
   }
   for (const engine::ChannelFacts& channel : facts.channels) check_channel(facts, channel, out);
+  check_partly_revoked(facts, {out, "members"});
   if (facts.channels.empty())
     Report{out, "channel"}.note("there are no channels yet", "ptwopctl channel create NAME TYPE");
   return out;

@@ -61,6 +61,7 @@ std::string_view kubo_advice(const KuboSnapshot& kubo);
 void check_backup(const BackupFolder& folder, uint64_t now_ms, const Report& report);
 void check_kubo(const Facts& facts, Findings& out);
 void check_pin(const Facts& facts, const engine::ChannelInfo& info, const Report& report);
+void check_partly_revoked(const Facts& facts, const Report& report);
 void check_hub(const Facts& facts, const Report& report);
 void check_channel(const Facts& facts, const engine::ChannelFacts& channel, Findings& out);
 void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report);

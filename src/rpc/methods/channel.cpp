@@ -8,7 +8,6 @@
 #include "base/multiaddr.h"
 #include "base/phrases.h"
 #include "list/position.h"
-#include "rpc/health/rules.h"
 #include "rpc/methods/catch_up.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/invitation.h"
@@ -24,7 +23,6 @@ using engine::Engine;
 
 constexpr int64_t kGuestWaitMsMax = 60'000;          ///< Of who is no user of this machine.
 constexpr uint64_t kHistoryMs = 30 * 86'400'000ull;  ///< Of new channels.
-constexpr int64_t kTicketTtlMsMax = int64_t{10} * 366 * 24 * 3600 * 1000;
 
 void render_summary(json::Writer& w, const ChannelView& channel, uint64_t nodes) {
   render_opened(w, channel);
@@ -35,17 +33,6 @@ void render_summary(json::Writer& w, const ChannelView& channel, uint64_t nodes)
 void render_set(json::Writer& w, const engine::RetentionResult& set) {
   w.key("at").string(set.at);
   render_unready(w, set.unready);
-}
-
-/// Returns a warning if the channel's ticket has expired and its role is missing, or an empty
-/// string.
-std::string expiry_warning(Engine& engine, const ChannelView& channel, uint64_t now_ms) {
-  const auto facts = engine.inspect(channel.name, engine::ShownLists::cut_off);
-  if (!facts || !health::has_expired_ticket(facts->info, now_ms)) return "";
-  return fmt::format(
-      "The invitation expired at {}, by this machine's clock. The channel is joined, but unless "
-      "this daemon has been granted the role {}, it needs a new invitation.",
-      utc_time(facts->info.ticket_expires_ms), facts->info.ticket_role);
 }
 
 void render_losses(json::Writer& w, const engine::ChannelInfo& info) {
@@ -130,14 +117,10 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
 /// Like with_channel(), for a change of membership. In a Raft channel, it needs a quorum.
 template <class Use>
 Result<void> with_majority(Request& request, Use use) {
-  constexpr uint64_t kMajorityMs = 5'000;
   return with_channel(request, [use](Engine& engine, const ChannelCall& call) {
-    const engine::ChannelRef view = call.backend.directory->find(call.channel);
-    const types::Type* type = view ? view->type.load() : nullptr;
-    if (!type || type->is_crdt()) return use(engine, call);
-    engine.read_barrier(call.channel, kMajorityMs, [use, call](const Result<std::string>& there) {
-      there ? call.submit(use) : call.later.fail(there.error());
-    });
+    after_majority(
+        call.backend, engine, call.channel, [use, call](Engine& now) { use(now, call); },
+        [later = call.later](const Error& error) { later.fail(error); });
   });
 }
 
@@ -232,13 +215,6 @@ Error refusal_to_leave(const Loss& loss, const engine::ChannelRef& channel) {
               loss.cause, loss.remedy);
 }
 
-Result<void> check_role(std::string_view role) {
-  if (role != "read" && role != "write" && role != "send" && role != "admin")
-    return fail(Code::invalid_params, "There is no role \"{}\": use read, write, send or admin.",
-                shown(role));
-  return {};
-}
-
 }  // namespace
 
 Result<void> channel_create(Request& request, const ChannelCreateParams& params) {
@@ -292,11 +268,13 @@ Result<void> channel_set(Request& request, const ChannelSetParams& params) {
 }
 
 Result<void> channel_join(Request& request, const ChannelJoinParams& params) {
+  if (params.address.starts_with(access::kMachineInvitationPrefix))
+    return join_as_machine(params, request);
   if (params.address.starts_with(access::kTicketPrefix))
     PTWOP_CHECK(access::invitation_from(params.address));
   else
     PTWOP_CHECK(check_address(params.address));
-  engine::JoinOptions options{.carry = params.carry};
+  engine::JoinOptions options{.carry = params.carry.value_or(true)};
   if (params.via) {
     PTWOP_TRY(options.via, split_addresses(*params.via));
   }
@@ -402,13 +380,13 @@ Result<void> channel_invite(Request& request, const ChannelInviteParams& params)
   const std::string role(params.role);
   const int64_t ttl_ms = params.ttl_ms;
   PTWOP_CHECK(check_role(role));
-  if (ttl_ms < 1 || ttl_ms > kTicketTtlMsMax)
-    return fail(Code::invalid_params, "\"ttl_ms\" must be from 1 ms to ten years.");
+  PTWOP_CHECK(check_ticket_ttl(ttl_ms));
   const auto render = [kubo = request.backend.kubo()](json::Writer& w,
                                                       const engine::Invited& made) {
-    const std::string invitation = with_machine_addresses(made.invitation, kubo);
-    w.members("ticket", made.ticket, "id", made.id, "at", made.at, "invitation", invitation);
-    const std::string warning = invitation_warning(invitation, kubo);
+    const auto addresses = with_machine_addresses(made.addresses, kubo);
+    w.members("ticket", made.ticket, "id", made.id, "at", made.at, "invitation",
+              access::with_addresses(made.ticket, addresses, access::kInvitationTextMax));
+    const std::string warning = invitation_warning(addresses, kubo);
     if (!warning.empty()) w.members("warning", warning);
   };
   return with_channel(request, [=, once = params.once](Engine& engine, const ChannelCall& call) {

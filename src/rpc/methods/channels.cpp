@@ -13,17 +13,6 @@ namespace {
 
 constexpr std::string_view kAddressPrefix = "/ptwop/";
 
-/// U+0000 to U+001F and U+007F to U+009F, in valid UTF-8.
-bool has_control(std::string_view text) {
-  for (size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    if (byte < 0x20 || byte == 0x7f) return true;
-    if (byte == 0xc2 && i + 1 < text.size() && static_cast<unsigned char>(text[i + 1]) < 0xa0)
-      return true;
-  }
-  return false;
-}
-
 /// `type`: null for any that is known.
 Result<engine::ChannelRef> find_to_read(const Request& request, const types::Type* type) {
   PTWOP_TRY(engine::ChannelRef channel, joined_channel(request));
@@ -172,6 +161,18 @@ void render_opened(json::Writer& w, const engine::ChannelView& channel) {
 
 engine::Done<std::string> done_at(const Later& later) {
   return later.done<std::string>([](json::Writer& w, const auto& at) { w.members("at", at); });
+}
+
+void after_majority(Backend& backend, engine::Engine& engine, const std::string& channel,
+                    const std::function<void(engine::Engine&)>& use,
+                    const std::function<void(const Error&)>& refuse) {
+  constexpr uint64_t kMajorityMs = 5'000;
+  const engine::ChannelRef view = backend.directory->find(channel);
+  const types::Type* type = view ? view->type.load() : nullptr;
+  if (!type || type->is_crdt()) return use(engine);
+  engine.read_barrier(channel, kMajorityMs, [=, &backend](const Result<std::string>& there) {
+    there ? backend.submit(use) : refuse(there.error());
+  });
 }
 
 Result<engine::ChannelRef> joined_channel(const Request& request) {

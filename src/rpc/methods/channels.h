@@ -76,6 +76,12 @@ Result<void> with_channel(Request& request, Use use) {
   return {};
 }
 
+/// Precedes a change of membership, on the engine's thread. Runs `use` there once the channel has a
+/// quorum, or at once if it is a CRDT. Otherwise calls `refuse`.
+void after_majority(Backend& backend, engine::Engine& engine, const std::string& channel,
+                    const std::function<void(engine::Engine&)>& use,
+                    const std::function<void(const Error&)>& refuse);
+
 /// The request's channel, which need not be readable. Errors: invalid_params, no_channel.
 Result<engine::ChannelRef> joined_channel(const Request& request);
 /// Like channel_to_read, but does not wait for the first sync.
