@@ -5,6 +5,7 @@
 
 #include "access/again.h"
 #include "access/key_file.h"
+#include "access/machine_invitation.h"
 #include "access/manifest.h"
 #include "access/membership.h"
 #include "access/ticket.h"
@@ -119,6 +120,10 @@ int main(int argc, char** argv) {
   const access::Ticket ticket{manifest.cid,      "name", access::Role::send,
                               1'800'000'000'000, true,   access::Secret::copy_of(Bytes(32, 't'))};
   seed("ticket", access::text_of(ticket));
+  const std::string address = "/ip4/203.0.113.7/tcp/4001/p2p/A";
+  seed("ticket", access::text_of(access::MachineInvitation{{{ticket, false}}, {address}}));
+  seed("ticket", access::text_of(access::ReachableAt{ticket.key(), {address}}));
+  seed("membership", access::encode(access::NameOp{ticket.key(), "roof"}));
   const access::InviteOp invite{ticket.key(), ticket.once, ticket.role, ticket.expires_ms};
   seed("membership", access::encode(invite));
   seed("membership", access::make_invite(membership, invite, chance));

@@ -40,7 +40,8 @@ UNDERSTOOD = {
     "oneOf",
 }
 # For each pattern, the first of these that matches is used. {} is filled to reach the wanted length.
-STRING_FORMS = ("{}", "/{}", "/ptwop/b{}", "ptwop-ticket:b{}", "did:key:z6Mk{}", "/dns/{}")
+STRING_FORMS = ("{}", "/{}", "/ptwop/b{}", "did:key:z6Mk{}", "/dns/{}", "{}:read")
+STRING_FORMS += ("ptwop-ticket:b{}", "ptwop-invitation:b{}", "ptwop-at:did:key:z6Mka@/{}")
 
 
 class NoInput(Exception):

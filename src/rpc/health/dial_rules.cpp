@@ -11,8 +11,7 @@ constexpr std::string_view kAddressLimit =
     "By default, Kubo accepts only eight connections per IP address (16 with IPv6), and the "
     "devices behind one router share an address. On that machine, add this network's public "
     "address to Swarm.ResourceMgr.Allowlist, then restart Kubo (manual/networks.md, \"A hub for "
-    "many "
-    "devices\").";
+    "many devices\").";
 
 }  // namespace
 

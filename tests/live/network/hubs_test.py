@@ -12,7 +12,7 @@ import voters
 from console import MANUAL, Machine, StepsCase, steps_of
 from daemon import wait_until
 from fixtures import identity, wait_for
-from networks import NetworkCase, invite, switched_off
+from networks import PREFIX_BITS, PUBLIC_PREFIX, NetworkCase, invite, switched_off
 
 
 def finding(daemon, words):
@@ -25,7 +25,7 @@ def finding(daemon, words):
 class Tutorial(StepsCase, NetworkCase):
     def test_as_printed(self):
         hosts = {name: self.world.behind_nat(name) for name in ("office", "cellar", "roof")} | {"hub": self.world.public("hub")}
-        self.values["hub-ip"] = hosts["hub"].address.split("/")[2]
+        self.values["hub-host"] = hosts["hub"].address.split("/")[2]
         machines = {name: Machine(self, name, host.kubo, host.daemon()) for name, host in hosts.items()}
         for step in steps_of((MANUAL / "networks.md").read_text()):
             self.take(step, machines[step.machine])
@@ -76,6 +76,36 @@ class CloudHub(NetworkCase):
         self.office.stop()
         self.office_host.daemon(extra=["--no-connect"])
         wait_until(lambda: not self.office_host.peerings())
+
+
+class NamedHub(NetworkCase):
+    def behind_nat(self, name):
+        """A host whose Kubo looks names up in the test's own hosts file."""
+        host = self.world.behind_nat(name)
+        host.prefix += ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(self.folder / "hosts")]
+        return host
+
+    def test_a_hub_with_a_dns_name_can_move(self):
+        cloud = self.world.public("hub")
+        cloud.kubo.config("Addresses.Announce", ["/ip4/10.0.0.5/tcp/4001"])
+        old_ip, new_ip = cloud.address.split("/")[2], f"{PUBLIC_PREFIX}{self.world.next_host + 10}"
+        (self.folder / "hosts").write_text(f"{old_ip} hub.test\n")
+        hub, office, roof = cloud.daemon(), self.behind_nat("office").daemon(), self.behind_nat("roof").daemon()
+        for name in ("readings", "unrelated"):
+            office.call("channel.create", name=name, type="log")
+        invitation = office.call("member.invite", name="hub", roles=["readings:relay"])["invitation"]
+        reachable_at = hub.call("channel.join", address=invitation)["reachable_at"]
+        self.assertIn("host=", office.call("member.connect", reachable_at=reachable_at)["warning"])
+        connected = office.call("member.connect", reachable_at=reachable_at, host="hub.test")
+        self.assertEqual(connected, {"channels": ["readings"], "addresses": [f"/dns/hub.test/tcp/4001/p2p/{cloud.peer_id}"]})
+        self.assertNotIn("hub.test", office.call("channel.invite", channel="unrelated", role="read")["invitation"])
+        invitation = office.call("member.invite", name="roof", roles=["readings:send"])["invitation"]
+        self.assertEqual(roof.ctl("channel", "join", invitation, "--sync").returncode, 0)
+        with switched_off(cloud, hub):
+            cloud.run("ip addr flush dev eth0")
+            cloud.run(f"ip addr add {new_ip}/{PREFIX_BITS} dev eth0")
+            (self.folder / "hosts").write_text(f"{new_ip} hub.test\n")
+        wait_for(office, "readings", roof.call("log.add", channel="readings", value=1)["at"])
 
 
 class Doctor(NetworkCase):

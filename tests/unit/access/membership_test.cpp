@@ -144,6 +144,8 @@ std::string shown(const access::Membership& m) {
   for (const access::PublicKey& key : m.readers()) out += " reads " + name_of(key);
   for (const access::Invite* invite : m.invites())
     out += " invite " + name_of(invite->op.key) + (m.used(invite->op.key) ? " used" : "");
+  for (const access::KnownMembers known = m.known_members(); const auto& [key, its] : known.by_key)
+    out += " " + name_of(key) + "=" + its.name;
   return out + (m.wants_epoch() ? " wants" : "") + (m.readable() ? " readable" : "");
 }
 
@@ -1327,6 +1329,72 @@ TEST_CASE("the history names who did what, in the order of time") {
   CHECK(members[1].id == w.key('a'));
   CHECK(members[1].since_ms == 1'002);
   CHECK(members[2].role == Role::read);
+}
+
+TEST_CASE("the latest name wins, only readers see it, and it changes no role") {
+  World w;
+  const auto name = [&](char by, char whom, const std::string& text) {
+    return w.say(by, {*access::make_name(w.of(by), {w.key(whom), text}, w.chance)});
+  };
+  const auto seen_by = [&](char who, char whom) {
+    return w.of(who).known_members().by_key[w.key(whom)].name;
+  };
+  w.grant('c', 'a', Role::admin);
+  w.grant('c', 'b', Role::relay);
+  w.grant('c', 'w', Role::send);
+  w.hear_all();
+
+  SUBCASE("of two concurrent names") {
+    const list::Node first = name('c', 'w', "roof"), second = name('a', 'w', "a much longer name");
+    CHECK(first.body.size() == second.body.size());
+    w.grant('c', 'r', Role::read);
+    w.hear_all();
+    for (const char reader : {'c', 'a', 'r'}) CHECK(seen_by(reader, 'w') == "a much longer name");
+    for (const char other : {'b', 'w', 'x'}) CHECK(seen_by(other, 'w').empty());
+    CHECK(w.of('c').role(w.key('w')) == Role::send);
+    w.revoke('c', 'w');
+    CHECK(seen_by('c', 'w') == "a much longer name");
+    name('c', 'w', "");
+    CHECK(seen_by('c', 'w').empty());
+  }
+  SUBCASE("a ticket's name goes to the identity that keeps its role") {
+    name('c', 'x', "cellar");
+    CHECK(w.of('c').name_of_ticket(w.key('x')) == "cellar");
+    CHECK_FALSE(w.of('c').known_members().by_key.contains(w.key('x')));
+    w.say('a', *access::make_grant(w.of('a'), w.key('w'), Role::write, w.chance, w.key('x')));
+    w.say('c', *access::make_grant(w.of('c'), w.key('r'), Role::read, w.chance, w.key('x')));
+    w.say('c', *access::make_grant(w.of('c'), w.key('b'), Role::read, w.chance, w.key('x')));
+    CHECK(seen_by('c', 'r') == "cellar");
+    CHECK(seen_by('c', 'b').empty());
+    name('c', 'r', "attic");
+    CHECK(seen_by('c', 'r') == "attic");
+  }
+  SUBCASE("a name in the clear has no effect, and none is made without the key") {
+    w.say('c', {access::encode(access::NameOp{w.key('w'), "roof"})});
+    CHECK(seen_by('c', 'w').empty());
+    CHECK_FALSE(access::make_name(w.of('b'), {w.key('w'), "roof"}, w.chance).ok());
+    CHECK_FALSE(access::make_name(World(true).of('c'), {w.key('w'), "roof"}, w.chance).ok());
+  }
+  SUBCASE("a revocation cuts off an admin's later names") {
+    name('a', 'w', "stolen");
+    w.revoke('c', 'a');
+    w.hear_all("c");
+    CHECK(seen_by('c', 'w').empty());
+  }
+  SUBCASE("the creator's name passes to its next key") {
+    name('c', 'c', "office");
+    w.say('c', *access::make_succession(w.of('c'), w.key('x'), {}, w.chance));
+    w.hear_all();
+    CHECK(seen_by('a', 'x') == "office");
+  }
+}
+
+TEST_CASE("a name that is not plain text is no control operation") {
+  for (const std::string name : {"\x1b[2J", "a\xc2\x9b", "\xff", "did:key:z6Mk", "/ptwop/b"})
+    CHECK_FALSE(access::read_control(access::encode(access::NameOp{{}, name})).ok());
+  CHECK_FALSE(
+      access::read_control(access::encode(access::NameOp{{}, std::string("a\0b", 3)})).ok());
+  CHECK(access::read_control(access::encode(access::NameOp{{}, std::string(64, 'n')})).ok());
 }
 
 TEST_CASE("for a ticket that is good once one grant counts, and the other's reader loses the key") {

@@ -32,3 +32,16 @@ TEST_CASE("container bridges do not push out the LAN address") {
   CHECK(best_addresses(all).front() == all.front());
   CHECK(best_addresses(all).size() <= kPeerAddressesMax);
 }
+
+TEST_CASE("another host keeps the ports, and drops relayed addresses") {
+  const std::vector<std::string> own{"/ip4/10.0.0.5/udp/4002/quic-v1/p2p/A",
+                                     "/ip4/10.0.0.5/tcp/4001/p2p/A", "/ip6/fd00::5/tcp/4001/p2p/A",
+                                     "/ip4/192.0.2.1/tcp/9/p2p/R/p2p-circuit/p2p/A"};
+  CHECK(*at_host(own, "hub.example.org") ==
+        std::vector<std::string>{"/dns/hub.example.org/tcp/4001/p2p/A",
+                                 "/dns/hub.example.org/udp/4002/quic-v1/p2p/A"});
+  CHECK(at_host(own, "203.0.113.7")->front() == "/ip4/203.0.113.7/tcp/4001/p2p/A");
+  CHECK(at_host(own, "2001:db8::7")->front() == "/ip6/2001:db8::7/tcp/4001/p2p/A");
+  for (const char* host : {"", "hub:4001", "https://hub", "203.0.113", "a/tcp/22", "a b", "a..b"})
+    CHECK_FALSE(at_host(own, host).ok());
+}
