@@ -82,7 +82,7 @@ class NamedHub(NetworkCase):
     def behind_nat(self, name):
         """A host whose Kubo looks names up in the test's own hosts file."""
         host = self.world.behind_nat(name)
-        host.prefix += ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(self.folder / "hosts")]
+        host.kubo.prefix += ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(self.folder / "hosts")]
         return host
 
     def test_a_hub_with_a_dns_name_can_move(self):
@@ -100,7 +100,8 @@ class NamedHub(NetworkCase):
         self.assertEqual(connected, {"channels": ["readings"], "addresses": [f"/dns/hub.test/tcp/4001/p2p/{cloud.peer_id}"]})
         self.assertNotIn("hub.test", office.call("channel.invite", channel="unrelated", role="read")["invitation"])
         invitation = office.call("member.invite", name="roof", roles=["readings:send"])["invitation"]
-        self.assertEqual(roof.ctl("channel", "join", invitation, "--sync").returncode, 0)
+        joined = roof.ctl("channel", "join", invitation, "--sync")
+        self.assertEqual(joined.returncode, 0, joined.stderr + roof.ctl("doctor").stdout + office.ctl("doctor").stdout)
         with switched_off(cloud, hub):
             cloud.run("ip addr flush dev eth0")
             cloud.run(f"ip addr add {new_ip}/{PREFIX_BITS} dev eth0")
