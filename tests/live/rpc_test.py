@@ -11,6 +11,7 @@ from daemon import PATIENCE_S, Daemon, Schemas
 from fixtures import ELSEWHERE, NO_ENTRY, NO_TOKEN, OfflineCase
 
 SOMEBODY = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
+SOMEBODY_ELSE = "did:key:z6MkqRRKJ1ziE9h3tTmsDSRqNkT5gwQRErBZMSAASXizDay2"
 
 
 def compact(document):
@@ -275,6 +276,15 @@ class Methods(OfflineCase):
             ("raft.restore", "not_found"): None,  # partitions_test.cpp
             ("raft.restore", "not_reached"): None,  # last_copy_test.py
             ("channel.sync", "not_reached"): None,  # first_sync_test.py
+            ("channel.grant", "wrong_type"): {"channel": "sql", "id": SOMEBODY_ELSE, "role": "relay"},
+            ("channel.invite", "wrong_type"): {"channel": "raft", "role": "relay"},
+            ("member.name", "not_found"): {"did": SOMEBODY_ELSE, "name": "nobody", "share": True},
+            ("member.invite", "no_channel"): {"name": "roof", "roles": ["nowhere:read"]},
+            ("member.invite", "no_manifest"): {"name": "roof", "roles": ["elsewhere:read"]},
+            ("member.invite", "wrong_type"): {"name": "hub", "roles": ["sql:relay"]},
+            ("member.connect", "not_found"): {"reachable_at": f"ptwop-at:{SOMEBODY_ELSE}@/ip4/127.0.0.1/tcp/1/p2p/A"},
+            ("member.revoke", "not_found"): {"member": "nobody"},
+            ("member.revoke", "not_reached"): None,  # machines_test.py
             ("sql.unlock", "not_found"): {"channel": "sql"},
             ("sql.unlock", "too_large"): {"channel": "sql", "partition": "k" * 1025},
             ("system.dismiss", "not_found"): {"backup": str(self.folder / "never")},

@@ -32,6 +32,7 @@ ONLY = tuple(filter(None, os.environ.get("PTWOP_METHODS", "").split(",")))
 SAMPLE = ("kv.put", "doc.batch", "sql.exec")  # The short form runs only the examples of the other methods.
 SHARE_INPUTS = bool(os.environ.get("PTWOP_SHARE_INPUTS"))
 SAMPLES = {"did": "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK", "token": NO_TOKEN, "channel": "visits", "sql": "select 1"}
+SAMPLES |= {"role_in_channel": "visits:read"}
 
 # These end the daemon, so they receive only the requests that are refused.
 ENDING = {"system.stop", "identity.rotate"}
@@ -47,6 +48,8 @@ MAY_GO_EITHER_WAY = (
     r'^doc\.batch ops of \d+ times {"(put|patch)',  # the daemon adds a few bytes: see limits_combined_test.py
     # The generated input is of a legal size, but invalid for another reason.
     r"^channel\.join address",
+    r"^member\.connect reachable_at of 2048 ",
+    r"^member\.invite roles of 16 ",  # see machines_test.py
     r"^(doc|log)\.index path of 255 ",
     r"^raft\.restore partition of 1024 ",
     r"^sql\.place voters of 64 ",
@@ -104,6 +107,8 @@ class EveryMethod(limit_case.LimitCase):
                 params[name] = client.channel(value)
             elif name == "channels":
                 params[name] = [client.channel(one) for one in value]
+            elif name == "roles":
+                params[name] = [f"{client.channel(channel)}:{role}" for channel, role in (one.split(":") for one in value)]
             elif isinstance(value, str):
                 params[name] = value.replace("/media/disk/", f"{self.folder}/{client.number}-")
         for name, source in example.get("x-uses", {}).items():

@@ -131,6 +131,13 @@ class Offline(MachinesCase):
         self.assertEqual(self.office.ctl(*finding["advice"].split("ptwopctl ")[1].split(), "now=true").returncode, 0)
         self.assertNotIn("member revoke", self.office.ctl("doctor").stdout)
 
+    def test_a_careful_revocation_changes_nothing_if_it_cannot_catch_up(self):
+        self.office.call("channel.grant", channel="notes", id=SOMEBODY, role="write")
+        self.assertEqual(self.office.refusal("member.revoke", member=SOMEBODY, only_if_safe=True).data["kind"], "not_reached")
+        self.assertEqual(roles_of(self.office, SOMEBODY), {"notes": "write"})
+        self.assertIn("could not catch up", self.office.call("member.revoke", member=SOMEBODY)["warning"])
+        self.assertEqual(roles_of(self.office, SOMEBODY), {})
+
     def test_public_channels_carry_no_names(self):
         self.office.call("channel.create", name="news", type="log", public=True)
         self.assertIn("Public channels carry no names", self.office.call("member.invite", name="kiosk", roles=["news:write"])["warning"])

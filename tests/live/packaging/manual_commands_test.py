@@ -102,7 +102,7 @@ class Tutorials(Reader):
         (self.folder / "shop.py").write_text(re.search(r"```python\n(.*?)```", shop, re.DOTALL)[1])
         self.follow(shop)
         self.follow(project)
-        self.follow(hub.replace("<hub-ip>/tcp/4001", f"127.0.0.1/tcp/{kubo_nodes.swarm_port(self.nodes[1])}"))
+        self.follow(hub.replace("<hub-host>", "127.0.0.1"))
         ports = {port: str(kubo_nodes.free_port()) for port in ("8421", "8422", "8000")}
         self.follow(re.sub(rf"\b({'|'.join(ports)})\b", lambda port: ports[port[0]], board))
 

@@ -37,7 +37,7 @@ TEST_CASE("arguments") {
   CHECK(after({"channel", "create", "x", "k"}) == Words{"keep_ms=", "kv"});
   CHECK(after({"channel", "create", "x", "kv", "public="}) == Words{"public=false", "public=true"});
   CHECK(after({"channel", "grant", "notes", "did:key:z", ""}) ==
-        Words{"admin", "adopt=", "read", "send", "write"});
+        Words{"admin", "adopt=", "read", "relay", "send", "write"});
   CHECK(after({"kv", "get", "notes", "key=a", ""}) ==
         Words{"as_of=", "false", "siblings=", "stale=", "true"});
   CHECK(after({"--socket", "/s", "kv", "--raw", "get", "v"}) == Words{"visits"});

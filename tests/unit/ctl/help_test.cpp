@@ -59,7 +59,7 @@ TEST_CASE("the overview starts with ten commands for a new user") {
   using Views = std::vector<std::string_view>;
   for (const Views& words :
        {Views{"status"}, Views{"channel", "create"}, Views{"channel", "list"}, Views{"kv", "put"},
-        Views{"kv", "get"}, Views{"kv", "list"}, Views{"sql"}, Views{"channel", "invite"},
+        Views{"kv", "get"}, Views{"kv", "list"}, Views{"sql"}, Views{"member", "invite"},
         Views{"channel", "join"}, Views{"doctor"}}) {
     std::string row = "\n  ";
     for (const std::string_view word : words) row += std::string(word) + ' ';
