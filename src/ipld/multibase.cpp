@@ -69,21 +69,29 @@ std::optional<Bytes> from_base32(std::string_view text) {
   return out;
 }
 
+// Each step takes four bytes, and each limb holds five digits. A query converts a key for each row.
 std::string to_base58(BytesView bytes) {
-  std::vector<uint8_t> digits;  // little-endian
-  size_t zeros = 0;
-  while (zeros < bytes.size() && bytes[zeros] == '\0') ++zeros;
-  for (const char c : bytes.substr(zeros)) {
-    unsigned carry = static_cast<uint8_t>(c);
-    for (uint8_t& digit : digits) {
-      carry += digit << 8;
-      digit = static_cast<uint8_t>(carry % 58);
-      carry /= 58;
+  constexpr size_t kStepBytes = 4, kLimbDigits = 5;
+  constexpr uint64_t kLimbBase = uint64_t{58} * 58 * 58 * 58 * 58;
+  const size_t zeros = std::min(bytes.find_first_not_of('\0'), bytes.size());
+  std::vector<uint32_t> limbs;  // little-endian
+  limbs.reserve(bytes.size() / 3 + 1);
+  for (size_t at = zeros; at < bytes.size(); at += kStepBytes) {
+    const BytesView step = bytes.substr(at, kStepBytes);
+    uint64_t carry = 0;
+    for (const char c : step) carry = carry << 8 | static_cast<uint8_t>(c);
+    for (uint32_t& limb : limbs) {
+      carry += uint64_t{limb} << (8 * step.size());
+      limb = static_cast<uint32_t>(carry % kLimbBase);
+      carry /= kLimbBase;
     }
-    for (; carry > 0; carry /= 58) digits.push_back(static_cast<uint8_t>(carry % 58));
+    for (; carry > 0; carry /= kLimbBase) limbs.push_back(static_cast<uint32_t>(carry % kLimbBase));
   }
-  std::string out(zeros, kBase58[0]);
-  std::for_each(digits.rbegin(), digits.rend(), [&](uint8_t digit) { out += kBase58[digit]; });
+  std::string out(zeros + limbs.size() * kLimbDigits, kBase58[0]);
+  auto digit = out.rbegin();
+  for (uint32_t limb : limbs)
+    for (size_t i = 0; i < kLimbDigits; ++i, limb /= 58) *digit++ = kBase58[limb % 58];
+  if (!limbs.empty()) out.erase(zeros, out.find_first_not_of(kBase58[0]) - zeros);
   return out;
 }
 
