@@ -3090,22 +3090,27 @@ type MemberListResultMembers struct {
 	ID   string `json:"id"`
 	Name string `json:"name,omitzero"`
 	// Present for this daemon.
-	Self  bool           `json:"self,omitzero"`
-	Roles []ChannelRoles `json:"roles"`
+	Self bool `json:"self,omitzero"`
+	// In the order of the channels' names.
+	Roles []MemberListResultMembersRoles `json:"roles"`
 	// The time of its newest write of data that has arrived here, by its own clock. Absent if there is
 	// none.
 	WroteMs *int64 `json:"wrote_ms,omitzero"`
-	// The latest `active_ms` of `channel.members`. Absent for this daemon.
+	// The latest of `wrote_ms` and of `active_ms` in `channel.members`. Absent for this daemon.
 	HeardMs *int64 `json:"heard_ms,omitzero"`
 	// The version of its daemon. Absent if it has sent no message since this daemon started.
 	Version string `json:"version,omitzero"`
-	// Present if its app lacks a migration that has changed data, in a channel with `schema=own`.
+	// Present if its app lacks a migration that has changed data, in a channel with `schema=own`. Of
+	// other machines, this is known only if they may write there, and this daemon can read.
 	AppBehind bool `json:"app_behind,omitzero"`
 }
 
-type ChannelRoles struct {
+type MemberListResultMembersRoles struct {
 	Channel string `json:"channel"`
 	Role    string `json:"role"`
+	// The time of its last write of data in this channel, or 0 if it may write and none has arrived.
+	// Absent if this daemon cannot tell.
+	WroteMs *int64 `json:"wrote_ms,omitzero"`
 }
 
 type MemberListResultInvitations struct {
@@ -3113,6 +3118,11 @@ type MemberListResultInvitations struct {
 	Name      string         `json:"name,omitzero"`
 	Roles     []ChannelRoles `json:"roles"`
 	ExpiresMs int64          `json:"expires_ms"`
+}
+
+type ChannelRoles struct {
+	Channel string `json:"channel"`
+	Role    string `json:"role"`
 }
 
 type MemberNameResult struct {

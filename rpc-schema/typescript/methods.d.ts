@@ -733,16 +733,17 @@ export interface MemberListResultMembers {
   id: string;
   name?: string;
   self?: boolean;
-  roles: Array<ChannelRoles>;
+  roles: Array<MemberListResultMembersRoles>;
   wrote_ms?: number;
   heard_ms?: number;
   version?: string;
   app_behind?: boolean;
 }
 
-export interface ChannelRoles {
+export interface MemberListResultMembersRoles {
   channel: string;
   role: string;
+  wrote_ms?: number;
 }
 
 export interface MemberListResultInvitations {
@@ -750,6 +751,11 @@ export interface MemberListResultInvitations {
   name?: string;
   roles: Array<ChannelRoles>;
   expires_ms: number;
+}
+
+export interface ChannelRoles {
+  channel: string;
+  role: string;
 }
 
 export interface MemberNameResult {

@@ -199,6 +199,12 @@ void Engine::members(const std::string& name, Done<Members> done) {
   if (!channel) return e.refuse(done, no_channel(name));
   if (!channel->membership()) return e.refuse(done, no_manifest());
   Members out{channel->members()};
+  // Both lists of members have the same order.
+  for (auto shown = out.now.begin(); const access::Member& one : channel->membership()->members()) {
+    const auto wrote_ms = channel->last_write_ms(one.id);
+    if (wrote_ms != 0 || one.role >= access::Role::send) shown->wrote_ms = wrote_ms;
+    ++shown;
+  }
   for (const access::Invite* invite : channel->membership()->invites())
     if (invite->op.expires_ms >= e.world.wall_ms() &&
         !(invite->op.once && channel->membership()->used(invite->op.key)))

@@ -1,5 +1,5 @@
-// Serves the results of system.stats, system.info and system.health as Prometheus metrics
-// (https://prometheus.io/docs/instrumenting/exposition_formats/).
+// Serves the results of system.stats, system.info, system.health and member.list as Prometheus
+// metrics (https://prometheus.io/docs/instrumenting/exposition_formats/).
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -166,6 +166,19 @@ void append_health(std::string& out, const json::Value& health) {
   }
 }
 
+void append_last_writes(std::string& out, const json::Value& members) {
+  constexpr std::string_view kName = "member_last_write_timestamp_seconds";
+  describe_metric(out, kName, "When the member last wrote data to the channel, or 0");
+  for (const json::Value& machine : members.items)
+    for (const json::Value& role : json::member(machine, "roles").items)
+      if (role.find("wrote_ms"))
+        out += fmt::format(
+            "ptwop_{}{{channel=\"{}\",id=\"{}\",name=\"{}\",role=\"{}\"}} {}\n", kName,
+            label_value(json::member_text(role, "channel")), json::member_text(machine, "id"),
+            label_value(json::member_text(machine, "name")), json::member_text(role, "role"),
+            json::member_integer(role, "wrote_ms") / 1000);
+}
+
 class Metrics final : public Caller {
  public:
   using Caller::Caller;
@@ -208,6 +221,15 @@ class Metrics final : public Caller {
                          json::member_text(info.result, "version"));
     request("system.health", json::object_value(), [this](const Outcome& health) {
       if (const auto parsed = json::parse(health.result)) append_health(text_, *parsed);
+      request_members();
+    });
+  }
+
+  // This fails while the engine is closed for repair. The other metrics matter most then.
+  void request_members() {
+    call(*rpc::find_method("member.list"), json::object_value(), [this](const Outcome& list) {
+      if (const auto parsed = json::parse(list.result))
+        append_last_writes(text_, json::member(*parsed, "members"));
       peer_.respond({.type = "text/plain; version=0.0.4; charset=utf-8", .body = std::move(text_)});
     });
   }

@@ -740,16 +740,17 @@ class MemberListResultMembers(TypedDict):
     id: str
     name: NotRequired[str]
     self: NotRequired[bool]
-    roles: List[ChannelRoles]
+    roles: List[MemberListResultMembersRoles]
     wrote_ms: NotRequired[int]
     heard_ms: NotRequired[int]
     version: NotRequired[str]
     app_behind: NotRequired[bool]
 
 
-class ChannelRoles(TypedDict):
+class MemberListResultMembersRoles(TypedDict):
     channel: str
     role: str
+    wrote_ms: NotRequired[int]
 
 
 class MemberListResultInvitations(TypedDict):
@@ -757,6 +758,11 @@ class MemberListResultInvitations(TypedDict):
     name: NotRequired[str]
     roles: List[ChannelRoles]
     expires_ms: int
+
+
+class ChannelRoles(TypedDict):
+    channel: str
+    role: str
 
 
 class MemberNameResult(TypedDict):

@@ -156,14 +156,19 @@ std::vector<Member> Channel::members() const {
   for (const access::Member& member : core_.membership->members()) {
     const MemberActivity& its = activity.at(member.id);
     out.push_back({access::did_from(member.id), std::string(access::role_name(member.role)),
-                   member.since_ms, "", its.active_ms, its.is_silent, its.wrote_ms,
-                   behind.contains(member.id)});
+                   member.since_ms, "", its.active_ms, its.is_silent, behind.contains(member.id)});
     if (member.id == core_.world.me.key())
       out.back().version = sync::kThisRelease.text();
     else if (const auto release = core_.reach.releases.of(member.id))
       out.back().version = release->text();
   }
   return out;
+}
+
+// A sensor stores only its own lists.
+std::optional<uint64_t> Channel::last_write_ms(const list::PublicKey& member) {
+  if (!core_.carries() && member != core_.world.me.key()) return std::nullopt;
+  return last_writes_.time_ms(member);
 }
 
 UnreadyMembers Channel::unready() const {

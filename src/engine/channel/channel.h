@@ -7,6 +7,7 @@
 #include "engine/channel/contacts.h"
 #include "engine/channel/core.h"
 #include "engine/channel/history.h"
+#include "engine/channel/last_writes.h"
 #include "engine/channel/write.h"
 #include "engine/common/origin.h"
 
@@ -147,6 +148,9 @@ class Channel {
   ChannelInfo info(ShownLists shown) const;
   std::vector<Member> members() const;  ///< Empty without the manifest.
   UnreadyMembers unready() const;       ///< Requires the manifest.
+  /// Returns when the member last wrote data, 0 if it never has, or nullopt if this replica cannot
+  /// tell. Requires the manifest.
+  virtual std::optional<uint64_t> last_write_ms(const list::PublicKey& member);
   void add_space(ChannelInfo& to) const;
   /// With retention enabled, returns the lists that are due for removal but cannot be removed yet.
   virtual std::vector<RetainedList> staying() const { return {}; }
@@ -178,6 +182,7 @@ class Channel {
   void save_left_members();
 
   bool has_open_job_ = false;
+  LastWrites last_writes_{core_};
 };
 
 }  // namespace ptwop::engine

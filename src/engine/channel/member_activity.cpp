@@ -25,7 +25,6 @@ std::map<list::PublicKey, MemberActivity> member_activity(const ChannelCore& cor
   for (const auto& [id, state] : core.lists.all())
     if (const ListRecord& list = state.record; !list.name.control && !is_side_list(list))
       note(list.name.writer, list.time >> 16);
-  for (auto& [id, its] : all) its.wrote_ms = its.active_ms;
   for (const auto& [id, peer] : core.talk.replicator().peers()) note(id, peer.last_seen_wall_ms);
   if (!core.carries()) return all;  // The writes of others do not arrive here.
   const uint64_t cutoff_ms = earlier_by(core.world.wall_ms(), kSilentAfterMs);

@@ -11,7 +11,6 @@ struct MemberActivity {
   /// The time of its newest write, or of its last message since this daemon started. 0: neither.
   uint64_t active_ms = 0;
   bool is_silent = false;
-  uint64_t wrote_ms = 0;  ///< The time of its newest write of data. 0: none has arrived.
 };
 
 /// Has an entry for each member. Takes one pass over the lists. Requires the manifest.

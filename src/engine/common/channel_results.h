@@ -21,8 +21,10 @@ struct Member {
   // See channel/member_activity.h.
   uint64_t active_ms = 0;
   bool is_silent = false;
-  uint64_t wrote_ms = 0;
   bool is_app_behind = false;  ///< See ChannelView::members_behind.
+  /// The time of its last write of data, or 0. Only Engine::members sets it, and only if the member
+  /// has written or may write, and this replica can tell.
+  std::optional<uint64_t> wrote_ms = {};
 };
 
 /// A grant or revocation by an admin.

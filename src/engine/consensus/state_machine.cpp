@@ -46,6 +46,31 @@ void StateMachine::reclaim_space() {
   store.reclaim(Table::nodes, channel_prefix(home_.number));  // log entries that held the pages
 }
 
+// A writer's timestamps never fall, so they stay in the future once its clock has been there.
+void StateMachine::note_write(const list::Node& node, const std::vector<Bytes>& ops,
+                              uint64_t last) {
+  const auto is_data = [this](const Bytes& op) {
+    ipld::CborReader in(op);
+    return in.array() > 0 && in.text() == type().word();
+  };
+  if (std::ranges::any_of(ops, is_data))
+    wrote_ms_[node.list.writer] = std::min(node.time >> 16, world_.wall_ms());
+  else
+    wrote_ms_.try_emplace(node.list.writer, last >> 16);
+}
+
+std::optional<uint64_t> StateMachine::last_write_ms(const list::PublicKey& member) const {
+  if (!membership_->readable()) return std::nullopt;
+  uint64_t time_ms = 0;
+  if (const auto known = wrote_ms_.find(member); known != wrote_ms_.end())
+    time_ms = known->second;
+  else if (const auto proposed = types::last_applied_time(state_now(), member))
+    time_ms = *proposed >> 16;
+  else
+    return std::nullopt;  // The store reports its own read errors.
+  return time_ms <= world_.wall_ms() + limits::kFutureMs ? time_ms : 0;
+}
+
 bool StateMachine::apply(const raft::Entry& entry, Proposals& proposals, bool alone) {
   if (outdated_) return false;
   uint64_t tag = 0;
@@ -86,6 +111,7 @@ Result<bool> StateMachine::apply_node(const raft::Entry& entry, const list::Node
     return false;
   }
   PTWOP_CHECK(types::set_last_applied_time(state, node.list.writer, node.time));
+  note_write(node, ops, last);
   PTWOP_TRY(const uint64_t version_before, types::last_write_version(state));
   std::vector<Result<types::CommandResult>> outcomes;
   for (const Bytes& op : ops) {

@@ -1,6 +1,7 @@
 // Applies a Raft group's committed entries to its state (group.h). The result is the same on every
 // replica that has the read key.
 #pragma once
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -33,10 +34,15 @@ class StateMachine : GroupPart {
   /// Call after a commit. Has the store compact the group's rows once enough pages were deleted.
   void reclaim_space();
 
+  /// See Channel::last_write_ms. The state has only the time of each member's last proposal. So
+  /// expiries, locks and changes of roles count as writes if they precede the start or a snapshot.
+  std::optional<uint64_t> last_write_ms(const list::PublicKey& member) const;
+
   /// Continues from a snapshot at `at`. Any placement or expiry time may have changed. `fork` is
   /// the result of `find_fork` (lineage.h).
   void begin_at(const list::Position& at, std::optional<uint64_t> fork) {
     at_ = at;
+    wrote_ms_.clear();
     placed_.any = true;
     placed_.fork = fork;
     next_expiry_ms_ = 0;
@@ -61,6 +67,8 @@ class StateMachine : GroupPart {
   /// Returns false if the node makes this replica outdated.
   Result<bool> apply_node(const raft::Entry& entry, const list::Node& node,
                           const std::vector<Bytes>& ops, Proposals& proposals, bool alone);
+  /// `last` is the timestamp of the writer's previous proposal.
+  void note_write(const list::Node& node, const std::vector<Bytes>& ops, uint64_t last);
   void note_expiry(uint64_t at_ms) { next_expiry_ms_ = std::min(next_expiry_ms_, at_ms); }
 
   list::Position at_;
@@ -69,6 +77,8 @@ class StateMachine : GroupPart {
   bool outdated_ = false;
   std::vector<Bytes> roles_;
   PlacementChanges placed_;
+  /// The last write of data by each member of which a proposal has been applied since the start.
+  std::map<list::PublicKey, uint64_t> wrote_ms_;
 };
 
 }  // namespace ptwop::engine

@@ -65,6 +65,9 @@ class RaftChannel final : public MemberChannel {
   std::vector<list::At> clock() const override;
   bool differs(const list::ClockMap& since) const override;
   std::unique_ptr<History> make_history() const override;
+  std::optional<uint64_t> last_write_ms(const list::PublicKey& member) override {
+    return group_.state_machine().last_write_ms(member);
+  }
   uint64_t only_here() const override { return group_.only_here() + partitions_.only_here(); }
 
  private:

@@ -5,22 +5,31 @@
 namespace ptwop::rpc {
 namespace {
 
+struct ListedRole {
+  std::string_view channel, role;
+  std::optional<uint64_t> wrote_ms = {};
+};
+
 struct MachineRow {
-  std::vector<engine::ChannelRole> roles;
+  std::vector<ListedRole> roles;
   std::string version;
   uint64_t wrote_ms = 0, heard_ms = 0;
   bool is_app_behind = false;
 };
 
 struct InvitationRow {
-  std::vector<engine::ChannelRole> roles;
+  std::vector<ListedRole> roles;
   std::string name;
   uint64_t expires_ms = 0;
 };
 
-void render_roles(json::Writer& w, const std::vector<engine::ChannelRole>& roles) {
+void render_roles(json::Writer& w, const std::vector<ListedRole>& roles) {
   w.key("roles").array();
-  for (const auto& [channel, role] : roles) w.object_of("channel", channel, "role", role);
+  for (const auto& [channel, role, wrote_ms] : roles) {
+    w.object().members("channel", channel, "role", role);
+    if (wrote_ms) w.members("wrote_ms", *wrote_ms);
+    w.end_object();
+  }
   w.end_array();
 }
 
@@ -41,10 +50,10 @@ void render_machines(json::Writer& w, const AllMembers& all, const MachineNames&
   for (const auto& [channel, members] : all.channels)
     for (const engine::Member& member : members.now) {
       MachineRow& row = rows[member.id];
-      row.roles.push_back({channel->name, member.role});
+      row.roles.push_back({channel->name, member.role, member.wrote_ms});
       if (!member.version.empty()) row.version = member.version;
-      row.wrote_ms = std::max(row.wrote_ms, member.wrote_ms);
-      row.heard_ms = std::max(row.heard_ms, member.active_ms);
+      row.wrote_ms = std::max(row.wrote_ms, member.wrote_ms.value_or(0));
+      row.heard_ms = std::max({row.heard_ms, member.active_ms, row.wrote_ms});
       row.is_app_behind |= member.is_app_behind;
     }
   w.key("members").array();
@@ -89,8 +98,9 @@ void render_open_invitations(json::Writer& w, const AllMembers& all) {
 
 Result<void> member_list(Request& request, const MemberListParams&) {
   Backend& backend = request.backend;
-  with_all_members(backend, [&backend, me = backend.identity, later = request.later()](
-                                engine::Engine&, const AllMembers& all) {
+  with_all_members(backend, [&backend, me = backend.identity,
+                             later = request.later(AnswerSize::large)](engine::Engine&,
+                                                                       const AllMembers& all) {
     later.respond([&](json::Writer& w) {
       render_machines(w, all, MachineNames(backend), me);
       render_open_invitations(w, all);

@@ -401,7 +401,7 @@ class Http(HttpCase):
         text = self.ask("GET", "/metrics")[2].decode()
         samples = [line for line in text.splitlines() if not line.startswith("#")]
         for line in samples:
-            self.assertRegex(line, r'^ptwop_[a-z_]+(\{[a-z]+="[^"]*"\})? -?[0-9.]+$')
+            self.assertRegex(line, r'^ptwop_[a-z_]+(\{[a-z]+="[^"]*"(,[a-z]+="[^"]*")*\})? -?[0-9.]+$')
         self.assertIn(f"ptwop_channels {len(self.daemon.call('channel.list')['channels'])}\n", text)
         status, answer, page = self.ask("GET", "/", token="")
         self.assertEqual((status, answer.getheader("Content-Type")), (200, "text/html; charset=utf-8"))
