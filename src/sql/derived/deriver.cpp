@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/common/roster.h"
 #include "engine/engine.h"
 #include "sql/common/integrity.h"
 #include "sql/sqlite/newer_definition.h"
@@ -264,6 +265,15 @@ void Deriver::report_state(const tables::View& view) const {
   const tables::Schema::Own& own = *(*schema)->own;
   channel_->app_behind = (*log)->is_behind(own.steps);
   channel_->lacks_version = own.steps.empty() && !own.history.runs.empty();
+  const auto roster = channel_->roster();
+  if (!roster) return;
+  // A device that may not write cannot publish its upgrade, so its entries may be outdated.
+  std::set<list::PublicKey> behind = (*log)->writers_behind();
+  std::erase_if(behind, [&roster](const list::PublicKey& id) {
+    return id == roster->me || !roster->writers.contains(id);
+  });
+  if (channel_->app_behind) behind.insert(roster->me);
+  channel_->set_members_behind(std::move(behind));
 }
 
 void Deriver::finish(const Result<SharedView>& outcome) {

@@ -207,6 +207,22 @@ Steps VersionLog::missed_steps(const Steps& steps) const {
   return missed;
 }
 
+// A writer keeps its old version until its migration has committed.
+std::set<list::PublicKey> VersionLog::writers_behind() const {
+  std::set<list::PublicKey> writers;
+  if (data_steps_.empty()) return writers;
+  std::map<const Version*, bool> verdicts;
+  for (const auto& [writer, entries] : entries_) {
+    const auto last =
+        std::ranges::find(entries.rbegin(), entries.rend(), false, &Entry::is_migrating);
+    if (last == entries.rend()) continue;
+    const auto [verdict, is_new] = verdicts.try_emplace(last->version);
+    if (is_new) verdict->second = is_behind(last->version->recorded());
+    if (verdict->second) writers.insert(writer);
+  }
+  return writers;
+}
+
 std::set<ColumnId> VersionLog::missed_changes(const Steps& steps) const {
   std::set<ColumnId> columns;
   const Steps missed = missed_steps(steps);

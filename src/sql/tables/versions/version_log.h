@@ -73,7 +73,9 @@ class VersionLog {
   }
   /// Whether a device with these steps lacks one that has changed data on another device.
   bool is_behind(const Steps& steps) const { return !missed_steps(steps).empty(); }
-  /// Returns the StepChanges of those steps. An empty prefix stands for any table.
+  /// Returns the writers that are behind, judging by the last version that each has published.
+  std::set<list::PublicKey> writers_behind() const;
+  /// Returns the StepChanges of the lacking steps. An empty prefix stands for any table.
   std::set<ColumnId> missed_changes(const Steps& steps) const;
 
   const Dependencies& dependencies() const { return dependencies_; }
