@@ -55,6 +55,6 @@ sqldb_dep = declare_dependency(link_with: sqldb_lib, dependencies: [tables_dep])
 query_lib = static_library('query',
   'query/channel_table.cpp', 'query/key_ranges.cpp', 'query/partition_table.cpp',
   'query/partitions.cpp', 'query/path_columns.cpp', 'query/query.cpp', 'query/sql_text.cpp',
-  'query/channel_scan.cpp',
+  'query/channel_scan.cpp', 'query/members_table.cpp',
   dependencies: [sqldb_dep, sqlite_dep])
 query_dep = declare_dependency(link_with: query_lib, dependencies: [sqldb_dep])

@@ -1,7 +1,10 @@
 #include "sql/query/query.h"
+#include "access/identity.h"
+#include "access/known_members.h"
 #include "base/json_lazy.h"
 #include "base/json_value.h"
 #include "rpc/first_sync.h"
+#include "rpc/machine_names.h"
 #include "rpc/methods/channels.h"
 #include "rpc/methods/sql.h"
 #include "rpc/methods/tables.h"
@@ -12,10 +15,47 @@ namespace {
 
 constexpr int64_t kRowsMax = 100'000, kTimeMsMax = 600'000;
 
+/// Returns the present and former members of the channels that the token may access. A token that
+/// is limited to some channels gets only the names that are shared in those.
+std::vector<query::MemberRow> member_rows(const Backend& backend, const AccessToken& token) {
+  struct Seen {
+    std::string name;
+    uint64_t named_at = 0;
+    std::map<std::string, access::Role> roles;
+  };
+  std::map<std::string, Seen, std::less<>> all;
+  for (const auto& [name, channel] : backend.directory->all()) {
+    const auto known = channel->known_members();
+    if (!known || !token.sees(channel->address)) continue;
+    for (const auto& [key, member] : known->by_key) {
+      Seen& its = all[access::did_from(key)];
+      if (member.role != access::Role::none) its.roles[name] = member.role;
+      if (member.name.empty() || member.named_at < its.named_at) continue;
+      its.name = member.name;
+      its.named_at = member.named_at;
+    }
+  }
+  if (token.channels.empty() && token.prefixes.empty() && !token.visitor) {
+    const MachineNames names(backend);
+    for (const auto& [did, name] : names.by_identity()) all[did].name = name.text;
+  }
+  std::vector<query::MemberRow> rows;
+  rows.reserve(all.size());
+  for (const auto& [did, its] : all) {
+    json::Writer roles(rows.emplace_back(query::MemberRow{did, its.name, {}}).roles);
+    roles.object();
+    for (const auto& [channel, role] : its.roles)
+      roles.key(channel).string(access::role_name(role));
+    roles.end_object();
+  }
+  return rows;
+}
+
 query::Channels readable(const Backend& backend, const AccessToken& token, bool stale) {
   query::Channels out{.forwarding = &backend.databases->forwarding(),
                       .databases = backend.databases,
                       .allows_stale = stale};
+  out.members = [&backend, token] { return member_rows(backend, token); };
   const auto all = backend.directory->all();
   // Before the snapshot, which must have all the data of the other channels.
   for (const auto& [name, channel] : all)

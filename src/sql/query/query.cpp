@@ -33,7 +33,8 @@ class Query final : public OpenQuery {
                  .allows_stale = channels.allows_stale,
                  .until_ms = bounds.until_ms},
         bounds_(bounds),
-        incomplete_(channels.incomplete) {
+        incomplete_(channels.incomplete),
+        members_(channels.members) {
     context_.late = [this, &clock] {
       return clock.mono_ms() >= bounds_.until_ms || bounds_.ending();
     };
@@ -168,6 +169,13 @@ class Query final : public OpenQuery {
       reads_channels_ = true;
       if (types::has_paths(*channel->second->type.load()))
         PTWOP_CHECK(paths_.note_table(table, channel->second));
+      return true;
+    }
+    if (members_ && lower(table) == kMembersTable) {
+      context_.trusted = true;
+      const auto created = create_members_table(connection_.get(), members_());
+      context_.trusted = false;
+      PTWOP_CHECK(created);
       return true;
     }
     for (size_t dot = table.find('.'); dot != std::string::npos; dot = table.find('.', dot + 1)) {
@@ -337,6 +345,7 @@ class Query final : public OpenQuery {
   QueryContext context_;
   Bounds bounds_;                               ///< The limits of the current call.
   const std::map<uint32_t, Error> incomplete_;  ///< See Channels::incomplete.
+  const decltype(Channels::members) members_;
   Partitions* all_partitions_ = nullptr;        ///< Set for a sql.query over all partitions.
   bool reads_channels_ = false;   ///< The query reads a channel whose type is not `sql`.
   std::optional<Error> refused_;  ///< Why the authorizer denied a read.

@@ -1,6 +1,7 @@
 // Read-only SQL queries over channels. SQLite runs them on virtual tables (channel_table.h,
 // partitions.h). A query reads all local data from one snapshot of the store.
 #pragma once
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -9,6 +10,7 @@
 #include "base/json.h"
 #include "engine/common/directory.h"
 #include "sql/common/cursors.h"
+#include "sql/query/members_table.h"
 
 namespace ptwop::sqldb {
 class Databases;
@@ -30,6 +32,9 @@ struct Channels {
   bool allows_stale = false;
   /// By channel number: the error of a query that names this channel.
   std::map<uint32_t, Error> incomplete;
+  /// Returns the rows of `ptwop_members` that the client may see. It is called only while a query
+  /// that names the table is prepared. If it is null, there is no such table.
+  std::function<std::vector<MemberRow>()> members = nullptr;
 };
 
 using sql::Bounds;
