@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "ctl/help.h"
+#include "ctl/machine_table.h"
 #include "ctl/status.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -159,6 +160,7 @@ std::string render_table(const std::vector<std::string>& headings,
 }
 
 std::string render_human(const json::Value& result, size_t columns, std::string_view method) {
+  if (method == "member.list") return machine_table(result, unix_now_ms(), columns);
   if (const json::Value* rows = rows_of_query(result)) {
     std::vector<std::string> headings;
     for (const json::Value& name : member(result, "columns").items) headings.push_back(name.text);
