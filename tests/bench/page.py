@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 SECTIONS = (
     "reads", "writes", "encryption", "growth", "memory", "visible", "replicated", "cold", "live", "gap", "million", "http", "order",
     "databases", "tables", "own_schema", "owned", "crowd", "space", "compacted", "mirror", "bulk", "repair", "worst_cases", "django", "django_tests",
-    "readings", "busy", "fleet", "postgres", "admin", "orbitdb",
+    "readings", "busy", "fleet", "machines", "postgres", "admin", "orbitdb",
 )  # fmt: skip
 ON_REQUEST = ("networks", "traffic", "device_wear", "device_traffic", "hub")  # They need root.
 # The sections that the page shows, each with a pattern that selects its rows.

@@ -43,8 +43,10 @@ import fixtures  # noqa: E402
 import fleet  # noqa: E402
 import generator  # noqa: E402
 import growth  # noqa: E402
+import health  # noqa: E402
 import kubo_nodes  # noqa: E402
 import live_sensors  # noqa: E402
+import machines  # noqa: E402
 import merged_rows  # noqa: E402
 import mirror  # noqa: E402
 import orbit  # noqa: E402
@@ -455,6 +457,11 @@ class Bench:
         with ptwop.Daemon(self.fresh("prefixes"), binary=self.binary) as one:
             prefixes.measure(one, self.table, self.scale)
         live_sensors.measure(live_sensors.Traffic, self.fresh, self.table, self.binary, self.live_sensors, self.scale)
+
+    def machines(self):
+        """The commands on machines, with many named members. tests/bench/README.md, "Many members", has the method."""
+        with ptwop.Daemon(self.fresh("machines"), binary=self.binary, **health.with_http()) as one:
+            machines.measure(one, self.table, self.scale)
 
     def hub(self):
         """One hub with a stream to each of many real sensors. One round. tests/bench/README.md, "A hub of many sensors", has the method."""

@@ -14,9 +14,18 @@ def with_http():
 
 def get(daemon, target, **headers):
     """The status and the body."""
+    return request(daemon, "GET", target, None, headers)
+
+
+def post(daemon, target, value, **headers):
+    """Like `get`, with `value` as a JSON body."""
+    return request(daemon, "POST", target, json.dumps(value), {"Content-Type": "application/json", **headers})
+
+
+def request(daemon, verb, target, body, headers):
     port = int(daemon.extra[daemon.extra.index("--http") + 1].split(":")[1])
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
-        connection.request("GET", target, headers=headers)
+        connection.request(verb, target, body, headers)
         response = connection.getresponse()
         return response.status, response.read().decode()
 
