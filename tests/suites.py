@@ -40,7 +40,7 @@ QUICK = live("""
     ctl_whole_results data dbapi dbapi_subclasses doctor_advice doctor_findings documents expired_invitation first_sync first_sync_waits
     gateway gateway_writes generated_sensors go_client history_and_revert http http_headers idempotency index_builds intermittent_members
     kv_cache last_copy limits load_dump load_dump_cells load_dump_tables manual_commands many_lists_conflicts members mirror_model_quick
-    machines
+    machine_list machines
     mirror_quick names nat_and_dht node_client own_schema owned owned_paths page_quick purge python_client query query_random raft
     raft_snapshot raft_voters raft_wait readme_examples released_data released_programs repair restore retention retention_clock_jump rpc
     shell_recipes signed_records silent_members sql sql_cursors sql_functions sql_import sql_lock sql_pragma_flags sql_read_only

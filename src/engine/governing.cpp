@@ -202,7 +202,7 @@ void Engine::members(const std::string& name, Done<Members> done) {
   // Both lists of members have the same order.
   for (auto shown = out.now.begin(); const access::Member& one : channel->membership()->members()) {
     const auto wrote_ms = channel->last_write_ms(one.id);
-    if (wrote_ms != 0 || one.role >= access::Role::send) shown->wrote_ms = wrote_ms;
+    if (wrote_ms != 0 || access::writes(one.role)) shown->wrote_ms = wrote_ms;
     ++shown;
   }
   for (const access::Invite* invite : channel->membership()->invites())

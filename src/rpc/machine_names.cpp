@@ -15,11 +15,12 @@ struct Machine {
   std::set<std::string> names;
 };
 
-std::map<access::PublicKey, Machine> machines_in(const engine::Directory& directory) {
+std::map<access::PublicKey, Machine> machines_in(const engine::Directory& directory,
+                                                 const AccessToken& token) {
   std::map<access::PublicKey, Machine> machines;
   for (const auto& [name, channel] : directory.all()) {
     const auto known = channel->known_members();
-    if (!known) continue;
+    if (!known || !token.sees(channel->address)) continue;
     for (const auto& [key, member] : known->by_key) {
       Machine& machine = machines[key];
       machine.has_role |= member.role != access::Role::none;
@@ -37,13 +38,14 @@ std::map<access::PublicKey, Machine> machines_in(const engine::Directory& direct
 
 // Every shared name counts, not only the latest. Otherwise the admin of some other channel could
 // rename a machine there, and give its name to a machine of their own.
-MachineNames::MachineNames(const Backend& backend) {
-  for (const auto& [name, did] : backend.member_names.all()) {
-    shown_[did] = {name, false};
-    bearers_[name].insert(did);
-  }
+MachineNames::MachineNames(const Backend& backend, const AccessToken& token) {
+  if (token.channels.empty() && token.prefixes.empty() && !token.visitor)
+    for (const auto& [name, did] : backend.member_names.all()) {
+      shown_[did] = {name, false};
+      bearers_[name].insert(did);
+    }
   if (!backend.directory) return;
-  for (const auto& [key, machine] : machines_in(*backend.directory)) {
+  for (const auto& [key, machine] : machines_in(*backend.directory, token)) {
     const std::string did = access::did_from(key);
     if (!machine.has_role) former_.insert(did);
     if (machine.names.empty() || !shown_.try_emplace(did, Name{machine.latest_name, true}).second)

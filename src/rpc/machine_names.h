@@ -18,7 +18,8 @@ class MachineNames {
     bool is_shared = false;  ///< It comes from a channel.
   };
 
-  explicit MachineNames(const Backend& backend);
+  /// A limited token gets only the names that are shared in its channels.
+  explicit MachineNames(const Backend& backend, const AccessToken& token = {});
 
   /// The name to show for each identity (did:key) that has one: its local name, or else the latest
   /// of its shared ones.

@@ -98,14 +98,14 @@ void render_open_invitations(json::Writer& w, const AllMembers& all) {
 
 Result<void> member_list(Request& request, const MemberListParams&) {
   Backend& backend = request.backend;
-  with_all_members(backend, [&backend, me = backend.identity,
-                             later = request.later(AnswerSize::large)](engine::Engine&,
-                                                                       const AllMembers& all) {
-    later.respond([&](json::Writer& w) {
-      render_machines(w, all, MachineNames(backend), me);
-      render_open_invitations(w, all);
-    });
-  });
+  with_all_members(backend,
+                   [&backend, me = backend.identity, later = request.later(AnswerSize::large)](
+                       engine::Engine&, const AllMembers& all) {
+                     later.respond([&](json::Writer& w) {
+                       render_machines(w, all, MachineNames(backend), me);
+                       render_open_invitations(w, all);
+                     });
+                   });
   return {};
 }
 

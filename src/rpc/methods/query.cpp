@@ -15,38 +15,26 @@ namespace {
 
 constexpr int64_t kRowsMax = 100'000, kTimeMsMax = 600'000;
 
-/// Returns the present and former members of the channels that the token may access. A token that
-/// is limited to some channels gets only the names that are shared in those.
+/// Returns the present and former members of the channels that the token may access.
 std::vector<query::MemberRow> member_rows(const Backend& backend, const AccessToken& token) {
-  struct Seen {
-    std::string name;
-    uint64_t named_at = 0;
-    std::map<std::string, access::Role> roles;
-  };
-  std::map<std::string, Seen, std::less<>> all;
+  const MachineNames names(backend, token);
+  std::map<std::string, std::map<std::string, access::Role>> all;
+  for (const auto& [did, name] : names.by_identity()) all.try_emplace(did);
   for (const auto& [name, channel] : backend.directory->all()) {
     const auto known = channel->known_members();
     if (!known || !token.sees(channel->address)) continue;
     for (const auto& [key, member] : known->by_key) {
-      Seen& its = all[access::did_from(key)];
-      if (member.role != access::Role::none) its.roles[name] = member.role;
-      if (member.name.empty() || member.named_at < its.named_at) continue;
-      its.name = member.name;
-      its.named_at = member.named_at;
+      auto& roles = all[access::did_from(key)];
+      if (member.role != access::Role::none) roles[name] = member.role;
     }
-  }
-  if (token.channels.empty() && token.prefixes.empty() && !token.visitor) {
-    const MachineNames names(backend);
-    for (const auto& [did, name] : names.by_identity()) all[did].name = name.text;
   }
   std::vector<query::MemberRow> rows;
   rows.reserve(all.size());
-  for (const auto& [did, its] : all) {
-    json::Writer roles(rows.emplace_back(query::MemberRow{did, its.name, {}}).roles);
-    roles.object();
-    for (const auto& [channel, role] : its.roles)
-      roles.key(channel).string(access::role_name(role));
-    roles.end_object();
+  for (const auto& [did, roles] : all) {
+    json::Writer w(rows.emplace_back(query::MemberRow{did, std::string(names.of(did)), {}}).roles);
+    w.object();
+    for (const auto& [channel, role] : roles) w.key(channel).string(access::role_name(role));
+    w.end_object();
   }
   return rows;
 }

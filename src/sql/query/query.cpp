@@ -346,10 +346,10 @@ class Query final : public OpenQuery {
   Bounds bounds_;                               ///< The limits of the current call.
   const std::map<uint32_t, Error> incomplete_;  ///< See Channels::incomplete.
   const decltype(Channels::members) members_;
-  Partitions* all_partitions_ = nullptr;        ///< Set for a sql.query over all partitions.
-  bool reads_channels_ = false;   ///< The query reads a channel whose type is not `sql`.
-  std::optional<Error> refused_;  ///< Why the authorizer denied a read.
-  bool reads_key_hash_ = false;   ///< The query reads the rowid of a channel.
+  Partitions* all_partitions_ = nullptr;  ///< Set for a sql.query over all partitions.
+  bool reads_channels_ = false;           ///< The query reads a channel whose type is not `sql`.
+  std::optional<Error> refused_;          ///< Why the authorizer denied a read.
+  bool reads_key_hash_ = false;           ///< The query reads the rowid of a channel.
   PathColumns paths_{context_};
   /// By lower-case name or address: all readable channels, and the `sql` channels among them.
   std::map<std::string, engine::ChannelRef> tables_, databases_;
