@@ -9,9 +9,9 @@ page = files(
   'page/diff.js', 'page/documents.js', 'page/dom.js', 'page/editor.js', 'page/entries.js', 'page/export.js', 'page/filter.js',
   'page/filter_syntax.js', 'page/findings.js', 'page/form.js', 'page/format.js', 'page/grid.js', 'page/icon.svg', 'page/icons.js',
   'page/index.html', 'page/invite.js', 'page/join.js', 'page/json.js', 'page/keys.js', 'page/locks.js', 'page/log_panel.js',
-  'page/log_series.js', 'page/log_time.js', 'page/members.js', 'page/monitor.js', 'page/names.js', 'page/overview.js',
+  'page/log_series.js', 'page/log_time.js', 'page/machines.js', 'page/members.js', 'page/monitor.js', 'page/names.js', 'page/overview.js',
   'page/page.css', 'page/page.js', 'page/poll.js', 'page/problems.js', 'page/query.js', 'page/requests.js', 'page/revert.js',
-  'page/roles.js', 'page/routes.js', 'page/row_effects.js', 'page/row_names.js', 'page/rows.js', 'page/sidebar.js',
+  'page/revoke.js', 'page/roles.js', 'page/routes.js', 'page/row_effects.js', 'page/row_names.js', 'page/rows.js', 'page/sidebar.js',
   'page/signin.js', 'page/small_editors.js', 'page/sql.js', 'page/sql_source.js', 'page/sql_text.js', 'page/system.js',
   'page/table_reader.js', 'page/theme.css', 'page/value.js', 'page/voters.js', 'page/widgets.js')
 if import('fs').is_file(get_option('qrcode_js'))

@@ -4,7 +4,7 @@ import {batches, duration, number, size} from "./format.js";
 import {change, onChannel} from "./monitor.js";
 import {withNames} from "./names.js";
 import {findingList} from "./problems.js";
-import {isDaemonAdmin} from "./roles.js";
+import {isDaemonAdmin, ownRole} from "./roles.js";
 import {go} from "./routes.js";
 import {card, copyable, dialog, facts, field, formDialog, input} from "./widgets.js";
 
@@ -33,7 +33,7 @@ const details = (now) => [
     ["Batches stored", number(now.nodes)], ["Batches known to be missing", number(now.missing)],
     ["Batches not yet applied", number(now.unapplied)],
     ["Batches without a confirmed copy", number(now.only_here)],
-    ["Readable", yesNo(now.readable)], ["Writable", yesNo(now.writable)],
+    ["This daemon's role", ownRole(now)], ["Readable", yesNo(now.readable)], ["Writable", yesNo(now.writable)],
     ["Encrypted", now.public === undefined ? undefined : yesNo(!now.public)],
     ["Apps must upgrade to use converted tables",
       now.require_upgrade === undefined ? undefined : yesNo(now.require_upgrade)],

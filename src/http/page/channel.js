@@ -6,10 +6,10 @@ import {h, update} from "./dom.js";
 import {entries, viewOf} from "./entries.js";
 import {locks} from "./locks.js";
 import {members} from "./members.js";
-import {onStatus} from "./monitor.js";
+import {onStatus, status} from "./monitor.js";
 import {findingList} from "./problems.js";
 import {revert} from "./revert.js";
-import {mayManage} from "./roles.js";
+import {mayManage, ownRole} from "./roles.js";
 import {channelUrl} from "./routes.js";
 import {databases} from "./sql.js";
 import {voters} from "./voters.js";
@@ -24,10 +24,18 @@ const dataTabs = (has) => ({
   ...(has.consensus && {Locks: locks}),
 });
 
-function tabsOf({type, has, readable}) {
-  const unreadable = () => empty(!type ? "Waiting for the channel to arrive from another replica."
-    : readable ? "This version of ptwopd does not know the channel's type. Update it."
-      : "This daemon does not have the channel's read key. Ask a channel admin to grant access.");
+/** Explains why the console cannot show a channel's data. */
+function whyNoData(channel) {
+  if (!channel.type) return "Waiting for the channel to arrive from another replica.";
+  if (channel.readable) return "This version of ptwopd does not know the channel's type. Update it.";
+  if (ownRole(channel) === "relay")
+    return "This daemon is a relay. It stores and forwards the channel's data, and can neither read nor write it.";
+  return status().system ? "This daemon does not have the channel's read key. Ask a channel admin to grant access."
+    : "This daemon does not have the channel's read key. That is normal for a hub or a sensor.";
+}
+
+function tabsOf(channel) {
+  const {type, has, readable} = channel, unreadable = () => empty(whyNoData(channel));
   return {
     ...(readable && (has.tables || viewOf(has)) ? dataTabs(has) : {Data: unreadable}),
     ...(has.consensus && {Voters: voters}),
@@ -57,8 +65,8 @@ export function channelView(signal, {channel: name, tab}) {
       badge(channel.level, channel.label), conflictsLink(channel))),
     problems.length > 0 && h("div", {class: "card"}, findingList(problems)));
     // The tabs are built again only if this daemon's access has changed, such as after joining.
-    const access = channel
-      && [channel.address, channel.type, channel.noun, channel.readable, channel.writable, mayManage(channel)].join();
+    const access = channel && [channel.address, channel.type, channel.noun, channel.readable, channel.writable,
+      mayManage(channel), ownRole(channel) === "relay"].join();
     if (body.hasChildNodes() && access === shown) return;
     shown = access;
     closing.abort();

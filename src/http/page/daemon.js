@@ -2,7 +2,7 @@
 // has it.
 import {parse, stringify} from "./json.js";
 
-export const NOT_FOUND = 102, NOT_REACHED = 302;
+export const NOT_FOUND = 102, NOT_REACHED = 302, NOT_PERMITTED = -32003;
 const APP_BEHIND = 406;
 export const BATCH_MAX = 100;
 

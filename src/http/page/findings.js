@@ -1,6 +1,7 @@
 // Turns the daemon's answers into the status that the views show. The daemon decides what is a
 // problem (system.health), whether this replica is in sync (channel.info), and whether a member has
 // confirmed its writes (channel.wait). No answer overrides another: the worst one is shown.
+import {NOT_PERMITTED} from "./daemon.js";
 import {plural, sentence} from "./format.js";
 import {who, withNames} from "./names.js";
 
@@ -32,7 +33,12 @@ export function fromHealth({check, kind, voter, message, advice, channel, verdic
     return {...finding(verdict, sentence(text), "Review them on the channel's Conflicts tab."), tab: "conflicts"};
   if (check === "app_behind" || check === "no_schema")
     return {...finding(verdict, sentence(text), advice), isUrgent: true};
-  const named = sentence(withNames(text));
+  const named = withNames(sentence(text));
+  if (check === "members") {
+    return finding(verdict, named, text.startsWith("did:")
+      ? "If that machine was lost or retired, an admin of those channels can revoke it under Machines on the overview."
+      : "Machines on the overview shows the roles of each.");
+  }
   if (channel && /^\d+ members? silent/.test(text)) {
     return {...finding(verdict, named, "The channel's Members tab lists them first."), tab: "members",
       member: /^1 member .*(did:key:\w+)/.exec(text)?.[1]};
@@ -86,7 +92,8 @@ function judgeChannel(channel, known) {
   // channel.info is read more often than system.health, so a note on sync can be out of date.
   const told = reported(known.health, channel.name).filter(({check}) => check !== "sync" || sync !== "good")
     .map((one) => (one.check === "sync" && channel.first_sync ? {...one, isUrgent: true} : one));
-  const all = channel.error
+  // A token that is limited to key prefixes may not read a channel's status.
+  const all = channel.error && channel.error.code !== NOT_PERMITTED
     ? [finding("problem", "The channel's status could not be read.", channel.error.message)]
     : [...told, ...unconfirmed(channel, others, known.system)];
   const isBlind = !known.system || Object.keys(known.failures).length > 0;

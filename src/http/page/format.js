@@ -34,5 +34,12 @@ export function when(ms) {
     two(date.getHours(), date.getMinutes(), date.getSeconds()).join(":")}`;
 }
 
+/** An identity at the start keeps its case, so that `withNames` still finds it. */
 export const sentence = (text) =>
-  `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
+  `${text.replace(/^(?!did:)./, (first) => first.toUpperCase())}${text.endsWith(".") ? "" : "."}`;
+
+/** Joins `names` as "a, b and c". Those after the first `max` are only counted. */
+export function listed(names, max = Infinity) {
+  const parts = names.length > max + 1 ? [...names.slice(0, max), `${number(names.length - max)} more`] : names;
+  return parts.length > 1 ? `${parts.slice(0, -1).join(", ")} and ${parts.at(-1)}` : parts.join("");
+}

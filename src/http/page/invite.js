@@ -1,12 +1,14 @@
-// The dialog that creates an invitation, and shows it as text and as a QR code.
+// The dialogs that invite to one channel or to several, and connect to an invited machine.
 import {h, svg} from "./dom.js";
+import {listed} from "./format.js";
 import {change} from "./monitor.js";
-import {ROLES} from "./roles.js";
-import {action, checkbox, copyable, dialog, field, input, select} from "./widgets.js";
+import {isolated} from "./names.js";
+import {managedChannels, rolesIn} from "./roles.js";
+import {action, checkbox, copyable, dialog, field, input, pastedWord, select, warningNotice} from "./widgets.js";
 
 const DAY_MS = 86_400_000;
 const LIFETIMES = [[7 * DAY_MS, "7 days"], [DAY_MS, "1 day"], [DAY_MS / 24, "1 hour"]];
-const QUIET_ZONE = 4;
+const QUIET_ZONE = 4, CHANNELS_MAX = 16;
 
 let library;
 /** Loads qrcode-generator, which is a classic script. Rejects if the daemon was built without it. */
@@ -32,22 +34,72 @@ async function qrCode(text) {
   }
 }
 
-export function invite({address: channel, name}) {
-  const role = select(ROLES, {id: "role"}), lifetime = select(LIFETIMES);
+/** A form whose button `verb` calls `run`. The elements that `run` resolves to replace the form. */
+function stepForm(fields, verb, run) {
+  const form = h("form", {class: "flow"}, fields, h("div", {class: "row"}, action(verb, async () => {
+    const result = h("div", {class: "flow", tabindex: "-1"}, await run());
+    form.replaceWith(result);
+    result.focus();
+  }, {type: "submit", class: "main"})));
+  return form;
+}
+
+/** Shows an invitation as a command and as a QR code. `effect` completes "Anyone who has it can". */
+const handover = async ({invitation, warning}, effect) => [
+  warningNotice(warning),
+  h("p", {}, `Anyone who has this invitation can ${effect}, so keep it secret. `
+    + "Paste it into Join a channel on the other machine, or run it there."),
+  copyable(`ptwopctl channel join ${invitation}`), await qrCode(invitation)];
+
+export function invite(channel) {
+  const role = select(rolesIn(channel), {id: "role"}), lifetime = select(LIFETIMES);
   const once = input({type: "checkbox"});
-  const create = async () => {
-    const {invitation, warning} = await change("channel.invite",
-      {channel, role: role.value, ttl_ms: Number(lifetime.value), once: once.checked});
-    const ticket = h("div", {class: "flow", tabindex: "-1"},
-      warning && h("p", {class: "notice behind"}, warning),
-      h("p", {}, `Anyone who has this invitation can get the role ${role.value}, so keep it secret. `
-        + "Paste it into Join a channel on the other machine, or run it there."),
-      await qrCode(invitation), copyable(`ptwopctl channel join ${invitation}`));
-    form.replaceWith(ticket);
-    ticket.focus();
-  };
-  const form = h("form", {class: "flow"}, field("Role", role), field("Valid for", lifetime),
+  dialog(`Invite to ${channel.name}`, stepForm([field("Role", role), field("Valid for", lifetime),
     checkbox("Single use: only the first member to join gets the role", once),
-    h("div", {class: "row"}, action("Create a ticket", create, {type: "submit", class: "main"})));
-  dialog(`Invite to ${name}`, form);
+  ], "Create a ticket", async () => handover(await change("channel.invite",
+    {channel: channel.address, role: role.value, ttl_ms: Number(lifetime.value), once: once.checked}),
+  `get the role ${role.value}`)));
+}
+
+function connectForm() {
+  const address = input({id: "reachable-at", required: true, placeholder: "ptwop-at:…"}), host = input({id: "host"});
+  return stepForm([
+    field("The machine's address", address, "It shows this as reachable_at when it joins with its invitation."),
+    field("Host (optional)", host,
+      "A DNS name or public IP address that replaces the machine's own addresses. A cloud server needs one."),
+  ], "Connect", async () => {
+    const {channels, addresses, warning} = await change("member.connect",
+      {reachable_at: pastedWord(address), host: host.value.trim() || undefined});
+    return [warningNotice(warning),
+      h("p", {}, `This daemon now tries these addresses for ${listed(channels)}. The overview shows when the `
+        + "machine was last heard."),
+      h("pre", {}, addresses.join("\n")), warning && connectForm()];
+  });
+}
+
+export function connectMachine() {
+  dialog("Connect to a machine", h("div", {class: "flow"},
+    h("p", {}, "Use this if an invited machine, such as a hub, cannot reach this one."), connectForm()))
+    .querySelector("input").focus();
+}
+
+export function inviteMachine() {
+  const name = input({id: "name", dir: "auto", required: true}), lifetime = select(LIFETIMES);
+  const choices = managedChannels()
+    .map((channel) => ({channel, role: select([["", "No access"], ...rolesIn(channel)])}));
+  dialog("Invite a machine", stepForm([
+    field("Name", name, "Every reader of its private channels sees this name."),
+    h("div", {class: "flow roles", role: "group", "aria-label": "Its role in each channel"},
+      choices.map(({channel, role}) => field(channel.name, role))),
+    field("Valid for", lifetime),
+  ], "Create an invitation", async () => {
+    const roles = choices.filter(({role}) => role.value).map(({channel, role}) => `${channel.address}:${role.value}`);
+    if (!roles.length || roles.length > CHANNELS_MAX)
+      throw new Error(`No invitation was created. Choose a role in 1 to ${CHANNELS_MAX} channels.`);
+    const given = name.value.trim();
+    const created = await change("member.invite", {name: given, roles, ttl_ms: Number(lifetime.value)});
+    return [await handover(created, `become the member ${isolated(given)}`),
+      h("details", {}, h("summary", {}, "If that machine cannot reach this one"), connectForm())];
+  }));
+  name.focus();
 }

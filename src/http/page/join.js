@@ -1,10 +1,11 @@
 // The dialogs that create and join a channel.
 import {h} from "./dom.js";
+import {listed} from "./format.js";
 import {icon} from "./icons.js";
 import {change} from "./monitor.js";
-import {isDaemonAdmin} from "./roles.js";
+import {mayManageDaemon} from "./roles.js";
 import {channelUrl, go} from "./routes.js";
-import {checkbox, field, formDialog, input, select} from "./widgets.js";
+import {checkbox, copyable, dialog, field, formDialog, input, pastedWord, select, warningNotice} from "./widgets.js";
 
 const TYPES = [
   ["kv", "kv: settings and caches"],
@@ -18,36 +19,43 @@ const TYPES = [
   ["sql", "sql: SQLite tables with a quorum"],
 ];
 
-async function open(method, params) {
-  const {name} = await change(method, params);
-  go(channelUrl(name));
-}
-
 function create() {
   const name = input({id: "name", required: true}), type = select(TYPES, {id: "type"});
   const isPublic = input({type: "checkbox"});
   formDialog("New channel", [field("Name", name),
     field("Type", type, "Writes to raft and sql need a quorum. The other types also work offline."),
     checkbox("Public: not encrypted, and readable by anyone", isPublic),
-  ], "Create", () => {
+  ], "Create", async () => {
     const [kind, schema] = type.value.split(" ");
-    return open("channel.create", {name: name.value, type: kind, ...schema && {schema}, public: isPublic.checked});
+    const created = await change("channel.create",
+      {name: name.value, type: kind, ...schema && {schema}, public: isPublic.checked});
+    go(channelUrl(created.name));
   });
 }
 
-function join() {
-  const address = input({id: "invitation", required: true, placeholder: "ptwop-ticket:… or /ptwop/…"});
-  const name = input({id: "name"});
-  formDialog("Join a channel", [
-    field("Invitation or address", address, "An admin of the channel creates an invitation under Members."),
-    field("Local name", name, "Optional with an invitation, which suggests one."),
-  ], "Join", () => open("channel.join", {
-    // The invitation dialog shows a whole command, which people paste as it is.
-    address: address.value.trim().split(/\s+/).at(-1), name: name.value || undefined,
-  }));
+/** Shows the result of channel.join. It opens the channel if there is nothing else to tell. */
+function showJoined({name, channels, reachable_at: address, warning}) {
+  if (!channels && !warning) return go(channelUrl(name));
+  dialog("Joined", h("div", {class: "flow"}, warningNotice(warning),
+    h("p", {}, `This daemon has joined ${listed(channels?.map((one) => one.name) ?? [name])}. `
+      + "It gets its roles when an admin's daemon receives the request."),
+    address && [h("p", {}, "If this machine cannot reach the one that invited it, paste this reachable_at into "
+      + "Connect to a machine there, or run it there."), copyable(`ptwopctl member connect ${address}`)]));
 }
 
-export const channelButtons = () => isDaemonAdmin() && [
+function join() {
+  const address = input({id: "invitation", required: true,
+    placeholder: "ptwop-invitation:…, ptwop-ticket:… or /ptwop/…"});
+  const name = input({id: "name"});
+  formDialog("Join a channel", [
+    field("Invitation or address", address, "An admin creates an invitation with Invite a machine."),
+    field("Local name", name, "Optional with an invitation, which suggests one. If it is for several channels, "
+      + "this renames the first one whose name is taken here."),
+  ], "Join", async () =>
+    showJoined(await change("channel.join", {address: pastedWord(address), name: name.value || undefined})));
+}
+
+export const channelButtons = () => mayManageDaemon() && [
   h("button", {onclick: join}, icon("join"), "Join a channel"),
   h("button", {class: "main", onclick: create}, icon("plus"), "New channel"),
 ];

@@ -1,75 +1,63 @@
-// The Members tab: roles, local names, open tickets and the history of grants.
-import {call, NOT_REACHED} from "./daemon.js";
+// The Members tab: roles, names, open tickets and the history of grants.
+import {call} from "./daemon.js";
 import {h, update} from "./dom.js";
 import {ago, plural, when} from "./format.js";
 import {icon} from "./icons.js";
 import {invite} from "./invite.js";
 import {change, onChannel} from "./monitor.js";
-import {nameOf, person, who, whoExactly} from "./names.js";
-import {isDaemonAdmin, mayManage, ROLES} from "./roles.js";
-import {badge, card, confirmed, copyable, dialog, failure, field, formDialog, input, rowButton, select, table}
+import {hasSharedName, nameOf, person, who, whoExactly} from "./names.js";
+import {revokeMember, withdraw} from "./revoke.js";
+import {managedChannels, mayManage, mayManageDaemon, rolesIn} from "./roles.js";
+import {badge, card, checkbox, copyable, failure, field, formDialog, input, rowButton, select, table}
   from "./widgets.js";
 
 const STATES = {good: "Confirmed", behind: "Behind", checking: "Checking", unknown: "Unknown"};
-const NAME_HINT = "Only this daemon knows the name. It applies to all channels, also in ptwopctl.";
+const NAME_HINT = "The name applies to all channels, also in ptwopctl. Unless it is shared, only this daemon knows it.";
 const HISTORY_SHOWN = 100, MEMBERS_SHOWN = 100;
 
-/** `level` is that of a member in findings.js. */
-export function memberBadge(level, silent) {
-  if (silent) return badge("unknown", "Silent");
-  return level ? badge(level, STATES[level]) : badge("note", "Only sends");
+/** Returns {level, label} for a badge. `level` is that of a member in findings.js. */
+export function memberState(level, silent) {
+  if (silent) return {level: "unknown", label: "Silent"};
+  return level ? {level, label: STATES[level]} : {level: "note", label: "Only sends"};
 }
+
+function memberBadge(its, silent) {
+  const {level, label} = memberState(its, silent);
+  return badge(level, label);
+}
+
+const shareField = (box) => checkbox("Share the name with all readers of the member's private channels", box);
 
 function rename(did) {
-  const name = input({id: "name", value: nameOf(did) ?? ""});
-  formDialog("Name a member", [copyable(did), field("Name", name, `${NAME_HINT} Leave it empty to remove it.`)],
-    "Save", () => change("member.name", {did, name: name.value.trim() || undefined}));
+  const mayShare = managedChannels().some((one) => !one.public && one.members?.some(({id}) => id === did));
+  const name = input({id: "name", dir: "auto", value: nameOf(did) ?? ""});
+  const share = input({id: "share", type: "checkbox", checked: mayShare && hasSharedName(did)});
+  formDialog("Name a member", [copyable(did), field("Name", name, `${NAME_HINT} Leave it empty to remove it.`),
+    mayShare ? shareField(share)
+      : hasSharedName(did) && h("p", {class: "hint"}, "An admin has shared this name. You can only override it here."),
+  ], "Save", () => change("member.name", {did, name: name.value.trim() || undefined, share: share.checked}));
 }
 
-export const renameButton = (did) => isDaemonAdmin() && rowButton("Rename", did, () => rename(did));
+export const renameButton = (did) => mayManageDaemon() && rowButton("Rename", did, () => rename(did));
 
-function grant({address: channel, name: title}) {
+function grant(info) {
+  const {address: channel, name: title} = info;
   const id = input({id: "identity", required: true, placeholder: "did:key:…"});
-  const role = select(ROLES, {id: "role"}), name = input({id: "name"});
+  const role = select(rolesIn(info), {id: "role"}), name = input({id: "name", dir: "auto"});
+  const share = input({id: "share", type: "checkbox"});
   formDialog(`Grant a role in ${title}`, [
     field("Identity", id, "The member finds it under Daemon, or with ptwopctl identity show."),
     field("Role", role, "A grant only adds rights. To reduce them, revoke the member first."),
     field("Name (optional)", name, NAME_HINT),
+    !info.public && mayManageDaemon() && shareField(share),
   ], "Grant", async () => {
     const did = id.value.trim();
     await change("channel.grant", {channel, id: did, role: role.value});
     if (!name.value.trim()) return;
-    await change("member.name", {did, name: name.value.trim()}).catch((error) => {
+    await change("member.name", {did, name: name.value.trim(), share: share.checked}).catch((error) => {
       throw new Error(`The role was granted, but the name was not saved. ${error.message}`);
     });
   });
-}
-
-/** Asks again if another member may hold writes of `id` that this replica lacks. Resolves to {} if declined. */
-const revokeSafely = (channel, id) => change("channel.revoke", {channel, id, only_if_safe: true})
-  .catch(async (error) => {
-    if (error.code !== NOT_REACHED) throw error;
-    return await confirmed(`Revoke ${who(id)} anyway?`, error.message, "Revoke anyway")
-      ? change("channel.revoke", {channel, id, now: true}) : {};
-  });
-
-function revoke({address: channel, name}, id) {
-  formDialog(`Revoke ${who(id)}?`, [
-    h("p", {}, `The member loses all its roles in ${name}. Its writes that have not reached this `
-      + "daemon are undone on every replica. It may keep the data that it has already read."),
-    copyable(id),
-  ], "Revoke", async () => {
-    const {cancelled_tickets: tickets} = await revokeSafely(channel, id);
-    if (!tickets) return;
-    dialog("Tickets cancelled", [h("p", {}, "The member could have returned with these tickets, so they are "
-      + "cancelled too. Newcomers that have not used theirs yet need a new invitation."), ...tickets.map(copyable)]);
-  }, "danger");
-}
-
-function cancel({address: channel}, id) {
-  formDialog("Cancel this ticket?", h("p", {}, "Nobody can join with it any more. Members who "
-    + "have already used it keep their roles."),
-  "Cancel the ticket", () => change("channel.revoke", {channel, id}), "danger");
 }
 
 /** `showAll` is the action that lifts the limit on rows, or null once it is lifted. */
@@ -85,7 +73,7 @@ function memberTable(channel, {members: all, history}, showAll) {
     return [h("b", {}, person(id, whoExactly)), role,
       (silent || others.has(id)) && memberBadge(others.get(id)?.level, silent),
       !isSelf && (active ? ago(active) : "not seen yet"), when(since),
-      [renameButton(id), isManager && !isCreator && rowButton("Revoke", id, () => revoke(channel, id))]];
+      [renameButton(id), isManager && !isCreator && rowButton("Revoke", id, () => revokeMember(channel, id))]];
   }), {stack: true}),
   shown.length < all.length && h("p", {class: "padded"},
     h("button", {"data-key": "all members", onclick: showAll}, `Show all ${plural(all.length, "member")}`)),
@@ -96,7 +84,7 @@ const ticketTable = (channel, tickets) =>
   table("Open tickets", ["Role", "Valid for", "Created by", "Expires", ""], tickets.map((ticket) => [
     ticket.role, ticket.once ? "one member" : "any number of members", person(ticket.by),
     when(ticket.expires_ms),
-    mayManage(channel) && rowButton("Cancel", ticket.id, () => cancel(channel, ticket.id)),
+    mayManage(channel) && rowButton("Withdraw", ticket.id, () => withdraw(ticket.id, {managed: [channel.address]})),
   ]), {stack: true});
 
 const historyTable = (history) => table("Membership history", ["Time", "Member", "Change", "By"],

@@ -1,16 +1,16 @@
 // Keeps a current picture of the daemon and its channels, which the views subscribe to.
-import {BATCH_MAX, call, callAll, NOT_REACHED, Refused} from "./daemon.js";
+import {BATCH_MAX, call, callAll, NOT_PERMITTED, NOT_REACHED, Refused} from "./daemon.js";
 import {judge} from "./findings.js";
 import {setNames} from "./names.js";
 import {poll} from "./poll.js";
 
 const FACTS_MS = 2000, CHECK_MS = 3000, CONFIRM_MS = 2500, OVERDUE_MS = 10_000, QUIET_MS = 10_000;
 const SAMPLES_MS = 180_000, RECONFIRM_MS = 30_000;
-const NOT_PERMITTED = -32003, NO_CHANNEL = 101;
+const NO_CHANNEL = 101;
 /** Each member that is asked gets one token per list. This many take 2 MB, half of a request's limit. */
 const TOKENS_MAX = 50_000;
 
-const listeners = new Set();
+const listeners = new Set(), changeListeners = new Set();
 let known, latest, refreshFacts;
 
 const result = (outcome) => (outcome instanceof Refused ? undefined : outcome);
@@ -42,7 +42,8 @@ async function readFacts(state, signal) {
     return {...summary, ...(unknown || info), noun, features, has, members: members.get(summary.address)};
   }).filter((channel) => channel.error?.code !== NO_CHANNEL);
   state.system = result(system);
-  setNames(result(names)?.names ?? [], state.system?.identity);
+  setNames(result(names)?.names ?? [], state.system?.identity,
+    new Set(state.channels.flatMap((channel) => channel.members ?? []).map(({id}) => id)));
   if (result(stats)) {
     state.samples = [...state.samples, {at: Date.now(), ...stats}]
       .filter((sample) => sample.at > Date.now() - SAMPLES_MS);
@@ -54,9 +55,9 @@ const positionCall = ({address: channel, has, readable}) => (has.tables && has.c
   ? ["sql.query", {channel, sql: "SELECT 1", stale: true}] : ["channel.clock", {channel}]);
 
 /**
- * Asks each member that can read whether it has everything that this replica has. A confirmation can
- * be withdrawn, so it is requested again after a while, or once `only_here` changes. The members
- * asked longest ago go first.
+ * Asks each member that can read or relay whether it has everything that this replica has. A
+ * confirmation can be withdrawn, so it is requested again after a while, or once `only_here` changes.
+ * The members asked longest ago go first.
  */
 async function confirm(state, signal) {
   const {confirmations} = state;  // If the map is replaced meanwhile, the results are dropped.
@@ -161,9 +162,16 @@ export function onStatus(signal, listener) {
   if (latest) listener(latest);
 }
 
+/** Calls `listener` after each successful `change`, until `signal` aborts. */
+export function onChange(signal, listener) {
+  changeListeners.add(listener);
+  signal.addEventListener("abort", () => changeListeners.delete(listener));
+}
+
 /** Calls a method that changes channels, members or names, and waits for the status to show it. */
 export async function change(method, params) {
   const outcome = await call(method, params);
+  changeListeners.forEach((listener) => listener());
   await refreshFacts();
   return outcome;
 }

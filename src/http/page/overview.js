@@ -1,19 +1,16 @@
-// The first screen: whether everything is in sync, the activity, the channels and the peers.
+// The first screen: whether everything is in sync, the activity, the channels and the machines.
 import {activity} from "./charts.js";
 import {conflictsLink} from "./conflicts.js";
 import {h, update} from "./dom.js";
 import {isOffline} from "./findings.js";
-import {ago, batches, number, plural, size} from "./format.js";
+import {batches, number, plural, size} from "./format.js";
 import {icon} from "./icons.js";
 import {channelButtons} from "./join.js";
-import {memberBadge, renameButton} from "./members.js";
+import {machines} from "./machines.js";
 import {onStatus} from "./monitor.js";
-import {person} from "./names.js";
 import {findingList, notices} from "./problems.js";
 import {channelUrl} from "./routes.js";
 import {badge, card, empty, table} from "./widgets.js";
-
-const PEERS_SHOWN = 50;
 
 /** Words the writes of the channels without another member, or returns undefined if they have none. */
 function withoutCopy(channels) {
@@ -38,7 +35,7 @@ function verdict({level, channels, system}, findings) {
   const problems = findings.filter((one) => one.level === "problem").length;
   const conflicts = channels.reduce((sum, channel) => sum + (channel.conflicts ?? 0), 0);
   const isAllConnected = channels.every(({others}) =>
-    others.every(({role, peer}) => role === "read" || peer?.lane === "stream"));
+    others.every(({role, peer}) => role === "read" || role === "relay" || peer?.lane === "stream"));
   const inSync = isAllConnected ? "Everything is in sync" : "In sync with the reachable members";
   return {
     problem: [`${plural(problems, "problem needs", "problems need")} attention`,
@@ -83,35 +80,8 @@ function channelTable({channels, system}) {
   ]), {stack: true});
 }
 
-function peerTable({channels, system}) {
-  if (!system) return empty("With this token, each channel's Members tab lists its members.");
-  const peers = new Map();
-  for (const member of channels.flatMap((channel) => channel.others)) {
-    if (!peers.has(member.id)) peers.set(member.id, {id: member.id, roles: [], seen: 0, silent: true});
-    const peer = peers.get(member.id);
-    peer.roles.push(member);
-    peer.seen = Math.max(peer.seen, member.active_ms ?? 0);
-    peer.silent &&= !!member.silent;
-  }
-  if (!peers.size) return empty("No other members are known. Invite one on a channel's Members tab.");
-  const columns = ["Peer", "Status", "Connection", "Last seen", {title: "Channels", number: true}, ""];
-  const shown = [...peers.values()].sort((a, b) => b.silent - a.silent || (a.silent ? b.seen - a.seen : 0))
-    .slice(0, PEERS_SHOWN);
-  return [table("Peers", columns, shown.map(({id, roles, seen, silent}) => {
-    const count = (level) => roles.filter((one) => one.level === level).length;
-    const stream = roles.some((one) => one.peer?.lane === "stream");
-    return [h("b", {}, person(id)),
-      count("behind") && !silent ? badge("behind", `Behind in ${plural(count("behind"), "channel")}`)
-        : memberBadge(["unknown", "checking", "good"].find(count), silent),
-      stream ? "direct stream" : h("span", {class: "dim"}, "no stream"),
-      seen ? ago(seen) : "not seen yet", number(roles.length), renameButton(id)];
-  }), {stack: true}),
-  peers.size > PEERS_SHOWN && h("p", {class: "hint padded"},
-    `And ${number(peers.size - PEERS_SHOWN)} more. A channel's Members tab lists all of its members.`)];
-}
-
 export function overview(signal) {
-  const [banner, plots, channels, peers] = ["", "plots", "", ""].map((kind) => h("div", {class: kind}));
+  const [banner, plots, channels] = ["", "plots", ""].map((kind) => h("div", {class: kind}));
   onStatus(signal, (now) => {
     const findings = notices(now), [headline, detail, level = now.level] = verdict(now, findings);
     update(banner, h("section", {class: `card verdict ${level}`},
@@ -120,10 +90,9 @@ export function overview(signal) {
       findingList(findings)));
     update(plots, activity(now.samples));
     update(channels, channelTable(now));
-    update(peers, peerTable(now));
   });
   return [h("div", {class: "title"}, h("h1", {}, "Overview"), h("div", {class: "row"}, channelButtons())),
     banner, plots,
     card("Channels", h("span", {class: "hint"}, "Writes replicate in batches."), channels),
-    card("Peers", null, peers)];
+    machines(signal)];
 }

@@ -3,7 +3,7 @@ import {signOut} from "./daemon.js";
 import {h, update} from "./dom.js";
 import {icon} from "./icons.js";
 import {onStatus, status} from "./monitor.js";
-import {nameOf} from "./names.js";
+import {nameOf, who} from "./names.js";
 import {channelUrl, route} from "./routes.js";
 
 const VIEWS = {overview: "Overview", query: "SQL query", daemon: "Daemon"};
@@ -27,7 +27,7 @@ function links(now) {
       link(channelUrl(name), name === channel, icon(type), h("span", {class: "label"}, name),
         mark(level, label), h("small", {}, type ?? "?")))),
     h("div", {class: "account"},
-      h("span", {class: "label"}, nameOf(now?.system?.identity) ?? "Signed in",
+      h("span", {class: "label"}, nameOf(now?.system?.identity) ? who(now.system.identity) : "Signed in",
         now?.system && h("small", {}, ` ${now.system.role}`)),
       h("button", {class: "plain", "data-key": "sign out", onclick: () => signOut()}, "Sign out")),
   ];

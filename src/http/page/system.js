@@ -3,7 +3,7 @@ import {h, update} from "./dom.js";
 import {ago, duration, size} from "./format.js";
 import {renameButton} from "./members.js";
 import {onStatus, status} from "./monitor.js";
-import {nameOf} from "./names.js";
+import {nameOf, who} from "./names.js";
 import {findingList} from "./problems.js";
 import {badge, card, copyable, empty, facts, table} from "./widgets.js";
 
@@ -28,7 +28,7 @@ export function daemonView(signal) {
   onStatus(signal, ({system, findings, backups}) => system && update(details,
     findings.length > 0 && card("Problems", null, findingList(findings)),
     card("This daemon", renameButton(identity), facts([
-      ["Name", nameOf(identity)], ["Version", system.version],
+      ["Name", nameOf(identity) && who(identity)], ["Version", system.version],
       ["Uptime", duration(system.uptime_s * 1000)], ["Data folder", system.data],
       ["Your role", system.role],
       ["Working on", system.work ? `${system.work.method}, ${size(system.work.done_bytes)} done` : undefined],

@@ -52,6 +52,9 @@ export const badge = (level, text) => h("span", {class: `badge ${level}`}, icon(
 
 export const failure = (error) => h("p", {class: "notice problem", role: "alert"}, error.message);
 
+/** Shows a warning, such as that of a method's result, if there is one. */
+export const warningNotice = (text) => text && h("p", {class: "notice behind"}, text);
+
 export const empty = (...parts) => h("div", {class: "empty"}, parts);
 
 export const card = (title, tools, ...parts) => h("section", {class: "card"},
@@ -70,6 +73,10 @@ export function copyable(text) {
   });
   return h("div", {class: "row copyable"}, h("code", {}, text), copy);
 }
+
+/** Returns the invitation or address in a field, into which users may paste a whole command. */
+export const pastedWord = ({value}) =>
+  value.split(/\s+/).find((word) => /^(ptwop-|\/ptwop\/)/.test(word)) ?? value.trim();
 
 /**
  * A table named `label`. A column is a title, or {title, heading, number, order}: `heading` is shown

@@ -155,7 +155,7 @@ class Manage(PageCase):
         self.has("ptwopctl channel join")
         self.assertEqual([(one["role"], one["once"]) for one in tickets()], [("send", True)])
         self.page.click("Close")
-        self.click_in_row("one member", "Cancel")
+        self.click_in_row("one member", "Withdraw")
         self.confirm()
         self.assertEqual(tickets(), [])
 

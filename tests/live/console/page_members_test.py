@@ -119,7 +119,9 @@ class Members(BrowserCase):
         self.has("This daemon has no Kubo, so it cannot reach the other members.")
         self.page.wait("""[...document.querySelectorAll('.verdict .findings > li')].some((one) =>
             /^Kubo is disabled.* notes\\n.*start ptwopd without --kubo none.*only on this machine/s.test(one.innerText))""")
-        self.wait_rows([["warehouse", "Unknown"]], slice(2), "[aria-label=Peers]")
+        self.wait_rows(
+            [["warehouse", "Unknown"], [f"…{fixtures.identity(self.one)[-8:]} (this daemon)", ""]], slice(2), "[aria-label=Machines]"
+        )
         self.keep("no-kubo")
         texts = [self.page.text(), " ".join(self.one.ctl("doctor").stdout.split())]
         self.visit("notes")

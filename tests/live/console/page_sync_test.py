@@ -32,6 +32,10 @@ class Sync(BrowserCase):
     def verdict(self, text):
         wait_until(lambda: text in self.page.run("document.querySelector('.verdict').innerText"), interval_s=0.1)
 
+    def wait_status(self, text):
+        """Waits until the only other machine has this status. This daemon's own row has none."""
+        wait_until(lambda: sorted(row[1] for row in self.rows("[aria-label=Machines]")) == ["", text], interval_s=0.1)
+
     def notices(self):
         """The overview's notices on members and sync, each with the channels that it names."""
         return self.page.run("""[...document.querySelectorAll('.verdict .findings > li')]
@@ -107,14 +111,14 @@ class Sync(BrowserCase):
         self.verdict(IN_SYNC)
         self.alter("""if (method === 'channel.info') result.only_here = 1;
             if (method === 'channel.wait') reply.error = {code: 302, message: 'Not reached.'};""")
-        self.wait_rows([["Behind in 1 channel"]], slice(1, 2), "[aria-label=Peers]")
+        self.wait_status("Behind in 1 channel")
 
     def test_a_refused_request_blames_nobody(self):
         fixtures.share("notes", "kv", self.one, self.two)
         self.verdict(IN_SYNC)
         self.alter("if (method === 'channel.wait') reply.error = {code: -32603, message: 'Failed.'};")
         self.one.call("kv.put", channel="notes", key="k", value=1)
-        self.wait_rows([["Checking"]], slice(1, 2), "[aria-label=Peers]")
+        self.wait_status("Checking")
         self.alter("if (method === 'system.info') reply.error = {code: -32603, message: 'Failed.'};")
         self.verdict("The status could not be read")
 
@@ -175,7 +179,7 @@ class Sync(BrowserCase):
         fixtures.wait_for(self.one, "kv", at, peer="any")
         self.verdict("warehouse has not confirmed the latest writes. kv raft sql")
         self.verdict("Not everything is in sync")
-        self.assertIn(["warehouse", "Behind in 3 channels"], [row[:2] for row in self.rows("[aria-label=Peers]")])
+        self.assertIn(["warehouse", "Behind in 3 channels"], [row[:2] for row in self.rows("[aria-label=Machines]")])
         self.keep("behind")
         self.two.start()
         self.verdict(IN_SYNC)
@@ -186,7 +190,7 @@ class Sync(BrowserCase):
         self.verdict(IN_SYNC)
         self.one.call("sql.exec", channel="shop", partition="north", statements=[{"sql": "create table t(a)"}])
         self.verdict("only on this machine")
-        self.wait_rows([["Confirmed"]], slice(1, 2), "[aria-label=Peers]")
+        self.wait_status("Confirmed")
 
     def test_an_app_that_is_behind_says_so(self):
         fixtures.share("shop", "tables", self.one, self.two, schema="own")

@@ -99,7 +99,7 @@ class Console(Fleet, BrowserCase):
         self.open_console(self.office)
         self.has("2 members silent for more than three days: second, first.")
         silent = [["second", "Silent"], ["first", "Silent"]]
-        wait_until(lambda: [row[:2] for row in self.rows("[aria-label=Peers]")[:2]] == silent)
+        wait_until(lambda: [row[:2] for row in self.rows("[aria-label=Machines]")[:2]] == silent)
         self.page.wait("(document.querySelector('.findings a[href$=members]').click(), true)")
         wait_until(lambda: len(self.rows("[aria-label=Members]")) == 100)
         self.assertEqual([[row[0], row[2]] for row in self.rows("[aria-label=Members]")[:2]], silent)
