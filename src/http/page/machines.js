@@ -68,8 +68,8 @@ const machineTable = (rows, button) =>
     roleLines(row.roles),
     row.wrote_ms ? h("span", {title: when(row.wrote_ms)}, ago(row.wrote_ms)) : dim("none"),
     !row.self && [row.heard_ms ? h("span", {title: when(row.heard_ms)}, ago(row.heard_ms)) : dim("not yet"),
-      row.hasStream && h("div", {class: "hint"}, "direct stream")],
-    [row.version ?? dim("unknown"), row.app_behind && [" ", badge("behind", APP_BEHIND)]],
+      row.hasStream && h("div", {class: "hint unbroken"}, "direct stream")],
+    [row.version ?? dim("–"), row.app_behind && [" ", badge("behind", APP_BEHIND)]],
     [renameButton(row.id), !row.self && button("Revoke", row, revokeMachine)],
   ]), {stack: true});
 
