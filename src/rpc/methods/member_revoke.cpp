@@ -29,13 +29,9 @@ struct RevokeStep {
 /// channel identifies those that are still open in the others.
 std::vector<RevokeStep> plan_revocation(const RevokeTarget& target, const AllMembers& all) {
   std::set<std::string> ids{target.id};
-  for (const ChannelMembers& one : all.channels)
-    if (const auto holder = one.members.redeemed.find(target.id);
-        holder != one.members.redeemed.end())
-      ids.insert(holder->second);
   for (const ChannelMembers& one : all.channels) {
     for (const auto& [ticket, holder] : one.members.redeemed)
-      if (ids.contains(holder)) ids.insert(ticket);
+      if (holder == target.id) ids.insert(ticket);
     for (const engine::Invitation& open : one.members.invitations)
       if (!target.name.empty() && open.name == target.name) ids.insert(open.id);
   }
@@ -47,6 +43,17 @@ std::vector<RevokeStep> plan_revocation(const RevokeTarget& target, const AllMem
       if (ids.contains(member.id)) steps.push_back({channel, member.id, false});
   }
   return steps;
+}
+
+/// Returns a warning if `id` is an invitation that has been used, or else an empty string.
+std::string use_warning(const std::string& id, const AllMembers& all) {
+  for (const ChannelMembers& one : all.channels)
+    if (const auto holder = one.members.redeemed.find(id); holder != one.members.redeemed.end())
+      return fmt::format(
+          "A machine has already used that invitation, and was not revoked. To revoke it, run: "
+          "ptwopctl member revoke {}",
+          holder->second);
+  return "";
 }
 
 /// The results of all steps. The sets hold the names of channels, except for `cancelled`.
@@ -101,6 +108,10 @@ void revoke_everywhere(Backend& backend, const RevokeTarget& target,
     const std::string unknown = fmt::format("The members of {} are not known here: run doctor.",
                                             fmt::join(all.unknown, ", "));
     if (!all.unknown.empty()) outcome->warnings.push_back(unknown);
+    if (const std::string used = use_warning(target.id, all); !used.empty()) {
+      if (steps.empty()) return later.fail(fail(Code::not_found, "Nothing was changed. {}", used));
+      outcome->warnings.push_back(used);
+    }
     if (steps.empty())
       return later.fail(fail(Code::not_found,
                              "No member or open invitation has that name or identity, so nothing "

@@ -225,6 +225,16 @@ class Connected(MachinesCase):
         self.assertIn("No role was revoked", self.refused(deputy, "member", "revoke", "roof"))
         self.assertEqual(json.loads(self.office.ctl("member", "revoke", "roof").stdout)["revoked"], ["notes"])
 
+    def test_withdrawing_an_invitation_revokes_no_machine(self):
+        roof = self.enrol("roof", notes="write")
+        made = self.office.call("member.invite", name="roof", roles=["notes:write", "readings:send"])
+        roof.call("channel.join", address=made["invitation"])
+        wait_until(lambda: len(roles_of(self.office, identity(roof))) == 2)
+        self.assertIn(f"member revoke {identity(roof)}", self.office.call("member.revoke", member=made["id"])["warning"])
+        self.assertIn(identity(roof), self.refused(self.office, "member", "revoke", made["id"]))
+        self.assertEqual(roles_of(self.office, identity(roof)), {"notes": "write", "readings": "send"})
+        self.assertEqual(open_invitations(self.office), [])
+
     def test_a_revocation_cancels_the_part_of_the_invitation_that_is_still_open(self):
         roof = self.machine("roof")
         roof.call("channel.create", name="notes", type="doc")
