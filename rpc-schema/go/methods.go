@@ -2370,6 +2370,8 @@ type ChannelInfoResult struct {
 	Listening bool `json:"listening"`
 	// The root block of this replica's own list.
 	Root *string `json:"root"`
+	// Present only if this replica has the role `relay`, and no other.
+	Relay bool `json:"relay,omitzero"`
 	// Present only if this replica's role was revoked and none has been granted since.
 	Revoked bool `json:"revoked,omitzero"`
 	// When the ticket expires. Present only while this replica has a ticket and lacks its role, also

@@ -106,6 +106,7 @@ export interface ChannelInfoResult {
   only_here: number;
   listening: boolean;
   root: string | null;
+  relay?: boolean;
   revoked?: boolean;
   ticket_expires_ms?: number;
   space: ChannelInfoResultSpace;

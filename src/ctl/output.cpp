@@ -88,8 +88,9 @@ std::string_view next_step(Code code) {
       return "Run ptwopctl doctor to find out why the replicas are not syncing.";
     case Code::no_read_key:
     case Code::no_write_role:
-      return "Ask an admin of the channel to run: ptwopctl channel grant CHANNEL ID ROLE. To get "
-             "the ID, run ptwopctl identity show on this machine.";
+      return "If this machine should have that access, an admin of the channel runs: ptwopctl "
+             "channel grant CHANNEL ID ROLE. To get the ID, run ptwopctl identity show on this "
+             "machine.";
     case Code::no_majority:
       return "ptwopctl doctor lists the affected voters and partitions.";
     case Code::kubo_offline:

@@ -20,6 +20,7 @@ namespace {
 constexpr size_t kRowsShown = 20, kSilentChannelsShown = 3;
 
 std::string access_of(const json::Value& channel) {
+  if (member_true(channel, "relay")) return "relay";
   const bool read = member_true(channel, "readable"), write = member_true(channel, "writable");
   return read && write ? "read, write" : read ? "read" : write ? "write" : "none";
 }

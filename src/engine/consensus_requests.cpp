@@ -22,8 +22,7 @@ Result<void> may_vote(const Channel& channel, const GroupRef& of, const list::Pu
     return fail(Code::invalid_params,
                 "nothing was changed: a partition's voter must be a member that can read and "
                 "write; grant it the role write");
-  const access::Role role = channel.membership()->role(id);
-  if (role != access::Role::none && role != access::Role::read) return {};
+  if (channel.membership()->may_write(id)) return {};
   return fail(Code::invalid_params,
               "a voter must be a member with write access; grant it the role write, or the role "
               "send if it must not read the data");

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/channel/relays.h"
 #include "engine/common/records.h"
 #include "engine/common/row_kinds.h"
 #include "engine/impl.h"
@@ -307,6 +308,10 @@ Result<Channel*> Engine::Impl::writable(const std::string& name, const types::Ty
     return fail(Code::wrong_type, "the channel is of type {}, not {}", membership->manifest().type,
                 type.name());
   if (!membership->may_write(world.me.key())) {
+    if (membership->role(world.me.key()) == access::Role::relay)
+      return fail(Code::no_write_role,
+                  "this replica has the role relay, which only stores and forwards the channel's "
+                  "data: write on another member");
     const char* const role = channel->carries() ? "write" : "send";
     if (membership->revoked(world.me.key()))
       return fail(Code::no_write_role,
@@ -406,6 +411,7 @@ std::optional<ChannelFacts> Engine::inspect(const std::string& name, ShownLists 
   if (!channel) return std::nullopt;
   ChannelFacts facts{impl_->info_of(*channel, shown), channel->members(),
                      impl_->talks.ask_if_silent(*channel)};
+  add_relay_facts(*channel, impl_->world, impl_->talks.reach().releases, facts);
   if (const CrdtChannel* crdt = as_crdt(channel); crdt && !crdt->quarantine())
     facts.purge_awaiting_admin_ms = crdt->purge_awaiting_admin_ms();
   RaftChannel* const raft = as_raft(channel);

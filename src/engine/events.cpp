@@ -1,4 +1,5 @@
 // The engine's handlers for events from Kubo, from peers and from the timer.
+#include "engine/channel/relays.h"
 #include "engine/impl.h"
 #include "engine/replica/raft_channel.h"
 
@@ -103,7 +104,7 @@ void Engine::on_peer_message(const list::PublicKey& peer, BytesView message,
     const access::Membership* membership = channel->membership();
     // Without the key, a hub cannot tell a reader from a stranger.
     const bool is_hub = membership && !membership->readable() && channel->carries() &&
-                        membership->role(e.world.me.key()) == access::Role::send;
+                        is_keyless(membership->role(e.world.me.key()));
     const bool may_fetch = is_hub || (membership && membership->role(peer) != access::Role::none);
     e.talks.blocks().on_message(peer, in.channel, in.message, may_fetch);
   }

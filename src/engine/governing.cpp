@@ -1,4 +1,5 @@
 // Who is in a channel: the use cases of its admins.
+#include "engine/channel/relays.h"
 #include "engine/engine.h"
 #include "engine/impl.h"
 #include "engine/replica/raft_channel.h"
@@ -28,18 +29,8 @@ Result<access::Role> Engine::Impl::role_to_offer(const Channel& channel,
   const auto role = access::role_from(text);
   if (!role)
     return fail(Code::invalid_params, "the role must be one of read, write, send, relay, admin");
-  if (*role != access::Role::relay) return *role;
-  if (as_raft(&channel))
-    return fail(Code::wrong_type,
-                "raft and sql channels have no role relay, because a hub votes there, and a voter "
-                "that leads can write. Nothing was changed. Give the hub the role send");
-  for (const access::Member& member : channel.membership()->members())
-    if (const auto release = talks.reach().releases.of(member.id);
-        release && *release < sync::kFirstWithRelays)
-      return fail(Code::outdated,
-                  "the member {} runs ptwopd {}, which does not know the role relay, and would not "
-                  "sync with such a hub. Nothing was changed. Upgrade that member first",
-                  access::did_from(member.id), release->text());
+  if (*role == access::Role::relay)
+    PTWOP_CHECK(may_offer_relay(*channel.membership(), talks.reach().releases));
   return *role;
 }
 
@@ -64,6 +55,10 @@ void Engine::grant(const std::string& name, const std::string& id, const std::st
   const auto role = e.role_to_offer(**channel, role_text);
   if (!role) return e.refuse(done, role.error());
   const access::Membership& membership = *(*channel)->membership();
+  // A hub that moves to this role is no member at the moment, so its release is checked here.
+  if (*role == access::Role::relay)
+    if (const auto may = may_offer_relay(membership, e.talks.reach().releases, *key); !may)
+      return e.refuse(done, may.error());
   std::vector<list::ListId> adopted;
   if (adopt && access::writes(*role))
     adopted = (*channel)->limited_of(*key, *role == access::Role::admin);

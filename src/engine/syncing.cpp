@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "engine/channel/invitations.h"
+#include "engine/channel/relays.h"
 #include "engine/impl.h"
 #include "engine/replica/raft_channel.h"
 
@@ -20,6 +21,10 @@ bool has_access(const Channel& channel, const World& world) {
          (channel.membership() && channel.membership()->role(world.me.key()) != access::Role::none);
 }
 
+bool is_relay(const Channel& channel, const World& world) {
+  return channel.membership() && channel.membership()->role(world.me.key()) == access::Role::relay;
+}
+
 /// Tells whether this replica has what the reachable members hold. For a Raft channel it tells only
 /// whether a read barrier can find that out.
 class SyncCheck {
@@ -32,7 +37,8 @@ class SyncCheck {
     const access::Membership* membership = channel.membership();
     const list::PublicKey& me = world_->me.key();
     has_all_reported_data_ = false;
-    if (!membership || channel.quarantine() || !(membership->readable() || membership->sends(me)))
+    if (!membership || channel.quarantine() ||
+        !(membership->readable() || membership->sends(me) || is_relay(channel, *world_)))
       return false;
     if (as_raft(&channel) && membership->readable()) return true;
     const sync::Replicator& replicator = channel.talk().replicator();
@@ -68,12 +74,12 @@ class SyncCheck {
   bool has_all_reported_data_ = false;
 };
 
-Error not_synced(const Channel& channel) {
+Error not_synced(const Channel& channel, const World& world) {
   const uint64_t missing = channel.talk().replicator().missing();
   const std::string why =
       missing > 0             ? fmt::format("{} batches are still missing", missing)
       : !channel.membership() ? "no other replica has been reached"
-      : !channel.view()->readable
+      : !channel.view()->readable && !is_keyless(channel.membership()->role(world.me.key()))
           ? "no grant or key has arrived; an expired or used invitation brings none"
           : "no member that has all the data has reported what it holds";
   return fail(Code::not_reached,
@@ -107,10 +113,10 @@ void Engine::Impl::begin_first_sync(const Channel& channel) {
     const RaftChannel* raft = as_raft(&now);
     return synced && (!raft || raft->group().leader());
   };
-  const auto should_ask = [](const Channel& now) {
+  const auto should_ask = [this](const Channel& now) {
     const sync::Replicator& replicator = now.talk().replicator();
-    return (now.view()->readable || now.view()->writable) && !replicator.peers().empty() &&
-           replicator.missing() == 0;
+    return (now.view()->readable || now.view()->writable || is_relay(now, world)) &&
+           !replicator.peers().empty() && replicator.missing() == 0;
   };
   waiters.add_background(channel, may_end, should_ask, [this, view](const Result<bool>& reached) {
     if (!reached || !view->first_sync) return;
@@ -162,7 +168,7 @@ void Engine::sync(const std::string& name, uint64_t timeout_ms, Done<bool> done,
       [&e, view = channel->view(), until_ms, is_refused, done](const Result<bool>& reached) {
         const Channel* still = e.channels.at(view->number);
         if (!reached || is_refused(*still))
-          return done(still ? not_synced(*still) : reached.error());
+          return done(still ? not_synced(*still, e.world) : reached.error());
         e.finish_sync(view, until_ms - std::min(until_ms, e.world.now_ms()), done);
       },
       std::move(left));

@@ -115,8 +115,8 @@ struct Fuzzed {
           const list::At last = any_at();
           return access::encode(access::RevokeOp{id, {{last.list, last.position}}});
         }
-        constexpr access::Role kRoles[] = {access::Role::read, access::Role::write,
-                                           access::Role::admin};
+        constexpr access::Role kRoles[] = {access::Role::relay, access::Role::read,
+                                           access::Role::write, access::Role::admin};
         return access::encode(access::GrantOp{id, in.PickValueInArray(kRoles), {}});
       }
       case 2:

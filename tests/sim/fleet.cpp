@@ -38,6 +38,7 @@ class FleetWorld {
       for (uint64_t left = random_.between(5, 20); left > 0; --left) step();
       settle();
       check_hubs();
+      if (random_.percent(25)) move_to_relay(any_hub());
       if (random_.percent(40)) replace_hub();
     }
     check_office();
@@ -61,8 +62,8 @@ class FleetWorld {
   void switch_on(size_t i) {
     if (!net_[i].online()) net_[i].set_online(true);
   }
-  void grant(size_t i) {
-    expect(net_[kOffice].grant("c", net_[i].did(), "send").ok(), i, "has no role");
+  void grant(size_t i, const std::string& role = "send") {
+    expect(net_[kOffice].grant("c", net_[i].did(), role).ok(), i, "has no role");
   }
   void revoke(size_t i) {
     net_[kOffice]->revoke("c", net_[i].did(), [](const auto&) {});
@@ -90,11 +91,21 @@ class FleetWorld {
     trace(hub, "is added as a hub");
     switch_on(kOffice);
     net_[hub].join(address_, "c");
-    grant(hub);
+    grant(hub, random_.percent(70) ? "relay" : "send");
     net_[kOffice].join(address_, "c", {.via = {routes_.address_of(hub)}});
-    expect(net_.run_until(kFleetQuietMs, [&] { return has_role(hub); }), hub, "cannot join");
+    expect(net_.run_until(kFleetQuietMs, [&] { return is_member(hub); }), hub, "cannot join");
     hubs_.push_back(hub);
     back_up(hub);
+  }
+
+  /// Members come and go between the two commands.
+  void move_to_relay(size_t hub) {
+    trace(hub, "moves to the role relay");
+    revoke(hub);
+    for (uint64_t left = random_.below(4); left > 0; --left) step();
+    grant(hub, "relay");
+    switch_on(kOffice);
+    settle();
   }
 
   void replace_hub() {
@@ -165,6 +176,10 @@ class FleetWorld {
   }
 
   bool has_role(size_t i) { return net_[i]->directory().find("c")->writable; }
+  bool is_member(size_t i) {
+    const auto facts = net_[i]->inspect("c", engine::ShownLists::cut_off);
+    return std::ranges::count(facts->members, net_[i].did(), &engine::Member::id) > 0;
+  }
   bool is_caught_up(size_t i) {
     return engine::sync_state(net_[i].info("c")) == engine::SyncState::caught_up;
   }

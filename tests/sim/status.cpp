@@ -30,6 +30,7 @@ class StatusWorld {
     for (size_t i = 1; i < net_.size(); ++i) {
       Device& device = devices_[i];
       device.role = random_.pick<const char*>({"write", "write", "read", "send"});
+      if (!is_raft_ && random_.percent(20)) device.role = "relay";
       device.carries = device.role != "send" || random_.percent(50);
       back_up(i);
       join(i);

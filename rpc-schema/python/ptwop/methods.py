@@ -118,6 +118,7 @@ class ChannelInfoResult(TypedDict):
     only_here: int
     listening: bool
     root: str | None
+    relay: NotRequired[bool]
     revoked: NotRequired[bool]
     ticket_expires_ms: NotRequired[int]
     space: ChannelInfoResultSpace

@@ -18,9 +18,10 @@ constexpr uint64_t kLargeAheadMax = 4096;
 bool tells_time(const ChannelCore& core, const list::PublicKey& sender) {
   if (!core.membership || !core.is_member(core.world.me.key())) return false;
   const auto is_admin = [&](const auto& peer) { return core.membership->is_admin(peer.first); };
+  const bool is_writer_or_hub = core.membership->may_write(sender) ||
+                                core.membership->find_grant(sender, access::Role::relay);
   return core.membership->is_admin(sender) ||
-         (core.membership->role(sender) > access::Role::read &&
-          std::ranges::none_of(core.talk.replicator().peers(), is_admin));
+         (is_writer_or_hub && std::ranges::none_of(core.talk.replicator().peers(), is_admin));
 }
 
 /// True if the two nodes that prove a fork have different predecessors, and the peer may hold the

@@ -58,6 +58,7 @@ void Contacts::write_entries(ipld::CborWriter& out, Form form) const {
   if (with_own) all.emplace_back(world_.own_contact, world_.wall_ms());
   for (size_t rank = 0; const Entry& entry : entries_) {
     if (form == Form::message_to_sensor && !is_hub(entry)) continue;
+    if (form != Form::stored && entry.is_revoked_hub()) continue;
     all.emplace_back(entry.merged(), entry.seen_ms);
     if (!entry.confirmed.empty() && (!with_own || rank++ < kInvitedHubsMax))
       all.emplace_back(Contact{entry.contact.peer, entry.confirmed}, 0);
@@ -183,11 +184,12 @@ void Contacts::on_dialled(const std::string& address) {
 std::vector<std::string> Contacts::for_invitation() const {
   if (!world_.ports.connections) return {};
   std::vector<std::string> addresses = world_.own_contact.addresses;
-  for (size_t i = 0; i < std::min(entries_.size(), kInvitedHubsMax); ++i) {
-    const std::vector<std::string> its = entries_[i].merged().addresses;
+  for (size_t named = 0; const Entry& entry : entries_) {
+    if (entry.is_revoked_hub() || ++named > kInvitedHubsMax) continue;
+    const std::vector<std::string> its = entry.merged().addresses;
     for (size_t j = 0; j < std::min(its.size(), kHubAddressesMax); ++j)
       if (world_.own_contact.addresses.empty() ||
-          (j < entries_[i].confirmed.size() && scope_of(its[j]) != AddressScope::loopback) ||
+          (j < entry.confirmed.size() && scope_of(its[j]) != AddressScope::loopback) ||
           is_global(its[j]))
         addresses.push_back(its[j]);
   }
@@ -208,6 +210,8 @@ void Contacts::on_heard(const list::PublicKey& member, std::string_view peer) {
   has_news_ |= is_carrier && !hubs_.contains(entry->contact.peer);
   if (!is_new && wall_ms < entry->seen_ms + kContactDayMs) return;
   entry->seen_ms = wall_ms;
+  if (is_carrier && core_.reaches(member) && std::ranges::any_of(entry->confirmed, is_global))
+    std::erase_if(entries_, std::mem_fn(&Entry::is_revoked_hub));
   save();
 }
 
@@ -224,7 +228,20 @@ void Contacts::on_members_changed() {
   const auto has_left = [this](const Entry& entry) {
     return entry.member && !core_.is_member(*entry.member);
   };
-  if (std::erase_if(entries_, has_left) > 0) save();
+  if (std::ranges::none_of(entries_, has_left)) return;
+  // A hub moves to the role `relay` by a revocation and a grant. Behind NAT, that grant can arrive
+  // only through the hub itself.
+  std::set<list::PublicKey> readers;
+  for (const access::MemberEvent& event : membership_->history())
+    if (access::reads(event.role)) readers.insert(event.id);
+  for (Entry& entry : entries_) {
+    if (!has_left(entry) || readers.contains(*entry.member) || core_.is_sensor(*entry.member))
+      continue;
+    entry.member.reset();
+    entry.seen_ms = 0;
+  }
+  std::erase_if(entries_, has_left);
+  save();
 }
 
 void Contacts::on_message(const list::PublicKey& from, BytesView message) {
@@ -283,7 +300,7 @@ void Contacts::tell_followers() {
   std::set<std::string> hubs;
   for (const Entry& entry : entries_) {
     const std::vector<std::string> addresses = entry.merged().addresses;
-    if (!is_hub(entry) || addresses.empty()) continue;
+    if (!is_hub(entry) || entry.is_revoked_hub() || addresses.empty()) continue;
     hubs.insert(entry.contact.peer);
     hubs.insert(entry.confirmed.begin(), entry.confirmed.end());
     std::ranges::copy_if(addresses, std::inserter(hubs, hubs.end()), is_global);

@@ -41,7 +41,7 @@ class Contacts : ChannelPart {
  private:
   struct Entry {
     Contact contact;
-    uint64_t seen_ms = 0;  ///< Wall-clock time.
+    uint64_t seen_ms = 0;  ///< Wall-clock time, or 0 for a revoked hub.
     /// Addresses that an operator gave or that have worked. The peer itself may not know them.
     std::vector<std::string> confirmed;
     // The rest is not stored.
@@ -51,6 +51,9 @@ class Contacts : ChannelPart {
 
     /// Returns the contact, with the confirmed addresses first.
     Contact merged() const;
+    /// A revoked hub is still dialled, but not passed on. That ends when it is heard as a member
+    /// again. It is forgotten once a hub with a public address has taken over.
+    bool is_revoked_hub() const { return seen_ms == 0; }
   };
   enum class Form : uint8_t { stored, message, message_to_sensor };
   void write_entries(ipld::CborWriter& out, Form form) const;

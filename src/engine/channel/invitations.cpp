@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/channel/relays.h"
 
 namespace ptwop::engine {
 namespace {
@@ -17,6 +18,9 @@ constexpr uint64_t kPeerHeardMs = 30'000;
 
 bool has(const access::Membership& membership, const list::PublicKey& id, access::Role role) {
   const access::Role now = membership.role(id);
+  // A grant of `read` is sealed, so it does not make a hub known to the members without a key.
+  if (role == access::Role::relay && now == access::Role::read)
+    return membership.find_grant(id, role);
   return access::both(now, role) == now;
 }
 
@@ -222,6 +226,13 @@ void Invitations::give(const list::PublicKey& newcomer, const list::PublicKey& t
   };
   if (const auto room = membership_->room_for(newcomer, offer.role); !room && !offer.moved)
     return refuse(room.error());
+  if (offer.role == access::Role::relay && !offer.moved)
+    if (const auto may = may_offer_relay(*membership_, core_.reach.releases, newcomer); !may)
+      return refuse(may.error());
+  // A relay that also reads has two grants to move.
+  if (offer.moved && offer.role == access::Role::read &&
+      membership_->find_grant(ticket, access::Role::relay))
+    writer_.write_control({access::encode(access::GrantOp{newcomer, access::Role::relay, {}})});
   const auto ops = access::make_grant(*membership_, newcomer, offer.role, world_.ports.entropy,
                                       offer.once ? std::optional(ticket) : std::nullopt);
   if (!ops) return refuse(ops.error());

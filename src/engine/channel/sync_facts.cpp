@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "engine/channel/channel.h"
+#include "engine/channel/relays.h"
 #include "engine/common/derived.h"
 
 namespace ptwop::engine {
@@ -117,7 +118,7 @@ void Channel::add_sync_facts(ChannelInfo& to) const {
     to.deriving = !is_behind || *is_behind;
   }
   // Without a role or the key, the members' reports say nothing about what can be read here.
-  if (!membership.readable() && membership.role(me) != access::Role::send) return;
+  if (!membership.readable() && !is_keyless(membership.role(me))) return;
   const bool is_only_member = membership.members().size() == 1 && core_.is_member(me);
   to.alone = is_only_member && (!membership.manifest().is_public || replicator.peers().empty());
   to.checked = is_only_member || has_peer_report(core_);

@@ -116,6 +116,8 @@ void Group::on_message(const list::PublicKey& from, BytesView message) {
   if (!raft_ || !membership_ || !core_.carries()) return;
   const access::Role role = membership_->role(from);
   if (role == access::Role::none) return world_.refuse("stranger");
+  // No daemon grants this role in a Raft channel, but a hostile admin can.
+  if (role == access::Role::relay) return world_.refuse("no_role");
   const BytesView rest = message.substr(1);
   if (message[0] != 'r') wake();
   const bool may_send_snapshot = role != access::Role::read || (source_ && source_->id == from);
@@ -170,7 +172,7 @@ void Group::wake_for(const raft::Message& message) {
 }
 
 void Group::on_time(const list::PublicKey& from, BytesView payload) {
-  if (!raft_ || !raft_->votes(from) || !core_.is_member(from)) return;
+  if (!raft_ || !raft_->votes(from) || !membership_ || !membership_->may_write(from)) return;
   clock_.follow(*raft_);  // an entry stamped in this turn makes the sender's reading obsolete
   clock_.on_shared(payload);
 }
@@ -301,8 +303,9 @@ void Group::request_snapshot_if_needed() {
 void Group::look_for_leader(uint64_t now) {
   const bool is_due = is_leader() ? now >= announce_at_ms_ : !raft_->has_leader();
   if (!is_due || !membership_) return;
-  // Voters ignore a replica without a role, and its polls could displace its ticket on the topic.
-  if (membership_->role(world_.me.key()) == access::Role::none) return;
+  // Voters ignore a relay, and a replica without a role, whose polls could displace its ticket on
+  // the topic.
+  if (membership_->role(world_.me.key()) <= access::Role::relay) return;
   announce_at_ms_ = now + kAnnounceMs;
   if (state_machine_.outdated()) resign();  // it could neither expire keys nor build snapshots
   // Contact the last known voters, and some other members that may know the current ones.
@@ -310,8 +313,7 @@ void Group::look_for_leader(uint64_t now) {
                                      raft_->members().voters.end());
   if (home_.address.empty())  // a partition's voters are recorded in the main group
     for (const access::Member& member : membership_->members())
-      if (member.role != access::Role::read && contacts.size() < kContactsMax)
-        contacts.insert(member.id);
+      if (access::writes(member.role) && contacts.size() < kContactsMax) contacts.insert(member.id);
   contacts.erase(world_.me.key());
   for (const auto& [id, peer] : raft_->peers()) contacts.erase(id);
   for (const list::PublicKey& id : contacts)

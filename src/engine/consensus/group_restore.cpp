@@ -20,7 +20,7 @@ void Group::begin_anew(Origin origin, bool is_complete) {
   const bool is_only_copied = origin == Origin::copy && (is_copy_ || !raft_->lost_log());
   store_flag(Meta::copied, is_copy_, is_only_copied);
   const auto may_vote = [this](const access::Member& member) {
-    return member.id != world_.me.key() && member.role != access::Role::read;
+    return member.id != world_.me.key() && access::writes(member.role);
   };
   if (is_sole_voter() && membership_ && membership_->readable() &&
       std::ranges::none_of(membership_->members(), may_vote)) {
@@ -80,8 +80,7 @@ void Group::on_copy_notice(const list::PublicKey& from, const Notice& notice) {
   if (notice.kind == Notice::Kind::copy_query)
     return Copies::report(core_, from, home_.order, own_copy());
   // With a leader, this replica recovers without taking anyone's word.
-  if (votes(from) && membership_->role(from) != access::Role::read && !raft_->has_leader())
-    confirm_move(0);
+  if (votes(from) && membership_->may_write(from) && !raft_->has_leader()) confirm_move(0);
 }
 
 void Group::fetch_copy(const list::PublicKey& member) {

@@ -128,7 +128,7 @@ void Voters::propose_change(raft::Core& core, uint64_t group_ms, const list::Pub
   if (!may && (add || id != from)) return world_.refuse("no_role");
   if (!add) return remove_member(core, group_ms, id);
   raft::Members next = core.members();
-  if (core.is_member(id)) return;
+  if (core.is_member(id) || membership_->role(id) == access::Role::relay) return;
   if (next.voters.size() + next.learners.size() >= limits::kVotersMax) return;
   next.learners.insert(std::ranges::upper_bound(next.learners, id), id);
   (void)core.change(std::move(next), group_ms);
@@ -145,7 +145,7 @@ void Voters::maintain(raft::Core& core, uint64_t group_ms) {
   if (!core.is_leader() || !membership_) return;
   for (const raft::Id& id : core.members().voters) {
     const access::Role role = membership_->role(id);
-    if (role == access::Role::none || role == access::Role::read) remove_member(core, group_ms, id);
+    if (!access::writes(role)) remove_member(core, group_ms, id);
     const auto peer = core.peers().find(id);
     if (!membership_->readable() && access::reads(role) && peer != core.peers().end() &&
         peer->second.counted == core.log().last_index())

@@ -22,10 +22,10 @@ Aliases::Aliases(const access::Identity& me, const ipld::Cid& channel,
       stranger_(*access::alias_of(me.key(), channel, me.derive("stranger", channel.bytes()))),
       own_(stranger_) {}
 
-// Whoever writes is named by what they write, and by the grant that lets them.
+// The grants of writers and relays are public, and members without a key cannot resolve an alias.
 bool Aliases::in_sight(const list::PublicKey& id) const {
-  return membership_ &&
-         (membership_->manifest().is_public || membership_->role(id) > access::Role::read);
+  return membership_ && (membership_->manifest().is_public || membership_->may_write(id) ||
+                         membership_->find_grant(id, access::Role::relay));
 }
 
 std::vector<const access::Epoch*> Aliases::newest() const {

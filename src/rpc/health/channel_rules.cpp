@@ -33,14 +33,28 @@ void explain_expiry(const Facts& facts, const ChannelInfo& info, std::optional<K
                              grant_advice(facts, info, info.ticket_role)));
 }
 
-std::string missing_role_advice(const Facts& facts, const ChannelInfo& info) {
-  if (!info.ticket_role.empty()) return grant_advice(facts, info, info.ticket_role);
-  if (!info.carries) return grant_advice(facts, info, "send");  // A sensor must not read.
-  return grant_advice(facts, info, "read") + " The role can also be write, or send for a hub.";
+bool is_raft(const ChannelInfo& info) {
+  const types::Type* type = info.channel->type;
+  return type && !type->is_crdt();
 }
 
-void explain_no_role(const Facts& facts, const ChannelInfo& info, const Report& report) {
-  std::string advice = missing_role_advice(facts, info);
+std::string missing_role_advice(const Facts& facts, const ChannelFacts& channel) {
+  const ChannelInfo& info = channel.info;
+  if (!info.ticket_role.empty()) return grant_advice(facts, info, info.ticket_role);
+  if (!info.carries) return grant_advice(facts, info, "send");  // A sensor must not read.
+  const std::string_view hub_role = is_raft(info) ? "send" : "relay";
+  if (channel.former_role == "send" || channel.former_role == "relay")  // Nor must a hub.
+    return grant_advice(facts, info, hub_role) +
+           (channel.former_role == "send" && !is_raft(info)
+                ? " If this machine has to write, the role is send."
+                : "");
+  return fmt::format("{} The role can also be write, or {} for a hub.",
+                     grant_advice(facts, info, "read"), hub_role);
+}
+
+void explain_no_role(const Facts& facts, const ChannelFacts& channel, const Report& report) {
+  const ChannelInfo& info = channel.info;
+  std::string advice = missing_role_advice(facts, channel);
   const bool has_lists = std::ranges::any_of(info.lists, [&](const engine::ListInfo& list) {
     return list.writer == facts.identity && list.cut == "revoked";
   });
@@ -106,9 +120,11 @@ bool check_rotations(const Facts& facts, const ChannelFacts& channel, const Repo
 
 void check_access(const Facts& facts, const ChannelFacts& channel, const Report& report) {
   const engine::ChannelView& view = *channel.info.channel;
+  const auto me = std::ranges::find(channel.members, facts.identity, &engine::Member::id);
+  const std::string role = me == channel.members.end() ? "" : me->role;
   // Otherwise explain_no_role() reports the ticket.
   if (has_expired_ticket(channel.info, facts.now_ms) &&
-      (!view.type.load() || view.readable || view.writable))
+      (!view.type.load() || view.readable || view.writable || role == "relay"))
     explain_expiry(facts, channel.info, std::nullopt, report);
   if (!view.type.load())
     return report.problem(
@@ -118,8 +134,12 @@ void check_access(const Facts& facts, const ChannelFacts& channel, const Report&
         "leave " +
             shell_quoted(report.channel) + '.');
   if (view.readable && view.writable) return;
-  const auto me = std::ranges::find(channel.members, facts.identity, &engine::Member::id);
-  const std::string role = me == channel.members.end() ? "" : me->role;
+  if (role == "relay" && is_raft(channel.info))
+    return report.problem(Kind::no_role, "the role relay has no effect in a raft or sql channel",
+                          grant_advice(facts, channel.info, "send"));
+  if (role == "relay")
+    return report.note(
+        "this daemon has the role relay, so it only stores and forwards the channel");
   if (!view.readable && !role.empty() && role != "send")
     return report.problem(Kind::no_role,
                           "the channel cannot be read yet, because its current key has not arrived",
@@ -128,7 +148,7 @@ void check_access(const Facts& facts, const ChannelFacts& channel, const Report&
   if (view.writable)
     return report.note(
         "the channel can be written here but not read, as is usual for a hub or a sensor");
-  if (!view.readable) return explain_no_role(facts, channel.info, report);
+  if (!view.readable) return explain_no_role(facts, channel, report);
   if (role == "read" || view.is_public)
     return report.note("the channel can be read here but not written", advice);
   report.problem(Kind::no_role, "the channel cannot be written, because no grant is known here",
@@ -355,6 +375,7 @@ void check_channel(const Facts& facts, const ChannelFacts& channel, Findings& ou
                                                  &engine::HealthProblem::channel) == 0)
     report.ok("");
   check_silent_members(facts, channel, {out, "peers", report.channel});
+  check_relays(facts, channel, report);
   check_pin(facts, info, report);
   check_app(info, out);
   if (const uint64_t open = info.channel->conflicts())

@@ -203,7 +203,7 @@ void check_kubo(const Facts& facts, Findings& out) {
         fmt::format("in {}, the other members are connected only through a "
                     "relay (/p2p-circuit), which carries no data",
                     counted(facts.kubo.relayed_channels, "channel")),
-        "Set up a hub: a member on a public address, with the role send (see "
+        "Set up a hub: a member on a public address, with the role relay (see "
         "manual/networks.md, \"Hubs\"). Or forward Kubo's port 4001 on one side's router.");
 }
 

@@ -51,7 +51,8 @@ bool has_expired_ticket(const engine::ChannelInfo& info, uint64_t now_ms);
 /// True if this daemon has the role admin in the channel.
 bool is_admin(const Facts& facts, const engine::ChannelFacts& channel);
 
-/// True if the daemon with this identity stores the channel for others, with the role send.
+/// True if the daemon with this identity stores the channel for others, with the role relay
+/// or send.
 bool is_hub(std::string_view identity, const engine::ChannelFacts& channel);
 
 /// What to do while this daemon has no Kubo. It replaces advice that blames other members.
@@ -63,6 +64,8 @@ void check_kubo(const Facts& facts, Findings& out);
 void check_pin(const Facts& facts, const engine::ChannelInfo& info, const Report& report);
 void check_partly_revoked(const Facts& facts, const Report& report);
 void check_hub(const Facts& facts, const Report& report);
+/// Adds an admin's notes on the role relay.
+void check_relays(const Facts& facts, const engine::ChannelFacts& channel, const Report& report);
 void check_channel(const Facts& facts, const engine::ChannelFacts& channel, Findings& out);
 void check_dials(const Facts& facts, const engine::ChannelView& channel, const Report& report);
 /// What to do if no other replica of the channel responds.

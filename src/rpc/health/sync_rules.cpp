@@ -44,7 +44,8 @@ void report_backlog(const engine::ChannelInfo& info, const Report& report) {
 void report_unknown(const Facts& facts, const engine::ChannelFacts& channel, const Report& report) {
   const engine::ChannelInfo& info = channel.info;
   const engine::ChannelView& view = *info.channel;
-  if (!view.readable && !view.writable) return;  // The rules for access name the cause.
+  // The rules for access name the cause.
+  if (!view.readable && !view.writable && !is_hub(facts.identity, channel)) return;
   if (info.is_deserted)
     return report.note(
         "all other members have left the channel",

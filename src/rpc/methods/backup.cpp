@@ -70,7 +70,7 @@ void warn_of_omitted_kubo(const Backend& backend, const KuboSnapshot& kubo, Back
   const auto find_hub = [&backend](engine::Engine& engine, const engine::Done<bool>& found) {
     found(std::ranges::any_of(backend.directory->all(), [&](const auto& entry) {
       const auto& [name, channel] = entry;
-      if (!channel->writable || (channel->readable && !channel->is_public)) return false;
+      if (channel->readable && !channel->is_public) return false;
       const auto facts = engine.inspect(name, engine::ShownLists::cut_off);
       return facts && health::is_hub(backend.identity, *facts);
     }));

@@ -63,7 +63,7 @@ Result<uint64_t> wait_limit(const Request& request, int64_t timeout_ms) {
                                                    : std::min(timeout_ms, kGuestWaitMsMax));
 }
 
-void render_info(json::Writer& w, const engine::ChannelInfo& info) {
+void render_info(json::Writer& w, const engine::ChannelInfo& info, std::string_view identity) {
   render_summary(w, *info.channel, info.nodes);
   if (const types::Type* type = info.channel->type) {
     render_features(w, *type);
@@ -90,6 +90,7 @@ void render_info(json::Writer& w, const engine::ChannelInfo& info) {
   if (!info.carries) w.key("carry").boolean(false);
   if (const uint64_t open = info.channel->conflicts()) w.members("conflicts", open);
   w.key("listening").boolean(info.listening).key("root").string_or_null(info.root);
+  if (is_relay(*info.channel, identity)) w.key("relay").boolean(true);
   if (info.channel->revoked) w.key("revoked").boolean(true);
   if (info.ticket_expires_ms) w.key("ticket_expires_ms").number(info.ticket_expires_ms);
   w.key("space").object().key("state").number(info.state_bytes);
@@ -311,16 +312,19 @@ Result<void> channel_list(Request& request, const ChannelListParams&) {
 
 Result<void> channel_info(Request& request, const ChannelInfoParams& params) {
   const auto shown = params.all_lists ? engine::ShownLists::all : engine::ShownLists::cut_off;
+  const auto render = [identity = request.backend.identity](json::Writer& w,
+                                                            const engine::ChannelInfo& info) {
+    render_info(w, info, identity);
+  };
   return with_channel(
-      request, [wait = params.wait, shown](Engine& engine, const ChannelCall& call) {
+      request, [wait = params.wait, shown, render](Engine& engine, const ChannelCall& call) {
         engine.confirm_sync_state(call.channel, [=, &engine] {
-          if (wait)
-            engine.info(call.channel, call.later.done<engine::ChannelInfo>(render_info), shown);
+          if (wait) engine.info(call.channel, call.later.done<engine::ChannelInfo>(render), shown);
         });
         if (wait) return;
         const auto facts = engine.inspect(call.channel, shown);
         if (!facts) return call.later.fail(no_channel(call.channel));
-        call.later.respond([&](json::Writer& w) { render_info(w, facts->info); });
+        call.later.respond([&](json::Writer& w) { render(w, facts->info); });
       });
 }
 

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "access/identity.h"
+#include "access/known_members.h"
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "engine/common/sync_state.h"
@@ -33,6 +35,11 @@ Result<engine::ChannelRef> find_to_read(const Request& request, const types::Typ
     return fail(Code::no_read_key,
                 "This replica's role in \"{}\" was revoked. To read again, ask an "
                 "admin of the channel to grant it the role read.",
+                channel->name);
+  if (!channel->readable.load() && is_relay(*channel, request.backend.identity))
+    return fail(Code::no_read_key,
+                "This replica has the role relay in \"{}\", so it stores and forwards the data, "
+                "but has no key to read it. Read on another member.",
                 channel->name);
   if (!channel->readable.load())
     return fail(Code::no_read_key,
@@ -179,6 +186,14 @@ Result<engine::ChannelRef> joined_channel(const Request& request) {
   PTWOP_CHECK(check_channel(request.channel()));
   if (auto channel = request.backend.directory->find(request.channel())) return channel;
   return no_channel(request.channel());
+}
+
+bool is_relay(const engine::ChannelView& channel, std::string_view identity) {
+  const auto known = channel.known_members();
+  const auto key = access::key_from_did(identity);
+  if (!known || !key) return false;
+  const auto member = known->by_key.find(*key);
+  return member != known->by_key.end() && member->second.role == access::Role::relay;
 }
 
 Result<engine::ChannelRef> readable_channel(const Request& request, const types::Type& type) {

@@ -82,6 +82,8 @@ void after_majority(Backend& backend, engine::Engine& engine, const std::string&
                     const std::function<void(engine::Engine&)>& use,
                     const std::function<void(const Error&)>& refuse);
 
+/// True if `identity`, a did:key, has the role relay in the channel, and no other.
+bool is_relay(const engine::ChannelView& channel, std::string_view identity);
 /// The request's channel, which need not be readable. Errors: invalid_params, no_channel.
 Result<engine::ChannelRef> joined_channel(const Request& request);
 /// Like channel_to_read, but does not wait for the first sync.

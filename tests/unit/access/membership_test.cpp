@@ -1741,3 +1741,25 @@ TEST_CASE("a key is renewed after any re-appended revocation that its author had
   w.say('c', {*access::make_epoch(w.of('c'), w.chance)});
   CHECK_FALSE(w.of('c').wants_epoch());
 }
+
+TEST_CASE("a relay gets no key, and no list is valid under its grant") {
+  World w;
+  const list::Node sending = w.grant('c', 'x', Role::send);
+  w.grant('c', 'x', Role::relay);
+  CHECK(w.of('c').role(w.key('x')) == Role::send);  // Grants add up, so a move must revoke first.
+  w.revoke('c', 'x');
+  const access::GrantOp adopting{w.key('x'), Role::relay, {w.data_id('x')}};
+  const list::Node relaying = w.say('c', {access::encode(adopting)});
+  w.hear_all();
+  CHECK(w.of('x').role(w.key('x')) == Role::relay);
+  CHECK_FALSE(w.of('x').readable());
+  CHECK_FALSE(w.of('x').may_write(w.key('x')));
+  CHECK(w.of('c').lacking().empty());
+  CHECK(w.limit('c', 'x', sending).number == 0);
+  CHECK(w.limit('c', 'x', relaying).number == 0);
+  list::Node first;
+  first.list = w.data('x');
+  first.id = w.data_id('x');
+  first.grant = relaying.at();
+  CHECK_FALSE(w.of('c').admits(first, relaying.position()).ok());
+}

@@ -299,6 +299,53 @@ TEST_CASE_FIXTURE(Healthy, "health: limited access by design is a note") {
   CHECK(found() == "channel/note");
 }
 
+TEST_CASE_FIXTURE(Healthy, "health: a relay is a hub, and is not told to ask for a role") {
+  channel.members[0].role = "relay";
+  view.writable = false;
+  for (const bool is_public : {false, true}) {
+    view.readable = view.is_public = is_public;
+    CHECK(is_hub(facts.identity, channel));
+    CHECK(found() == "channel/note");
+    CHECK_FALSE(says("grant"));
+  }
+  view.type = types::find_type("raft");
+  CHECK(says("did:key:me send."));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: a revoked hub is not told to ask for the key") {
+  channel.members.erase(channel.members.begin());
+  view.readable = view.writable = false;
+  view.revoked = true;
+  for (const char* role : {"send", "relay"}) {
+    channel.former_role = role;
+    CHECK(says("did:key:me relay."));
+  }
+  view.type = types::find_type("sql");
+  CHECK(says("did:key:me send."));
+}
+
+TEST_CASE_FIXTURE(Healthy, "health: an admin is told how to move a hub to the role relay") {
+  channel.members[1].role = "send";
+  channel.members[0].version = channel.members[1].version = "0.8.0";
+  channel.carrying_senders = {"did:key:you"};
+  CHECK(found() == "channel/note");
+  CHECK(says("did:key:you relay."));
+  CHECK_FALSE(says("unknown"));
+  channel.members.push_back({"did:key:away", "send", 3});
+  CHECK(says("The release is unknown for did:key:away."));
+  SUBCASE("it is a sensor") { channel.carrying_senders.clear(); }
+  SUBCASE("it writes") { channel.members[1].wrote_ms = kToday; }
+  SUBCASE("it may vote") { view.type = types::find_type("raft"); }
+  SUBCASE("this daemon is no admin") { channel.members[0].role = "write"; }
+  SUBCASE("a member runs 0.7.0") {
+    channel.before_relays = {"did:key:away"};
+    channel.has_relay_ticket = true;
+    CHECK(says("is not accepted while a member runs"));
+    channel.has_relay_ticket = false;
+  }
+  CHECK_FALSE(says("relay"));
+}
+
 TEST_CASE_FIXTURE(Healthy, "health: missing nodes and forks") {
   info.missing = 4;
   info.lists = {{.cut = "fork"}};
