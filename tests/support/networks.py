@@ -194,8 +194,9 @@ def invite(admin, channel, *daemons, role="write", **options):
     invitation = admin.call("channel.invite", channel=channel, role=role)["invitation"]
     for daemon in daemons:
         daemon.call("channel.join", address=invitation, **options)
+    sign = "relay" if role == "relay" else "writable"
     for daemon in daemons:
-        wait_until(lambda one=daemon: one.call("channel.info", channel=channel)["writable"], interval_s=0.05)
+        wait_until(lambda one=daemon: one.call("channel.info", channel=channel).get(sign), interval_s=0.05)
 
 
 @contextlib.contextmanager

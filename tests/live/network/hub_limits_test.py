@@ -56,7 +56,7 @@ class CrowdedHub(networks.NetworkCase):
         site_ip = site.address.split("/")[2]
         hub, office = host.daemon(), self.world.public("office").daemon()
         office.call("channel.create", name="readings", type="log")
-        networks.invite(office, "readings", hub, role="send")
+        networks.invite(office, "readings", hub, role="relay")
         self.assertEqual(hub_notes(hub), [])
 
         grants = [grant_to_anybody(office) for _ in range(HIGH_WATER)]

@@ -21,9 +21,9 @@ class Fleet(NetworkCase):
     def add_hub(self, name):
         host = self.world.public(name)
         hub = host.daemon()
-        hub.call("channel.join", address=self.office.call("channel.invite", channel="c", role="send", once=True)["invitation"])
+        hub.call("channel.join", address=self.office.call("channel.invite", channel="c", role="relay", once=True)["invitation"])
         self.office.call("channel.join", address=self.address, via=host.address)
-        wait_until(lambda: hub.call("channel.info", channel="c")["writable"], interval_s=0.1)
+        wait_until(lambda: hub.call("channel.info", channel="c").get("relay"), interval_s=0.1)
         hub.call("channel.sync", channel="c")
         return host, hub
 

@@ -39,7 +39,7 @@ class CloudHub(NetworkCase):
         self.hub, self.office = self.cloud.daemon(), self.office_host.daemon()
         address = self.office.call("channel.create", name="c", type=kind)["address"]
         self.office.call("channel.join", address=address, via=self.cloud.address)
-        invite(self.office, "c", self.hub, role="send")
+        invite(self.office, "c", self.hub, role="send" if kind == "raft" else "relay")
 
     def join_reader(self):
         reader = self.world.behind_nat("reader").daemon()

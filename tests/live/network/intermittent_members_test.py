@@ -79,7 +79,7 @@ class BehindHub(fixtures.FolderCase):
         self.hub, self.admin, self.van = map(self.daemon, ("hub", "admin", "van"), nodes)
 
     def share(self, with_van=True, **options):
-        fixtures.share("c", "doc", self.admin, self.hub, role="send", **options)
+        fixtures.share("c", "doc", self.admin, self.hub, role="relay", **options)
         if with_van:
             self.van.call("channel.join", address=self.admin.call("channel.info", channel="c")["address"], name="c")
             wait_for(self.van, "c", self.admin.call("channel.grant", channel="c", id=identity(self.van), role="write")["at"])
