@@ -1,26 +1,6 @@
-// Who may do what in a channel, and with which keys: evaluated from the control lists
-// (access/README.md; the operations: control.h).
-//
-// What this shows is a function of the set of control nodes applied, whatever their order:
-// - A *seat* is the right to be an admin: the creator's, and one for each counted grant of `admin`.
-//   Seats are ranked breadth-first from the creator: by the granter's rank, then time, then place.
-//   A control list is bound to the seat whose grant its first node names (the creator's to none).
-// - A revocation closes the grants of an identity that had not seen it: all lists under these,
-//   from the positions named on. Of several revocations those count that no other one had seen; of
-//   these the lowest position.
-// - Whether a seat counts, and how far, follows from the nodes of lower ranks alone: else its nodes
-//   would be applied and taken back without end. Other grants are closed by any admin.
-// - The creator may hand their place on to another key: that key's seat is next to theirs, and
-//   nobody revokes it. The old one is no member any more, and its data lists end where it says. Its
-//   control lists go on counting: of two keys that it names, each ending the other's node, who was
-//   first would depend on the order of arrival.
-// - What is sealed decides nothing of what others see: who carries a channel without its key counts
-//   the same of each list. So a sealed revocation closes sealed grants only; where another admin
-//   granted more meanwhile, one who sees both repeats it in the clear.
-// - A list counts under the grant that its first node names, or one that adopts it, if that stands
-//   in a control node that counts itself.
-// - The current epoch is, of those that no other one had seen, one that had seen the revocation of
-//   every reader; of several the one of the lowest rank.
+// Evaluates a channel's control lists: who has which role, which nodes are valid, and which key is
+// current. The section "Rules" of access/README.md is the specification, and control.h defines the
+// operations.
 #pragma once
 #include <algorithm>
 #include <functional>
