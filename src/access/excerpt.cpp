@@ -1,6 +1,10 @@
 #include "access/excerpt.h"
 
 #include <algorithm>
+#include <cassert>
+
+#include "access/body.h"
+#include "access/control.h"
 
 namespace ptwop::access {
 
@@ -21,9 +25,11 @@ Repeated make_excerpt(const list::Node& node, const std::vector<Bytes>& ops,
   // Compress only if the original was: only then are the operations known to come from one client.
   out.body = frame_ops(kept, node.body.size() < plain_bytes);
   if (out.epoch) {
-    out.key.clear();
     out.nonce = entropy.bytes(kNonceBytes);
-    out.body = seal_body(out, out.body, body_key(epoch_secret));
+    // A sender's node stays sealed as a sender's, because that limits its deletions.
+    const auto key = body_key(out, public_part(epoch_secret), epoch_secret);
+    assert(key);  // The caller has decrypted the node with it.
+    out.body = seal_body(out, out.body, *key);
   }
   out.signature = me.sign("node", list::encode_unsigned(out));
   Bytes block = list::encode(out);

@@ -15,13 +15,14 @@ namespace ptwop::store {
 
 /// What this program reads and writes below the data folder. A change of any stored structure
 /// raises it.
-inline constexpr int kFormatVersion = 8;
+inline constexpr int kFormatVersion = 9;
 /// Data of this format needs no conversion. Opening it only raises the version, because later
 /// formats only add to what may be stored: compaction's copies and a `raft` state that a
 /// snapshot has replaced (format 4), DocRow::removed_bytes (format 5), a device's own schema, an
 /// unfinished first sync and kept databases (format 6), the feed's journal, the record of lost
-/// local state and a device's migration history (format 7), and that history's entries for a named
-/// journal, withdrawn steps and lost triggers (format 8).
+/// local state and a device's migration history (format 7), that history's entries for a named
+/// journal, withdrawn steps and lost triggers (format 8), and the rows of senders' deletions in a
+/// log (format 9).
 inline constexpr int kOldestFormatVersion = 3;
 
 /// Holds the folder's lock until destroyed.

@@ -1019,6 +1019,7 @@ void Checker::take_node(size_t replica, Mirror& mirror, BytesView key, const lis
     if (trace) trace(fmt::format("{} writes {}:{}", replica, where(*made), content(*made)));
     if (!reopened) check_own(replica, mirror, *made);
     if (node->list.control) check_horizon(replica, *made);
+    if (node->time_ms() == 0) check_log_tombstones(replica, *made);
     for (const Operation& op : made->operations)
       if (replicas_[replica].refused.contains(op.encoded))
         return fail("refused", fmt::format("{} answered a write with an error and then made it: {}",

@@ -407,6 +407,8 @@ class Checker {
   /// Describes what a node holds, for the trace.
   std::string content(const Made& made) const;
   void check_horizon(size_t replica, const Made& made);
+  /// A tombstone in a log must not stand for a deletion that its sender had no right to.
+  void check_log_tombstones(size_t replica, const Made& made);
   void check_summed(size_t replica, const Mirror& mirror, const std::vector<Erased>& erased);
   void check_erasures(size_t replica, Mirror& mirror, const std::vector<Step>& steps,
                       std::set<const list::Node*> arrived);

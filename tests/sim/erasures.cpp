@@ -235,6 +235,28 @@ void Checker::check_horizon(size_t replica, const Made& made) {
   }
 }
 
+void Checker::check_log_tombstones(size_t replica, const Made& made) {
+  std::set<Place> unfounded;
+  for (const Operation& op : made.operations)
+    if (op.kind == Operation::Kind::hide) unfounded.insert(op.target);
+  if (unfounded.empty()) return;
+  for (auto& [cid, other] : made_) {
+    if (&other == &made || other.node.channel != made.node.channel) continue;
+    open(other, channels_.at(made.node.channel));
+    for (const RowWrite& write : writes_of(other.node, other.operations)) {
+      const Place& entry = write.operation->target;
+      if (!unfounded.contains(entry)) continue;
+      const auto nodes = at_.find({entry.list, entry.number});
+      if (other.node.key.empty() ||
+          (nodes != at_.end() && hides_entry(write, made_.at(nodes->second.front()).node)))
+        unfounded.erase(entry);
+    }
+  }
+  if (!unfounded.empty())
+    fail("erased", fmt::format("{} writes a tombstone for {}, which no deletion hides",
+                               name(replica), place_name(*unfounded.begin())));
+}
+
 // An erased node is in the totals, or still counts, or is kept for an admin to judge.
 void Checker::check_summed(size_t replica, const Mirror& mirror,
                            const std::vector<Erased>& erased) {

@@ -38,6 +38,11 @@ std::string shown(const Place& place) {
 
 }  // namespace
 
+bool hides_entry(const RowWrite& write, const list::Node& entry) {
+  return write.operation->kind == Operation::Kind::hide &&
+         (write.node->key.empty() || write.node->list.writer == entry.list.writer);
+}
+
 std::optional<Operation> read_operation(std::string_view type, BytesView encoded) {
   ipld::CborReader in(encoded);
   Operation op;
@@ -177,11 +182,21 @@ std::string Model::compare_count(const types::StateReader& state, const std::str
   return {};
 }
 
+bool Model::shows_entry(const Place& id) const {
+  const auto entry = all_.find(id);
+  if (entry == all_.end() || entry->second.operation.kind != Operation::Kind::add) return false;
+  const auto deletions = hidden_by_.find(id);
+  return deletions == hidden_by_.end() ||
+         std::ranges::none_of(deletions->second, [&](const Place& place) {
+           const Written& deletion = all_.at(place);
+           return hides_entry({place, &deletion.operation, deletion.node}, *entry->second.node);
+         });
+}
+
 std::string Model::compare_entry(const types::StateReader& state, const Place& id) const {
   const auto entry = types::log_get(state, op_id(id));
   const auto known = all_.find(id);
-  const bool added = known != all_.end() && known->second.operation.kind == Operation::Kind::add;
-  const bool visible = added && !hidden_by_.contains(id);
+  const bool visible = shows_entry(id);
   if (!entry && entry.error().code != Code::not_found)
     return fmt::format("entry {} cannot be read: {}", shown(id), entry.error().message);
   if (entry.ok() != visible)
@@ -206,7 +221,7 @@ std::vector<Model::Row> Model::rows(std::string_view prefix, uint64_t now_ms) co
   std::vector<Row> out;
   if (type_ == "log")
     for (const auto& [place, written] : all_)
-      if (written.operation.kind == Operation::Kind::add && !hidden_by_.contains(place))
+      if (shows_entry(place))
         out.push_back({{}, place, written.operation.value, written.operation.value.size()});
   for (const auto& [key, places] : by_key_) {
     if (!key.starts_with(prefix)) continue;
@@ -404,7 +419,8 @@ std::string Model::compare_replayed(const types::StateReader& state) const {
     known.writer = node->list.writer;
     known.ops.resize(std::max<size_t>(known.ops.size(), place.index + 1));
     known.ops[place.index] = encoded;
-    const auto applied = type.apply(expected, {op_id(place), node->list.writer}, encoded);
+    const types::OpContext at{op_id(place), node->list.writer, nullptr, !node->key.empty()};
+    const auto applied = type.apply(expected, at, encoded);
     if (!applied) return applied.error().message;
   }
   if (const auto finished = type.finish(expected, source); !finished)
@@ -454,7 +470,7 @@ std::string Model::compare_all(const types::StateReader& state, uint64_t now_ms)
   if (type_ == "log")
     for (const auto& [place, written] : all_) {
       const bool add = written.operation.kind == Operation::Kind::add;
-      expected += add && !hidden_by_.contains(place);
+      expected += shows_entry(place);
       if (std::string wrong = compare_entry(state, add ? place : written.operation.target);
           !wrong.empty())
         return wrong;

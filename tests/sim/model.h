@@ -49,6 +49,9 @@ struct RowWrite {
   }
 };
 
+/// True if `write` deletes the entry `entry`. A sender can delete only its own entries.
+bool hides_entry(const RowWrite& write, const list::Node& entry);
+
 /// An operation of a channel of this type; nothing if it is none.
 std::optional<Operation> read_operation(std::string_view type, BytesView encoded);
 
@@ -109,6 +112,8 @@ class Model {
                                const std::string& key) const;
   std::string compare_kv(const types::StateReader& state, const std::string& key) const;
   std::string compare_count(const types::StateReader& state, const std::string& key) const;
+  /// True if the entry at `id` is applied, and no applied deletion hides it.
+  bool shows_entry(const Place& id) const;
   std::string compare_entry(const types::StateReader& state, const Place& id) const;
 
   std::string type_;

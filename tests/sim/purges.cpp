@@ -20,7 +20,8 @@ constexpr size_t kValueBytesMin = 8;  ///< An empty object or a few nulls are no
 /// take more to decide, such as overwritten fields.
 bool supersedes(const RowWrite& later, const RowWrite& write, bool later_wins) {
   const Operation& op = *later.operation;
-  if (op.kind == Operation::Kind::hide) return write.operation->kind == Operation::Kind::add;
+  if (op.kind == Operation::Kind::hide)
+    return write.operation->kind == Operation::Kind::add && hides_entry(later, *write.node);
   if (later.rank() <= write.rank()) return false;
   if (op.kind == Operation::Kind::other) return op.word == "put" || op.word == "over";
   // A tombstone does not tell what its original had seen.

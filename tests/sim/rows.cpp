@@ -26,12 +26,15 @@ ShownRow show_key(const RowWrite& winner, uint64_t now_ms) {
   return {{}, winner.rank().first >> 16};
 }
 
+// While the entry is missing, any deletion may hide it once it arrives.
 ShownRow show_entry(const std::vector<RowWrite>& writes, uint64_t since_ms) {
-  const auto deletion = std::ranges::find(writes, Kind::hide,
-                                          [](const RowWrite& one) { return one.operation->kind; });
-  const Place& entry = deletion == writes.end() ? writes[0].place : deletion->operation->target;
+  const auto added =
+      std::ranges::find(writes, Kind::add, [](const RowWrite& one) { return one.operation->kind; });
+  const Place& entry = added == writes.end() ? writes[0].operation->target : added->place;
   if (entry.time >> 16 < since_ms) return {};
-  return deletion == writes.end() ? ShownRow{"the entry"} : ShownRow{{}, entry.time >> 16};
+  const auto hides = [&](const RowWrite& one) { return hides_entry(one, *added->node); };
+  if (added != writes.end() && std::ranges::none_of(writes, hides)) return {"the entry"};
+  return {{}, entry.time >> 16};
 }
 
 // In rank order, the type needs neither undo nor a rebuild.

@@ -181,8 +181,8 @@ void Applier::apply_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   for (int times = PTWOP_MUTANT(apply_twice) ? 2 : 1; times > 0; --times)
     for (uint32_t index = 0; index < ops.size(); ++index) {
       if (type.unknown(ops[index]) != types::CrdtType::Unknown::no) continue;
-      const types::OpContext at{op_id(node, index), node.list.writer,
-                                quiet_ ? nullptr : &causality};
+      const types::OpContext at{op_id(node, index), node.list.writer, quiet_ ? nullptr : &causality,
+                                !node.key.empty()};
       if (!core_.ok_or_break(type.apply(state, at, ops[index]))) return;
       if (!quiet_) note_change(type, at.id, ops[index]);
     }
@@ -199,7 +199,8 @@ void Applier::undo_ops(const list::Node& node, const std::vector<Bytes>& ops) {
   for (uint32_t index = 0; index < ops.size() && !turn_.broken; ++index) {
     const Bytes& op = ops[index];
     if (type.unknown(op) != types::CrdtType::Unknown::no) continue;
-    const types::OpContext at{op_id(node, index), node.list.writer, quiet_ ? nullptr : &causality};
+    const types::OpContext at{op_id(node, index), node.list.writer, quiet_ ? nullptr : &causality,
+                              !node.key.empty()};
     core_.break_if_failed(type.undo(state, at, op, *source));
     if (quiet_) continue;
     note_change(type, at.id, op);
@@ -214,7 +215,11 @@ void Applier::replace(const list::Node& node, std::vector<Bytes> ops,
   auto others = other ? open_ops(*other) : std::nullopt;
   if (!others || access::is_again(*others)) return undo_ops(node, ops);
   if (access::is_again(ops)) ops.clear();
-  for (size_t index = 0; index < std::min(ops.size(), others->size()); ++index)
+  // Up to 0.7.0, an excerpt of a sender's node was not sealed as a sender's. In a log, the same
+  // `del` then has another effect.
+  const bool is_alike =
+      node.key.empty() == other->key.empty() || !core_.type()->has(types::Feature::sequence);
+  for (size_t index = 0; is_alike && index < std::min(ops.size(), others->size()); ++index)
     if (ops[index] == (*others)[index]) {
       (*others)[index] = access::kLeftOut;
       if (!PTWOP_MUTANT(excerpt_never_counts)) ops[index] = access::kLeftOut;

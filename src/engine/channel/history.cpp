@@ -17,6 +17,20 @@ Result<ListRecord> stored_list(const StoreReader& store, uint32_t channel,
   return record.value_or(ListRecord{});
 }
 
+/// For a sender's node in a log: marks its deletions of other writers' entries as redundant, so
+/// that followers do not get those entries again. The rows stay, because a cursor counts them.
+Result<void> mark_ineffective(const StoreReader& store, uint32_t channel, const list::Node& node,
+                              History::Written& out) {
+  out.redundant.resize(out.touched.size());
+  for (size_t i = 0; i < out.touched.size(); ++i) {
+    const auto entry = types::op_id_from(out.touched[i].row);
+    if (!entry || entry->list == node.id) continue;
+    PTWOP_TRY(const auto list, read_list_record(store, channel, entry->list));
+    out.redundant[i] = list && list->name.writer != node.list.writer;
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<std::optional<History::Written>> History::node(const list::ListId& list,
@@ -116,7 +130,8 @@ Result<void> History::add_touched(const list::Node& node, Written& out) const {
   if (!ops) return {};  // The node is void, or this replica could never decrypt it.
   if (!access::is_again(*ops)) {
     add_rows(node, *ops, out);
-    return {};
+    if (node.key.empty() || !type_.has(types::Feature::sequence)) return {};
+    return mark_ineffective(*store_, channel_, node, out);
   }
   const auto all = access::read_again(node, *ops, true);
   if (!all) return {};

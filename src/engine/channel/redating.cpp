@@ -3,10 +3,12 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "engine/channel/entry_writer.h"
 #include "engine/channel/writer.h"
 #include "engine/lists/periods.h"
 #include "types/keys.h"
 #include "types/log.h"
+#include "types/log_deletions.h"
 
 namespace ptwop::engine {
 namespace {
@@ -118,8 +120,9 @@ Result<void> Redating::append_again(const Entries& entries, uint64_t shift_ms) {
   size_t bytes = 0;
   for (auto entry = entries.begin(); entry != entries.end(); ++entry) {
     const auto& [id, op] = *entry;
-    PTWOP_TRY(const auto row, core_.type()->fingerprint(applier_.state(), op_id_bytes(id), 0));
-    if (const bool is_deleted = row.hidden_stamp != 0; !is_deleted) {
+    const list::PublicKey writer = entry_writer(core_, id).value_or(world_.me.key());
+    PTWOP_TRY(const auto deleted_by, types::log_deletion(applier_.state(), id, writer));
+    if (!deleted_by) {
       PTWOP_TRY(Bytes deletion, types::log_del_op(types::log_id(id)));
       bytes += deletion.size() + op.size();
       ops.insert(ops.end(), {std::move(deletion), op});

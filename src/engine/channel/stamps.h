@@ -38,9 +38,15 @@ class Stamps : ChannelReader {
     stamp_max_ = read_be64(*row);
     return std::optional(static_cast<types::StateVersion>(row->size() == 9 ? row->back() : 0));
   }
-  /// Also records that the state has the current version.
+  /// The version that `save` records. It is below the current one while a migration is incomplete.
+  types::StateVersion state_version() const { return state_version_; }
+  void set_state_version(types::StateVersion version) {
+    state_version_ = version;
+    save();
+  }
+  /// Also records the version of the state.
   void save() {
-    const Bytes row = be64(stamp_max_) + static_cast<char>(types::StateVersion::current);
+    const Bytes row = be64(stamp_max_) + static_cast<char>(state_version_);
     turn_.txn.put(Table::meta, meta_key(Meta::stamps, core_.number), row);
   }
 
@@ -85,6 +91,7 @@ class Stamps : ChannelReader {
   uint64_t stamp_max_ = 0;  ///< Latest explicit stamp of any operation.
   /// Upper bound on the timestamps of deletions dropped by compaction.
   uint64_t forgotten_ = 0;
+  types::StateVersion state_version_ = types::StateVersion::current;
 };
 
 }  // namespace ptwop::engine

@@ -5,6 +5,7 @@
 #include <unordered_set>
 
 #include "base/mutant.h"
+#include "engine/channel/entry_writer.h"
 #include "engine/lists/periods.h"
 #include "types/idempotency.h"
 #include "types/lww.h"
@@ -51,6 +52,17 @@ class BatchState final : public types::State {
   bool remember_;
   mutable std::unordered_set<Bytes> absent_;
 };
+
+/// Refuses a sender's `del` that no replica would honour. An entry in an unknown list may be the
+/// sender's own, because a sensor deletes its old lists.
+Result<void> check_senders_op(const ChannelCore& core, const types::Operation& op) {
+  const auto entry = types::log_deleted_entry(*core.type(), op);
+  const auto writer = entry ? entry_writer(core, *entry) : std::nullopt;
+  if (!writer || *writer == core.world.me.key()) return {};
+  return fail(Code::no_write_role,
+              "nothing was deleted: the entry is another writer's, and a member with the role send "
+              "may delete only its own. Delete it on a member with the role write");
+}
 
 }  // namespace
 
@@ -99,6 +111,8 @@ bool Writer::write(Write&& write) {
     return refuse(fail(Code::too_large, "the write is larger than 940 KiB: split it"));
   if (!admit && reads && ops.size() == 1)
     if (const auto ok = type.admit(state, ops[0]); !ok) return refuse(ok.error());
+  if (!reads && ops.size() == 1)
+    if (const auto ok = check_senders_op(core_, *type.read(ops[0])); !ok) return refuse(ok.error());
   auto keeping = prepare_node(type, state, ops, bytes);
   if (!keeping) {
     if (open_->ops.empty()) open_.reset();
@@ -128,7 +142,7 @@ bool Writer::write(Write&& write) {
 
 void Writer::add_op(const types::CrdtType& type, types::State& state, Bytes op) {
   const types::Causality causality{open_->node.seen, applier_.conflicts().tracker()};
-  const types::OpContext at{next_id(), world_.me.key(), &causality};
+  const types::OpContext at{next_id(), world_.me.key(), &causality, !open_->node.key.empty()};
   if (open_->stamped) {
     const auto stamp = type.stamp(state, at.id, op, stamps_.unseen());
     if (core_.ok_or_break(stamp) && *stamp) op = types::with_stamp(op, *stamp);

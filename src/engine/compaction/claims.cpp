@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "engine/channel/entry_writer.h"
 
 namespace ptwop::engine {
 namespace {
@@ -44,6 +45,18 @@ Claim read_claim(ipld::CborReader& in) {
     id.index = static_cast<uint32_t>(in.unsigned_integer());
   }
   return claim;
+}
+
+/// Like CrdtType::cover, which cannot tell whose `del` hides a `log` entry that is not applied.
+Result<types::Cover> cover_of(const ChannelCore& core, const types::StateReader& state,
+                              const types::OpId& id, const types::Operation& op, uint64_t floor,
+                              BytesView rest = {}) {
+  const types::CrdtType& type = *core.type();
+  PTWOP_TRY(types::Cover cover, type.cover(state, id, op, floor, rest));
+  if (cover.complete || !type.has(types::Feature::sequence)) return cover;
+  const types::OpId entry = types::log_deleted_entry(type, op).value_or(id);
+  PTWOP_TRY(const auto del, types::log_deletion(state, entry, entry_writer(core, entry)));
+  return del ? types::Cover{{*del}, true} : cover;
 }
 
 }  // namespace
@@ -130,9 +143,11 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
     if (rest && left[index].size() >= erased.size) continue;
     Claim claim = std::move(inherited[index]);
     if (!rest && !claim.empty()) turn_.txn.erase(Table::meta, key(id));
+    // A claim would keep another `del` valid in place of one that never had an effect.
+    if (may_be_ineffective(core_, node, *op)) continue;
     claim.push_back(erased);
     PTWOP_TRY(const types::Cover cover,
-              type.cover(applier_.state(), id, *op, erased.stamp, rest ? rest->value : ""));
+              cover_of(core_, applier_.state(), id, *op, erased.stamp, rest ? rest->value : ""));
     for (const types::OpId& write : cover.writes) PTWOP_CHECK(add(write, claim));
   }
   return {};
@@ -214,9 +229,8 @@ Result<bool> Claims::is_met(const types::OpId& id, BytesView bytes, const Claim&
   }
   if (erased.id.index < last_ops_.size() && last_ops_[erased.id.index].size() >= erased.size)
     return true;
-  PTWOP_TRY(const types::Cover cover,
-            core_.type()->cover(applier_.state(), id, *op,
-                                only_first ? erased.first_stamp : erased.stamp, {}));
+  PTWOP_TRY(const types::Cover cover, cover_of(core_, applier_.state(), id, *op,
+                                               only_first ? erased.first_stamp : erased.stamp));
   const auto is_remnant = [&](const types::OpId& write) {
     return Place(write) == Place(erased.id) && write.index <= erased.id.index;
   };
@@ -242,7 +256,7 @@ Result<bool> Claims::is_superseded(const Applier::Part& part) const {
     if (!op) continue;
     const types::OpId id = op_id(part.node, index);
     PTWOP_TRY(const types::Cover cover,
-              type.cover(applier_.state(), id, *op, type.stamp_of(id, *op), {}));
+              cover_of(core_, applier_.state(), id, *op, type.stamp_of(id, *op)));
     if (!cover.complete) return false;
   }
   return true;

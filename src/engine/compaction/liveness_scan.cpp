@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "engine/channel/entry_writer.h"
 #include "engine/lists/side_list.h"
 #include "types/kv.h"
 
@@ -17,6 +18,17 @@ constexpr size_t kUndecidedCost = 256;  ///< For the throttle, in operations.
 void raise(std::map<list::ListId, uint64_t>& numbers, const list::At& at) {
   uint64_t& number = numbers[at.list];
   number = std::max(number, at.position.number);
+}
+
+/// A sender's `del` of its own entry is judged like any other, so that it becomes a tombstone even
+/// if the entry is gone.
+types::OpContext context_to_judge(const ChannelCore& core, const list::Node& node, uint32_t index,
+                                  BytesView bytes) {
+  types::OpContext at = op_context(node, index);
+  if (node.key.empty()) return at;
+  const auto op = core.type()->read(bytes);
+  at.is_senders = !op || may_be_ineffective(core, node, *op);
+  return at;
 }
 
 /// About what an excerpt takes, compressed like the node.
@@ -111,7 +123,7 @@ Result<bool> LivenessScan::judge_part(Throttle& throttle) {
     if (!access::holds_op(part.ops, index)) continue;
     types::Verdict verdict;  // Other versions may need an operation that this one does not know.
     if (core_.type()->unknown(op) == types::CrdtType::Unknown::no) {
-      const types::OpContext at = op_context(node, index);
+      const types::OpContext at = context_to_judge(core_, node, index, op);
       PTWOP_TRY(verdict, judge_->judge(at, op));
       if (verdict.fate == Fate::needed && is_adopted)
         PTWOP_CHECK(judge_adopted(at.id, op, verdict));
@@ -240,7 +252,8 @@ Result<std::optional<std::vector<Bytes>>> LivenessScan::check_excerpt(const Appl
     // Its writer may have reduced it at an earlier time, and so by less.
     const auto theirs = core_.type()->read(op), ours = core_.type()->read(part.ops[index]);
     if (!theirs || theirs->key != ours->key || theirs->stamp != ours->stamp) return unusable;
-    PTWOP_TRY(const types::Verdict verdict, judge_->judge(op_context(part.node, index), op));
+    PTWOP_TRY(const types::Verdict verdict,
+              judge_->judge(context_to_judge(core_, part.node, index, op), op));
     if (verdict.op != reduced->second) return unusable;
   }
   return ops;

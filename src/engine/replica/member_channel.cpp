@@ -93,6 +93,7 @@ void MemberChannel::maintain() {
   const bool changed = std::exchange(members_changed_, false) || has_ended;
   forget_returned_members();
   if (changed) {
+    core_.break_if_failed(resume_migration(core_, applier_, stamps_));
     contacts_.on_members_changed();
     sensor_.on_members_changed();
     if (core_.carries()) eraser_.look();

@@ -1,6 +1,7 @@
 #include "engine/replica/migrations.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "access/excerpt.h"
@@ -8,6 +9,7 @@
 #include "base/mutant.h"
 #include "types/document.h"
 #include "types/keys.h"
+#include "types/log_deletions.h"
 #include "types/lww.h"
 
 namespace ptwop::engine {
@@ -21,6 +23,8 @@ class Migrations : ChannelPart {
   Result<void> apply_skipped_excerpts();
   Result<void> restore_partly_erased_node();
   Result<void> record_conflicts(types::StateVersion from);
+  /// Returns the version that the state has afterwards.
+  Result<types::StateVersion> restrict_senders_deletions();
 
  private:
   Result<void> note_hinted_documents();
@@ -140,6 +144,34 @@ Result<void> Migrations::note_shared_documents() {
   });
 }
 
+// Up to format 8, a sender's `del` hid any entry of a private log. This reads one node header per
+// deleting node, and visits no other entries.
+Result<types::StateVersion> Migrations::restrict_senders_deletions() {
+  using Sender = std::optional<list::PublicKey>;
+  constexpr size_t kCachedNodesMax = 65'536;
+  if (!core_.type() || !core_.type()->has(types::Feature::sequence) ||
+      membership_->manifest().is_public)
+    return types::StateVersion::current;
+  std::map<types::OpId, Sender> senders;  // By the ID of a node's first operation.
+  const auto sender_of = [&](types::OpId id) -> Result<Sender> {
+    id.index = 0;
+    if (const auto known = senders.find(id); known != senders.end()) return known->second;
+    PTWOP_TRY(const auto node, core_.counted(Place(id)));
+    if (!node) return fail(Code::corrupt, "an expected batch is missing from the store");
+    if (senders.size() == kCachedNodesMax) senders.clear();
+    return senders[id] = node->key.empty() ? Sender() : node->list.writer;
+  };
+  ChannelState state = applier_.state();
+  PTWOP_TRY(const types::RestrictedDeletions done,
+            types::log_restrict_deletions(state, *applier_.make_source(nullptr), sender_of));
+  if (done.returned > 0) {
+    applier_.reset_followers();
+    log::warn("engine", "restored log entries that a sender had deleted, but not written",
+              {{"channel", core_.view->address}, {"entries", done.returned}});
+  }
+  return done.unread > 0 ? types::StateVersion::conflicts : types::StateVersion::current;
+}
+
 }  // namespace
 
 Result<void> migrate_channel(ChannelCore& core, Applier& applier, Stamps& stamps,
@@ -155,7 +187,16 @@ Result<void> migrate_channel(ChannelCore& core, Applier& applier, Stamps& stamps
   if (from == StateVersion::first) PTWOP_CHECK(migrations.apply_skipped_excerpts());
   PTWOP_CHECK(migrations.restore_partly_erased_node());
   if (from < StateVersion::conflicts) PTWOP_CHECK(migrations.record_conflicts(from));
-  if (from < StateVersion::current) stamps.save();
+  if (from >= StateVersion::current) return {};
+  PTWOP_TRY(const StateVersion reached, migrations.restrict_senders_deletions());
+  stamps.set_state_version(reached);
+  return {};
+}
+
+Result<void> resume_migration(ChannelCore& core, Applier& applier, Stamps& stamps) {
+  if (stamps.state_version() == types::StateVersion::current) return {};
+  PTWOP_TRY(const auto reached, Migrations(core, applier).restrict_senders_deletions());
+  stamps.set_state_version(reached);
   return {};
 }
 

@@ -13,4 +13,7 @@ namespace ptwop::engine {
 Result<void> migrate_channel(ChannelCore& core, Applier& applier, Stamps& stamps,
                              std::optional<types::StateVersion> stored);
 
+/// Continues a migration that could not read all its nodes. Call it when keys may have arrived.
+Result<void> resume_migration(ChannelCore& core, Applier& applier, Stamps& stamps);
+
 }  // namespace ptwop::engine

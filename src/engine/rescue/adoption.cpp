@@ -242,8 +242,9 @@ std::optional<list::At> Adoption::reappend(const std::vector<Waiting>& nodes, bo
         last = writer_.write_control(
             {access::encode(one.compact),
              access::make_sums(*membership_, one.sums, world_.ports.entropy)});
-    } else if (only_needed && part.node.time < types::kTombstoneTimeEnd) {
-      // Such a node holds unrelated deletions, and a tombstone does not depend on its writer.
+    } else if (only_needed && part.node.time < types::kTombstoneTimeEnd && part.node.key.empty()) {
+      // Such a node holds unrelated deletions, and a tombstone does not depend on its writer. A
+      // sender's `del` does, whatever time its node states.
       std::vector<Bytes> tombstones;
       tombstones.reserve(needed.size());
       for (const uint32_t index : needed) tombstones.push_back(part.ops[index]);

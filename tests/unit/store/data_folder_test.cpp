@@ -19,7 +19,7 @@ TEST_CASE("a fresh folder is private and says its format") {
   REQUIRE(folder.ok());
   CHECK(mode_of(folder->path()) == 0700);
   CHECK(mode_of(folder->in("FORMAT")) == 0600);
-  CHECK(slurp(folder->in("FORMAT")).starts_with("ptwopdb data 8\nmade by ptwopd "));
+  CHECK(slurp(folder->in("FORMAT")).starts_with("ptwopdb data 9\nmade by ptwopd "));
 }
 
 TEST_CASE("one process at a time") {
@@ -39,7 +39,7 @@ TEST_CASE("a folder of format 3 opens, and its format is raised") {
   REQUIRE(open_folder(temp.data()).ok());
   spill(temp.data() + "/FORMAT", "ptwopdb data 3\nmade by ptwopd 0.1.0\n");
   CHECK(open_folder(temp.data()).ok());
-  CHECK(slurp(temp.data() + "/FORMAT").starts_with("ptwopdb data 8\n"));
+  CHECK(slurp(temp.data() + "/FORMAT").starts_with("ptwopdb data 9\n"));
 }
 
 TEST_CASE("another format, a damaged or a missing one is refused and nothing is changed") {
@@ -47,16 +47,16 @@ TEST_CASE("another format, a damaged or a missing one is refused and nothing is 
   REQUIRE(open_folder(temp.data()).ok());
   const std::string format = temp.data() + "/FORMAT";
   for (const std::string text :
-       {"ptwopdb data 9\nmade by ptwopd 7.7.7\n", "ptwopdb data 0\n", "ptwopdb data 2", "", "x"}) {
+       {"ptwopdb data 10\nmade by ptwopd 7.7.7\n", "ptwopdb data 0\n", "ptwopdb data 2", "", "x"}) {
     CAPTURE(text);
     spill(format, text);
     const auto refused = open_folder(temp.data());
     REQUIRE_FALSE(refused.ok());
     CHECK(refused.error().code == Code::corrupt);
     CHECK(slurp(format) == text);
-    if (text.starts_with("ptwopdb data 9")) {
-      CHECK(refused.error().message.find("format 9 (made by ptwopd 7.7.7)") != std::string::npos);
-      CHECK(refused.error().message.find("reads format 8") != std::string::npos);
+    if (text.starts_with("ptwopdb data 10")) {
+      CHECK(refused.error().message.find("format 10 (made by ptwopd 7.7.7)") != std::string::npos);
+      CHECK(refused.error().message.find("reads format 9") != std::string::npos);
     }
   }
   std::filesystem::remove(format);

@@ -1,8 +1,10 @@
 #include "types/log.h"
 
 #include "base/limits.h"
-#include "channel.h"
+#include "compacting.h"
 #include "ipld/dag_cbor.h"
+#include "types/keys.h"
+#include "types/log_deletions.h"
 
 using namespace ptwop;
 using namespace ptwop::test;
@@ -126,4 +128,124 @@ TEST_CASE("what is no log operation") {
   };
   CHECK(type.read(sized(limits::kValueBytesMax)).ok());
   CHECK_FALSE(type.read(sized(limits::kValueBytesMax + 1)).ok());
+}
+
+namespace {
+
+/// A `del` in list `list`, sealed as a sender's by the writer of list `writer`. It is not applied.
+Placed senders_del(Channel& channel, int list, int writer, uint64_t time, const Placed& entry) {
+  Placed out = channel.node(list, 1, time, {del(entry)})[0];
+  out.at.writer = channel.source.nodes.at({list_id(list), time}).writer = writer_of(writer);
+  out.at.is_senders = true;
+  return out;
+}
+
+}  // namespace
+
+TEST_CASE("a sender's del hides only its writer's entry, in every order of applying and undoing") {
+  Channel nodes(types::log_type());
+  const Placed entry = nodes.node(1, 1, 5, {log_add_op(cbor("1"))})[0];
+  enum { kEntry, kOwn, kOthers, kWriters, kAll };
+  const std::array<Placed, kAll> ops{entry, senders_del(nodes, 2, 1, 7, entry),
+                                     senders_del(nodes, 3, 3, 6, entry),
+                                     nodes.node(4, 1, 8, {del(entry)})[0]};
+  std::map<unsigned, MemoryState> states;  // By the set of applied operations.
+  const auto check = [&](const MemoryState& state, unsigned applied) {
+    CAPTURE(applied);
+    CHECK(listed(state) == ((applied & ~(1u << kOthers)) == 1u << kEntry ? "1 " : ""));
+    const MemoryState& first = states.try_emplace(applied, state).first->second;
+    CHECK(state.state == first.state);
+    CHECK(state.index == first.index);
+  };
+  check({}, 0);
+  std::array<size_t, kAll> order{kEntry, kOwn, kOthers, kWriters};
+  do {
+    unsigned applied = 0;
+    for (const size_t i : order) {
+      nodes.apply(ops[i]);
+      check(nodes.state, applied |= 1u << i);
+    }
+    for (const size_t i : order) {
+      nodes.undo(ops[i]);
+      check(nodes.state, applied &= ~(1u << i));
+    }
+  } while (std::ranges::next_permutation(order).found);
+}
+
+TEST_CASE("compaction restates a sender's del only if it hides its entry") {
+  Compacting c(types::log_type());
+  const Placed entry = c.add(1, 3, R"(["add",1])");
+  const Bytes row = types::op_id_bytes(entry.at.id);
+  const auto verdict = [&](const Placed& one, uint64_t horizon_ms = 0) {
+    return verdict_of(c, one, {.since_ms = 100, .horizon_ms = horizon_ms});
+  };
+  const auto cover = [&](uint64_t floor) {
+    return c.type.cover(c.state, entry.at.id, *c.type.read(entry.op), floor, {})->writes;
+  };
+  const auto hidden_stamp = [&] { return c.type.fingerprint(c.state, row, 0)->hidden_stamp; };
+
+  const Placed others = c.add(senders_del(c, 3, 3, at_ms(4), entry));
+  CHECK(verdict(entry).fate == Fate::needed);
+  CHECK(verdict(others).fate == Fate::dead);
+  CHECK(verdict(others).by == std::vector{entry.at.id});
+  CHECK(cover(0) == std::vector{entry.at.id});
+  CHECK(cover(1).empty());
+  CHECK(hidden_stamp() == 0);
+
+  const Placed own = c.add(senders_del(c, 2, 1, at_ms(5), entry));
+  CHECK(verdict(entry).fate == Fate::dead);
+  CHECK(verdict(entry).by == std::vector{own.at.id});
+  CHECK(verdict(own).fate == Fate::restated);
+  CHECK(verdict(others).fate == Fate::needed);
+  CHECK(cover(1) == std::vector{own.at.id});
+
+  const Placed writers = c.write(4, 1, at_ms(6), del(entry));
+  CHECK(verdict(entry).by == std::vector{own.at.id});
+  CHECK(verdict(own).fate == Fate::restated);
+  CHECK(verdict(others).fate == Fate::dead);
+  CHECK(verdict(others).by == std::vector{writers.at.id});
+  const uint64_t with_writers = hidden_stamp();
+  c.undo(writers);
+  const uint64_t with_own = hidden_stamp();
+  CHECK(with_own != with_writers);
+
+  // The state no longer tells whose entry it was.
+  c.erase(entry);
+  CHECK(hidden_stamp() == with_own);
+  CHECK((hidden_stamp() >> 16) == 3);
+  for (const Placed& one : {own, others}) {
+    CHECK(verdict(one, 3).fate == Fate::needed);
+    CHECK(verdict(one, 4).fate == Fate::dead);
+  }
+  c.erase(own);
+  CHECK(hidden_stamp() != with_own);
+}
+
+TEST_CASE("a state in which a sender's del hid any entry is converted, as far as it can be read") {
+  Channel now(types::log_type()), old(types::log_type());
+  std::map<types::OpId, list::PublicKey> senders;
+  constexpr int kEntries = 1'200;  // More than one page of rows.
+  for (uint64_t number = 1; number <= kEntries; ++number) {
+    const Placed entry = now.write(1, number, number, log_add_op(cbor("1")));
+    old.apply(entry);
+    Placed op = senders_del(now, 2, number % 2 ? 1 : 2, number, entry);
+    now.apply(op);
+    senders[op.at.id] = op.at.writer;
+    op.at.is_senders = false;
+    old.apply(op);
+  }
+  bool can_read = false;
+  const auto sender_of = [&](const types::OpId& id) -> Result<std::optional<list::PublicKey>> {
+    if (!can_read && id.time <= 2) return fail(Code::no_read_key, "a key is missing");
+    return std::optional(senders.at(id));
+  };
+  auto done = types::log_restrict_deletions(old.state, now.source, sender_of);
+  CHECK(done->returned == kEntries / 2 - 1);
+  CHECK(done->unread == 2);
+  can_read = true;
+  done = types::log_restrict_deletions(old.state, now.source, sender_of);
+  CHECK(done->returned == 1);
+  CHECK(done->unread == 0);
+  CHECK(old.state.state == now.state.state);
+  CHECK(old.state.index == now.state.index);
 }
