@@ -38,11 +38,6 @@ std::string shown(const Place& place) {
 
 }  // namespace
 
-bool hides_entry(const RowWrite& write, const list::Node& entry) {
-  return write.operation->kind == Operation::Kind::hide &&
-         (write.node->key.empty() || write.node->list.writer == entry.list.writer);
-}
-
 std::optional<Operation> read_operation(std::string_view type, BytesView encoded) {
   ipld::CborReader in(encoded);
   Operation op;

@@ -50,7 +50,10 @@ struct RowWrite {
 };
 
 /// True if `write` deletes the entry `entry`. A sender can delete only its own entries.
-bool hides_entry(const RowWrite& write, const list::Node& entry);
+inline bool hides_entry(const RowWrite& write, const list::Node& entry) {
+  return write.operation->kind == Operation::Kind::hide &&
+         (write.node->key.empty() || write.node->list.writer == entry.list.writer);
+}
 
 /// An operation of a channel of this type; nothing if it is none.
 std::optional<Operation> read_operation(std::string_view type, BytesView encoded);

@@ -23,6 +23,19 @@ struct SendersLog : Erasing {
   engine::Written del(size_t i, const std::string& id) {
     return apply(i, {*types::log_del_op(id), *types::log_del_op(id)});
   }
+  /// Gives the sender's list a dead value, without which a purge would not compact it.
+  std::string add_and_delete() {
+    std::string id = add(kSender, "dead");
+    del(kSender, id);
+    return id;
+  }
+  /// True if a deletion in the list of `written` is applied on the admin's replica.
+  bool has_deletions_of(const engine::Written& written) {
+    const list::ListId list = list::At::from_token(written.at)->list;
+    return std::ranges::any_of(rows(0, engine::Table::index), [&](const auto& row) {
+      return row.first.find(list.view(), 1 + types::kOpIdBytes) != Bytes::npos;
+    });
+  }
   std::string entries(size_t i) {
     const engine::StateView state((*this)[i].store(), number(i));
     const auto page = types::log_list(state, {}, 100, false);
@@ -32,7 +45,9 @@ struct SendersLog : Erasing {
     return out;
   }
   uint32_t number(size_t i) { return (*this)[i]->directory().find("c")->number; }
-  auto rows(size_t i, engine::Table table) { return (*this)[i].store().dump(table, number(i)); }
+  std::map<Bytes, Bytes> rows(size_t i, engine::Table table) {
+    return (*this)[i].store().dump(table, number(i));
+  }
   void purge_all() {
     run_ms(1'000);
     REQUIRE(purge(0).ok());
@@ -124,12 +139,19 @@ TEST_CASE_FIXTURE(SendersLog, "sender's del: compaction restates only the effect
   const std::string theirs = add(kWriter, "theirs"), own = add(kSender, "own");
   (*this)[kSender].restart();
   run_ms(5'000);
-  del(kSender, theirs);
+  SUBCASE("while the entry is stored") {}
+  SUBCASE("after the entry was erased") {
+    del(kSender, own);
+    purge_all();
+    REQUIRE(erased(0) == 1);
+    REQUIRE(tombstones().empty());
+  }
+  const engine::Written ineffective = del(kSender, theirs);
   del(kSender, own);
+  const std::string dead = add_and_delete();
   purge_all();
-  CHECK(erased(0) >= 2);
-  CHECK(tombstones() == std::set{own});
-  CHECK(rows(0, engine::Table::index).size() == 1);
+  CHECK(tombstones() == std::set{own, dead});
+  CHECK_FALSE(has_deletions_of(ineffective));
   CHECK(copies((*this)[kWriter]) == 0);
   check_everywhere("theirs ");
 }
@@ -148,7 +170,7 @@ TEST_CASE_FIXTURE(SendersLog, "sender's del: compaction before the entry arrives
   (*this)[author].set_online(true);
   run_ms(5'000);
   del(kSender, *added.result.id);
-  del(kSender, add(kSender, "dead"));
+  add_and_delete();
   purge_all();
   CHECK(erased(0) >= 1);
   import(0, {block});
@@ -170,32 +192,27 @@ TEST_CASE_FIXTURE(SendersLog, "sender's del: an excerpt of its node is sealed as
 
 // A claim keeps the deletion that has replaced an erased write valid, if that is cut off later.
 TEST_CASE_FIXTURE(SendersLog, "sender's del: only the effective one takes part in claims") {
-  const auto claims = [&](const Bytes& list) {
-    const Bytes prefix = engine::meta_key(engine::Meta::claim, number(0));
-    size_t count = 0;
-    REQUIRE(engine::scan_prefix((*this)[0].store(), engine::Table::meta, prefix,
-                                [&](BytesView, BytesView claim) {
-                                  count += claim.find(list) != BytesView::npos;
-                                  return true;
-                                })
-                .ok());
-    return count;
+  const auto is_claimed = [&](const list::Node& node) {
+    const Bytes id = types::op_id_bytes(engine::op_id(node, 0));
+    const Bytes key = engine::meta_key(engine::Meta::claim, number(0), id);
+    return (*this)[0].store().get(engine::Table::meta, key)->has_value();
   };
   const std::string own = add(kSender, "own");
   (*this)[kSender].restart();
   run_ms(5'000);
-  del(kSender, own);
+  const list::Node effective = node_of(kSender, del(kSender, own));
   (*this)[kSender].restart();
   run_ms(5'000);
-  // The live entry keeps the deleted one in its node, because their writer is away.
+  // This entry is not erased, because it shares a node with a live one and its writer is away.
   const std::string theirs = *apply(kWriter, {add_op("theirs"), add_op("live")}).result.id;
-  const list::Node ineffective = node_of(kSender, del(kSender, theirs));
+  const engine::Written ineffective = del(kSender, theirs);
+  add_and_delete();
   (*this)[kWriter].set_online(false);
-  del(0, theirs);
+  const list::Node admins = node_of(0, del(0, theirs));
   purge_all();
-  CHECK(claims(Bytes(types::log_id_from(own)->list.view())) == 1);
-  CHECK(claims(Bytes(ineffective.id.view())) == 0);
-  CHECK(tombstones() == std::set{own, theirs});
+  REQUIRE_FALSE(has_deletions_of(ineffective));
+  CHECK(is_claimed(effective));
+  CHECK_FALSE(is_claimed(admins));
 }
 
 TEST_CASE_FIXTURE(SendersLog,
