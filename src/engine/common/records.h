@@ -190,7 +190,7 @@ inline types::OpId op_id(const list::Node& node, uint32_t index) {
   return {node.time, node.id, node.number, index};
 }
 inline types::OpContext op_context(const list::Node& node, uint32_t index) {
-  return {op_id(node, index), node.list.writer};
+  return {op_id(node, index), node.list.writer, nullptr, !node.key.empty()};
 }
 
 /// The first key after all that start with `prefix`; empty when there is none.
