@@ -34,18 +34,16 @@ def live(names):
 
 # The Python suites of the quick check, besides those in tests/unit that are not in SLOW_UNITS.
 QUICK = live("""
-    backup_kubo
-    backup_monitor backup_quick changes changes_compaction changes_fleet changes_replicas client_disconnect client_outages clients
-    conflict_histories connection_scenarios copied_folder ctl ctl_child_processes ctl_csv ctl_keep ctl_lock ctl_stop_and_invite cut_off
-    ctl_whole_results data dbapi dbapi_subclasses doctor_advice doctor_findings documents expired_invitation first_sync first_sync_waits
-    gateway gateway_writes generated_sensors go_client history_and_revert http http_headers idempotency index_builds intermittent_members
-    kv_cache last_copy limits load_dump load_dump_cells load_dump_tables manual_commands many_lists_conflicts members mirror_model_quick
-    machine_list machines
-    mirror_quick names nat_and_dht node_client own_schema owned owned_paths page_quick purge python_client query query_random raft
-    raft_snapshot raft_voters raft_wait readme_examples released_data released_programs repair restore retention retention_clock_jump rpc
-    shell_recipes signed_records silent_members sql sql_cursors sql_functions sql_import sql_lock sql_pragma_flags sql_read_only
-    sql_scripts sql_shell sql_split sql_timeouts sqlite_oracle start streams sync sync_state tables tables_import testing_helpers
-    waiting_requests wrong_clocks
+    backup_kubo backup_monitor backup_quick changes changes_compaction changes_fleet changes_replicas client_disconnect client_outages
+    clients conflict_histories connection_scenarios copied_folder ctl ctl_child_processes ctl_csv ctl_keep ctl_lock ctl_stop_and_invite
+    ctl_whole_results cut_off data dbapi dbapi_subclasses doctor_advice doctor_findings documents expired_invitation first_sync
+    first_sync_waits gateway gateway_writes generated_sensors go_client history_and_revert http http_headers idempotency index_builds
+    intermittent_members kv_cache last_copy limits load_dump load_dump_cells load_dump_tables machine_list machines manual_commands
+    many_lists_conflicts members mirror_model_quick mirror_quick names nat_and_dht node_client own_schema owned owned_paths page_quick purge
+    python_client query query_random raft raft_snapshot raft_voters raft_wait readme_examples released_data released_programs repair restore
+    retention retention_clock_jump rpc shell_recipes signed_records silent_members sql sql_cursors sql_functions sql_import sql_lock
+    sql_pragma_flags sql_read_only sql_scripts sql_shell sql_split sql_timeouts sqlite_oracle start streams sync sync_state tables
+    tables_import testing_helpers waiting_requests wrong_clocks
 """) | {"crash damage", "crash kill", "crash order"}
 SLOW_UNITS = {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
 # --deep repeats these suites of the quick check with more kills. It also repeats those that have a short form (support/slow.py).

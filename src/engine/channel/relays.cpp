@@ -32,7 +32,7 @@ Result<void> may_offer_relay(const access::Membership& membership, const PeerRel
   return {};
 }
 
-void add_relay_facts(const Channel& channel, const World& world, const PeerReleases& releases,
+void add_relay_facts(Channel& channel, const World& world, const PeerReleases& releases,
                      ChannelFacts& to) {
   const access::Membership* membership = channel.membership();
   if (!membership) return;
@@ -40,8 +40,9 @@ void add_relay_facts(const Channel& channel, const World& world, const PeerRelea
   for (const access::Member& member : membership->members())
     if (lacks_relays(releases, member.id)) to.before_relays.push_back(access::did_from(member.id));
   for (const auto& [key, peer] : channel.talk().replicator().peers())
-    if (peer.is_carrier() && membership->role(key) == access::Role::send)
-      to.carrying_senders.push_back(access::did_from(key));
+    if (peer.is_carrier() && membership->role(key) == access::Role::send &&
+        channel.last_write_ms(key) == 0)
+      to.idle_senders.push_back(access::did_from(key));
   if (membership->revoked(me))
     for (const access::MemberEvent& event : membership->history())
       if (event.id == me && event.role != access::Role::none)

@@ -20,7 +20,7 @@ Result<void> may_offer_relay(const access::Membership& membership, const PeerRel
                              const std::optional<list::PublicKey>& grantee = {});
 
 /// Sets the facts on hubs and relays.
-void add_relay_facts(const Channel& channel, const World& world, const PeerReleases& releases,
+void add_relay_facts(Channel& channel, const World& world, const PeerReleases& releases,
                      ChannelFacts& to);
 
 }  // namespace ptwop::engine

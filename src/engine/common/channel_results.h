@@ -218,8 +218,8 @@ struct ChannelFacts {
   std::map<uint32_t, std::string> kept_databases = {};
   bool has_discarded_writes = false;     ///< See Engine::discarded_writes.
   uint64_t purge_awaiting_admin_ms = 0;  ///< See Compactor::purge_awaiting_admin_ms.
-  /// The members with the role `send` that have shown that they store all lists.
-  std::vector<std::string> carrying_senders = {};
+  /// The members with the role `send` that store all lists, and have never written.
+  std::vector<std::string> idle_senders = {};
   std::vector<std::string> before_relays = {};  ///< Members on a release without the role `relay`.
   std::string former_role = {};   ///< If this daemon is revoked: the last role that it was granted.
   bool has_relay_ticket = false;  ///< An invitation to the role `relay` is open.

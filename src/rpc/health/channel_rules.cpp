@@ -209,8 +209,8 @@ void check_peers(const Facts& facts, const ChannelFacts& channel, const Report& 
   const std::string advice = connection_advice(facts, *channel.info.channel);
   if (channel.members.size() == 1 && channel.members[0].id == facts.identity)
     report.note("the channel has no other members yet",
-                fmt::format("ptwopctl channel invite {} ROLE; then on the other machine: ptwopctl "
-                            "channel join INVITATION",
+                fmt::format("ptwopctl member invite NAME {}:ROLE; then on the other machine: "
+                            "ptwopctl channel join INVITATION",
                             shell_quoted(report.channel)));
   else if (!facts.kubo.connected)
     report.note("no other replica can be reached without Kubo");

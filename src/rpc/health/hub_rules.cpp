@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "base/phrases.h"
@@ -67,16 +68,11 @@ void check_relays(const Facts& facts, const engine::ChannelFacts& channel, const
           "Upgrade ptwopd there. The hub then joins, unless its invitation has expired.");
     return;
   }
-  // A sensor may store the whole channel too, but it writes.
-  const std::set<std::string_view> carriers(channel.carrying_senders.begin(),
-                                            channel.carrying_senders.end());
-  for (size_t shown = 0; const engine::Member& member : channel.members)
-    if (carriers.contains(member.id) && member.wrote_ms == 0 && ++shown <= kMovesShownMax)
-      report.note(
-          fmt::format("{} stores the whole channel and has written nothing, like a hub, but "
-                      "its role send lets it change the data",
-                      member.id),
-          move_advice(channel, member.id));
+  for (const std::string& hub : channel.idle_senders | std::views::take(kMovesShownMax))
+    report.note(fmt::format("{} stores the whole channel and has written nothing, like a hub, but "
+                            "its role send lets it change the data",
+                            hub),
+                move_advice(channel, hub));
 }
 
 void check_hub(const Facts& facts, const Report& report) {

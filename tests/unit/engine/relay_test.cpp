@@ -106,12 +106,18 @@ TEST_CASE_FIXTURE(NatFleet, "relay: the health rules can tell a hub from a senso
   const auto facts = [this](size_t i) {
     return *(*this)[i]->inspect("c", engine::ShownLists::cut_off);
   };
-  CHECK(facts(kOffice).carrying_senders == std::vector{(*this)[kHub].did()});
+  CHECK(facts(kOffice).idle_senders == std::vector{(*this)[kHub].did()});
   CHECK(facts(kHub).former_role.empty());
   revoke_hub();
   run_ms(10'000);
-  CHECK(facts(kOffice).carrying_senders.empty());
+  CHECK(facts(kOffice).idle_senders.empty());
   CHECK(facts(kHub).former_role == "send");
+}
+
+TEST_CASE_FIXTURE(NatFleet, "relay: a sender that writes is not taken for a hub") {
+  REQUIRE((*this)[kHub].put("c", "k", "1").ok());
+  run_ms(10'000);
+  CHECK((*this)[kOffice]->inspect("c", engine::ShownLists::cut_off)->idle_senders.empty());
 }
 
 TEST_CASE_FIXTURE(NatFleet, "relay: a revoked hub is not passed on, and goes once another works") {

@@ -327,14 +327,13 @@ TEST_CASE_FIXTURE(Healthy, "health: a revoked hub is not told to ask for the key
 TEST_CASE_FIXTURE(Healthy, "health: an admin is told how to move a hub to the role relay") {
   channel.members[1].role = "send";
   channel.members[0].version = channel.members[1].version = "0.8.0";
-  channel.carrying_senders = {"did:key:you"};
+  channel.idle_senders = {"did:key:you"};
   CHECK(found() == "channel/note");
   CHECK(says("did:key:you relay."));
   CHECK_FALSE(says("unknown"));
   channel.members.push_back({"did:key:away", "send", 3});
   CHECK(says("The release is unknown for did:key:away."));
-  SUBCASE("it is a sensor") { channel.carrying_senders.clear(); }
-  SUBCASE("it writes") { channel.members[1].wrote_ms = kToday; }
+  SUBCASE("it is a sensor, or writes") { channel.idle_senders.clear(); }
   SUBCASE("it may vote") { view.type = types::find_type("raft"); }
   SUBCASE("this daemon is no admin") { channel.members[0].role = "write"; }
   SUBCASE("a member runs 0.7.0") {
