@@ -1,5 +1,5 @@
 // The deletions of a `log` channel, for the engine. A `del` in a node that is sealed as a sender's
-// hides only an entry of the same writer (README.md, "Deletions in a log").
+// hides only an entry of the same writer (types/README.md, "Deletions in a log").
 #pragma once
 #include "types/type.h"
 
