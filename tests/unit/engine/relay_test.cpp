@@ -115,7 +115,7 @@ TEST_CASE_FIXTURE(NatFleet, "relay: the health rules can tell a hub from a senso
 }
 
 TEST_CASE_FIXTURE(NatFleet, "relay: a sender that writes is not taken for a hub") {
-  REQUIRE((*this)[kHub].put("c", "k", "1").ok());
+  REQUIRE((*this)[kHub].write("c", types::kv_type(), {put_op(1, "own")}).ok());
   run_ms(10'000);
   CHECK((*this)[kOffice]->inspect("c", engine::ShownLists::cut_off)->idle_senders.empty());
 }
