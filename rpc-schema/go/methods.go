@@ -3069,7 +3069,7 @@ type LogListResult struct {
 type MemberConnectResult struct {
 	Channels  []string `json:"channels"`
 	Addresses []string `json:"addresses"`
-	// Present if none of the addresses is public.
+	// Present if `host` is not given, and none of the addresses is public.
 	Warning string `json:"warning,omitzero"`
 }
 
@@ -3078,7 +3078,7 @@ type MemberInviteResult struct {
 	ExpiresMs  int64  `json:"expires_ms"`
 	Invitation string `json:"invitation"`
 	// Present if the invitation has no address that another machine can use, if a member already has
-	// the name, or if all channels are public.
+	// the name, if a channel has no quorum, or if all channels are public.
 	Warning string `json:"warning,omitzero"`
 }
 
@@ -3151,7 +3151,8 @@ type MemberRevokeResult struct {
 	Remaining []string `json:"remaining"`
 	// The ids of the invitations that were cancelled; absent if there are none.
 	CancelledTickets []string `json:"cancelled_tickets,omitzero"`
-	// Present if channels remain or could not be checked, or if writes may be cut off.
+	// Present if channels remain or could not be checked, if writes may be cut off, or if only an
+	// invitation had the name.
 	Warning string `json:"warning,omitzero"`
 }
 

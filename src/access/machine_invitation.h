@@ -6,8 +6,9 @@
 // is therefore useless in the others.
 //
 // Text: "ptwop-invitation:" and the multibase base32 of a strict DAG-CBOR map, then the addresses
-// as after a ticket.
-//   {"seed": 32 bytes, "expires": ms, "version": 1,
+// as after a ticket. "check" begins the SHA-256 of the same text with zeros in its place. Without
+// it, a copying error could make the machine join a channel that does not exist.
+//   {"seed": 32 bytes, "check": 4 bytes, "expires": ms, "version": 1,
 //    "channels": [[CID bytes, name, role, whether the machine stores the data of others]…]}
 #pragma once
 #include "access/ticket.h"
@@ -30,7 +31,10 @@ struct MachineInvitation {
 
 /// Leaves out the addresses that do not fit.
 std::string text_of(const MachineInvitation& invitation);
-/// Accepts only the canonical form. Error: invalid_params, which does not quote the text.
+/// True if `text` begins like such an invitation.
+bool is_machine_invitation(std::string_view text);
+/// Ignores white space, such as the line breaks of an email. Error: invalid_params, which does not
+/// quote the text.
 Result<MachineInvitation> machine_invitation_from(std::string_view text);
 
 /// Where the machine that has an invitation listens. It holds no secret.

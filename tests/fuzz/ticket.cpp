@@ -10,7 +10,8 @@ int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const BytesView text = fuzz::view(data, size);
   if (const auto claim = access::read_claim(text)) (void)access::proves(*claim, {});
   if (const auto invitation = access::machine_invitation_from(text))
-    fuzz::expect(access::text_of(*invitation) == text, "an invitation has one form");
+    fuzz::expect(access::machine_invitation_from(access::text_of(*invitation)).ok(),
+                 "an invitation can be written again");
   if (const auto reachable = access::reachable_at_from(text))
     fuzz::expect(access::text_of(*reachable) == text, "reachable_at has one form");
   const auto ticket = access::ticket_from(text);

@@ -163,6 +163,11 @@ std::optional<Invitations::Offer> Invitations::offered(const list::PublicKey& ne
   if (const access::Invite* invite = membership_->invite(by)) {
     if (invite->op.expires_ms < world_.wall_ms() || (invite->op.once && membership_->used(by)))
       return {};
+    // The tickets of a machine's invitation share their key, and all go to the same machine.
+    if (const auto use = world_.ticket_uses.find(by); use != world_.ticket_uses.end() &&
+                                                      use->second.channel != record_.cid &&
+                                                      use->second.holder != newcomer)
+      return {};
     offer = {invite->op.role, invite->op.once, false};
   } else if (membership_->may_revoke(world_.me.key(), by)) {
     offer = {membership_->role(by), false, true};
@@ -237,6 +242,7 @@ void Invitations::give(const list::PublicKey& newcomer, const list::PublicKey& t
                                       offer.once ? std::optional(ticket) : std::nullopt);
   if (!ops) return refuse(ops.error());
   writer_.write_control(*ops);
+  if (offer.once) world_.ticket_uses[ticket] = {newcomer, record_.cid};
   if (offer.moved) {
     if (const auto revocation = roles_.revocation_of(ticket)) writer_.write_control(*revocation);
     const access::NameOp name{newcomer, membership_->known_members().by_key[ticket].name};

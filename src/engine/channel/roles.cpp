@@ -150,6 +150,8 @@ Result<void> Roles::set_limits() {
   const access::PublicKey& me = world_.me.key();
   bool needs_repair = false;
   if (membership_->is_admin(me)) {
+    for (const auto& [ticket, holder] : membership_->redeemed_tickets())
+      world_.ticket_uses[ticket] = {holder, record_.cid};
     PTWOP_TRY(const bool renews, needs_epoch(*membership_, lists_));
     needs_repair = !half_revoked().empty() || (renews && !membership_->open_heads().empty()) ||
                    (membership_->readable() && !membership_->lacking().empty());

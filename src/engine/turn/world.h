@@ -35,6 +35,12 @@ struct World {
   uint64_t stamp_tail = 1;
   uint64_t tickets = 0;  ///< The last request ID passed to BlockStore::put.
   uint32_t next_number = 1;
+  struct TicketUse {
+    list::PublicKey holder;
+    ipld::Cid channel;
+  };
+  /// The single-use tickets that were redeemed in the channels of which this daemon is an admin.
+  std::map<list::PublicKey, TicketUse> ticket_uses;
   /// Set when a damaged node was repaired, so that caches derived from it are cleared.
   bool mended = false;
   /// Set while a repair applies stored nodes again. They are not late, no other node can arrive,

@@ -269,12 +269,14 @@ Result<void> channel_set(Request& request, const ChannelSetParams& params) {
 }
 
 Result<void> channel_join(Request& request, const ChannelJoinParams& params) {
-  if (params.address.starts_with(access::kMachineInvitationPrefix))
-    return join_as_machine(params, request);
+  if (access::is_machine_invitation(params.address)) return join_as_machine(params, request);
   if (params.address.starts_with(access::kTicketPrefix))
     PTWOP_CHECK(access::invitation_from(params.address));
-  else
-    PTWOP_CHECK(check_address(params.address));
+  else if (!check_address(params.address))
+    return fail(Code::invalid_params,
+                "Nothing was joined. Give only the invitation, which begins with "
+                "\"ptwop-invitation:\" or \"ptwop-ticket:\". Or give the channel's address, which "
+                "is \"/ptwop/\" followed by the CID of its manifest.");
   engine::JoinOptions options{.carry = params.carry.value_or(true)};
   if (params.via) {
     PTWOP_TRY(options.via, split_addresses(*params.via));

@@ -33,10 +33,6 @@ Result<void> share_name(const std::string& did, const std::string& name, Request
     return fail(Code::not_found,
                 "That identity is in no private channel of which this daemon is an admin, so "
                 "nothing was changed. Without share=true, it gets a local name.");
-  if (const auto others = MachineNames(backend).members_named(name, did); !others.empty())
-    return fail(Code::exists,
-                "\"{}\" is already the name of {}, so nothing was changed. Choose another name.",
-                name, first_names(others));
   const auto finish = [=, &backend, later = request.later()](engine::Engine&, const auto& results) {
     std::vector<std::string> names;
     for (size_t i = 0; i < channels.size(); ++i) {
@@ -66,6 +62,10 @@ Result<void> member_name(Request& request, const MemberNameParams& params) {
   const std::string did(params.did), name(params.name.value_or(""));
   PTWOP_CHECK(access::key_from_did(did));
   if (params.name) PTWOP_CHECK(check_member_name(name));
+  if (const auto others = MachineNames(request.backend).members_named(name, did); !others.empty())
+    return fail(Code::exists,
+                "\"{}\" is already the name of {}, so nothing was changed. Choose another name.",
+                name, first_names(others));
   if (params.share) return share_name(did, name, request);
   request.backend.work([&names = request.backend.member_names, did, name, later = request.later()] {
     later.answer(names.set(did, name), "{}");

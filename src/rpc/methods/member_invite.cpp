@@ -145,15 +145,23 @@ Result<void> member_invite(Request& request, const MemberInviteParams& params) {
       engine.open_ticket(address_of(part.ticket), part.ticket, name, std::move(done));
     };
     const auto respond = [made = *invitation, warning, later](engine::Engine&, const auto& opened) {
-      for (size_t i = 0; i < opened.size(); ++i)
-        if (!opened[i])
-          return later.fail(fail(opened[i].error().code,
-                                 "No invitation was created, because of the channel \"{}\": {}",
-                                 made.parts[i].ticket.name, opened[i].error().message));
+      std::string warnings = warning;
+      for (size_t i = 0; i < opened.size(); ++i) {
+        if (opened[i]) continue;
+        const std::string& channel = made.parts[i].ticket.name;
+        if (const Error& error = opened[i].error(); error.code != Code::outcome_unknown)
+          return later.fail(fail(error.code,
+                                 "The invitation failed in \"{}\": {} If member list shows it, "
+                                 "nobody can use it.",
+                                 channel, error.message));
+        add_warning(warnings, fmt::format("The channel \"{}\" has no quorum, so the machine may "
+                                          "not be able to use it until it has one.",
+                                          channel));
+      }
       later.respond([&](json::Writer& w) {
         w.members("id", access::did_from(made.key()), "expires_ms",
                   made.parts.front().ticket.expires_ms, "invitation", access::text_of(made));
-        if (!warning.empty()) w.members("warning", warning);
+        if (!warnings.empty()) w.members("warning", warnings);
       });
     };
     gather<std::string>(backend, invitation->parts, open, respond);
@@ -202,6 +210,7 @@ Result<void> join_as_machine(const ChannelJoinParams& params, Request& request) 
 Result<void> member_connect(Request& request, const MemberConnectParams& params) {
   Backend& backend = request.backend;
   PTWOP_TRY(access::ReachableAt reachable, access::reachable_at_from(params.reachable_at));
+  const std::string warning = params.host ? "" : reach_warning(reachable.addresses);
   if (params.host) {
     PTWOP_TRY(reachable.addresses, at_host(reachable.addresses, *params.host));
   }
@@ -209,8 +218,8 @@ Result<void> member_connect(Request& request, const MemberConnectParams& params)
     return fail(Code::invalid_params,
                 "That machine is reachable only through a relay, which carries no channel data. "
                 "Nothing was changed. Let its Kubo listen on a port, and join there again.");
-  const auto connect = [&backend, reachable, later = request.later()](engine::Engine& engine,
-                                                                      const AllMembers& all) {
+  const auto connect = [&backend, reachable, warning, later = request.later()](
+                           engine::Engine& engine, const AllMembers& all) {
     std::vector<engine::ChannelRef> channels;
     for (const auto& [channel, members] : all.channels)
       if (has_ticket(members, access::did_from(reachable.invitation))) channels.push_back(channel);
@@ -222,8 +231,8 @@ Result<void> member_connect(Request& request, const MemberConnectParams& params)
     const auto add = [&](const engine::ChannelRef& channel, engine::Done<engine::ChannelRef> done) {
       engine.join(channel->address, "", std::move(done), {.via = reachable.addresses});
     };
-    const auto respond = [addresses = reachable.addresses, later](engine::Engine&,
-                                                                  const auto& added) {
+    const auto respond = [addresses = reachable.addresses, warning, later](engine::Engine&,
+                                                                           const auto& added) {
       std::vector<std::string> names;
       for (const auto& channel : added) {
         if (!channel) return later.fail(channel.error());
@@ -231,8 +240,7 @@ Result<void> member_connect(Request& request, const MemberConnectParams& params)
       }
       later.respond([&](json::Writer& w) {
         w.members("channels", names, "addresses", addresses);
-        if (const std::string warning = reach_warning(addresses); !warning.empty())
-          w.members("warning", warning);
+        if (!warning.empty()) w.members("warning", warning);
       });
     };
     gather<engine::ChannelRef>(backend, channels, add, respond);

@@ -47,13 +47,15 @@ std::vector<RevokeStep> plan_revocation(const RevokeTarget& target, const AllMem
 
 /// Returns a warning if `id` is an invitation that has been used, or else an empty string.
 std::string use_warning(const std::string& id, const AllMembers& all) {
+  std::set<std::string> holders;
   for (const ChannelMembers& one : all.channels)
     if (const auto holder = one.members.redeemed.find(id); holder != one.members.redeemed.end())
-      return fmt::format(
-          "A machine has already used that invitation, and was not revoked. To revoke it, run: "
-          "ptwopctl member revoke {}",
-          holder->second);
-  return "";
+      holders.insert(holder->second);
+  if (holders.empty()) return "";
+  return fmt::format(
+      "That invitation has already been used, and no machine was revoked. To do that, run: "
+      "ptwopctl member revoke {}",
+      fmt::join(holders, "; ptwopctl member revoke "));
 }
 
 /// The results of all steps. The sets hold the names of channels, except for `cancelled`.
@@ -71,12 +73,14 @@ struct RevokeOutcome {
     const Error& error = result.error();
     if (error.code == Code::not_found) return;  // Another admin's revocation has just arrived.
     if (!remaining.insert(channel).second) return;
-    warnings.push_back(
-        fmt::format("It {} in \"{}\": {}.",
-                    step.is_ticket                        ? "can still use its invitation"
-                    : error.code == Code::outcome_unknown ? "may keep its role"
-                                                          : "keeps its role",
-                    channel, error.message.substr(0, error.message.find_last_not_of('.') + 1)));
+    const std::string_view state = step.is_ticket ? "can still use its invitation"
+                                   : error.code == Code::outcome_unknown ? "may keep its role"
+                                                                         : "keeps its role";
+    const std::string cause =
+        error.code == Code::no_majority
+            ? "the channel has no quorum, which ptwopctl doctor explains"
+            : error.message.substr(0, error.message.find_last_not_of('.') + 1);
+    warnings.push_back(fmt::format("It {} in \"{}\": {}.", state, channel, cause));
     if (error.code != Code::not_admin && !failure) failure = error;
   }
 
@@ -117,6 +121,9 @@ void revoke_everywhere(Backend& backend, const RevokeTarget& target,
                              "No member or open invitation has that name or identity, so nothing "
                              "was changed. {}",
                              all.unknown.empty() ? "member list shows them all." : unknown));
+    if (!target.name.empty() && std::ranges::all_of(steps, &RevokeStep::is_ticket))
+      outcome->warnings.emplace_back(
+          "No member has that name, so only its invitation was cancelled.");
     const auto revoke = [&](const RevokeStep& step, const engine::Done<std::string>& done) {
       const auto write = [step, done, outcome](engine::Engine& now) {
         now.revoke(step.channel->address, step.id, done,

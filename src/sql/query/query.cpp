@@ -175,7 +175,7 @@ class Query final : public OpenQuery {
       context_.trusted = true;
       const auto created = create_members_table(connection_.get(), members_());
       context_.trusted = false;
-      PTWOP_CHECK(created);
+      if (!created) return created.error();
       return true;
     }
     for (size_t dot = table.find('.'); dot != std::string::npos; dot = table.find('.', dot + 1)) {

@@ -5,6 +5,7 @@ Run it when you change `rpc/methods/member*`, `rpc/machine_names`, `engine/invit
 
 import contextlib
 import json
+import textwrap
 import unittest
 
 from daemon import PTWOPCTL, wait_until
@@ -93,6 +94,14 @@ class Offline(MachinesCase):
         self.assertEqual(roof.call("channel.info", channel="notes", wait=False)["address"], own)
         self.assertIn("Nothing was joined", self.refused(self.machine("attic"), "channel", "join", invitation, "name=x"))
 
+    def test_an_invitation_may_be_wrapped_but_not_changed(self):
+        roof, invitation = self.machine("roof"), self.invite("roof", readings="send", notes="write")
+        mistyped = invitation[:150] + ("b" if invitation[150] == "a" else "a") + invitation[151:]
+        self.assertIn("wrong character", self.refused(roof, "channel", "join", mistyped))
+        self.assertIn("Give only the invitation", self.refused(roof, "channel", "join", f"> {invitation}"))
+        self.assertEqual(roof.call("channel.list")["channels"], [])
+        self.assertEqual(roof.ctl("channel", "join", "-", stdin="\r\n".join(textwrap.wrap(invitation, 72))).returncode, 0)
+
     def test_only_a_sensor_stores_nothing_of_others(self):
         self.office.call("channel.create", name="orders", type="raft")
 
@@ -116,7 +125,9 @@ class Offline(MachinesCase):
         self.invite("roof", readings="send", notes="write")
         self.invite("roof", notes="read")
         self.invite("cellar", readings="send")
-        self.assertEqual(len(self.office.call("member.revoke", member="roof")["cancelled_tickets"]), 2)
+        withdrawn = self.office.call("member.revoke", member="roof")
+        self.assertEqual(len(withdrawn["cancelled_tickets"]), 2)
+        self.assertIn("only its invitation", withdrawn["warning"])
         self.assertEqual(open_invitations(self.office), [("cellar", {"readings": "send"})])
         self.assertEqual(self.office.refusal("member.revoke", member="roof").data["kind"], "not_found")
         self.assertEqual(self.office.refusal("member.revoke", member=identity(self.office)).data["kind"], "not_admin")
@@ -179,7 +190,8 @@ class Connected(MachinesCase):
         self.assertEqual((shared["channels"], names(self.office)[identity(roof)]), (["notes", "readings"], "attic"))
         wait_until(lambda: names(roof)[identity(roof)] == "attic")
         self.assertEqual(names(deputy)[identity(roof)], "mine")
-        self.assertEqual(self.office.refusal("member.name", did=identity(hub), name="attic", share=True).data["kind"], "exists")
+        for share in (True, False):
+            self.assertEqual(self.office.refusal("member.name", did=identity(hub), name="attic", share=share).data["kind"], "exists")
 
     def test_the_name_follows_a_rotated_key(self):
         roof = self.enrol("roof", notes="write")
@@ -224,6 +236,30 @@ class Connected(MachinesCase):
         wait_until(lambda: roles_of(self.office, identity(roof)) == {"notes": "write"})
         self.assertIn("No role was revoked", self.refused(deputy, "member", "revoke", "roof"))
         self.assertEqual(json.loads(self.office.ctl("member", "revoke", "roof").stdout)["revoked"], ["notes"])
+
+    def test_the_rest_of_an_invitation_goes_to_the_same_machine(self):
+        roof, thief = self.machine("roof"), self.machine("thief")
+        roof.call("channel.create", name="notes", type="doc")
+        thief.call("channel.create", name="readings", type="doc")
+        invitation = self.invite("roof", readings="send", notes="write")
+        self.refused(roof, "channel", "join", invitation)
+        wait_until(lambda: roles_of(self.office, identity(roof)))
+        self.office.restart()
+        self.refused(thief, "channel", "join", invitation)
+        wait_until(lambda: len(self.office.call("channel.info", channel="notes")["peers"]) == 1, interval_s=0.1)
+        self.assertEqual(thief.refusal("channel.sync", channel="notes", timeout_ms=3000).data["kind"], "not_reached")
+        self.assertEqual(roof.ctl("channel", "join", invitation, "shared", "--sync").returncode, 0)
+        self.assertEqual(roles_of(self.office, identity(thief)), {})
+
+    def test_without_a_quorum_an_invitation_is_returned_and_a_revocation_goes_on(self):
+        self.office.call("channel.create", name="orders", type="raft")
+        roof = self.enrol("roof", notes="write", orders="write")
+        lost = identity(roof)
+        self.office.call("raft.add", channel="orders", id=lost)
+        roof.kill()
+        self.assertIn("no quorum", self.office.call("member.invite", name="attic", roles=["notes:read", "orders:read"])["warning"])
+        self.assertIn('revoked in notes. It keeps its role in "orders"', self.refused(self.office, "member", "revoke", "roof", "now=true"))
+        self.assertEqual(roles_of(self.office, lost), {"orders": "write"})
 
     def test_withdrawing_an_invitation_revokes_no_machine(self):
         roof = self.enrol("roof", notes="write")

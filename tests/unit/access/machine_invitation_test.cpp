@@ -38,11 +38,17 @@ TEST_CASE("the largest invitation keeps its tickets and addresses") {
   CHECK(access::machine_invitation_from(access::text_of(made))->addresses.size() == 16);
 }
 
-TEST_CASE("an invitation that is cut short or contradicts itself is refused") {
+TEST_CASE("an invitation that is cut short, mistyped or contradicts itself is refused") {
   access::MachineInvitation made = invitation_to(2);
+  made.addresses = {kHubAddress};
   const std::string text = access::text_of(made);
-  for (size_t size = 0; size < text.size(); ++size)
-    CHECK_FALSE(access::machine_invitation_from(text.substr(0, size)).ok());
+  for (size_t at = 0; at < text.size(); ++at) {
+    CHECK_FALSE(access::machine_invitation_from(text.substr(0, at)).ok());
+    std::string mistyped = text;
+    mistyped[at] = text[at] == 'a' ? 'b' : 'a';
+    CHECK_FALSE(access::machine_invitation_from(mistyped).ok());
+  }
+  CHECK(access::machine_invitation_from(" " + text.substr(0, 72) + "\r\n" + text.substr(72)).ok());
   CHECK_FALSE(access::machine_invitation_from(text + "a").ok());
   CHECK_FALSE(access::machine_invitation_from(text + "@/ip4/203.0.113.7").ok());
   SUBCASE("a relay that stores nothing") { made.parts[1].carries = false; }
@@ -59,4 +65,6 @@ TEST_CASE("reachable_at names the invitation, and needs an address") {
   CHECK_FALSE(access::reachable_at_from(text_of(access::ReachableAt{key, {}})).ok());
   CHECK_FALSE(access::reachable_at_from("ptwop-at:@" + kHubAddress).ok());
   CHECK_FALSE(access::reachable_at_from(kHubAddress).ok());
+  const std::string text = text_of(access::ReachableAt{key, {kHubAddress, kHubAddress}});
+  CHECK_FALSE(access::reachable_at_from(text.substr(0, text.size() - 1)).ok());
 }
