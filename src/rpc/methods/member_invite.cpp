@@ -151,8 +151,8 @@ Result<void> member_invite(Request& request, const MemberInviteParams& params) {
         const std::string& channel = made.parts[i].ticket.name;
         if (const Error& error = opened[i].error(); error.code != Code::outcome_unknown)
           return later.fail(fail(error.code,
-                                 "The invitation failed in \"{}\": {} If member list shows it, "
-                                 "nobody can use it.",
+                                 "Nobody can use this invitation, even if member list shows it, "
+                                 "because it failed in \"{}\": {}",
                                  channel, error.message));
         add_warning(warnings, fmt::format("The channel \"{}\" has no quorum, so the machine may "
                                           "not be able to use it until it has one.",

@@ -8,9 +8,11 @@ import json
 import textwrap
 import unittest
 
+import voters
 from daemon import PTWOPCTL, wait_until
 from fixtures import FolderCase, identity, needs_kubo, temporary_folder
 from kubo_nodes import KuboNode
+from slow import slow
 from terminal import on_terminal
 
 SOMEBODY = "did:key:z6MkhaXgBZDvotDkL5257faiztiGiC2QtKLGpbnnEGta2doK"
@@ -251,11 +253,13 @@ class Connected(MachinesCase):
         self.assertEqual(roof.ctl("channel", "join", invitation, "shared", "--sync").returncode, 0)
         self.assertEqual(roles_of(self.office, identity(thief)), {})
 
+    @slow
     def test_without_a_quorum_an_invitation_is_returned_and_a_revocation_goes_on(self):
         self.office.call("channel.create", name="orders", type="raft")
         roof = self.enrol("roof", notes="write", orders="write")
         lost = identity(roof)
         self.office.call("raft.add", channel="orders", id=lost)
+        wait_until(lambda: voters.states(self.office, "orders") == ["follower", "leader"], interval_s=0.1)
         roof.kill()
         self.assertIn("no quorum", self.office.call("member.invite", name="attic", roles=["notes:read", "orders:read"])["warning"])
         self.assertIn('revoked in notes. It keeps its role in "orders"', self.refused(self.office, "member", "revoke", "roof", "now=true"))
