@@ -322,7 +322,9 @@ constexpr std::array kExtras = {
           "A dump is not a snapshot: it may include writes that are made while it runs. If it is\n"
           "incomplete, the exit code is not 0. After a join, it waits for the first sync;\n"
           "--stale prints what has arrived so far. While a table has hidden rows, its dump fails,\n"
-          "unless you add omit_hidden=true. See manual/load.md."},
+          "unless you add omit_hidden=true.\n\n"
+          "--sqlite copies a channel of any type into a SQLite file, which other programs can\n"
+          "read meanwhile. The file is not encrypted. See manual/load.md."},
     Extra{"page", connected<open_page>, Operands::nothing, "page",
           "Open the web console in a browser, signed in",
           "Prints a single-use link that is valid for one minute, and opens it if a desktop is\n"

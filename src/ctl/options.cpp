@@ -172,7 +172,8 @@ constexpr std::array kFlags = {
     Flag{"--yes", Takes::nothing, "",
          "With a command that may ask for confirmation: go ahead without asking",
          set_true<&Options::yes>,
-         "channel.leave channel.revert channel.revoke gateway.open identity.rotate call"},
+         "channel.leave channel.revert channel.revoke member.revoke gateway.open identity.rotate "
+         "call"},
     Flag{"--wait", Takes::optional, "SEC",
          "Wait up to SEC seconds (default 30) for the daemon to start; with lock: also for the "
          "lock",
@@ -203,6 +204,10 @@ std::string instead_of(std::string_view flag) {
 std::span<const Flag> flags() { return kFlags; }
 
 std::span<const Flag> command_flags(std::string_view command) {
+  static constexpr std::array kDumpFlags = {
+      Flag{"--sqlite", Takes::required, "FILE", "Copy the channel into a plain SQLite file"},
+      Flag{"--follow", Takes::nothing, "", "With --sqlite: keep the file current"}};
+  if (command == "dump") return kDumpFlags;
   return command == "load" ? load_flags() : std::span<const Flag>();
 }
 

@@ -18,6 +18,7 @@
 #include "ctl/entry_points.h"
 #include "ctl/progress.h"
 #include "ctl/sql/shell.h"
+#include "ctl/sqlite_copy/command.h"
 #include "ctl/sync.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -237,6 +238,7 @@ class ChannelDump {
 }  // namespace
 
 int run_dump(const Options& given, Output& out) {
+  if (!given.command_flags.empty()) return copy_to_sqlite(given);
   Options options = given;
   const auto table = take_named(options.words, "table");
   const auto omit_hidden = take_switch(options.words, "omit_hidden");

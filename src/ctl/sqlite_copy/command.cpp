@@ -1,0 +1,148 @@
+#include "ctl/sqlite_copy/command.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+
+#include <cstring>
+#include <filesystem>
+#include <thread>
+
+#include "ctl/output.h"
+#include "ctl/sqlite_copy/follower.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+
+namespace ptwop::ctl {
+namespace {
+
+/// SQLite gives its -wal and -shm files the mode of the database.
+Result<Database> open_copy_file(const std::string& file) {
+  std::error_code ignored;
+  const std::string path = std::filesystem::absolute(file, ignored);  // Not a URI, or ":memory:".
+  if (!files::Fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) &&
+      errno != EEXIST)
+    return fail(Code::internal, "Cannot create {}: {}.", path, std::strerror(errno));
+  PTWOP_TRY(Database database, Database::open(path));
+  PTWOP_TRY(const std::string mode, database.cell("PRAGMA journal_mode = WAL"));
+  if (mode != "wal")
+    return fail(Code::internal, "{} cannot have a write-ahead log. Put it on a local disk.", path);
+  for (const char* setting : {"secure_delete = ON", "synchronous = NORMAL", "cache_size = -32768"})
+    PTWOP_CHECK(database.run(fmt::format("PRAGMA {}", setting)));
+  database.refuse_double_quoted_strings();
+  database.keep_wal_files();
+  return database;
+}
+
+class CopyCommand {
+ public:
+  CopyCommand(const Options& options, std::string file, bool follows)
+      : options_(options), file_(std::move(file)), follows_(follows) {}
+
+  int run() {
+    for (;;) {
+      auto connection = Connection::open(options_);
+      if (!connection && (!follows_ || connection.error().code == Code::invalid_params))
+        return report_open_failure(connection.error());
+      const Failure failure = connection ? copy(*connection) : Failure{connection.error(), true};
+      if (failure.error.message.empty()) return kDone;
+      if (!follows_ || !failure.may_recover)
+        return complain(
+            fmt::format("{} {} has the rows that it had before{}.", failure.error.message, file_,
+                        has_updated_ ? " this error" : ""),
+            failure.exit_code);
+      if (!std::exchange(has_reported_outage_, true))
+        complain(failure.error.message + "\nWaiting to continue.");
+      std::this_thread::sleep_for(std::chrono::seconds(1));
+    }
+  }
+
+ private:
+  struct Failure {
+    Error error;
+    bool may_recover = false;
+    int exit_code = kFailed;
+  };
+
+  Failure copy(Connection& connection) {
+    // After the first time the address is used, because the name may pass to another channel.
+    CopySource named(connection, "", address_.empty() ? options_.words[1].text : address_, "");
+    const auto failure_of = [](const CopySource& source, const Error& error) {
+      return Failure{error, source.may_recover() || error.code == Code::no_manifest,
+                     source.is_disconnected() ? kUnreachable : kFailed};
+    };
+    const auto info =
+        named.ask("channel.info", object_value({{"all_lists", boolean_value(false)}}));
+    if (!info) return failure_of(named, info.error());
+    if (const auto chosen = choose_partition(named, *info); !chosen)
+      return failure_of(named, chosen.error());
+    address_ = member_text(*info, "address");
+    CopySource source(connection, std::string(member_text(*info, "name")), address_, partition_);
+    const Result<void> done = follow(source, *info);
+    source.end_progress();
+    return done ? Failure{} : failure_of(source, done.error());
+  }
+
+  Result<void> choose_partition(CopySource& source, const json::Value& info) {
+    if (member_text(info, "type").empty())
+      return fail(Code::no_manifest, "The channel's type is not known yet. {}",
+                  next_step(Code::no_manifest));
+    if (!has_feature(info, "tables"))
+      return options_.partition.empty() ? Result<void>()
+                                        : wrong("The channel has no partitions: drop --partition.");
+    if (!partition_.empty()) return {};
+    const std::string wanted = options_.partition.empty() ? "main" : options_.partition;
+    json::Value params = object_value({{"stale", boolean_value(options_.stale)}});
+    for (;;) {
+      PTWOP_TRY(const json::Value page, source.ask("sql.partitions", params));
+      for (const json::Value& entry : member(page, "entries").items) {
+        if (member_text(entry, "partition") == wanted)
+          partition_ = wanted;
+        else if (options_.partition.empty())
+          return wrong("The channel has several partitions: choose one with --partition.");
+      }
+      if (member_text(page, "next").empty()) break;
+      set(params, "after", member(page, "next"));
+    }
+    if (options_.partition.empty()) partition_ = wanted;
+    if (partition_.empty()) return wrong("The channel has no partition {}.", clean(wanted));
+    return {};
+  }
+
+  Result<void> follow(CopySource& source, const json::Value& info) {
+    // A refusal to read should not leave an empty file behind.
+    PTWOP_CHECK(source.ask(
+        "channel.changes",
+        object_value({{"since", text_value("now")}, {"stale", boolean_value(options_.stale)}})));
+    PTWOP_TRY(Database database, open_copy_file(file_));
+    CopyFollower follower(database, source, info, options_.stale);
+    for (;;) {
+      PTWOP_CHECK(follower.update());
+      has_updated_ = true;
+      has_reported_outage_ = false;
+      if (!follows_) return {};
+      PTWOP_CHECK(follower.wait());
+    }
+  }
+
+  const Options& options_;
+  const std::string file_;
+  const bool follows_;
+  std::string address_, partition_;
+  bool has_updated_ = false, has_reported_outage_ = false;
+};
+
+}  // namespace
+
+int copy_to_sqlite(const Options& options) {
+  std::string file;
+  bool follows = false;
+  for (const auto& [flag, value] : options.command_flags) {
+    follows |= flag == "--follow";
+    if (flag == "--sqlite") file = value.value_or("");
+  }
+  if (file.empty() || file == "-" || options.words.size() != 2 || options.csv || options.json)
+    return wrong_usage("Usage: ptwopctl dump CHANNEL --sqlite FILE [--follow] [--partition NAME]");
+  return CopyCommand(options, file, follows).run();
+}
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,61 @@
+// A connection to a plain SQLite database, with JSON values as parameters and results.
+#pragma once
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/json.h"
+#include "base/result.h"
+
+struct sqlite3;
+struct sqlite3_stmt;
+
+namespace ptwop::ctl {
+
+/// SQLite's errors become `internal`, with the file's name in the message.
+class Database {
+ public:
+  /// Null stands for NULL. A boolean becomes 0 or 1, and DAG-JSON bytes a blob. Any other object or
+  /// list becomes JSON text.
+  using Arguments = std::vector<const json::Value*>;
+  using Rows = std::vector<std::vector<std::string>>;
+
+  /// Opens an existing file, or ":memory:". Waits for other writers without a limit.
+  static Result<Database> open(const std::string& path);
+
+  /// Runs one statement, which stays prepared for the next call with the same text.
+  Result<void> run(const std::string& sql, const Arguments& arguments = {});
+  /// Like `run`, with text as parameters. Returns the rows as text, and NULL as an empty string.
+  Result<Rows> rows(const std::string& sql, const std::vector<std::string>& arguments = {});
+  /// Returns the first cell of `rows`, or an empty string.
+  Result<std::string> cell(const std::string& sql, const std::vector<std::string>& arguments = {});
+
+  /// The number of rows that this connection has changed so far.
+  int64_t changes() const;
+  /// Returns the collation of a column, or an empty string if there is no such column.
+  std::string collation(const std::string& table, const std::string& column) const;
+  /// Otherwise a definition takes the quoted name of a missing column for a string.
+  void refuse_double_quoted_strings();
+  /// Leaves the -wal and -shm files in place, so that other users can read without write access.
+  void keep_wal_files();
+  /// Moves the write-ahead log into the database and empties it. Returns false without waiting if
+  /// another connection is in the way.
+  bool empty_wal();
+
+ private:
+  struct Closer {
+    void operator()(sqlite3* connection) const;
+    void operator()(sqlite3_stmt* statement) const;
+  };
+  Database(sqlite3* connection, std::string path)
+      : connection_(connection), path_(std::move(path)) {}
+  Result<sqlite3_stmt*> prepare(const std::string& sql);
+  Error error() const;
+
+  std::unique_ptr<sqlite3, Closer> connection_;
+  std::map<std::string, std::unique_ptr<sqlite3_stmt, Closer>> statements_;
+  std::string path_;
+};
+
+}  // namespace ptwop::ctl

@@ -1,0 +1,199 @@
+#include "ctl/sqlite_copy/table_copies.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/phrases.h"
+#include "ctl/output.h"
+#include "ctl/sql/text.h"
+#include "ctl/sqlite_copy/entry_table.h"
+#include "ctl/sqlite_copy/source_schema.h"
+#include "ctl/text.h"
+#include "ctl/values.h"
+#include "ipld/cid.h"
+#include "sql/sqlite/hidden_rows.h"
+
+namespace ptwop::ctl {
+namespace {
+
+/// Beyond this, reading their tables is quicker than reading the rows one by one.
+constexpr size_t kNamedRowsMax = 1000;
+constexpr int kReadAttemptsMax = 5;
+
+Database::Arguments arguments_from(const std::vector<json::Value>& values) {
+  Database::Arguments arguments;
+  arguments.reserve(values.size());
+  for (const json::Value& value : values) arguments.push_back(&value);
+  return arguments;
+}
+
+std::optional<std::string> rowid_name(const std::vector<std::string>& columns) {
+  for (const char* name : {"rowid", "_rowid_", "oid"})
+    if (std::ranges::none_of(columns, [&](const std::string& one) { return lower(one) == name; }))
+      return name;
+  return std::nullopt;
+}
+
+}  // namespace
+
+TableCopies::TableCopies(OwnedTables& tables, CopySource& source, const json::Value& info)
+    : tables_(tables), source_(source), has_own_schema_(has_feature(info, "own_schema")) {}
+
+Result<void> TableCopies::check_local_state() {
+  std::string state, hidden, first_table;
+  PTWOP_CHECK(source_.query("SELECT * FROM pragma_schema_version, pragma_user_version", {},
+                            [&](const std::vector<json::Value>& row) -> Result<void> {
+                              state = fmt::format("{} {}", row.at(0).integer, row.at(1).integer);
+                              return {};
+                            }));
+  PTWOP_CHECK(
+      source_.query(fmt::format("SELECT table_name, row_key{} ORDER BY 1, 2",
+                                sql::kHiddenRowsSql.substr(sql::kHiddenRowsSql.find(" FROM "))),
+                    {}, [&](const std::vector<json::Value>& row) -> Result<void> {
+                      if (hidden.empty()) first_table = row.at(0).text;
+                      hidden = hex(ipld::sha256(hidden + to_json(row.at(0)) + to_json(row.at(1))));
+                      return {};
+                    }));
+  state += ' ' + hidden;
+  if (!std::exchange(has_warned_, !hidden.empty()) && has_warned_)
+    warn(fmt::format(
+        "rows of {} are hidden because of conflicts, so the file lacks them too. To list them, "
+        "run: ptwopctl sql {} 'SELECT * FROM ptwop_conflicts'",
+        clean(first_table), clean(shell_quoted(source_.name()))));
+  is_all_named_ |= std::exchange(local_state_, state) != state;
+  return {};
+}
+
+Result<TableCopies::Layout> TableCopies::layout_of(const std::string& table) const {
+  Layout layout{.table = sql_quoted_name(table)};
+  PTWOP_TRY(const auto stored,
+            tables_.database().rows("SELECT name, pk FROM pragma_table_info(?1) ORDER BY pk, cid",
+                                    {table}));
+  std::vector<std::string> columns, key;  // quoted
+  for (const auto& row : stored) {
+    layout.columns.push_back(row[0]);
+    columns.push_back(sql_quoted_name(row[0]));
+    if (row[1] == "0") continue;
+    layout.key.push_back(row[0]);
+    key.push_back(columns.back());
+  }
+  if (const auto rowid = rowid_name(layout.columns); rowid && key.empty()) {
+    layout.has_rowid = true;
+    key = {*rowid};
+    columns.insert(columns.begin(), *rowid);
+  }
+  layout.select = fmt::format("SELECT {} FROM {}", fmt::join(columns, ", "), layout.table);
+  std::string exact;
+  for (size_t i = 0; i < key.size(); ++i) {
+    layout.where_key += fmt::format(" {} {} = ?{}", i == 0 ? "WHERE" : "AND", key[i], i + 1);
+    exact += fmt::format(" AND {} = ?{} COLLATE BINARY", key[i], i + 1);
+  }
+  layout.where_exact_key = layout.where_key + exact;
+  layout.upsert = upsert_statement(layout.table, columns, key);
+  return layout;
+}
+
+Result<void> TableCopies::load() {
+  layouts_.clear();
+  PTWOP_TRY(const auto names, tables_.names());
+  for (const std::string& name : names) {
+    PTWOP_TRY(layouts_[name], layout_of(name));
+  }
+  return {};
+}
+
+Result<bool> TableCopies::reset() {
+  is_all_named_ = true;
+  return false;
+}
+
+Result<void> TableCopies::delete_row(const Layout& layout, const std::vector<json::Value>& key) {
+  return tables_.database().run("DELETE FROM " + layout.table + layout.where_exact_key,
+                                arguments_from(key));
+}
+
+Result<void> TableCopies::apply(const json::Value& change) {
+  if (member_text(change, "partition") != source_.partition()) return {};
+  is_all_named_ |= !change.find("table");
+  const std::string table(member_text(change, "table"));
+  if (is_all_named_ || named_tables_.contains(table)) return {};
+  const auto found = layouts_.find(table);
+  const json::Value& given = member(change, "key");
+  std::vector<json::Value> key = given.is(json::Kind::array) ? given.items : std::vector{given};
+  // A key with NULL, which SQLite allows, does not identify a row.
+  if (found == layouts_.end() ||
+      std::ranges::count(key, json::Kind::null, &json::Value::kind) > 0 ||
+      key.size() != found->second.key.size() + found->second.has_rowid) {
+    named_tables_.insert(table);
+    return {};
+  }
+  const Layout& layout = found->second;
+  if (member_true(change, "deleted") && !has_own_schema_) return delete_row(layout, key);
+  const json::Value& value = member(change, "value");
+  Database::Arguments cells;
+  if (layout.has_rowid) cells.push_back(&key.front());
+  for (const std::string& column : layout.columns) cells.push_back(value.find(column));
+  if (std::ranges::count(cells, nullptr) > 0 || has_own_schema_) {
+    if (named_rows_.size() < kNamedRowsMax)
+      named_rows_.push_back({table, std::move(key)});
+    else
+      named_tables_.insert(table);
+    return {};
+  }
+  // Under a collation such as NOCASE, the row may now spell its key differently.
+  for (size_t i = 0; i < layout.key.size(); ++i)
+    if (key[i].text != member(value, layout.key[i]).text) PTWOP_CHECK(delete_row(layout, key));
+  return tables_.database().run(layout.upsert, cells);
+}
+
+Result<void> TableCopies::copy_rows(const Layout& layout, const std::vector<json::Value>& key) {
+  Database& database = tables_.database();
+  const std::string where = key.empty() ? "" : layout.where_key;
+  PTWOP_CHECK(database.run("DELETE FROM " + layout.table + where, arguments_from(key)));
+  return source_.query(layout.select + where, key, [&](const std::vector<json::Value>& row) {
+    return database.run(layout.upsert, arguments_from(row));
+  });
+}
+
+Result<void> TableCopies::read_named() {
+  if (is_all_named_ || !named_tables_.empty()) {
+    PTWOP_TRY(const auto definitions, read_definitions(source_, !has_own_schema_));
+    std::set<std::string> names;
+    for (const CopyDefinition& definition : definitions) {
+      names.insert(definition.table);
+      PTWOP_TRY(const bool is_new, tables_.define(definition.table, definition.columns));
+      if (is_new || is_all_named_ || named_tables_.contains(definition.table)) {
+        PTWOP_TRY(const Layout layout, layout_of(definition.table));
+        PTWOP_CHECK(copy_rows(layout, {}));
+      }
+      PTWOP_CHECK(tables_.set_indexes(definition.table, definition.indexes));
+    }
+    PTWOP_CHECK(tables_.drop_all_but(names));
+    PTWOP_CHECK(load());
+  }
+  for (const auto& [table, key] : named_rows_)
+    if (const auto layout = layouts_.find(table);
+        layout != layouts_.end() && !is_all_named_ && !named_tables_.contains(table))
+      PTWOP_CHECK(copy_rows(layout->second, key));
+  return {};
+}
+
+Result<bool> TableCopies::read_again() {
+  if (has_own_schema_) PTWOP_CHECK(check_local_state());
+  if (!is_all_named_ && named_tables_.empty() && named_rows_.empty()) return false;
+  for (int attempt = 1;; ++attempt) {
+    const Result<void> read = read_named();
+    if (read) break;
+    // The schema may have changed meanwhile, or the daemon may have closed a cursor.
+    const Code code = read.error().code;
+    if (attempt == kReadAttemptsMax || (code != Code::invalid_params && code != Code::not_found))
+      return read.error();
+    is_all_named_ = true;
+  }
+  is_all_named_ = false;
+  named_tables_.clear();
+  named_rows_.clear();
+  return true;
+}
+
+}  // namespace ptwop::ctl
