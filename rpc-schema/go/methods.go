@@ -57,7 +57,8 @@ const (
 	// The position can never be reached: the write was discarded, or its writer's role was revoked.
 	ErrUnreachable Kind = "unreachable"
 	// The channel has a Raft operation that this version of ptwopd does not know, or a SQL definition
-	// that this machine's SQLite cannot read. Upgrade what the message names.
+	// that this machine's SQLite cannot read. Or a member's ptwopd lacks the role relay. Upgrade what
+	// the message names.
 	ErrOutdated Kind = "outdated"
 	// This daemon does not have the key to read the channel.
 	ErrNoReadKey Kind = "no_read_key"

@@ -117,7 +117,7 @@ class Unreachable(Error):
 
 
 class Outdated(Error):
-    """The channel has a Raft operation that this version of ptwopd does not know, or a SQL definition that this machine's SQLite cannot read. Upgrade what the message names."""
+    """The channel has a Raft operation that this version of ptwopd does not know, or a SQL definition that this machine's SQLite cannot read. Or a member's ptwopd lacks the role relay. Upgrade what the message names."""
 
 
 class NoReadKey(Error):
