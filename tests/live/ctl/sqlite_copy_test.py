@@ -143,7 +143,9 @@ class Tables(CopyCase):
     def assert_same_as_export(self):
         export = self.folder / "export.db"
         self.office.call("sql.export", channel="c", file=str(export), omit_hidden=True)
-        tables = "SELECT name FROM pragma_table_list WHERE type IN ('table', 'virtual') AND name NOT LIKE 'sqlite%' AND name NOT LIKE 'ptwop%'"
+        tables = (
+            "SELECT name FROM pragma_table_list WHERE type IN ('table', 'virtual') AND name NOT LIKE 'sqlite%' AND name NOT LIKE 'ptwop%'"
+        )
         with contextlib.closing(sqlite3.connect(export)) as source:
             self.assertCountEqual(self.read(tables), source.execute(tables).fetchall())
             for (table,) in self.read(tables):
@@ -182,7 +184,12 @@ class Tables(CopyCase):
                 self.run_sql(chance.choices([insert, delete, move, f"DELETE FROM {table}"], [12, 2, 3, 1])[0])
             if step == 20:
                 self.read("CREATE INDEX mine ON a(v)")
-                self.run_sql("ALTER TABLE a ADD COLUMN w DEFAULT 5", "ALTER TABLE b RENAME TO renamed", "PRAGMA user_version = 1", migration=kind == "tables")
+                self.run_sql(
+                    "ALTER TABLE a ADD COLUMN w DEFAULT 5",
+                    "ALTER TABLE b RENAME TO renamed",
+                    "PRAGMA user_version = 1",
+                    migration=kind == "tables",
+                )
                 names.remove("b")
             self.copy("c")
             self.assert_same_as_export()
