@@ -3070,7 +3070,7 @@ type LogListResult struct {
 type MemberConnectResult struct {
 	Channels  []string `json:"channels"`
 	Addresses []string `json:"addresses"`
-	// Present if `host` is not given, and none of the addresses is public.
+	// Present if none of the addresses is public.
 	Warning string `json:"warning,omitzero"`
 }
 

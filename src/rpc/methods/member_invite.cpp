@@ -120,10 +120,15 @@ bool has_ticket(const engine::Members& members, const std::string& id) {
          std::ranges::count(members.invitations, id, &engine::Invitation::id) > 0;
 }
 
-std::string reach_warning(const std::vector<std::string>& addresses) {
+std::string reach_warning(const std::vector<std::string>& addresses, bool has_host) {
   if (std::ranges::count(addresses, AddressScope::global, scope_of) > 0) return "";
-  return "None of these addresses is public, so only machines in the same network can use them. "
-         "For a cloud server, repeat the command with host= and its DNS name or public IP address.";
+  std::string warning =
+      "None of these addresses is public, so only machines in the same network can use them.";
+  if (!has_host)
+    add_warning(warning,
+                "For a cloud server, repeat the command with host= and its DNS name or "
+                "public IP address.");
+  return warning;
 }
 
 }  // namespace
@@ -210,7 +215,6 @@ Result<void> join_as_machine(const ChannelJoinParams& params, Request& request) 
 Result<void> member_connect(Request& request, const MemberConnectParams& params) {
   Backend& backend = request.backend;
   PTWOP_TRY(access::ReachableAt reachable, access::reachable_at_from(params.reachable_at));
-  const std::string warning = params.host ? "" : reach_warning(reachable.addresses);
   if (params.host) {
     PTWOP_TRY(reachable.addresses, at_host(reachable.addresses, *params.host));
   }
@@ -218,6 +222,7 @@ Result<void> member_connect(Request& request, const MemberConnectParams& params)
     return fail(Code::invalid_params,
                 "That machine is reachable only through a relay, which carries no channel data. "
                 "Nothing was changed. Let its Kubo listen on a port, and join there again.");
+  const std::string warning = reach_warning(reachable.addresses, params.host.has_value());
   const auto connect = [&backend, reachable, warning, later = request.later()](
                            engine::Engine& engine, const AllMembers& all) {
     std::vector<engine::ChannelRef> channels;
