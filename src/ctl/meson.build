@@ -20,10 +20,10 @@ ctl_lib = static_library('ctl',
   'sql/characters.cpp', 'sql/commands.cpp', 'sql/dump.cpp', 'sql/entry.cpp', 'sql/line_editor.cpp',
   'sql/rows.cpp', 'sql/session.cpp', 'sql/shell.cpp',
   'sql/shell_transaction.cpp', 'sql/text.cpp', 'sql/transaction.cpp', 'sql/virtual_tables.cpp',
-  'sqlite_copy/command.cpp', 'sqlite_copy/database.cpp', 'sqlite_copy/entry_table.cpp', 'sqlite_copy/follower.cpp',
+  'sqlite_copy/command.cpp', 'sqlite_copy/entry_table.cpp', 'sqlite_copy/follower.cpp',
   'sqlite_copy/owned_tables.cpp', 'sqlite_copy/source.cpp', 'sqlite_copy/source_schema.cpp', 'sqlite_copy/table_copies.cpp',
   cpp_args: edit_dep.found() ? ['-DPTWOP_LIBEDIT'] : [],
-  dependencies: [rpc_wire_dep, ipld_dep, base_dep, boost_dep, edit_dep, sodium_dep, sql_text_dep, sqlite_dep])
+  dependencies: [rpc_wire_dep, ipld_dep, base_dep, boost_dep, edit_dep, sodium_dep, sql_text_dep, sql_file_dep])
 ctl_dep = declare_dependency(link_with: ctl_lib, dependencies: [rpc_wire_dep, base_dep])
 ptwopctl = executable('ptwopctl', 'main.cpp', dependencies: [ctl_dep], install: true)
 

@@ -78,6 +78,13 @@ std::string list_text(const json::Value& list, size_t columns, Headings dispensa
   return out;
 }
 
+std::optional<Bytes> as_bytes(const json::Value& value) {
+  if (value.members.size() != 1 || value.members.front().name != "/") return std::nullopt;
+  const json::Value& inner = value.members.front().value;
+  if (inner.members.size() != 1 || inner.members.front().name != "bytes") return std::nullopt;
+  return from_base64(inner.members.front().value.text);
+}
+
 const json::Value* first_of(const json::Value& object, std::span<const std::string_view> names) {
   for (const std::string_view name : names)
     if (const json::Value* found = object.find(name)) return found;
@@ -90,13 +97,6 @@ const json::Value* rows_of_query(const json::Value& result) {
 }
 
 }  // namespace
-
-std::optional<Bytes> as_bytes(const json::Value& value) {
-  if (value.members.size() != 1 || value.members.front().name != "/") return std::nullopt;
-  const json::Value& inner = value.members.front().value;
-  if (inner.members.size() != 1 || inner.members.front().name != "bytes") return std::nullopt;
-  return from_base64(inner.members.front().value.text);
-}
 
 std::string local_time(int64_t unix_ms) {
   const std::time_t seconds = unix_ms / 1000;

@@ -4,7 +4,6 @@
 #include <string_view>
 #include <vector>
 
-#include "base/bytes.h"
 #include "base/json.h"
 #include "ctl/output.h"
 
@@ -37,9 +36,6 @@ std::string raw_text(const json::Value& value);
 std::string render_raw(const json::Value& result);
 /// Writes render_raw(result). Control characters are escaped for a terminal only.
 void write_raw(const json::Value& result, Output& out);
-
-/// Returns the content if `value` is bytes in DAG-JSON.
-std::optional<Bytes> as_bytes(const json::Value& value);
 
 /// "2026-11-21 11:03:56" in the local time zone.
 std::string local_time(int64_t unix_ms);

@@ -16,13 +16,14 @@ namespace ptwop::ctl {
 namespace {
 
 /// SQLite gives its -wal and -shm files the mode of the database.
-Result<Database> open_copy_file(const std::string& file) {
+Result<sql::JsonDatabase> open_copy_file(const std::string& file) {
   std::error_code ignored;
   const std::string path = std::filesystem::absolute(file, ignored);  // Not a URI, or ":memory:".
   if (!files::Fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) &&
       errno != EEXIST)
     return fail(Code::internal, "Cannot create {}: {}.", path, std::strerror(errno));
-  PTWOP_TRY(Database database, Database::open(path));
+  const auto report_wait = [] { note("Waiting for another program that writes to the file."); };
+  PTWOP_TRY(sql::JsonDatabase database, sql::JsonDatabase::open(path, report_wait));
   PTWOP_TRY(const std::string mode, database.cell("PRAGMA journal_mode = WAL"));
   if (mode != "wal")
     return fail(Code::internal, "{} cannot have a write-ahead log. Put it on a local disk.", path);
@@ -113,7 +114,7 @@ class CopyCommand {
     PTWOP_CHECK(source.ask(
         "channel.changes",
         object_value({{"since", text_value("now")}, {"stale", boolean_value(options_.stale)}})));
-    PTWOP_TRY(Database database, open_copy_file(file_));
+    PTWOP_TRY(sql::JsonDatabase database, open_copy_file(file_));
     CopyFollower follower(database, source, info, options_.stale);
     for (;;) {
       PTWOP_CHECK(follower.update());

@@ -83,7 +83,7 @@ Result<void> EntryTable::add_columns(const json::Value& value) {
 }
 
 Result<void> EntryTable::apply(const json::Value& change) {
-  Database& database = tables_.database();
+  sql::JsonDatabase& database = tables_.database();
   if (member_true(change, "deleted"))
     return database.run(
         fmt::format("DELETE FROM {} WHERE {} = ?", sql_quoted_name(name_), fixed_.front()),
@@ -93,7 +93,7 @@ Result<void> EntryTable::apply(const json::Value& change) {
   if (upsert_.empty())
     upsert_ = upsert_statement(sql_quoted_name(name_), columns_, {fixed_.front()});
   const json::Value as_json = text_value(to_json(value));
-  Database::Arguments cells(columns_.size());
+  sql::JsonDatabase::Arguments cells(columns_.size());
   for (size_t i = 0; i + 1 < fixed_.size(); ++i) cells[i] = change.find(fixed_[i]);
   cells[fixed_.size() - 1] = &as_json;
   for (const json::Member& field : value.members)

@@ -16,7 +16,7 @@ constexpr uint64_t kIdlePositionMs = 600'000;
 
 }  // namespace
 
-CopyFollower::CopyFollower(Database& database, CopySource& source, const json::Value& info,
+CopyFollower::CopyFollower(sql::JsonDatabase& database, CopySource& source, const json::Value& info,
                            bool stale)
     : database_(database),
       source_(source),

@@ -11,7 +11,8 @@ namespace ptwop::ctl {
 class CopyFollower {
  public:
   /// `info` is the result of channel.info. With `stale`, the channel's first sync is not awaited.
-  CopyFollower(Database& database, CopySource& source, const json::Value& info, bool stale);
+  CopyFollower(sql::JsonDatabase& database, CopySource& source, const json::Value& info,
+               bool stale);
 
   /// Commits a state that the replica has shown since this call began.
   Result<void> update();
@@ -28,7 +29,7 @@ class CopyFollower {
   Result<void> drain(const std::string& since);
   Result<void> copy_names();
 
-  Database& database_;
+  sql::JsonDatabase& database_;
   CopySource& source_;
   OwnedTables shared_{database_, ""}, own_;
   std::unique_ptr<ChannelCopy> copy_;

@@ -2,7 +2,7 @@
 #pragma once
 #include <set>
 
-#include "ctl/sqlite_copy/database.h"
+#include "sql/sqlite/json_database.h"
 
 namespace ptwop::ctl {
 
@@ -10,10 +10,10 @@ namespace ptwop::ctl {
 class OwnedTables {
  public:
   /// `source` identifies the channel and partition. It is empty for the tables that all share.
-  OwnedTables(Database& database, std::string source)
+  OwnedTables(sql::JsonDatabase& database, std::string source)
       : database_(database), source_(std::move(source)) {}
 
-  Database& database() const { return database_; }
+  sql::JsonDatabase& database() const { return database_; }
   Result<std::vector<std::string>> names() const;
 
   /// Creates the table unless it exists. Fails with `exists` if the name belongs to anything that
@@ -33,7 +33,7 @@ class OwnedTables {
   /// Returns the table's definition in the file, or an empty string. Fails like `ensure`.
   Result<std::string> stored_definition(const std::string& name) const;
 
-  Database& database_;
+  sql::JsonDatabase& database_;
   std::string source_;
 };
 

@@ -6,8 +6,8 @@
 #include <map>
 
 #include "ctl/sql/text.h"
-#include "ctl/sqlite_copy/database.h"
 #include "ctl/values.h"
+#include "sql/sqlite/json_database.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -74,7 +74,7 @@ Result<void> read_source_indexes(CopySource& source, SourceTables& tables) {
 
 Result<CopyDefinition> copy_definition(const std::string& name, const SourceTable& table) {
   // No pragma tells a column's collation. The statement fails if it names a function of the daemon.
-  PTWOP_TRY(Database scratch, Database::open(":memory:"));
+  PTWOP_TRY(sql::JsonDatabase scratch, sql::JsonDatabase::open(":memory:"));
   const bool is_parsed = table.sql.starts_with("CREATE TABLE") && scratch.run(table.sql).ok();
   const bool has_key_index =
       std::ranges::any_of(table.indexes, [](const auto& index) { return index.second.is_key; });

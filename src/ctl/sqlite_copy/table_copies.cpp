@@ -20,8 +20,8 @@ namespace {
 constexpr size_t kNamedRowsMax = 1000;
 constexpr int kReadAttemptsMax = 5;
 
-Database::Arguments arguments_from(const std::vector<json::Value>& values) {
-  Database::Arguments arguments;
+sql::JsonDatabase::Arguments arguments_from(const std::vector<json::Value>& values) {
+  sql::JsonDatabase::Arguments arguments;
   arguments.reserve(values.size());
   for (const json::Value& value : values) arguments.push_back(&value);
   return arguments;
@@ -130,7 +130,7 @@ Result<void> TableCopies::apply(const json::Value& change) {
   const Layout& layout = found->second;
   if (member_true(change, "deleted") && !has_own_schema_) return delete_row(layout, key);
   const json::Value& value = member(change, "value");
-  Database::Arguments cells;
+  sql::JsonDatabase::Arguments cells;
   if (layout.has_rowid) cells.push_back(&key.front());
   for (const std::string& column : layout.columns) cells.push_back(value.find(column));
   if (std::ranges::count(cells, nullptr) > 0 || has_own_schema_) {
@@ -147,7 +147,7 @@ Result<void> TableCopies::apply(const json::Value& change) {
 }
 
 Result<void> TableCopies::copy_rows(const Layout& layout, const std::vector<json::Value>& key) {
-  Database& database = tables_.database();
+  sql::JsonDatabase& database = tables_.database();
   const std::string where = key.empty() ? "" : layout.where_key;
   PTWOP_CHECK(database.run("DELETE FROM " + layout.table + where, arguments_from(key)));
   return source_.query(layout.select + where, key, [&](const std::vector<json::Value>& row) {

@@ -1,21 +1,19 @@
-#include "ctl/sqlite_copy/database.h"
+#include "sql/sqlite/json_database.h"
 
 #include <sqlite3.h>
 
 #include <cstdlib>
 
-#include "ctl/output.h"
-#include "ctl/render.h"
-#include "ctl/values.h"
+#include "base/json_value.h"
 
-namespace ptwop::ctl {
+namespace ptwop::sql {
 namespace {
 
 constexpr size_t kPreparedStatementsMax = 256;
 
-int wait_for_lock(void*, int attempts) {
+int wait_for_lock(void* on_long_wait, int attempts) {
   constexpr int kPauseMs = 5, kQuietAttempts = 1000;
-  if (attempts == kQuietAttempts) note("Waiting for another program that writes to the file.");
+  if (attempts == kQuietAttempts && on_long_wait) reinterpret_cast<void (*)()>(on_long_wait)();
   sqlite3_sleep(kPauseMs);
   return 1;
 }
@@ -31,33 +29,37 @@ int bind_json(sqlite3_stmt* statement, int index, const json::Value* value) {
   if (value->is(string))
     return sqlite3_bind_text64(statement, index, value->text.data(), value->text.size(),
                                SQLITE_STATIC, SQLITE_UTF8);
-  if (const auto bytes = as_bytes(*value))
+  const json::Value* const encoded = json::member(*value, "/").find("bytes");
+  if (const auto bytes = encoded ? from_base64(encoded->text) : std::nullopt)
     return sqlite3_bind_blob64(statement, index, bytes->data(), bytes->size(), SQLITE_TRANSIENT);
-  const std::string text = to_json(*value);
+  const std::string text = json::to_json(*value);
   return sqlite3_bind_text64(statement, index, text.data(), text.size(), SQLITE_TRANSIENT,
                              SQLITE_UTF8);
 }
 
 }  // namespace
 
-void Database::Closer::operator()(sqlite3* connection) const { sqlite3_close_v2(connection); }
-void Database::Closer::operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
+void JsonDatabase::Closer::operator()(sqlite3* connection) const { sqlite3_close_v2(connection); }
+void JsonDatabase::Closer::operator()(sqlite3_stmt* statement) const {
+  sqlite3_finalize(statement);
+}
 
-Result<Database> Database::open(const std::string& path) {
+Result<JsonDatabase> JsonDatabase::open(const std::string& path, void (*on_long_wait)()) {
   sqlite3* connection = nullptr;
   const int status = sqlite3_open_v2(path.c_str(), &connection,
                                      SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
-  Database database(connection, path);
+  JsonDatabase database(connection, path);
   if (status != SQLITE_OK) return database.error();
-  sqlite3_busy_handler(connection, wait_for_lock, nullptr);
+  database.on_long_wait_ = reinterpret_cast<void*>(on_long_wait);
+  sqlite3_busy_handler(connection, wait_for_lock, database.on_long_wait_);
   return database;
 }
 
-Error Database::error() const {
+Error JsonDatabase::error() const {
   return fail(Code::internal, "{}: {}.", path_, sqlite3_errmsg(connection_.get()));
 }
 
-Result<sqlite3_stmt*> Database::prepare(const std::string& sql) {
+Result<sqlite3_stmt*> JsonDatabase::prepare(const std::string& sql) {
   if (const auto known = statements_.find(sql); known != statements_.end())
     return known->second.get();
   if (statements_.size() == kPreparedStatementsMax) statements_.clear();
@@ -68,7 +70,7 @@ Result<sqlite3_stmt*> Database::prepare(const std::string& sql) {
   return statement;
 }
 
-Result<void> Database::run(const std::string& sql, const Arguments& arguments) {
+Result<void> JsonDatabase::run(const std::string& sql, const Arguments& arguments) {
   PTWOP_TRY(sqlite3_stmt* const statement, prepare(sql));
   int status = SQLITE_OK;
   for (size_t i = 0; i < arguments.size() && status == SQLITE_OK; ++i)
@@ -79,8 +81,8 @@ Result<void> Database::run(const std::string& sql, const Arguments& arguments) {
   return outcome;
 }
 
-Result<Database::Rows> Database::rows(const std::string& sql,
-                                      const std::vector<std::string>& arguments) {
+Result<JsonDatabase::Rows> JsonDatabase::rows(const std::string& sql,
+                                              const std::vector<std::string>& arguments) {
   PTWOP_TRY(sqlite3_stmt* const statement, prepare(sql));
   int status = SQLITE_OK;
   for (size_t i = 0; i < arguments.size() && status == SQLITE_OK; ++i)
@@ -100,36 +102,36 @@ Result<Database::Rows> Database::rows(const std::string& sql,
   return outcome;
 }
 
-Result<std::string> Database::cell(const std::string& sql,
-                                   const std::vector<std::string>& arguments) {
+Result<std::string> JsonDatabase::cell(const std::string& sql,
+                                       const std::vector<std::string>& arguments) {
   PTWOP_TRY(Rows all, rows(sql, arguments));
   return all.empty() ? std::string() : std::move(all.front().front());
 }
 
-int64_t Database::changes() const { return sqlite3_total_changes64(connection_.get()); }
+int64_t JsonDatabase::changes() const { return sqlite3_total_changes64(connection_.get()); }
 
-std::string Database::collation(const std::string& table, const std::string& column) const {
+std::string JsonDatabase::collation(const std::string& table, const std::string& column) const {
   const char* name = nullptr;
   sqlite3_table_column_metadata(connection_.get(), "main", table.c_str(), column.c_str(), nullptr,
                                 &name, nullptr, nullptr, nullptr);
   return name ? name : "";
 }
 
-void Database::refuse_double_quoted_strings() {
+void JsonDatabase::refuse_double_quoted_strings() {
   sqlite3_db_config(connection_.get(), SQLITE_DBCONFIG_DQS_DDL, 0, nullptr);
 }
 
-void Database::keep_wal_files() {
+void JsonDatabase::keep_wal_files() {
   int keeps = 1;
   sqlite3_file_control(connection_.get(), "main", SQLITE_FCNTL_PERSIST_WAL, &keeps);
 }
 
-bool Database::empty_wal() {
+bool JsonDatabase::empty_wal() {
   sqlite3_busy_handler(connection_.get(), nullptr, nullptr);
   const int status = sqlite3_wal_checkpoint_v2(connection_.get(), "main",
                                                SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr);
-  sqlite3_busy_handler(connection_.get(), wait_for_lock, nullptr);
+  sqlite3_busy_handler(connection_.get(), wait_for_lock, on_long_wait_);
   return status == SQLITE_OK;
 }
 
-}  // namespace ptwop::ctl
+}  // namespace ptwop::sql

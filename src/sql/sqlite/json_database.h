@@ -1,4 +1,4 @@
-// A connection to a plain SQLite database, with JSON values as parameters and results.
+// A connection to a plain SQLite database, with JSON values as parameters. For ptwopctl.
 #pragma once
 #include <map>
 #include <memory>
@@ -11,18 +11,19 @@
 struct sqlite3;
 struct sqlite3_stmt;
 
-namespace ptwop::ctl {
+namespace ptwop::sql {
 
 /// SQLite's errors become `internal`, with the file's name in the message.
-class Database {
+class JsonDatabase {
  public:
   /// Null stands for NULL. A boolean becomes 0 or 1, and DAG-JSON bytes a blob. Any other object or
   /// list becomes JSON text.
   using Arguments = std::vector<const json::Value*>;
   using Rows = std::vector<std::vector<std::string>>;
 
-  /// Opens an existing file, or ":memory:". Waits for other writers without a limit.
-  static Result<Database> open(const std::string& path);
+  /// Opens an existing file, or ":memory:". Waits for other writers without a limit, and calls
+  /// `on_long_wait` once if that takes seconds.
+  static Result<JsonDatabase> open(const std::string& path, void (*on_long_wait)() = nullptr);
 
   /// Runs one statement, which stays prepared for the next call with the same text.
   Result<void> run(const std::string& sql, const Arguments& arguments = {});
@@ -48,7 +49,7 @@ class Database {
     void operator()(sqlite3* connection) const;
     void operator()(sqlite3_stmt* statement) const;
   };
-  Database(sqlite3* connection, std::string path)
+  JsonDatabase(sqlite3* connection, std::string path)
       : connection_(connection), path_(std::move(path)) {}
   Result<sqlite3_stmt*> prepare(const std::string& sql);
   Error error() const;
@@ -56,6 +57,7 @@ class Database {
   std::unique_ptr<sqlite3, Closer> connection_;
   std::map<std::string, std::unique_ptr<sqlite3_stmt, Closer>> statements_;
   std::string path_;
+  void* on_long_wait_ = nullptr;
 };
 
-}  // namespace ptwop::ctl
+}  // namespace ptwop::sql
