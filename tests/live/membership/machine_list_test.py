@@ -259,6 +259,8 @@ class Terminal(Office):
         for did, share in zip(twins, (True, False)):
             self.office.call("channel.grant", channel="readings", id=did, role="read")
             self.office.call("member.name", did=did, name="twin", share=share)
+            self.office.call("member.name", did=twins[0], name="aside")  # Otherwise the second name is refused.
+        self.office.call("member.name", did=twins[0])
         self.office.call("member.invite", name="barn", roles=["readings:send"])
         for columns in (80, 120):
             lines = on_terminal(self.office, columns)
