@@ -111,7 +111,9 @@ void Core::send(Message message) {
 void Core::tick() {
   ++elapsed_;
   if (role_ != Role::leader) {
-    if (elapsed_ < election_timeout_) return;
+    // The only voter need not wait: any other leader has removed itself, and wants a successor.
+    const bool is_alone = members_.voters == std::vector{me_} && !lost_log_ && !outdated();
+    if (elapsed_ < election_timeout_ && !is_alone) return;
     leader_.reset();  // also if this replica cannot campaign
     return campaign(true, false);
   }

@@ -267,6 +267,23 @@ TEST_CASE("a leader that is put out hands over") {
   CHECK((group.at(2).role() == Core::Role::leader || group.at(3).role() == Core::Role::leader));
 }
 
+TEST_CASE("the last voter leads at its next tick if the handover was lost") {
+  Group group(2);
+  group.at(1).campaign();
+  group.settle();
+  REQUIRE(group.at(1).change({.voters = {id(2)}, .learners = {}}, 0));
+  for (group.take(1); !group.post.empty(); group.post.pop_front()) {
+    const Message message = group.post.front();
+    if (message.kind == Message::Kind::timeout_now) continue;
+    group.at(message.to.raw[0]).receive(message);
+    group.take(message.to.raw[0]);
+  }
+  REQUIRE(group.at(2).members().voters == std::vector{id(2)});
+  REQUIRE_FALSE(group.at(2).is_leader());
+  group.at(2).tick();
+  CHECK(group.at(2).is_leader());
+}
+
 TEST_CASE("what was forgotten is replaced by a snapshot") {
   Group group(2, 1);
   group.at(1).campaign();
