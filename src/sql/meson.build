@@ -6,7 +6,7 @@ sql_file_dep = declare_dependency(link_with: static_library('sql_file', 'sqlite/
 
 sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 'sqlite/client_functions.cpp',
   'sqlite/connection.cpp', 'sqlite/django_functions.cpp', 'sqlite/django_values.cpp', 'sqlite/files.cpp', 'sqlite/flag_state.cpp',
-  'sqlite/export_mark.cpp', 'sqlite/free_pages.cpp', 'sqlite/functions.cpp', 'sqlite/dangling_rows.cpp', 'sqlite/overlay.cpp', 'sqlite/patterns.cpp', 'sqlite/plain.cpp',
+  'sqlite/export_mark.cpp', 'sqlite/free_pages.cpp', 'sqlite/functions.cpp', 'sqlite/dangling_rows.cpp', 'sqlite/overlay.cpp', 'sqlite/page_cache.cpp', 'sqlite/patterns.cpp', 'sqlite/plain.cpp',
   'sqlite/newer_definition.cpp', 'sqlite/regexp.cpp', 'sqlite/rights.cpp', 'sqlite/schema_calls.cpp', 'sqlite/statement.cpp',
   'sqlite/stored_like.cpp', 'sqlite/value.cpp', 'sqlite/unreported_reads.cpp', 'sqlite/watchdog.cpp',
   dependencies: [cctz_dep, ipld_dep, re2_dep, sodium_dep, sqlite_dep, sql_text_dep])

@@ -169,6 +169,7 @@ bool Connection::follows_change() {
 
 Result<void> Connection::begin(std::shared_ptr<const Pages> pages, bool same) {
   rollback();
+  files_.clear_cache();
   overlay_.begin(std::move(pages));
   // Functions belong to the previous client.
   if (!functions_.empty() || replaced_glob_ || (!same && !follows_change())) close();
@@ -420,6 +421,7 @@ Result<void> Connection::run_query(std::string_view sql, const json::Value* args
 void Connection::suspend(Statement query) {
   open_query_ = std::move(query);
   sqlite3_db_release_memory(handle_.get());
+  files_.clear_cache();
 }
 
 Result<void> Connection::continue_query(const Bounds& bounds, std::string& out) {
@@ -509,6 +511,7 @@ void Connection::rollback() {
   if (!in_transaction_) return;
   in_transaction_ = false;
   open_query_.reset();
+  files_.clear_cache();
   changed_.forget_tables();
   rights_.trust();
   bounds_ = nullptr;

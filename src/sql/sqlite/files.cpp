@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "sql/sqlite/page_cache.h"
 #include "sql/sqlite/statement.h"
 #include "sql/sqlite/temp_file.h"
 
@@ -14,7 +15,8 @@ namespace {
 
 struct File : sqlite3_file {
   Overlay* overlay;
-  TempFile* temp;  ///< Null for the database file.
+  TempFile* temp;    ///< Null for the database file.
+  PageCache* cache;  ///< Only for a read-only database file.
 };
 
 File& of(sqlite3_file* file) { return *static_cast<File*>(file); }
@@ -47,9 +49,19 @@ int read_pages(sqlite3_file* file, void* to, int size, sqlite3_int64 from) {
   const Overlay& overlay = *of(file).overlay;
   if (overlay.late && overlay.late())
     return report(file, sqlite_error(nullptr, SQLITE_INTERRUPT), SQLITE_IOERR_READ);
-  return read_blocks(
-      file, to, size, from, uint64_t{overlay.count()} * kPageBytes,
-      [&](uint64_t at) { return overlay.page(static_cast<uint32_t>(at / kPageBytes + 1)); });
+  const auto number_at = [](uint64_t at) { return static_cast<uint32_t>(at / kPageBytes + 1); };
+  const auto start = static_cast<uint64_t>(from);
+  PageCache* const cache = size == kPageBytes && start % kPageBytes == 0 ? of(file).cache : nullptr;
+  if (const Bytes* const page = cache ? cache->find(number_at(start)) : nullptr) {
+    page->copy(static_cast<char*>(to), kPageBytes);
+    return SQLITE_OK;
+  }
+  return read_blocks(file, to, size, from, uint64_t{overlay.count()} * kPageBytes,
+                     [&](uint64_t at) {
+                       Result<Bytes> page = overlay.page(number_at(at));
+                       if (cache && page) cache->note_read(number_at(at), *page);
+                       return page;
+                     });
 }
 
 int write_page(sqlite3_file* file, const void* from, int size, sqlite3_int64 at) {
@@ -163,6 +175,7 @@ struct Files::Vfs : sqlite3_vfs {
     file->pMethods = nullptr;
     if (!main && !(flags & kTempFlags)) return SQLITE_CANTOPEN;
     of(file).overlay = &its.overlay;
+    of(file).cache = main && flags & SQLITE_OPEN_READONLY ? &its.cache : nullptr;
     std::atomic<size_t>* const shared = its.overlay.capacity.shared_temp;
     of(file).temp =
         main ? nullptr : new TempFile(its.overlay.capacity, shared ? *shared : its.used);
@@ -174,6 +187,7 @@ struct Files::Vfs : sqlite3_vfs {
   Overlay& overlay;
   const std::string name;
   std::atomic<size_t> used = 0;
+  PageCache cache;
   bool opening = false;
 };
 
@@ -185,11 +199,18 @@ Files::Files(Overlay& overlay) {
 Files::~Files() = default;
 
 Handle Files::open(bool writes) {
+  return open("pages", writes ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY);
+}
+
+Handle Files::open_in_memory() { return open(":memory:", SQLITE_OPEN_READWRITE); }
+
+void Files::clear_cache() { vfs_->cache.clear(); }
+
+Handle Files::open(const char* name, int flags) {
   if (sqlite3_vfs_register(vfs_.get(), 0) != SQLITE_OK) return {};
   vfs_->opening = true;
   Handle handle;
-  const int code = open_database(
-      handle, "pages", writes ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, vfs_->zName);
+  const int code = open_database(handle, name, flags, vfs_->zName);
   vfs_->opening = false;
   sqlite3_vfs_unregister(vfs_.get());
   return code == SQLITE_OK ? std::move(handle) : Handle();

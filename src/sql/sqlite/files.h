@@ -16,8 +16,15 @@ class Files {
   /// Opens a connection to the overlay; returns null if SQLite fails. This object and the overlay
   /// must outlive the connection.
   Handle open(bool writes);
+  /// The same for a database in memory, which uses only the overlay's Capacity.
+  Handle open_in_memory();
+  /// Frees the PageCache of a read-only connection. Must be called before the overlay's pages
+  /// change.
+  void clear_cache();
 
  private:
+  Handle open(const char* name, int flags);
+
   struct Vfs;
   std::unique_ptr<Vfs> vfs_;
 };
