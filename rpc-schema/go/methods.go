@@ -736,7 +736,7 @@ func (m SQLMethods) Place(ctx context.Context, params SQLPlaceParams) (SQLPlaceR
 	return call[SQLPlaceResult](ctx, m.client, "sql.place", params)
 }
 
-// Query calls sql.query: Run a SELECT on a sql or tables channel.
+// Query calls sql.query: Run a SELECT on a channel of any type.
 func (m SQLMethods) Query(ctx context.Context, params SQLQueryParams) (SQLQueryResult, error) {
 	return call[SQLQueryResult](ctx, m.client, "sql.query", params)
 }
@@ -3534,8 +3534,11 @@ type SQLQueryResult struct {
 	Columns []string `json:"columns"`
 	Rows    [][]any  `json:"rows"`
 	// True if there are more rows than `limit`, or than fit in a response.
-	More bool   `json:"more"`
-	At   string `json:"at"`
+	More bool `json:"more"`
+	// Present for a `sql`, `tables` or `raft` channel.
+	At string `json:"at,omitzero"`
+	// As in query.run.
+	Warning string `json:"warning,omitzero"`
 	// With `stale`: the partitions that were unreachable, so that their rows are missing; absent if
 	// there are none.
 	Omitted []string `json:"omitted,omitzero"`

@@ -1153,7 +1153,8 @@ export interface SqlQueryResult<V = Value> {
   columns: Array<string>;
   rows: Array<Array<V>>;
   more: boolean;
-  at: string;
+  at?: string;
+  warning?: string;
   omitted?: Array<string>;
   differs?: Array<SqlQueryResultDiffers>;
   cursor?: string;
@@ -1580,7 +1581,7 @@ export interface Methods<Long = bigint> {
     partitions(channel: string, more?: { after?: string; limit?: number; stale?: boolean }): Promise<SqlPartitionsResult>;
     /** Choose the voters that store a partition. */
     place(channel: string, partition: string, more?: { voters?: Array<string>; drop?: boolean; timeout_ms?: number }): Promise<SqlPlaceResult>;
-    /** Run a SELECT on a sql or tables channel. */
+    /** Run a SELECT on a channel of any type. */
     query(channel: string, sql: string, more?: { args?: Value; partition?: string; stale?: boolean; limit?: number; timeout_ms?: number; session?: Session; cursor?: boolean; functions?: Array<Functions<Value>>; busy_timeout_ms?: number }): Promise<SqlQueryResult<ResultValue<Long>>>;
     /** Roll back a transaction. */
     rollback(tx: string): Promise<SqlRollbackResult>;

@@ -216,6 +216,7 @@ class Methods(OfflineCase):
             ("kv.put", "too_large"): {"channel": "kv", "key": "k", "value": large},
             ("doc.batch", "too_large"): {"channel": "doc", "ops": [{"del": {"id": "k" * 1025}}]},
             ("channel.changes", "wrong_type"): None,  # only for a type of a later version
+            ("sql.query", "wrong_type"): None,  # only for a type of a later version
             ("query.run", "too_large"): {"sql": "SELECT randomblob(100000000)"},
             ("query.run", "timed_out"): {"sql": endless, "timeout_ms": 1},
             ("query.next", "not_found"): {"cursor": "nothing"},

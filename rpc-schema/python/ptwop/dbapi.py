@@ -13,6 +13,7 @@ import sqlite3
 import sqlite3.dump
 import threading
 import time
+import warnings
 from collections.abc import Callable, Iterable, Iterator
 from sqlite3.dbapi2 import (
     PARSE_COLNAMES,
@@ -731,6 +732,7 @@ class Connection(BaseConnection):
             page = self._client.query.next(cursor, limit=ROWS_MAX, timeout_ms=self._timeouts.run_ms)
             result["rows"] += page["rows"]
             result["more"], cursor = page["more"], page.get("cursor")
+            warn_about(page.get("warning"))
 
     def _send_query(self, *arguments: Any, **options: Any) -> SqlQueryResult:
         """A migration also reads on a device whose app is behind. It tries without `stale` first, to wait for the first sync."""
@@ -764,6 +766,7 @@ class Connection(BaseConnection):
             )
             if omitted := response.get("omitted"):
                 raise OperationalError(f"The result would be incomplete, because these partitions are unreachable: {', '.join(omitted)}")
+            warn_about(response.get("warning"))
             result = cast(Result, {**EMPTY_RESULT, **response})
             try:
                 self._fetch_rest(result, response.get("cursor"))
@@ -772,6 +775,12 @@ class Connection(BaseConnection):
                 attempts -= 1
                 if not attempts:
                     raise
+
+
+def warn_about(text: str | None) -> None:
+    """Passes on the daemon's warning that a query may not mean what was intended."""
+    if text:
+        warnings.warn(text, stacklevel=2)
 
 
 @functools.lru_cache(maxsize=128)

@@ -1159,7 +1159,8 @@ class SqlQueryResult(TypedDict):
     columns: List[str]
     rows: List[List[Value]]
     more: bool
-    at: str
+    at: NotRequired[str]
+    warning: NotRequired[str]
     omitted: NotRequired[List[str]]
     differs: NotRequired[List[SqlQueryResultDiffers]]
     cursor: NotRequired[str]
@@ -1827,7 +1828,7 @@ class Sql:
         return cast("SqlPlaceResult", self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
     def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlQueryResult:
-        """Run a SELECT on a sql or tables channel."""
+        """Run a SELECT on a channel of any type."""
         return cast("SqlQueryResult", self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
     def rollback(self, tx: str) -> SqlRollbackResult:
@@ -2385,7 +2386,7 @@ class AsyncSql:
         return cast("SqlPlaceResult", await self._call("sql.place", {"channel": channel, "partition": partition, "voters": voters, "drop": drop, "timeout_ms": timeout_ms}))
 
     async def query(self, channel: str, sql: str, *, args: Value | None = None, partition: str | None = None, stale: bool | None = None, limit: int | None = None, timeout_ms: int | None = None, session: Session | None = None, cursor: bool | None = None, functions: List[Functions] | None = None, busy_timeout_ms: int | None = None) -> SqlQueryResult:
-        """Run a SELECT on a sql or tables channel."""
+        """Run a SELECT on a channel of any type."""
         return cast("SqlQueryResult", await self._call("sql.query", {"channel": channel, "sql": sql, "args": args, "partition": partition, "stale": stale, "limit": limit, "timeout_ms": timeout_ms, "session": session, "cursor": cursor, "functions": functions, "busy_timeout_ms": busy_timeout_ms}))
 
     async def rollback(self, tx: str) -> SqlRollbackResult:

@@ -253,6 +253,7 @@ int SqlShell::query(const SqlPiece& piece) {
     const bool last = !page.find("cursor");
     out_.write(sql_rows(page, mode_, headings_, out_.terminal(), csv_, {first, last}));
     const bool written = out_.flush();
+    if (last && page.find("warning")) warn(clean(member_text(page, "warning")));
     if (last && page.find("omitted")) return report_error(piece.line, omitted_partitions(page));
     if (last) return member_true(page, "more") ? report_error(piece.line, kRowsMissing) : kDone;
     if (!written) {

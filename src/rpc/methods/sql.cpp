@@ -13,7 +13,6 @@
 #include "rpc/methods/tables.h"
 #include "sql/common/migrations.h"
 #include "sql/databases/databases.h"
-#include "sql/query/query.h"
 #include "sql/sqlite/regexp.h"
 #include "types/sql.h"
 
@@ -25,8 +24,6 @@ using sqldb::SqlTask;
 constexpr uint64_t kRollbackMs = 5'000;
 constexpr int64_t kSqlRowsMax = 100'000;
 constexpr std::string_view kAllPartitions = "*";
-/// The most partitions that one query may fetch because their holders are unreachable.
-constexpr int64_t kMissingMax = 100;
 constexpr size_t kStatementsMax = 1000;
 
 Result<void> check_args(const json::Value* args) {
@@ -71,10 +68,23 @@ Result<std::string> statements_of(const json::Value& statements,
 
 Result<std::string> partition_in(const engine::ChannelView& channel,
                                  std::optional<std::string_view> given) {
-  if (!channel.is_derived() || given.value_or("main") == "main") return partition_of(given);
+  if (channel.type == &types::sql_type() || given.value_or("main") == "main")
+    return partition_of(given);
   return fail(Code::invalid_params,
-              "A tables channel has no partitions besides \"main\". Use one channel for each "
-              "database.");
+              "A {} channel has no partitions besides \"main\". Use one channel for each "
+              "database.",
+              channel.type.load()->name());
+}
+
+/// Like database_of(), for a request that may write.
+Result<Database> database_to_write(const Request& request,
+                                   std::optional<std::string_view> partition) {
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
+  if (channel->has(types::Feature::tables)) return database_of(request, partition);
+  return fail(Code::wrong_type,
+              "The channel \"{}\" is of type {}, so SQL can only read it, and without a "
+              "transaction. Nothing was written. {}",
+              channel->name, channel->type.load()->name(), how_to_write(*channel));
 }
 
 Result<void> check_busy_timeout(std::optional<int64_t> ms) {
@@ -114,73 +124,6 @@ void explain_missing_tables(const Backend& backend, SqlTask& task) {
                done = std::move(task.done)](const Result<std::string>& answer) {
     answer ? done(answer) : done(explain_missing_table(backend, channel, answer.error()));
   };
-}
-
-/// Runs a read barrier on every local partition, and on every remote one without a reachable
-/// holder, which fetches it. Then calls `done` with the position token of the channel's own group.
-void catch_up_all(Backend& backend, const engine::ChannelRef& channel, uint64_t timeout_ms,
-                  const std::function<void(const Result<std::string>&)>& done) {
-  struct Barriers {  // used on the engine thread only
-    size_t left;
-    Result<std::string> at;
-  };
-  backend.submit([=, &backend](engine::Engine& engine) {
-    engine.partitions(channel->address, "", SIZE_MAX, [=, &backend](auto found) {
-      if (!found) return done(found.error());
-      std::erase_if(*found, [](const auto& one) { return !one.group && one.reached; });
-      const auto missing =
-          std::ranges::count_if(*found, [](const auto& one) { return !one.group; });
-      if (missing > kMissingMax)
-        return done(fail(Code::too_large,
-                         "{} partitions are not on this machine, and no daemon that holds them is "
-                         "reachable. Query a single partition, or use a daemon that holds most of "
-                         "them (see sql.partitions).",
-                         missing));
-      const auto barriers = std::make_shared<Barriers>(Barriers{found->size() + 1, std::string()});
-      const auto on_barrier = [barriers, done](const Result<std::string>& at, bool main) {
-        if (barriers->at && (main || !at)) barriers->at = at;
-        if (--barriers->left == 0) done(barriers->at);
-      };
-      backend.submit([=](engine::Engine& now) {
-        for (const engine::PartitionStatus& one : *found)
-          now.read_barrier({channel->address, one.name}, timeout_ms,
-                           [on_barrier](const auto& at) { on_barrier(at, false); });
-        now.read_barrier(channel->address, timeout_ms,
-                         [on_barrier](const auto& at) { on_barrier(at, true); });
-      });
-    });
-  });
-}
-
-/// Runs a query over all partitions of the channel.
-void query_all(Backend& backend, const SqlTask& task) {
-  const auto answer = [&backend, task](const std::string& at) -> Result<std::string> {
-    // By reference: a cursor keeps these bounds until its next page, and must not keep the request.
-    const sql::Bounds bounds{task.rows, sqldb::kPageOfRowsBytes, task.until_ms,
-                             std::cref(task.abandoned)};
-    PTWOP_TRY(const json::Value statements, json::parse_list(task.statements));
-    const json::Value& one = statements.items.front();
-    std::string out;
-    PTWOP_TRY(auto rest,
-              query::query_partitions(backend.store->as_now(), &backend.databases->forwarding(),
-                                      task.stale, task.channel, one.find("sql")->text,
-                                      one.find("args"), bounds, *backend.clock, out));
-    out.back() = ',';
-    out += fmt::format(R"("at":"{}"}})", at);
-    if (rest && task.cursor)
-      PTWOP_CHECK(backend.databases->cursors().add_in_turn(task, std::move(rest), out));
-    return out;
-  };
-  const auto done = [task, answer](const Result<std::string>& at) {
-    if (!at) return task.done(at.error());
-    if (!task.dispatch([task, answer, at = *at] { task.done(answer(at)); }))
-      task.done(fail(Code::overloaded, "Too many queries are waiting. Retry later."));
-  };
-  if (!task.stale)
-    return catch_up_all(backend, task.channel, task.wait_left_ms(backend.clock->mono_ms()), done);
-  backend.submit([channel = task.channel->address, done](engine::Engine& engine) {
-    engine.applied(channel, done);
-  });
 }
 
 /// Migrates the partitions that this daemon holds, and answers with those where that failed. The
@@ -235,6 +178,12 @@ Result<Database> database_of(const Request& request, std::optional<std::string_v
   return Database{channel, name};
 }
 
+std::string how_to_write(const engine::ChannelView& channel) {
+  const types::Type& type = *channel.type.load();
+  const bool adds = type.has(types::Feature::sequence) || type.is_sum();
+  return fmt::format("To write, use {}.{}.", type.noun(), adds ? "add" : "put");
+}
+
 sqldb::CursorOwner cursor_owner(const Request& request) {
   using Kind = sqldb::CursorOwner::Kind;
   const std::string token = request.token().name;
@@ -254,7 +203,7 @@ Result<std::string> partition_of(std::optional<std::string_view> given) {
 
 Result<void> sql_exec(Request& request, const SqlExecParams& params) {
   PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
-  PTWOP_TRY(const Database database, database_of(request, params.partition));
+  PTWOP_TRY(const Database database, database_to_write(request, params.partition));
   PTWOP_CHECK(check_request_id(params.request));
   PTWOP_CHECK(check_session(params.session));
   PTWOP_TRY(std::string statements, statements_of(params.statements, params.session));
@@ -280,7 +229,7 @@ Result<void> sql_exec(Request& request, const SqlExecParams& params) {
 }
 
 Result<void> sql_begin(Request& request, const SqlBeginParams& params) {
-  PTWOP_TRY(const Database database, database_of(request, params.partition));
+  PTWOP_TRY(const Database database, database_to_write(request, params.partition));
   if (params.read_only && (params.immediate || params.migration))
     return fail(Code::invalid_params,
                 "A \"read_only\" transaction takes no lock, so it cannot be \"immediate\" or a "
@@ -394,10 +343,11 @@ Result<void> sql_migrate(Request& request, const SqlMigrateParams& params) {
 
 Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   PTWOP_CHECK(check_busy_timeout(params.busy_timeout_ms));
-  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request, database_type(request)));
+  PTWOP_TRY(const engine::ChannelRef channel, channel_to_read(request));
   PTWOP_CHECK(check_args(params.args));
+  const bool has_tables = channel->has(types::Feature::tables);
   std::string partition(kAllPartitions);
-  if (params.partition != kAllPartitions || channel->is_derived()) {
+  if (params.partition != kAllPartitions || channel->type != &types::sql_type()) {
     PTWOP_TRY(partition, partition_in(*channel, params.partition));
   }
   PTWOP_CHECK(check_session(params.session));
@@ -407,6 +357,8 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   if (!functions.empty() && partition == kAllPartitions)
     return fail(Code::invalid_params,
                 "User-defined functions require a single partition, not \"*\".");
+  if (!functions.empty() && !has_tables)
+    return fail(Code::invalid_params, "User-defined functions require a sql or tables channel.");
   PTWOP_CHECK(check_range("limit", params.limit, 1, kSqlRowsMax));
   Backend& backend = request.backend;
   SqlTask task = task_of(request, SqlTask::Kind::query, {channel, partition}, params.timeout_ms,
@@ -424,9 +376,11 @@ Result<void> sql_query(Request& request, const SqlQueryParams& params) {
   w.end_object().end_array();
   explain_missing_tables(backend, task);
   attach_functions(request, std::move(functions), task);
-  if (partition == kAllPartitions)
+  if (partition == kAllPartitions || !has_tables)
     backend.databases->cursors().run_in_turn(
-        std::move(task), [&backend](const SqlTask& one) { query_all(backend, one); });
+        std::move(task), [&backend, token = request.token()](const SqlTask& one) {
+          query_as_virtual_tables(backend, token, one);
+        });
   else
     backend.databases->run(std::move(task));
   return {};

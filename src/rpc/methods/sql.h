@@ -25,6 +25,13 @@ struct Database {
 /// of channel_to_read(), then those of partition_of().
 Result<Database> database_of(const Request& request, std::optional<std::string_view> partition);
 
+/// Returns a sentence that names the method that writes a channel without SQL tables.
+std::string how_to_write(const engine::ChannelView& channel);
+
+/// Runs the sql.query `task` on all partitions of its channel, or on a channel without SQL tables.
+void query_as_virtual_tables(Backend& backend, const AccessToken& token,
+                             const sqldb::SqlTask& task);
+
 /// Identifies the client that may continue a cursor.
 sqldb::CursorOwner cursor_owner(const Request& request);
 

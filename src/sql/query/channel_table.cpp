@@ -6,6 +6,7 @@
 #include <deque>
 #include <span>
 #include <tuple>
+#include <utility>
 
 #include "access/identity.h"
 #include "ipld/dag_json.h"
@@ -132,8 +133,10 @@ Result<KeyRanges> narrowed(KeyRange all, const std::vector<Condition>& condition
 
 /// For xBestIndex: chooses how the table finds its rows, in the order of the keys or through one
 /// index. Fills in the outputs of `info` except idxNum.
-Lookup choose_lookup(const ChannelColumns& columns, const SqlText& query,
+Lookup choose_lookup(const ChannelColumns& columns, const QueryContext& context,
                      sqlite3_index_info* info) {
+  const SqlText& query = context.text;
+  const bool groups = sqlite3_vtab_distinct(info) != 0;  // GROUP BY or DISTINCT
   std::vector<int> in_key{kKey};
   if (columns.is_log()) in_key = {kKey, columns.order_column(), kTime};
   const std::vector<Condition> on_key = conditions_on(in_key, columns, query, info);
@@ -148,6 +151,8 @@ Lookup choose_lookup(const ChannelColumns& columns, const SqlText& query,
     other.on_path = conditions_on({other.column}, columns, query, info);
     if (has_equality(other.on_path)) other.on_key = on_key;
     other.order = order_for(other, columns, *info);
+    if (other.order == Lookup::Order::path && (groups || !context.may_end_early))
+      other.order = Lookup::Order::none;
     if (merit(other) > merit(best)) best = std::move(other);
   }
   best.backwards = best.order != Lookup::Order::none && info->aOrderBy[0].desc;
@@ -185,7 +190,8 @@ Result<ScanPlan> plan_scan(const ChannelColumns& columns, const Lookup& lookup,
   };
   PTWOP_TRY(KeyRanges ranges, narrowed(index_range(path, !lookup.without_nulls), lookup.on_path,
                                        operands, add_entries));
-  return ScanPlan{path, std::move(ranges), lookup.backwards, lookup.order == Lookup::Order::path};
+  return ScanPlan{path, std::move(ranges), lookup.backwards, lookup.order == Lookup::Order::path,
+                  std::move(by_key.ranges)};
 }
 
 struct Table : sqlite3_vtab, ChannelColumns {
@@ -225,7 +231,7 @@ struct Table : sqlite3_vtab, ChannelColumns {
 
   int best_index(sqlite3_index_info* info) {
     info->idxNum = static_cast<int>(lookups.size());
-    lookups.push_back(choose_lookup(*this, context.text, info));
+    lookups.push_back(choose_lookup(*this, context, info));
     return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
   }
 };
@@ -234,6 +240,9 @@ struct Cursor : sqlite3_vtab_cursor {
   std::optional<ChannelScan> scan;
   std::vector<ScannedRow> rows;  ///< Empty at the end of the scan.
   size_t at = 0;
+  /// The last writer that was shown. Encoding one takes longer than reading a row.
+  std::optional<list::PublicKey> last_writer;
+  std::string last_did;
 
   const Table& table() const { return *static_cast<const Table*>(pVtab); }
   std::string place() const { return table().type->place_name(rows[at].key); }
@@ -260,7 +269,7 @@ struct Cursor : sqlite3_vtab_cursor {
   int next() { return ++at < rows.size() ? SQLITE_OK : read_batch(); }
   bool at_end() const { return at >= rows.size(); }
 
-  int column(sqlite3_context* to, int which) const {
+  int column(sqlite3_context* to, int which) {
     const auto& [key, shown] = rows[at];
     if (which == kKey) {
       sql::Value::of_text(place()).set_result(to);
@@ -273,7 +282,9 @@ struct Cursor : sqlite3_vtab_cursor {
       if (!ipld::append_json_from_cbor(json, shown.value)) return SQLITE_ERROR;
       sql::Value::of_text(json).set_result(to);
     } else if (which == kWriter && shown.writer) {
-      sql::Value::of_text(access::did_from(*shown.writer)).set_result(to);
+      if (std::exchange(last_writer, shown.writer) != shown.writer)
+        last_did = access::did_from(*shown.writer);
+      sql::Value::of_text(last_did).set_result(to);
     } else if (which == kTime && shown.writer) {
       sqlite3_result_int64(to, static_cast<sqlite3_int64>(shown.time_ms));
     } else if (which >= kFirstPath) {
@@ -281,7 +292,8 @@ struct Cursor : sqlite3_vtab_cursor {
       if (!cell) return SQLITE_ERROR;
       QueryContext& context = table().context;
       context.has_read_paths = true;
-      if (*cell != types::Cell()) context.note_value(table().path(which), *cell);
+      if (!std::holds_alternative<std::monostate>(*cell))
+        context.note_value(table().path(which), *cell);
       sql::Value::of(*cell).set_result(to);
     }
     return SQLITE_OK;
@@ -294,6 +306,7 @@ struct Cursor : sqlite3_vtab_cursor {
 }  // namespace
 
 void QueryContext::note_value(const std::string& path, const types::Cell& cell) {
+  if (unseen_paths.empty() && lacking_numbers.empty()) return;
   unseen_paths.erase(path);
   if (!std::holds_alternative<std::string>(cell)) lacking_numbers.erase(path);
   if (const auto found = lacking_numbers.find(path); found != lacking_numbers.end())

@@ -25,6 +25,7 @@ namespace ptwop::query {
 /// The state that all virtual tables of one query share.
 struct QueryContext {
   std::shared_ptr<const engine::StoreReader> store;
+  const engine::StateStore* sizes = nullptr;  ///< See Channels::sizes.
   const Clock& clock;
   uint64_t wall_ms = 0;
   /// Reaches remote partitions. If null, they are left out.
@@ -37,6 +38,9 @@ struct QueryContext {
   /// The error behind a failure that SQLite knows only as a result code.
   std::optional<Error> failed;
   SqlText text;
+  /// Whether only the first rows of a scan may be needed. Otherwise reading and sorting all rows is
+  /// faster than looking up each one in the order of an index.
+  bool may_end_early = true;
   std::set<std::string> without_rowid;  ///< Tables whose rowid the query must not read.
   bool reads_rowid = false;
   /// The query's unindexed paths that no document has had a value at so far.

@@ -9,8 +9,10 @@
 #include "sql/query/partitions.h"
 #include "sql/query/path_columns.h"
 #include "sql/sqlite/django_functions.h"
+#include "sql/sqlite/files.h"
 #include "sql/sqlite/patterns.h"
 #include "sql/sqlite/regexp.h"
+#include "sql/sqlite/rights.h"
 #include "sql/sqlite/statement.h"
 #include "sql/sqlite/watchdog.h"
 #include "types/doc_index.h"
@@ -21,10 +23,13 @@ namespace {
 constexpr std::string_view kOverview = "channels", kDefaultSchema = "main.";
 constexpr std::string_view kMissing = "no such table: ";
 
+using ByName = std::map<std::string, engine::ChannelRef>;
+
 class Query final : public OpenQuery {
  public:
   Query(const Channels& channels, bool stale, const Bounds& bounds, const Clock& clock)
       : context_{.store = channels.store,
+                 .sizes = channels.sizes,
                  .clock = clock,
                  .wall_ms = clock.wall_ms(),
                  .forwarding = channels.forwarding,
@@ -35,6 +40,7 @@ class Query final : public OpenQuery {
         bounds_(bounds),
         incomplete_(channels.incomplete),
         members_(channels.members) {
+    temp_space_.capacity = sql::Capacity::for_queries(channels.temp_folder);
     context_.late = [this, &clock] {
       return clock.mono_ms() >= bounds_.until_ms || bounds_.ending();
     };
@@ -42,24 +48,24 @@ class Query final : public OpenQuery {
   Query(const Query&) = delete;
   Query& operator=(const Query&) = delete;
 
-  Result<void> open_on_channels(const Channels& channels, std::string_view sql,
-                                const json::Value* args) {
+  Result<void> open_on_channels(const Channels& channels, const ClientQuery& query) {
     PTWOP_CHECK(open());
-    PTWOP_CHECK(add_channels(channels, sql));
-    return start(sql, args);
+    const auto tables = add_channels(channels, {std::string(kOverview)});
+    if (lower(std::string(query.sql)).find(kOverview) != std::string::npos)
+      PTWOP_CHECK(list_channels(tables));
+    return start(query);
   }
 
-  Result<bool> run_on_partitions(const engine::ChannelRef& channel, std::string_view sql,
-                                 const json::Value* args, std::string& out) {
+  Result<void> open_on_one(const Channels& channels, const ClientQuery& query) {
+    PTWOP_CHECK(open());
+    described_ = add_channels(channels, {});
+    return start(query);
+  }
+
+  Result<void> open_on_partitions(const engine::ChannelRef& channel, const ClientQuery& query) {
     PTWOP_CHECK(open());
     all_partitions_ = &partitions_.try_emplace("", channel, false, context_).first->second;
-    PTWOP_CHECK(start(sql, args));
-    out += '{';
-    PTWOP_TRY(const bool more, append_page(bounds_, out));
-    const std::string& differences = all_partitions_->differences();
-    if (!differences.empty()) out += fmt::format(R"(,"differs":[{}])", differences);
-    out += '}';
-    return more;
+    return start(query);
   }
 
   Result<bool> append_page(const Bounds& bounds, std::string& out) override {
@@ -72,6 +78,11 @@ class Query final : public OpenQuery {
     const auto done = sql::append_rows(out, statement, bounds_, on_row());
     if (!watch.finish()) return interruption();
     if (!done) return explain(done.error());
+    if (std::exchange(is_first_page_, false)) {
+      if (declares_types_) sql::append_declared_types(out, statement);
+      if (all_partitions_ && !all_partitions_->differences().empty())
+        out += fmt::format(R"(,"differs":[{}])", all_partitions_->differences());
+    }
     std::string omitted;
     json::Writer names(omitted);
     for (const auto& [channel, partitions] : partitions_)
@@ -84,14 +95,13 @@ class Query final : public OpenQuery {
 
  private:
   Result<void> open() {
-    const int code =
-        sql::open_database(connection_, ":memory:", SQLITE_OPEN_READWRITE | SQLITE_OPEN_MEMORY);
+    connection_ = files_.open_in_memory();
     sqlite3* const made = connection_.get();
-    PTWOP_CHECK(sql::checked(made, code));
+    if (!made) return sql::sqlite_error(nullptr, SQLITE_NOMEM);
     PTWOP_CHECK(sql::apply_limits(made));
     PTWOP_CHECK(sql::add_regexp(made));
     PTWOP_CHECK(sql::add_django_functions(made));
-    sql::run_script(made, "PRAGMA temp_store=MEMORY");
+    sql::run_script(made, "PRAGMA temp_store=FILE");
     sqlite3_progress_handler(
         made, sql::kProgressInterval,
         [](void* self) {
@@ -103,10 +113,10 @@ class Query final : public OpenQuery {
     return {};
   }
 
-  Result<void> add_channels(const Channels& channels, std::string_view sql) {
+  /// Returns the channels by the names of their tables. `taken` has names of other tables.
+  ByName add_channels(const Channels& channels, std::set<std::string> taken) {
     // A channel is available only by its address if SQLite reserves its name, or if the name
     // differs only in case from another channel's.
-    std::set<std::string> taken{std::string(kOverview)};
     (void)sql::execute(connection_.get(), "SELECT name FROM pragma_module_list",
                        [&](sqlite3_stmt* row) {
                          taken.insert(lower(sql::text_at(row, 0)));
@@ -114,7 +124,7 @@ class Query final : public OpenQuery {
                        });
     std::map<std::string, size_t> name_counts;
     for (const auto& [name, channel] : channels.by_name) ++name_counts[lower(name)];
-    std::map<std::string, engine::ChannelRef> tables;
+    ByName tables;
     for (const auto& [name, channel] : channels.by_name) {
       const std::string lowered = lower(name);
       const bool usable = name_counts[lowered] == 1 && !taken.contains(lowered) &&
@@ -126,12 +136,30 @@ class Query final : public OpenQuery {
       databases_.emplace(lower(channel->address), channel);
       if (name_counts[lowered] == 1) databases_.emplace(lowered, channel);
     }
-    if (lower(std::string(sql)).find(kOverview) != std::string::npos)
-      PTWOP_CHECK(list_channels(tables));
+    return tables;
+  }
+
+  Result<std::string> columns_in(const engine::ChannelView& channel) const {
+    PTWOP_TRY(const auto indexed,
+              types::doc_indexed(engine::StateView(*context_.store, channel.number)));
+    return columns_of(*channel.type.load(), indexed);
+  }
+
+  /// Creates empty tables like those of the channels. They hide the virtual tables, which
+  /// sqlite_schema does not list.
+  Result<void> describe_channels() {
+    for (const auto& [name, channel] : described_) {
+      PTWOP_TRY(const std::string columns, columns_in(*channel));
+      context_.trusted = true;
+      const auto created = sql::execute(
+          connection_.get(), fmt::format("CREATE TABLE {}({})", sql::quote_name(name), columns));
+      context_.trusted = false;
+      if (!created) return created;
+    }
     return {};
   }
 
-  Result<void> list_channels(const std::map<std::string, engine::ChannelRef>& tables) {
+  Result<void> list_channels(const ByName& tables) {
     sqlite3* const connection = connection_.get();
     sql::run_script(connection,
                     "CREATE TABLE channels(name TEXT, type TEXT, columns TEXT, address TEXT)");
@@ -139,10 +167,8 @@ class Query final : public OpenQuery {
     sqlite3_prepare_v2(connection, "INSERT INTO channels VALUES (?, ?, ?, ?)", -1, &made, nullptr);
     const sql::Statement insert(made);
     for (const auto& [name, channel] : tables) {
-      const types::Type& type = *channel->type.load();
-      PTWOP_TRY(const auto indexed,
-                types::doc_indexed(engine::StateView(*context_.store, channel->number)));
-      const std::string cells[] = {name, std::string(type.name()), columns_of(type, indexed),
+      PTWOP_TRY(const std::string columns, columns_in(*channel));
+      const std::string cells[] = {name, std::string(channel->type.load()->name()), columns,
                                    channel->address};
       for (int i = 0; i < 4; ++i)
         sqlite3_bind_text(made, i + 1, cells[i].c_str(), -1, SQLITE_TRANSIENT);
@@ -220,6 +246,11 @@ class Query final : public OpenQuery {
       return std::string_view(sqlite3_errmsg(connection_.get())).starts_with(message);
     };
     if (context_.failed || (!statement && failed_with(kMissing))) return statement;
+    if (statement && !reads_channels_ && !described_.empty()) {
+      statement = sql::Statement();
+      PTWOP_CHECK(describe_channels());
+      statement = sql::prepare(connection_.get(), sql);
+    }
     if (paths_.needed()) {
       statement = sql::Statement();
       statement = paths_.prepare(connection_.get(), sql);
@@ -241,6 +272,8 @@ class Query final : public OpenQuery {
     switch (action) {
       case SQLITE_READ:
         return allows_read(first, second);
+      case SQLITE_PRAGMA:
+        return !described_.empty() && sql::is_read_pragma(lower(first), !second.empty());
       case SQLITE_SELECT:
       case SQLITE_RECURSIVE:
         return true;
@@ -277,7 +310,18 @@ class Query final : public OpenQuery {
     return true;
   }
 
-  Result<void> start(std::string_view sql, const json::Value* args) {
+  Result<void> resume(const json::Value& session) {
+    const auto is_on = [&](std::string_view flag) {
+      return session.find(flag) && session.find(flag)->boolean;
+    };
+    declares_types_ = is_on("declared_types");
+    if (!is_on("case_sensitive_like")) return {};
+    return sql::replace_like(connection_.get(), true);
+  }
+
+  Result<void> start(const ClientQuery& query) {
+    const auto& [sql, args, session, has_cursor] = query;
+    if (session) PTWOP_CHECK(resume(*session));
     sqlite3_set_authorizer(
         connection_.get(),
         [](void* its, int action, const char* first, const char* second, const char*, const char*) {
@@ -293,6 +337,9 @@ class Query final : public OpenQuery {
           Code::too_large,
           "A query may have at most 1,000,000 words, literals and symbols. Pass a long list "
           "as one argument, and read it with json_each(?).");
+    // Without a cursor, the query ends after one page.
+    context_.may_end_early =
+        context_.text.takes_first_rows || (!has_cursor && !context_.text.has_window);
     sql::Watch watch(connection_.get(), context_.late);
     auto prepared = prepare(sql);
     if (!watch.finish()) return interruption();
@@ -311,6 +358,7 @@ class Query final : public OpenQuery {
   /// Returns the more specific error that a virtual table or the authorizer recorded, else `error`.
   Error explain(Error error) const {
     if (context_.failed) return *context_.failed;
+    if (temp_space_.failed) return *temp_space_.failed;
     if (refused_) return *refused_;
     if (sqlite3_errcode(connection_.get()) == SQLITE_AUTH) return sql::not_read_only();
     return error;
@@ -334,7 +382,10 @@ class Query final : public OpenQuery {
       sentences.push_back(fmt::format(
           "No document that the query read has a value at \"{}\". Write a string in single quotes.",
           fmt::join(std::exchange(context_.unseen_paths, {}), "\" or \"")));
-    for (const std::string& path : paths_.take_text_paths(connection_.get()))
+    const bool could_end_early = std::exchange(context_.may_end_early, true);
+    const auto text_paths = paths_.take_text_paths(connection_.get());
+    context_.may_end_early = could_end_early;
+    for (const std::string& path : text_paths)
       sentences.push_back(fmt::format(
           "{0} is compared with a number, but the query found only text there, which SQL treats as "
           "greater than every number. Write CAST({0} AS REAL).",
@@ -352,32 +403,42 @@ class Query final : public OpenQuery {
   bool reads_key_hash_ = false;           ///< The query reads the rowid of a channel.
   PathColumns paths_{context_};
   /// By lower-case name or address: all readable channels, and the `sql` channels among them.
-  std::map<std::string, engine::ChannelRef> tables_, databases_;
+  ByName tables_, databases_;
+  ByName described_;  ///< See open_query_on_one().
+  bool declares_types_ = false, is_first_page_ = true;
   /// For each `sql` channel that the query reads.
   std::map<std::string, Partitions> partitions_;
+  sql::Overlay temp_space_;  ///< It has no pages.
+  sql::Files files_{temp_space_};
   sql::Handle connection_;
   sql::Statement statement_;
 };
 
 }  // namespace
 
-Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, std::string_view sql,
-                                              const json::Value* args, const Bounds& bounds,
-                                              const Clock& clock) {
-  auto query = std::make_unique<Query>(channels, true, bounds, clock);
-  PTWOP_CHECK(query->open_on_channels(channels, sql, args));
-  return std::unique_ptr<OpenQuery>(std::move(query));
+Result<std::unique_ptr<OpenQuery>> open_query(const Channels& channels, const ClientQuery& query,
+                                              const Bounds& bounds, const Clock& clock) {
+  auto opened = std::make_unique<Query>(channels, true, bounds, clock);
+  PTWOP_CHECK(opened->open_on_channels(channels, query));
+  return std::unique_ptr<OpenQuery>(std::move(opened));
 }
 
-Result<std::unique_ptr<OpenQuery>> query_partitions(
-    std::shared_ptr<const engine::StoreReader> store, const sqldb::Forwarding* forwarding,
-    bool stale, const engine::ChannelRef& channel, std::string_view sql, const json::Value* args,
-    const Bounds& bounds, const Clock& clock, std::string& out) {
-  auto query = std::make_unique<Query>(
-      Channels{.store = std::move(store), .forwarding = forwarding, .allows_stale = stale}, stale,
-      bounds, clock);
-  PTWOP_TRY(const bool more, query->run_on_partitions(channel, sql, args, out));
-  return std::unique_ptr<OpenQuery>(more ? std::move(query) : nullptr);
+Result<std::unique_ptr<OpenQuery>> open_query_on_one(const Channels& channels,
+                                                     const ClientQuery& query, const Bounds& bounds,
+                                                     const Clock& clock) {
+  auto opened = std::make_unique<Query>(channels, true, bounds, clock);
+  PTWOP_CHECK(opened->open_on_one(channels, query));
+  return std::unique_ptr<OpenQuery>(std::move(opened));
+}
+
+Result<std::unique_ptr<OpenQuery>> open_query_on_partitions(const Channels& channels,
+                                                            const engine::ChannelRef& channel,
+                                                            const ClientQuery& query,
+                                                            const Bounds& bounds,
+                                                            const Clock& clock) {
+  auto opened = std::make_unique<Query>(channels, channels.allows_stale, bounds, clock);
+  PTWOP_CHECK(opened->open_on_partitions(channel, query));
+  return std::unique_ptr<OpenQuery>(std::move(opened));
 }
 
 }  // namespace ptwop::query

@@ -125,6 +125,9 @@ bool may_be_path(const TokenAt& name, const std::string& text) {
 
 void note_keywords(const TokenAt& at, SqlText& out) {
   out.has_collate |= at[0].is({"collate"});
+  out.takes_first_rows |=
+      at[0].is({"limit", "exists"}) || (at[0].is({"min", "max"}) && at[1].is({"("}));
+  out.has_window |= at[0].is({"over"}) && at[-1].is({")"});
   out.names_partition |= at[0].is({"partition", "\"partition\"", "[partition]", "`partition`"});
   const bool star = at[0].is({"*"}) && at[-1].is({"select", "distinct", "all", ",", "."}) &&
                     !(at[-2].is({"("}) && at[-3].is({"exists"}));

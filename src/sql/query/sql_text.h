@@ -34,6 +34,8 @@ struct SqlText {
   bool has_nested_star = false;  ///< There is a `*` whose columns an outer query can name.
   bool has_collate = false;
   bool names_partition = false;
+  bool takes_first_rows = false;  ///< It has LIMIT, EXISTS, min() or max().
+  bool has_window = false;
 
   /// The names on the left of `(a, b) IN (…)`, in lower case.
   std::set<std::string> row_value_names;

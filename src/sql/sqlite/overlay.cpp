@@ -15,7 +15,7 @@ constexpr size_t kGapMax = 12;
 
 }  // namespace
 
-Capacity Capacity::for_cursors(std::string folder) {
+Capacity Capacity::for_queries(std::string folder) {
   static std::atomic<size_t> used = 0;
   return {.temp_pages = (size_t{1} << 30) / kPageBytes,
           .folder = std::move(folder),
@@ -26,7 +26,7 @@ Error Capacity::no_temp_space() const {
   const size_t mib = temp_pages * kPageBytes >> 20;
   if (shared_temp)
     return fail(Code::too_large,
-                "The query needs more temporary space than is left of the {} MiB that all cursors "
+                "The query needs more temporary space than is left of the {} MiB that all queries "
                 "share. Select fewer rows, or sort by an indexed column.",
                 mib);
   return fail(Code::too_large,

@@ -29,8 +29,8 @@ struct Capacity {
   /// If set, it may supply the error for exceeding `written_pages`.
   std::function<std::optional<Error>()> too_many_pages = nullptr;
 
-  /// The capacity of a query with a cursor. All cursors share 1 GiB of temporary space.
-  static Capacity for_cursors(std::string folder);
+  /// The capacity of a query that may overflow to `folder`. All share 1 GiB of temporary space.
+  static Capacity for_queries(std::string folder);
   /// The error for exceeding `temp_pages`.
   Error no_temp_space() const;
   /// The `overflow` argument of Blocks::write(), when `pages` are in use.

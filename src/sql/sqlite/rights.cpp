@@ -38,6 +38,12 @@ std::string named(const char* name) { return lower(std::string(name ? name : "")
 
 }  // namespace
 
+bool is_read_pragma(const std::string& name, bool has_argument) {
+  if (among(kReadPragmasWithArgument, name)) return true;
+  return !has_argument &&
+         (among(kReadPragmas, name) || name == "application_id" || name == "user_version");
+}
+
 void Rights::attach(sqlite3* connection) {
   sqlite3_set_authorizer(
       connection,
@@ -92,8 +98,7 @@ bool Rights::allows(int action, const char* first, const char* second, bool inne
         return effects_.flag->second || among(kOff, named(second)) ||
                refuse(fmt::format("PRAGMA {} takes ON or OFF.", name));
       }
-      if (among(kReadPragmasWithArgument, name) || (!second && among(kReadPragmas, name)))
-        return true;
+      if (is_read_pragma(name, second != nullptr)) return true;
       return refuse(fmt::format("PRAGMA {} is not available{}.", name.substr(0, 64),
                                 among(kReadPragmas, name) ? " with a value" : ""));
     }

@@ -8,6 +8,9 @@
 
 namespace ptwop::sql {
 
+/// Whether a PRAGMA only describes the database. `name` is in lower case.
+bool is_read_pragma(const std::string& name, bool has_argument);
+
 /// What a statement is prepared to do.
 struct Effects {
   static constexpr const char* kAnyColumn = "\x01";

@@ -16,8 +16,8 @@ namespace ptwop::sql {
 /// Not thread-safe. All calls to add() must precede the first call to append_page().
 class Spool {
  public:
-  /// The rows count against Capacity::for_cursors(), and overflow to a file in `folder`.
-  explicit Spool(std::string folder) : capacity_(Capacity::for_cursors(std::move(folder))) {}
+  /// The rows count against Capacity::for_queries(), and overflow to a file in `folder`.
+  explicit Spool(std::string folder) : capacity_(Capacity::for_queries(std::move(folder))) {}
 
   /// Adds the statement's current row. Returns false if this or an earlier row could not be stored;
   /// append_page() then reports why.

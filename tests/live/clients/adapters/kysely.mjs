@@ -441,3 +441,11 @@ test("a reader migrates its own schema", async () => {
   assert.equal(await upgrade(open(channel, b), VERSIONS), 2);
   assert.deepEqual(await open(channel, b).selectFrom("item").select("title").execute(), [{ title: "bag" }]);
 });
+
+test("a log can be read but not written", async () => {
+  const channel = await create("log"), db = open(channel);
+  await a.log.add(channel, { n: 7 });
+  assert.deepEqual(await db.selectFrom(channel).select("/n as n").execute(), [{ n: 7 }]);
+  assert.deepEqual((await db.introspection.getTables()).map((table) => table.name), [channel]);
+  await assert.rejects(db.deleteFrom(channel).execute(), /log\.add/);
+});

@@ -296,3 +296,13 @@ func TestSQLCancellingEndsAWriteInTheDaemon(t *testing.T) {
 		expect(t, db, "SELECT v FROM t", "[next next]")
 	})
 }
+
+func TestALogCanBeReadButNotWritten(t *testing.T) {
+	d := Start(t, "log")
+	Must(Connect(t, ptwop.Config{Socket: d.Socket}).Log.Add(Context(t), ptwop.LogAddParams{Channel: "log", Value: map[string]int{"n": 7}}))
+	db := Open(t, "log?socket="+d.Socket)
+	Check(db.Ping())
+	expect(t, db, `SELECT "/n", value FROM log WHERE time_ms > ?`, `[7 {"n":7}]`, 0)
+	_, err := db.Exec("DELETE FROM log")
+	Is(t, err, ptwop.ErrWrongType)
+}
