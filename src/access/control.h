@@ -28,8 +28,8 @@
 // Boxes: boxes.h. A predecessor's secret is XChaCha20-Poly1305 under a key derived from the new
 // one, its nonce the first 24 bytes of the predecessor's public key. A sealed operation is a grant
 // of `read`, the revocation of a reader, an invitation, a name, or sums, under a key derived from
-// the epoch's secret: who reads is known to those who read. Inside the node that opens an epoch
-// that epoch is named by its public key: a node cannot contain its own CID.
+// the epoch's secret. So only readers know who the readers are. The node that opens an epoch names
+// that epoch by its public key, because a node cannot contain its own CID.
 #pragma once
 #include <algorithm>
 #include <optional>

@@ -267,9 +267,10 @@ constexpr std::array kExtras = {
         "lock was lost. See manual/recipes.md."},
     Extra{
         "sql", run_sql, Operands::other, "sql CHANNEL [SQL] [--partition NAME] [--stale]",
-        "Open a SQL shell, or run a script, on a sql or tables channel",
+        "Open a SQL shell, or run a script, on a channel",
         "The shell is modelled on sqlite3. Lines that begin with a dot are commands: .help lists\n"
         "them, and `.import --help` explains how to load a CSV file.\n\n"
+        "Only sql and tables channels can be written. Any other channel is one read-only table.\n\n"
         "If SQL is given, or standard input is not a terminal, the statements run as a script:\n"
         "ptwopctl sql shop < file.sql. A script stops at the first error and reports its line.\n"
         "--csv, --spreadsheet and --raw set the format of rows. A script may be UTF-8 or UTF-16,\n"

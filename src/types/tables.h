@@ -12,6 +12,9 @@ const CrdtType& tables_type();
 /// The variant with `schema=own`.
 const CrdtType& own_tables_type();
 
+/// The first byte of the ids of documents that are not rows, such as definitions.
+inline constexpr char kSchemaId = '\x01';
+
 /// With `schema=own`, a member whose name begins with this holds weak values
 /// (sql/tables/documents/weak_values.h). If it has a member of just this name, it is a seed.
 inline constexpr std::string_view kWeakPrefix = "\x01";

@@ -3,18 +3,19 @@
 #include <algorithm>
 
 #include "engine/lists/side_list.h"
+#include "types/tables.h"
 
 namespace ptwop::engine {
 namespace {
 
 /// The most nodes that are read from the end of one list.
 constexpr uint64_t kInspectedNodesMax = 64;
-/// Begins the ids of a `tables` channel's documents that are not rows (tables::kSchemaId).
-constexpr char kNonRowId = '\x01';
 
 bool is_housekeeping(const types::CrdtType& type, BytesView bytes) {
   const auto op = type.read(bytes);
-  return op && (op->word == "!free" || (type.is_derived() && op->key.starts_with(kNonRowId)));
+  if (!op) return false;
+  if (type.is_derived()) return op->key.starts_with(types::kSchemaId);
+  return type.ephemeral_rules() && types::doc_word(*op) == types::DocWord::free;
 }
 
 }  // namespace

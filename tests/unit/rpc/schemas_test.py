@@ -78,7 +78,7 @@ class Schemas(unittest.TestCase):
 
     def test_roles(self):
         """Who only reads changes nothing, and files are for admins."""
-        with_temporary_files = ("sql.query", "query.next", "query.resume")
+        with_temporary_files = ("sql.query", "query.run", "query.next", "query.resume")
         for method in self.document["methods"]:
             with self.subTest(method["name"]):
                 if {"$ref": "#/components/errors/disk_full"} in method["errors"] and method["name"] not in with_temporary_files:

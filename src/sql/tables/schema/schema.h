@@ -14,11 +14,11 @@
 #include "sql/tables/schema/full_text.h"
 #include "sql/tables/schema/generated_keys.h"
 #include "sql/tables/schema/schema_version.h"
-#include "types/type.h"
+#include "types/tables.h"
 
 namespace ptwop::tables {
 
-inline constexpr char kSchemaId = '\x01';
+using types::kSchemaId;
 /// The limits on all schema documents, and on the merged schema, which each connection parses.
 /// Definitions beyond them are refused, or ignored if they were added concurrently.
 inline constexpr size_t kSchemaBytesMax = 2 << 20, kSchemaTokensMax = 100'000;
