@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <thread>
 
 #include "ctl/text.h"
 #include "ctl/values.h"
@@ -38,12 +39,24 @@ std::string BulkChannel::batch_params(std::string_view ops, std::string_view req
   return params;
 }
 
-OrExit<BulkChannel> open_bulk_channel(const Options& options, std::string_view table) {
-  auto connection = Connection::open(options);
-  if (!connection) return report_open_failure(connection.error());
+OrExit<BulkChannel> open_bulk_channel(const Options& options, std::string_view table, bool waits) {
   const std::string &command = options.words[0].text, &name = options.words[1].text;
-  const auto info = connection->client().call("channel.info", json::object_text("channel", name),
-                                              in_ms(connection->limit_ms(0)));
+  auto connection = Connection::open(options);
+  const auto ask = [&]() -> Result<Answer> {
+    if (!connection) return connection.error();
+    return connection->client().call("channel.info", json::object_text("channel", name),
+                                     in_ms(connection->limit_ms(0)));
+  };
+  auto info = ask();
+  waits &= connection || connection.error().code != Code::invalid_params;
+  for (std::string reported; waits && is_retryable(info); info = ask()) {
+    const std::string problem = message_of(info);
+    if (std::exchange(reported, problem) != problem)
+      warn(problem + "\nReading starts when a retry succeeds.");
+    std::this_thread::sleep_for(std::chrono::milliseconds(500));
+    connection = Connection::open(options);
+  }
+  if (!connection) return report_open_failure(connection.error());
   if (!info || !info->ok) return report_failure(info);
   const bool loading = command == "load";
   const std::string_view type = member_text(info->body, "type");

@@ -40,8 +40,10 @@ struct BulkChannel {
 };
 
 /// Connects and finds the type of the channel that `options.words[1]` names. For `dump`, an `owned`
-/// channel counts as `kv`. A channel with tables needs `table`, and others refuse it.
-OrExit<BulkChannel> open_bulk_channel(const Options& options, std::string_view table);
+/// channel counts as `kv`. A channel with tables needs `table`, and others refuse it. With
+/// `waits`, it retries without a limit while the daemon is down or returns a retryable error.
+OrExit<BulkChannel> open_bulk_channel(const Options& options, std::string_view table,
+                                      bool waits = false);
 
 /// Reports why a request failed, and what to do about it. Returns the exit code.
 int report_failure(const Result<Answer>& answer);

@@ -261,7 +261,7 @@ int run_load(const Options& given, Output& out) {
         "Usage: ptwopctl load CHANNEL FILE [table=NAME]. Write - for standard input.");
   auto load = parse_load_options(options, table.value_or(""));
   if (!load) return refuse_input(load.error());
-  PTWOP_TRY(BulkChannel channel, open_bulk_channel(options, load->file.table));
+  PTWOP_TRY(BulkChannel channel, open_bulk_channel(options, load->file.table, load->follow));
   if (const auto fit = check_flags_fit(*load, channel.kind); !fit) return refuse_input(fit.error());
   if (load->follow) {
     const FollowResult done = follow_input(channel, *load);

@@ -632,6 +632,17 @@ class Follow(Bulk):
         self.assertEqual(json.loads(process.communicate(b"7", LIMIT_S)[0])["written"], 3)
         self.assertEqual(self.contents("log", name), [7] * 3)
 
+    def test_it_waits_for_a_daemon_that_is_down_at_the_start(self):
+        name = self.channel("log")
+        self.daemon.stop()
+        command = [PTWOPCTL, "--socket", self.daemon.socket_path, "load", name, "-", "--follow"]
+        process = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        self.assertIn(b"Cannot reach", process.stderr.readline())
+        self.daemon.start()
+        process.communicate(b"7\n", LIMIT_S)
+        self.assertEqual(self.contents("log", name), [7])
+
     def test_a_sender_writes_once_although_the_daemon_dies_before_it_responds(self):
         sensor = self.enterContext(Daemon(self.folder / next(NAMES), binary=self.daemon.binary))
 
