@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "base/bytes.h"
+#include "base/json_bytes.h"
 #include "ctl/help.h"
 #include "ctl/machine_table.h"
 #include "ctl/status.h"
@@ -76,13 +77,6 @@ std::string list_text(const json::Value& list, size_t columns, Headings dispensa
   std::string out;
   for (const json::Value& item : list.items) out += render_cell("", item) + '\n';
   return out;
-}
-
-std::optional<Bytes> as_bytes(const json::Value& value) {
-  if (value.members.size() != 1 || value.members.front().name != "/") return std::nullopt;
-  const json::Value& inner = value.members.front().value;
-  if (inner.members.size() != 1 || inner.members.front().name != "bytes") return std::nullopt;
-  return from_base64(inner.members.front().value.text);
 }
 
 const json::Value* first_of(const json::Value& object, std::span<const std::string_view> names) {
@@ -226,7 +220,7 @@ const json::Value& bare_part(const json::Value& result) {
 }
 
 std::string raw_text(const json::Value& value) {
-  if (auto bytes = as_bytes(value)) return std::move(*bytes);
+  if (auto bytes = json::as_bytes(value)) return std::move(*bytes);
   return (value.is(Kind::string) ? value.text : to_json(value)) + '\n';
 }
 

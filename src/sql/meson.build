@@ -1,8 +1,9 @@
 # What ptwopctl needs too. It does not use SQLite.
 sql_text_dep = declare_dependency(link_with: static_library('sql_text', 'sqlite/tokens.cpp', dependencies:
   [base_dep]))
-# For ptwopctl, which writes plain SQLite files.
-sql_file_dep = declare_dependency(link_with: static_library('sql_file', 'sqlite/json_database.cpp', dependencies: [base_dep, sqlite_dep]))
+# For ptwopctl, which writes plain SQLite files. It shares value.cpp with sql_lib, so no program links both.
+sql_file_dep = declare_dependency(link_with: static_library('sql_file', 'sqlite/json_database.cpp', 'sqlite/value.cpp',
+  dependencies: [ipld_dep, sqlite_dep]))
 
 sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 'sqlite/client_functions.cpp',
   'sqlite/connection.cpp', 'sqlite/django_functions.cpp', 'sqlite/django_values.cpp', 'sqlite/files.cpp', 'sqlite/flag_state.cpp',

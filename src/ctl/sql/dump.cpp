@@ -84,15 +84,6 @@ std::string sql_text_literal(std::string_view text) {
   return out + "'";
 }
 
-/// The expression that selects `column` (already quoted), with `b` before a blob and `t` before
-/// text. A response shows a blob and text that is not UTF-8 in the same way.
-std::string sql_select_marked(std::string_view column) {
-  return fmt::format(
-      "CASE typeof({0}) WHEN 'blob' THEN CAST('b'||{0} AS BLOB) WHEN 'text' THEN 't'||{0} ELSE {0} "
-      "END",
-      column);
-}
-
 /// Like sql_select_marked(), for sql_literal().
 std::string sql_select_for_literal(std::string_view column) {
   // A real arrives as SQLite's own literal if that reads back the same, and else as a number.

@@ -1,5 +1,7 @@
 #include "ctl/sql/text.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -349,6 +351,13 @@ std::vector<std::string> sql_candidates(std::string_view before,
   std::ranges::sort(out);
   out.erase(std::unique(out.begin(), out.end()), out.end());
   return out;
+}
+
+std::string sql_select_marked(std::string_view column) {
+  return fmt::format(
+      "CASE typeof({0}) WHEN 'blob' THEN CAST('b'||{0} AS BLOB) WHEN 'text' THEN 't'||{0} ELSE {0} "
+      "END",
+      column);
 }
 
 }  // namespace ptwop::ctl

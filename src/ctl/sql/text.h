@@ -117,4 +117,8 @@ std::vector<std::string> sql_candidates(std::string_view before,
 /// Returns the offset at which the last word of `before` begins.
 size_t sql_last_word(std::string_view before);
 
+/// The expression that selects `column` (already quoted), with `b` before a blob and `t` before
+/// text. A response shows a blob and text that is not UTF-8 in the same way.
+std::string sql_select_marked(std::string_view column);
+
 }  // namespace ptwop::ctl

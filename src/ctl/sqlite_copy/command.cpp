@@ -2,6 +2,8 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <cstring>
 #include <filesystem>
@@ -15,7 +17,24 @@
 namespace ptwop::ctl {
 namespace {
 
-/// SQLite gives its -wal and -shm files the mode of the database.
+/// Gives the -wal and -shm files the group and mode of the database. SQLite creates them with the
+/// process's group, and they outlast a chmod of the database.
+void match_wal_permissions(const std::string& path) {
+  std::error_code ignored;
+  const std::string target = std::filesystem::canonical(path, ignored);
+  struct stat database {};
+  if (::stat(target.c_str(), &database) != 0) return;
+  for (const char* suffix : {"-wal", "-shm"}) {
+    // Opening and closing these files would release SQLite's locks.
+    const std::string file = target + suffix;
+    const bool has_group = ::lchown(file.c_str(), static_cast<uid_t>(-1), database.st_gid) == 0;
+    const mode_t wanted = database.st_mode & 0666, mode = has_group ? wanted : wanted & 0606;
+    if (::fchmodat(AT_FDCWD, file.c_str(), mode, AT_SYMLINK_NOFOLLOW) == 0 && mode != wanted)
+      warn(fmt::format("the group of {} cannot read it until this user is in that group too.",
+                       path));
+  }
+}
+
 Result<sql::JsonDatabase> open_copy_file(const std::string& file) {
   std::error_code ignored;
   const std::string path = std::filesystem::absolute(file, ignored);  // Not a URI, or ":memory:".
@@ -24,13 +43,13 @@ Result<sql::JsonDatabase> open_copy_file(const std::string& file) {
     return fail(Code::internal, "Cannot create {}: {}.", path, std::strerror(errno));
   const auto report_wait = [] { note("Waiting for another program that writes to the file."); };
   PTWOP_TRY(sql::JsonDatabase database, sql::JsonDatabase::open(path, report_wait));
-  PTWOP_TRY(const std::string mode, database.cell("PRAGMA journal_mode = WAL"));
-  if (mode != "wal")
+  PTWOP_TRY(const bool has_wal, database.use_wal());
+  if (!has_wal)
     return fail(Code::internal, "{} cannot have a write-ahead log. Put it on a local disk.", path);
   for (const char* setting : {"secure_delete = ON", "synchronous = NORMAL", "cache_size = -32768"})
     PTWOP_CHECK(database.run(fmt::format("PRAGMA {}", setting)));
   database.refuse_double_quoted_strings();
-  database.keep_wal_files();
+  match_wal_permissions(path);
   return database;
 }
 
@@ -91,21 +110,24 @@ class CopyCommand {
       return options_.partition.empty() ? Result<void>()
                                         : wrong("The channel has no partitions: drop --partition.");
     if (!partition_.empty()) return {};
-    const std::string wanted = options_.partition.empty() ? "main" : options_.partition;
+    const std::string& wanted = options_.partition;
+    std::string found;
     json::Value params = object_value({{"stale", boolean_value(options_.stale)}});
     for (;;) {
       PTWOP_TRY(const json::Value page, source.ask("sql.partitions", params));
       for (const json::Value& entry : member(page, "entries").items) {
-        if (member_text(entry, "partition") == wanted)
-          partition_ = wanted;
-        else if (options_.partition.empty())
+        const std::string_view name = member_text(entry, "partition");
+        if (!wanted.empty() && name != wanted) continue;
+        if (!found.empty())
           return wrong("The channel has several partitions: choose one with --partition.");
+        found = name;
       }
       if (member_text(page, "next").empty()) break;
       set(params, "after", member(page, "next"));
     }
-    if (options_.partition.empty()) partition_ = wanted;
-    if (partition_.empty()) return wrong("The channel has no partition {}.", clean(wanted));
+    if (found.empty() && !wanted.empty())
+      return wrong("The channel has no partition {}.", clean(wanted));
+    partition_ = found.empty() ? "main" : found;
     return {};
   }
 

@@ -42,13 +42,15 @@ void EntryTable::note_column(const std::string& name) {
 
 Result<void> EntryTable::load() {
   columns_.clear();
-  taken_.clear();
+  taken_ = {"rowid"};  // Readers such as DuckDB need this name for the row's number.
   fields_.clear();
   for (const std::string& name : fixed_) note_column(name);
   PTWOP_TRY(const auto stored,
-            tables_.database().rows("SELECT name FROM pragma_table_info(?1)", {name_}));
-  for (const auto& row : stored)
+            tables_.database().rows("SELECT name, hidden FROM pragma_table_xinfo(?1)", {name_}));
+  for (const auto& row : stored) {
+    if (row[1] != "0") taken_.insert(lower(row[0]));  // The user has added a generated column.
     if (!taken_.contains(lower(row[0]))) note_column(row[0]);
+  }
   return {};
 }
 

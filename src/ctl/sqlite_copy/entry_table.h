@@ -29,7 +29,7 @@ class EntryTable final : public ChannelCopy {
   std::vector<std::string> fixed_;
 
   std::vector<std::string> columns_;                ///< All of them, quoted.
-  std::set<std::string> taken_;                     ///< Their names in lower case.
+  std::set<std::string> taken_;                     ///< The names in use, in lower case.
   std::unordered_map<std::string, size_t> fields_;  ///< The index of each field's column.
   std::string upsert_;                              ///< Empty after a change of the columns.
 };

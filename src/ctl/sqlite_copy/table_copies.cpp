@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/json_bytes.h"
 #include "base/phrases.h"
 #include "ctl/output.h"
 #include "ctl/sql/text.h"
@@ -12,6 +13,7 @@
 #include "ctl/values.h"
 #include "ipld/cid.h"
 #include "sql/sqlite/hidden_rows.h"
+#include "sql/sqlite/value.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -25,6 +27,14 @@ sql::JsonDatabase::Arguments arguments_from(const std::vector<json::Value>& valu
   arguments.reserve(values.size());
   for (const json::Value& value : values) arguments.push_back(&value);
   return arguments;
+}
+
+/// Undoes sql_select_marked(). A string in the result need not be UTF-8.
+json::Value without_type_mark(const json::Value& selected) {
+  if (selected.is(json::Kind::string)) return text_value(selected.text.substr(1));
+  const auto bytes = json::as_bytes(selected);
+  if (!bytes || bytes->empty()) return selected;
+  return bytes->front() == 'b' ? json::bytes_value(bytes->substr(1)) : text_value(bytes->substr(1));
 }
 
 std::optional<std::string> rowid_name(const std::vector<std::string>& columns) {
@@ -67,28 +77,38 @@ Result<void> TableCopies::check_local_state() {
 Result<TableCopies::Layout> TableCopies::layout_of(const std::string& table) const {
   Layout layout{.table = sql_quoted_name(table)};
   PTWOP_TRY(const auto stored,
-            tables_.database().rows("SELECT name, pk FROM pragma_table_info(?1) ORDER BY pk, cid",
-                                    {table}));
+            tables_.database().rows(
+                "SELECT name, pk, type FROM pragma_table_info(?1) ORDER BY pk, cid", {table}));
   std::vector<std::string> columns, key;  // quoted
   for (const auto& row : stored) {
     layout.columns.push_back(row[0]);
     columns.push_back(sql_quoted_name(row[0]));
+    if (sql::affinity_of(row[2]) == sql::Affinity::text) layout.text_columns.insert(row[0]);
     if (row[1] == "0") continue;
     layout.key.push_back(row[0]);
     key.push_back(columns.back());
   }
+  std::vector<std::string> selected;
   if (const auto rowid = rowid_name(layout.columns); rowid && key.empty()) {
     layout.has_rowid = true;
-    key = {*rowid};
+    key = selected = {*rowid};
     columns.insert(columns.begin(), *rowid);
   }
-  layout.select = fmt::format("SELECT {} FROM {}", fmt::join(columns, ", "), layout.table);
-  std::string exact;
-  for (size_t i = 0; i < key.size(); ++i) {
-    layout.where_key += fmt::format(" {} {} = ?{}", i == 0 ? "WHERE" : "AND", key[i], i + 1);
-    exact += fmt::format(" AND {} = ?{} COLLATE BINARY", key[i], i + 1);
+  for (const std::string& name : layout.columns) {
+    const bool is_text = layout.text_columns.contains(name);
+    if (is_text) layout.marked.push_back(selected.size());
+    selected.push_back(is_text ? sql_select_marked(sql_quoted_name(name)) : sql_quoted_name(name));
   }
-  layout.where_exact_key = layout.where_key + exact;
+  layout.select = fmt::format("SELECT {} FROM {}", fmt::join(selected, ", "), layout.table);
+  for (size_t i = 0; i < key.size(); ++i) {
+    const char* const start = i == 0 ? " WHERE" : " AND";
+    layout.where_key +=
+        !layout.has_rowid && layout.text_columns.contains(layout.key[i])
+            ? fmt::format("{0} {1} IN (?{2}, CAST(?{2} AS TEXT))", start, key[i], i + 1)
+            : fmt::format("{} {} = ?{}", start, key[i], i + 1);
+    layout.where_exact_key +=
+        fmt::format("{0} {1} = ?{2} AND {1} = ?{2} COLLATE BINARY", start, key[i], i + 1);
+  }
   layout.upsert = upsert_statement(layout.table, columns, key);
   return layout;
 }
@@ -128,12 +148,18 @@ Result<void> TableCopies::apply(const json::Value& change) {
     return {};
   }
   const Layout& layout = found->second;
-  if (member_true(change, "deleted") && !has_own_schema_) return delete_row(layout, key);
   const json::Value& value = member(change, "value");
+  // Only a query can tell a blob from text that is not UTF-8.
+  bool must_query = has_own_schema_;
+  for (size_t i = 0; i < layout.key.size(); ++i)
+    must_query |= key[i].is(json::Kind::object) && layout.text_columns.contains(layout.key[i]);
+  for (const json::Member& cell : value.members)
+    must_query |= cell.value.is(json::Kind::object) && layout.text_columns.contains(cell.name);
+  if (member_true(change, "deleted") && !must_query) return delete_row(layout, key);
   sql::JsonDatabase::Arguments cells;
   if (layout.has_rowid) cells.push_back(&key.front());
   for (const std::string& column : layout.columns) cells.push_back(value.find(column));
-  if (std::ranges::count(cells, nullptr) > 0 || has_own_schema_) {
+  if (std::ranges::count(cells, nullptr) > 0 || must_query) {
     if (named_rows_.size() < kNamedRowsMax)
       named_rows_.push_back({table, std::move(key)});
     else
@@ -150,8 +176,14 @@ Result<void> TableCopies::copy_rows(const Layout& layout, const std::vector<json
   sql::JsonDatabase& database = tables_.database();
   const std::string where = key.empty() ? "" : layout.where_key;
   PTWOP_CHECK(database.run("DELETE FROM " + layout.table + where, arguments_from(key)));
+  std::vector<json::Value> unmarked(layout.marked.size());
   return source_.query(layout.select + where, key, [&](const std::vector<json::Value>& row) {
-    return database.run(layout.upsert, arguments_from(row));
+    sql::JsonDatabase::Arguments cells = arguments_from(row);
+    for (size_t i = 0; i < unmarked.size(); ++i) {
+      unmarked[i] = without_type_mark(row.at(layout.marked[i]));
+      cells[layout.marked[i]] = &unmarked[i];
+    }
+    return database.run(layout.upsert, cells);
   });
 }
 

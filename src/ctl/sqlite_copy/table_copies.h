@@ -23,8 +23,12 @@ class TableCopies final : public ChannelCopy {
     std::vector<std::string> columns;  ///< Not quoted.
     /// The columns of the primary key. If it is empty, the rowid precedes `columns` in a row.
     std::vector<std::string> key;
+    /// The columns with text affinity. There, DAG-JSON bytes may be text that is not UTF-8.
+    std::set<std::string> text_columns;
+    std::vector<size_t> marked;  ///< Their positions in a row of `select`, which marks their types.
     std::string select, upsert;
-    /// Two conditions on the key. The first follows the collations, and may match several rows.
+    /// Two conditions on the key. The first follows the collations, takes bytes for text too, and
+    /// so may match several rows.
     std::string where_key, where_exact_key;
     bool has_rowid = false;  ///< False if it has a key, or columns hide all names of the rowid.
   };

@@ -2,39 +2,30 @@
 
 #include <sqlite3.h>
 
-#include <cstdlib>
-
+#include "base/json_bytes.h"
 #include "base/json_value.h"
+#include "sql/sqlite/value.h"
 
 namespace ptwop::sql {
 namespace {
 
 constexpr size_t kPreparedStatementsMax = 256;
 
-int wait_for_lock(void* on_long_wait, int attempts) {
+/// A busy handler. `context` points to the function that reports a long wait.
+int wait_for_lock(void* context, int attempts) {
   constexpr int kPauseMs = 5, kQuietAttempts = 1000;
-  if (attempts == kQuietAttempts && on_long_wait) reinterpret_cast<void (*)()>(on_long_wait)();
+  const auto& on_long_wait = *static_cast<const std::function<void()>*>(context);
+  if (attempts == kQuietAttempts && on_long_wait) on_long_wait();
   sqlite3_sleep(kPauseMs);
   return 1;
 }
 
 int bind_json(sqlite3_stmt* statement, int index, const json::Value* value) {
-  using enum json::Kind;
-  if (!value || value->is(null)) return sqlite3_bind_null(statement, index);
-  if (value->is(boolean)) return sqlite3_bind_int(statement, index, value->boolean ? 1 : 0);
-  if (value->is(integer)) return sqlite3_bind_int64(statement, index, value->integer);
-  if (value->is(real)) return sqlite3_bind_double(statement, index, value->real);
-  if (value->is(out_of_range))
-    return sqlite3_bind_double(statement, index, std::strtod(value->text.c_str(), nullptr));
-  if (value->is(string))
-    return sqlite3_bind_text64(statement, index, value->text.data(), value->text.size(),
-                               SQLITE_STATIC, SQLITE_UTF8);
-  const json::Value* const encoded = json::member(*value, "/").find("bytes");
-  if (const auto bytes = encoded ? from_base64(encoded->text) : std::nullopt)
-    return sqlite3_bind_blob64(statement, index, bytes->data(), bytes->size(), SQLITE_TRANSIENT);
-  const std::string text = json::to_json(*value);
-  return sqlite3_bind_text64(statement, index, text.data(), text.size(), SQLITE_TRANSIENT,
-                             SQLITE_UTF8);
+  if (const auto scalar = value ? Value::from_json(*value) : Value())
+    return scalar->bind(statement, index, /*copy=*/false);
+  if (const auto bytes = json::as_bytes(*value))
+    return Value::of_blob(*bytes).bind(statement, index);
+  return Value::of_text(json::to_json(*value)).bind(statement, index);
 }
 
 }  // namespace
@@ -44,14 +35,15 @@ void JsonDatabase::Closer::operator()(sqlite3_stmt* statement) const {
   sqlite3_finalize(statement);
 }
 
-Result<JsonDatabase> JsonDatabase::open(const std::string& path, void (*on_long_wait)()) {
+Result<JsonDatabase> JsonDatabase::open(const std::string& path,
+                                        std::function<void()> on_long_wait) {
   sqlite3* connection = nullptr;
   const int status = sqlite3_open_v2(path.c_str(), &connection,
                                      SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
   JsonDatabase database(connection, path);
   if (status != SQLITE_OK) return database.error();
-  database.on_long_wait_ = reinterpret_cast<void*>(on_long_wait);
-  sqlite3_busy_handler(connection, wait_for_lock, database.on_long_wait_);
+  database.on_long_wait_ = std::make_unique<std::function<void()>>(std::move(on_long_wait));
+  sqlite3_busy_handler(connection, wait_for_lock, database.on_long_wait_.get());
   return database;
 }
 
@@ -86,8 +78,7 @@ Result<JsonDatabase::Rows> JsonDatabase::rows(const std::string& sql,
   PTWOP_TRY(sqlite3_stmt* const statement, prepare(sql));
   int status = SQLITE_OK;
   for (size_t i = 0; i < arguments.size() && status == SQLITE_OK; ++i)
-    status = sqlite3_bind_text64(statement, static_cast<int>(i + 1), arguments[i].data(),
-                                 arguments[i].size(), SQLITE_STATIC, SQLITE_UTF8);
+    status = Value::of_text(arguments[i]).bind(statement, static_cast<int>(i + 1), /*copy=*/false);
   Rows all;
   if (status == SQLITE_OK) status = sqlite3_step(statement);
   for (; status == SQLITE_ROW; status = sqlite3_step(statement)) {
@@ -121,16 +112,26 @@ void JsonDatabase::refuse_double_quoted_strings() {
   sqlite3_db_config(connection_.get(), SQLITE_DBCONFIG_DQS_DDL, 0, nullptr);
 }
 
-void JsonDatabase::keep_wal_files() {
+Result<bool> JsonDatabase::use_wal() {
   int keeps = 1;
   sqlite3_file_control(connection_.get(), "main", SQLITE_FCNTL_PERSIST_WAL, &keeps);
+  for (int attempts = 0;; ++attempts) {
+    const auto mode = cell("PRAGMA journal_mode = WAL");
+    if (mode) {
+      PTWOP_CHECK(cell("PRAGMA schema_version"));  // The first read creates the two files.
+      return *mode == "wal";
+    }
+    // SQLite does not call the busy handler here, because the statement has a read lock.
+    if (sqlite3_errcode(connection_.get()) != SQLITE_BUSY) return mode.error();
+    wait_for_lock(on_long_wait_.get(), attempts);
+  }
 }
 
 bool JsonDatabase::empty_wal() {
   sqlite3_busy_handler(connection_.get(), nullptr, nullptr);
   const int status = sqlite3_wal_checkpoint_v2(connection_.get(), "main",
                                                SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr);
-  sqlite3_busy_handler(connection_.get(), wait_for_lock, on_long_wait_);
+  sqlite3_busy_handler(connection_.get(), wait_for_lock, on_long_wait_.get());
   return status == SQLITE_OK;
 }
 

@@ -1,5 +1,6 @@
 // A connection to a plain SQLite database, with JSON values as parameters. For ptwopctl.
 #pragma once
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -23,7 +24,8 @@ class JsonDatabase {
 
   /// Opens an existing file, or ":memory:". Waits for other writers without a limit, and calls
   /// `on_long_wait` once if that takes seconds.
-  static Result<JsonDatabase> open(const std::string& path, void (*on_long_wait)() = nullptr);
+  static Result<JsonDatabase> open(const std::string& path,
+                                   std::function<void()> on_long_wait = {});
 
   /// Runs one statement, which stays prepared for the next call with the same text.
   Result<void> run(const std::string& sql, const Arguments& arguments = {});
@@ -38,8 +40,9 @@ class JsonDatabase {
   std::string collation(const std::string& table, const std::string& column) const;
   /// Otherwise a definition takes the quoted name of a missing column for a string.
   void refuse_double_quoted_strings();
-  /// Leaves the -wal and -shm files in place, so that other users can read without write access.
-  void keep_wal_files();
+  /// Switches to WAL mode, or returns false if the file system does not allow it. The -wal and -shm
+  /// files then exist, and stay after the connection, so that a reader needs no write access.
+  Result<bool> use_wal();
   /// Moves the write-ahead log into the database and empties it. Returns false without waiting if
   /// another connection is in the way.
   bool empty_wal();
@@ -54,10 +57,11 @@ class JsonDatabase {
   Result<sqlite3_stmt*> prepare(const std::string& sql);
   Error error() const;
 
+  /// On the heap, because the connection has its address, and this object can move.
+  std::unique_ptr<std::function<void()>> on_long_wait_;
   std::unique_ptr<sqlite3, Closer> connection_;
   std::map<std::string, std::unique_ptr<sqlite3_stmt, Closer>> statements_;
   std::string path_;
-  void* on_long_wait_ = nullptr;
 };
 
 }  // namespace ptwop::sql

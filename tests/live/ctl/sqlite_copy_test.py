@@ -5,6 +5,7 @@ Run it when you change `ctl/sqlite_copy`, or the change feed.
 
 import contextlib
 import json
+import os
 import random
 import sqlite3
 import subprocess
@@ -13,6 +14,7 @@ import unittest
 from daemon import PTWOPCTL, wait_until
 from fixtures import identity
 from retention_case import RetentionCase
+from slow import slow
 
 
 class CopyCase(RetentionCase):
@@ -29,9 +31,9 @@ class CopyCase(RetentionCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stderr
 
-    def follow(self, channel):
+    def follow(self, channel, stderr=subprocess.DEVNULL):
         command = [PTWOPCTL, "--socket", self.office.socket_path, "dump", channel, "--sqlite", self.file, "--follow"]
-        process = self.stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
+        process = self.stack.enter_context(subprocess.Popen(command, stderr=stderr))
         self.stack.callback(process.kill)
         return process
 
@@ -55,7 +57,7 @@ class Entries(CopyCase):
         self.office.call("channel.create", name='a "log"', type="log")
         values = [
             {"celsius": 1.0, "on": True, "tags": [1], "photo": {"/": {"bytes": "AP8"}}, 'a"; --': "007"},
-            {"Celsius": 2, "ID": 3, "writer": "me", "value": 4, "": 5, "a\0b": 6, "x" * 300: 7},
+            {"Celsius": 2, "ID": 3, "writer": "me", "value": 4, "": 5, "a\0b": 6, "x" * 300: 7, "RowID": 8},
             "text",
             None,
             {f"f{number}": number for number in range(1200)},
@@ -70,6 +72,34 @@ class Entries(CopyCase):
             [("real", 1, "[1]", b"\0\xff", "007", identity(self.office)), ("null", None, None, None, None, identity(self.office))],
         )
         self.assertEqual(len(self.read(f"PRAGMA table_info({table})")), 4 + 1000)
+
+    def test_the_users_generated_column_takes_a_name(self):
+        self.office.call("channel.create", name="c", type="log")
+        self.copy("c")
+        self.read("ALTER TABLE c ADD COLUMN day AS (time_ms > 0)")
+        self.office.call("log.add", channel="c", value={"day": "Monday"})
+        self.copy("c")
+        self.assertEqual(self.read("SELECT day, value FROM c"), [(1, '{"day":"Monday"}')])
+
+    def test_the_wal_files_follow_the_files_mode_and_group(self):
+        self.office.call("channel.create", name="c", type="log")
+        self.copy("c")
+        group = 4321 if os.geteuid() == 0 else max([os.getegid(), *os.getgroups()])
+        os.chown(self.file, -1, group)
+        for mode in (0o640, 0o600):
+            self.file.chmod(mode)
+            self.copy("c")
+            found = [(path.stat().st_mode & 0o777, path.stat().st_gid) for path in self.folder.glob("copy.db*")]
+            self.assertEqual(found, [(mode, group)] * 3)
+
+    @slow
+    def test_it_waits_for_a_writer_before_the_file_has_a_wal(self):
+        self.office.call("channel.create", name="c", type="log")
+        with contextlib.closing(sqlite3.connect(self.file, isolation_level=None)) as writer:
+            writer.execute("BEGIN IMMEDIATE")
+            follower = self.follow("c", stderr=subprocess.PIPE)
+            self.assertIn(b"Waiting for another program", follower.stderr.readline())
+        self.becomes("SELECT count(*) FROM c", [(0,)])
 
     def test_channels_of_all_types_share_a_file(self):
         for kind in ("kv", "doc", "count", "raft", "owned"):
@@ -219,6 +249,28 @@ class Tables(CopyCase):
         self.assertEqual(self.read("SELECT rowid FROM t WHERE n = 'ANN'"), [(7,)])
         self.assertEqual(self.read("SELECT type FROM pragma_table_info('t')"), [("INTEGER",), ("VARCHAR(9)",)])
         self.assertIn("INDEX", self.read("EXPLAIN QUERY PLAN SELECT k FROM t WHERE n = 'ANN'")[0][3])
+
+    def test_text_that_is_not_utf8_stays_text(self):
+        select = "SELECT typeof(k), hex(k), typeof(v), hex(v) FROM t ORDER BY k"
+        for kind, schema in (("sql", "shared"), ("tables", "shared"), ("tables", "own")):
+            self.file = self.folder / f"{kind}-{schema}.db"
+            self.office.call("channel.create", name="c", type=kind, schema=schema)
+            for statements in (
+                ["CREATE TABLE t(k TEXT PRIMARY KEY, v VARCHAR(9))", "INSERT INTO t VALUES ('a', CAST(x'62ff' AS TEXT)), ('b', x'')"],
+                ["INSERT INTO t VALUES (CAST(x'ff' AS TEXT), ''), (x'ff', x'74fe'), ('c', CAST(x'00fe' AS TEXT))"],
+                ["DELETE FROM t WHERE k = CAST(x'ff' AS TEXT)"],
+            ):
+                self.run_sql(*statements)
+                self.copy("c")
+                shown = self.office.call("sql.query", channel="c", sql=select)["rows"]
+                self.assertEqual([list(row) for row in self.read(select)], shown, (kind, schema, statements))
+            self.office.call("channel.leave", channel="c")
+
+    def test_a_single_partition_may_have_any_name(self):
+        self.office.call("channel.create", name="c", type="sql")
+        self.run_sql("CREATE TABLE t(k PRIMARY KEY)", "INSERT INTO t VALUES (1)", partition="north")
+        self.copy("c")
+        self.assertEqual(self.read("SELECT k FROM t"), [(1,)])
 
     def test_one_of_several_partitions_must_be_chosen(self):
         self.office.call("channel.create", name="c", type="sql")
