@@ -50,7 +50,7 @@ SLOW_UNITS = {"unit fixtures"}  # Its one test creates a Python environment, whi
 REPEATED = {"crash kill", "crash order"}
 # --deep runs every other Python suite, except these. They need a system image or a cross build, or are long campaigns of seeds.
 ONLY_IN_ALL = live("archive archive_arm64 arm64 container package package_kubo plain_build readme_install systemd")
-ONLY_IN_ALL |= live("mirror_model")
+ONLY_IN_ALL |= live("mirror_model tool_recipes")
 # These also run with the daemon of each sanitized build, in --deep.
 THREADED = live("cut_off gateway gateway_writes repair rpc sql_cursors sql_functions sql_lock sql_read_only streams sync tables")
 # The programs of build-asan that run in --deep. `unit engine` would take most of its time, and the simulators run the same code.

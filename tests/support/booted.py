@@ -37,9 +37,9 @@ def cached_root(release=RELEASE, packages=PACKAGES):
     return debian_root.cached(release, packages)
 
 
-def install_into(folder):
+def install_into(folder, root=None):
     """Our programs, pages and units as `meson install` puts them, and the libraries that the root lacks."""
-    root = cached_root()
+    root = root or cached_root()
     subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", folder], check=True, capture_output=True)
     for line in subprocess.run(["ldd", PTWOPD, PTWOPCTL], check=True, capture_output=True, text=True).stdout.splitlines():
         if " => /" not in line:
