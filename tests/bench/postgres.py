@@ -63,6 +63,12 @@ def measure_pages(python, daemons, address, users, rounds, scale):
     return run_client(python, "admin_client.py", daemons, users, rounds, 10 // scale, 50 // scale, address)
 
 
+def measure_copy(python: str, parent: pathlib.Path, rounds: int, file: pathlib.Path) -> list[float]:
+    """Returns the median microseconds of a read by key from `file`, which `dump --sqlite` made, and from a new cluster under `parent`."""
+    with cluster(parent) as address:
+        return run_client(python, "copy_client.py", (), file, rounds, 2_000, address)
+
+
 def run_client(python, program, daemons, *arguments):
     command = [python, REPO / "tests/bench" / program, *map(str, arguments), *(daemon.socket_path for daemon in daemons)]
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "PTWOP_"))}

@@ -8,6 +8,7 @@ import argparse
 import base64
 import contextlib
 import datetime
+import functools
 import inspect
 import json
 import os
@@ -45,6 +46,7 @@ import generator  # noqa: E402
 import growth  # noqa: E402
 import health  # noqa: E402
 import kubo_nodes  # noqa: E402
+import large as large_rows  # noqa: E402
 import live_sensors  # noqa: E402
 import machines  # noqa: E402
 import merged_rows  # noqa: E402
@@ -449,6 +451,13 @@ class Bench:
         """Requests at a fixed rate to a quiet channel or a Raft group, while the daemon does a long job on other channels. One round.
         tests/bench/README.md, "A busy daemon", has the method."""
         busy.Scenario(self.fresh, self.table, self.binary, self.size / self.scale).measure()
+
+    def large(self):
+        """The CPU time of queries, rewrites, loads and dumps, beside plain SQLite. tests/bench/README.md, "A million rows", has the method."""
+        python = self.python_for_postgres()
+        read_by_key = python and functools.partial(postgres.measure_copy, python, self.folder.parent, self.rounds)
+        for rows in large_rows.SIZES:
+            large_rows.Scenario(self.fresh, self.table, self.binary, max(1, round(rows * self.size / self.scale)), read_by_key).measure()
 
     def fleet(self):
         """An admin's daemon with a year of daily readings from generated sensors, many followers of a `kv` channel, and the
@@ -1056,14 +1065,14 @@ def main():
     parser.add_argument("--daemon", type=pathlib.Path)
     parser.add_argument("--sensors", type=fleet_sizes)
     options = parser.parse_args()
-    if options.size is not None and options.only != "busy":
-        parser.error("--size needs --only busy")
+    if options.size is not None and options.only not in ("busy", "large"):
+        parser.error("--size needs --only busy or --only large")
     if options.sensors and options.only not in ("fleet", "hub"):
         parser.error("--sensors needs --only fleet or --only hub")
-    if options.daemon and options.only not in ("busy", "fleet", "hub"):
-        parser.error("--daemon needs --only busy, --only fleet or --only hub")
-    if options.write and options.only in ("fleet", "hub") and (options.sensors or options.daemon):
-        parser.error("--write measures this checkout at the default sizes, so it excludes --sensors and --daemon")
+    if options.daemon and options.only not in ("busy", "large", "fleet", "hub"):
+        parser.error("--daemon needs --only with one of busy, large, fleet and hub")
+    if options.write and options.only in ("large", "fleet", "hub") and (options.size or options.sensors or options.daemon):
+        parser.error("--write measures this checkout at the default sizes, so it excludes --size, --sensors and --daemon")
     if options.size is not None and not 0 < options.size < float("inf"):
         parser.error("--size must be a positive number")
     if options.daemon and not (options.daemon.is_file() and os.access(options.daemon, os.X_OK)):
