@@ -4,6 +4,7 @@
 #include <simdjson.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstring>
 #include <iterator>
@@ -25,7 +26,10 @@ constexpr size_t kKeptBytesMax = 64 << 10;
 constexpr size_t kCompareAllMax = 16;
 // simdjson's own limit is 1024, our enclosing array included.
 constexpr size_t kDepthMax = 1000;
-constexpr size_t kMembersUsual = 4;  ///< Of a request, and of its parameters.
+// Up to here an integer fits into 64 bits, and simdjson accepts any exponent.
+constexpr size_t kShortScalarMax = 18;
+constexpr size_t kMembersUsual = 4;  ///< Of a request's parameters.
+constexpr size_t kMembersOfRow = 7;  ///< Of a whole document. Up to 1 KiB, malloc is fastest.
 
 Error refuse(std::string message) { return fail(Code::parse_error, std::move(message)); }
 Error refuse(simdjson::error_code error) {
@@ -76,7 +80,9 @@ NumberForm number_form(std::string_view text) {
 
 /// The token without the white space that simdjson leaves behind it.
 std::string_view trimmed(std::string_view token) {
-  return token.substr(0, token.find_last_not_of(" \t\n\r") + 1);
+  const auto blank = [](char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; };
+  while (!token.empty() && blank(token.back())) token.remove_suffix(1);
+  return token;
 }
 
 /// The index of the first name that an earlier member has too, or `names.size()`.
@@ -144,7 +150,7 @@ class Reader {
         PTWOP_CHECK(read(value, out, depth));
         continue;
       }
-      if (out.members.empty()) out.members.reserve(kMembersUsual);
+      if (out.members.empty()) out.members.reserve(depth == 1 ? kMembersOfRow : kMembersUsual);
       Member& member = out.members.emplace_back();
       member.name = name;
       PTWOP_CHECK(read(value, member.value, depth));
@@ -312,6 +318,24 @@ struct Workspace {
   }
 };
 
+/// Reads a document that is only a boolean or a short number, as most cells of a CSV file are.
+/// Starting simdjson would take several times as long. Returns false for any other text.
+bool read_short_scalar(std::string_view text, Value& out) {
+  if (text == "true" || text == "false") {
+    out.kind = Kind::boolean;
+    out.boolean = text == "true";
+    return true;
+  }
+  const NumberForm form = number_form(text);
+  if (!form.valid) return false;
+  const char* const end = text.data() + text.size();
+  const auto parsed = form.integer ? std::from_chars(text.data(), end, out.integer)
+                                   : std::from_chars(text.data(), end, out.real);
+  out.kind = form.integer ? Kind::integer : Kind::real;
+  out.text = text;
+  return parsed.ec == std::errc();
+}
+
 Result<Value> read_document(std::string_view text, size_t depth_max, size_t first_line, bool keep) {
   if (text.size() > kKeptBytesMax) return Workspace().parse(text, depth_max, first_line, keep);
   static thread_local Workspace workspace;
@@ -327,6 +351,8 @@ const Value* Value::find(std::string_view name) const {
 }
 
 Result<Value> parse(std::string_view text, size_t depth_max, size_t first_line) {
+  if (text.size() <= kShortScalarMax)
+    if (Value scalar; read_short_scalar(text, scalar)) return scalar;
   return read_document(text, std::min(depth_max, kDepthMax), first_line, true);
 }
 
@@ -378,6 +404,20 @@ bool valid(std::string_view text) {
 }
 
 void append_string(std::string& out, std::string_view text) {
+  // Most names and many values are short, and plain ASCII.
+  if (std::array<char, 32> quoted; text.size() + 2 <= quoted.size()) {
+    size_t size = 0;
+    quoted[size++] = '"';
+    for (const char c : text) {
+      if (c < ' ' || c > '~' || c == '"' || c == '\\') break;
+      quoted[size++] = c;
+    }
+    quoted[size++] = '"';
+    if (size == text.size() + 2) {
+      out.append(quoted.data(), size);
+      return;
+    }
+  }
   out += '"';
   if (valid_utf8(text)) {
     append_escaped(out, text);

@@ -5,6 +5,7 @@ namespace {
 
 /// A text up to this size without arrays is parsed whole, which is faster.
 constexpr size_t kWholeBytesMax = 16 << 10;
+constexpr size_t kMembersReserved = 7;  ///< Of an object that has more than one.
 
 Value read_outline(Scanner& in, size_t levels) {
   const char first = in.peek();
@@ -16,6 +17,7 @@ Value read_outline(Scanner& in, size_t levels) {
     in.take('{');
     while (out.members.size() <= kUnfoldedMembersMax) {
       if (!in.more()) return out;
+      if (out.members.size() == 1) out.members.reserve(kMembersReserved);
       out.members.push_back({in.name(), read_outline(in, levels - 1)});
     }
     out.members = {};

@@ -49,6 +49,13 @@ std::string Scanner::name() {
 }
 
 void Scanner::skip_string() {
+  constexpr size_t kShortMax = 16;  // Up to here a loop is faster than calling memchr.
+  const size_t short_end = std::min(at_ + kShortMax, text_.size());
+  for (size_t i = at_ + 1; i < short_end && text_[i] != '\\'; ++i)
+    if (text_[i] == '"') {
+      at_ = i + 1;
+      return;
+    }
   const auto escaped = [this] {  // by an odd number of backslashes
     const size_t before = text_.find_last_not_of('\\', at_ - 1);
     return (at_ - before) % 2 == 0;

@@ -1,5 +1,6 @@
 #include "ipld/dag_cbor.h"
 
+#include <array>
 #include <bit>
 #include <cassert>
 #include <cmath>
@@ -30,9 +31,10 @@ void CborWriter::head(uint8_t major, uint64_t value) {
     return;
   }
   const int log_size = value <= 0xff ? 0 : value <= 0xffff ? 1 : value <= 0xffffffff ? 2 : 3;
-  out_ += static_cast<char>(first | (24 + log_size));
-  for (int shift = 8 * ((1 << log_size) - 1); shift >= 0; shift -= 8)
-    out_ += static_cast<char>(value >> shift);
+  std::array<char, 9> bytes{static_cast<char>(first | (24 + log_size))};
+  const size_t size = size_t{1} << log_size;
+  for (size_t i = size; i > 0; --i, value >>= 8) bytes[i] = static_cast<char>(value);
+  out_.append(bytes.data(), 1 + size);
 }
 
 void CborWriter::item() {

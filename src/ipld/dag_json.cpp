@@ -3,13 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <cassert>
+#include <charconv>
 #include <cmath>
 #include <iterator>
 
 #include "base/json_lazy.h"
 #include "base/limits.h"
 #include "ipld/dag_cbor.h"
+#include "ipld/text_encoder.h"
 
 namespace ptwop::ipld {
 namespace {
@@ -43,6 +46,11 @@ Error reserved_name(std::string_view detail = "") {
                   detail));
 }
 Error too_deep() { return refuse("it is nested too deeply. Flatten it."); }
+Error out_of_range(const Value& number) {
+  return refuse("the number " + number.text.substr(0, 40) +
+                " cannot be stored exactly as a 64-bit integer or float. Put it in quotes to "
+                "store it as text.");
+}
 
 Result<void> write_value(CborWriter& out, const Value& value, size_t depth);
 
@@ -89,96 +97,12 @@ Result<void> write_object(CborWriter& out, const Value& object, size_t depth) {
   return {};
 }
 
-/// Encodes a folded value from its text, in one pass and without a tree.
-class TextEncoder {
- public:
-  explicit TextEncoder(std::string_view text) : in_(text) {}
-  Bytes take() { return std::move(out_); }
-
-  Result<void> encode(size_t depth) {
-    const char first = in_.peek();
-    if (first != '[' && first != '{') return encode_leaf(in_.scalar());
-    json::Scanner ahead = in_;
-    if (ahead.take('{') && ahead.more() && ahead.name() == kReserved) {
-      CborWriter leaf;
-      PTWOP_CHECK(write_reserved(leaf, json::outline(in_.value())));
-      out_ += leaf.out();
-      return {};
-    }
-    if (depth == limits::kIpldDepthMax) return too_deep();
-    in_.take(first);
-    return first == '[' ? encode_array(depth + 1) : encode_object(depth + 1);
-  }
-
- private:
-  static constexpr char kArrayType = '\x80', kMapType = '\xa0';  // RFC 8949, 3.1
-
-  Result<void> encode_leaf(const Value& scalar) {
-    CborWriter leaf;
-    PTWOP_CHECK(write_value(leaf, scalar, 0));
-    out_ += leaf.out();
-    return {};
-  }
-
-  Result<void> encode_array(size_t depth) {
-    const size_t start = out_.size();
-    size_t items = 0;
-    for (; in_.more(); ++items)
-      if (const auto done = encode(depth); !done)
-        return inside(std::to_string(items), done.error());
-    insert_head(start, kArrayType, items);
-    return {};
-  }
-
-  Result<void> encode_object(size_t depth) {
-    const size_t start = out_.size();
-    std::vector<Extent> members;
-    while (in_.more()) {
-      const std::string name = in_.name();
-      if (name == kReserved) return reserved_name();
-      const size_t at = out_.size();
-      out_ += CborWriter().text(name).out();
-      if (const auto done = encode(depth); !done) return inside(name, done.error());
-      members.push_back({at, out_.size() - at});
-    }
-    sort_members(start, members);
-    insert_head(start, kMapType, members.size());
-    return {};
-  }
-
-  struct Extent {
-    size_t at, size;
-  };
-  /// Names are unique and begin with their length, so the canonical order of the members is the
-  /// byte order of their encodings.
-  void sort_members(size_t start, std::vector<Extent>& members) {
-    const auto bytes = [this](const Extent& one) {
-      return BytesView(out_).substr(one.at, one.size);
-    };
-    if (std::ranges::is_sorted(members, {}, bytes)) return;
-    std::ranges::sort(members, {}, bytes);
-    Bytes sorted;
-    sorted.reserve(out_.size() - start);
-    for (const Extent& member : members) sorted += bytes(member);
-    out_.replace(start, sorted.size(), sorted);
-  }
-
-  /// The head of an array or map is that of an unsigned integer, with another major type.
-  void insert_head(size_t at, char major_type, size_t count) {
-    Bytes head = CborWriter().unsigned_integer(count).take();
-    head[0] = static_cast<char>(head[0] | major_type);
-    out_.insert(at, head);
-  }
-
-  json::Scanner in_;
-  Bytes out_;
-};
-
 Result<void> write_value(CborWriter& out, const Value& value, size_t depth) {
   if (json::folded(value)) {
-    TextEncoder encoder(value.text);
-    PTWOP_CHECK(encoder.encode(depth));
-    out.raw(encoder.take());
+    json::Scanner in(value.text);
+    TextEncoder encoder;
+    PTWOP_TRY(const BytesView encoded, encoder.encode(in, depth));
+    out.raw(encoded);
     return {};
   }
   switch (value.kind) {
@@ -195,9 +119,7 @@ Result<void> write_value(CborWriter& out, const Value& value, size_t depth) {
       out.real(value.real);
       return {};
     case Kind::out_of_range:
-      return refuse("the number " + value.text.substr(0, 40) +
-                    " cannot be stored exactly as a 64-bit integer or float. Put it in quotes to "
-                    "store it as text.");
+      return out_of_range(value);
     case Kind::string:
       out.text(value.text);
       return {};
@@ -304,7 +226,125 @@ void append_item(std::string& out, CborReader& in, size_t depth) {
     append_map(out, in, depth + 1);
 }
 
+// Initial bytes (RFC 8949, 3.1).
+constexpr char kUnsignedType = '\x00', kNegativeType = '\x20', kTextType = '\x60',
+               kArrayType = '\x80', kMapType = '\xa0', kFalseByte = '\xf4', kTrueByte = '\xf5',
+               kNullByte = '\xf6', kRealByte = '\xfb';
+constexpr uint64_t kInHeadMax = 23;
+
+/// The head of any item is that of an unsigned integer, with another major type.
+void append_head(Bytes& out, char major_type, uint64_t value) {
+  const size_t at = out.size();
+  if (value <= kInHeadMax)
+    out += static_cast<char>(value);
+  else
+    out += CborWriter().unsigned_integer(value).out();
+  out[at] = static_cast<char>(out[at] | major_type);
+}
+
 }  // namespace
+
+Result<BytesView> TextEncoder::encode(json::Scanner& in, size_t depth) {
+  out_.clear();
+  members_.clear();
+  PTWOP_CHECK(append(in, depth));
+  return BytesView(out_);
+}
+
+Result<void> TextEncoder::append(json::Scanner& in, size_t depth) {
+  const char first = in.peek();
+  if (first == '"') {
+    append_text(in.value());
+    return {};
+  }
+  if (first != '[' && first != '{') return append_literal(in.value());
+  if (json::Scanner ahead = in; ahead.take('{') && ahead.more() && ahead.name() == kReserved) {
+    CborWriter leaf;
+    PTWOP_CHECK(write_reserved(leaf, json::outline(in.value())));
+    out_ += leaf.out();
+    return {};
+  }
+  if (depth == limits::kIpldDepthMax) return too_deep();
+  in.take(first);
+  return first == '[' ? append_items(in, depth + 1) : append_members(in, depth + 1);
+}
+
+BytesView TextEncoder::append_text(std::string_view literal) {
+  std::string_view text = literal.substr(1, literal.size() - 2);
+  std::string unescaped;
+  if (text.find('\\') != text.npos) text = unescaped = json::characters(literal);
+  append_head(out_, kTextType, text.size());
+  out_ += text;
+  return BytesView(out_).substr(out_.size() - text.size());
+}
+
+Result<void> TextEncoder::append_literal(std::string_view token) {
+  if (token[0] == 't' || token[0] == 'f' || token[0] == 'n') {
+    out_ += token[0] == 't' ? kTrueByte : token[0] == 'f' ? kFalseByte : kNullByte;
+    return {};
+  }
+  const char* const end = token.data() + token.size();
+  int64_t integer = 0;
+  if (const auto read = std::from_chars(token.data(), end, integer);
+      read.ptr == end && read.ec == std::errc()) {
+    const auto bits = static_cast<uint64_t>(integer);
+    append_head(out_, integer < 0 ? kNegativeType : kUnsignedType, integer < 0 ? ~bits : bits);
+    return {};
+  }
+  PTWOP_TRY(const Value number, json::parse(token));
+  if (!number.is(Kind::real)) return out_of_range(number);
+  out_ += kRealByte;
+  append_be64(out_, std::bit_cast<uint64_t>(number.real));
+  return {};
+}
+
+Result<void> TextEncoder::append_items(json::Scanner& in, size_t depth) {
+  const size_t start = out_.size();
+  size_t items = 0;
+  for (; in.more(); ++items)
+    if (const auto done = append(in, depth); !done)
+      return inside(std::to_string(items), done.error());
+  insert_head(start, kArrayType, items);
+  return {};
+}
+
+Result<void> TextEncoder::append_members(json::Scanner& in, size_t depth) {
+  const size_t start = out_.size(), first = members_.size();
+  while (in.more()) {
+    const size_t at = out_.size();
+    const std::string_view name = in.value();
+    in.take(':');
+    if (append_text(name) == kReserved) return reserved_name();
+    if (const auto done = append(in, depth); !done)
+      return inside(json::characters(name), done.error());
+    members_.push_back({at, out_.size() - at});
+  }
+  sort_members(start, std::span(members_).subspan(first));
+  insert_head(start, kMapType, members_.size() - first);
+  members_.resize(first);
+  return {};
+}
+
+// Names are unique and begin with their length, so the canonical order of the members is the byte
+// order of their encodings.
+void TextEncoder::sort_members(size_t start, std::span<Extent> members) {
+  const auto before = [this](const Extent& a, const Extent& b) {
+    const char* const all = out_.data();
+    if (all[a.at] != all[b.at]) return all[a.at] < all[b.at];  // Both are from 0x60 to 0x7b.
+    return BytesView(all + a.at, a.size) < BytesView(all + b.at, b.size);
+  };
+  if (std::is_sorted(members.begin(), members.end(), before)) return;
+  std::sort(members.begin(), members.end(), before);
+  unsorted_.assign(out_, start);
+  char* to = out_.data() + start;
+  for (const Extent& member : members) to += unsorted_.copy(to, member.size, member.at - start);
+}
+
+void TextEncoder::insert_head(size_t at, char major_type, size_t count) {
+  Bytes head;
+  append_head(head, major_type, count);
+  out_.insert(at, head);
+}
 
 Result<Bytes> cbor_from_json(const Value& value) {
   CborWriter out;

@@ -3,7 +3,9 @@
 #include <doctest/doctest.h>
 #include <simdjson.h>
 
+#include <bit>
 #include <random>
+#include <tuple>
 
 #include "base/json_lazy.h"
 #include "base/json_value.h"
@@ -61,6 +63,41 @@ TEST_CASE("numbers") {
   CHECK(json::parse("1e-400")->real == 0.0);
   CHECK(json::parse("1.7976931348623157e308")->real == 1.7976931348623157e308);
   CHECK(json::parse("0.1")->real == 0.1);
+}
+
+TEST_CASE("a scalar alone is read as it is in an array") {
+  for (const std::string text : {"0",
+                                 "-0",
+                                 "-0.0",
+                                 "999999999999999999",
+                                 "0.1",
+                                 "2.50",
+                                 "1E5",
+                                 "5e-324",
+                                 "1e-400",
+                                 "1e400",
+                                 "0e999999999999999",
+                                 "true",
+                                 "false",
+                                 "01",
+                                 "1.",
+                                 "-",
+                                 ".5",
+                                 "+1",
+                                 "1e",
+                                 "truE",
+                                 "0x10",
+                                 "nan"}) {
+    CAPTURE(text);
+    const auto alone = json::parse(text), array = json::parse('[' + text + ']');
+    REQUIRE(alone.ok() == array.ok());
+    if (!alone) continue;
+    const json::Value& item = array->items[0];
+    CHECK(std::tie(alone->kind, alone->boolean, alone->integer, alone->text) ==
+          std::tie(item.kind, item.boolean, item.integer, item.text));
+    if (item.is(Kind::real))
+      CHECK(std::bit_cast<uint64_t>(alone->real) == std::bit_cast<uint64_t>(item.real));
+  }
 }
 
 TEST_CASE("what is not one JSON document is refused, wherever it stands") {
