@@ -47,6 +47,8 @@ void write_canonical_op(ipld::CborWriter& out, const json::Value& op) {
   }
 }
 
+uint64_t hash_of_canonical(BytesView all) { return read_be64(ipld::sha256(all)) | 1; }
+
 }  // namespace
 
 uint64_t Request::fingerprint() const {
@@ -61,7 +63,14 @@ uint64_t Request::fingerprint() const {
     else
       write_canonical(all, param.name, *value);
   }
-  return read_be64(ipld::sha256(all.out())) | 1;
+  return hash_of_canonical(all.out());
+}
+
+uint64_t Request::fingerprint_of_log_batch(const std::vector<Bytes>& values) const {
+  const Bytes add = ipld::CborWriter().text("add").unsigned_integer(1).text("value").take();
+  Bytes all = ipld::CborWriter().text(method()).take();
+  for (const Bytes& value : values) all.append(add).append(value);
+  return hash_of_canonical(all);
 }
 
 }  // namespace ptwop::rpc

@@ -136,6 +136,8 @@ class Request {
   std::string client() const;
   /// A nonzero hash of the write that is asked for, which all its retries share (fingerprint.cpp).
   uint64_t fingerprint() const;
+  /// The same for a log.batch that adds these DAG-CBOR values, without parsing them again.
+  uint64_t fingerprint_of_log_batch(const std::vector<Bytes>& values) const;
   /// See Caller::ended.
   auto ended() const { return call_.caller->ended(); }
   /// Call in a method that can stop the daemon. See Server::keep_stop_requesters_connected.

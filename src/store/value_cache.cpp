@@ -121,6 +121,7 @@ void ValueCache::update(const std::vector<Changed>& changes) {
   const std::lock_guard lock(mutex_);
   ++version_;
   for (const Changed& change : changes) {
+    if (count_ == 0 && !change.value) continue;
     const uint32_t hashed = hash(change.key);
     if (const size_t slot = slot_of(change.key, hashed); slots_[slot].place != 0) {
       const size_t at = (slots_[slot].place - 1) * kAlign;

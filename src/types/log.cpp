@@ -22,6 +22,14 @@ namespace {
 
 constexpr std::string_view kAdd = "add";
 
+/// Allocates once.
+Bytes joined(BytesView first, BytesView second) {
+  Bytes out;
+  out.reserve(first.size() + second.size());
+  out.append(first).append(second);
+  return out;
+}
+
 Bytes del_key(BytesView entry, BytesView del = {}) { return Bytes("d").append(entry).append(del); }
 /// The prefix of the senders' rows. They follow the others, because no valid time begins with 0xff.
 Bytes senders_key(BytesView entry, BytesView sender = {}) {
@@ -42,7 +50,7 @@ Result<void> reindex_entry(State& state, BytesView entry, BytesView value) {
 Result<void> put_entry(State& state, BytesView entry, const list::PublicKey& writer,
                        BytesView value) {
   PTWOP_CHECK(reindex_entry(state, entry, value));
-  return state.put(Space::state, entry, Bytes(writer.view()).append(value));
+  return state.put(Space::state, entry, joined(writer.view(), value));
 }
 
 Result<void> erase_entry(State& state, BytesView entry) {
@@ -296,7 +304,8 @@ const CrdtType& log_type() {
 }
 
 Bytes log_add_op(BytesView value_cbor) {
-  return ipld::CborWriter().array(2).text(kAdd).raw(value_cbor).take();
+  static const Bytes head = ipld::CborWriter().array(2).text(kAdd).take();
+  return joined(head, value_cbor);
 }
 
 Result<Bytes> log_del_op(std::string_view id) {

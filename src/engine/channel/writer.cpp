@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cassert>
-#include <unordered_set>
 
 #include "base/mutant.h"
+#include "engine/channel/batch_state.h"
 #include "engine/channel/entry_writer.h"
 #include "engine/lists/periods.h"
 #include "types/idempotency.h"
@@ -12,46 +12,6 @@
 
 namespace ptwop::engine {
 namespace {
-
-/// A channel's state as one local write sees it. A batch is checked before it is applied, and both
-/// steps read each key. This remembers the keys that were absent, so that the store is searched for
-/// them once. While it is in use, the state must change only through it.
-class BatchState final : public types::State {
- public:
-  /// Without `remember`, all calls only pass through.
-  BatchState(ChannelState state, bool remember) : state_(std::move(state)), remember_(remember) {}
-  /// Keys that are first read from now on are not remembered.
-  void end_checks() { remember_ = false; }
-
-  Result<std::optional<Bytes>> get(types::Space space, BytesView key) const override {
-    if (space != types::Space::state || (!remember_ && absent_.empty()))
-      return state_.get(space, key);
-    Bytes owned(key);
-    if (absent_.contains(owned)) return std::optional<Bytes>();
-    auto found = state_.get(space, key);
-    if (remember_ && found && !*found) absent_.insert(std::move(owned));
-    return found;
-  }
-  Result<void> scan(types::Space space, BytesView from, BytesView until, bool reverse,
-                    const types::Visit& visit) const override {
-    return state_.scan(space, from, until, reverse, visit);
-  }
-  Result<void> put(types::Space space, BytesView key, Bytes value) override {
-    if (!absent_.empty() && space == types::Space::state) absent_.erase(Bytes(key));
-    return state_.put(space, key, std::move(value));
-  }
-  Result<void> erase(types::Space space, BytesView key) override {
-    return state_.erase(space, key);
-  }
-  Result<void> erase_prefix(types::Space space, BytesView prefix) override {
-    return state_.erase_prefix(space, prefix);
-  }
-
- private:
-  ChannelState state_;
-  bool remember_;
-  mutable std::unordered_set<Bytes> absent_;
-};
 
 /// Refuses a sender's `del` that no replica would honour. An entry in an unknown list may be the
 /// sender's own, because a sensor deletes its old lists.
@@ -83,7 +43,8 @@ bool Writer::write(Write&& write) {
     turn_.reply<Written>(std::move(done), error);
     return false;
   };
-  BatchState state(applier_.state(), ops.size() > 1);
+  ChannelState channel_state = applier_.state();
+  BatchState state(channel_state, ops.size() > 1);
   const bool reads = membership_->readable();  // else it takes effect where it can be read
   if (admit && (reads || ops.empty()))  // an oversized write has no operations, only its error
     if (const auto ok = admit(state, ops); !ok) return refuse(ok.error());

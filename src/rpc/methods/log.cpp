@@ -1,6 +1,8 @@
 #include "types/log.h"
 
+#include "base/limits.h"
 #include "ipld/dag_json.h"
+#include "ipld/text_encoder.h"
 #include "rpc/methods/batch.h"
 #include "rpc/methods/reads.h"
 #include "rpc/reply.h"
@@ -33,6 +35,47 @@ Result<void> append_log_op(Write& write, const Clock&, const json::Value& op) {
   return {};
 }
 
+/// Encodes the values of a batch straight from its text, which is several times faster than
+/// read_additions. Returns nothing unless all operations are valid and plainly written, and the
+/// batch is within the limits: read_additions then handles it, and words the errors.
+std::vector<Bytes> plain_log_values(const json::Value& ops) {
+  const size_t op_overhead = types::log_add_op({}).size();
+  std::vector<Bytes> values;
+  size_t bytes = 0;
+  ipld::TextEncoder encoder;
+  json::Scanner in(ops.text);
+  const auto opens = [&](std::string_view name) {
+    return in.take('{') && in.peek() == '"' && in.value() == name && in.take(':');
+  };
+  if (!ops.is(json::Kind::array) || !in.take('[')) return {};
+  while (in.more()) {
+    if (!opens(R"("add")") || !opens(R"("value")")) return {};
+    const auto value = encoder.encode(in);
+    if (!value || !check_value_size(*value) || !in.take('}') || !in.take('}')) return {};
+    bytes += op_overhead + value->size();
+    if (bytes > limits::kBatchBytesMax) return {};
+    values.emplace_back(*value);
+  }
+  return values;
+}
+
+Result<Write> read_log_batch(const Request& request, const LogBatchParams& params) {
+  const std::vector<Bytes> values = plain_log_values(params.ops);
+  if (values.empty())
+    return read_additions(request, params.ops, params.request, types::log_type(), append_log_op);
+  PTWOP_CHECK(check_channel(params.channel));
+  PTWOP_CHECK(check_request_id(params.request));
+  Write write{std::string(params.channel), &types::log_type()};
+  write.time_ms = static_cast<int64_t>(request.backend.clock->wall_ms());
+  if (params.request) {
+    write.request = *params.request;
+    write.fingerprint = request.fingerprint_of_log_batch(values);
+  }
+  write.ops.reserve(values.size());
+  for (const Bytes& value : values) write.ops.push_back(types::log_add_op(value));
+  return write;
+}
+
 }  // namespace
 
 Result<void> log_add(Request& request, const LogAddParams& params) {
@@ -45,8 +88,7 @@ Result<void> log_add(Request& request, const LogAddParams& params) {
 }
 
 Result<void> log_batch(Request& request, const LogBatchParams& params) {
-  PTWOP_TRY(Write write,
-            read_additions(request, params.ops, params.request, types::log_type(), append_log_op));
+  PTWOP_TRY(Write write, read_log_batch(request, params));
   return submit_write(request, std::move(write));
 }
 

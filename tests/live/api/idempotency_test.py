@@ -3,6 +3,8 @@
 Run it when you change `rpc/fingerprint.cpp`, `engine/channel/writer`, `types/consensus_type`.
 """
 
+import json
+
 from daemon import RpcError
 from fixtures import OfflineCase, identity
 
@@ -73,6 +75,16 @@ class Idempotency(OfflineCase):
         for channel in ("sql", "tables"):
             first, result = self.check(channel, "sql.exec", {"statements": insert(1)}, {"statements": insert(2)})
             self.assert_retries("sql.exec", {**first, "timeout_ms": 12_345}, result)
+
+    def test_a_log_batch_is_the_same_write_with_escaped_names(self):
+        """The daemon reads a plainly written batch in another way."""
+        values = [None, -1.5, "é\n", [1, {}], {"bb": 2**40, "c": {"/": {"bytes": "AQ"}}, "a": {"z": [True]}}]
+        first, result = self.check("log", "log.batch", {"ops": [{"add": {"value": value}} for value in values]})
+        request = json.dumps({"jsonrpc": "2.0", "id": 1, "method": "log.batch", "params": first})
+        for name, escaped in (('"add"', r'"\u0061dd"'), ('"value"', r'"valu\u0065"')):
+            self.connection.send(request.replace(name, escaped).encode() + b"\n")
+            self.assertEqual(self.connection.read_reply().get("result"), result)
+        self.assertEqual([entry["value"] for entry in self.contents("log")][-len(values) :], values)
 
     def test_a_retry_need_not_be_spelled_the_same(self):
         address = self.connection.call("channel.info", channel="kv")["address"]
