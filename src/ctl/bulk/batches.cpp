@@ -84,7 +84,7 @@ Result<LoadTotals> LoadInput::pass(CellReport* report, const BatchVisitor& visit
   RowInserter inserter(options_, columns_, report);
   uint64_t seen = 0, position = 0;
   // Returns "" for a row that is left out.
-  const auto operation_of = [&](size_t line, json::Value row) -> Result<std::string> {
+  const auto operation_of = [&](size_t line, json::Value&& row) -> Result<std::string> {
     if (!form && kind_ != ChannelKind::table) {
       PTWOP_TRY(form, choose_row_form(row, options_, kind_));
     }
@@ -94,7 +94,9 @@ Result<LoadTotals> LoadInput::pass(CellReport* report, const BatchVisitor& visit
       if (statement && keys && inserter.key()) keys->add(*inserter.key(), line);
       return statement;
     }
-    PTWOP_TRY(const RowEntry entry, entry_of_row(std::move(row), *form));
+    const Result<RowEntry> made = entry_of_row(std::move(row), *form);
+    if (!made) return made.error();
+    const RowEntry& entry = *made;
     if (entry.expired(now_ms_)) {
       ++totals.expired;
       return std::string();
@@ -107,7 +109,7 @@ Result<LoadTotals> LoadInput::pass(CellReport* report, const BatchVisitor& visit
     if (keys) keys->add(entry.key, line);
     return operation_text(entry, kind_);
   };
-  const RowVisitor add_row = [&](size_t line, json::Value row) -> Result<void> {
+  const RowVisitor add_row = [&](size_t line, json::Value&& row) -> Result<void> {
     ++seen;
     const auto op = operation_of(line, std::move(row));
     if (!op) return row_error(line, seen, op.error().message);

@@ -272,12 +272,10 @@ std::optional<Doubt> CsvTable::doubt_about(const CsvRow& row, size_t index, bool
   return std::nullopt;
 }
 
-Result<json::Value> CsvTable::convert(const Column& column, std::string cell) const {
+Result<json::Value> CsvTable::convert(const Column& column, std::string& cell) const {
   if (column.type == CellType::text) return text_value(std::move(cell));
   if (cell.empty()) return json::Value();
-  auto value = column.type == CellType::number ? declared_number(cell, style_) : parse_cell(cell);
-  if (value) return value;
-  return wrong("{} {}", cell_in_column(cell, column.name), value.error().message);
+  return column.type == CellType::number ? declared_number(cell, style_) : parse_cell(cell);
 }
 
 Result<void> CsvTable::read(const RowVisitor& visit, uint64_t& position, CellReport* report) const {
@@ -292,10 +290,14 @@ Result<void> CsvTable::read(const RowVisitor& visit, uint64_t& position, CellRep
       if (const auto doubt = report ? doubt_about(row, i, all_quoted) : std::nullopt)
         report->add(*doubt, row.line, column.name, cell);
       if (column.left_out && !form_.value) continue;
-      auto value =
-          values_ ? values_->convert(row, i, all_quoted) : convert(column, std::move(cell));
-      if (!value) return csv_error(options_.file.source.path, row.line, value.error().message);
-      object.members.push_back({column.name, std::move(*value)});
+      auto value = values_ ? values_->convert(row, i, all_quoted) : convert(column, cell);
+      if (!value) {
+        const std::string which = values_ ? "" : cell_in_column(cell, column.name) + ' ';
+        return csv_error(options_.file.source.path, row.line, which + value.error().message);
+      }
+      json::Member& field = object.members.emplace_back();
+      field.name = column.name;
+      field.value = std::move(*value);
     }
     position = after;
     return visit(row.line, std::move(object));

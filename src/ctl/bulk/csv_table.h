@@ -58,7 +58,8 @@ class CsvTable {
   bool quotes_all(const CsvRow& row) const;
   /// Finds the doubts that only the CSV shows. fit_cell() finds those about a table's values.
   std::optional<Doubt> doubt_about(const CsvRow& row, size_t index, bool quotes_all) const;
-  Result<json::Value> convert(const Column& column, std::string cell) const;
+  /// May move from `cell`, unless it fails. The error continues a sentence that names the cell.
+  Result<json::Value> convert(const Column& column, std::string& cell) const;
 
   const LoadOptions& options_;
   ImportLayout layout_;

@@ -36,6 +36,16 @@ class TextCursor {
     return c;
   }
 
+  /// Appends the next part of the line to `out`. The line end is not taken.
+  void take_within_line(std::string& out) {
+    constexpr size_t kSearchedMax = 512;  // A file whose lines end with CR has no LF to find.
+    std::string_view rest = std::string_view(text_).substr(at_, kSearchedMax);
+    rest = rest.substr(0, rest.find('\n'));
+    rest = rest.substr(0, rest.find('\r'));
+    out += rest;
+    at_ += rest.size();
+  }
+
   /// Skips white space, including line ends. Returns `more()`.
   bool skip_blanks() {
     while (more() && (peek() == ' ' || peek() == '\t' || peek() == '\n')) take();
@@ -57,7 +67,7 @@ class TextCursor {
 
   const std::string& path() const { return path_; }
   size_t line() const { return line_; }
-  /// The number of characters that were taken from the current line.
+  /// The number of characters that `take` has taken from the current line.
   size_t indent() const { return indent_; }
 
  private:
@@ -85,7 +95,7 @@ struct RowText {
 
 RowText take_line(TextCursor& in) {
   RowText row{in.line(), in.indent()};
-  while (!row.too_long() && in.more() && in.peek() != '\n') row.text += in.take();
+  while (!row.too_long() && in.more() && in.peek() != '\n') in.take_within_line(row.text);
   return row;
 }
 
@@ -172,7 +182,7 @@ Result<void> read_json_lines(const CsvSource& source, const RowVisitor& visit) {
   TextCursor in(source);
   for (bool first = true; in.skip_blanks(); first = false) {
     const RowText row = take_line(in);
-    PTWOP_TRY(json::Value value, parse_row(in, row, first ? format_advice(row.text) : ""));
+    PTWOP_TRY(json::Value && value, parse_row(in, row, first ? format_advice(row.text) : ""));
     PTWOP_CHECK(visit(row.line, std::move(value)));
   }
   return in.status();

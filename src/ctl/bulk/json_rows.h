@@ -10,7 +10,7 @@
 namespace ptwop::ctl {
 
 /// Receives a row and the line on which it begins. An error ends the reading, and is passed on.
-using RowVisitor = std::function<Result<void>(size_t line, json::Value row)>;
+using RowVisitor = std::function<Result<void>(size_t line, json::Value&& row)>;
 
 /// Like json::parse, in bounded memory: the arrays of a long row stay folded (base/json_lazy.h).
 Result<json::Value> parse_row_text(std::string_view text, size_t line);

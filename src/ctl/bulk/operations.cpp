@@ -22,11 +22,12 @@ constexpr size_t kTableBatchRows = 1000, kTableBatchBytes = 768 << 10;
 constexpr size_t kOperationBytesMax = limits::kRequestBytesMax - 1024;
 
 size_t nesting_depth(const json::Value& value) {
+  if (!value.is(json::Kind::array) && !value.is(json::Kind::object)) return 0;
   size_t below = 0;
   for (const json::Value& item : json::Items(value)) below = std::max(below, nesting_depth(item));
   for (const json::Member& field : json::Members(value))
     below = std::max(below, nesting_depth(field.value));
-  return value.is(json::Kind::array) || value.is(json::Kind::object) ? below + 1 : 0;
+  return below + 1;
 }
 
 Result<std::string> key_of_row(const json::Value& row, const std::string& field) {
@@ -56,7 +57,7 @@ std::vector<json::Member> fields_left_out(const json::Value& row, const RowForm&
 
 }  // namespace
 
-Result<RowEntry> entry_of_row(json::Value row, const RowForm& form) {
+Result<RowEntry> entry_of_row(json::Value&& row, const RowForm& form) {
   RowEntry entry;
   if ((form.key || form.value) && !row.is(json::Kind::object))
     return wrong("it is not a JSON object.");
@@ -121,13 +122,13 @@ void report_left_out(const RowEntry& entry, size_t line, CellReport& report) {
 Result<std::string> operation_text(const RowEntry& entry, ChannelKind kind) {
   std::string out;
   out.reserve(256);
+  out += adds_rows(kind) ? R"({"add":{)" : R"({"put":{)";
   json::Writer writer(out);
-  writer.object().key(adds_rows(kind) ? "add" : "put").object();
   if (kind != ChannelKind::log) writer.key(key_member(kind)).string(entry.key);
   if (entry.expires_ms != 0) writer.key("expires_ms").number(entry.expires_ms);
   writer.key(kind == ChannelKind::count ? "by" : "value");
   json::append(out, entry.value);
-  writer.end_object().end_object();
+  out += "}}";
   return within_request(std::move(out));
 }
 

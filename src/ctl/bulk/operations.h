@@ -20,7 +20,7 @@ struct RowEntry {
 };
 
 /// Takes the row apart. The error says what is wrong with it, without its line.
-Result<RowEntry> entry_of_row(json::Value row, const RowForm& form);
+Result<RowEntry> entry_of_row(json::Value&& row, const RowForm& form);
 /// Fails if the daemon would refuse the entry whatever the channel holds.
 Result<void> check_entry(const RowEntry& entry, ChannelKind kind, bool from_csv);
 /// Reports each field with a number that has more digits than are stored.

@@ -32,9 +32,9 @@ bool is_shortest_real(std::string_view text, double real) {
 }
 
 bool is_lossless(const json::Value& value, const std::string& cell, NumberStyle style) {
-  if (value.is(json::Kind::null) || value.is(json::Kind::boolean))
-    return to_json(value) == lower(cell);
-  if (value.is(json::Kind::integer)) return std::to_string(value.integer) == cell;
+  if (value.is(json::Kind::null)) return cell == "null";
+  if (value.is(json::Kind::boolean)) return cell.size() == (value.boolean ? 4U : 5U);  // no spaces
+  if (value.is(json::Kind::integer)) return value.text == cell && cell != "-0";
   if (value.is(json::Kind::real))
     return is_shortest_real(cell, value.real) &&
            (style.decimal ? style.decimal == '.' : !needs_decimal_mark(cell, style));
@@ -44,10 +44,20 @@ bool is_lossless(const json::Value& value, const std::string& cell, NumberStyle 
 /// Removes the signs, brackets and spaces that may stand between a number and its symbol.
 std::string without_signs(std::string_view text) {
   std::string out(text);
+  if (std::ranges::all_of(text, [](char c) { return c >= 'A' && c <= 'z'; })) return out;
   for (const std::string_view sign : {" ", "\u00a0", "\u202f", "+", "-", "\u2212", "(", ")", "."})
     for (size_t at = out.find(sign); at != out.npos; at = out.find(sign, at))
       out.erase(at, sign.size());
   return out;
+}
+
+/// Whether the text has only digits, apart from a leading minus and one point.
+bool is_simple_decimal(std::string_view text) {
+  if (text.starts_with('-')) text.remove_prefix(1);
+  size_t points = 0;
+  for (const char c : text)
+    if (c == '.' ? ++points > 1 : c < '0' || c > '9') return false;
+  return text.size() > points;
 }
 
 /// A percent sign, or a currency sign with at most two letters, such as US$.
@@ -142,7 +152,7 @@ Result<json::Value> declared_number(std::string_view cell, NumberStyle style) {
 bool resembles_number(std::string_view cell) {
   cell = trimmed_cell(cell);
   if (cell.empty() || cell.back() < '0' || cell.back() > '9') return false;
-  return plain_number(cell, '.') || plain_number(cell, ',');
+  return is_simple_decimal(cell) || plain_number(cell, '.') || plain_number(cell, ',');
 }
 
 bool resembles_amount(std::string_view cell) {
@@ -150,8 +160,9 @@ bool resembles_amount(std::string_view cell) {
   constexpr size_t kAmountBytesMax = 48, kUnitBytesMax = 3;
   if (cell.size() > kAmountBytesMax) return false;
   cell = trimmed_cell(cell);
+  if (std::ranges::none_of(cell, [](char c) { return c >= '0' && c <= '9'; })) return false;
+  if (resembles_number(cell)) return false;
   const size_t first = cell.find_first_of(kDigits), end = cell.find_last_of(kDigits) + 1;
-  if (first == cell.npos || resembles_number(cell)) return false;
   const std::string_view number = cell.substr(first, end - first), rest = cell.substr(end);
   if (!resembles_number(number)) return false;
   const std::string before = without_signs(cell.substr(0, first)), after = without_signs(rest);

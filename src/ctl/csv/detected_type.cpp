@@ -15,8 +15,8 @@ bool is_placeholder(std::string_view cell) {
   constexpr auto kPlaceholders = std::to_array<std::string_view>(
       {"", "-", "--", "\u2013", "\u2014", "?", ".", "na", "n/a", "nan", "none", "null", "\\n"});
   cell = trimmed_cell(cell);
-  if (cell.size() > 8) return false;
-  return cell.starts_with('#') || std::ranges::count(kPlaceholders, lower(std::string(cell))) > 0;
+  if (cell.starts_with('#')) return cell.size() <= 8;
+  return cell.size() <= 4 && std::ranges::count(kPlaceholders, lower(std::string(cell))) > 0;
 }
 
 }  // namespace

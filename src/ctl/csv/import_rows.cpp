@@ -10,7 +10,9 @@ namespace ptwop::ctl {
 namespace {
 
 bool is_totals_label(std::string_view cell) {
-  std::string label = lower(std::string(trimmed_cell(cell).substr(0, 16)));
+  cell = trimmed_cell(cell);
+  if (cell.empty() || (cell.back() >= '0' && cell.back() <= '9')) return false;
+  std::string label = lower(std::string(cell.substr(0, 16)));
   if (label.ends_with(':')) label.pop_back();
   return label == "total" || label == "totals" || label == "grand total" || label == "sum";
 }
@@ -40,23 +42,27 @@ Result<std::optional<CsvRow>> ImportRows::next() {
       return refuse(*row, "it repeats the headings. Remove the line, or add --as-is to import it.");
     totals_line_ = !options_.as_is && is_totals_label(row->cells[0]) ? row->line : 0;
 
-    std::vector<std::string> stored;
+    size_t stored = 0;
     for (size_t i = 0; i < row->cells.size(); ++i) {
       const auto use =
           i < layout_.fields.size() ? layout_.fields[i].use : ImportField::Use::unnamed;
-      row->in_quotes[stored.size()] = row->in_quotes[i];
-      if (use == ImportField::Use::stored)
-        stored.push_back(std::move(row->cells[i]));
-      else if (use == ImportField::Use::unnamed && !trimmed_cell(row->cells[i]).empty())
+      if (use == ImportField::Use::stored) {
+        if (stored < i) {
+          row->in_quotes[stored] = row->in_quotes[i];
+          row->cells[stored] = std::move(row->cells[i]);
+        }
+        ++stored;
+      } else if (use == ImportField::Use::unnamed && !trimmed_cell(row->cells[i]).empty()) {
         return refuse(
             *row,
             fmt::format("cell {} contains {}, but has no {}.", i + 1, shown_cell(row->cells[i]),
                         layout_.header ? "heading. Add a heading, or --ignore-extra "
                                          "to leave such cells out"
                                        : "column"));
+      }
     }
-    row->in_quotes.resize(stored.size());
-    row->cells = std::move(stored);
+    row->in_quotes.resize(stored);
+    row->cells.resize(stored);
     return row;
   }
 }
