@@ -208,8 +208,7 @@ def batches(statement: Statement, parameters: Iterable[Any]) -> Iterator[list[Sq
     statements: list[SqlExecStatements] = []
     characters = 0
     for one in parameters:
-        bound = statement.bind(one)
-        size = len(bound["sql"]) + sum(len(value) for value in bound["args"] or () if isinstance(value, str))
+        bound, size = statement.bind_in_batch(one)
         if statements and (len(statements) == BATCH_MAX or characters + size > BATCH_CHARACTERS):
             yield statements
             statements, characters = [], 0

@@ -13,7 +13,7 @@ from typing import Any
 
 from ptwop import errors
 from ptwop.methods import ONCE, READS
-from ptwop.values import to_json
+from ptwop.values import PlainList, to_json
 
 IDS = itertools.count(1)
 ENCODER = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":"))  # A cycle fails in the checks before.
@@ -77,7 +77,7 @@ def is_plain(values: Iterable[Any]) -> bool:
         elif kind is list:
             plain = is_plain(value)
         else:
-            plain = value is None or kind is bool or (kind is float and not math.isnan(value))
+            plain = value is None or kind is PlainList or kind is bool or (kind is float and not math.isnan(value))
         if not plain:
             return False
     return True

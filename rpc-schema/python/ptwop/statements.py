@@ -11,6 +11,7 @@ from typing import Any
 from ptwop import errors
 from ptwop.methods import SqlExecStatements
 from ptwop.pragmas import FLAGS, SESSION_FLAGS
+from ptwop.values import PlainList, to_json
 
 TOKEN = re.compile(
     r"""(?P<nothing> \s+ | --[^\n]* | /\*.*?(?:\*/|\Z) )
@@ -70,7 +71,32 @@ class Statement:
 
     def bind(self, given: Any) -> SqlExecStatements:
         """Binds the parameters and returns the statement in the form that `sql.exec` takes."""
-        values = self._values(given)
+        return self._with_literals(self._values(given))
+
+    def bind_in_batch(self, given: Any) -> tuple[SqlExecStatements, int]:
+        """Like `bind`, for one of many rows, and also returns about how many characters it has.
+
+        Bytes stay arguments, so that all rows have the same text, and the daemon prepares it once.
+        """
+        is_raw = type(given) in (tuple, list) and len(given) == len(self.names)
+        args, size, is_finite = PlainList(given if is_raw else self._values(given)), len(self.text), True
+        for index, value in enumerate(args):
+            kind = type(value)
+            if kind is str and value.isascii() and len(value) <= VALUE_BYTES_MAX:
+                size += len(value)
+            elif not (value is None or (kind is int and -(1 << 63) <= value < 1 << 63) or (kind is float and math.isfinite(value))):
+                if is_raw:
+                    value = adapted(value, index + 1)
+                if isinstance(value, str):
+                    size += len(value)
+                elif isinstance(value, bytes):
+                    size, value = size + 2 * len(value), to_json(value)
+                elif isinstance(value, float) and math.isinf(value):
+                    is_finite = False
+                args[index] = value
+        return {"sql": self.text, "args": args} if is_finite else self._with_literals(args), size
+
+    def _with_literals(self, values: list[Any]) -> SqlExecStatements:
         literals = list(map(literal, values))
         if not any(literals):
             return {"sql": self.text, "args": values}

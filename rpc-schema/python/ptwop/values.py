@@ -15,6 +15,12 @@ class Link:
 Value = Union[None, bool, int, float, str, bytes, Link, list["Value"], dict[str, "Value"]]
 
 
+class PlainList(list[Any]):
+    """A list whose items are known to be valid DAG-JSON, so a request need not check them again."""
+
+    __slots__ = ()
+
+
 def to_json(value: Any) -> Any:
     """Converts a value to DAG-JSON (https://ipld.io/specs/codecs/dag-json/spec/)."""
     if isinstance(value, (bytes, bytearray, memoryview)):

@@ -176,6 +176,11 @@ def conversions(connect):
         db.commit()
     db.text_factory = bytes
     yield db.execute("select a, b from t").fetchall()
+    db.execute("create table pair(a, b)")
+    odd = (b"", bytearray(b"\xff\0"), memoryview(b"ab"), float("inf"), float("nan"), True, "ü", 2**63 - 1)
+    db.executemany("insert into pair values (?, ?)", [(a, b) for a in odd for b in odd])
+    db.executemany("insert into pair values (:a, :b)", [{"a": a, "b": b} for a in odd for b in odd])
+    yield db.execute("select quote(a), quote(b) from pair").fetchall()
 
 
 def factories(connect):
