@@ -15,7 +15,8 @@
 namespace ptwop::rpc {
 namespace {
 
-/// A batch's statements are usually larger than its operations.
+/// A row counts with the size of a statement for it alone, which is usually more than its
+/// operations.
 constexpr size_t kImportBatchBytes = 800 << 10;
 constexpr uint64_t kImportBatchMs = 600'000;
 
@@ -23,6 +24,29 @@ std::string statement_json(std::string_view sql, std::string_view args = {}) {
   std::string out = R"({"sql":)";
   json::append_string(out, sql);
   return out += fmt::format(R"(,"args":[{}]}})", args);
+}
+
+/// A row of the file: its placeholders in VALUES, and its arguments as JSON.
+struct ImportedRow {
+  std::string values, args;
+};
+
+/// Returns statements that insert `rows`. Each takes several, because running a statement costs
+/// more than inserting a row.
+std::vector<std::string> insert_statements(const tables::TableImport& table,
+                                           std::span<const ImportedRow> rows) {
+  constexpr size_t kValuesBytesMax = 1 << 10;
+  std::vector<std::string> statements;
+  std::string values, args;
+  for (const ImportedRow& row : rows) {
+    values.append(values.empty() ? "" : "), (").append(row.values);
+    args.append(args.empty() ? "" : ",").append(row.args);
+    if (values.size() < kValuesBytesMax && &row != &rows.back()) continue;
+    statements.push_back(statement_json(table.insert(values), args));
+    values.clear();
+    args.clear();
+  }
+  return statements;
 }
 
 class RowImport {
@@ -156,11 +180,12 @@ class RowImport {
   }
 
   Result<void> copy_rows(sqlite3* file, const tables::TableImport& table) {
-    std::vector<std::string> batch;
+    const size_t statement_bytes = statement_json(table.insert("")).size();
+    std::vector<ImportedRow> batch;
     size_t bytes = 0;
     Result<void> written;
     PTWOP_CHECK(table.each_row(file, [&](const tables::Cells& row) {
-      std::string values, args;
+      auto& [values, args] = batch.emplace_back();
       for (const Bytes& cell : row) {
         const sql::Value value = tables::value_of(cell);
         // JSON carries such text as a blob.
@@ -168,22 +193,22 @@ class RowImport {
         values.append(args.empty() ? "" : ", ").append(is_raw ? "CAST(? AS TEXT)" : "?");
         value.append_json(args += args.empty() ? "" : ",");
       }
-      bytes += batch.emplace_back(statement_json(table.insert(values), args)).size();
+      bytes += statement_bytes + values.size() + args.size();
       if (bytes < kImportBatchBytes) return true;
       bytes = 0;
-      written = write_rows(std::exchange(batch, {}));
+      written = write_rows(table, std::exchange(batch, {}));
       return written.ok();
     }));
-    return written ? write_rows(batch) : written;
+    return written ? write_rows(table, batch) : written;
   }
 
-  Result<void> write_rows(std::span<const std::string> rows) {
+  Result<void> write_rows(const tables::TableImport& table, std::span<const ImportedRow> rows) {
     if (rows.empty()) return {};
-    Result<void> written = write(rows);
+    Result<void> written = write(insert_statements(table, rows));
     if (written) on_progress_(rows_ += rows.size(), all_rows_);
     if (written || written.error().code != Code::too_large || rows.size() == 1) return written;
-    PTWOP_CHECK(write_rows(rows.first(rows.size() / 2)));
-    return write_rows(rows.subspan(rows.size() / 2));
+    PTWOP_CHECK(write_rows(table, rows.first(rows.size() / 2)));
+    return write_rows(table, rows.subspan(rows.size() / 2));
   }
 
   Backend& backend_;
