@@ -216,7 +216,8 @@ Result<Document> Document::open(State& state, std::string_view id) {
       *removed += removed_bytes_of(path, value);
     }));
   }
-  if (!out.row_.small() && out.row_.has_value()) out.delta_.emplace();
+  // A first patch has all patched paths, so save() need not scan for them.
+  if ((!out.row_.small() || out.row_.places == 0) && out.row_.has_value()) out.delta_.emplace();
   out.stored_apart_ = out.row_.apart();
   out.stored_expiry_ms_ = out.row_.expiry_ms();
   if (out.row_.holds) out.stored_holders_ = out.row_.holds->holders;

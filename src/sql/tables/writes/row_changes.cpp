@@ -67,6 +67,7 @@ void RowChanges::note(sqlite3* connection, int action, const Definition& table, 
   if (failed_) return;
   const auto add = [&](bool inserts, int64_t rowid) {
     Result<std::string> id = hooked_row_id(connection, table, inserts, rowid);
+    if (id && action == SQLITE_UPDATE && inserts && *id == touches_.back().id) return;
     if (id) id_bytes_ += kTouchBytes + id->size();
     if (id && id_bytes_ > (batch_.splits() ? kSplitTouchesBytesMax : kTouchesBytesMax))
       id = batch_.too_large(batch_.splits()
@@ -74,7 +75,7 @@ void RowChanges::note(sqlite3* connection, int action, const Definition& table, 
                                 : "touch about 300,000 rows with short keys, and write 940 KiB");
     if (!id)
       failed_ = id.error();
-    else if (action != SQLITE_UPDATE || !inserts || *id != touches_.back().id)
+    else
       touches_.push_back({std::move(*id), inserts, sqlite3_preupdate_depth(connection) > 0});
   };
   if (action != SQLITE_INSERT) add(false, old_rowid);
@@ -329,7 +330,11 @@ Result<RowChanges::Ops> RowChanges::row_ops(Row& row) {
     return foreign.empty() ? insert_ops(row) : replacing_update_ops(row);
   }
   if (!row.now && row.object) return Ops{types::doc_over_op(row.id)};
-  PTWOP_TRY(const auto conflicts, types::doc_conflicts(state, row.id));
+  if (!conflict_count_) {
+    PTWOP_TRY(conflict_count_, types::count_conflicts(state));
+  }
+  PTWOP_TRY(const auto conflicts,
+            conflict_count_ == 0U ? types::DocConflicts() : types::doc_conflicts(state, row.id));
   if (row.now) return update_ops(row, conflicts);
   // Without a tombstone, a hashed key would be used again.
   const bool reserves_key = row.table && row.table->is_autoincrement && row.table->has_unique;
@@ -349,7 +354,8 @@ Result<void> RowChanges::accept_doubts(const Row& row, Ops& ops) {
 
 // With a base stamp of 0, a patch to an inserted row is void, so that it leaves nothing behind.
 Result<void> RowChanges::add_keeping_ops() {
-  std::ranges::stable_sort(touches_, {}, &Touch::id);
+  if (!std::ranges::is_sorted(touches_, {}, &Touch::id))
+    std::ranges::stable_sort(touches_, {}, &Touch::id);
   auto touch = touches_.begin();
   for (; touch != touches_.end() && touch->id.front() <= kKeepId; ++touch) {
     const std::string_view text = touch->id;

@@ -166,6 +166,7 @@ class RowChanges {
   std::map<std::string, std::string> former_ids_;
   size_t statement_start_ = 0;  ///< In `touches_`.
   size_t id_bytes_ = 0;
+  std::optional<uint64_t> conflict_count_;  ///< In `view_`. Read on first use.
   sql::Savepoints savepoints_;
   std::optional<Error> failed_;
   bool is_exact_ = true;
