@@ -41,9 +41,9 @@ QUICK = live("""
     intermittent_members kv_cache last_copy limits load_dump load_dump_cells load_dump_tables machine_list machines manual_commands
     many_lists_conflicts members mirror_model_quick mirror_quick names nat_and_dht node_client own_schema owned owned_paths page_quick purge
     python_client query query_random raft raft_snapshot raft_voters raft_wait readme_examples released_data released_programs repair restore
-    retention retention_clock_jump rpc shell_recipes signed_records silent_members sql sql_any_channel sql_cursors sql_functions sql_import
-    sql_lock sql_pragma_flags sql_read_only sql_scripts sql_shell sql_split sql_timeouts sqlite_copy sqlite_oracle start streams sync
-    sync_state tables tables_import testing_helpers waiting_requests wrong_clocks
+    retention retention_clock_jump rpc shell_recipes signed_records silent_members small_memory sql sql_any_channel sql_cursors
+    sql_functions sql_import sql_lock sql_pragma_flags sql_read_only sql_scripts sql_shell sql_split sql_timeouts sqlite_copy
+    sqlite_oracle start streams sync sync_state tables tables_import testing_helpers waiting_requests wrong_clocks
 """) | {"crash damage", "crash kill", "crash order"}
 SLOW_UNITS = {"unit fixtures"}  # Its one test creates a Python environment, which takes over ten seconds.
 # --deep repeats these suites of the quick check with more kills. It also repeats those that have a short form (support/slow.py).

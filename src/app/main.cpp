@@ -11,10 +11,12 @@
 
 #ifdef PTWOP_JEMALLOC
 // A handful of threads needs no more arenas, and each costs memory; what is freed goes back to the
-// system soon, also when nobody calls any more.
+// system soon, also when nobody calls any more. It is unmapped, or it would still count against
+// RLIMIT_DATA and RLIMIT_AS (sql/sqlite/free_memory.h).
 extern "C" const char* malloc_conf;
 const char* malloc_conf =
-    "narenas:2,dirty_decay_ms:500,muzzy_decay_ms:0,background_thread:true,max_background_threads:1";
+    "narenas:2,dirty_decay_ms:500,muzzy_decay_ms:0,background_thread:true,max_background_threads:1,"
+    "retain:false";
 
 // conda-forge's jemalloc replaces free() but not aligned_alloc(), which Asio calls. Freeing the C
 // library's memory with jemalloc would crash.

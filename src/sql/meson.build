@@ -7,7 +7,8 @@ sql_file_dep = declare_dependency(link_with: static_library('sql_file', 'sqlite/
 
 sql_lib = static_library('sql', 'sqlite/blocks.cpp', 'sqlite/changed_rows.cpp', 'sqlite/client_functions.cpp',
   'sqlite/connection.cpp', 'sqlite/django_functions.cpp', 'sqlite/django_values.cpp', 'sqlite/files.cpp', 'sqlite/flag_state.cpp',
-  'sqlite/export_mark.cpp', 'sqlite/free_pages.cpp', 'sqlite/functions.cpp', 'sqlite/dangling_rows.cpp', 'sqlite/overlay.cpp', 'sqlite/page_cache.cpp', 'sqlite/patterns.cpp', 'sqlite/plain.cpp',
+  'sqlite/export_mark.cpp', 'sqlite/free_memory.cpp', 'sqlite/free_pages.cpp', 'sqlite/functions.cpp', 'sqlite/dangling_rows.cpp',
+  'sqlite/overlay.cpp', 'sqlite/page_cache.cpp', 'sqlite/patterns.cpp', 'sqlite/plain.cpp',
   'sqlite/newer_definition.cpp', 'sqlite/regexp.cpp', 'sqlite/rights.cpp', 'sqlite/schema_calls.cpp', 'sqlite/statement.cpp',
   'sqlite/stored_like.cpp', 'sqlite/value.cpp', 'sqlite/unreported_reads.cpp', 'sqlite/watchdog.cpp',
   dependencies: [cctz_dep, ipld_dep, re2_dep, sodium_dep, sqlite_dep, sql_text_dep])
@@ -50,7 +51,7 @@ sqldb_lib = static_library('sqldb',
   'common/migrations.cpp', 'common/pages.cpp', 'databases/readers.cpp',
   'databases/read_transactions.cpp', 'common/rows_now.cpp',
   'remote/served_rows.cpp', 'partitions/staging.cpp',
-  'common/statements.cpp', 'remote/table_kind.cpp', 'derived/tables_writer.cpp', 'partitions/advisory_lock.cpp',
+  'common/statements.cpp', 'remote/table_kind.cpp', 'derived/read_ahead.cpp', 'derived/tables_writer.cpp', 'partitions/advisory_lock.cpp',
   'partitions/writer.cpp', 'partitions/writer_interactive.cpp', 'partitions/writer_proposals.cpp',
   dependencies: [sqlite_dep, tables_dep])
 sqldb_dep = declare_dependency(link_with: sqldb_lib, dependencies: [tables_dep])

@@ -37,6 +37,7 @@ ROWS = {
     "rpc/session.cpp": ["waiting requests per connection"],
     "rpc/visitors.cpp": ["calls in progress without a token"],
     "sql/sqlite/client_functions.cpp": ["per request or transaction", "arguments of one call"],
+    "sql/sqlite/free_memory.cpp": ["memory for a transaction"],
     "sql/sqlite/overlay.cpp": ["pages changed", "journals and sorts", "temporary space shared"],
     "sql/sqlite/plain.cpp": ["row, text or blob", "pages of an imported file"],
     "sql/sqlite/statement.cpp": ["memory shared", "row, text or blob", "one row in a response"],

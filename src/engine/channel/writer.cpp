@@ -105,12 +105,17 @@ void Writer::add_op(const types::CrdtType& type, types::State& state, Bytes op) 
   const types::Causality causality{open_->node.seen, applier_.conflicts().tracker()};
   const types::OpContext at{next_id(), world_.me.key(), &causality, !open_->node.key.empty()};
   if (open_->stamped) {
-    const auto stamp = type.stamp(state, at.id, op, stamps_.unseen());
+    uint64_t none = 0;
+    uint64_t& last = unapplied_stamps_ ? (*unapplied_stamps_)[Bytes(type.read(op)->key)] : none;
+    const auto stamp = type.stamp(state, at.id, op, std::max(stamps_.unseen(), last));
+    if (stamp) last = std::max(last, *stamp);
     if (core_.ok_or_break(stamp) && *stamp) op = types::with_stamp(op, *stamp);
     stamps_.note({&op, 1});
   }
-  if (membership_->readable()) core_.break_if_failed(type.apply(state, at, op));
-  applier_.note_change(type, at.id, op);
+  if (!unapplied_stamps_) {
+    if (membership_->readable()) core_.break_if_failed(type.apply(state, at, op));
+    applier_.note_change(type, at.id, op);
+  }
   open_->ops.push_back(std::move(op));
 }
 
@@ -155,7 +160,7 @@ bool Writer::replay(const std::string& key, uint64_t fingerprint, Done<Written>&
 
 void Writer::open_node() {
   if (open_) return;
-  check_own(false);
+  if (!unapplied_stamps_) check_own(false);
   core_.break_if_failed(find_seen());
   open_ = next_data_node(core_.own_list(false), own_[false].id);
 }
@@ -236,7 +241,7 @@ void Writer::close_node() {
           Table::meta, pending.request,
           encode(RequestRecord{
               world_.trusted_clock.latest_ms(), {at, pending.result}, pending.fingerprint}));
-  applier_.note_added(open.ops);
+  if (!unapplied_stamps_) applier_.note_added(open.ops);
   redating_.note_written(open.node, open.ops, open.guessed);
   turn_.replies.push_back([at = std::move(at), all = std::move(open.pending)](const Error* failed) {
     for (const Pending& pending : all) {
@@ -263,7 +268,7 @@ void Writer::finish_node(list::Node& node, const std::vector<Bytes>& ops, bool o
   node.cid = ipld::Cid::of(block);
   stamps_.note_time(node.time);
   if (PTWOP_MUTANT(begun_by_first_node) && node.number == 1) own_[node.list.control].begun = true;
-  lists_.append_own(node, block, node.key.empty());
+  lists_.append_own(node, block, node.key.empty() && !unapplied_stamps_);
   applier_.forget_awaited(node.id, lists_.find(node.id)->record);
   ++world_.stats.nodes_written;
   turn_.sync_with_commit();

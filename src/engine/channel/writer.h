@@ -22,6 +22,9 @@ class Writer : ChannelPart {
   /// Validates and applies a write, and adds it to the open node. The reply is queued in
   /// Turn::replies. Returns false if the write is refused or was made before.
   bool write(Write&& write);
+  /// Runs `write_all`, which calls write() for the parts of `ops`. Their nodes go into one list,
+  /// and are left for the applier. Each part is checked against the state before the first one.
+  void write_unapplied(const std::vector<Bytes>& ops, const std::function<void()>& write_all);
   /// Encrypts, signs and appends the open node, if there is one.
   void close_node();
   /// Appends one node to this replica's control list and returns its position.
@@ -176,6 +179,8 @@ class Writer : ChannelPart {
   Own own_[2];  ///< This daemon's current lists: [0] data, [1] control.
   std::map<Side, SideList> sides_;
   std::vector<Bytes> fresh_;
+  /// Set during write_unapplied(): the last explicit timestamp of each key, which the state lacks.
+  std::optional<std::map<Bytes, uint64_t>> unapplied_stamps_;
 };
 
 /// The base of the components that read stored nodes and append new ones.

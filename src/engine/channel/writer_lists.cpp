@@ -181,6 +181,23 @@ Result<bool> Writer::needs_stamps(const types::CrdtType& type, const types::Stat
   return needs;
 }
 
+// A node in a second list could not name its unapplied predecessors in `seen`. So the list is
+// chosen first, and for all parts.
+void Writer::write_unapplied(const std::vector<Bytes>& ops,
+                             const std::function<void()>& write_all) {
+  close_node();
+  open_node();
+  const auto stamped = needs_stamps(*core_.type(), applier_.state(), ops);
+  open_.reset();
+  if (core_.ok_or_break(stamped) && *stamped && !may_carry_stamps(record_.data))
+    renew_own(false, true);
+  unapplied_stamps_.emplace();
+  write_all();
+  close_node();
+  unapplied_stamps_.reset();
+  applier_.set_behind(true);
+}
+
 /// Opens a node suitable for `ops`. Operations that need explicit timestamps share a node only with
 /// each other, in a list that may carry them. Adds the size of the timestamps to `bytes`.
 Result<void> Writer::open_node_for(const types::CrdtType& type, const types::StateReader& state,

@@ -1,6 +1,7 @@
 #include "engine/replica/derived_store.h"
 
 #include "base/mutant.h"
+#include "engine/common/large_commit.h"
 
 namespace ptwop::engine {
 
@@ -99,6 +100,29 @@ bool DerivedStore::write_ops(RowCommit& commit, Done<std::string> done) {
   return true;
 }
 
+// The new version of the head voids any derivation step that has not seen the note.
+bool DerivedStore::write_large(DerivedHead& head, RowCommit& commit, Done<std::string> done) {
+  bool is_written = false;
+  writer_.write_unapplied(commit.ops, [&] { is_written = write_ops(commit, std::move(done)); });
+  if (!is_written) return false;
+  const list::ListId own = list::list_id(record_.cid, core_.own_list(false));
+  PageUpdate outdated{.version = world_.random(), .status = head.status};
+  outdated.status.stage = std::min(head.status.stage, DerivedStatus::Stage::partial);
+  outdated.notes.emplace_back(kLargeCommitNote,
+                              LastNode{own, lists_.find(own)->record.held.number}.encode());
+  write(std::move(head), std::move(outdated));
+  head = read_head();
+  journal_.has_news = true;
+  return true;
+}
+
+bool DerivedStore::is_applying_large_commit() {
+  if (lists_.unapplied().empty()) return false;
+  const auto note = turn_.txn.get(Table::index, derived_note_key(core_.number, kLargeCommitNote));
+  const auto last = core_.ok_or_break(note) ? LastNode::decode(*note) : std::nullopt;
+  return last && last->is_pending(lists_.record_or_empty(last->list));
+}
+
 void DerivedStore::write_own_schema(DerivedHead head, Bytes schema) {
   turn_.txn.put(Table::meta, meta_key(Meta::own_schema, core_.number), std::move(schema));
   PageUpdate outdated{.version = world_.random(), .status = head.status};
@@ -109,15 +133,22 @@ void DerivedStore::write_own_schema(DerivedHead head, Bytes schema) {
 }
 
 void DerivedStore::commit(RowCommit commit, Done<std::string> done) {
+  if (!commit.ops.empty() && is_applying_large_commit())
+    return turn_.reply(std::move(done),
+                       fail(Code::other_version,
+                            "A large transaction has just changed the channel, so nothing was "
+                            "written. Try again."));
   DerivedHead head = read_head();
-  const bool has_pages =
-      commit.update && (commit.update->base == head.version || PTWOP_MUTANT(any_page_base));
+  const bool defers = is_large(commit);
+  const bool has_pages = !defers && commit.update &&
+                         (commit.update->base == head.version || PTWOP_MUTANT(any_page_base));
   std::string at = newest_token();
   if (commit.ops.empty()) {
     turn_.reply(std::move(done), at);
   } else {
     journal_.is_paused = has_pages;
-    const bool is_written = write_ops(commit, std::move(done));
+    const bool is_written =
+        defers ? write_large(head, commit, std::move(done)) : write_ops(commit, std::move(done));
     journal_.is_paused = false;
     if (!is_written) return;
     writer_.close_node();

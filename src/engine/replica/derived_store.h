@@ -30,6 +30,9 @@ class DerivedStore : ChannelPart {
   void write_own_schema(DerivedHead head, Bytes schema);
   /// Returns false if the write is refused. It responds in either case.
   bool write_ops(RowCommit& commit, Done<std::string> done);
+  /// Like write_ops(), for a large transaction (common/large_commit.h). It updates `head`.
+  bool write_large(DerivedHead& head, RowCommit& commit, Done<std::string> done);
+  bool is_applying_large_commit();
   std::string newest_token() const;
 
   Writer& writer_;

@@ -2,9 +2,11 @@
 
 #include "base/log.h"
 #include "base/mutant.h"
+#include "engine/common/large_commit.h"
 #include "engine/common/roster.h"
 #include "engine/engine.h"
 #include "sql/common/integrity.h"
+#include "sql/derived/read_ahead.h"
 #include "sql/sqlite/newer_definition.h"
 #include "sql/tables/conflicts/conflicts.h"
 #include "sql/tables/derivation/hidden_rows.h"
@@ -42,7 +44,7 @@ bool Deriver::is_current(const tables::View& view) const {
 }
 
 SharedView Deriver::current() const {
-  auto view = view_of(ports_.store.as_now());
+  auto view = view_of(with_read_ahead(ports_.store.as_now()));
   if (!view || !is_current(*view) || is_damaged_ || is_unsettled_) return nullptr;
   return std::make_shared<tables::View>(std::move(*view));
 }
@@ -142,9 +144,27 @@ Result<void> Deriver::derive() {
     is_requested_ = false;
     for (Waiter& waiter : waiters_) waiter.is_covered = true;
   }
-  PTWOP_TRY(tables::View view, view_of(ports_.store.as_now()));
+  PTWOP_TRY(tables::View view, view_of(with_read_ahead(ports_.store.as_now())));
+  const engine::DerivedHead head = view.head();
   if (is_damaged_) view.discard_pages();
   if (is_current(view)) return settle(std::move(view));
+  PTWOP_TRY(const bool is_torn,
+            engine::is_applying_large_commit(*view.documents(), channel_->number));
+  if (is_torn) {
+    // An empty update fails if the engine cannot write, so that clients learn of a full disk.
+    const auto retry = [self = shared_from_this()](const Result<bool>& stored) {
+      self->ports_.after(kWaiterPollMs, [self, stored] {
+        self->later([deriver = self.get(), stored]() -> Result<void> {
+          if (!stored) return stored.error();
+          return deriver->derive();
+        });
+      });
+    };
+    ports_.submit([channel = channel_, head, retry](engine::Engine& engine) {
+      engine.update_derived(channel, {head.version, head.version, head.status}, retry);
+    });
+    return {};
+  }
   is_unsettled_ = channel_->has(types::Feature::own_schema);
   indexes_first_ |= is_damaged_;
   auto result = tables::derive_step(

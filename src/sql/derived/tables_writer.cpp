@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "engine/common/large_commit.h"
 #include "engine/common/records.h"
 #include "engine/engine.h"
 #include "sql/common/attempts.h"
@@ -203,14 +204,25 @@ class TablesWriter final : public DatabaseWriter {
       return finish(response);
     }
     const auto self = shared();
-    const auto respond = [self, response](const Result<std::string>& at) {
+    const auto respond = [self, response,
+                          is_large = engine::is_large(commit)](const Result<std::string>& at) {
       if (!at && at.error().code == Code::other_version) {
         if (self->running_task().tx.empty())
           return self->ports_.run([self] { self->catch_up(true); });
         self->transaction_.repeat_keys();
       }
       if (!at || !response) return self->finish(at ? response : at);
-      self->finish(with_token(*response, *at));
+      std::string committed = with_token(*response, *at);
+      if (!is_large) return self->finish(committed);
+      {
+        const MutexLock lock(self->mutex_);
+        self->view_.reset();  // The snapshot would keep the old version of each row in the store.
+      }
+      // Otherwise the client's next request would time out while the rows are being applied.
+      self->deriver_->catch_up(self->running_task().until_ms,
+                               [self, committed = std::move(committed)](const Result<SharedView>&) {
+                                 self->finish(committed);
+                               });
     };
     ports_.submit(
         [channel = task.channel, commit = std::move(commit), respond](auto& engine) mutable {

@@ -7,6 +7,7 @@
 #include "sql/common/attempts.h"
 #include "sql/partitions/propose.h"
 #include "sql/partitions/writer.h"
+#include "sql/sqlite/free_memory.h"
 
 namespace ptwop::sqldb {
 namespace {
@@ -67,6 +68,17 @@ std::vector<Bytes> encode_parts(types::SqlWrite write, const std::vector<sql::Ra
   return ops;
 }
 
+/// Ranges are copied for the proposal, the pending pages, the Raft log and the stored pages, and
+/// again on their way into the store. A staged transaction is sent in parts. Both figures are
+/// measured.
+Result<void> check_memory_for(const sql::Changes& changes) {
+  constexpr size_t kCopies = 10, kStagingBytes = 64 << 20;
+  if (changes.database) return sql::check_free_memory(kStagingBytes);
+  size_t bytes = 0;
+  for (const sql::Range& range : changes.ranges) bytes += range.bytes.size() + kRangeBytes;
+  return bytes < kBulkBytes ? Result<void>() : sql::check_free_memory(kCopies * bytes);
+}
+
 }  // namespace
 
 bool same_content(BytesView id, BytesView other) {
@@ -122,6 +134,12 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
   proposal.bulk = changes.database || changes.schema_changed || shrinks;
   proposal.vacuum_next =
       changes.free_pages >= kVacuumPages || (proposal.task.background && shrinks);
+  const auto abandon = [&](const Error& error) {
+    const MutexLock lock(mutex_);
+    conflicted_ = true;  // SQLite's cache has the changes, and `pages_` may have some
+    proposal.task.done(error);
+  };
+  if (const auto fits = check_memory_for(changes); !fits) return abandon(fits.error());
   if (changes.database)
     return propose_staged(std::move(proposal), std::move(write), changes.database);
   std::vector<Bytes> ops = encode_parts(std::move(write), changes.ranges, is_fence);
@@ -130,11 +148,8 @@ void Writer::propose(Proposal proposal, const sql::Changes& changes, uint64_t sc
   if (proposal.task.busy_ms) proposal.task.busy_ms += proposal.bytes / kSlowLineBytesPerMs;
   if (changed) {
     proposal.number = ++last_number_;
-    if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added) {
-      const MutexLock lock(mutex_);
-      conflicted_ = true;  // the changes may be partly applied to `pages_`
-      return proposal.task.done(added.error());
-    }
+    if (const auto added = pages_->add(proposal.number, proposal.id, schema, changes); !added)
+      return abandon(added.error());
   }
   {
     const MutexLock lock(mutex_);

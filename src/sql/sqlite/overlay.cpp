@@ -5,10 +5,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/sqlite/free_memory.h"
+
 namespace ptwop::sql {
 namespace {
 
 constexpr size_t kPagesInMemory = (32 << 20) / kPageBytes;
+constexpr size_t kPagesPerMemoryCheck = (1 << 20) / kPageBytes;
 /// Ranges at most this far apart are merged, because the gap costs less than another range's
 /// header.
 constexpr size_t kGapMax = 12;
@@ -66,6 +69,10 @@ Result<void> Overlay::write(uint32_t number, BytesView page) {
                 "back. Split it into smaller transactions. {}",
                 capacity.written_pages * kPageBytes >> 20, kLargerSchemaChange);
   }
+  // The daemon's own work has no limit on pages, and is not refused.
+  if (capacity.written_pages < UINT32_MAX && (written_.size() + 1) % kPagesPerMemoryCheck == 0 &&
+      !written_.contains(number))
+    PTWOP_CHECK(check_free_memory(0));
   PTWOP_CHECK(written_.write(number, 0, page, capacity.overflow_at(written_.size())));
   count_ = std::max(count_, number);
   return {};

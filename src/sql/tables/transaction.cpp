@@ -2,6 +2,7 @@
 
 #include <sqlite3.h>
 
+#include "engine/common/large_commit.h"
 #include "sql/tables/documents/admission.h"
 #include "sql/tables/documents/weak_values.h"
 #include "sql/tables/schema/own_schema.h"
@@ -60,6 +61,8 @@ void Transaction::note_row(sqlite3* handle, int action, const char* name, int64_
       open_->own->full_text_writes().note_row(name, new_rowid, action == SQLITE_DELETE);
     return;
   }
+  if (has_memory_) has_memory_ = row_memory_.add_row();
+  if (!has_memory_) return sqlite3_interrupt(handle);
   if (action == SQLITE_UPDATE) keys_.note_row(*table, new_rowid);
   if (open_->migration) return open_->migration->note(handle, action, *table, new_rowid);
   open_->rows.note(handle, action, *table, old_rowid, new_rowid);
@@ -76,6 +79,8 @@ void Transaction::on_savepoint(std::string_view action, const std::string& name)
 
 Result<void> Transaction::begin(std::shared_ptr<const View> view, const Options& options,
                                 const sql::Bounds& bounds) {
+  row_memory_ = {};
+  has_memory_ = {};
   PTWOP_TRY(const auto schema, view->schema());
   PTWOP_TRY(auto log, schema->own ? versions_of(*view) : std::shared_ptr<const VersionLog>());
   PTWOP_TRY(auto refused,
@@ -135,8 +140,8 @@ Result<void> Transaction::run(std::string_view sql, const json::Value* args,
                       : open_->migration                    ? migrate(sql, args, bounds, out)
                                                             : manipulate(sql, args, bounds, out);
   choices_ = {};
-  if (!connection_.in_transaction()) rollback();
-  return done;
+  if (!has_memory_ || !connection_.in_transaction()) rollback();
+  return has_memory_ ? done : has_memory_;
 }
 
 Result<void> Transaction::atomically(const sql::Bounds& bounds,
@@ -284,6 +289,9 @@ Result<std::optional<engine::PageUpdate>> Transaction::update_from(const sql::Ch
       (open_->own && open_->own->full_text_writes().has_changed_index()) ||
       !head.status.progress.empty())
     return std::optional<engine::PageUpdate>();
+  // The store copies the pages twice more.
+  if (changes.written.size() > kCommitPagesMax / 16)
+    PTWOP_CHECK(sql::check_free_memory(3 * changes.written.size() * sql::kPageBytes));
   engine::PageUpdate update{head.version, read_be64(entropy_.bytes(8)), head.status};
   update.status.count = changes.count;
   for (const uint32_t number : changes.written) {
@@ -315,7 +323,7 @@ Result<engine::RowCommit> Transaction::commit_rows(const sql::Bounds& bounds) {
   PTWOP_CHECK(connection_.use(bounds, add_ops));
   const uint64_t version = std::exchange(cached_version_, 0);
   PTWOP_TRY(const sql::Changes changes, connection_.commit(bounds));
-  if (!needs_derivation) {
+  if (!needs_derivation && !engine::is_large(commit)) {
     PTWOP_TRY(commit.update, update_from(changes));
   }
   if (changes.written.empty()) cached_version_ = version;
@@ -327,6 +335,7 @@ Result<engine::RowCommit> Transaction::commit_rows(const sql::Bounds& bounds) {
 Result<engine::RowCommit> Transaction::commit(const sql::Bounds& bounds) {
   if (!open_) return connection_.commit().error();
   auto commit = open_->migration ? commit_migration(bounds) : commit_rows(bounds);
+  if (!has_memory_) commit = has_memory_.error();
   if (!commit || !connection_.in_transaction()) rollback();
   return commit;
 }

@@ -1,6 +1,7 @@
 // Runs a client's transaction on a derived database, and turns it into operations.
 #pragma once
 #include "sql/sqlite/connection.h"
+#include "sql/sqlite/free_memory.h"
 #include "sql/tables/conflicts/conflicts_table.h"
 #include "sql/tables/migration/migration.h"
 #include "sql/tables/versions/app_behind.h"
@@ -106,6 +107,8 @@ class Transaction {
   KeyGenerator keys_;
   std::optional<Open> open_;
   ConflictChoices choices_;
+  sql::RowMemory row_memory_;
+  Result<void> has_memory_;  ///< An error has interrupted the running statement.
   sql::Connection connection_;
   uint64_t cached_version_ = 0;  ///< Of the pages in SQLite's cache, or 0.
 };

@@ -1,6 +1,8 @@
 #include "sql/tables/documents/op_batch.h"
 
 #include "base/limits.h"
+#include "engine/common/large_commit.h"
+#include "sql/sqlite/free_memory.h"
 #include "types/doc.h"
 
 namespace ptwop::tables {
@@ -40,6 +42,19 @@ Bytes OpBatch::patch_op(std::string_view id, BytesView patch, uint64_t upon) {
   return types::doc_patch_op(id, patch, upon);
 }
 
+// The nodes are copied on their way into the store. Applying an operation takes far more, for the
+// index rows of its document and of each patched path. The engine applies a large transaction in
+// steps, so only its beginning counts for that.
+Result<void> OpBatch::add_memory(size_t ops, const Size& size) {
+  constexpr size_t kCopies = 5, kOpBytes = 1000, kPathFactor = 25, kCheckBytes = 2 << 20;
+  if (all_bytes_ <= engine::kLargeCommitBytes + commit.ops.size() * types::kStampBytesMax)
+    applying_memory_ += kOpBytes * ops + kPathFactor * size.key_bytes + 2 * kCopies * size.bytes;
+  const size_t needed = std::max(applying_memory_ + all_bytes_, kCopies * all_bytes_);
+  if (needed < checked_memory_ + kCheckBytes) return {};
+  checked_memory_ = needed;
+  return sql::check_free_memory(needed);
+}
+
 Result<void> OpBatch::add(Ops ops) {
   Size size = std::exchange(row_size_, {});
   for (const Bytes& op : ops) {
@@ -63,6 +78,7 @@ Result<void> OpBatch::add(Ops ops) {
   }
   all_bytes_ += size.bytes;
   if (all_bytes_ > kSplitBytesMax) return too_large(byte_limit());
+  PTWOP_CHECK(add_memory(ops.size(), size));
   std::ranges::move(ops, std::back_inserter(commit.ops));
   return {};
 }

@@ -5,7 +5,10 @@
 
 #include <cassert>
 
+#include "base/limits.h"
 #include "base/mutant.h"
+#include "engine/common/large_commit.h"
+#include "sql/sqlite/free_memory.h"
 #include "sql/tables/documents/weak_values.h"
 #include "sql/tables/migration/upgrade_report.h"
 #include "types/doc.h"
@@ -14,7 +17,8 @@
 namespace ptwop::tables {
 namespace {
 
-constexpr size_t kPartBytes = 2 << 20;
+/// The engine refuses the next part while it applies a large one, so no part may be large.
+constexpr size_t kPartBytes = engine::kLargeCommitBytes - limits::kBatchBytesMax - (64 << 10);
 
 /// Decides, without versions, on a value that differs from the one that the document would show.
 /// `was_shown` is false for a new column, in which the migration could not see what other devices
@@ -170,6 +174,7 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
     return deleted;
   examined_.insert(table.prefix);
   PTWOP_TRY(const auto find, sql::prepare(connection, table.select_by_key("1")));
+  sql::RowMemory memory;
   const auto visit = [&](const RowWrites& row) -> Result<bool> {
     const auto key = key_of(table, row.id);
     if (!key) return true;
@@ -178,6 +183,7 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
     const bool was_deleted = !is_present && record_.has(RowEvent::deleted, row.id);
     if (was_deleted) {
       ++deleted;
+      PTWOP_CHECK(memory.add_row());
       PTWOP_TRY(const Deletion deletion, conversions_.judge(table, row));
       if (deletion == Deletion::remove) {
         deleted_[row.id] = {withdrawing_patch(row), row.stored.upon()};
@@ -195,7 +201,9 @@ Result<int64_t> Backfill::check_documents(sqlite3* connection, const Definition&
 Result<void> Backfill::check(sqlite3* connection, const Table& table) {
   int64_t missing = table.rows;
   bool has_ops = false;
+  sql::RowMemory memory;
   const auto visit = [&](const Change& change) -> Result<bool> {
+    if (!change.is_old || !change.patches.empty()) PTWOP_CHECK(memory.add_row());
     missing -= change.is_old;
     has_ops |= !change.patches.empty();
     if (!change.patches.empty()) changed_.push_back(std::hash<std::string>()(change.id));
