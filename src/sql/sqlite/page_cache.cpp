@@ -1,7 +1,9 @@
 #include "sql/sqlite/page_cache.h"
 
+#include <algorithm>
 #include <atomic>
 
+#include "sql/sqlite/free_memory.h"
 #include "sql/sqlite/pages.h"
 
 namespace ptwop::sql {
@@ -28,9 +30,12 @@ const Bytes* PageCache::find(uint32_t number) const {
 // recently is the next one that they need.
 void PageCache::note_read(uint32_t number, const Bytes& page) {
   if (++reads_ <= kReadsWithoutCache) return;
-  was_read_.resize(kTrackedPages);
+  if (was_read_.empty()) {
+    was_read_.resize(kTrackedPages);
+    pages_max_ = std::min<uint64_t>(kCachedPagesMax, free_memory() / 4 / kPageBytes);
+  }
   auto was_read = was_read_[number % kTrackedPages];
-  if (was_read && cached_pages() < kCachedPagesMax && pages_.emplace(number, page).second)
+  if (was_read && cached_pages() < pages_max_ && pages_.emplace(number, page).second)
     ++cached_pages();
   was_read = true;
 }

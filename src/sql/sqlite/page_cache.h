@@ -19,13 +19,13 @@ class PageCache {
   /// Returns null if the page is not kept.
   const Bytes* find(uint32_t number) const;
   /// Call after each read of a page that is not kept. Keeps the page if it was read before, unless
-  /// the caches of all queries together have 64 MiB.
+  /// the caches of all queries together have 64 MiB, or a quarter of the free memory.
   void note_read(uint32_t number, const Bytes& page);
   /// Call when the pages change, or the query pauses.
   void clear();
 
  private:
-  size_t reads_ = 0;
+  size_t reads_ = 0, pages_max_ = 0;
   std::vector<bool> was_read_;  ///< By page number, modulo its size.
   std::unordered_map<uint32_t, Bytes> pages_;
 };
