@@ -1,7 +1,6 @@
 #include "engine/replica/derived_store.h"
 
 #include "base/mutant.h"
-#include "engine/common/large_commit.h"
 
 namespace ptwop::engine {
 
@@ -21,9 +20,12 @@ std::string DerivedStore::newest_token() const {
 
 void DerivedStore::write(DerivedHead head, PageUpdate update) {
   const DerivedStatus old = std::exchange(head.status, std::move(update.status));
-  if (update.replaces && old.count > 0)
+  if (update.replaces && old.count > 0) {
+    if (const auto last = pending_large_commit())
+      update.notes.emplace_back(kLargeCommitNote, last->encode());
     for (const Bytes& prefix : {derived_pages_prefix(core_.number), derived_note_key(core_.number)})
       turn_.txn.erase_prefix(Table::index, prefix);
+  }
   for (auto& [key, note] : update.notes)
     note.empty()
         ? turn_.txn.erase(Table::index, derived_note_key(core_.number, key))
@@ -116,11 +118,11 @@ bool DerivedStore::write_large(DerivedHead& head, RowCommit& commit, Done<std::s
   return true;
 }
 
-bool DerivedStore::is_applying_large_commit() {
-  if (lists_.unapplied().empty()) return false;
+std::optional<LastNode> DerivedStore::pending_large_commit() {
+  if (lists_.unapplied().empty()) return std::nullopt;
   const auto note = turn_.txn.get(Table::index, derived_note_key(core_.number, kLargeCommitNote));
   const auto last = core_.ok_or_break(note) ? LastNode::decode(*note) : std::nullopt;
-  return last && last->is_pending(lists_.record_or_empty(last->list));
+  return last && last->is_pending(lists_.record_or_empty(last->list)) ? last : std::nullopt;
 }
 
 void DerivedStore::write_own_schema(DerivedHead head, Bytes schema) {
@@ -133,7 +135,7 @@ void DerivedStore::write_own_schema(DerivedHead head, Bytes schema) {
 }
 
 void DerivedStore::commit(RowCommit commit, Done<std::string> done) {
-  if (!commit.ops.empty() && is_applying_large_commit())
+  if (!commit.ops.empty() && pending_large_commit())
     return turn_.reply(std::move(done),
                        fail(Code::other_version,
                             "A large transaction has just changed the channel, so nothing was "

@@ -1,7 +1,7 @@
 // Writes the pages of a channel's derived database (common/derived.h).
 #pragma once
 #include "engine/channel/writer.h"
-#include "engine/common/derived.h"
+#include "engine/common/large_commit.h"
 
 namespace ptwop::engine {
 
@@ -32,7 +32,8 @@ class DerivedStore : ChannelPart {
   bool write_ops(RowCommit& commit, Done<std::string> done);
   /// Like write_ops(), for a large transaction (common/large_commit.h). It updates `head`.
   bool write_large(DerivedHead& head, RowCommit& commit, Done<std::string> done);
-  bool is_applying_large_commit();
+  /// Returns the last node of a large transaction that is not applied yet.
+  std::optional<LastNode> pending_large_commit();
   std::string newest_token() const;
 
   Writer& writer_;

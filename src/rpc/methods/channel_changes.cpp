@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "engine/channel/feed_scope.h"
+#include "engine/common/large_commit.h"
 #include "rpc/feed_cursor.h"
 #include "rpc/first_sync.h"
 #include "rpc/methods/reads.h"
@@ -19,6 +20,8 @@ namespace {
 using engine::FeedCursor;
 
 constexpr int64_t kWaitMsMax = 60'000;
+/// The least wait for the rest of a large transaction, so that a client does not spin on `more`.
+constexpr uint64_t kTornMs = 100;
 
 /// The parsed `since` parameter: absent, "now", the `at` of an earlier response, or position
 /// tokens.
@@ -99,7 +102,7 @@ struct Call : std::enable_shared_from_this<Call> {
   bool records = false;          ///< Report signed records in place of their values.
   uint64_t until_ms = 0;         ///< Deadline, on the monotonic clock.
   std::optional<FeedCursor> at;  ///< Set by `resume`.
-  bool anew = false, behind = false;
+  bool anew = false, behind = false, was_torn = false;
   bool awaits_first_sync = false;  ///< The whole state must not be listed yet.
 
   void follow(engine::WatchStart start, uint64_t wake_ms) {
@@ -187,6 +190,12 @@ struct Call : std::enable_shared_from_this<Call> {
       PTWOP_TRY(derived, tables::as_row_changes(view, changes.told()));
     }
     const auto& page = channel->is_derived() ? derived : changes.told();
+    // The rest of a local transaction follows, and this replica never shows only a part of it.
+    PTWOP_TRY(const bool is_torn,
+              channel->is_derived()
+                  ? engine::is_applying_large_commit(*now.history->store(), channel->number)
+                  : false);
+    if (is_torn && !std::exchange(was_torn, true)) until_ms = std::max(until_ms, mono_ms + kTornMs);
     if (page.empty() && all && !anew && !behind && mono_ms < until_ms && !later.left()) {
       PTWOP_TRY(const uint64_t wake_ms, changes.next_expiry_ms(wall_ms + (until_ms - mono_ms)));
       follow(channel->type.load()->is_crdt() ? engine::WatchStart{.check = now.check}
@@ -201,7 +210,7 @@ struct Call : std::enable_shared_from_this<Call> {
       PTWOP_CHECK(append(answer, word, change, records));
     }
     answer += fmt::format(R"(],"at":"{}","more":{},"anew":{})",
-                          base64url(encode_feed_cursor(*at, channel->cid)), !all, anew);
+                          base64url(encode_feed_cursor(*at, channel->cid)), !all || is_torn, anew);
     if (behind) answer += R"(,"behind":true)";
     if (range && at->listed) answer += R"(,"unlisted":true)";
     later.result(answer += '}');

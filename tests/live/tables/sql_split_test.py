@@ -3,6 +3,7 @@
 Run it when you change `ctl/sql/session`, `rpc-schema/python/ptwop/transactions.py`, `rpc-schema/typescript/transaction.js`.
 """
 
+import concurrent.futures
 import contextlib
 import json
 import subprocess
@@ -48,6 +49,19 @@ class Split(fixtures.FolderCase):
 
     def assert_committed(self, transactions: int) -> None:
         self.assertEqual(self.one.call("sql.query", channel="shop", sql="SELECT count(*) FROM t")["rows"], [[2 * transactions]])
+
+    @slow
+    def test_the_feed_has_more_until_a_large_local_transaction_is_complete(self) -> None:
+        sql = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 60000) INSERT INTO t SELECT i, hex(zeroblob(20)) FROM n"
+        ends = []
+        with self.one.connect() as writer, concurrent.futures.ThreadPoolExecutor() as pool:
+            written = pool.submit(writer.call, "sql.exec", channel="shop", statements=[{"sql": sql}], split=True, timeout_ms=120_000)
+            while not concurrent.futures.wait([written], timeout=0.02).done:
+                page = self.one.call("channel.changes", channel="shop", since="now")
+                ends += [] if page["more"] else [page["at"]]
+            written.result()
+        pages = [self.one.call("channel.changes", channel="shop", since=at, limit=1) for at in ends]
+        self.assertEqual({change["key"] for page in pages for change in page["changes"]}, {1}, "a position lies inside the transaction")
 
     def test_the_shell(self) -> None:
         self.assertIn(".split on", self.one.ctl("sql", "shop", LARGE).stderr)

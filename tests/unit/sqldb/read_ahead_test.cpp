@@ -5,7 +5,7 @@
 #include <random>
 
 #include "engine/common/records.h"
-#include "memory_store.h"
+#include "support/memory_store.h"
 
 using namespace ptwop;
 

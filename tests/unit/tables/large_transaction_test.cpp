@@ -48,6 +48,28 @@ TEST_CASE("a large migration that is interrupted after its commit is shown whole
   CHECK(must(all.query(kTill, kConflicts)) == "[]");
 }
 
+TEST_CASE("a purge does not reveal a part of a large transaction") {
+  Devices all(kBlobTable);
+  all.write(kTill, kEightRows);
+  all[kTill].share_steps = 500;
+  all.restart(kTill);
+  fill_disk_after_nodes(all);
+  all.upgrade(kTill, {"UPDATE t SET c0 = randomblob(200000)", "PRAGMA user_version = 2"});
+  all.disk(kTill).committing = nullptr;
+  all.disk(kTill).full = false;
+  REQUIRE(is_half_applied(all));
+  const auto purged_ms = [&] {
+    const auto row = must(all.disk(kTill).get(
+        engine::Table::index, engine::derived_head_key(all.channel(kTill)->number)));
+    return must(engine::decode_derived_head(row)).purged_ms;
+  };
+  all[kTill]->purge("c", 0, [](const auto&) {});
+  for (int left = 4; left > 0 && purged_ms() == 0; --left) all[kTill]->turn();
+  REQUIRE(purged_ms() > 0);
+  CHECK(is_half_applied(all));
+  CHECK(must(all.query(kTill, kLargeRows)) == "[[8]]");
+}
+
 TEST_CASE("a large transaction replaces values from a clock that is ahead") {
   Devices all(kBlobTable);
   all.write(kTill, kEightRows);
