@@ -77,9 +77,16 @@ void write_entries(const Options& options, const json::Value& entries, Output& o
 }  // namespace
 
 int print_rows(const Options& options, const Call& call, Connection& connection, Output& out) {
+  constexpr uint64_t kQueryMsMax = 600'000;
   const int64_t wanted = member_integer(call.params, "limit", kUnlimited);
   json::Value params = call.params;
   set(params, "cursor", boolean_value(true));
+  // The daemon's own timeout comes first, because its error says what the query was doing.
+  if (options.timeout_ms && !params.find("timeout_ms"))
+    set(params, "timeout_ms",
+        integer_value(static_cast<int64_t>(
+            std::clamp<uint64_t>(*options.timeout_ms * 9 / 10, 1, kQueryMsMax))));
+  const json::Value timeout = member(params, "timeout_ms");
   RowFormat format(options, out);
   json::Value page;
   int64_t printed = 0;
@@ -104,8 +111,7 @@ int print_rows(const Options& options, const Call& call, Connection& connection,
       complain("The daemon did not send the remaining rows. Select the rows in parts.");
       return report_incomplete(printed, kFailed);
     }
-    if (const json::Value* timeout = call.params.find("timeout_ms"))
-      set(params, "timeout_ms", *timeout);
+    if (!timeout.is(json::Kind::null)) set(params, "timeout_ms", timeout);
   }
   if (const std::string text = remark(call, page, connection); !text.empty()) note(text);
   if (format.is_table() && member_true(page, "more"))

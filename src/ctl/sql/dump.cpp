@@ -235,6 +235,13 @@ int SqlShell::dump(std::span<const std::string> arguments, const SqlPiece& piece
   const auto info =
       session_.call("channel.info", object_value({{"channel", text_value(session_.channel())}}));
   if (!info || !info->ok) return failed(info, {}, "");
+  if (const std::string_view type = member_text(info->body, "type");
+      !type.empty() && !has_feature(info->body, "tables"))
+    return report_error(
+        piece.line,
+        fmt::format("A {} channel has no SQL to dump. Use ptwopctl dump, with --sqlite FILE for a "
+                    "SQLite file.",
+                    clean(type)));
   DumpProgress progress{.is_crdt = member_text(info->body, "type") == "tables"};
   std::vector<json::Value> schema;
   int code = each_row(std::string(kDumpedSchemaSql), "", progress,

@@ -35,6 +35,13 @@ void match_wal_permissions(const std::string& path) {
   }
 }
 
+/// Returns zeros if there is no such file.
+std::pair<dev_t, ino_t> identity_of_file(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) != 0) return {};
+  return {status.st_dev, status.st_ino};
+}
+
 Result<sql::JsonDatabase> open_copy_file(const std::string& file) {
   std::error_code ignored;
   const std::string path = std::filesystem::absolute(file, ignored);  // Not a URI, or ":memory:".
@@ -65,6 +72,7 @@ class CopyCommand {
         return report_open_failure(connection.error());
       const Failure failure = connection ? copy(*connection) : Failure{connection.error(), true};
       if (failure.error.message.empty()) return kDone;
+      if (is_file_gone_) return complain(failure.error.message, kFailed);
       if (!follows_ || !failure.may_recover)
         return complain(
             fmt::format("{} {} has the rows that it had before{}.", failure.error.message, file_,
@@ -137,8 +145,16 @@ class CopyCommand {
         "channel.changes",
         object_value({{"since", text_value("now")}, {"stale", boolean_value(options_.stale)}})));
     PTWOP_TRY(sql::JsonDatabase database, open_copy_file(file_));
+    const auto opened = identity_of_file(file_);
     CopyFollower follower(database, source, info, options_.stale);
     for (;;) {
+      if (identity_of_file(file_) != opened) {
+        is_file_gone_ = true;
+        return fail(
+            Code::not_found,
+            "{} was deleted or replaced, so it is no longer updated. Run the command again.",
+            file_);
+      }
       PTWOP_CHECK(follower.update());
       has_updated_ = true;
       has_reported_outage_ = false;
@@ -151,7 +167,7 @@ class CopyCommand {
   const std::string file_;
   const bool follows_;
   std::string address_, partition_;
-  bool has_updated_ = false, has_reported_outage_ = false;
+  bool has_updated_ = false, has_reported_outage_ = false, is_file_gone_ = false;
 };
 
 }  // namespace

@@ -120,7 +120,7 @@ std::optional<Result<std::string>> Readers::query_without_engine(const SqlTask& 
 Result<void> Readers::begin(Reader& reader, const Snapshot& snapshot, const SqlTask& task) const {
   if (task.conversation) task.conversation->use_query_thread();
   reader.connection->set_capacity(task.cursor ? sql::Capacity::for_queries(ports_.temp_folder)
-                                              : sql::Capacity());
+                                              : sql::Capacity{.folder = ports_.temp_folder});
   const bool is_same = !snapshot.content.empty() && snapshot.content == reader.seen;
   if (!is_same && task.channel->is_derived()) {
     PTWOP_TRY(reader.refused,

@@ -21,6 +21,8 @@ namespace ptwop::query {
 namespace {
 
 constexpr std::string_view kOverview = "channels", kDefaultSchema = "main.";
+/// A client that asks for a cursor with pages of this size is expected to read all rows.
+constexpr size_t kBulkPageRows = 1000;
 constexpr std::string_view kMissing = "no such table: ";
 
 using ByName = std::map<std::string, engine::ChannelRef>;
@@ -290,6 +292,7 @@ class Query final : public OpenQuery {
   bool allows_read(const std::string& table, const std::string& column) {
     const bool rowid = column == "ROWID";
     if (table == "sqlite_master") {
+      reads_schema_ |= !rowid;
       if (rowid || !all_partitions_) return true;  // declaring a table reads a ROWID there
       refused_ =
           fail(Code::invalid_params,
@@ -337,13 +340,15 @@ class Query final : public OpenQuery {
           Code::too_large,
           "A query may have at most 1,000,000 words, literals and symbols. Pass a long list "
           "as one argument, and read it with json_each(?).");
-    // Without a cursor, the query ends after one page.
+    const bool wants_all = has_cursor && bounds_.rows >= kBulkPageRows;
     context_.may_end_early =
-        context_.text.takes_first_rows || (!has_cursor && !context_.text.has_window);
+        context_.text.takes_first_rows || (!wants_all && !context_.text.has_window);
     sql::Watch watch(connection_.get(), context_.late);
     auto prepared = prepare(sql);
     if (!watch.finish()) return interruption();
     if (!prepared) return explain(prepared.error());
+    if (reads_schema_ && reads_channels_ && !described_.empty())
+      return fail(Code::invalid_params, "Read sqlite_schema and the channel in separate queries.");
     statement_ = std::move(*prepared);
     PTWOP_CHECK(sql::bind(statement_.get(), args, all_partitions_ != nullptr));
     // Tables of `sql` channels hold bytes as blobs; other channels show them as JSON. A missing
@@ -405,7 +410,7 @@ class Query final : public OpenQuery {
   /// By lower-case name or address: all readable channels, and the `sql` channels among them.
   ByName tables_, databases_;
   ByName described_;  ///< See open_query_on_one().
-  bool declares_types_ = false, is_first_page_ = true;
+  bool declares_types_ = false, is_first_page_ = true, reads_schema_ = false;
   /// For each `sql` channel that the query reads.
   std::map<std::string, Partitions> partitions_;
   sql::Overlay temp_space_;  ///< It has no pages.

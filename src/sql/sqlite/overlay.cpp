@@ -30,7 +30,7 @@ Error Capacity::no_temp_space() const {
   if (shared_temp)
     return fail(Code::too_large,
                 "The query needs more temporary space than is left of the {} MiB that all queries "
-                "share. Select fewer rows, or sort by an indexed column.",
+                "share. Sort or group fewer rows, or select fewer columns.",
                 mib);
   return fail(Code::too_large,
               "The transaction needs more than {} MiB of temporary space for sorting or rollback. "
@@ -40,7 +40,11 @@ Error Capacity::no_temp_space() const {
 
 const std::string& Capacity::overflow_at(size_t pages) const {
   static const std::string none;
-  return pages < kPagesInMemory ? none : folder;
+  static std::atomic<bool> is_memory_low = false;
+  if (pages < kPagesPerMemoryCheck) return none;
+  if (pages >= kPagesInMemory) return folder;
+  if (pages % kPagesPerMemoryCheck == 0) is_memory_low = !check_free_memory(0);
+  return is_memory_low ? folder : none;
 }
 
 void Overlay::begin(std::shared_ptr<const Pages> pages) {

@@ -25,8 +25,9 @@ constexpr size_t kDeclaredTypeBytesMax = 256;
 
 Error no_memory() {
   return fail(Code::too_large,
-              "The statement needs more memory than is left of the 64 MiB that all SQL statements "
-              "share. Select fewer rows, or sort by an indexed column.");
+              "The statement needs more memory than the daemon has free, or than is left of the "
+              "64 MiB that all SQL statements share. Select fewer rows, or sort by an indexed "
+              "column.");
 }
 
 /// Returns nullopt unless `cbor` is a string of bytes.

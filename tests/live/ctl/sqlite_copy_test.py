@@ -101,6 +101,15 @@ class Entries(CopyCase):
             self.assertIn(b"Waiting for another program", follower.stderr.readline())
         self.becomes("SELECT count(*) FROM c", [(0,)])
 
+    def test_it_stops_if_the_file_is_deleted(self):
+        self.office.call("channel.create", name="c", type="log")
+        process = self.follow("c", stderr=subprocess.PIPE)
+        self.becomes("SELECT count(*) FROM c", [(0,)])
+        self.file.unlink()
+        self.office.call("log.add", channel="c", value=1)
+        self.assertIn(b"was deleted or replaced", process.communicate(timeout=60)[1])
+        self.assertEqual(process.returncode, 1)
+
     def test_channels_of_all_types_share_a_file(self):
         for kind in ("kv", "doc", "count", "raft", "owned"):
             self.office.call("channel.create", name=kind, type=kind)

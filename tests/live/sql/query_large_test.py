@@ -42,6 +42,12 @@ class ManyRows(OfflineCase):
         ):
             plan = " ".join(row[3] for row in self.ask("EXPLAIN QUERY PLAN " + sql.format(log), cursor=cursor))
             self.assertEqual("/sensor" in plan, uses_index, f"{sql}: {plan}")
+        page = self.connection.call("query.run", sql=f'EXPLAIN QUERY PLAN SELECT * FROM {log} ORDER BY "/sensor"', cursor=True, limit=50)
+        self.assertIn("/sensor", page["rows"][0][3])
+
+    def test_the_flag_timeout_limits_a_query(self):
+        endless = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s) SELECT max(i) FROM s"
+        self.assertIn("The statement took too long", self.daemon.ctl("--timeout", "4", "query", endless).stderr)
 
     def test_a_scan_that_leaves_its_index_returns_each_row_once(self):
         log = self.readings()

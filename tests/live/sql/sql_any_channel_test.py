@@ -93,6 +93,10 @@ class AnyChannel(fixtures.OfflineCase):
             self.assertEqual([row[1] for row in db.execute(sql)], ["id", "value", "writer", "time_ms"])
         self.assertEqual(db.execute(f"SELECT count(*) FROM {log} JOIN ptwop_members USING (writer)").fetchall(), [(3,)])
         self.assertEqual(self.daemon.ctl("sql", log, ".tables").stdout.split(), [log])
+        self.assertRaisesRegex(sqlite3.OperationalError, "separate queries", db.execute, f"SELECT count(*) FROM sqlite_master, {log}")
+        dump = self.daemon.ctl("sql", log, ".dump")
+        self.assertEqual((dump.returncode, dump.stdout), (1, ""))
+        self.assertIn("--sqlite", dump.stderr)
 
     def test_pages_and_session(self):
         log = self.readings(5)

@@ -63,6 +63,15 @@ class SmallMemory(fixtures.FolderCase):
         self.assert_refused(insert(600, "zeroblob(100000)"), split=True)
         self.assert_works()
 
+    def test_a_sort_goes_to_a_file(self):
+        self.start("tables")
+        numbers = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 10000)"
+        sql = f"{numbers} SELECT count(*) FROM (SELECT i || hex(zeroblob(2000)) FROM n GROUP BY 1)"  # 40 MB
+        self.count()
+        self.leave(24)
+        for method, params in (("query.run", {}), ("sql.query", {"channel": "shop"}), ("sql.query", {"channel": "shop", "cursor": True})):
+            self.assertEqual(self.one.call(method, sql=sql, timeout_ms=TIMEOUT_MS, **params)["rows"], [[10000]])
+
     def test_an_interactive_transaction(self):
         self.start("tables")
         self.leave(64)
