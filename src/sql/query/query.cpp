@@ -156,7 +156,7 @@ class Query final : public OpenQuery {
       const auto created = sql::execute(
           connection_.get(), fmt::format("CREATE TABLE {}({})", sql::quote_name(name), columns));
       context_.trusted = false;
-      if (!created) return created;
+      if (!created) return created.error();
     }
     return {};
   }

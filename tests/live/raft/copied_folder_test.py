@@ -132,12 +132,14 @@ class Majority(voters.ThreeCase):
             move(daemon)
         one, two, three = (daemon.start() for daemon in self.daemons)
         wait_until(lambda: CONFIRM in doctor(two))
-        with self.assertRaises(RpcError):
+        with self.assertRaises(RpcError) as early:
             self.execute(one, "INSERT INTO stock VALUES ('early')", "main", timeout_ms=300)
+        # A late message of the old leader can make the daemon send it the write, which may then commit afterwards.
+        is_in_doubt = early.exception.data["kind"] == "outcome_unknown"
         done = two.ctl("--json", "raft", "confirm")
         self.assertEqual((done.returncode, json.loads(done.stdout)["ok"]), (0, True), done.stdout)
         for partition in ("main", "north"):
             self.execute(three, "INSERT INTO stock VALUES ('salt')", partition)
             rows = one.call("sql.query", channel="shop", partition=partition, sql="SELECT * FROM stock", **PATIENT)["rows"]
-            self.assertEqual(rows, [["salt"]])
+            self.assertEqual([row for row in rows if not (is_in_doubt and row == ["early"])], [["salt"]])
         self.assertEqual(len(voters.states(one, "shop")), 3)

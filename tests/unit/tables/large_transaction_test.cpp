@@ -48,7 +48,7 @@ TEST_CASE("a large migration that is interrupted after its commit is shown whole
   CHECK(must(all.query(kTill, kConflicts)) == "[]");
 }
 
-TEST_CASE("a purge does not reveal a part of a large transaction") {
+TEST_CASE("discarding the pages, as a purge does, reveals no part of a large transaction") {
   Devices all(kBlobTable);
   all.write(kTill, kEightRows);
   all[kTill].share_steps = 500;
@@ -58,14 +58,17 @@ TEST_CASE("a purge does not reveal a part of a large transaction") {
   all.disk(kTill).committing = nullptr;
   all.disk(kTill).full = false;
   REQUIRE(is_half_applied(all));
-  const auto purged_ms = [&] {
-    const auto row = must(all.disk(kTill).get(
-        engine::Table::index, engine::derived_head_key(all.channel(kTill)->number)));
-    return must(engine::decode_derived_head(row)).purged_ms;
+  const auto head = [&] {
+    return must(engine::decode_derived_head(must(all.disk(kTill).get(
+        engine::Table::index, engine::derived_head_key(all.channel(kTill)->number)))));
   };
-  all[kTill]->purge("c", 0, [](const auto&) {});
-  for (int left = 4; left > 0 && purged_ms() == 0; --left) all[kTill]->turn();
-  REQUIRE(purged_ms() > 0);
+  const engine::PageUpdate nothing{.base = head().version,
+                                   .version = 1,
+                                   .status = {.position = head().status.position},
+                                   .replaces = true};
+  all[kTill]->update_derived(all.channel(kTill), nothing, [](const auto&) {});
+  all[kTill]->turn();
+  REQUIRE(head().status.count == 0);
   CHECK(is_half_applied(all));
   CHECK(must(all.query(kTill, kLargeRows)) == "[[8]]");
 }
