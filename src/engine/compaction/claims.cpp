@@ -231,8 +231,12 @@ Result<bool> Claims::is_met(const types::OpId& id, BytesView bytes, const Claim&
     return true;
   PTWOP_TRY(const types::Cover cover, cover_of(core_, applier_.state(), id, *op,
                                                only_first ? erased.first_stamp : erased.stamp));
+  // A write that is left of the same batch is older if it comes earlier, unless its stamp is later.
   const auto is_remnant = [&](const types::OpId& write) {
-    return Place(write) == Place(erased.id) && write.index <= erased.id.index;
+    if (Place(write) != Place(erased.id) || write.index > erased.id.index) return false;
+    if (write.index >= last_ops_.size()) return true;
+    const auto rest = core_.type()->read(last_ops_[write.index]);
+    return !rest || core_.type()->stamp_of(write, *rest) <= erased.stamp;
   };
   if (!cover.complete || std::ranges::any_of(cover.writes, is_remnant)) return false;
   turn_.txn.erase(Table::meta, key(id));

@@ -5,6 +5,8 @@
 #include "firm_fixture.h"
 #include "seeds.h"
 #include "types/count.h"
+#include "types/owned.h"
+#include "types/record.h"
 
 using namespace ptwop;
 using namespace test::forgetful;
@@ -68,6 +70,33 @@ TEST_CASE("cut off: values that the owner still has win over what a revoked admi
   REQUIRE(net.erased(kShop) > 0);
   net.revoke_deputy();
   net.check_both({{1, 10}, {2, 10}});
+}
+
+TEST_CASE("cut off: a newer record that comes earlier in its batch meets a claim") {
+  Firm net("owned", 4);
+  const auto author = *access::Identity::from_seed(Bytes(32, 'a'));
+  const std::string key = types::author_prefix(author.key()) + "post";
+  const auto record = [&](BytesView value, uint64_t time_ms) {
+    return types::sign_record(author, net.channel->address, {.key = key, .value = value}, time_ms);
+  };
+  const auto value_at = [&](size_t i) {
+    const engine::StateView state(net[i].store(), net[i]->directory().find("c")->number);
+    return types::kv_get(state, key, types::owned_format())->value().value;
+  };
+  net.make_admin(kBranch);
+  net.apply(kShop, {record("\x02", 200), record("\x01", 100)});
+  for (const size_t i : {kDeputy, kBranch}) net[i].set_side(1);
+  net.purge_by(kOwner, kOneMinuteMs);
+  net.apply(kDeputy, {record("\x03", 300)});
+  net.carry(kOwner, kBranch);
+  net.run_ms(kOneMinuteMs);
+  REQUIRE(net.erased(kBranch) > 0);
+  REQUIRE(value_at(kBranch) == "\x03");
+  net[kDeputy].set_online(false);
+  net.revoke(net[kDeputy].did());
+  net[kBranch].set_side(0);
+  net.run_ms(3 * kOneMinuteMs);
+  for (const size_t i : {kOwner, kShop, kBranch}) CHECK(value_at(i) == "\x02");
 }
 
 TEST_CASE("cut off: a reader's offer waits for an adoption") {
