@@ -24,7 +24,7 @@ LIVE = REPO / "tests/live"
 PYTHON_KINDS = ("live", "kubo", "crash", "sim", "fuzz", "unit")
 SETTING = re.compile(r"^(?:TIME_LIMIT_S|RUNS_ALONE|BUILD_TARGETS|ASAN_TARGETS) = .*", re.MULTILINE)
 SUITE_LIMIT_S = 900
-LINT_LIMIT_S = 1800
+LINT_LIMIT_S = 3600  # Without a cache, the linters take half an hour on two busy cores.
 SANITIZED_FACTOR = 5  # how much longer a suite may take under a sanitizer
 
 
