@@ -13,6 +13,7 @@
 #include "ctl/process/shell.h"
 #include "ctl/text.h"
 #include "ctl/values.h"
+#include "ipld/dag_json.h"
 
 namespace ptwop::ctl {
 namespace {
@@ -27,6 +28,12 @@ constexpr Ms kKuboEvery{5'000};
 /// When a daemon that does not respond is reported, unless --timeout is given.
 constexpr uint64_t kSilenceMs = 5'000;
 
+/// Ignores the order of fields and the spelling of numbers, which the daemon does not preserve.
+bool same_value(const json::Value& one, const json::Value& other) {
+  const auto first = ipld::cbor_from_json(one), second = ipld::cbor_from_json(other);
+  return first && second && *first == *second;
+}
+
 /// Holds the document on one connection, and reads it back regularly. Neither a check nor a request
 /// blocks the other. Only a failed check closes the connection, because that deletes the document.
 class Keep {
@@ -38,7 +45,11 @@ class Keep {
         every_(options.every_ms ? Ms(*options.every_ms) : kEveryDefault),
         ttl_(member_integer(put_.params, "ttl_ms")),
         healthy_(options.check.empty()),
-        check_at_(healthy_ ? kNoDeadline : Ms(0)) {}
+        check_at_(healthy_ ? kNoDeadline : Ms(0)) {
+    // If the first response is lost, the repeated write must not fail because of the first one.
+    if (conditional() && !put_.params.find("request"))
+      set(put_.params, "request", text_value(random_id()));
+  }
 
   int run() {
     while (!exit_code_) {
@@ -51,6 +62,8 @@ class Keep {
 
  private:
   enum class Pending : uint8_t { nothing, put, get, info };
+
+  bool conditional() const { return put_.params.find("if_version") != nullptr; }
 
   /// Starts the check when it is due, and acts on its result.
   void check() {
@@ -123,7 +136,8 @@ class Keep {
     json::Value params = put_.params;
     // The original idempotency key would write nothing, and the original condition would fail.
     if (params.find("request")) set(params, "request", text_value(random_id()));
-    if (params.find("if_version")) set(params, "if_version", integer_value(version));
+    if (conditional()) set(params, "if_version", integer_value(version));
+    value_.clear();
     send(Pending::put, put_.method, params);
   }
 
@@ -134,8 +148,14 @@ class Keep {
     if (request == Pending::info) return on_info(member(answer->body, "kubo"));
     if (answer->ok) return request == Pending::put ? on_written() : on_read(answer->body);
     if (request == Pending::get && says(answer, Code::not_found)) {
-      if (holding_) report(fmt::format("{} was deleted: registering it again.", name_));
+      if (std::exchange(holding_, false))
+        report(fmt::format("{} was deleted: registering it again.", name_));
       return put_again(0);
+    }
+    if (written_ && says(answer, Code::other_version)) {
+      // The document changed or expired after it was read. The next read decides what to do.
+      request_at_ = boot_time() + kReconnectDelay;
+      return;
     }
     const std::string message = message_of(answer);
     if (is_retryable(answer)) return report(message);
@@ -145,7 +165,6 @@ class Keep {
 
   void on_written() {
     written_ = holding_ = true;
-    value_.clear();
     // Read the new version at once, but do not spin on a document that expires immediately.
     request_at_ = boot_time() + (ttl_ > Ms(0) && ttl_ < kVerifyEvery ? kReconnectDelay : Ms(0));
     refresh_at_ = ttl_ > Ms(0) ? boot_time() + std::max(ttl_ / 2, kReconnectDelay) : kNoDeadline;
@@ -153,7 +172,7 @@ class Keep {
   }
 
   void on_read(const json::Value& document) {
-    if (!holding_) return put_again(version_);
+    if (!holding_) return reclaim(document);
     version_ = member_integer(document, "version");
     if (boot_time() >= refresh_at_) return put_again(version_);
     request_at_ = std::min(request_at_, refresh_at_);
@@ -163,6 +182,21 @@ class Keep {
     if (!value_.empty() && value != value_)
       warn(fmt::format("{} was changed by another client.", name_));
     value_ = std::move(value);
+  }
+
+  /// Writes a document that exists, but is not held on this connection. With `if_version`, it must
+  /// be unchanged. A write that was never read back has no known version, so its value is compared.
+  void reclaim(const json::Value& document) {
+    const int64_t version = member_integer(document, "version");
+    const bool unchanged =
+        version == version_ ||
+        (value_.empty() && same_value(member(document, "value"), member(put_.params, "value")));
+    if (unchanged || !conditional()) return put_again(version);
+    exit_code_ = complain(
+        fmt::format("{} is no longer registered: another client has written it. Nothing was "
+                    "written. To replace that document, run the command without if_version.",
+                    name_),
+        error_row(Code::other_version).exit_code);
   }
 
   /// Without Kubo, the document stays on this machine while the others delete it.
@@ -204,7 +238,7 @@ class Keep {
   }
 
   Options options_;
-  const Call put_;
+  Call put_;
   const std::string name_;
   const Ms every_, ttl_;
   std::optional<int> exit_code_;

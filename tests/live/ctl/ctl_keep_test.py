@@ -3,10 +3,14 @@
 Run it when you change `ctl/keep`, `engine/channel/ephemerals`.
 """
 
+import collections
+import json
 import signal
+import socketserver
 import subprocess
+import threading
 
-from daemon import PATIENCE_S, PTWOPCTL, Daemon, wait_until
+from daemon import PATIENCE_S, PTWOPCTL, Connection, Daemon, wait_until
 from fixtures import FolderCase
 
 REGISTERED = "is registered while this command runs"
@@ -18,11 +22,48 @@ class Keep(FolderCase):
         self.local = self.stack.enter_context(Daemon(self.folder / "d"))
         self.local.call("channel.create", name="services", type="doc")
         self.log = self.folder / "keep.log"
+        self.socket = self.local.socket_path
+
+    def interrupt(self, method, number, before=lambda: None, lose_response=False):
+        """Puts a proxy between `keep` and the daemon, which calls `before` ahead of that call of `method`.
+
+        The proxy keeps its own connection open, so the document stays, as it does just after a restart.
+        """
+        upstream = self.stack.enter_context(Connection(self.socket))
+        self.calls = calls = collections.Counter()
+
+        class Proxy(socketserver.StreamRequestHandler):
+            def handle(self):
+                for line in self.rfile:
+                    request = json.loads(line)
+                    chosen = request["method"] == method and calls[method] + 1 == number
+                    if chosen:
+                        before()
+                    response = upstream.exchange(request)
+                    calls[request["method"]] += 1
+                    if chosen and lose_response:
+                        return
+                    self.wfile.write(json.dumps(response).encode() + b"\n")
+
+        self.socket = self.folder / "proxy.sock"
+        proxy = self.stack.enter_context(socketserver.UnixStreamServer(str(self.socket), Proxy))
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        self.addCleanup(proxy.shutdown)
+
+    def expect_to_go_on(self, process, puts):
+        """Waits until `keep` has sent that many writes, and has then read the document back twice."""
+        wait_until(lambda: self.calls["doc.put"] >= puts or process.poll() is not None)
+        reads = self.calls["doc.get"] + 2
+        wait_until(lambda: self.calls["doc.get"] >= reads or process.poll() is not None)
+        self.assertIsNone(process.poll(), self.log.read_text())
+
+    def delete(self):
+        self.local.call("doc.del", channel="services", id="web")
 
     def keep(self, *arguments):
         with open(self.log, "wb") as log:
             process = subprocess.Popen(
-                [PTWOPCTL, "--socket", self.local.socket_path, "keep", "services", "web", '{"port": 80}', *arguments],
+                [PTWOPCTL, "--socket", self.socket, "keep", "services", "web", '{"port": 80, "id": 1}', *arguments],
                 stdin=subprocess.DEVNULL,
                 stderr=log,
             )
@@ -53,7 +94,7 @@ class Keep(FolderCase):
 
     def test_deleted_or_changed_by_another_client(self):
         self.keep("if_version=0", "request=once")
-        self.local.call("doc.del", channel="services", id="web")
+        self.delete()
         self.expect('"web" was deleted')
         self.expect(REGISTERED, 2)
         self.assertEqual(self.ids(), ["web"])
@@ -72,6 +113,36 @@ class Keep(FolderCase):
         self.local.restart()
         self.expect(REGISTERED, 2)
         wait_until(self.ids)
+
+    def test_the_response_to_the_first_write_is_lost(self):
+        self.interrupt("doc.put", 1, lose_response=True)
+        self.expect_to_go_on(self.keep("if_version=0"), puts=2)
+        self.assertEqual(self.history(), [False])
+
+    def test_the_response_to_a_later_write_is_lost(self):
+        self.interrupt("doc.put", 2, lose_response=True)
+        process = self.keep("if_version=0")
+        self.delete()
+        self.expect_to_go_on(process, puts=3)
+        self.assertEqual(self.history(), [False, False, True, False])
+
+    def test_the_connection_ends_before_a_write_is_read_back(self):
+        self.interrupt("doc.get", 1, lose_response=True)
+        self.expect_to_go_on(self.keep("if_version=0"), puts=2)
+        self.assertEqual(self.history(), [False, False])
+
+    def test_the_document_disappears_just_before_a_refresh(self):
+        self.interrupt("doc.put", 2, before=self.delete)
+        self.expect_to_go_on(self.keep("ttl_ms=4000", "if_version=0"), puts=3)
+
+    def test_a_condition_protects_what_another_client_wrote_during_an_outage(self):
+        theirs = {"port": 81}
+        self.interrupt(
+            "doc.get", 1, before=lambda: self.local.call("doc.put", channel="services", id="web", value=theirs), lose_response=True
+        )
+        self.assertEqual(self.keep("if_version=0").wait(PATIENCE_S), 5)
+        self.expect('"web" is no longer registered')
+        self.assertEqual(self.local.call("doc.get", channel="services", id="web")["value"], theirs)
 
     def test_a_daemon_that_hangs(self):
         self.keep("--timeout", "1")
