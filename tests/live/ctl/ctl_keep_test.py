@@ -4,13 +4,14 @@ Run it when you change `ctl/keep`, `engine/channel/ephemerals`.
 """
 
 import collections
+import contextlib
 import json
 import signal
 import socketserver
 import subprocess
 import threading
 
-from daemon import PATIENCE_S, PTWOPCTL, Connection, Daemon, wait_until
+from daemon import PATIENCE_S, PTWOPCTL, Connection, Daemon, RpcError, wait_until
 from fixtures import FolderCase
 
 REGISTERED = "is registered while this command runs"
@@ -132,7 +133,11 @@ class Keep(FolderCase):
         self.assertEqual(self.history(), [False, False])
 
     def test_the_document_disappears_just_before_a_refresh(self):
-        self.interrupt("doc.put", 2, before=self.delete)
+        def delete():
+            with contextlib.suppress(RpcError):  # On a busy machine, it may have expired already.
+                self.delete()
+
+        self.interrupt("doc.put", 2, before=delete)
         self.expect_to_go_on(self.keep("ttl_ms=4000", "if_version=0"), puts=3)
 
     def test_a_condition_protects_what_another_client_wrote_during_an_outage(self):
