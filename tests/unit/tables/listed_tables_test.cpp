@@ -132,6 +132,23 @@ TEST_CASE("listed tables: a new device that replays a step before its first sync
   CHECK(all.on(kTill, kConflicts) == "[]");
 }
 
+TEST_CASE("listed tables: a default row that a later step deletes is no doubt before that step") {
+  const Script tea = release(2, {"INSERT INTO item VALUES (1, 'tea', 1)"});
+  const Script no_tea = release(3, {"DELETE FROM item WHERE name = 'tea'"});
+  Devices all;
+  all.separate();
+  // Neither knows of another writer, so the deletion removes only the till's copy of the row.
+  for (const Script& step : {kItems, tea})
+    for (const size_t i : {kTill, kVan}) all.upgrade(i, step);
+  all.upgrade(kTill, no_tea);
+  const std::string rows = "SELECT row_key FROM ptwop_conflicts WHERE row_key NOTNULL";
+  CHECK(all.on(kVan, rows) == "[]");
+  CHECK(all.on(kTill, rows) == "[[1]]");
+  all.upgrade(kVan, no_tea);
+  CHECK(all.on_both(rows) == "[]");
+  CHECK(all.on_both(kPrices) == "[]");
+}
+
 TEST_CASE("listed tables: a write that only a later run makes counts") {
   const std::string count = "SELECT count(*) FROM sale WHERE qty = 5";
   Trade all;

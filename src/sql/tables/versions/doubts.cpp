@@ -290,6 +290,15 @@ Result<void> Doubts::add_extra_seed(const RowWrites& row, std::vector<Doubt>& do
     };
     if (!other->seeds_in(prefix).contains(*step) || !std::ranges::all_of(makers, is_concurrent))
       continue;
+    // The other run may have inserted this row too, and a step that this device has yet to run may
+    // have removed that copy.
+    PTWOP_TRY(const auto history, versions_.origins_of(row.id, row.stored));
+    const auto is_ahead = [this](const Provenance& write) {
+      return write.is_migration && write.version && versions_.is_later(*write.version);
+    };
+    if (std::ranges::count(history, other, &Provenance::run) > 0 &&
+        std::ranges::any_of(history, is_ahead))
+      continue;
     doubts.push_back({Reason::extra_seed, {}, makers.front(), *step});
     break;
   }
