@@ -57,7 +57,12 @@ class SyncCheck {
       return membership->members().size() == 1 && reported_.empty() && membership->is_admin(me) &&
              !channel.view()->first_sync;
     if (!first_report_ms_) first_report_ms_ = world_->now_ms();
-    const auto is_void = [&](const list::ListId& id) { return channel.will_never_arrive(id); };
+    // This runs in every turn, and each lookup reads the store. One list that can arrive is enough.
+    bool can_arrive = false;
+    const auto is_void = [&](const list::ListId& id) {
+      can_arrive = can_arrive || !channel.will_never_arrive(id);
+      return !can_arrive;
+    };
     has_all_reported_data_ = replicator.missing(is_void) == 0 && !channel.has_local_work();
     return has_all_reported_data_ && (all_reported || (inviter_ && reported_.contains(*inviter_)) ||
                                       world_->now_ms() >= *first_report_ms_ + kOthersReportMs);

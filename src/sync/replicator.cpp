@@ -598,6 +598,7 @@ uint64_t Replicator::missing(const Skip& skip) const {
     const uint64_t to = useful_to(list, wanted);
     if (wanted.by_member && to > held(list) && !(skip && skip(list)))
       sum += std::min(to - held(list), kMissingMax - sum);
+    if (sum == kMissingMax) break;
   }
   return sum;
 }
