@@ -20,7 +20,7 @@ from upgrades.case import HistoriesCase
 from upgrades.histories import Scenario
 from upgrades.shapes import DATA_SHAPES, DEPENDENT_SHAPES, SCHEMA_SHAPES, SHAPES
 
-TIME_LIMIT_S = 1800
+TIME_LIMIT_S = 3600  # It takes 1,500 s beside the other suites on two cores.
 FIRST_SEED = int(os.environ.get("PTWOP_SEED", "1"))
 SEEDS = int(os.environ.get("PTWOP_SEEDS", "2"))
 FIXED_SEEDS = range(10)
