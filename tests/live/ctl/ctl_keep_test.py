@@ -5,14 +5,12 @@ Run it when you change `ctl/keep`, `engine/channel/ephemerals`.
 
 import collections
 import contextlib
-import json
 import signal
-import socketserver
 import subprocess
-import threading
 
 from daemon import PATIENCE_S, PTWOPCTL, Connection, Daemon, RpcError, wait_until
 from fixtures import FolderCase
+from socket_proxy import socket_proxy
 
 REGISTERED = "is registered while this command runs"
 
@@ -33,23 +31,16 @@ class Keep(FolderCase):
         upstream = self.stack.enter_context(Connection(self.socket))
         self.calls = calls = collections.Counter()
 
-        class Proxy(socketserver.StreamRequestHandler):
-            def handle(self):
-                for line in self.rfile:
-                    request = json.loads(line)
-                    chosen = request["method"] == method and calls[method] + 1 == number
-                    if chosen:
-                        before()
-                    response = upstream.exchange(request)
-                    calls[request["method"]] += 1
-                    if chosen and lose_response:
-                        return
-                    self.wfile.write(json.dumps(response).encode() + b"\n")
+        def respond(request):
+            chosen = request["method"] == method and calls[method] + 1 == number
+            if chosen:
+                before()
+            response = upstream.exchange(request)
+            calls[request["method"]] += 1
+            return None if chosen and lose_response else response
 
         self.socket = self.folder / "proxy.sock"
-        proxy = self.stack.enter_context(socketserver.UnixStreamServer(str(self.socket), Proxy))
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        self.addCleanup(proxy.shutdown)
+        self.stack.enter_context(socket_proxy(self.socket, respond))
 
     def expect_to_go_on(self, process, puts):
         """Waits until `keep` has sent that many writes, and has then read the document back twice."""

@@ -3,15 +3,13 @@
 Run it when you change `ctl/lock`, `rpc/methods/raft`.
 """
 
-import json
 import signal
-import socketserver
 import subprocess
 import sys
-import threading
 
 from daemon import PATIENCE_S, PTWOPCTL, Connection, RpcError, wait_until
 from fixtures import OfflineCase
+from socket_proxy import socket_proxy
 from terminal import on_terminal
 
 USAGE, HELD, LOST, CANNOT_RUN, NOT_FOUND = 3, 75, 124, 126, 127
@@ -102,21 +100,15 @@ class Lock(OfflineCase):
     def test_a_renewal_counts_in_full_although_it_waited_for_a_quorum(self):
         """The daemon subtracts that wait from `left_ms`. A proxy makes it look as long as the lease."""
         path, renewals = self.daemon.folder / "proxy.sock", []
-        upstream = self.daemon.socket_path
 
-        class Proxy(socketserver.StreamRequestHandler):
-            def handle(self):
-                with Connection(upstream) as daemon:
-                    for line in self.rfile:
-                        request = json.loads(line)
-                        reply = daemon.exchange(request)
-                        if request["method"] == "raft.renew" and "result" in reply:
-                            reply["result"]["left_ms"] = 1
-                            renewals.append(reply)
-                        self.wfile.write(json.dumps(reply).encode() + b"\n")
+        def respond(request):
+            reply = upstream.exchange(request)
+            if request["method"] == "raft.renew" and "result" in reply:
+                reply["result"]["left_ms"] = 1
+                renewals.append(reply)
+            return reply
 
-        with socketserver.UnixStreamServer(str(path), Proxy) as proxy:
-            threading.Thread(target=proxy.handle_request, daemon=True).start()
+        with Connection(self.daemon.socket_path) as upstream, socket_proxy(path, respond):
             process, _ = self.start("--every", "2", "--", *WAITS, socket=path)
             wait_until(lambda: len(renewals) >= 2 or process.poll() is not None)
             self.assertIsNone(process.poll())
