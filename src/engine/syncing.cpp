@@ -57,13 +57,8 @@ class SyncCheck {
       return membership->members().size() == 1 && reported_.empty() && membership->is_admin(me) &&
              !channel.view()->first_sync;
     if (!first_report_ms_) first_report_ms_ = world_->now_ms();
-    // This runs in every turn, and each lookup reads the store. One list that can arrive is enough.
-    bool can_arrive = false;
-    const auto is_void = [&](const list::ListId& id) {
-      can_arrive = can_arrive || !channel.will_never_arrive(id);
-      return !can_arrive;
-    };
-    has_all_reported_data_ = replicator.missing(is_void) == 0 && !channel.has_local_work();
+    const auto is_void = [&](const list::ListId& id) { return channel.will_never_arrive(id); };
+    has_all_reported_data_ = !replicator.lacks_any(is_void) && !channel.has_local_work();
     return has_all_reported_data_ && (all_reported || (inviter_ && reported_.contains(*inviter_)) ||
                                       world_->now_ms() >= *first_report_ms_ + kOthersReportMs);
   }
@@ -121,7 +116,7 @@ void Engine::Impl::begin_first_sync(const Channel& channel) {
   const auto should_ask = [this](const Channel& now) {
     const sync::Replicator& replicator = now.talk().replicator();
     return (now.view()->readable || now.view()->writable || is_relay(now, world)) &&
-           !replicator.peers().empty() && replicator.missing() == 0;
+           !replicator.peers().empty() && !replicator.lacks_any();
   };
   waiters.add_background(channel, may_end, should_ask, [this, view](const Result<bool>& reached) {
     if (!reached || !view->first_sync) return;

@@ -592,21 +592,31 @@ bool Replicator::is_fetching(const list::ListId& list) const {
          wanted->second.unanswered <= 2 * kTriesMax;
 }
 
+uint64_t Replicator::missing_from(const list::ListId& list, const Wanted& wanted,
+                                  const Skip& skip) const {
+  if (!wanted.by_member) return 0;
+  const uint64_t from = held(list);
+  const uint64_t to = useful_to(list, wanted);
+  return to > from && !(skip && skip(list)) ? to - from : 0;
+}
+
 uint64_t Replicator::missing(const Skip& skip) const {
   uint64_t sum = 0;
-  for (const auto& [list, wanted] : wanted_) {
-    const uint64_t to = useful_to(list, wanted);
-    if (wanted.by_member && to > held(list) && !(skip && skip(list)))
-      sum += std::min(to - held(list), kMissingMax - sum);
-    if (sum == kMissingMax) break;
-  }
+  for (const auto& [list, wanted] : wanted_)
+    sum += std::min(missing_from(list, wanted, skip), kMissingMax - sum);
   return sum;
+}
+
+bool Replicator::lacks_any(const Skip& skip) const {
+  return std::ranges::any_of(wanted_, [&](const auto& entry) {
+    return missing_from(entry.first, entry.second, skip) > 0;
+  });
 }
 
 uint64_t Replicator::stalled_ms(uint64_t now_ms, const Skip& skip) const {
   uint64_t longest_ms = 0;
   for (const auto& [list, wanted] : wanted_)
-    if (wanted.by_member && useful_to(list, wanted) > held(list) && !(skip && skip(list)))
+    if (missing_from(list, wanted, skip) > 0)
       longest_ms = std::max(longest_ms, now_ms - wanted.since_ms);
   return longest_ms;
 }

@@ -192,6 +192,8 @@ class Replicator {
 
   /// Nodes known from clocks and claims, not here.
   uint64_t missing(const Skip& skip = nullptr) const;
+  /// Whether any node is missing. It stops at the first list, because each lookup reads the store.
+  bool lacks_any(const Skip& skip = nullptr) const;
   /// The longest time for which a list with missing nodes has not grown.
   uint64_t stalled_ms(uint64_t now_ms, const Skip& skip = nullptr) const;
   /// Lists that are asked for.
@@ -257,6 +259,7 @@ class Replicator {
   bool satisfied(const list::ListId& list, const Wanted& wanted) const;
   /// Up to which number it is of use here.
   uint64_t useful_to(const list::ListId& list, const Wanted& wanted) const;
+  uint64_t missing_from(const list::ListId& list, const Wanted& wanted, const Skip& skip) const;
   uint64_t far_from(const list::ListId& list) const;
   bool names_root(const Peer& peer, const list::ListId& list, uint64_t least) const;
   bool fetch_by_root(const list::ListId& list, Wanted& wanted, uint64_t now_ms, const Fetch& fetch,

@@ -194,7 +194,7 @@ std::string_view Compactor::excerpt_obstacle(const Job& job) const {
   for (const auto& [key, peer] : replicator.peers())
     admin_responded |= peer.last_seen_ms >= job.asked_ms && membership_->is_admin(key);
   if (!admin_responded) return retained::kAdminAway;
-  return !is_admin() && (replicator.missing() > 0 || applier_.behind()) ? retained::kPending : "";
+  return !is_admin() && (replicator.lacks_any() || applier_.behind()) ? retained::kPending : "";
 }
 
 template <class T, class Make>

@@ -44,7 +44,7 @@ bool Compactor::is_catching_up() const {
   if (!last_write_ms_ || *last_write_ms_ + std::max(window_ms(), kCatchUpMs) > world_.wall_ms())
     return false;
   const uint64_t uptime_ms = world_.now_ms() - world_.started_ms;
-  return uptime_ms < kCatchUpMs && (talk_.replicator().missing() > 0 ||
+  return uptime_ms < kCatchUpMs && (talk_.replicator().lacks_any() ||
                                     (uptime_ms < kIdleMsMin && membership_->members().size() > 1));
 }
 
