@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "sync/request_turns.h"
 
 namespace ptwop::sync {
 namespace {
@@ -40,6 +41,11 @@ uint64_t nodes_in(const Want& want) {
   uint64_t nodes = 0;
   for (const Range& range : want.ranges) nodes += range.to - range.from + 1;
   return nodes;
+}
+
+bool holds_beyond(const Peer& peer, const list::ListId& list, uint64_t number) {
+  const auto known = peer.clock.find(list);
+  return known != peer.clock.end() && known->second.at.position.number > number;
 }
 
 bool has_open_request(const Peer& peer, uint64_t now_ms) {
@@ -479,16 +485,21 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
   }
   out.sensor_clocks = take_sensor_clocks(now_ms, out.ask);
   std::map<list::PublicKey, Want> by_peer;
-  // For each peer, when the most overdue of its queued lists was last requested. That list is next,
-  // so neither a long list nor one that the peer lacks can starve the others.
-  std::map<list::PublicKey, uint64_t> overdue_ms;
-  for (const auto& [list, wanted] : wanted_) {
-    const bool is_overdue =
-        !wanted.asked_ms || now_ms >= wanted.asked_ms + RequestPace::kPatienceMs;
-    if (!wanted.queued_for || !is_overdue) continue;
-    uint64_t& oldest = overdue_ms.try_emplace(*wanted.queued_for, UINT64_MAX).first->second;
-    oldest = std::min(oldest, wanted.asked_ms);
-  }
+  const auto in_turn = [this](const list::PublicKey& key, const list::ListId& list,
+                              const Wanted& wanted) {
+    const Peer* peer = find_peer(key);
+    return RequestTurns::List{wanted.asked_ms, !peer || !holds_beyond(*peer, list, held(list))};
+  };
+  std::map<list::PublicKey, RequestTurns> turns;
+  const auto turns_of = [&](const list::PublicKey& key) -> RequestTurns& {
+    return turns.try_emplace(key, now_ms).first->second;
+  };
+  if (is_paced_)
+    for (const auto& [list, wanted] : wanted_) {
+      if (wanted.asked_ms) turns_of(wanted.asked).add_asked(in_turn(wanted.asked, list, wanted));
+      if (wanted.queued_for)
+        turns_of(*wanted.queued_for).add_queued(in_turn(*wanted.queued_for, list, wanted));
+    }
   for (auto next = wanted_.begin(); next != wanted_.end();) {
     const auto it = next++;
     const auto& list = it->first;
@@ -523,8 +534,7 @@ Replicator::Output Replicator::tick(uint64_t now_ms, bool need_manifest, const F
     const auto begun = by_peer.find(*peer);
     const uint64_t room =
         room_in_request(peers_[*peer], begun == by_peer.end() ? nullptr : &begun->second, now_ms);
-    const auto overdue = overdue_ms.find(*peer);
-    if (room == 0 || (overdue != overdue_ms.end() && overdue->second < wanted.asked_ms)) {
+    if (room == 0 || turns_of(*peer).must_wait(in_turn(*peer, list, wanted))) {
       wanted.queued_for = *peer;
       wanted.ask_at_ms = now_ms + kAnswerMs;
       continue;

@@ -1023,6 +1023,23 @@ TEST_CASE_FIXTURE(PacedStage, "paced lists that the peer never sends starve no o
                             [](const auto& one) { return one.second.ranges[0].list == id(3); }));
 }
 
+TEST_CASE_FIXTURE(PacedStage, "paced lists that are only claimed get a turn, but not most turns") {
+  for (uint8_t n = 100; n < 200; ++n) r.on_claim({id(n), {1, 1}}, now);
+  size_t guesses = 0;
+  for (int request = 0; request < 15; ++request) {
+    run(1'000);
+    REQUIRE(wants.size() == 1);
+    std::erase_if(wants[0].second.ranges, [&](const sync::Range& range) {
+      const bool is_guess = range.list != id(1) && range.list != id(2);
+      guesses += is_guess;
+      return is_guess;
+    });
+    respond_after(0);
+  }
+  CHECK(guesses > 0);
+  CHECK(sync::number_held(holdings, id(1)) + sync::number_held(holdings, id(2)) > 100);
+}
+
 TEST_CASE_FIXTURE(PacedStage, "a paced request that is lost is repeated for one node") {
   for (const uint64_t nodes : {1U, 2U, 4U}) CHECK(respond_after(10) == nodes);
   wants.clear();
