@@ -171,21 +171,43 @@ Result<Settled> ForkRecovery::settle(const list::ListId& id, uint64_t upto) {
   return Settled{at.back().token(), record.cut, last};
 }
 
+std::optional<list::Position> ForkRecovery::unknown_head(const list::ListId& id,
+                                                         const sync::Peer& peer) const {
+  const auto theirs = peer.clock.find(id);
+  if (theirs == peer.clock.end()) return std::nullopt;
+  const list::Position end = theirs->second.at.position;
+  if (end.number < lists_.record_or_empty(id).cut || own_cuts_.at(id).known.contains(end))
+    return std::nullopt;
+  return end;
+}
+
+bool ForkRecovery::has_unknown_head(const list::ListId& id) const {
+  return !PTWOP_MUTANT(never_seek) &&
+         std::ranges::any_of(talk_.replicator().peers(), [&](const auto& peer) {
+           return unknown_head(id, peer.second).has_value();
+         });
+}
+
+uint64_t ForkRecovery::seek_due_ms() const {
+  uint64_t due_ms = UINT64_MAX;
+  for (const auto& [id, cut] : own_cuts_)
+    if (has_unknown_head(id) && may_write(lists_.record_or_empty(id).name.control))
+      due_ms = std::min(due_ms, cut.seek_at_ms);
+  return due_ms;
+}
+
 void ForkRecovery::seek() {
-  if (PTWOP_MUTANT(never_seek)) return;
   const uint64_t now = world_.now_ms();
   for (auto& [id, cut] : own_cuts_) {
-    if (now < cut.seek_at_ms) continue;
+    if (now < cut.seek_at_ms || !has_unknown_head(id)) continue;
     cut.seek_after_ms = std::clamp(2 * cut.seek_after_ms, kSeekMs, kSeekMsMax);
     cut.seek_at_ms = now + cut.seek_after_ms;
     const ListRecord& record = lists_.find(id)->record;
     for (const auto& [key, peer] : talk_.replicator().peers()) {
-      const auto theirs = peer.clock.find(id);
-      if (theirs == peer.clock.end() || theirs->second.at.position.number < record.cut) continue;
-      const list::Position end = theirs->second.at.position;
-      if (cut.known.contains(end)) continue;
-      const auto lacks = lacking(id, record, end);
-      if (lacks && *lacks == 0) cut.known.insert(end);
+      const auto end = unknown_head(id, peer);
+      if (!end) continue;
+      const auto lacks = lacking(id, record, *end);
+      if (lacks && *lacks == 0) cut.known.insert(*end);
       if (!lacks || *lacks == 0) continue;
       if (cut.seek_from > *lacks) cut.seek_from = record.cut;
       talk_.want({key, peer.boot, {{id, cut.seek_from, *lacks}}, false});

@@ -6,6 +6,7 @@
 #include <array>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "engine/channel/writer.h"
@@ -30,6 +31,8 @@ class ForkRecovery : WritingPart {
   void skip_erased();
   /// Requests the other branches of this daemon's forked lists from peers that hold them.
   void seek();
+  /// When `seek` next has something to request (monotonic time).
+  uint64_t seek_due_ms() const;
   size_t strays() const { return strays_[false].size() + strays_[true].size(); }
 
   /// Makes the local branch of another writer's forked list valid up to node `upto`, by
@@ -49,6 +52,9 @@ class ForkRecovery : WritingPart {
     std::map<list::Position, uint64_t> done;
   };
   bool may_write(bool control) const;
+  /// The head of the peer's branch, unless that branch is known to be stored here.
+  std::optional<list::Position> unknown_head(const list::ListId& id, const sync::Peer& peer) const;
+  bool has_unknown_head(const list::ListId& id) const;
   /// Adds to `out` the entries needed to re-append `node`. Returns false if that is not possible
   /// yet.
   bool repeat(const list::Node& node, std::vector<access::Repeated>& out);

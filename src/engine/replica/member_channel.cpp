@@ -251,7 +251,7 @@ uint64_t MemberChannel::due_ms() const {
   const uint64_t soon = std::min({waits ? now + kWaitingTickMs : UINT64_MAX, bulk_due_ms,
                                   repair_due_ms, invitations_.due_ms(), compaction_due_ms});
   if (!core_.talk.online()) return soon;
-  return std::min(soon, core_.talk.replicator().next_tick_ms());
+  return std::min({soon, core_.talk.replicator().next_tick_ms(), fork_recovery_.seek_due_ms()});
 }
 
 void MemberChannel::tick() {

@@ -83,6 +83,34 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("a restored writer requests its other branch as soon as a holder returns") {
+  for (const uint64_t away_ms : {20'000U, 100'000U, 600'000U}) {
+    CAPTURE(away_ms);
+    Network net(2, 23);
+    const auto a = net[1].create("c", "count", true);
+    net[0].join(a->address, "c");
+    REQUIRE(add_to(net, 1, 1));
+    test::MemoryStore old;
+    old.copy_from(net[1].store());
+    for (const int64_t by : {10, 100}) REQUIRE(add_to(net, 1, by));
+    net.run_ms(20'000);
+    REQUIRE(value(net, 0, a->address) == 111);
+    net[0].set_online(false);
+    net[1].restart_from(old);
+    for (const int64_t by : {1'000, 10'000}) REQUIRE(add_to(net, 1, by));
+    net[0].set_online(true);
+    // The proof of the fork brings only the first node of the other branch.
+    REQUIRE(net.run_until(60'000, [&] { return value(net, 1, a->address) == 11'011; }));
+    net[0].set_online(false);
+    net.run_ms(1'000);
+    net[1].restart();
+    net.run_ms(away_ms);
+    REQUIRE(value(net, 1, a->address) == 11'011);
+    net[0].set_online(true);
+    CHECK(net.run_until(5'000, [&] { return value(net, 1, a->address) == 11'111; }));
+  }
+}
+
 TEST_CASE("an old copy that hears of its past first goes on in a new list: nothing is cut") {
   Network net(2, 22);
   const auto a = net[0].create("c", "count", true);
