@@ -120,7 +120,7 @@ void Replicator::fill(ClockMessage& clock, uint64_t now_ms, const RootOf& root_o
 bool Replicator::is_covered(ClockOrigin origin) {
   if (origin.by_stream || duties_.relays || (duties_.is_admin && !origin.from_admin)) return false;
   if (confirmations_due_ > 0 && --confirmations_due_ > 0) return false;
-  return !ask_ && missing() == 0 && suppressed_ < std::min(2 * peers_.size(), kSuppressedMax);
+  return !ask_ && !lacks_any() && suppressed_ < std::min(2 * peers_.size(), kSuppressedMax);
 }
 
 uint64_t Replicator::spread_ms() const {
@@ -143,7 +143,7 @@ uint64_t Replicator::quiet_ms() {
   uint64_t factor = std::min(std::clamp<uint64_t>(channels_ / kChannelsFree, 1, kSharedFactorMax),
                              uint64_t{1} << std::min(round, holdings_.empty() ? 3u : 6u));
   if (backs_off() && round > 0) {
-    const bool lacks = holdings_.empty() || missing() > 0 || !is_last_write_confirmed();
+    const bool lacks = holdings_.empty() || lacks_any() || !is_last_write_confirmed();
     const uint64_t grown = uint64_t{1} << 2 * (std::min(round, kQuietRoundsMax) - 1);
     factor = std::max(factor, std::min(grown, lacks ? kMissingFactorMax : kQuietFactorMax));
   }
